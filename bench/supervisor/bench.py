@@ -37,7 +37,7 @@ class Plan:
         self.rounds = 1 if quick else 3
         self.kills = 20 if quick else 40  # in a round, each of another service
         self.idle = 3.0 if quick else 10.0
-        self.lines = 50_000 if quick else 200_000
+        self.lines = 200_000  # fewer are captured within a few milliseconds
         self.batches = 2 if quick else 5
 
 

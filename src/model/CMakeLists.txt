@@ -3,3 +3,8 @@ find_path(YAML_CPP_INCLUDE yaml-cpp/yaml.h REQUIRED)
 find_library(YAML_CPP_ARCHIVE libyaml-cpp.a REQUIRED)
 clusterctl_layer(model DEPS base LINK ${YAML_CPP_ARCHIVE})
 target_include_directories(layer_model SYSTEM PRIVATE ${KAINJOW_INCLUDE} ${YAML_CPP_INCLUDE})
+# What the shim uses: together with others these would bring yaml-cpp and its streams into it.
+if(NOT CLUSTERCTL_SANITIZE)
+  set_source_files_properties(endpoint.cc names.cc node.cc secrets.cc PROPERTIES
+                              SKIP_UNITY_BUILD_INCLUSION ON)
+endif()

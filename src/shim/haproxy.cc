@@ -8,7 +8,6 @@
 #include <charconv>
 #include <cstring>
 #include <map>
-#include <sstream>
 
 #include "base/text.h"
 
