@@ -168,8 +168,13 @@ Error nothingToFetch(Context& context, const CoresView& view, const CoresOptions
   if (!options.core.empty() && !view.cores.empty())
     return {Code::kNotFound, fmt::format("{}: no core {}; `clusterctl cores {}` lists them",
                                          target.text(), options.core, target.text())};
-  std::string text = fmt::format("{}: no core on {}", target.text(), foldHosts(view.hosts));
-  for (const HostName& name : view.hosts)
+  std::vector<HostName> looked_at;
+  for (const HostName& host : view.hosts)
+    if (!view.errors.contains(host)) looked_at.push_back(host);
+  std::string text =
+      fmt::format("{}: no core on {}", target.text(),
+                  looked_at.empty() ? "any host that answers" : foldHosts(looked_at));
+  for (const HostName& name : looked_at)
     if (auto host = (*context.fleet())->await(name))
       text += adviceFor(context, **host, newestCrash(context, name, target, std::nullopt));
   for (const auto& [host, error] : view.errors) text += "\n  " + error.message;
@@ -178,7 +183,7 @@ Error nothingToFetch(Context& context, const CoresView& view, const CoresOptions
       at != services.end() && at->second.limits.core.value_or(0) == 0)
     text += fmt::format("\n  its manifest does not ask for cores: {}: limits: {{core: unlimited}}",
                         at->second.where.file);
-  return {Code::kNotFound, text};
+  return {view.errors.empty() ? Code::kNotFound : Code::kUnreachable, text};
 }
 
 // Empty, or why the newest core is not of the newest crash.

@@ -95,6 +95,11 @@ inline std::string dataDir(std::string_view root, std::string_view service, int 
   return join(instanceDir(root, service, index), "data");
 }
 
+// Its newest output, while another generation writes into the same log.
+inline std::string lastLinesFile(std::string_view root, std::string_view service, int index,
+                                 uint64_t generation) {
+  return join(generationDir(root, service, index, generation), "last-lines");
+}
 // The GenerationSpec that the generation was rendered from, as JSON.
 inline std::string specFile(std::string_view root, std::string_view service, int index,
                             uint64_t generation) {

@@ -179,7 +179,8 @@ CCTL_FIELDS(StartRequest) {
 CCTL_FIELDS(StartReply) {
   v("state", m.state), v("generation", m.generation), v("pid", m.pid), v("took", m.took);
   v.maybe("problem", m.problem), v.maybe("health_answer", m.health_answer);
-  v.maybe("port_taken", m.port_taken), v.maybe("exit", m.exit);
+  v.maybe("port_taken", m.port_taken), v.maybe("not_limited", m.not_limited);
+  v.maybe("exit", m.exit);
 }
 CCTL_FIELDS(StopRequest) {
   v("instance", m.instance), v.maybe("generation", m.generation), v("hold", m.hold);

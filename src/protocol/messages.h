@@ -325,9 +325,10 @@ struct StartReply {
   int generation = 0;
   int pid = 0;
   Millis took{0};
-  std::string problem;                  // why it is not ready, in words
-  std::string health_answer;            // what the readiness probe last saw
-  std::vector<std::string> port_taken;  // names of its ports that another process holds
+  std::string problem;                   // why it is not ready, in words
+  std::string health_answer;             // what the readiness probe last saw
+  std::vector<std::string> port_taken;   // names of its ports that another process holds
+  std::vector<std::string> not_limited;  // limits that this host cannot apply, and why
   std::optional<ExitReport> exit;
 };
 

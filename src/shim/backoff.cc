@@ -17,6 +17,10 @@ std::optional<Millis> Backoff::next(SteadyTime now) {
   if (restarts_.size() >= static_cast<size_t>(policy_.limit_count)) return std::nullopt;
   restarts_.push_back(lived);
   if (std::exchange(immediate_, false)) return Millis(0);
+  return pause();
+}
+
+Millis Backoff::pause() {
   Millis delay = policy_.backoff_min;
   for (int i = 0; i < consecutive_ && delay < policy_.backoff_max; ++i) delay *= 2;
   ++consecutive_;

@@ -28,6 +28,8 @@ class Backoff {
   // more than backoff_max. No value: more restarts than the limit within the window, in which these
   // waits do not count: else they alone would keep a crash loop below most limits.
   std::optional<Millis> next(SteadyTime now);
+  // How long to wait where nothing crashed, as it could not even be begun: counts towards no limit.
+  Millis pause();
 
   // It became ready and stayed so for `lived`: a long enough life starts the count anew.
   void wasReadyFor(Millis lived);

@@ -2,6 +2,7 @@
 
 #include <elf.h>
 #include <fcntl.h>
+#include <sys/procfs.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -76,7 +77,8 @@ void addSpecifier(Glob& glob, char specifier, const CrashedProcess& process) {
     case '%':
       return add(glob, "%");
     case 'p':
-      return add(glob, std::to_string(process.pid));
+      if (process.pid > 0) return add(glob, std::to_string(process.pid));
+      break;
     case 's':
       if (process.signal > 0) return add(glob, std::to_string(process.signal));
       break;
@@ -97,7 +99,10 @@ Glob globOf(std::string_view pattern, bool uses_pid, const CrashedProcess& proce
       addSpecifier(glob, pattern[i], process);
     }
   }
-  if (uses_pid && !has_pid) add(glob, "." + std::to_string(process.pid));
+  if (uses_pid && !has_pid) {
+    add(glob, ".");
+    addSpecifier(glob, 'p', process);
+  }
   return glob;
 }
 
@@ -129,6 +134,25 @@ bool isCoreFile(int fd) {
   uint16_t type = 0;
   std::memcpy(&type, &head[16], sizeof type);  // e_type; cores are of this machine's byte order
   return std::memcmp(head.data(), ELFMAG, SELFMAG) == 0 && type == ET_CORE;
+}
+
+// The process that a core is of, and the signal, by its first note: NT_PRSTATUS of the thread that
+// crashed (elf(5), fs/binfmt_elf.c of Linux).
+std::optional<elf_prstatus> readStatus(int fd) {
+  Elf64_Ehdr file{};
+  if (::pread(fd, &file, sizeof file, 0) != sizeof file) return std::nullopt;
+  Elf64_Phdr part{};  // the notes come first
+  Elf64_Nhdr note{};
+  elf_prstatus status{};
+  if (::pread(fd, &part, sizeof part, static_cast<off_t>(file.e_phoff)) != sizeof part ||
+      part.p_type != PT_NOTE ||
+      ::pread(fd, &note, sizeof note, static_cast<off_t>(part.p_offset)) != sizeof note ||
+      note.n_type != NT_PRSTATUS || note.n_descsz < sizeof status)
+    return std::nullopt;
+  const auto at = part.p_offset + sizeof note + (note.n_namesz + 3) / 4 * 4;
+  if (::pread(fd, &status, sizeof status, static_cast<off_t>(at)) != sizeof status)
+    return std::nullopt;
+  return status;
 }
 
 // Not a link, not a device: the service may write in these directories.
@@ -285,6 +309,34 @@ std::string collectCore(const std::string& root, const CorePattern& pattern,
   return path;
 }
 
+// Of those that run now the newest that did so then; else what runs next.
+static int generationAt(const InstanceRecord& record, WallTime at) {
+  int generation = record.current;
+  for (const GenerationRecord& one : record.generations)
+    if (one.process && one.process->started <= at) generation = one.generation;
+  return generation;
+}
+
+void collectCoresOfWorkers(const Host& host, const InstanceRecord& record) {
+  const CorePattern pattern = readCorePattern();
+  if (pattern.piped() || !pattern.writes() || pattern.text.find('/') != std::string::npos) return;
+  const std::string dir = paths::dataDir(host.root, record.ref.service, record.ref.index);
+  const auto names = listDir(dir);
+  for (const std::string& name : names ? *names : std::vector<std::string>()) {
+    if (!matchesCorePattern(pattern.text, pattern.uses_pid, {}, name)) continue;
+    struct stat info {};
+    const auto file = openRegular(paths::join(dir, name), info);
+    if (!file || !isCoreFile(file->get())) continue;
+    const auto status = readStatus(file->get());
+    const WallTime at = timeOf(info);
+    const auto spec = readGeneration(host.root, record.ref, generationAt(record, at));
+    if (!status || status->pr_pid <= 0 || !spec) continue;
+    collectCore(host.root, pattern,
+                {record.ref, spec->version, status->pr_pid, status->pr_cursig, at, at,
+                 programOf(host.root, *spec)});
+  }
+}
+
 Result<Fd> openCore(const std::string& root, const protocol::CoreReadRequest& request) {
   const std::string& name = request.name;
   if (name.empty() || name.front() == '.' || name.find('/') != std::string::npos ||
@@ -303,7 +355,8 @@ Result<Fd> openCore(const std::string& root, const protocol::CoreReadRequest& re
 namespace {
 
 // Reads the journal in slices for the exits with a core, collects what nobody has collected yet (a
-// shim that was not there at the exit), and tells what lies in the core directories.
+// shim that was not there at the exit, or was not told of it), and tells what lies in the core
+// directories.
 class Cores final : public Request, public std::enable_shared_from_this<Cores> {
  public:
   Cores(Host& host, const protocol::CoresRequest& request, const Responder& responder)
@@ -343,6 +396,9 @@ class Cores final : public Request, public std::enable_shared_from_this<Cores> {
               {ref, event->version, exit.pid, exit.signal.value_or(0), exit.at - exit.uptime,
                exit.at, executableOf(ref, event->version, event->generation)});
       }
+    for (const InstanceRecord& record : host_.state.data().instances)
+      if (request_.service.empty() || request_.service == record.ref.service)
+        collectCoresOfWorkers(host_, record);
   }
 
   void tell() {
@@ -360,14 +416,17 @@ class Cores final : public Request, public std::enable_shared_from_this<Cores> {
     const auto names = listDir(dir);
     if (!names) return;
     for (const std::string& name : *names) {
+      if (name.front() == '.') continue;  // a note
       struct stat info {};
-      if (name.front() == '.' || !openRegular(paths::join(dir, name), info)) continue;
+      const auto file = openRegular(paths::join(dir, name), info);
+      if (!file) continue;
       Core core;
       core.service = ref.service;
       core.index = ref.index;
       core.name = name;
       core.size = static_cast<uint64_t>(info.st_size);
       core.at = timeOf(info);
+      if (const auto status = readStatus(file->get())) core.signal = status->pr_cursig;
       describe(ref, info, core);
       cores.push_back(std::move(core));
     }

@@ -28,7 +28,7 @@ CorePattern readCorePattern(const std::string& proc = "/proc");
 struct CrashedProcess {
   protocol::InstanceRef ref;
   std::string version;
-  int pid = 0;
+  int pid = 0;  // 0: any
   int signal = 0;
   WallTime started{};
   WallTime ended{};
@@ -68,6 +68,11 @@ constexpr size_t kMaxCores = 5;  // of one instance; the oldest goes
 // the instance has left this host.
 std::string collectCore(const std::string& root, const CorePattern& pattern,
                         const CrashedProcess& process);
+
+// The same for processes that the service began and looks after itself, the workers of a server
+// say: nobody tells the shim of their ends. Looked for in the instance's data directory only, which
+// nobody else's cores go to.
+void collectCoresOfWorkers(const Host& host, const InstanceRecord& record);
 
 // A regular file of the instance's core directory. kBadInput for a name that leaves it; kNotFound.
 [[nodiscard]] Result<Fd> openCore(const std::string& root,

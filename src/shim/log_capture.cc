@@ -23,6 +23,8 @@ constexpr int kMovesAtEnd = 64;  // a grandchild may go on writing while the res
 
 constexpr size_t kPrefix = 24 + 3;  // the stamp, " O "
 
+constexpr std::string_view kShared = "shared", kAlone = "alone";  // the log, see keepOwnLines()
+
 Result<uint64_t> pipeInode(int fd) {
   struct stat info {};
   if (::fstat(fd, &info) == 0 && S_ISFIFO(info.st_mode)) return info.st_ino;
@@ -124,8 +126,13 @@ Result<LogPipes> LogPipes::find(int pid, uint64_t out_inode, uint64_t err_inode)
 }
 
 LogCapture::LogCapture(EventLoop& loop, LogMover& mover, LogFile& file, std::string name,
-                       LogPipes pipes)
-    : loop_(loop), mover_(mover), file_(file), name_(std::move(name)) {
+                       LogPipes pipes, std::string own_lines)
+    : loop_(loop),
+      mover_(mover),
+      file_(file),
+      name_(std::move(name)),
+      own_lines_(std::move(own_lines)),
+      writer_(file_.join([this] { keepOwnLines(); })) {
   streams_[0].pipe = std::move(pipes.out);
   streams_[1].name = 'E';
   streams_[1].pipe = std::move(pipes.err);
@@ -213,16 +220,49 @@ void LogCapture::keepLast(std::string_view stamped) {
   }
   for (std::string& line : newest) last_lines_.push_back(std::move(line));
   while (last_lines_.size() > kLastLines) last_lines_.pop_front();
+  if (were_shared_ || file_.isShared()) keepOwnLines();
+}
+
+void LogCapture::beginRun() {
+  last_lines_.clear();
+  if (were_shared_ || file_.isShared()) keepOwnLines();
+}
+
+// "TIME shared" or "TIME alone", then the lines.
+void LogCapture::keepOwnLines() {
+  were_shared_ = file_.isShared();
+  std::string text =
+      fmt::format("{} {}", formatTimeFixed(loop_.clock().wall()), were_shared_ ? kShared : kAlone);
+  for (const std::string& line : last_lines_) text += "\n" + line;
+  [[maybe_unused]] const auto kept = replaceFile(own_lines_, text, 0600, Sync::kNo);
+}
+
+// From when on the lines of the log are this run's; nothing where another may have written them.
+std::optional<WallTime> LogCapture::recallOwnLines(WallTime since) {
+  const std::string text = readFile(own_lines_).value_or("");
+  const std::string time = text.substr(0, text.find(' '));
+  const auto until = parseTime(time);
+  if (!until || time < formatTimeFixed(since)) return since;  // of an earlier run
+  were_shared_ = text.substr(0, text.find('\n')).ends_with(kShared);
+  for (size_t at = text.find('\n'); at != std::string::npos;) {
+    const size_t end = text.find('\n', at + 1);
+    last_lines_.push_back(text.substr(at + 1, end - at - 1));
+    at = end;
+  }
+  if (were_shared_) return std::nullopt;
+  return *until + Millis(1);
 }
 
 void LogCapture::resumeRun(WallTime since) {
   last_lines_.clear();
+  const auto alone_since = recallOwnLines(since);
+  if (!alone_since) return;
   LogFile::Position position = file_.tail(static_cast<int>(kLastLines));
   std::string text;
   for (std::string part = file_.read(position, 1u << 20); !part.empty();
        part = file_.read(position, 1u << 20))
     text += part;
-  const std::string from = formatTimeFixed(since);
+  const std::string from = formatTimeFixed(*alone_since);
   std::string_view lines = text;
   // Those of earlier runs stand in front.
   while (lines.size() > kPrefix && lines.substr(0, from.size()) < from)

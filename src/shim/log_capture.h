@@ -42,19 +42,26 @@ struct LogPipes {
   [[nodiscard]] static Result<LogPipes> find(int pid, uint64_t out_inode, uint64_t err_inode);
 };
 
+// Several generations of an instance may write into one log, which does not tell whose a line is.
+// While they do, each keeps its last ones in a file of its own, for the next supervisor.
 class LogCapture {
  public:
   static constexpr size_t kLastLines = 50;
 
   // All must outlive it. `name`: "service/index/generation", by which an unfinished move is known.
-  LogCapture(EventLoop& loop, LogMover& mover, LogFile& file, std::string name, LogPipes pipes);
+  // `own_lines`: the path of its own file.
+  LogCapture(EventLoop& loop, LogMover& mover, LogFile& file, std::string name, LogPipes pipes,
+             std::string own_lines);
+  ~LogCapture() { file_.leave(writer_); }
+  LogCapture(const LogCapture&) = delete;
+  LogCapture& operator=(const LogCapture&) = delete;
 
   const LogPipe& out() const { return streams_[0].pipe; }
   const LogPipe& err() const { return streams_[1].pipe; }
 
   // A process begins: the last lines are its own from here on. `since`: of a process that was
   // adopted, whose lines are in the log already.
-  void beginRun() { last_lines_.clear(); }
+  void beginRun();
   void resumeRun(WallTime since);
   // Reads what is in the pipes now, an unfinished last line included.
   void drain();
@@ -78,6 +85,8 @@ class LogCapture {
   LogMover::Batch& stamp(char stream, std::string_view bytes, bool to_the_end);
   void moveBatch(Stream& stream, const LogMover::Batch& batch);
   void keepLast(std::string_view stamped);
+  void keepOwnLines();
+  std::optional<WallTime> recallOwnLines(WallTime since);
 
   EventLoop& loop_;
   LogMover& mover_;
@@ -85,6 +94,9 @@ class LogCapture {
   const std::string name_;
   Stream streams_[2];
   std::deque<std::string> last_lines_;
+  const std::string own_lines_;
+  bool were_shared_ = false;  // the log, when own_lines_ was written
+  uint64_t writer_ = 0;
   // Outlived by callbacks that are posted to the loop.
   std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
 };

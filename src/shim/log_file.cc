@@ -259,6 +259,13 @@ void LogFile::close() {
   for (const auto& [id, on_append] : std::map(subscribers_)) on_append();
 }
 
+uint64_t LogFile::join(std::function<void()> on_company) {
+  const auto others = writers_;
+  writers_[next_writer_] = std::move(on_company);
+  for (const auto& [id, tell] : others) tell();
+  return next_writer_++;
+}
+
 uint64_t LogFile::subscribe(std::function<void()> on_append) {
   subscribers_[next_subscriber_] = std::move(on_append);
   return next_subscriber_++;

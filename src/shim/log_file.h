@@ -56,6 +56,11 @@ class LogFile {
   void close();
   bool closed() const { return closed_; }
 
+  // One more writes here, which each of the others is told.
+  uint64_t join(std::function<void()> on_company);
+  void leave(uint64_t writer) { writers_.erase(writer); }
+  bool isShared() const { return writers_.size() > 1; }
+
   uint64_t subscribe(std::function<void()> on_append);
   void unsubscribe(uint64_t id) { subscribers_.erase(id); }
 
@@ -111,6 +116,8 @@ class LogFile {
   bool closed_ = false;
   uint64_t next_subscriber_ = 1;
   std::map<uint64_t, std::function<void()>> subscribers_;
+  uint64_t next_writer_ = 1;
+  std::map<uint64_t, std::function<void()>> writers_;
 };
 
 }  // namespace cctl::shim

@@ -302,6 +302,7 @@ void ServiceProcess::answerStart() {
   reply.generation = spec_.generation;
   reply.pid = pid_;
   reply.took = std::chrono::duration_cast<Millis>(host_.loop.now() - ordered_at_);
+  reply.not_limited = not_limited_;
   if (state_ != State::kReady) {
     reply.problem = problem_;
     reply.health_answer = health_answer_;
@@ -390,6 +391,7 @@ void ServiceProcess::onChecked() {
   if (!port_taken_.empty())
     return refuse(fmt::format("port {} ({}) is held by another process",
                               spec_.ports.at(port_taken_.front()), port_taken_.front()));
+  crowded_out_ = false;
   if (auto begun = begin(); !begun) refuse(begun.error().message);
 }
 
@@ -538,7 +540,6 @@ std::vector<int> ServiceProcess::remains() const {
 
 Result<Limits> ServiceProcess::spawnWithPipes(SpawnRequest& request) {
   CCTL_CHECK(openCapture());
-  capture_->beginRun();
   request.out_fd = capture_->out().write.get();
   request.err_fd = capture_->err().write.get();
   // /dev/stdout and /dev/stderr are opened anew, as files of whoever has them (proc(5)).
@@ -546,6 +547,7 @@ Result<Limits> ServiceProcess::spawnWithPipes(SpawnRequest& request) {
     for (const int fd : {request.out_fd, request.err_fd})
       [[maybe_unused]] const int given = ::fchown(fd, request.user->uid, static_cast<gid_t>(-1));
   started_ = host_.loop.clock().wall();
+  capture_->beginRun();
   request.hurry = true;
   PidSlot* slot = host_.survivors.slot(name_);
   CCTL_TRY(Spawned child, spawn(request, slot ? &slot->pid : nullptr));
@@ -577,7 +579,10 @@ Result<void> ServiceProcess::openCapture() {
 }
 
 void ServiceProcess::makeCapture(LogPipes pipes) {
-  capture_ = std::make_unique<LogCapture>(host_.loop, host_.mover, log_, name_, std::move(pipes));
+  capture_ =
+      std::make_unique<LogCapture>(host_.loop, host_.mover, log_, name_, std::move(pipes),
+                                   paths::lastLinesFile(host_.root, spec_.service, spec_.index,
+                                                        static_cast<uint64_t>(spec_.generation)));
 }
 
 void ServiceProcess::endLines() {
@@ -1008,10 +1013,18 @@ void ServiceProcess::forgetCrashes() {
   memory().restarts = 0;
 }
 
-std::optional<Millis> ServiceProcess::nextDelay() {
-  const auto delay = backoff_.next(host_.loop.now());
+std::optional<Millis> ServiceProcess::nextDelay(bool crowded_out) {
+  const auto delay =
+      crowded_out ? std::optional(backoff_.pause()) : backoff_.next(host_.loop.now());
   memory().backoff = backoff_.memory();
   return delay;
+}
+
+// How it ended was told by then, and that it was altered; why else it could not be begun was not.
+void ServiceProcess::tellRestart(Millis delay) {
+  const bool is_told = exited_ || problem_ == altered_;
+  record(EventKind::kBackoff,
+         fmt::format("{}restart in {}", is_told ? "" : problem_ + "; ", humanDuration(delay)));
 }
 
 // Its process ended, or could not be begun, and nobody had asked for that.
@@ -1031,9 +1044,7 @@ void ServiceProcess::died() {
       enter(State::kStopped);
     else
       failFor(problem_);
-  } else if (const auto delay =
-                 is_crowded_out ? std::optional(spec_.restart.backoff_max) : nextDelay();
-             !delay) {
+  } else if (const auto delay = nextDelay(is_crowded_out); !delay) {
     crash_loop_ = true;
     failFor(fmt::format("crash loop: more than {} restarts in {}; last: {}",
                         spec_.restart.limit_count, formatDuration(spec_.restart.limit_window),
@@ -1043,11 +1054,10 @@ void ServiceProcess::died() {
     if (!is_crowded_out) ++memory().restarts;
     enter(State::kBackoff);
     if (delay->count() > 0) {
-      // How it ended was told by then, and that it was altered; why else it could not be begun was
-      // not.
-      const bool is_told = exited_ || problem_ == altered_;
-      record(EventKind::kBackoff,
-             fmt::format("{}restart in {}", is_told ? "" : problem_ + "; ", humanDuration(*delay)));
+      if (!is_crowded_out)
+        tellRestart(*delay);
+      else if (!std::exchange(crowded_out_, true))
+        record(EventKind::kBackoff, problem_ + "; tried again until it is free");
       timer_ = host_.loop.after(*delay, [this] { on(ProcessEvent::kTimer); });
     }
     answerStart();

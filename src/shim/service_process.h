@@ -129,7 +129,8 @@ class ServiceProcess {
   void takeCore(protocol::ExitReport& report) const;
   void countLife();
   void forgetCrashes();
-  std::optional<Millis> nextDelay();
+  std::optional<Millis> nextDelay(bool crowded_out);
+  void tellRestart(Millis delay);
   void died();
   void failFor(std::string why);
   void stopped();
@@ -199,6 +200,7 @@ class ServiceProcess {
   std::vector<std::string> not_limited_;
   uint64_t killed_for_memory_ = 0;  // of its control group, when the run began
   std::vector<std::string> port_taken_;
+  bool crowded_out_ = false;  // others had its port when it was tried last
   std::optional<protocol::ExitReport> last_exit_;
   bool exited_ = false;  // since the last launch: last_exit_ tells of it
   // Outlived by callbacks that are posted to the loop.

@@ -45,6 +45,7 @@ Needed whatIsNeeded(Host& host, const std::string& service) {
   Needed needed;
   for (const InstanceRecord& record : host.state.data().instances) {
     if (record.ref.service != service) continue;
+    collectCoresOfWorkers(host, record);
     for (const GenerationRecord& generation : record.generations) {
       const auto spec = readGeneration(host.root, record.ref, generation.generation);
       if (!spec) continue;

@@ -242,7 +242,7 @@ class HostsTest(unittest.TestCase):
         self.assertIn(held, c.run("start", "web", check=2).stdout)
         events = lambda: [json.loads(line) for line in c.run("-o", "jsonl", "events").stdout.splitlines()]
         backoff = [one for one in events() if one["kind"] == "backoff"]
-        self.assertRegex(backoff[0]["text"], "^" + re.escape(held) + "; restart in ")
+        self.assertRegex(backoff[0]["text"], "^" + re.escape(held) + "; tried again until it is free$")
         # Taken after the deploy had seen that it was free.
         _, done = c.run_faulty(1, "exec", "deploy", "late", "1", name="start",
                                command=c.testbed_command("exec", 1, c.listen(8124)))

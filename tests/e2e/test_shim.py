@@ -1596,6 +1596,28 @@ class Survival(ShimTest):
             return wake_ups(shim) == before
         wait_until(sleeps, 60, "an idle shim that sleeps")
 
+    def test_a_crash_report_has_the_words_of_its_own_run_only(self):
+        chatty = b"#!/bin/sh\nwhile true; do echo old; sleep 0.01; done\n"
+        quiet = b"#!/bin/sh\necho new\nexec sleep 1000\n"
+        old, _ = self.deploy(self.client, {"bin/w": (chatty, True)}, ["bin/w"], version="1.0")
+        _, new = self.deploy(self.client, {"bin/w": (quiet, True)}, ["bin/w"], version="2.0")
+        wait_until(lambda: " O new" in read(self.log_path()))
+
+        def next_supervisor():
+            os.kill(self.info()["pid"], signal.SIGKILL)
+            wait_until(self.answers)
+            return self.connect()
+
+        next_supervisor().ask("stop", instance={"service": "svc", "index": 0}, generation=old["generation"], hold=False,
+                              caller=CALLER)
+        next_supervisor()
+        self.kill_pair()
+        self.shim("start", "--root", self.root)
+        client = self.connect()
+        os.kill(new["pid"], signal.SIGSEGV)
+        told = wait_until(lambda: [e for e in self.events(client, "exit") if e["exit"]["pid"] == new["pid"]])
+        self.assertEqual(told[0]["exit"]["last_lines"], ["new"])
+
     def test_a_killed_supervisor_is_back_at_once(self):
         self.deploy(self.client, {"bin/w": (WAITER, True)}, ["bin/w"])
         before = self.info()

@@ -91,6 +91,18 @@ TEST_CASE("backoff: its waits do not keep a crash loop below the limit") {
   CHECK_FALSE(backoff.next(clock.steady()));
 }
 
+TEST_CASE("backoff: waits for a port grow like others, and count towards no limit") {
+  ManualClock clock;
+  Backoff backoff(policy(2), 1);
+  backoff.wasReadyFor(Backoff::kStable);
+  REQUIRE(backoff.next(clock.steady()) == Millis(0));
+  CHECK(backoff.pause() <= Millis(120));
+  for (int i = 0; i < 9; ++i) backoff.pause();
+  CHECK(backoff.pause() >= Millis(2'400));
+  CHECK(backoff.next(clock.steady()));
+  CHECK_FALSE(backoff.next(clock.steady()));
+}
+
 TEST_CASE("backoff: the next supervisor counts on from where the last one was") {
   ManualClock clock;
   Backoff first(policy(5), 1);

@@ -213,6 +213,7 @@ struct Logging {
     return {std::move(*LogPipe::of(copy(out.read), copy(out.write), copy(out.begun))),
             std::move(*LogPipe::of(copy(err.read), copy(err.write), copy(err.begun)))};
   }
+  std::string ownLines(int generation) { return dir.path() + "/own" + std::to_string(generation); }
   void say(const std::string& text) {
     REQUIRE(::write(out.write.get(), text.data(), text.size()) ==
             static_cast<ssize_t>(text.size()));
@@ -242,14 +243,14 @@ TEST_CASE("log capture: whole lines, an unfinished one is kept until it ends") {
   auto survivors = Survivors::open(copy(l.memory));
   auto mover = LogMover::open(copy(l.stage), *survivors);
   {
-    LogCapture capture(l.loop, *mover, l.file, "svc/0/1", l.pipes());
+    LogCapture capture(l.loop, *mover, l.file, "svc/0/1", l.pipes(), l.ownLines(1));
     l.say("one\ntwo\nthr");
     l.loop.turn(Millis(0));
     CHECK(withoutStamps(l.logged()) == "one\ntwo\n");
     CHECK(capture.lastLines() == std::vector<std::string>{"one", "two"});
   }
   // The supervisor is gone in between; the beginning of the line is not.
-  LogCapture capture(l.loop, *mover, l.file, "svc/0/1", l.pipes());
+  LogCapture capture(l.loop, *mover, l.file, "svc/0/1", l.pipes(), l.ownLines(1));
   l.say("ee\n");
   l.loop.turn(Millis(0));
   CHECK(withoutStamps(l.logged()) == "one\ntwo\nthree\n");
@@ -272,7 +273,7 @@ TEST_CASE("log capture: the beginning of a line outlives the supervisor behind a
     fds.load();
     auto pipes = LogPipes::recover(fds, "log");
     REQUIRE(pipes);
-    LogCapture capture(l.loop, *mover, l.file, "svc/0/1", std::move(*pipes));
+    LogCapture capture(l.loop, *mover, l.file, "svc/0/1", std::move(*pipes), l.ownLines(1));
     l.say(text);
     l.loop.turn(Millis(0));
   }
@@ -286,7 +287,7 @@ TEST_CASE("log capture: a service never waits for its own log") {
   l.file.setLimits({100u << 20, 3});
   auto survivors = Survivors::open(copy(l.memory));
   auto mover = LogMover::open(copy(l.stage), *survivors);
-  LogCapture capture(l.loop, *mover, l.file, "svc/0/1", l.pipes());
+  LogCapture capture(l.loop, *mover, l.file, "svc/0/1", l.pipes(), l.ownLines(1));
   int writes = 0;
   SUBCASE("that is large, behind the beginning of a line") { writes = 1; }
   SUBCASE("that is larger than the pipe by far") { writes = 3; }
@@ -313,7 +314,7 @@ TEST_CASE("log capture: the beginning of a line is written as it is when nobody 
   Logging l;
   auto survivors = Survivors::open(copy(l.memory));
   auto mover = LogMover::open(copy(l.stage), *survivors);
-  LogCapture capture(l.loop, *mover, l.file, "svc/0/1", l.pipes());
+  LogCapture capture(l.loop, *mover, l.file, "svc/0/1", l.pipes(), l.ownLines(1));
   l.say("prompt: ");
   l.loop.turn(Millis(0));
   CHECK(l.logged().empty());
@@ -329,7 +330,7 @@ TEST_CASE("log capture: much that is left at the end of a run is drained in whol
   l.file.setLimits({10u << 20, 3});
   auto survivors = Survivors::open(copy(l.memory));
   auto mover = LogMover::open(copy(l.stage), *survivors);
-  LogCapture capture(l.loop, *mover, l.file, "svc/0/1", l.pipes());
+  LogCapture capture(l.loop, *mover, l.file, "svc/0/1", l.pipes(), l.ownLines(1));
   std::string expected;
   for (int i = 0; expected.size() < 200'000; ++i) expected += "line " + std::to_string(i) + "\n";
   l.say(expected + "unfinished");
@@ -337,12 +338,66 @@ TEST_CASE("log capture: much that is left at the end of a run is drained in whol
   CHECK(withoutStamps(l.logged()) == expected + "unfinished\n");
 }
 
+// Found by a user: a crash report had the last words of the version before.
+TEST_CASE("log capture: the next supervisor knows a run's own lines where two write into one log") {
+  using Lines = std::vector<std::string>;
+  Logging l;
+  l.file.setLimits({1u << 20, 3});
+  auto survivors = Survivors::open(copy(l.memory));
+  auto mover = LogMover::open(copy(l.stage), *survivors);
+  const WallTime begin = l.clock.wall();
+  LogPipes old{std::move(*LogPipe::make()), std::move(*LogPipe::make())};
+  const int old_output = old.out.write.get();
+  const auto sayOld = [&](const std::string& text) {
+    REQUIRE(::write(old_output, text.data(), text.size()) == static_cast<ssize_t>(text.size()));
+    l.loop.turn(Millis(0));
+    l.clock.advance(Millis(5));
+  };
+  const auto sayNew = [&](const std::string& text) {
+    l.say(text);
+    l.loop.turn(Millis(0));
+    l.clock.advance(Millis(5));
+  };
+  auto before = std::make_unique<LogCapture>(l.loop, *mover, l.file, "svc/0/1", std::move(old),
+                                             l.ownLines(1));
+  before->beginRun();
+  sayOld("old\n");
+  auto capture =
+      std::make_unique<LogCapture>(l.loop, *mover, l.file, "svc/0/2", l.pipes(), l.ownLines(2));
+  const auto nextSupervisor = [&] {
+    capture.reset();
+    capture =
+        std::make_unique<LogCapture>(l.loop, *mover, l.file, "svc/0/2", l.pipes(), l.ownLines(2));
+    capture->resumeRun(begin);
+    return capture->lastLines();
+  };
+  capture->beginRun();
+  sayOld("old beside it\n");
+  CHECK(nextSupervisor() == Lines{});
+  sayNew("new\n");
+  sayOld("last of the old\n");
+  CHECK(nextSupervisor() == Lines{"new"});
+  before.reset();
+  CHECK(nextSupervisor() == Lines{"new"});
+  sayNew("alone\n");
+  sayNew("more\n");
+  CHECK(nextSupervisor() == Lines{"new", "alone", "more"});
+  capture->beginRun();
+  const WallTime again = l.clock.wall();
+  sayNew("of the next run\n");
+  capture.reset();
+  capture =
+      std::make_unique<LogCapture>(l.loop, *mover, l.file, "svc/0/2", l.pipes(), l.ownLines(2));
+  capture->resumeRun(again);
+  CHECK(capture->lastLines() == Lines{"of the next run"});
+}
+
 TEST_CASE("log capture: long lines are cut, much output is rotated and nothing is lost") {
   Logging l;
   l.file.setLimits({10'000, 1000});
   auto survivors = Survivors::open(copy(l.memory));
   auto mover = LogMover::open(copy(l.stage), *survivors);
-  LogCapture capture(l.loop, *mover, l.file, "svc/0/1", l.pipes());
+  LogCapture capture(l.loop, *mover, l.file, "svc/0/1", l.pipes(), l.ownLines(1));
   std::string expected;
   for (int i = 0; i < 5000; ++i) expected += "line " + std::to_string(i) + "\n";
   l.say(expected);
@@ -368,7 +423,7 @@ TEST_CASE("log capture: a move that was cut off is done again, once") {
       l.say("zero\n");
       {
         auto mover = LogMover::open(copy(l.stage), *survivors);
-        LogCapture capture(l.loop, *mover, l.file, "svc/0/1", l.pipes());
+        LogCapture capture(l.loop, *mover, l.file, "svc/0/1", l.pipes(), l.ownLines(1));
         capture.drain();
         l.say("o");
         l.loop.turn(Millis(0));  // kept beside the pipe
@@ -388,7 +443,7 @@ TEST_CASE("log capture: a move that was cut off is done again, once") {
       auto mover = LogMover::open(copy(l.stage), *survivors);
       REQUIRE(mover->unfinished());
       CHECK(mover->unfinished()->name == "svc/0/1");
-      LogCapture capture(l.loop, *mover, l.file, "svc/0/1", l.pipes());
+      LogCapture capture(l.loop, *mover, l.file, "svc/0/1", l.pipes(), l.ownLines(1));
       capture.finishMove(*mover->unfinished());
       CHECK_FALSE(mover->unfinished());
       l.say("four\n");
@@ -403,7 +458,7 @@ TEST_CASE(
   Logging l;
   auto survivors = Survivors::open(copy(l.memory));
   auto mover = LogMover::open(copy(l.stage), *survivors);
-  LogCapture capture(l.loop, *mover, l.file, "svc/0/1", l.pipes());
+  LogCapture capture(l.loop, *mover, l.file, "svc/0/1", l.pipes(), l.ownLines(1));
   l.say("of an earlier run\n");
   capture.drain();
   l.clock.advance(Millis(1000));
