@@ -106,7 +106,11 @@ bool Fleet::isEnough(const Slot& slot, Need need) const {
 void Fleet::raise(std::unique_lock<std::mutex>& lock, const HostName& host, Need need) {
   Slot& slot = slots_[host];
   changed_.wait(lock, [&] { return slot.done; });
-  const bool enough = isEnough(slot, need);
+  // One that gave no answer a moment ago is not waited for again.
+  const bool is_away =
+      slot.error && !slot.connection->link && slot.begun &&
+      std::chrono::steady_clock::now() < *slot.begun + slot.connection->took + kRestOfLost;
+  const bool enough = is_away || isEnough(slot, need);
   slot.need = need;
   if (enough || (slot.error && slot.error->code == Code::kCancelled)) return;
   slot.done = slot.late_told = false;
@@ -237,22 +241,11 @@ Result<void> Fleet::mend(const Host& host, HostConnection& connection, const Can
   return {};
 }
 
-// In a JSON line of `clusterctl-shim`.
-static bool says(const std::optional<std::string>& line, const char* key, bool value) {
-  const auto json = line ? parseJson(*line) : Result<Json>(Json());
-  return json && json->is_object() && json->value(key, Json()) == value;
-}
-
-// One that was placed before, and does not run.
-static bool isAsleep(const ssh::HostProbe& probe) {
-  return says(probe.shim_info, "running", false);
-}
-
 // One that runs and does not answer is no new one.
 Result<void> Fleet::standIn(const Host& host, HostConnection& connection, const Error& none) {
   CCTL_TRY(const ssh::HostProbe probe,
            ssh::probeHost(*connection.link, inventory_.root, Deadline::in(kHelloTimeout), cancel_));
-  connection.asleep = isAsleep(probe);
+  connection.asleep = probe.asleep;
   if (probe.shim_info && !connection.asleep) return fail(none);
   const bool root = probe.uid == 0 || targetOf(host).become == ssh::Become::kSudo;
   connection.root = probe.root;
@@ -386,11 +379,11 @@ Result<void> Fleet::place(const Host& host, HostConnection& connection) {
   connection.root = result.probe.root;
   connection.placed = result.placed && connection.mended.empty();
   if (!connection.placed) return {};
-  if (!isAsleep(result.probe))
+  if (result.started)
+    events_.step(host.name.str(), "its shim did not run, and was started");
+  else if (!result.probe.asleep)  // else another was faster
     events_.step(host.name.str(),
                  fmt::format("shim {} placed in {}", options_.shim.version, result.probe.root));
-  else if (!says(result.outcome, "unchanged", true))  // else another was faster
-    events_.step(host.name.str(), "its shim did not run, and was started");
   return {};
 }
 

@@ -132,29 +132,11 @@ std::string serverAddress(const std::string& connection) {
   return connection.substr(at, connection.find(' ', at) - at);
 }
 
-Result<HostProbe> parseProbe(const HostLink& link, const std::string& text) {
-  auto facts = parseFacts(text);
-  HostProbe probe;
-  probe.machine = facts["machine"];
-  probe.kernel = facts["kernel"];
-  probe.root = facts["root"];
-  probe.user = facts["user"];
-  probe.home = facts["home"];
-  probe.uid = std::strtoul(facts["uid"].c_str(), nullptr, 10);
-  probe.server_address = serverAddress(facts["connection"]);
-  probe.systemd = facts.contains("systemd");
-  if (!facts["info"].empty()) probe.shim_info = facts["info"];
-  if (probe.machine.empty() || facts["uid"].empty() || !probe.root.starts_with('/')) {
-    return fail(Code::kFailed, "{}: `uname`, `id` or $HOME give nothing there: {}", hostName(link),
-                lastLines(text));
-  }
-  return probe;
-}
-
 // What the shim on the host says of itself.
 struct Installed {
   std::string version, digest;
   bool running = false;
+  bool unchanged = false;             // `install` found all as it wants it
   std::string link_problem;           // why it could not be started again
   std::set<unsigned long> operators;  // uids that it lets in beside root
 };
@@ -171,12 +153,36 @@ Installed parseInstalled(const std::optional<std::string>& info) {
   installed.version = text("version");
   installed.digest = text("digest");
   installed.link_problem = text("link_problem");
-  const auto running = json->find("running");
+  const auto flag = [&](const char* key) {
+    const auto it = json->find(key);
+    return it != json->end() && it->is_boolean() && it->get<bool>();
+  };
   if (const auto uids = json->find("operators"); uids != json->end() && uids->is_array())
     for (const auto& uid : *uids)
       if (uid.is_number_unsigned()) installed.operators.insert(uid.get<unsigned long>());
-  installed.running = running != json->end() && running->is_boolean() && running->get<bool>();
+  installed.running = flag("running");
+  installed.unchanged = flag("unchanged");
   return installed;
+}
+
+Result<HostProbe> parseProbe(const HostLink& link, const std::string& text) {
+  auto facts = parseFacts(text);
+  HostProbe probe;
+  probe.machine = facts["machine"];
+  probe.kernel = facts["kernel"];
+  probe.root = facts["root"];
+  probe.user = facts["user"];
+  probe.home = facts["home"];
+  probe.uid = std::strtoul(facts["uid"].c_str(), nullptr, 10);
+  probe.server_address = serverAddress(facts["connection"]);
+  probe.systemd = facts.contains("systemd");
+  if (!facts["info"].empty()) probe.shim_info = facts["info"];
+  probe.asleep = probe.shim_info && !parseInstalled(probe.shim_info).running;
+  if (probe.machine.empty() || facts["uid"].empty() || !probe.root.starts_with('/')) {
+    return fail(Code::kFailed, "{}: `uname`, `id` or $HOME give nothing there: {}", hostName(link),
+                lastLines(text));
+  }
+  return probe;
 }
 
 std::vector<unsigned long> versionNumbers(const std::string& version) {
@@ -337,7 +343,9 @@ Result<BootstrapResult> bootstrap(HostLink& link, const BootstrapRequest& reques
   }
   const auto placeIt = [&](const BootstrapRequest& what) -> Result<void> {
     CCTL_TRY(result.outcome, place(link, result.probe, what, deadline, cancel));
-    result.placed = parseInstalled(result.outcome).digest == request.shim_sha256;
+    const Installed now = parseInstalled(result.outcome);
+    result.placed = now.digest == request.shim_sha256;
+    result.started = result.placed && result.probe.asleep && !now.unchanged;
     return {};
   };
   // One that is there and does not run is not sent again: the disk may have no room for it.

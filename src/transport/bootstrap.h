@@ -25,6 +25,7 @@ struct HostProbe {
   // The JSON line that `clusterctl-shim info` prints; nullopt when there is no shim in ROOT. Bytes
   // from the host: parse with parseJson.
   std::optional<std::string> shim_info;
+  bool asleep = false;  // that shim does not run
 };
 
 // Changes nothing on the host. Copes with login shells other than sh and with start-up files that
@@ -46,9 +47,10 @@ struct BootstrapRequest {
 };
 
 struct BootstrapResult {
-  HostProbe probe;      // as it was before
-  bool placed = false;  // false: the same or a newer shim was running already
-  std::string outcome;  // the JSON line of `clusterctl-shim install`; empty: it was not run
+  HostProbe probe;       // as it was before
+  bool placed = false;   // false: the same or a newer shim was running already
+  bool started = false;  // it was there and did not run, and this started it
+  std::string outcome;   // the JSON line of `clusterctl-shim install`; empty: it was not run
 };
 
 // Puts the shim in ROOT/shim/bin, checked, under its digest's name, and runs its `install`, which
