@@ -159,6 +159,7 @@ Json drainJson(const ops::DrainRequest& request, const ops::DrainOutcome& outcom
           {"host", request.host.str()},
           {"dry_run", request.dry_run},
           {"drained", outcome.marked},
+          {"draining", outcome.marked && outcome.moved.error},
           {"services", movesJson(outcome.moved)},
           {"stuck", stuck},
           {"stopped", idsJson(outcome.stopped)},

@@ -144,7 +144,7 @@ Result<int> runPlan(Context& context, const PlanOptions& options) {
   context.onlyLook();
   CCTL_TRY(ops::Operation * operation, context.operation());
   CCTL_TRY(const ops::ClusterPlan plan, ops::planCluster(*operation, request));
-  if (const auto fits = ops::checkDependencies(*operation, plan); !fits)
+  if (const auto fits = ops::checkPlan(*operation, plan); !fits)
     context.progress().warning("", "'clusterctl apply' would refuse this: " + fits.error().message);
   const bool dry_run = context.globals().dry_run;
   if (!options.out.empty() && !dry_run) {

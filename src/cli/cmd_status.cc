@@ -271,6 +271,7 @@ Json statusJson(Context& context, const StatusView& view, const std::optional<Ta
     json["host"] = host.str(), json["reachable"] = report.has_value();
     const auto mark = view.wanted.marks.find(host);
     json["drained"] = mark != view.wanted.marks.end() && mark->second.drained;
+    json["draining"] = mark != view.wanted.marks.end() && mark->second.draining;
     hosts.push_back(json);
   }
   for (const auto& [service, desired] : view.wanted.desired)

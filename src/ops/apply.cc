@@ -12,6 +12,7 @@
 #include "ops/probe.h"
 #include "ops/release_source.h"
 #include "ops/retire.h"
+#include "release/release_store.h"
 
 namespace cctl::ops {
 namespace {
@@ -127,7 +128,8 @@ Result<void> removeUnderLock(Operation& operation, const ApplyRequest& request,
   input.inventory = &operation.inventory();
   input.manifest = &manifest;
   input.version = now.version;
-  input.most_unreachable = input.unreachable_before = now.skipped.size();
+  input.skipped = now.skipped;
+  input.most_unreachable = now.skipped.size();
   Rollout rollout(operation, std::move(input), change.lease(now.service));
   auto done = rollout.run(now.plan);
   outcome.plan = now.plan;
@@ -156,6 +158,14 @@ Result<DeployOutcome> removeGone(Operation& operation, const ApplyRequest& reque
 }
 
 // ---- services of the inventory -----------------------------------------------------------------
+
+bool isPlacedSo(const Placement& placement, const Desired& desired) {
+  return placement.size() == desired.placement.size() &&
+         std::all_of(placement.begin(), placement.end(), [&](const Placed& one) {
+           const auto known = desired.placement.find(one.instance.index);
+           return known != desired.placement.end() && known->second == one.host.str();
+         });
+}
 
 Result<void> planPresent(Operation& operation, const ApplyRequest& request, ServicePlan& plan) {
   CCTL_TRY(const Desired desired, readDesired(operation.registers, plan.service));
@@ -189,9 +199,12 @@ Result<void> planPresent(Operation& operation, const ApplyRequest& request, Serv
   plan.dependants = std::move(outcome.dependants);
   plan.skipped = std::move(outcome.skipped);
   const Manifest& manifest = *plan.planned.manifest;
+  // What runs may be right, and the registry not know it: an instance was left running on a host
+  // that was away, and belongs there again.
   plan.edited = plan.plan.empty() && plan.skipped.empty() && plan.unfinished.empty() &&
                 !desired.spec_digest.empty() &&
-                specDigest(operation.inventory(), manifest, plan.version) != desired.spec_digest;
+                (specDigest(operation.inventory(), manifest, plan.version) != desired.spec_digest ||
+                 !isPlacedSo(plan.planned.placement, desired));
   for (const ServiceName& needed : manifest.depends_on) {
     CCTL_TRY(const ServiceEndpoints known, readEndpoints(operation.registers, needed));
     plan.needs[needed] = known.revision;
@@ -341,8 +354,8 @@ Result<DeployOutcome> applyOne(Operation& operation, const ApplyRequest& request
   return deploy(operation, deploy_request, releases.at(plan.service));
 }
 
-}  // namespace
-
+// What it needs may have been renamed: its configs would come without addresses, and what it uses
+// until now would be taken away.
 Result<void> checkDependencies(Operation& operation, const ClusterPlan& approved) {
   const bool takes_away = std::any_of(approved.services.begin(), approved.services.end(),
                                       [](const ServicePlan& plan) { return plan.gone; });
@@ -356,6 +369,19 @@ Result<void> checkDependencies(Operation& operation, const ClusterPlan& approved
                     "clusterctl deploy {} VERSION",
                     plan.service, needed, needed);
     }
+  }
+  return {};
+}
+
+}  // namespace
+
+Result<void> checkPlan(Operation& operation, const ClusterPlan& plan) {
+  CCTL_CHECK(checkDependencies(operation, plan));
+  const release::ReleaseStore store(operation.inventory().releases);
+  for (const ServicePlan& one : plan.services) {
+    if (one.gone || one.version.empty() || isPassedOver(one)) continue;
+    if (const auto release = store.load(one.service, one.version))
+      CCTL_CHECK(checkProgram(*one.planned.manifest, *release));
   }
   return {};
 }

@@ -77,9 +77,10 @@ struct ApplyOutcome {
   Millis took{0};
 };
 
-// kBadInput when a service needs one that is not deployed. What it needs may have been renamed: its
-// configs would come without addresses, and what it uses until now would be taken away.
-[[nodiscard]] Result<void> checkDependencies(Operation& operation, const ClusterPlan& approved);
+// For plans, which fetch nothing: kBadInput when a service needs one that is not deployed, or its
+// `run` names no program of the release, where that is in the local store. applyPlan() would refuse
+// to begin.
+[[nodiscard]] Result<void> checkPlan(Operation& operation, const ClusterPlan& plan);
 
 // For dry runs: why applyPlan() would refuse to begin. A lock that is held (kLocked), a release
 // that cannot be had, is not signed off, or does not fit its hosts.

@@ -712,6 +712,11 @@ class Refresher {
     return drainConnections(operation_, items, manifest_.upgrade.drain, nullptr);
   }
 
+  static std::string lastWords(const protocol::StartReply& reply) {
+    if (!reply.exit || reply.exit->last_lines.empty()) return "";
+    return fmt::format("; it said: {}", reply.exit->last_lines.back());
+  }
+
   // Files and restart in one request: between two it would run with what its files no longer say.
   Result<void> startAgain(const Stale& one, const protocol::Caller& caller) {
     const protocol::RestartRequest request{operation_.ref(one.id), caller,
@@ -720,7 +725,8 @@ class Refresher {
              orderAt<protocol::StartReply>(operation_.fleet, one.host->name, request));
     isBehindNoMore(one.id);
     if (reply.state != protocol::InstanceState::kReady)
-      return fail(Code::kFailed, "{}: not ready after its restart: {}", one.id, reply.problem);
+      return fail(Code::kFailed, "{}: not ready after its restart: {}{}", one.id, reply.problem,
+                  lastWords(reply));
     operation_.events.step(one.id.text(), fmt::format("restarted with the {}", endpointsText()));
     return {};
   }

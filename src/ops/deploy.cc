@@ -363,8 +363,20 @@ class Deploy {
     return foresee();
   }
 
+  // Plans only tell.
+  Result<void> foreseeReaders() {
+    const auto misled = checkReaders(operation_, rolloutInput(), outcome_.plan);
+    if (!misled && !release_.isDigestOnly()) return fail(misled.error());
+    if (!misled)
+      operation_.events.warning("",
+                                "'clusterctl apply' would refuse this: " + misled.error().message);
+    else
+      for (const auto& [host, why] : *misled) operation_.events.warning(host.str(), why);
+    return {};
+  }
+
   Result<void> foresee() {
-    foreseeViews(operation_, request_.service, outcome_.plan);
+    CCTL_CHECK(foreseeReaders());
     CCTL_TRY(const ServiceEndpoints now, readEndpoints(operation_.registers, request_.service));
     Plan plan = outcome_.plan;
     PublishStep kept;
@@ -409,6 +421,11 @@ class Deploy {
     operation_.reached("fix digest");
     CCTL_CHECK(fixReleaseDigest(operation_.registers, request_.service, request_.version,
                                 release_.info.digest));
+    // Under the lock it is looked at again. What is refused before leaves nothing in the history.
+    if (!request_.skip_unreachable && !viewsOutOfReach(operation_, request_.service).empty()) {
+      CCTL_CHECK(makePlan());
+      CCTL_CHECK(checkReaders(operation_, rolloutInput(), outcome_.plan));
+    }
     CCTL_CHECK(pushOrLeaveOut());
     operation_.reached("lock");
     ChangeRequest change{
@@ -540,9 +557,10 @@ class Deploy {
     input.manifest = &manifest_;
     input.version = request_.version;
     input.release_digest = release_.info.digest;
-    input.unreachable_before = outcome_.skipped.size();
+    input.skipped = outcome_.skipped;
+    input.may_mislead = request_.skip_unreachable;
     input.budgeted = request_.moves.empty();
-    input.most_unreachable = input.budgeted ? mostUnreachable() : input.unreachable_before;
+    input.most_unreachable = input.budgeted ? mostUnreachable() : input.skipped.size();
     input.roll_back = request_.roll_back;
     input.goes_on = request_.moves.empty() && rolling_to_ == request_.version.str();
     return input;

@@ -87,6 +87,20 @@ Plan planOf(Action action, const RestartInput& input) {
   return plan;
 }
 
+// As `upgrade` says. There is nothing to go back to: it stops where its budgets are spent.
+RolloutInput restartLimits(const Operation& operation, const Manifest& manifest,
+                           const LifecycleRequest& request, const LifecycleOutcome& outcome) {
+  RolloutInput input;
+  input.inventory = &operation.inventory();
+  input.manifest = &manifest;
+  input.skipped = outcome.skipped;
+  input.may_mislead = request.skip_unreachable;
+  input.most_unreachable =
+      request.skip_unreachable ? kAnyNumber : static_cast<size_t>(manifest.upgrade.max_unreachable);
+  input.roll_back = false;
+  return input;
+}
+
 // One service's part of the order, under its lock.
 class ServiceAction {
  public:
@@ -169,22 +183,13 @@ class ServiceAction {
     return ids;
   }
 
-  // As `upgrade` says, by the same steps as a roll-out. There is nothing to go back to: it stops
-  // where its budgets are spent.
+  // By the same steps as a roll-out.
   Result<void> rollingRestart() {
     CCTL_TRY(const Desired desired, readDesired(operation_.registers, manifest_.service));
     CCTL_TRY(std::vector<ObservedInstance> instances, observeEach(operation_, selected_));
     const RestartInput restart =
         restartInput(operation_, manifest_, desired, std::move(instances), before_);
-    RolloutInput input;
-    input.inventory = &operation_.inventory();
-    input.manifest = &manifest_;
-    input.unreachable_before = outcome_.skipped.size();
-    input.most_unreachable = request_.skip_unreachable
-                                 ? kAnyNumber
-                                 : static_cast<size_t>(manifest_.upgrade.max_unreachable);
-    input.roll_back = false;
-    Rollout rollout(operation_, std::move(input), lease_);
+    Rollout rollout(operation_, restartLimits(operation_, manifest_, request_, outcome_), lease_);
     const Plan plan = planRestart(restart);
     CCTL_CHECK(rollout.check(plan));
     auto done = rollout.run(plan);
@@ -611,7 +616,12 @@ class Lifecycle {
     }
     const Plan plan = planOf(request_.action, restartInput(operation_, manifest, desired,
                                                            std::move(instances), now.endpoints));
-    if (request_.action == Action::kRestart) foreseeViews(operation_, service, plan);
+    if (request_.action == Action::kRestart) {
+      CCTL_TRY(
+          const auto misled,
+          checkReaders(operation_, restartLimits(operation_, manifest, request_, outcome_), plan));
+      for (const auto& [host, why] : misled) operation_.events.warning(host.str(), why);
+    }
     return foreseeDependants(operation_, service, endpointStages(plan, now.endpoints, fresh),
                              outcome_.dependants, stoppedFirst());
   }

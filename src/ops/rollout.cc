@@ -64,6 +64,16 @@ std::vector<OldGeneration> replacedBy(const Wave& wave) {
   return replaced;
 }
 
+// Empty where readers of no more hosts than may be are sent to what stops.
+std::string tooManyMisled(const RolloutInput& input, std::set<HostName> untold,
+                          const std::map<HostName, std::string>& misled) {
+  untold.insert(input.skipped.begin(), input.skipped.end());
+  for (const auto& [host, why] : misled) untold.insert(host);
+  if (misled.empty() || input.may_mislead || untold.size() <= input.most_unreachable) return "";
+  const auto& [host, why] = *misled.begin();
+  return fmt::format("{}: {}\n  {}", host, why, kMisled);
+}
+
 // Clients are to go elsewhere.
 bool sendsClientsAway(const Plan& plan) {
   return !plan.strays.empty() ||
@@ -73,12 +83,35 @@ bool sendsClientsAway(const Plan& plan) {
 
 }  // namespace
 
+std::map<HostName, std::string> viewsOutOfReach(Operation& operation, const ServiceName& service) {
+  const std::set<HostName> showing = operation.inventory().hostsWithViews(&service);
+  std::map<HostName, std::string> found;
+  for (const HostName& host : showing)
+    if (operation.deaf.contains(host)) found[host] = "could not be told the new endpoints";
+  HostErrors unreachable;
+  connectedOf(operation.fleet, {showing.begin(), showing.end()}, unreachable);
+  for (const auto& [host, error] : unreachable)
+    if (isUnreachable(error)) found[host] = withoutHost(host, error.message);
+  for (auto& [host, why] : found) why = fmt::format("it has a view of {}, and {}", service, why);
+  return found;
+}
+
+Result<std::map<HostName, std::string>> checkReaders(Operation& operation,
+                                                     const RolloutInput& input, const Plan& plan) {
+  const ServiceName& service = input.manifest->service;
+  std::map<HostName, std::string> misled;
+  if (!sendsClientsAway(plan)) return misled;
+  misled = brokenViews(operation, service, operation.cancel);
+  const Code code = misled.empty() ? Code::kUnreachable : Code::kFailed;
+  misled.merge(viewsOutOfReach(operation, service));
+  if (const auto why = tooManyMisled(input, {}, misled); !why.empty())
+    return fail(code, "{}: nothing was changed: {}", service, why);
+  return misled;
+}
+
 Result<void> Rollout::check(const Plan& plan) {
-  const ServiceName& service = input_.manifest->service;
-  if (!sendsClientsAway(plan)) return {};
-  auto able = judgeViews(brokenViews(operation_, service, operation_.cancel));
-  if (able) return {};
-  return fail(able.error().code, "{}: nothing was changed: {}", service, able.error().message);
+  CCTL_TRY(const auto misled, checkReaders(operation_, input_, plan));
+  return judgeViews(misled);
 }
 
 Result<void> Rollout::run(const Plan& plan) {
@@ -130,7 +163,9 @@ Result<void> Rollout::stopShort(const Error& cause, size_t begun_with) {
     return fail(Code::kPartial, "{}{}", cause.message, is_told ? "" : "; " + lost);
   }
   if (!interrupted && input_.before_undo) input_.before_undo(cause);
-  const bool wave_only = interrupted || !input_.roll_back;
+  // Who cannot be told may have been sent to what earlier waves brought: that stays.
+  const bool earlier_stay = readers_away_ && begun_with > 0;
+  const bool wave_only = interrupted || !input_.roll_back || earlier_stay;
   operation_.events.phase(interrupted ? "interrupted: putting back what was under way"
                           : wave_only ? "putting back what was under way"
                                       : "putting all back as it was");
@@ -142,6 +177,9 @@ Result<void> Rollout::stopShort(const Error& cause, size_t begun_with) {
     return fail(Code::kPartial, "{}\nputting back failed: {}", cause.message, why);
   }
   ended_as_before_ = interrupted && begun_with == 0;
+  if (earlier_stay && !interrupted)
+    return fail(Code::kPartial, "{}\nwhat was brought before stays, for those readers may use it",
+                cause.message);
   if (wave_only) return fail(cause);
   return fail(Code::kRolledBack, "{}", cause.message);
 }
@@ -164,12 +202,12 @@ std::optional<Error> Rollout::spentBudget() const {
                           counted(unhealthy_, "instance"), most_failures);
     return Error{Code::kFailed, text};
   }
-  if (!lost_.empty() && lost_.size() + input_.unreachable_before > input_.most_unreachable) {
+  if (!lost_.empty() && lost_.size() + input_.skipped.size() > input_.most_unreachable) {
     std::string text = first(true);
     if (text.empty()) text = fmt::format("{} cannot be reached", *lost_.begin());
     if (input_.budgeted && upgrade.max_unreachable > 0)
       text += fmt::format(" ({} out of reach, upgrade.max_unreachable is {})",
-                          counted(lost_.size() + input_.unreachable_before, "host"),
+                          counted(lost_.size() + input_.skipped.size(), "host"),
                           upgrade.max_unreachable);
     return Error{Code::kFailed, text};
   }
@@ -306,7 +344,7 @@ Result<void> Rollout::stopStrays(const std::vector<OldGeneration>& strays) {
   // instead.
   CCTL_CHECK(pushNames(operation_, {input_.manifest->service}, allHosts(operation_.inventory())));
   refreshDependants(operation_, input_.manifest->service);
-  CCTL_CHECK(checkViews(operation_.cancel));
+  CCTL_CHECK(checkViews());
   CCTL_CHECK(
       drainConnections(operation_, strays, input_.manifest->upgrade.drain, operation_.cancel));
   for (const OldGeneration& stray : strays) {
@@ -414,7 +452,23 @@ Result<void> Rollout::execute(const StartStep& step) {
   return takeStarted(std::move(attempts));
 }
 
+// Once for each limit, however many waves there are: `doctor` has every host.
+void Rollout::warnOfLimits(const std::vector<Attempt>& attempts) {
+  std::map<std::string, std::set<HostName>> hosts;
+  for (const Attempt& attempt : attempts)
+    for (const std::string& limit : attempt.not_limited)
+      if (!not_limited_.contains(limit)) hosts[limit].insert(attempt.placed.host);
+  for (const auto& [limit, names] : hosts) {
+    not_limited_.insert(limit);
+    operation_.events.warning(input_.manifest->service.str(),
+                              fmt::format("runs on {} without a limit that it asks for: {}; "
+                                          "'clusterctl doctor' looks at every host",
+                                          fmt::join(names, ", "), limit));
+  }
+}
+
 Result<void> Rollout::takeStarted(std::vector<Attempt> attempts) {
+  warnOfLimits(attempts);
   std::vector<InstanceFailure> failures;
   for (Attempt& attempt : attempts) {
     if (attempt.started) started_[attempt.placed.instance] = *attempt.started;
@@ -424,7 +478,7 @@ Result<void> Rollout::takeStarted(std::vector<Attempt> attempts) {
 }
 
 Rollout::Attempt Rollout::start(const Placed& placed, const EndpointsByService& endpoints) {
-  Attempt attempt{placed, std::nullopt, std::nullopt};
+  Attempt attempt{placed, std::nullopt, std::nullopt, {}};
   const auto failed = [&](const Error& error) {
     attempt.failure = failureOf(placed.instance, placed.host, error);
     return attempt;
@@ -438,6 +492,7 @@ Rollout::Attempt Rollout::start(const Placed& placed, const EndpointsByService& 
     if (generation.generation != 0)
       attempt.started = generation;  // also when it failed: to be undone
     if (!reply) return failed(reply.error());
+    attempt.not_limited = reply->not_limited;
     if (reply->state == protocol::InstanceState::kReady) {
       operation_.events.step(placed.instance.text(),
                              fmt::format("ready on {} in {}{}", placed.host,
@@ -532,7 +587,7 @@ bool Rollout::serves(const Placed& placed) {
 
 // Not cut short by the cancel token: between its stop and its start nothing of it would run.
 Rollout::Attempt Rollout::restart(const OldGeneration& old) {
-  Attempt attempt{{old.id, old.host}, std::nullopt, std::nullopt};
+  Attempt attempt{{old.id, old.host}, std::nullopt, std::nullopt, {}};
   const auto work = [&]() -> Result<void> {
     const protocol::InstanceRef ref = operation_.ref(old.id);
     const protocol::RestartRequest request{ref, operation_.caller(lease_.token()), std::nullopt};
@@ -705,7 +760,7 @@ std::vector<OldGeneration> Rollout::startedOf(const std::vector<InstanceId>& ite
 // The new ones lose their clients as gently as the old ones would have.
 Result<void> Rollout::undo(const PublishStep& step) {
   CCTL_CHECK(restoreEndpoints(step.items));
-  CCTL_CHECK(checkViews(nullptr));
+  CCTL_CHECK(checkViews({}, nullptr));  // those out of reach were not told of the new ones either
   return drainConnections(operation_, startedOf(step.items), input_.manifest->upgrade.drain,
                           nullptr);
 }
@@ -716,33 +771,33 @@ Result<void> Rollout::undo(const WithdrawStep& step) { return restoreEndpoints(s
 
 // What a view still sends its readers to must not stop. Its host counts as one that is out of
 // reach.
-Result<void> Rollout::checkViews(const CancelToken* cancel) {
-  const auto stale = staleViews(operation_, input_.manifest->service, cancel);
+Result<void> Rollout::checkViews(std::map<HostName, std::string> misled,
+                                 const CancelToken* cancel) {
+  misled.merge(staleViews(operation_, input_.manifest->service, cancel));
   if (cancel && cancel->cancelled()) return fail(Code::kCancelled, "interrupted");
-  return judgeViews(stale);
+  return judgeViews(misled);
+}
+
+Result<void> Rollout::checkViews() {
+  const auto away = viewsOutOfReach(operation_, input_.manifest->service);
+  auto able = checkViews(away, operation_.cancel);
+  readers_away_ = !able && !away.empty();
+  return able;
 }
 
 Result<void> Rollout::judgeViews(const std::map<HostName, std::string>& misled) {
-  std::set<HostName> untold = lost_;
-  for (const auto& [host, why] : misled) untold.insert(host);
-  if (!misled.empty() && untold.size() + input_.unreachable_before > input_.most_unreachable) {
-    const auto& [host, why] = *misled.begin();
-    operation_.aftermath->told.insert(host.str() + why);
-    return fail(Code::kFailed, "{}: {}\n  {}", host, why, kMisled);
+  if (const auto why = tooManyMisled(input_, lost_, misled); !why.empty()) {
+    const auto& [host, first] = *misled.begin();
+    operation_.aftermath->told.insert(host.str() + first);
+    return fail(Code::kFailed, "{}", why);
   }
   for (const auto& [host, why] : misled)
     if (misled_.insert(host).second) operation_.events.warning(host.str(), why);
   return {};
 }
 
-void foreseeViews(Operation& operation, const ServiceName& service, const Plan& plan) {
-  if (!sendsClientsAway(plan)) return;
-  for (const auto& [host, why] : brokenViews(operation, service, operation.cancel))
-    operation.events.warning(host.str(), fmt::format("{}\n  {}", why, kMisled));
-}
-
 Result<void> Rollout::execute(const DrainStep& step) {
-  CCTL_CHECK(checkViews(operation_.cancel));
+  CCTL_CHECK(checkViews());
   return drainConnections(operation_, step.items, step.most, operation_.cancel);
 }
 

@@ -28,8 +28,9 @@ struct RolloutInput {
   const Manifest* manifest = nullptr;
   Version version;
   std::string release_digest;
-  size_t unreachable_before = 0;  // hosts that were left out from the start
+  std::vector<HostName> skipped;  // hosts that were left out from the start
   size_t most_unreachable = 0;    // hosts that may be out of reach, those included
+  bool may_mislead = false;       // readers of views that cannot be told are none of them
   bool budgeted = true;           // false: no instance may fail, whatever `upgrade` lets pass
   // False: what has failed is put back by itself, the others of its wave are brought to their end,
   // and there it stops.
@@ -47,8 +48,8 @@ class Rollout {
   Rollout(Operation& operation, RolloutInput input, Lease& lease)
       : operation_(operation), input_(std::move(input)), lease_(lease) {}
 
-  // Before anything is changed: kFailed when readers of views could not be told of it, so that
-  // run() would have to stop half-way.
+  // Before anything is changed: kFailed, or kUnreachable, when readers of views could not be told
+  // of it, so that run() would have to stop half-way.
   [[nodiscard]] Result<void> check(const Plan& plan);
 
   // Blocks until the plan is done or put back. Instances that fail and hosts that are lost within
@@ -82,6 +83,7 @@ class Rollout {
     Placed placed;
     std::optional<NewGeneration> started;
     std::optional<InstanceFailure> failure;
+    std::vector<std::string> not_limited;  // limits that its host cannot apply, and why
   };
 
   [[nodiscard]] Result<void> runWave(const Wave& wave);
@@ -105,7 +107,9 @@ class Rollout {
   [[nodiscard]] Result<void> execute(const PublishStep& planned);
   [[nodiscard]] Result<void> execute(const WithdrawStep& step);
   [[nodiscard]] Result<void> execute(const DrainStep& step);
-  [[nodiscard]] Result<void> checkViews(const CancelToken* cancel);
+  [[nodiscard]] Result<void> checkViews();
+  [[nodiscard]] Result<void> checkViews(std::map<HostName, std::string> misled,
+                                        const CancelToken* cancel);
   [[nodiscard]] Result<void> judgeViews(const std::map<HostName, std::string>& misled);
   [[nodiscard]] Result<void> execute(const StopStep& step);
   [[nodiscard]] Result<void> execute(const ForgetStep& step);
@@ -133,6 +137,7 @@ class Rollout {
   Attempt restart(const OldGeneration& old);
   std::vector<OldGeneration> startedOf(const std::vector<InstanceId>& items) const;
   [[nodiscard]] Result<void> takeStarted(std::vector<Attempt> attempts);
+  void warnOfLimits(const std::vector<Attempt>& attempts);
   [[nodiscard]] Result<void> settleStops(const std::vector<OldGeneration>& items,
                                          const std::vector<Result<protocol::Empty>>& results);
 
@@ -178,7 +183,9 @@ class Rollout {
   std::set<InstanceId> down_;             // nothing of them that clients knew runs again
   std::set<InstanceId> published_still_;  // new ones that go on: clients may be sent to them
   std::set<HostName> lost_;
-  std::set<HostName> misled_;  // whose views were warned of
+  std::set<std::string> not_limited_;  // limits that were warned of
+  std::set<HostName> misled_;          // whose views were warned of
+  bool readers_away_ = false;          // it stopped because of views on hosts out of reach
   size_t unhealthy_ = 0;
   std::optional<Error> stopping_;  // a budget is spent and nothing is to be rolled back
   bool went_through_ = false;
@@ -187,7 +194,13 @@ class Rollout {
   std::vector<std::string> trouble_;  // what could not be put back
 };
 
-// For dry runs: warns of what check() would refuse.
-void foreseeViews(Operation& operation, const ServiceName& service, const Plan& plan);
+// By host: those that have views of the service and cannot be told, with the reason.
+std::map<HostName, std::string> viewsOutOfReach(Operation& operation, const ServiceName& service);
+
+// Before anything is changed: by host, why readers of its views will be sent to what stops. kFailed
+// or kUnreachable when those are more than may be: run() would have to stop half-way.
+[[nodiscard]] Result<std::map<HostName, std::string>> checkReaders(Operation& operation,
+                                                                   const RolloutInput& input,
+                                                                   const Plan& plan);
 
 }  // namespace cctl::ops

@@ -34,6 +34,14 @@ class ApplyTest(SharedCluster):
             self.assertEqual(self.c.get(endpoint)[1]["env"]["THREADS"], "4")
         self.assertIn("nothing to do", self.c.run("apply", "conf").stdout)
 
+    def test_a_program_that_the_release_lacks_is_told_by_plan_and_refused_by_apply(self):
+        self.deployed("lacks")
+        self.c.edit("lacks", "run: [bin/server", "run: [bin/serve")
+        why = "lacks 1.0.0 has no executable bin/serve, which `run` names"
+        self.assertIn("'clusterctl apply' would refuse this: " + why, self.c.run("plan", "lacks").stderr)
+        self.assertIn(why, self.c.run("apply", "lacks", "--yes", check=65).stderr)
+        self.c.edit("lacks", "run: [bin/serve", "run: [bin/server")  # other tests apply everything
+
     def test_scaling_touches_only_what_comes_and_goes(self):
         self.deployed("size")
         before = self.pids("size")

@@ -28,6 +28,20 @@ int main(void) {
 }
 """
 
+# As a server with workers, of which one crashes.
+WORKER_ABORTS = r"""
+#include <stdio.h>
+#include <stdlib.h>
+#include <unistd.h>
+int main(void) {
+  if (fork() == 0) {
+    printf("worker %d\n", getpid()); fflush(stdout);
+    abort();
+  }
+  for (;;) pause();
+}
+"""
+
 TALKS = """#!/usr/bin/python3
 import os, socket, time
 s = socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM)
@@ -481,11 +495,12 @@ class DoctorTest(ClusterTest):
         c.manifest("talks", "service: talks\nplace: {hosts: [host1]}\nrun: [bin/talks]\n"
                    "health: {ready: {notify: true}}\nlimits: {memory: 64M}\n")
         c.release("talks", "1", {"bin/talks": TALKS})
-        c.run("deploy", "talks", "1")
+        deployed = c.run("deploy", "talks", "1")
         line = next(l for l in c.run("status").stdout.splitlines() if l.startswith("talks/0"))
         self.assertIn("says: nice weather", line)
         instance = c.json("status")["instances"][0]
         self.assertEqual("not applied: limits.memory" in line, "not_limited" in instance)
+        self.assertEqual("without a limit that it asks for: limits.memory" in deployed.stderr, "not_limited" in instance)
 
         c.bed.exec(1, "R=/opt/clusterctl; S=$R/shim/current; rm $R/run/control.sock; mkdir $R/run/control.sock; "
                       "set -- $($S info --root $R | jq '.anchor, .pid'); kill -STOP $1; kill -9 $2 $1; "
@@ -620,6 +635,20 @@ class CoresTest(ClusterTest):
         self.assertEqual((core["host"], core["executable"]), (left, "bin/aborts"))
         fetched = os.path.join(c.directory, "fetched")
         self.assertIn("aborts-1/bin/aborts", c.run("cores", "aborts/0", "--fetch", fetched).stdout)
+
+    def test_the_core_of_a_worker_is_listed_and_fetched_with_its_program(self):
+        program = compiled(WORKER_ABORTS)
+        if program is None or core_pattern().startswith(("|", "@", "/")):
+            self.skipTest("no C compiler, or the kernel gives cores away")
+        c = self.cluster(2, user="root")
+        c.manifest("aborts", MANIFEST)
+        c.release("aborts", "1", {"bin/aborts": program})
+        c.run("deploy", "aborts", "1")
+        worker = wait_for(lambda: re.findall(r"worker (\d+)", c.run("logs", "aborts").stdout), what="the worker")
+        core, = wait_for(lambda: c.json("cores", "aborts")["cores"], what="its core")
+        self.assertEqual((core["pid"], core["signal"], core["version"], core["executable"]), (int(worker[0]), 6, "1", "bin/aborts"))
+        self.assertEqual(c.instances("aborts")["aborts/0"]["restarts"], 0)
+        self.assertIn("aborts-1/bin/aborts", c.run("cores", "aborts", "--fetch", os.path.join(c.directory, "f")).stdout)
 
     def test_the_core_of_a_script_is_not_opened_with_the_script(self):
         if core_pattern().startswith(("|", "@", "/")):

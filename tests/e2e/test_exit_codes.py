@@ -313,7 +313,7 @@ class Documented(SharedCluster):
         self.c.append("cluster.yaml", 'groups: {all-hosts: "host[1-3]"}\n')
         self.keys("apply", "keys", like="plan", required=("services", "applied", "missed_hosts", *outcome))
         self.keys("migrate", "keys/0", "--to", "host3", required=("services", *outcome))
-        self.keys("drain", "-y", "--leave", "host3", like="migrate", required=("host", "drained", "services", "stuck", *outcome))
+        self.keys("drain", "-y", "--leave", "host3", like="migrate", required=("host", "drained", "draining", "services", "stuck", *outcome))
         self.keys("undrain", "host3", required=("host", "was_drained", "started", *outcome))
         self.keys("retire", "-y", "keys", like="clients", required=("service", "dependants", "clients", "removed", *outcome))
         self.keys("sync", required=("settled", "health", "reconciled", "behind", "missed"))
