@@ -9,6 +9,7 @@
 #include <algorithm>
 #include <array>
 #include <charconv>
+#include <climits>
 #include <cstdio>
 #include <cstring>
 #include <map>
@@ -136,23 +137,43 @@ bool isCoreFile(int fd) {
   return std::memcmp(head.data(), ELFMAG, SELFMAG) == 0 && type == ET_CORE;
 }
 
-// The process that a core is of, and the signal, by its first note: NT_PRSTATUS of the thread that
-// crashed (elf(5), fs/binfmt_elf.c of Linux).
-std::optional<elf_prstatus> readStatus(int fd) {
-  Elf64_Ehdr file{};
-  if (::pread(fd, &file, sizeof file, 0) != sizeof file) return std::nullopt;
-  Elf64_Phdr part{};  // the notes come first
-  Elf64_Nhdr note{};
-  elf_prstatus status{};
-  if (::pread(fd, &part, sizeof part, static_cast<off_t>(file.e_phoff)) != sizeof part ||
-      part.p_type != PT_NOTE ||
-      ::pread(fd, &note, sizeof note, static_cast<off_t>(part.p_offset)) != sizeof note ||
-      note.n_type != NT_PRSTATUS || note.n_descsz < sizeof status)
+template <typename T>
+std::optional<T> readValue(int fd, uint64_t offset) {
+  T value{};
+  if (::pread(fd, &value, sizeof value, static_cast<off_t>(offset)) != sizeof value)
     return std::nullopt;
-  const auto at = part.p_offset + sizeof note + (note.n_namesz + 3) / 4 * 4;
-  if (::pread(fd, &status, sizeof status, static_cast<off_t>(at)) != sizeof status)
-    return std::nullopt;
-  return status;
+  return value;
+}
+
+// Where the content of the first note of this type begins. Those of the process follow the first
+// one of the thread that crashed.
+std::optional<uint64_t> findNote(int fd, uint32_t type) {
+  static constexpr int kMostNotes = 16;
+  const auto padded = [](uint64_t size) { return (size + 3) / 4 * 4; };
+  const auto file = readValue<Elf64_Ehdr>(fd, 0);
+  const auto part = file ? readValue<Elf64_Phdr>(fd, file->e_phoff) : std::nullopt;
+  if (!part || part->p_type != PT_NOTE) return std::nullopt;
+  uint64_t at = part->p_offset;
+  for (int i = 0; i < kMostNotes && at - part->p_offset < part->p_filesz; ++i) {
+    const auto note = readValue<Elf64_Nhdr>(fd, at);
+    if (!note) break;
+    at += sizeof *note + padded(note->n_namesz);
+    if (note->n_type == type) return at;
+    at += padded(note->n_descsz);
+  }
+  return std::nullopt;
+}
+
+// NT_FILE: a count, the size of a page, three words for each mapping, then their paths.
+std::string firstMappedFile(int fd) {
+  const auto at = findNote(fd, NT_FILE);
+  const auto count = at ? readValue<uint64_t>(fd, *at) : std::nullopt;
+  if (!count || *count == 0) return {};
+  std::array<char, PATH_MAX> path{};
+  const auto paths = static_cast<off_t>(*at + (2 + 3 * *count) * sizeof(uint64_t));
+  const ssize_t got = ::pread(fd, path.data(), path.size() - 1, paths);
+  const std::string_view first = path.data();
+  return first.starts_with('/') && std::ssize(first) < got ? std::string(first) : std::string();
 }
 
 // Not a link, not a device: the service may write in these directories.
@@ -229,6 +250,20 @@ void keepNewest(const std::string& dir) {
   }
 }
 
+// Returns where it lies afterwards.
+std::string keepCore(const std::string& root, const FoundCore& found,
+                     const CrashedProcess& process) {
+  const std::string kept_in = paths::coreDir(root, process.ref.service, process.ref.index);
+  std::string path = paths::join(kept_in, coreFileName({process.version, process.pid, found.at}));
+  if (::rename(found.path.c_str(), path.c_str()) != 0) return found.path;
+  // Without it the generations that are still here tell.
+  if (!process.executable.empty()) {
+    [[maybe_unused]] const auto noted = replaceFile(notePath(path), process.executable, 0600);
+  }
+  keepNewest(kept_in);
+  return path;
+}
+
 }  // namespace
 
 CorePattern readCorePattern(const std::string& proc) {
@@ -245,6 +280,13 @@ std::string programOf(const std::string& root, const protocol::GenerationSpec& s
   const std::string release = paths::releaseDir(root, spec.service, spec.version) + "/";
   const std::string& program = spec.argv.front();
   return program.starts_with(release) ? program.substr(release.size()) : program;
+}
+
+std::optional<CoreNotes> readCoreNotes(int fd) {
+  const auto at = isCoreFile(fd) ? findNote(fd, NT_PRSTATUS) : std::nullopt;
+  const auto status = at ? readValue<elf_prstatus>(fd, *at) : std::nullopt;
+  if (!status || status->pr_pid <= 0) return std::nullopt;
+  return CoreNotes{status->pr_pid, status->pr_cursig, firstMappedFile(fd)};
 }
 
 std::string coreFileName(const CoreName& name) {
@@ -297,16 +339,7 @@ std::string collectCore(const std::string& root, const CorePattern& pattern,
     name.erase(0, slash + 1);
   }
   const auto found = findCore(dir, name, pattern.uses_pid, process);
-  if (!found) return {};
-  const std::string kept_in = paths::coreDir(root, service, index);
-  std::string path = paths::join(kept_in, coreFileName({process.version, process.pid, found->at}));
-  if (::rename(found->path.c_str(), path.c_str()) != 0) return found->path;
-  // Without it the generations that are still here tell.
-  if (!process.executable.empty()) {
-    [[maybe_unused]] const auto noted = replaceFile(notePath(path), process.executable, 0600);
-  }
-  keepNewest(kept_in);
-  return path;
+  return found ? keepCore(root, *found, process) : std::string();
 }
 
 // Of those that run now the newest that did so then; else what runs next.
@@ -317,23 +350,40 @@ static int generationAt(const InstanceRecord& record, WallTime at) {
   return generation;
 }
 
-void collectCoresOfWorkers(const Host& host, const InstanceRecord& record) {
+// The path of its program tells the release, whatever was deployed since. Where that is the host's
+// own, an interpreter say, only the time does.
+static std::optional<CrashedProcess> workerOf(const Host& host, const protocol::InstanceRef& ref,
+                                              const CoreNotes& notes, WallTime at) {
+  CrashedProcess worker{ref, "", notes.pid, notes.signal, at, at, notes.program};
+  for (const ReleaseManifest* release : host.store.releases(ref.service)) {
+    // Without the root: the kernel names that with its links resolved.
+    const std::string dir = paths::releaseDir("", ref.service, release->version) + "/";
+    const size_t found = notes.program.find(dir);
+    if (found == std::string::npos) continue;
+    worker.version = release->version;
+    worker.executable = notes.program.substr(found + dir.size());
+    return worker;
+  }
+  const InstanceRecord* record = host.state.find(ref);
+  if (record == nullptr) return std::nullopt;
+  const auto spec = readGeneration(host.root, ref, generationAt(*record, at));
+  if (!spec) return std::nullopt;
+  worker.version = spec->version;
+  return worker;
+}
+
+void collectCoresOfWorkers(const Host& host, const protocol::InstanceRef& ref) {
   const CorePattern pattern = readCorePattern();
   if (pattern.piped() || !pattern.writes() || pattern.text.find('/') != std::string::npos) return;
-  const std::string dir = paths::dataDir(host.root, record.ref.service, record.ref.index);
+  const std::string dir = paths::dataDir(host.root, ref.service, ref.index);
   const auto names = listDir(dir);
   for (const std::string& name : names ? *names : std::vector<std::string>()) {
     if (!matchesCorePattern(pattern.text, pattern.uses_pid, {}, name)) continue;
     struct stat info {};
     const auto file = openRegular(paths::join(dir, name), info);
-    if (!file || !isCoreFile(file->get())) continue;
-    const auto status = readStatus(file->get());
-    const WallTime at = timeOf(info);
-    const auto spec = readGeneration(host.root, record.ref, generationAt(record, at));
-    if (!status || status->pr_pid <= 0 || !spec) continue;
-    collectCore(host.root, pattern,
-                {record.ref, spec->version, status->pr_pid, status->pr_cursig, at, at,
-                 programOf(host.root, *spec)});
+    const auto notes = file ? readCoreNotes(file->get()) : std::nullopt;
+    const auto worker = notes ? workerOf(host, ref, *notes, timeOf(info)) : std::nullopt;
+    if (worker) keepCore(host.root, {paths::join(dir, name), timeOf(info)}, *worker);
   }
 }
 
@@ -396,15 +446,14 @@ class Cores final : public Request, public std::enable_shared_from_this<Cores> {
               {ref, event->version, exit.pid, exit.signal.value_or(0), exit.at - exit.uptime,
                exit.at, executableOf(ref, event->version, event->generation)});
       }
-    for (const InstanceRecord& record : host_.state.data().instances)
-      if (request_.service.empty() || request_.service == record.ref.service)
-        collectCoresOfWorkers(host_, record);
   }
 
   void tell() {
     std::vector<Core> cores;
-    for (const protocol::InstanceRef& ref : withCoreDirs(host_.root, request_.service))
+    for (const protocol::InstanceRef& ref : withCoreDirs(host_.root, request_.service)) {
+      collectCoresOfWorkers(host_, ref);
       addCoresOf(ref, cores);
+    }
     std::stable_sort(cores.begin(), cores.end(),
                      [](const Core& a, const Core& b) { return a.at > b.at; });
     for (const Core& core : cores) responder_.item(protocol::encodeReply(core));
@@ -426,7 +475,7 @@ class Cores final : public Request, public std::enable_shared_from_this<Cores> {
       core.name = name;
       core.size = static_cast<uint64_t>(info.st_size);
       core.at = timeOf(info);
-      if (const auto status = readStatus(file->get())) core.signal = status->pr_cursig;
+      if (const auto notes = readCoreNotes(file->get())) core.signal = notes->signal;
       describe(ref, info, core);
       cores.push_back(std::move(core));
     }

@@ -42,6 +42,15 @@ std::string programOf(const std::string& root, const protocol::GenerationSpec& s
 bool matchesCorePattern(std::string_view pattern, bool uses_pid, const CrashedProcess& process,
                         std::string_view name);
 
+// What a core says of itself (elf(5), fs/binfmt_elf.c of Linux).
+struct CoreNotes {
+  int pid = 0;  // of the thread that crashed
+  int signal = 0;
+  std::string program;  // the file that is mapped lowest, absolute; empty: not told
+};
+// A few reads, whatever is in the file. Nothing: it is no core of 64 bits, or is cut short.
+std::optional<CoreNotes> readCoreNotes(int fd);
+
 // "core.VERSION.PID.TIME", and back; nothing for another name.
 struct CoreName {
   std::string version;
@@ -72,7 +81,7 @@ std::string collectCore(const std::string& root, const CorePattern& pattern,
 // The same for processes that the service began and looks after itself, the workers of a server
 // say: nobody tells the shim of their ends. Looked for in the instance's data directory only, which
 // nobody else's cores go to.
-void collectCoresOfWorkers(const Host& host, const InstanceRecord& record);
+void collectCoresOfWorkers(const Host& host, const protocol::InstanceRef& ref);
 
 // A regular file of the instance's core directory. kBadInput for a name that leaves it; kNotFound.
 [[nodiscard]] Result<Fd> openCore(const std::string& root,

@@ -33,6 +33,7 @@ struct Needed {
 };
 
 void noteCores(const Host& host, const protocol::InstanceRef& ref, Needed& needed) {
+  collectCoresOfWorkers(host, ref);
   const auto names = listDir(paths::coreDir(host.root, ref.service, ref.index));
   if (!names) return;
   for (const std::string& name : *names)
@@ -45,7 +46,6 @@ Needed whatIsNeeded(Host& host, const std::string& service) {
   Needed needed;
   for (const InstanceRecord& record : host.state.data().instances) {
     if (record.ref.service != service) continue;
-    collectCoresOfWorkers(host, record);
     for (const GenerationRecord& generation : record.generations) {
       const auto spec = readGeneration(host.root, record.ref, generation.generation);
       if (!spec) continue;

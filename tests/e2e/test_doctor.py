@@ -650,6 +650,20 @@ class CoresTest(ClusterTest):
         self.assertEqual(c.instances("aborts")["aborts/0"]["restarts"], 0)
         self.assertIn("aborts-1/bin/aborts", c.run("cores", "aborts", "--fetch", os.path.join(c.directory, "f")).stdout)
 
+    def test_the_core_of_a_worker_stays_with_its_release_when_nobody_looked_before_the_next(self):
+        program = compiled(WORKER_ABORTS)
+        if program is None or core_pattern().startswith(("|", "@", "/")):
+            self.skipTest("no C compiler, or the kernel gives cores away")
+        c = self.cluster(2, user="root")
+        c.manifest("aborts", MANIFEST)
+        c.release("aborts", "1", {"bin/aborts": '#!/bin/sh\n"${0%/*}/worker"\n', "bin/worker": program})
+        c.release("aborts", "2", {"bin/aborts": "#!/bin/sh\nexec sleep 1000\n"})
+        c.run("deploy", "aborts", "1")
+        wait_for(lambda: c.bed.exec(2, "pgrep", "-r", "Z", "worker", check=False).stdout, what="the worker's end")
+        c.run("deploy", "aborts", "2")
+        core, = c.json("cores", "aborts")["cores"]
+        self.assertEqual((core["version"], core["executable"]), ("1", "bin/worker"))
+
     def test_the_core_of_a_script_is_not_opened_with_the_script(self):
         if core_pattern().startswith(("|", "@", "/")):
             self.skipTest("the kernel gives cores away")

@@ -2,6 +2,8 @@
 
 #include <elf.h>
 #include <fcntl.h>
+#include <sys/mman.h>
+#include <sys/procfs.h>
 #include <sys/stat.h>
 
 #include <cstring>
@@ -28,6 +30,54 @@ std::string coreBytes(uint16_t type = ET_CORE) {
   std::memcpy(bytes.data(), ELFMAG, SELFMAG);
   std::memcpy(&bytes[16], &type, sizeof type);
   return bytes;
+}
+
+template <typename T>
+std::string bytesOf(const T& value) {
+  return {reinterpret_cast<const char*>(&value), sizeof value};
+}
+
+// Of process 42, which ran /bin/worker until signal 6.
+std::string coreWithNotes() {
+  const auto note = [](uint32_t type, const std::string& content) {
+    return bytesOf(Elf64_Nhdr{5, static_cast<uint32_t>(content.size()), type}) +
+           std::string("CORE\0\0\0\0", 8) + content;
+  };
+  elf_prstatus status{};
+  status.pr_pid = 42;
+  status.pr_cursig = 6;
+  const uint64_t mappings[] = {1, 4096, 0x1000, 0x2000, 0};
+  const std::string notes = note(NT_PRSTATUS, bytesOf(status)) + note(NT_AUXV, "12345678") +
+                            note(NT_FILE, bytesOf(mappings) + bytesOf("/bin/worker"));
+  Elf64_Phdr part{};
+  part.p_type = PT_NOTE;
+  part.p_offset = sizeof(Elf64_Ehdr) + sizeof part;
+  part.p_filesz = notes.size();
+  std::string head = coreBytes();
+  head.replace(offsetof(Elf64_Ehdr, e_phoff), 8, bytesOf(uint64_t{sizeof(Elf64_Ehdr)}));
+  return head + bytesOf(part) + notes;
+}
+
+TEST_CASE(
+    "cores: their notes are read, and none that is cut short or damaged names another program") {
+  const Fd file(::memfd_create("core", MFD_CLOEXEC));
+  const auto notesOf = [&](const std::string& bytes) {
+    REQUIRE(::ftruncate(file.get(), 0) == 0);
+    REQUIRE(::pwrite(file.get(), bytes.data(), bytes.size(), 0) == std::ssize(bytes));
+    return readCoreNotes(file.get()).value_or(CoreNotes{});
+  };
+  const std::string whole = coreWithNotes();
+  CHECK(notesOf(whole).pid == 42);
+  CHECK(notesOf(whole).signal == 6);
+  CHECK(notesOf(whole).program == "/bin/worker");
+  for (size_t size = 0; size < whole.size(); ++size)
+    CHECK(notesOf(whole.substr(0, size)).program.empty());
+  for (size_t at = 0; at < whole.find("/bin/worker"); ++at) {
+    std::string damaged = whole;
+    damaged[at] = '\xff';
+    const std::string program = notesOf(damaged).program;
+    CHECK((program.empty() || program == "/bin/worker"));
+  }
 }
 
 void put(const std::string& path, const std::string& bytes, WallTime at) {
