@@ -8,6 +8,7 @@
 #include <algorithm>
 #include <cerrno>
 #include <charconv>
+#include <cstdio>
 #include <deque>
 #include <optional>
 #include <set>
@@ -115,6 +116,25 @@ std::string textBefore(int fd, uint64_t offset) {
   return readAt(fd, offset - length, length);
 }
 
+// Through a link, a service could have the shim write into any file.
+bool isOurs(const struct stat& info) {
+  return S_ISREG(info.st_mode) && info.st_nlink == 1 && info.st_uid == ::geteuid();
+}
+
+// What logrotate, chown -R or a backup by hard links has left must not end the log for good.
+// Returns a line for the log, or none.
+std::string moveForeignAside(int dir, WallTime now) {
+  struct stat info {};
+  if (::fstatat(dir, kCurrent, &info, AT_SYMLINK_NOFOLLOW) != 0 || isOurs(info)) return {};
+  const std::string time = formatTimeFixed(now);
+  const std::string name = fmt::format("{}.{}", kCurrent, time);
+  // On some file systems even a new one is not ours: those are not to pile up.
+  if (S_ISREG(info.st_mode) && info.st_size == 0 && ::unlinkat(dir, kCurrent, 0) == 0) return {};
+  if (::renameat2(dir, kCurrent, dir, name.c_str(), RENAME_NOREPLACE) != 0) return {};
+  return fmt::format("{} E [clusterctl] this file was a link or somebody else's; that is {} now\n",
+                     time, name);
+}
+
 }  // namespace
 
 LogFile::LogFile(std::string dir, LogLimits limits, const Clock& clock, Background* archiver)
@@ -125,17 +145,20 @@ LogFile::LogFile(std::string dir, LogLimits limits, const Clock& clock, Backgrou
 
 Result<void> LogFile::openCurrent() {
   CCTL_TRY(dir_fd_, openFile(dir_, O_RDONLY | O_DIRECTORY | O_NOFOLLOW));
+  const std::string note = moveForeignAside(dir_fd_.get(), clock_.wall());
   Fd file(::openat(dir_fd_.get(), kCurrent,
                    O_RDWR | O_APPEND | O_CREAT | O_NOFOLLOW | O_CLOEXEC | O_NONBLOCK, 0644));
   if (!file) return failErrno(errno, dir_ + "/current");
   const auto info = statOf(file.get());
-  if (!info || !S_ISREG(info->st_mode) || info->st_nlink != 1 || info->st_uid != ::geteuid())
+  if (!info || !isOurs(*info))
     return fail(Code::kRefused, "{}/current is not a file of the shim's", dir_);
   inode_ = info->st_ino;
   size_ = static_cast<uint64_t>(info->st_size);
   // A power loss may leave half a line, or zeros.
   const uint64_t whole = tailOf(file.get(), 0).offset;
   if (whole < size_ && ::ftruncate(file.get(), static_cast<off_t>(whole)) == 0) size_ = whole;
+  CCTL_CHECK(writeAll(file.get(), note));
+  size_ += note.size();
   file_ = std::move(file);
   return {};
 }

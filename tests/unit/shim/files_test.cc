@@ -692,8 +692,23 @@ TEST_CASE("log: what is left of archiving a file goes with the file") {
   CHECK(left->front() > rotated + ".gz-unfinished");
 }
 
-TEST_CASE("log: neither links nor foreign files are written to") {
+TEST_CASE("log: links are not written through, and do not end the log") {
   Disk disk;
+  const std::string current = disk.dir / "current";
+  REQUIRE(replaceFile(disk.dir / "victim", "precious"));
+  SUBCASE("a symbolic link") { REQUIRE(::symlink("victim", current.c_str()) == 0); }
+  SUBCASE("a hard link") { REQUIRE(::link((disk.dir / "victim").c_str(), current.c_str()) == 0); }
+  LogFile log(disk.dir.path(), {}, disk.clock);
+  log.append("line\n", 1);
+  const std::string aside = "current." + formatTimeFixed(disk.clock.wall());
+  CHECK(*readFile(disk.dir / "victim") == "precious");
+  CHECK(*readFile(disk.dir / aside) == "precious");
+  CHECK(readFile(current)->ends_with("that is " + aside + " now\nline\n"));
+}
+
+TEST_CASE("log: behind a link that cannot be moved aside, lines are dropped and counted") {
+  Disk disk;
+  REQUIRE(replaceFile(disk.dir / ("current." + formatTimeFixed(disk.clock.wall())), "taken"));
   REQUIRE(replaceFile(disk.dir / "victim", "precious"));
   REQUIRE(::symlink("victim", (disk.dir / "current").c_str()) == 0);
   LogFile log(disk.dir.path(), {}, disk.clock);
