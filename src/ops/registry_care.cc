@@ -288,6 +288,17 @@ Result<std::string> clusterToRecover(const std::vector<registry::HostIdentity>& 
               fmt::join(others, ", "));
 }
 
+// Of a change of members that did not end, planRecovery() tells.
+Result<void> checkIsNoMember(const registry::HostIdentity& host) {
+  if (!host.reply || !host.reply->membership || host.reply->membership->old ||
+      !registry::isMember(*host.reply->membership, host.reply->acceptor))
+    return {};
+  return fail(Code::kRefused,
+              "{} answers as a member, and --add is for hosts that hold nothing: leave it out. "
+              "'clusterctl registry status' tells whether there is anything to recover",
+              host.host);
+}
+
 }  // namespace
 
 Result<registry::Beginning> planRegistryRecovery(registry::QuorumRegisters& registers,
@@ -298,11 +309,15 @@ Result<registry::Beginning> planRegistryRecovery(registry::QuorumRegisters& regi
   std::vector<registry::HostIdentity> all, held, named, added;
   for (const auto& [host, answer] : registers.identities(hosts)) {
     all.push_back(identityOf(host, answer));
-    if (contains(fresh, host)) continue;
-    held.push_back(identityOf(host, answer));
     const auto& members = inventory.registry_hosts;
-    if (std::find(members.begin(), members.end(), HostName(host)) != members.end())
-      named.push_back(held.back());
+    const bool is_named =
+        std::find(members.begin(), members.end(), HostName(host)) != members.end();
+    if (contains(fresh, host)) {
+      if (is_named) CCTL_CHECK(checkIsNoMember(all.back()));
+      continue;
+    }
+    held.push_back(all.back());
+    if (is_named) named.push_back(all.back());
   }
   CCTL_TRY(const std::string cluster, clusterToRecover(named, all));
   const auto isOther = [&](const registry::HostIdentity& host) {

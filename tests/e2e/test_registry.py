@@ -496,6 +496,7 @@ class FormerMember(RegistryTest):
         self.replace(c, "host4", "host3", ["host1", "host2", "host3"])
         self.wipe(c, 1, 2, 3)
         self.assertNotRegex(c.run("deploy", "web", "1.0.0").stderr, "takes no part|members is under way")
+        self.assertIn("host1 answers as a member", c.run("registry", "recover", "--add", "host1,host2", "-y", check=77).stderr)
         self.wipe(c, 1, 2)
         c.run("registry", "recover", "--add", "host1,host2", "-y")
         self.assertEqual({one["state"] for one in self.status(c)[1].values()}, {"ok"})
