@@ -248,7 +248,8 @@ class Cluster:
         return [int(pid) for pid in done.stdout.split()]
 
     def shim_pids(self, host):
-        return self.processes(host, "^[^ ]*clusterctl-shim[^ ]* (run|start)")
+        """Of its anchor and its supervisor."""
+        return self.processes(host, "^[^ ]*clusterctl-shim[^ ]* (run|anchor|supervise) ")
 
     def kill_shim(self, host):
         """Every process of it, at once. One that dies has no command line any more, but still its locks."""

@@ -95,7 +95,7 @@ class TerminalTest(SharedCluster):
     def test_a_host_that_is_lost_and_comes_back(self):
         terminal = Terminal(self.c, "status", "--watch", "--interval", "200ms", columns=200)
         terminal.until(r"2 of 2 instances ready")
-        self.c.bed.exec(2, "sh", "-c", "kill -9 $(pgrep -f '^[^ ]*clusterctl-shim[^ ]* (run|start)')", check=False)
+        self.c.kill_shim(2)
         terminal.until(r"host2: ")
         self.c.run("bootstrap", "host2")
         terminal.until(r"web/1 .*ready")

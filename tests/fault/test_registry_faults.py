@@ -85,8 +85,8 @@ class Faults:
 
     def run(self, seconds):
         end = time.monotonic() + seconds
-        faults = [self.kill_shim, self.power_loss, self.cut, self.loss, self.full_disk, self.kill_writer]
-        while time.monotonic() < end:
+        faults = [self.kill_acceptor, self.power_loss, self.cut, self.loss, self.full_disk, self.kill_writer]
+        while time.monotonic() < end or len(self.done) < len(faults):  # each at least once
             fault = faults[len(self.done) % len(faults)] if len(self.done) < len(faults) else self.random.choice(faults)
             fault()
             self.rivals.check_alive()
@@ -101,11 +101,12 @@ class Faults:
         """The fault lasts a random while: its writers race on meanwhile."""
         time.sleep(self.random.uniform(0.1, most))
 
-    def kill_shim(self):
+    def kill_acceptor(self):
+        """The supervisor is that. The death of its anchor would only make it begin anew, in good order."""
         host = self.host()
-        self.note(f"kill the shim of host{host}")
-        for pid in self.cluster.shim_pids(host):
-            self.bed.exec(host, "kill", "-9", str(pid), check=False)
+        self.note(f"kill the acceptor of host{host}")
+        kill = ("pkill", "-9", "-f", "^clusterctl-shim supervise")
+        wait_for(lambda: self.bed.exec(host, *kill, check=False).returncode == 0, 90, "an acceptor to kill")
         self.progress(0.5)
 
     def power_loss(self):
