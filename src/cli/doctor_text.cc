@@ -251,7 +251,7 @@ FindingText findingText(const Inventory& inventory, const Finding& finding) {
                           "started with",
                           joined(finding.names), humanSize(finding.limit)),
               "raise it for the login (limits.conf) or the shim's unit (LimitCORE=infinity), and "
-              "start the shim anew"};
+              "start the shim anew, not through sudo, which sets it to 0"};
     case Trouble::kPortsOverlap:
       return portsOverlap(finding, inventory);
     case Trouble::kLimitsIgnored:
