@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include <csignal>
+#include <cstdio>
 
 #include "support.h"
 
@@ -26,6 +27,7 @@ TEST_CASE(
   REQUIRE(::socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, shim) == 0);
   REQUIRE(::pipe(in) == 0);
   REQUIRE(::pipe(out) == 0);
+  std::fflush(stdout);  // the thread sanitizer's _exit() would, into the pipe
   const pid_t pid = ::fork();
   if (pid == 0) {
     ::dup2(in[0], 0);
