@@ -261,7 +261,7 @@ LeftOut leftOut(const ops::ApplyOutcome& outcome, const ops::ClusterPlan& plan) 
 int applyExitCode(const ops::ApplyOutcome& outcome, const ops::ClusterPlan& plan) {
   if (!outcome.error) return leftOut(outcome, plan).exitCode();
   if (outcome.error->code == Code::kCancelled) return kExitInterrupted;
-  const bool first = outcome.services.size() == 1;
+  const bool first = !outcome.any_applied;
   return first && outcome.error->code == Code::kRolledBack ? kExitRolledBack : kExitPartial;
 }
 

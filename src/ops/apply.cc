@@ -461,7 +461,7 @@ Result<ApplyOutcome> applyPlan(Operation& operation, const ApplyRequest& request
   for (const ServicePlan& plan : approved.services) {
     if (isPassedOver(plan)) continue;
     auto applied = applyOne(operation, request, plan, releases);
-    if (!applied && outcome.services.empty()) return fail(applied.error());
+    if (!applied && !outcome.any_applied) return fail(applied.error());
     if (!applied) {
       outcome.error = applied.error();
       break;
@@ -470,6 +470,8 @@ Result<ApplyOutcome> applyPlan(Operation& operation, const ApplyRequest& request
     outcome.error = applied->error;
     outcome.services.push_back({plan.service, plan.version, plan.gone, std::move(*applied)});
     if (outcome.error) break;
+    if (plan.gone || plan.edited || !outcome.services.back().outcome.plan.empty())
+      outcome.any_applied = true;
   }
   outcome.took = std::chrono::duration_cast<Millis>(std::chrono::steady_clock::now() - before);
   return outcome;

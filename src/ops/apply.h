@@ -74,6 +74,7 @@ struct ApplyOutcome {
   std::vector<AppliedService> services;  // those that were begun; the last one may have failed
   HostErrors missed;                     // hosts that were not told the new endpoints
   std::optional<Error> error;            // why it ended early
+  bool any_applied = false;  // a service was changed and came to its end, not merely looked after
   Millis took{0};
 };
 

@@ -4,6 +4,7 @@ import glob
 import json
 import os
 import re
+import shlex
 import unittest
 
 from harness import SharedCluster
@@ -245,6 +246,28 @@ class ApplyTest(SharedCluster):
         self.c.run("deploy", "depot", "1.0.0")
         self.c.run("apply", "-y")
         self.assertEqual(self.c.endpoints("store"), [])
+
+
+class NothingChangedTest(SharedCluster):
+    """Exit status 5 pages a person: a service that was only looked after does not make an apply partly done."""
+
+    HOSTS = 2
+
+    def setUp(self):
+        self.deployed("first")
+        self.deployed("second")
+        self.c.run_faulty(1, "kill", "restart", "first", name="withdraw")
+
+    def test_what_was_put_back_is_told_so(self):
+        self.c.edit("second", "run: [bin/server", "run: [/bin/false")
+        self.assertIn("first 1.0.0: 2 of 2", self.c.run("apply", check=3).stdout)
+
+    def test_a_plan_that_is_out_of_date_is_told_so(self):
+        self.c.append("services/second.yaml", "env: {A: b}\n")
+        self.c.release("second", "1.1.0")
+        rival = shlex.join(self.c.command("deploy", "second", "1.1.0"))
+        _, done = self.c.run_faulty(2, "exec", "apply", name="lock", command=rival)
+        self.assertEqual(done.returncode, 7, done.stdout + done.stderr)
 
 
 if __name__ == "__main__":
