@@ -105,9 +105,10 @@ void State::erase(const protocol::InstanceRef& ref) {
   touch();
 }
 
+// Each has its own mark: a write to the disk may begin before the end of the turn.
 void State::touch() {
   dirty_ = true;
-  schedule();
+  touchMemory();
 }
 
 void State::remember() {
@@ -179,9 +180,8 @@ void State::endWrite(const Result<void>& written) {
 
 // Who changed something and only waits for the disk has changed the memory too.
 void State::whenDurable(Done done) {
-  dirty_ = true;
   waiting_.push_back(std::move(done));
-  schedule();
+  touch();
 }
 
 void State::schedule() {

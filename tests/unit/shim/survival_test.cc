@@ -539,6 +539,26 @@ TEST_CASE("state: what was answered is in the memory, too, which the next superv
   CHECK_FALSE(next.find({"svc", 0})->held);
 }
 
+TEST_CASE("state: a change in the turn in which the file is written gets into the memory, too") {
+  TempDir dir;
+  ManualClock clock;
+  EventLoop loop{clock};
+  const std::string path = dir / "state.json";
+  auto memory = StateMemory::makeMemory();
+  REQUIRE(memory);
+  State state(path, loop, StateMemory(copy(*memory)));
+  state.findOrMake({"svc", 0}).current = 1;
+  state.touch();
+  loop.turn(Millis(0));
+  clock.advance(Millis(250));  // the write is due
+  state.find({"svc", 0})->current = 2;
+  state.touch();
+  turnUntil(loop, [&] { return state.isSettled(); });
+  State next(path, loop, StateMemory(copy(*memory)));
+  REQUIRE(next.load());
+  CHECK(next.find({"svc", 0})->current == 2);
+}
+
 TEST_CASE("state: what the disk did not take is written once it can be, without another change") {
   TempDir dir;
   ManualClock clock;
