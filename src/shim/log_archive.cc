@@ -2,7 +2,6 @@
 
 #include <fcntl.h>
 #include <sys/file.h>
-#include <sys/resource.h>
 #include <sys/stat.h>
 #include <unistd.h>
 #include <zlib.h>
@@ -61,7 +60,6 @@ uint64_t archivedInode(std::string_view name) {
 }
 
 Result<void> archive(const std::string& dir, const std::string& rotated) {
-  ::setpriority(PRIO_PROCESS, 0, 19);  // in a process of its own: services come first
   CCTL_TRY(const Fd place, openFile(dir, O_RDONLY | O_DIRECTORY | O_NOFOLLOW));
   const Fd from(
       ::openat(place.get(), rotated.c_str(), O_RDONLY | O_NOFOLLOW | O_CLOEXEC | O_NONBLOCK));

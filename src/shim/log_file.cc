@@ -1,6 +1,7 @@
 #include "shim/log_file.h"
 
 #include <fcntl.h>
+#include <sys/resource.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
 #include <unistd.h>
@@ -193,7 +194,9 @@ void LogFile::archiveAllBut(std::vector<std::string> files) {
     if (archivedInode(name) == 0)
       archiver_->begin([dir = dir_, name, shim = ::getpid()] {
         // Not in the shim itself, when no process could be had. Again at the next rotation.
-        return ::getpid() != shim && archive(dir, name).has_value();
+        if (::getpid() == shim) return false;
+        ::setpriority(PRIO_PROCESS, 0, 19);  // services come first
+        return archive(dir, name).has_value();
       });
 }
 
