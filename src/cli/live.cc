@@ -19,7 +19,7 @@ constexpr std::string_view kEnter = "\x1b[?1049h\x1b[?25l", kLeave = "\x1b[?25h\
 // The one LiveScreen's; a signal handler reads them.
 std::atomic<bool> taken{false};
 bool has_keys = false;
-termios before;
+termios modes_before;
 // The one SilentInput's.
 std::atomic<int> silent_terminal{-1};
 termios loud;
@@ -88,10 +88,10 @@ bool LiveScreen::isUp() { return taken; }
 
 LiveScreen::LiveScreen() {
   terminal_user.lock();
-  has_keys = ::isatty(STDIN_FILENO) != 0 && ::tcgetattr(STDIN_FILENO, &before) == 0;
+  has_keys = ::isatty(STDIN_FILENO) != 0 && ::tcgetattr(STDIN_FILENO, &modes_before) == 0;
   taken = true;
   if (has_keys) {
-    termios keys = before;
+    termios keys = modes_before;
     keys.c_lflag &= ~static_cast<tcflag_t>(ICANON | ECHO);
     keys.c_cc[VMIN] = 1;
     keys.c_cc[VTIME] = 0;
@@ -124,7 +124,7 @@ void restoreTerminal() {
   showInput();
   if (!taken.exchange(false)) return;
   put(kLeave);
-  if (has_keys) ::tcsetattr(STDIN_FILENO, TCSAFLUSH, &before);
+  if (has_keys) ::tcsetattr(STDIN_FILENO, TCSAFLUSH, &modes_before);
 }
 
 std::pair<size_t, size_t> LiveScreen::size() const {
