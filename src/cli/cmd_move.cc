@@ -119,10 +119,13 @@ Result<int> runMigrate(Context& context, const MigrateOptions& options) {
   }
   std::string text = movesText(outcome, request.dry_run, context.painter());
   if (outcome.error) text += outcome.error->message + "\n";
-  text += request.dry_run
-              ? fmt::format("{}: dry run, nothing was changed\n", request.target)
-              : fmt::format("{}: {} moved in {}\n", request.target,
-                            counted(movedCount(outcome), "instance"), humanDuration(outcome.took));
+  if (request.dry_run)
+    text += fmt::format("{}: dry run, nothing was changed\n", request.target);
+  else if (outcome.services.empty())
+    text += fmt::format("{}: nothing to move\n", request.target);
+  else
+    text += fmt::format("{}: {} moved in {}\n", request.target,
+                        counted(movedCount(outcome), "instance"), humanDuration(outcome.took));
   context.print(text);
   return exit_code;
 }

@@ -185,6 +185,42 @@ Result<MigrateOutcome> carryOutAll(Operation& operation, const MoveSettings& set
   return outcome;
 }
 
+// An earlier move that went on without the host, or lost it on the way, left instances running
+// there: of `only`, or of any service. A host that is out of reach again keeps them for the next
+// one.
+Result<void> takeOffStrays(Operation& operation, const MoveSettings& settings, const HostName& name,
+                           const std::string& only = "") {
+  const auto host = operation.fleet.await(name);
+  if (!host) return {};
+  const auto report = probeHostStatus(**host, only, operation.cancel);
+  if (!report) return {};
+  CCTL_TRY(const AllDesired all, readAllDesired(operation.registers));
+  CCTL_TRY(auto published, readAllEndpoints(operation.registers));
+  std::set<ServiceName> left;
+  for (const protocol::InstanceStatus& status : report->instances)
+    if (const auto found = all.find(ServiceName(status.service)); found != all.end())
+      for (const Leftover& one : leftoversIn(name, {status}, published[found->first].endpoints,
+                                             found->second.placement)) {
+        left.insert(found->first);
+        if (settings.dry_run)
+          operation.events.warning(one.id.text(),
+                                   fmt::format("generation {} ({}) on {} would be stopped, {}",
+                                               one.generation, one.version, one.host, one.why()));
+      }
+  if (settings.dry_run) return {};
+  for (const ServiceName& service : left) {
+    const ChangeRequest request{settings.action, {service}, settings.lock_wait, "", false, true};
+    const auto done = runChange(operation, request, [&](Change& change) -> Result<ChangeEnd> {
+      CCTL_CHECK(
+          stopLeftovers(operation, change.lease(service), service, {name}, Keep::kPublished));
+      return ChangeEnd();
+    });
+    // Whoever is at work there looks after them.
+    if (!done && done.error().code != Code::kLocked) return fail(done.error());
+  }
+  return {};
+}
+
 // ---- migrate -----------------------------------------------------------------------------------
 
 Result<std::vector<Placed>> chooseInstances(Operation& operation, const MigrateRequest& request,
@@ -254,7 +290,8 @@ class Drain {
     if (!outcome_.moved.error && !request_.dry_run)
       if (auto noted = noteEnd(); !noted) outcome_.moved.error = noted.error();
     if (!outcome_.moved.error)
-      if (auto taken = takeOffStrays(); !taken) outcome_.moved.error = taken.error();
+      if (auto taken = takeOffStrays(operation_, settings(), request_.host); !taken)
+        outcome_.moved.error = taken.error();
     if (request_.dry_run) return std::move(outcome_);
     // Else what was moved or stopped has done so.
     if (outcome_.moved.services.empty() && outcome_.stopped.empty())
@@ -263,12 +300,14 @@ class Drain {
   }
 
  private:
+  MoveSettings settings() const {
+    return {"drain", request_.lock_wait, request_.skip_unreachable, request_.dry_run, false, true};
+  }
+
   Result<void> moveAll() {
     CCTL_CHECK(choose());
     if (!outcome_.stuck.empty() && request_.on_stuck == OnStuck::kRefuse) return fail(refusal());
-    const MoveSettings settings{
-        "drain", request_.lock_wait, request_.skip_unreachable, request_.dry_run, false, true};
-    CCTL_TRY(outcome_.moved, carryOutAll(operation_, settings, std::move(services_)));
+    CCTL_TRY(outcome_.moved, carryOutAll(operation_, settings(), std::move(services_)));
     return {};
   }
 
@@ -439,42 +478,6 @@ class Drain {
         if (std::find(mark.stopped.begin(), mark.stopped.end(), one.id) == mark.stopped.end())
           mark.stopped.push_back(one.id);
     }));
-    return {};
-  }
-
-  // An earlier drain that went on without the host, or lost it on the way, left its instances
-  // running there. A host that is out of reach again keeps them for the next one.
-  Result<void> takeOffStrays() {
-    const std::vector<HostName> here = {request_.host};
-    const auto host = operation_.fleet.await(request_.host);
-    if (!host) return {};
-    const auto report = probeHostStatus(**host, "", operation_.cancel);
-    if (!report) return {};
-    CCTL_TRY(const AllDesired all, readAllDesired(operation_.registers));
-    CCTL_TRY(auto published, readAllEndpoints(operation_.registers));
-    std::set<ServiceName> left;
-    for (const protocol::InstanceStatus& status : report->instances)
-      if (const auto found = all.find(ServiceName(status.service)); found != all.end())
-        for (const Leftover& one :
-             leftoversIn(request_.host, {status}, published[found->first].endpoints,
-                         found->second.placement)) {
-          left.insert(found->first);
-          if (request_.dry_run)
-            operation_.events.warning(
-                one.id.text(), fmt::format("generation {} ({}) on {} would be stopped, {}",
-                                           one.generation, one.version, one.host, one.why()));
-        }
-    if (request_.dry_run) return {};
-    for (const ServiceName& service : left) {
-      const ChangeRequest request{"drain", {service}, request_.lock_wait, "", false, true};
-      const auto done = runChange(operation_, request, [&](Change& change) -> Result<ChangeEnd> {
-        CCTL_CHECK(
-            stopLeftovers(operation_, change.lease(service), service, here, Keep::kPublished));
-        return ChangeEnd();
-      });
-      // Whoever is at work there knows of the mark.
-      if (!done && done.error().code != Code::kLocked) return fail(done.error());
-    }
     return {};
   }
 
@@ -734,13 +737,16 @@ Result<MigrateOutcome> migrate(Operation& operation, const MigrateRequest& reque
     CCTL_TRY(const Move move, planMove(input, placed, request.to));
     moves.moves.push_back(move);
   }
+  const MoveSettings settings{"migrate", request.lock_wait, request.skip_unreachable,
+                              request.dry_run};
   if (moves.moves.empty()) {
+    for (const std::string& host : desired.left_on)
+      if (inventory.findHost(HostName(host)))
+        CCTL_CHECK(takeOffStrays(operation, settings, HostName(host), manifest->service.str()));
     MigrateOutcome as_it_is;
     if (!request.dry_run) as_it_is.missed = tellEveryHost(operation);
     return as_it_is;
   }
-  const MoveSettings settings{"migrate", request.lock_wait, request.skip_unreachable,
-                              request.dry_run};
   CCTL_TRY(MigrateOutcome outcome, carryOutAll(operation, settings, {moves}));
   if (outcome.error && !outcome.services.front().outcome) return fail(*outcome.error);
   return outcome;

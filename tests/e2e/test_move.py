@@ -401,6 +401,16 @@ class MoveTest(SharedCluster):
         self.check_nothing_left("away", 2, "drain", "-y", "host2")
         self.assertEqual(self.hosts("away"), {"away/0": "host1", "away/1": "host3"})
 
+    def test_the_same_migrate_again_takes_off_what_it_had_to_leave_behind(self):
+        self.deployed("behind", place="{group: pool, count: 2}")
+        command = ["migrate", "behind/1", "--to", "host3"]
+        heal = self.out_of_reach(2)
+        self.c.run(*command, "--skip-unreachable", check=4)
+        heal()
+        self.assertRegex(self.c.run(*command, "--dry-run").stderr, r"behind/1: .* on host2 would be stopped")
+        self.check_nothing_left("behind", 2, *command)
+        self.assertIn("behind/1: nothing to move", self.c.run(*command).stdout)
+
     @unittest.skipUnless(namespaces_permitted(), "hosts that can be cut need root and namespaces")
     def test_a_service_is_not_retired_while_a_host_is_away_where_it_was_left(self):
         self.deployed("quits", place="{group: pool, count: 2}")
