@@ -6,11 +6,11 @@
 // must then find a history that is not linearizable, or a value told that was not committed.
 #pragma once
 
+#include <algorithm>
 #include <cstdio>
 #include <functional>
 #include <map>
 #include <memory>
-#include <queue>
 #include <set>
 #include <string>
 #include <vector>
@@ -178,7 +178,7 @@ class World {
       return std::tie(time, sequence) > std::tie(other.time, other.sequence);
     }
   };
-  std::priority_queue<Event> events_;
+  std::vector<Event> events_;  // a heap: of a priority_queue they could only be copied
   std::vector<Host> hosts_;
   std::vector<std::unique_ptr<Client>> clients_;
   std::set<std::pair<int, int>> cuts_;

@@ -15,13 +15,15 @@ inline uint64_t counted(uint64_t revision) { return revision - raisedTo(revision
 // ---- time ------------------------------------------------------------------------------------
 
 CCTL_WORLD::at(int64_t delay, std::function<void()> action) {
-  events_.push({now_ + delay, ++sequence_, std::move(action)});
+  events_.push_back({now_ + delay, ++sequence_, std::move(action)});
+  std::push_heap(events_.begin(), events_.end());
 }
 
 CCTL_WORLD::runEvents(int64_t until) {
-  while (!events_.empty() && events_.top().time <= until && !verdict_.wrong) {
-    const Event event = events_.top();
-    events_.pop();
+  while (!events_.empty() && events_.front().time <= until && !verdict_.wrong) {
+    std::pop_heap(events_.begin(), events_.end());
+    const Event event = std::move(events_.back());
+    events_.pop_back();
     now_ = event.time;
     event.action();
   }
