@@ -27,7 +27,7 @@ from testbed import Testbed, namespaces_permitted  # noqa: E402
 # A service in one script: answers with its version, its arguments and its config; ready at
 # /healthz. MODE decides how it misbehaves.
 SERVER = """#!/usr/bin/python3
-import http.server, json, os, signal, sys, threading
+import http.server, json, os, signal, socket, sys, threading
 VERSION, MODE = "{version}", "{mode}"
 port = int(os.environ["PORT_MAIN"])
 conf_path = sys.argv[1] if len(sys.argv) > 1 else None
@@ -50,7 +50,8 @@ class Handler(http.server.BaseHTTPRequestHandler):
         self.end_headers()
         self.wfile.write(body)
 
-server = http.server.ThreadingHTTPServer(("0.0.0.0", port), Handler)
+server = http.server.ThreadingHTTPServer(("0.0.0.0", port), Handler, "LISTEN_FDS" not in os.environ)
+if "LISTEN_FDS" in os.environ: server.socket = socket.socket(fileno=3)
 signal.signal(signal.SIGHUP, lambda *_: print("reloaded", flush=True))
 signal.signal(signal.SIGTERM, lambda *_: threading.Thread(target=server.shutdown).start())
 server.serve_forever()

@@ -450,19 +450,13 @@ class PortsTest(SharedCluster):
         self.c.release("instead", "1")
         self.c.run("deploy", "instead", "1")
 
-    @staticmethod
-    def takes_socket(version, mode="good"):
-        return {"bin/server": SERVER.format(version=version, mode=mode).replace(
-            '("0.0.0.0", port), Handler)', '("0.0.0.0", port), Handler, "LISTEN_FDS" not in os.environ)\n'
-            'if "LISTEN_FDS" in os.environ: server.socket = __import__("socket").socket(fileno=3)')}
-
     def test_a_version_that_is_not_ready_is_not_let_off_by_the_one_that_has_the_same_socket(self):
         self.service("shared", "{socket: true}", start_timeout="3s")
         self.c.edit("shared", "order: stop-first, ", "")
-        self.c.release("shared", "1", self.takes_socket("1"))
-        self.c.release("shared", "2", self.takes_socket("2", "never-ready"))
+        self.c.release("shared", "1")
+        self.c.release("shared", "2", mode="never-ready")
         self.c.release("shared", "3", {"bin/server": "#!/bin/sh\nexec sleep 100000\n"})
-        self.c.release("shared", "4", self.takes_socket("4"))
+        self.c.release("shared", "4")
         self.c.run("deploy", "shared", "3", check=3)  # the kernel takes connections for it all the same
         self.c.run("deploy", "shared", "1")
         for version, why in ("2", "503"), ("3", "takes every connection"):
@@ -475,7 +469,7 @@ class PortsTest(SharedCluster):
     def test_the_port_of_a_passed_socket_is_free_once_nobody_is_given_it(self):
         for name, port in ("lends", "{socket: true, port: 8155}"), ("borrows", 8156):
             self.service(name, port)
-            self.c.release(name, "1", self.takes_socket("1"))
+            self.c.release(name, "1")
             self.c.run("deploy", name, "1")
         self.c.edit("lends", "{socket: true, port: 8155}", "auto")
         self.c.edit("borrows", "main: 8156", "main: 8155")
@@ -484,7 +478,7 @@ class PortsTest(SharedCluster):
         self.assertEqual([e["ports"]["main"] for e in self.c.endpoints("borrows")], [8155])
         # Nor does a deploy that was put back keep the one it was to have.
         self.c.edit("lends", "main: auto", "main: {socket: true, port: 8157}")
-        self.c.release("lends", "2", self.takes_socket("2", "crash"))
+        self.c.release("lends", "2", mode="crash")
         self.c.run("deploy", "lends", "2", check=3)
         self.c.edit("borrows", "main: 8155", "main: 8157")
         self.c.run("apply", "-y", "borrows")
@@ -506,9 +500,8 @@ class PortsTest(SharedCluster):
 
     def test_a_single_one_whose_socket_stays_open_is_restarted_without_being_called_down(self):
         self.service("queue", "{socket: true}")
-        files = self.takes_socket("1")
-        files["bin/server"] = files["bin/server"].replace(
-            "server = http", 'while os.path.exists("/tmp/slow"): __import__("time").sleep(0.1)\nserver = http', 1)
+        files = {"bin/server": SERVER.format(version="1", mode="good").replace(
+            "server = http", 'while os.path.exists("/tmp/slow"): __import__("time").sleep(0.1)\nserver = http', 1)}
         self.c.release("queue", "1", files)
         self.c.run("deploy", "queue", "1")
         self.c.bed.exec(1, "touch /tmp/slow")
@@ -550,7 +543,7 @@ class PortsTest(SharedCluster):
 
     def test_a_fixed_port_becomes_a_passed_socket(self):
         self.service("passed", 8120)
-        self.c.release("passed", "1", self.takes_socket("1"))
+        self.c.release("passed", "1")
         self.c.run("deploy", "passed", "1")
         self.c.edit("passed", "main: 8120", "main: {socket: true, port: 8120}")
         self.c.edit("passed", "order: stop-first, ", "")
