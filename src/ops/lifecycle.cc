@@ -132,12 +132,29 @@ class ServiceAction {
     CCTL_CHECK(actOnAll());
     // A left-over may be all that serves in place of one that did not start.
     if (request_.action != Action::kStop && !outcome_.failures.empty()) return {};
-    CCTL_CHECK(stopLeftovers(operation_, lease_, manifest_.service, hosts, Keep::kCurrentOnly,
-                             selectedIds()));
+    const auto stopped = stopLeftovers(operation_, lease_, manifest_.service, hosts,
+                                       Keep::kCurrentOnly, selectedIds());
+    if (!stopped) return failWhereLost(hosts, stopped.error());
     if (request_.action == Action::kStop) CCTL_CHECK(noteUnasked());
     if (operation_.aftermath->unsettled.contains(manifest_.service))
       return {};  // it was done before
     return settleUnfinished(operation_, manifest_.service);
+  }
+
+  // One of `hosts` that is lost when its part is done fails its instances, as it would have a
+  // moment before. `cause` where that does not account for it.
+  Result<void> failWhereLost(const std::vector<HostName>& hosts, const Error& cause) {
+    if (cause.code != Code::kUnreachable) return fail(cause);
+    HostErrors lost;
+    const auto connected = connectedOf(operation_.fleet, hosts, lost);
+    for (const auto& [host, report] : probeAll(operation_, connected, manifest_.service.str()))
+      if (!report) lost.emplace(host, report.error());
+    const size_t before = outcome_.failures.size();
+    for (const Placed& placed : selected_)
+      if (lost.contains(placed.host) && std::erase(outcome_.done, placed.instance) != 0)
+        outcome_.failures.push_back(failureOf(placed.instance, placed.host, lost.at(placed.host)));
+    if (outcome_.failures.size() == before) return fail(cause);
+    return {};
   }
 
   Result<void> actOnAll() {
@@ -232,12 +249,8 @@ class ServiceAction {
     const auto results = forEachOf<std::optional<InstanceFailure>>(operation_.fleet, batch, work);
     for (size_t i = 0; i < batch.size(); ++i) {
       if (!results[i])
-        outcome_.failures.push_back({batch[i].instance,
-                                     batch[i].host,
-                                     results[i].error().message,
-                                     "",
-                                     {},
-                                     results[i].error().code == Code::kUnreachable});
+        outcome_.failures.push_back(
+            failureOf(batch[i].instance, batch[i].host, results[i].error()));
       else if (*results[i])
         outcome_.failures.push_back(**results[i]);
       else

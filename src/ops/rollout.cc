@@ -43,15 +43,6 @@ bool contains(const std::vector<InstanceId>& items, const InstanceId& id) {
 // The host itself did not answer; what the request did there is not known.
 bool isUnreachable(const Error& error) { return error.code == Code::kUnreachable; }
 
-InstanceFailure failureOf(const InstanceId& id, const HostName& host, const Error& error) {
-  InstanceFailure failure;
-  failure.id = id;
-  failure.host = host;
-  failure.problem = withoutHost(host, error.message);
-  failure.unreachable = isUnreachable(error);
-  return failure;
-}
-
 std::string startText(const InstanceFailure& failure) {
   return fmt::format("{} on {}: {}", failure.id, failure.host, failure.problem);
 }
@@ -82,6 +73,15 @@ bool sendsClientsAway(const Plan& plan) {
 }
 
 }  // namespace
+
+InstanceFailure failureOf(const InstanceId& id, const HostName& host, const Error& error) {
+  InstanceFailure failure;
+  failure.id = id;
+  failure.host = host;
+  failure.problem = withoutHost(host, error.message);
+  failure.unreachable = isUnreachable(error);
+  return failure;
+}
 
 std::map<HostName, std::string> viewsOutOfReach(Operation& operation, const ServiceName& service) {
   const std::set<HostName> showing = operation.inventory().hostsWithViews(&service);

@@ -22,6 +22,8 @@ struct InstanceFailure {
   std::optional<protocol::ExitReport> exit;
   bool unreachable = false;  // its host could not be asked: it counts for max_unreachable
 };
+// Of a request to its host that ended in `error`.
+InstanceFailure failureOf(const InstanceId& id, const HostName& host, const Error& error);
 
 struct RolloutInput {
   const Inventory* inventory = nullptr;  // that generations are rendered from
