@@ -7,17 +7,18 @@ nothing is left behind: no process that nobody knows of, no port that is kept op
 answer.
 
 In ctest a sample is taken, by FAULT_SEED for FAULT_SECONDS. FAULT_EVERY=N walks each operation with each fault (or
-those in FAULT_ONLY) at every Nth step from FAULT_FIRST (1) on (`./dev soak`).
+those in FAULT_ONLY) at every Nth step from FAULT_FIRST (1) on (`./dev soak`); `--walks` names the tests that do.
 """
 
 import json
 import os
 import random
 import subprocess
+import sys
 import time
 import unittest
 
-from harness import SharedCluster, variants, wait_for
+from harness import SERVER, SharedCluster, variants, wait_for
 
 EVERY = int(os.environ.get("FAULT_EVERY", "0"))
 FIRST = int(os.environ.get("FAULT_FIRST", "1"))
@@ -36,9 +37,13 @@ class Operation:
     """One command on services `svc` (on host 1 and 2) and `mov` (two instances anywhere)."""
 
     service = "svc"
+    exit = 0  # without a fault
 
     def __init__(self, cluster):
         self.c = cluster
+
+    def set_up(self, test):
+        """Before it is walked: what no other operation needs. `test` is told how that goes again."""
 
     def prepare(self):
         """To where the command has something to do."""
@@ -74,6 +79,47 @@ class Deploy(Operation):
 class Rollback(Deploy):
     def command(self):
         return ["rollback", "svc", self.c.version]
+
+
+class Undo(Operation):
+    """A deploy whose second instance does not start, so that the first is put back."""
+
+    exit = 3
+
+    def command(self):
+        return ["deploy", "svc", "1.2.0"]
+
+    def allowed(self):
+        return {self.c.version, "1.2.0"}
+
+    def repair(self):
+        self.c.run("deploy", "svc", self.c.version)
+
+
+class StopFirst(Deploy):
+    def set_up(self, test):
+        self.c.web("svc", order="stop-first")
+        test.addCleanup(self.c.web, "svc")
+
+
+class PassedSocket(Deploy):
+    def set_up(self, test):
+        self.c.edit("svc", "main: auto", "main: {socket: true}")
+        test.addCleanup(self.c.web, "svc")
+
+
+class Followed(Deploy):
+    """A deploy of what another service is restarted for."""
+
+    def set_up(self, test):
+        test.deploy_follower("svc")
+        test.addCleanup(test.take_away, "follower")
+
+    def check_done(self, test):
+        super().check_done(test)
+        test.check_service("follower", ["1.0.0"] * 2)
+        conf = "".join(f"store = {e['ports']['main']}\n" for e in self.c.endpoints("svc"))
+        test.assertEqual([self.c.get(e)[1]["conf"] for e in self.c.endpoints("follower")], [conf] * 2)
 
 
 class Restart(Operation):
@@ -138,13 +184,6 @@ class Migrate(Operation):
     def allowed(self):
         return {"1.0.0"}
 
-    def repair(self):
-        done = self.c.run(*self.command(), check=None)
-        if done.returncode != 64 or "is on host3 already" not in done.stderr:
-            assert done.returncode == 0, done.stdout + done.stderr
-        else:
-            self.c.run("apply", "-y", "mov")  # takes off what was left on the host it came from
-
     def check_done(self, test):
         test.check_service("mov", ["1.0.0"] * 2)
         test.assertIn("host3", [e["host"] for e in self.c.endpoints("mov")])
@@ -168,7 +207,20 @@ class Drain(Operation):
         test.check_service("svc", [self.c.version] * 2)
 
 
-OPERATIONS = [Deploy, Rollback, Restart, Stop, Start, Retire, Apply, Migrate, Drain]
+class Undrain(Operation):
+    def prepare(self):
+        self.c.run("drain", "-y", "--stop", "host2")
+
+    def command(self):
+        return ["undrain", "--back", "host2"]
+
+    def check_done(self, test):
+        super().check_done(test)
+        test.check_service("mov", ["1.0.0"] * 2)
+
+
+OPERATIONS = [Deploy, Rollback, Restart, Stop, Start, Retire, Apply, Migrate, Drain, Undrain, Undo]
+WALKED = OPERATIONS + [StopFirst, PassedSocket, Followed]  # not in the sample: they would change the steps of others
 
 
 class Fault:
@@ -314,6 +366,8 @@ class InterruptionTest(SharedCluster):
         cls.c.web("mov", place="{group: all-hosts, count: 2}")
         for version in ("1.0.0", "1.1.0"):
             cls.c.release("svc", version)
+        cls.c.release("svc", "1.2.0", {"bin/server": SERVER.format(version="1.2.0", mode="good").replace(
+            'MODE == "crash"', 'os.environ["CLUSTERCTL_INSTANCE"] == "svc/1"')})
         cls.c.release("mov", "1.0.0")
         cls.c.run("deploy", "svc", "1.1.0")  # both are good, for rollback
         cls.c.run("deploy", "svc", "1.0.0")
@@ -369,7 +423,7 @@ class InterruptionTest(SharedCluster):
         if fault.action == "kill":
             self.assertEqual(done.returncode, -9, text)
         elif fault.action == "interrupt":
-            self.assertIn(done.returncode, {0, 130}, text)
+            self.assertIn(done.returncode, {operation.exit, 130}, text)
             if done.returncode == 130:
                 self.assertRegex(text, "interrupted|nothing was changed")
         else:
@@ -387,6 +441,8 @@ class InterruptionTest(SharedCluster):
         allowed = operation.allowed()
         if isinstance(operation, Deploy) and done.returncode in (0, 3, 8):
             allowed = {self.c.version if done.returncode == 0 else operation.old}
+        if isinstance(operation, Undo) and done.returncode in (3, 8):
+            allowed = {self.c.version}
         self.check_answers(operation.service, allowed, hosts)
 
     def ready_again(self):
@@ -404,7 +460,7 @@ class InterruptionTest(SharedCluster):
         if type(operation) not in self.steps:
             operation.prepare()
             steps, done = self.c.run_faulty(0, "", *operation.command())
-            self.assertEqual(done.returncode, 0, done.stdout + done.stderr)
+            self.assertEqual(done.returncode, operation.exit, done.stdout + done.stderr)
             self.assertGreater(len(steps), 3)
             operation.check_done(self)
             self.check_clean(operation)
@@ -449,6 +505,7 @@ class InterruptionTest(SharedCluster):
         if not EVERY:
             self.skipTest("the sample is taken; FAULT_EVERY=1 walks every step")
         operation = kind(self.c)
+        operation.set_up(self)
         for fault in (one for one in FAULTS if not ONLY or one.__name__ in ONLY):
             for number in range(FIRST, len(self.reached(operation)) + 1, EVERY):
                 self.round(operation, fault(self.c), number)
@@ -532,6 +589,13 @@ class InterruptionTest(SharedCluster):
             self.assertEqual(done.returncode, 130, done.stdout + done.stderr)
             self.assertIn("interrupted: not everything was looked at", done.stderr)
 
+    def deploy_follower(self, of):
+        self.c.template("follower.conf.mustache", "{{#services.S}}store = {{port.main}}\n{{/services.S}}".replace("S", of))
+        self.c.web("follower", more=f"depends_on: [{of}]\non_change: {{{of}: restart}}\n")
+        self.c.edit("follower", "template: app.conf", "template: follower.conf")
+        self.c.release("follower", "1.0.0")
+        self.c.run("deploy", "follower", "1.0.0")
+
     def take_away(self, *services):
         for service in services:
             os.unlink(os.path.join(self.c.inventory, "services", f"{service}.yaml"))
@@ -554,11 +618,7 @@ class InterruptionTest(SharedCluster):
 
     def test_a_dependant_whose_files_cannot_be_replaced_stays_published(self):
         self.deployed("depot")
-        self.c.template("follower.conf.mustache", "{{#services.depot}}store = {{port.main}}\n{{/services.depot}}")
-        self.c.web("follower", more="depends_on: [depot]\non_change: {depot: restart}\n")
-        self.c.edit("follower", "template: app.conf", "template: follower.conf")
-        self.c.release("follower", "1.0.0")
-        self.c.run("deploy", "follower", "1.0.0")
+        self.deploy_follower("depot")
         self.addCleanup(self.take_away, "follower", "depot")
         before = self.c.endpoints("follower")
         _, done = self.c.run_faulty(1, "exec", "restart", "depot", name="dependants", command=self.full_disk())
@@ -583,6 +643,12 @@ class InterruptionTest(SharedCluster):
                 self.c.run(*command)
                 self.assertEqual(len(self.c.endpoints("tardy")), 2)
 
+    def test_a_host_that_is_lost_when_its_part_is_done_is_unreachable_and_no_more(self):
+        start = Start(self.c)
+        done = self.round(start, NetworkCut(self.c), self.reached(start).index("dependants") + 1)
+        self.assertEqual(done.returncode, 4, done.stdout + done.stderr)
+        self.assertRegex(done.stdout, "svc/1 on host2: (?!host2)")
+
     def test_a_sample(self):
         if EVERY:
             self.skipTest("FAULT_EVERY walks every step")
@@ -596,12 +662,16 @@ class InterruptionTest(SharedCluster):
 
 
 def add_walk(kind):
-    setattr(InterruptionTest, f"test_{kind.__name__.lower()}_at_each_step", lambda self: self.walk(kind))
+    name = f"test_{kind.__name__.lower()}_at_each_step"
+    setattr(InterruptionTest, name, lambda self: self.walk(kind))
+    return f"{InterruptionTest.__name__}.{name}"
 
 
-for one in OPERATIONS:
-    add_walk(one)
+WALKS = [add_walk(one) for one in WALKED]
 
 
 if __name__ == "__main__":
-    unittest.main()
+    if sys.argv[1:] == ["--walks"]:
+        print("\n".join(WALKS))
+    else:
+        unittest.main()
