@@ -678,9 +678,11 @@ Result<void> open(Operation& operation, const UndrainRequest& request, const Hos
   starting.clear();
   if (outcome.error || outcome.failures.size() > down) return {};
   operation.reached("unmark host");
-  CCTL_CHECK(
-      updateHostMark(operation.registers, request.host, [](HostMark& now) { now = HostMark{}; }));
-  outcome.opened = true;
+  const auto opened =
+      updateHostMark(operation.registers, request.host, [](HostMark& now) { now = HostMark{}; });
+  if (!opened && outcome.started.empty()) return fail(opened.error());
+  if (!opened) outcome.error = opened.error();
+  outcome.opened = opened.has_value();
   if (targets.empty()) outcome.missed = tellEveryHost(operation);
   return {};
 }
@@ -765,10 +767,12 @@ Result<UndrainOutcome> undrain(Operation& operation, const UndrainRequest& reque
   outcome.was_drained = mark.drained;
   if (mark.drained) CCTL_CHECK(open(operation, request, mark, outcome));
   if (outcome.error || !outcome.failures.empty() || !(mark.drained || request.back)) return outcome;
-  CCTL_TRY(outcome.back.services, couldComeBack(operation, request.host));
-  if (!request.back) return outcome;
+  const auto could = couldComeBack(operation, request.host);
+  if (could) outcome.back.services = *could;
+  if (!request.back) return outcome;  // they are only named
   const MoveSettings settings{"undrain", request.lock_wait, false, request.dry_run, true};
-  auto back = carryOutAll(operation, settings, outcome.back.services);
+  auto back = could ? carryOutAll(operation, settings, *could)
+                    : Result<MigrateOutcome>(fail(could.error()));
   if (!back && !mark.drained) return fail(back.error());
   if (back)
     outcome.back = std::move(*back);

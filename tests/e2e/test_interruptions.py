@@ -515,7 +515,8 @@ class InterruptionTest(SharedCluster):
         def round_at(kind, step):
             operation = kind(self.c)
             return self.round(operation, QuorumFalls(self.c), self.reached(operation).index(step) + 1)
-        for kind, step in ((Deploy, "names"), (Stop, "hold"), (Retire, "drain"), (Drain, "note what is stopped")):
+        for kind, step in ((Deploy, "names"), (Stop, "hold"), (Retire, "drain"), (Drain, "note what is stopped"),
+                           (Undrain, "unmark host")):
             round_at(kind, step)
         done = round_at(Deploy, "record")
         self.assertIn("2 of 2 instances ready, but the registry was not told", done.stdout)
