@@ -212,11 +212,12 @@ class Undrain(Operation):
         self.c.run("drain", "-y", "--stop", "host2")
 
     def command(self):
-        return ["undrain", "--back", "host2"]
+        return ["undrain", "host2"]
 
     def check_done(self, test):
         super().check_done(test)
         test.check_service("mov", ["1.0.0"] * 2)
+        self.c.run("migrate", "mov/1", "--to", "host2")
 
 
 OPERATIONS = [Deploy, Rollback, Restart, Stop, Start, Retire, Apply, Migrate, Drain, Undrain, Undo]
