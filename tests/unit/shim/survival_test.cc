@@ -483,15 +483,19 @@ TEST_CASE("state: the newest generation is about to start for a while, and then 
   CHECK_FALSE(isAboutToStart(record, record.generations[1], now + Millis(60'000)));
 }
 
-TEST_CASE("state: in memory at the turn's end, in the file later; the newer one counts") {
+// What one supervisor after the other has its state in.
+struct StatePlaces {
   TempDir dir;
   ManualClock clock;
   EventLoop loop{clock};
   const std::string path = dir / "state.json";
-  auto memory = StateMemory::makeMemory();
-  REQUIRE(memory);
+  const Fd memory = StateMemory::makeMemory().value();
+};
+
+TEST_CASE_FIXTURE(StatePlaces,
+                  "state: in memory at the turn's end, in the file later; the newer one counts") {
   {
-    State state(path, loop, StateMemory(copy(*memory)));
+    State state(path, loop, StateMemory(copy(memory)));
     REQUIRE(state.load());
     for (int i = 0; i < 3; ++i) state.findOrMake({"svc", i}).current = 1;
     state.touch();
@@ -506,7 +510,7 @@ TEST_CASE("state: in memory at the turn's end, in the file later; the newer one 
     state.erase({"svc", 2});
     loop.turn(Millis(0));
   }  // killed before the file was written again
-  State next(path, loop, StateMemory(copy(*memory)));
+  State next(path, loop, StateMemory(copy(memory)));
   REQUIRE(next.load());
   CHECK(next.find({"svc", 1})->current == 9);
   CHECK(next.find({"svc", 0})->current == 1);
@@ -517,15 +521,11 @@ TEST_CASE("state: in memory at the turn's end, in the file later; the newer one 
   CHECK(alone.find({"svc", 1})->current == 1);
 }
 
-TEST_CASE("state: what was answered is in the memory, too, which the next supervisor believes") {
-  TempDir dir;
-  ManualClock clock;
-  EventLoop loop{clock};
-  const std::string path = dir / "state.json";
-  auto memory = StateMemory::makeMemory();
-  REQUIRE(memory);
+TEST_CASE_FIXTURE(
+    StatePlaces,
+    "state: what was answered is in the memory, too, which the next supervisor believes") {
   {
-    State state(path, loop, StateMemory(copy(*memory)));
+    State state(path, loop, StateMemory(copy(memory)));
     state.findOrMake({"svc", 0}).held = true;
     state.touch();
     loop.turn(Millis(0));
@@ -534,19 +534,15 @@ TEST_CASE("state: what was answered is in the memory, too, which the next superv
     state.whenDurable([&](const Result<void>& written) { answered = written.has_value(); });
     turnUntil(loop, [&] { return answered; });
   }
-  State next(path, loop, StateMemory(copy(*memory)));
+  State next(path, loop, StateMemory(copy(memory)));
   REQUIRE(next.load());
   CHECK_FALSE(next.find({"svc", 0})->held);
 }
 
-TEST_CASE("state: a change in the turn in which the file is written gets into the memory, too") {
-  TempDir dir;
-  ManualClock clock;
-  EventLoop loop{clock};
-  const std::string path = dir / "state.json";
-  auto memory = StateMemory::makeMemory();
-  REQUIRE(memory);
-  State state(path, loop, StateMemory(copy(*memory)));
+TEST_CASE_FIXTURE(
+    StatePlaces,
+    "state: a change in the turn in which the file is written gets into the memory, too") {
+  State state(path, loop, StateMemory(copy(memory)));
   state.findOrMake({"svc", 0}).current = 1;
   state.touch();
   loop.turn(Millis(0));
@@ -554,7 +550,7 @@ TEST_CASE("state: a change in the turn in which the file is written gets into th
   state.find({"svc", 0})->current = 2;
   state.touch();
   turnUntil(loop, [&] { return state.isSettled(); });
-  State next(path, loop, StateMemory(copy(*memory)));
+  State next(path, loop, StateMemory(copy(memory)));
   REQUIRE(next.load());
   CHECK(next.find({"svc", 0})->current == 2);
 }
