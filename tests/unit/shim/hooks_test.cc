@@ -120,8 +120,9 @@ TEST_CASE("hooks: so many at once, so many waiting, the others counted") {
 TEST_CASE("hooks: one that hangs holds up no other, and a crash loop goes before crashes") {
   TestHost test;
   Hooks hooks(test.dir.path(), kIdentity, test.loop, test.journal, {Millis(30'000), 1, 2});
-  const std::string hangs =
-      test.program("hangs", "while [ ! -e \"$0.end\" ]; do sleep 0.01; done\n");
+  // While a file is there: one that begins late must not outlive the test.
+  const std::string hangs = test.program("hangs", "while [ -e \"$0.on\" ]; do sleep 0.01; done\n");
+  REQUIRE(replaceFile(test.dir / "hangs.on", ""));
   const std::string page = test.program("page", "");
   const std::vector<AlertKind> both = {AlertKind::kCrash, AlertKind::kCrashLoop};
   REQUIRE(hooks.replace({{both, {hangs}}, {both, {page, "x"}}}));
@@ -129,7 +130,7 @@ TEST_CASE("hooks: one that hangs holds up no other, and a crash loop goes before
   test.happen(AlertKind::kCrashLoop, EventKind::kFailed);
   turnUntil(test.loop, [&] { return test.textOf("page.args") == "x\nx\n"; });
   CHECK(test.textOf("page.in").find("\"alert\":\"crash-loop\"") != std::string::npos);
-  REQUIRE(replaceFile(test.dir / "hangs.end", ""));
+  REQUIRE(removeTree(test.dir / "hangs.on"));
   turnUntil(test.loop, [&] { return test.failures().size() == 1; });
   CHECK(test.failures()[0].text == "4 alerts not run: more than 2 were waiting");
 }
