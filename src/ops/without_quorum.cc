@@ -71,12 +71,7 @@ class WithoutQuorum {
         return fail(Code::kCancelled, "interrupted: {} may still {} {}", placed.host,
                     actionName(request_.action), placed.instance);
       if (!failure)
-        outcome_.failures.push_back({placed.instance,
-                                     placed.host,
-                                     failure.error().message,
-                                     "",
-                                     {},
-                                     failure.error().code == Code::kUnreachable});
+        outcome_.failures.push_back(failureOf(placed.instance, placed.host, failure.error()));
       else if (*failure)
         outcome_.failures.push_back(std::move(**failure));
       else
