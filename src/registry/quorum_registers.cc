@@ -8,6 +8,8 @@
 #include "base/digest.h"
 #include "base/text.h"
 #include "registry/acceptor.h"
+#include "registry/acceptor_call.h"
+#include "registry/catch_up.h"
 #include "registry/seal.h"
 #include "registry/write_limits.h"
 
@@ -31,12 +33,6 @@ protocol::RegisterValue valueOf(const Outcome& outcome) {
     doubt = fmt::format("{} hold different values of one write: the stored data was altered",
                         fmt::join(outcome.contradicting, " and "));
   return {outcome.state.revision, outcome.state.value, outcome.age, std::move(doubt)};
-}
-
-// Its disk may hang: an acceptor answers behind its syncs.
-Result<AcceptorReply> noAnswer(const std::string& host, Millis after) {
-  return fail(Code::kUnreachable, "{}: its acceptor has not answered for {}", host,
-              humanDuration(after));
 }
 
 // A host answers with an error, or says that it cannot serve.
@@ -269,7 +265,8 @@ bool QuorumRegisters::isEnough(const Identities& answers) const {
 // Asks the hosts of the inventory, and those that these name as members, until a quorum has
 // answered or nobody is left to ask. The others are then waited for only as long again: a quorum
 // that was lost, and came back after the registry was recovered without it, does not know that.
-Result<void> QuorumRegisters::locateOnce() {
+// `deadline` is extended while a host is being connected to.
+Result<void> QuorumRegisters::locateOnce(SteadyTime deadline) {
   const SteadyTime began = now();
   const auto inbox = std::make_shared<Inbox>();
   std::set<std::string> asked;
@@ -287,12 +284,20 @@ Result<void> QuorumRegisters::locateOnce() {
       until = SteadyTime::max();
     else if (until == SteadyTime::max())
       until = now() + (now() - began);
-    auto letter = inbox->take(links_, until);
+    const bool is_connecting = std::any_of(asked.begin(), asked.end(), [&](const auto& host) {
+      return !answers.contains(host) && links_.isConnecting(host);
+    });
+    if (is_connecting) deadline = now() + options_.operation;
+    auto letter = inbox->take(links_, std::min(until, deadline));
+    if (!letter && is_connecting && now() < until) continue;
     if (!letter) break;
     if (letter->answer && letter->answer->membership)
       for (const Member& member : membersOf(*letter->answer->membership)) ask(member.host);
     answers.emplace(letter->from, std::move(letter->answer));
   }
+  // A host that has not answered may hold a registry, so it must not count as empty.
+  for (const std::string& host : asked)
+    answers.emplace(host, fail(noAnswer(host, options_.operation)));
   return judge(answers);
 }
 
@@ -318,8 +323,9 @@ void QuorumRegisters::adopt(const Membership& membership) {
   known_ = Known::kMembership;
 }
 
-Result<void> QuorumRegisters::locate() {
-  return known_ == Known::kNothing ? locateOnce() : Result<void>();
+// Callers set `deadline` before they wait for `locating_`, so that their waits do not add up.
+Result<void> QuorumRegisters::locate(SteadyTime deadline) {
+  return known_ == Known::kNothing ? locateOnce(deadline) : Result<void>();
 }
 
 // While a change is under way the inventory may already be the new one, or still the old one.
@@ -338,8 +344,9 @@ Result<void> QuorumRegisters::checkHosts() {
 }
 
 Result<void> QuorumRegisters::begin(bool to_write) {
+  const SteadyTime deadline = now() + options_.operation;
   const std::lock_guard lock(locating_);
-  CCTL_CHECK(locate());
+  CCTL_CHECK(locate(deadline));
   if (known_ == Known::kUnborn && !options_.founds_anew) CCTL_CHECK(checkNeverFounded());
   if (known_ == Known::kUnborn && to_write) CCTL_CHECK(found());
   if (known_ != Known::kMembership || hosts_agreed_) return {};
@@ -365,7 +372,8 @@ Identities QuorumRegisters::identities(const std::vector<std::string>& hosts) {
     if (!letter) break;
     answers.emplace(letter->from, std::move(letter->answer));
   }
-  for (const std::string& host : asked) answers.emplace(host, noAnswer(host, options_.operation));
+  for (const std::string& host : asked)
+    answers.emplace(host, fail(noAnswer(host, options_.operation)));
   return answers;
 }
 
@@ -525,8 +533,9 @@ Result<std::vector<std::string>> QuorumRegisters::list(const std::string& prefix
 // ---- looking after it --------------------------------------------------------------------------
 
 Result<std::optional<Membership>> QuorumRegisters::membership() {
+  const SteadyTime deadline = now() + options_.operation;
   const std::lock_guard locating(locating_);
-  CCTL_CHECK(locate());
+  CCTL_CHECK(locate(deadline));
   if (known_ == Known::kUnborn) CCTL_CHECK(checkNeverFounded());
   if (known_ == Known::kUnborn) return std::optional<Membership>();
   const std::lock_guard lock(mutex_);
@@ -546,7 +555,20 @@ Result<void> QuorumRegisters::changeMembers(const MembershipChange::Wanted& want
   std::unique_lock lock(mutex_);
   const protocol::Epoch before = view_.membership().epoch;
   MembershipChange change(view_, wanted);
-  CCTL_CHECK(follow(change, view_, lock));
+  PausingChange steps(change, view_);
+  const auto carry = [this](const std::string& key) -> Result<void> {
+    CCTL_CHECK(decide(Goal{Goal::Kind::kCarry, key, 0, {}, {}}));
+    return {};
+  };
+  CCTL_CHECK(follow(steps, view_, lock));
+  while (steps.isPaused()) {
+    const Membership joint = view_.membership();
+    lock.unlock();
+    const auto caught_up = catchUpJoining(links_, joint, steps.resume(), carry, options_.operation);
+    if (wanted) CCTL_CHECK(caught_up);
+    lock.lock();
+    CCTL_CHECK(follow(steps, view_, lock));
+  }
   if (view_.membership().epoch != before) tellMembers();
   lock.unlock();
   if (change.joint()) tellLeaving(*change.joint());
@@ -581,13 +603,7 @@ Result<AcceptorReply> QuorumRegisters::discard(const std::string& host,
   request.act = AcceptorAct::kDiscard;
   request.acceptor = acceptor;
   request.forced = true;
-  const auto inbox = std::make_shared<Inbox>();
-  links_.send(host, request, [inbox, host](Result<AcceptorReply> answer) {
-    inbox->put({host, std::move(answer)});
-  });
-  auto letter = inbox->take(links_, now() + options_.operation);
-  if (!letter) return noAnswer(host, options_.operation);
-  CCTL_TRY(AcceptorReply reply, std::move(letter->answer));
+  CCTL_TRY(AcceptorReply reply, callAcceptor(links_, host, request, options_.operation));
   if (reply.refusal != Refusal::kNone) return fail(Code::kRefused, "{}: {}", host, reply.why);
   return reply;
 }

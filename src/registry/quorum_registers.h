@@ -27,6 +27,8 @@ class AcceptorLinks {
   virtual void send(const std::string& host, const AcceptorRequest& request, OnReply on_reply) = 0;
   // Who the acceptor is and what it takes part in, as far as is known without asking it again.
   virtual void identify(const std::string& host, OnReply on_reply) = 0;
+  // Whether a connection to the host is being made. That has its own deadline, which may be long.
+  virtual bool isConnecting(const std::string&) { return false; }
   // Called now and then by whoever waits for an answer: who is late may be told.
   virtual void tellLate() {}
   // Called once by an operation that has waited for a majority for so long.
@@ -73,7 +75,9 @@ class QuorumRegisters final : public Registers {
   // that has not answered when an operation would be given up.
   Identities identities(const std::vector<std::string>& hosts);
   void retryAbsent() { links_.retryAbsent(); }
-  // Brings a change to its end (`wanted` empty: only one that was begun).
+  // Brings a change to its end (`wanted` empty: only one that was begun). It copies every register
+  // to the joining members. If one cannot store them, it stops with kPartial, unless `wanted` is
+  // empty: a member that is lost while it joins must not block the change for good.
   [[nodiscard]] Result<void> changeMembers(const MembershipChange::Wanted& wanted);
   // Founds the next incarnation over the loss of the quorum.
   [[nodiscard]] Result<void> recover(const Beginning& beginning);
@@ -88,8 +92,8 @@ class QuorumRegisters final : public Registers {
   class Notices;
   enum class Known { kNothing, kUnborn, kMembership };
 
-  [[nodiscard]] Result<void> locate();
-  [[nodiscard]] Result<void> locateOnce();
+  [[nodiscard]] Result<void> locate(SteadyTime deadline);
+  [[nodiscard]] Result<void> locateOnce(SteadyTime deadline);
   std::string clusterBy(const Identities& answers) const;
   [[nodiscard]] Result<std::optional<Membership>> membershipBy(const Identities& answers) const;
   bool isEnough(const Identities& answers) const;

@@ -681,8 +681,13 @@ class FullDisk(RegistryTest):
         self.deployed(c, place="{hosts: [host1]}")
         self.shrink(c, 4)
         c.bed.exec(4, "sh", "-c", "cat /dev/zero >/opt/clusterctl/shim/filler", check=False)
-        done = c.run("registry", "members", "replace", "host3", "host4", "-y")
-        self.assertRegex(done.stderr, "warning: host4: is a member, and takes no part yet: .*No space left.*make room")
+        command = ["registry", "members", "replace", "host3", "host4", "-y"]
+        self.assertRegex(c.run(*command, check=5).stderr, "(?s)a new member lacks registers.*host4: .*No space left")
+        c.bed.exec(4, "rm", "/opt/clusterctl/shim/filler")
+        self.assertNotIn("nothing was changed", c.run(*command).stderr)
+        self.assertIn("nothing was changed", c.run(*command).stderr)
+        members = self.status(c)[1]
+        self.assertEqual(members["host4"]["registers"], members["host1"]["registers"])
 
     def test_one_that_started_on_a_read_only_disk_goes_on_when_that_is_mended(self):
         c = self.cluster(3)

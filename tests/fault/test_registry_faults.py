@@ -191,7 +191,7 @@ class RealHistory(unittest.TestCase):
         time.sleep(faults.random.uniform(0.1, 1.0))
         first.kill()
         first.communicate()
-        cluster.run(*command, check=None)  # refused when the first had come to its end
+        cluster.run(*command)
         self.name_members(cluster, [1, 3, 4, 5, 6])
         cluster.run("sync")
         found = cluster.json("registry", "status")

@@ -167,7 +167,7 @@ Result<int> changeMembers(Context& context, const ops::MembersWish& wish, const 
   context.progress().phase("changing the members of the registry");
   CCTL_TRY(const auto before, registers->membership());
   CCTL_TRY(const Membership after, ops::changeMembers(*registers, sure));
-  const bool as_before = before && before->now.members == after.now.members;
+  const bool as_before = before && !before->old && before->now.members == after.now.members;
   if (as_before && !wish.add.empty())
     context.progress().warning(
         foldNodeSet(wish.add),

@@ -57,14 +57,18 @@ class FleetAcceptors::Line : public std::enable_shared_from_this<Line> {
   }
 
   void identify(OnReply on_reply) {
+    ++awaiting_hello_;
     fleet_.whenReady(
         host_, [self = shared_from_this(), on_reply = std::move(on_reply)](const auto& connection) {
-          // Where no shim was placed yet there is no registry either.
-          if (!connection && hasNoShim(connection.error())) return on_reply(AcceptorReply{});
-          if (!connection) return self->ask(AcceptorRequest{}, on_reply);
-          if (auto fits = checkProtocol(**connection); !fits) return on_reply(fail(fits.error()));
-          on_reply(acceptorOf((*connection)->hello));
+          self->identifyBy(connection, on_reply);
+          --self->awaiting_hello_;
         });
+  }
+
+  bool isConnecting() {
+    if (awaiting_hello_ > 0) return true;
+    const std::lock_guard lock(mutex_);
+    return opening_;
   }
 
   void ask(const AcceptorRequest& request, const OnReply& on_reply) {
@@ -90,6 +94,14 @@ class FleetAcceptors::Line : public std::enable_shared_from_this<Line> {
   }
 
  private:
+  void identifyBy(const Result<HostConnection*>& connection, const OnReply& on_reply) {
+    // Where no shim was placed yet there is no registry either.
+    if (!connection && hasNoShim(connection.error())) return on_reply(AcceptorReply{});
+    if (!connection) return ask(AcceptorRequest{}, on_reply);
+    if (auto fits = checkProtocol(**connection); !fits) return on_reply(fail(fits.error()));
+    on_reply(acceptorOf((*connection)->hello));
+  }
+
   void awaitFleet() {
     fleet_.whenReady(host_, [self = shared_from_this()](const auto& connection) {
       if (!connection) return self->rest(connection.error(), kRestOfAbsent);
@@ -167,6 +179,7 @@ class FleetAcceptors::Line : public std::enable_shared_from_this<Line> {
   std::unique_ptr<ssh::HostLink> link_;  // of the opener: when the fleet's session was lost
   // Of the opener: where the fleet has none, or only one whose shim died. Each may be in use.
   std::vector<std::unique_ptr<HostConnection>> own_;
+  std::atomic<int> awaiting_hello_ = 0;
 
   std::mutex mutex_;  // guards what follows
   HostConnection* connection_ = nullptr;
@@ -209,6 +222,11 @@ void FleetAcceptors::identify(const std::string& host, OnReply on_reply) {
   const auto line = lineTo(host);
   if (!line) return on_reply(fail(line.error()));
   (*line)->identify(std::move(on_reply));
+}
+
+bool FleetAcceptors::isConnecting(const std::string& host) {
+  const auto line = lineTo(host);
+  return line && (*line)->isConnecting();
 }
 
 void FleetAcceptors::tellUndecided(Millis after) {

@@ -27,6 +27,7 @@ class FleetAcceptors final : public registry::AcceptorLinks {
             OnReply on_reply) override;
   // As the shim said in its hello.
   void identify(const std::string& host, OnReply on_reply) override;
+  bool isConnecting(const std::string& host) override;
   void tellLate() override { fleet_.tellLate(); }
   void tellUndecided(Millis after) override;
   void retryAbsent() override;

@@ -4,6 +4,7 @@
 #include <map>
 
 #include "ops/fleet/fleet_acceptors.h"
+#include "registry/catch_up.h"
 #include "registry/seal.h"
 
 namespace cctl::ops {
@@ -65,7 +66,39 @@ Error wrongCount(size_t count) {
                       count)};
 }
 
+// Whether the replacement is under way or complete, so that the command repeats an earlier one.
+bool isRepeatedReplacement(const Membership& membership, const MembersWish& wish) {
+  const std::vector<std::string> hosts = registry::hostsOf(membership.now.members);
+  const auto isMember = [&](const std::string& host) { return contains(hosts, host); };
+  return !wish.add.empty() && std::all_of(wish.add.begin(), wish.add.end(), isMember) &&
+         std::none_of(wish.remove.begin(), wish.remove.end(), isMember);
+}
+
+// Whether the wish removes a member that is still joining. A member that is readmitted keeps its
+// host, so there the acceptor decides.
+bool removesJoining(registry::QuorumRegisters& registers, const Membership& membership,
+                    const MembersWish& wish) {
+  for (const Member& member : registry::joiningMembers(membership)) {
+    if (!contains(wish.remove, member.host)) continue;
+    if (!contains(wish.add, member.host)) return true;
+    const auto answer = registers.identities({member.host}).at(member.host);
+    if (answer && answer->refusal == Refusal::kNone && answer->acceptor != member.acceptor)
+      return true;
+  }
+  return false;
+}
+
+// Finishes the change that an earlier command began. Its new members must get every register,
+// unless this command removes them again.
+Result<void> finishEarlierChange(registry::QuorumRegisters& registers, const Membership& membership,
+                                 const MembersWish& wish) {
+  if (removesJoining(registers, membership, wish)) return registers.changeMembers({});
+  return registers.changeMembers(
+      [](const std::vector<Member>& members) { return Result<std::vector<Member>>(members); });
+}
+
 Result<void> checkNamed(const Membership& membership, const MembersWish& wish) {
+  if (isRepeatedReplacement(membership, wish)) return {};
   const std::vector<Member> all = registry::membersOf(membership);
   const auto isMember = [&](const std::string& host) {
     return std::any_of(all.begin(), all.end(),
@@ -261,7 +294,7 @@ Result<std::vector<std::string>> planMembers(registry::QuorumRegisters& register
 Result<Membership> changeMembers(registry::QuorumRegisters& registers, const MembersWish& wish) {
   CCTL_TRY(const Membership before, membershipOf(registers));
   CCTL_CHECK(checkNamed(before, wish));
-  CCTL_CHECK(registers.changeMembers({}));  // what somebody else began
+  CCTL_CHECK(finishEarlierChange(registers, before, wish));
   CCTL_TRY(const Membership stable, membershipOf(registers));
   CCTL_TRY(const std::vector<Member> added, admit(registers, wish, stable));
   const auto wanted = [&](const std::vector<Member>& members) {
