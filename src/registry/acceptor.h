@@ -40,7 +40,7 @@ inline constexpr size_t kListPage = 2'000;
 // One line of the acceptor's history. Replaying all of them in order gives the acceptor again.
 struct AcceptorRecord {
   enum class Kind {
-    kIdentity,   // uuid: everything before it belongs to another life
+    kIdentity,   // uuid, perhaps membership: everything before it belongs to another life
     kMember,     // membership
     kPromise,    // key, promised
     kAccept,     // key, accepted, promised, state
@@ -130,6 +130,7 @@ class BasicAcceptor {
   void committed(const AcceptorRequest& request, AcceptorStep& step);
   void install(const AcceptorRequest& request, AcceptorStep& step);
   void discard(const AcceptorRequest& request, SteadyTime now, AcceptorStep& step);
+  bool isTakeover(const AcceptorRequest& request) const;
   std::string whyNotInstall(const Membership& membership) const;
   bool isEndedBy(const Membership& membership) const;
   void apply(const AcceptorRecord& record, SteadyTime now);

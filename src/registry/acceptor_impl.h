@@ -43,7 +43,7 @@ void BasicAcceptor<Rules>::apply(const AcceptorRecord& record, SteadyTime now) {
   switch (record.kind) {
     case Kind::kIdentity:
       uuid_ = record.uuid;
-      membership_.reset();
+      membership_ = record.membership;
       entries_.clear();
       live_bytes_ = 0;
       break;
@@ -313,6 +313,16 @@ bool BasicAcceptor<Rules>::isEndedBy(const Membership& membership) const {
          !isMember(membership, uuid_);
 }
 
+// A migration replaces an obsolete registry in one step, so that the host never looks unused. The
+// request names the epoch that it replaces, so a late one cannot delete newer data.
+template <typename Rules>
+bool BasicAcceptor<Rules>::isTakeover(const AcceptorRequest& request) const {
+  const Epoch own = membership_ ? membership_->epoch : Epoch{};
+  const Membership& next = *request.membership;
+  return request.forced && request.epoch == own && next.epoch.incarnation > own.incarnation &&
+         !next.epoch.isFounding() && isMember(next, uuid_);
+}
+
 template <typename Rules>
 void BasicAcceptor<Rules>::install(const AcceptorRequest& request, AcceptorStep& step) {
   step.reply.membership = membership_;
@@ -322,7 +332,14 @@ void BasicAcceptor<Rules>::install(const AcceptorRequest& request, AcceptorStep&
     return;
   }
   const Membership& membership = *request.membership;
-  if (membership_ && membership.epoch == membership_->epoch) return;  // done before
+  if (isTakeover(request)) {
+    // One record does both, in case the log is cut after it. Older shims need the next one too.
+    step.records.push_back(
+        {AcceptorRecord::Kind::kIdentity, uuid_, membership, "", {}, {}, nullptr});
+    apply(step.records.back(), {});
+  } else if (membership_ && membership.epoch == membership_->epoch) {
+    return;  // done before
+  }
   if (membership_ && membership.epoch < membership_->epoch) {
     step.reply.refusal = Refusal::kWrongEpoch;
     return;

@@ -21,12 +21,24 @@ bool isSealed(const Membership& membership) {
   return !members.empty() && members.front().host.ends_with(kSealSuffix);
 }
 
+bool isUnopened(const Membership& membership) {
+  return isSealed(membership) && membership.epoch.number == 1;
+}
+
 Result<void> refuseSealed(const Membership& membership) {
   if (!isSealed(membership)) return {};
   return fail(Code::kBadInput,
               "the built-in registry is sealed, because its data was moved to etcd; set "
               "`registry.engine: etcd` in cluster.yaml. If 'clusterctl registry migrate' was "
               "interrupted, run it again");
+}
+
+void UnsealingLinks::send(const std::string& host, const AcceptorRequest& request,
+                          OnReply on_reply) {
+  if (last_ && request.epoch > *last_)
+    return on_reply(fail(Code::kConflict, "{}: another command has completed this migration",
+                         unsealedName(host)));
+  links_.send(unsealedName(host), request, std::move(on_reply));
 }
 
 }  // namespace cctl::registry

@@ -14,25 +14,32 @@ std::string sealedName(const std::string& host);
 std::string unsealedName(const std::string& host);
 
 bool isSealed(const Membership& membership);
+// Whether a migration to the built-in engine created it and has not opened it. Sealing an open
+// registry is a membership change, so only such a target is sealed in its first epoch.
+bool isUnopened(const Membership& membership);
 // kBadInput, with the way forward, if the membership is sealed.
 [[nodiscard]] Result<void> refuseSealed(const Membership& membership);
 
-// Links that also reach the members of a sealed registry.
+// Links that also reach the members of a sealed registry. They send nothing in an epoch after
+// `last`, so a migration that has stalled cannot undo the seal of a later one.
 class UnsealingLinks final : public AcceptorLinks {
  public:
-  explicit UnsealingLinks(AcceptorLinks& links) : links_(links) {}
+  explicit UnsealingLinks(AcceptorLinks& links, std::optional<Epoch> last = std::nullopt)
+      : links_(links), last_(last) {}
 
-  void send(const std::string& host, const AcceptorRequest& request, OnReply on_reply) override {
-    links_.send(unsealedName(host), request, std::move(on_reply));
-  }
+  void send(const std::string& host, const AcceptorRequest& request, OnReply on_reply) override;
   // It asks again, because a migration changes the answer.
   void identify(const std::string& host, OnReply on_reply) override {
     send(host, {}, std::move(on_reply));
+  }
+  bool isConnecting(const std::string& host) override {
+    return links_.isConnecting(unsealedName(host));
   }
   void tellLate() override { links_.tellLate(); }
 
  private:
   AcceptorLinks& links_;
+  const std::optional<Epoch> last_;
 };
 
 }  // namespace cctl::registry

@@ -86,6 +86,10 @@ Error foreignKey(const Json& pair) {
                       etcdBytes(pair, "key"))};
 }
 
+Error otherMigration() {
+  return {Code::kConflict, "another migration changed the registry in etcd; run this again"};
+}
+
 Result<EtcdConfig> decodeEtcdConfig(const Json& pair) {
   if (pair.is_null()) return EtcdConfig();
   const Json json = parseJson(etcdBytes(pair, "value")).value_or(Json());
@@ -175,6 +179,9 @@ EtcdRegisters::EtcdRegisters(EtcdOptions options, FirstIncarnation first_incarna
 Result<EtcdConfig> EtcdRegisters::accept(const Json& reply) {
   CCTL_TRY(const EtcdConfig config, decodeEtcdConfig(firstPair(rangeReply(reply, kConfigPart))));
   const std::lock_guard lock(mutex_);
+  // A later migration passes through the same state, but copies other data.
+  if (serves_ != EtcdState::kActive && config_ && config_->mod_revision != config.mod_revision)
+    return fail(otherMigration());
   config_ = config;
   return config;
 }
@@ -200,8 +207,7 @@ Result<EtcdConfig> EtcdRegisters::swapConfig(const EtcdConfig& next) {
 
 Result<void> EtcdRegisters::checkServes(const EtcdConfig& config) {
   if (config.state == serves_) return {};
-  if (serves_ != EtcdState::kActive)
-    return fail(Code::kConflict, "another migration changed the registry in etcd; run this again");
+  if (serves_ != EtcdState::kActive) return fail(otherMigration());
   CCTL_CHECK(refuseClosed(config));
   if (!is_known_new_) CCTL_CHECK(first_incarnation_(false));
   is_known_new_ = true;

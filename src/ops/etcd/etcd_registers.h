@@ -35,7 +35,8 @@ class EtcdRegisters final : public registry::Registers {
   // if the cluster must not be treated as new.
   using FirstIncarnation = std::function<Result<uint64_t>(bool to_write)>;
 
-  // Registers can be used only in the state `serves`. Only a migration passes another one.
+  // Registers can be used only in the state `serves`. Only a migration passes another one, and
+  // then every call fails once the config differs from the first one read.
   EtcdRegisters(EtcdOptions options, FirstIncarnation first_incarnation,
                 EtcdConfig::State serves = EtcdConfig::State::kActive);
 

@@ -5,8 +5,10 @@
 #include "base/digest.h"
 #include "base/text.h"
 #include "ops/etcd/etcd_cluster.h"
+#include "ops/etcd/migration_checks.h"
 #include "ops/fleet/runtime.h"
 #include "ops/state/lock.h"
+#include "registry/acceptor_call.h"
 #include "registry/seal.h"
 
 namespace cctl::ops {
@@ -65,19 +67,26 @@ Error migrationIncomplete(const Error& error, const char* engine) {
                       engine, error.message)};
 }
 
+// The registers of etcd for as long as it has this config.
+Result<std::unique_ptr<EtcdRegisters>> openEtcdAt(const EtcdOptions& options,
+                                                  const EtcdConfig& config) {
+  auto etcd = std::make_unique<EtcdRegisters>(options, nullptr, config.state);
+  CCTL_TRY(const EtcdConfig now, etcd->readConfig());
+  if (now.mod_revision == config.mod_revision) return etcd;
+  return fail(Code::kConflict, "another command changed the state of the registry in etcd");
+}
+
 // ---- to etcd -----------------------------------------------------------------------------------
 
-Result<void> checkEtcdIsFree(const EtcdConfig& config, const registry::Membership& source) {
-  if (config.state == ConfigState::kSealed && registry::isSealed(source))
-    return fail(Code::kRefused,
-                "a migration to the built-in engine is incomplete; run 'clusterctl registry "
-                "migrate --to builtin' first");
-  const bool is_resumed =
-      config.state == ConfigState::kImporting && config.source == source.cluster;
-  if (is_resumed || config.state == ConfigState::kAbsent || config.state == ConfigState::kSealed)
-    return {};
+// The import begins by deleting every register under the prefix.
+Result<void> refuseOrphanRegisters(const EtcdOptions& options, const EtcdConfig& absent) {
+  CCTL_TRY(const auto etcd, openEtcdAt(options, absent));
+  CCTL_TRY(const std::vector<std::string> keys, etcd->list(""));
+  if (keys.empty()) return {};
   return fail(Code::kRefused,
-              "etcd holds another registry under this prefix; choose an unused registry.prefix");
+              "etcd holds {} under {}, and the migration would overwrite them; choose an unused "
+              "registry.prefix",
+              counted(keys.size(), "register"), options.settings.prefix);
 }
 
 Result<RegistryMigrated> moveToEtcd(const RegistryMigration& migration, QuorumRegisters& builtin,
@@ -89,7 +98,8 @@ Result<RegistryMigrated> moveToEtcd(const RegistryMigration& migration, QuorumRe
   CCTL_CHECK(migration.before_step("copying the registers to etcd"));
   registry::UnsealingLinks links(migration.links);
   QuorumRegisters source(links, withSealedNames(migration.hosts));
-  CCTL_TRY(const size_t copied, copyRegisters(source, etcd));
+  CCTL_TRY(const auto target, openEtcdAt(migration.etcd, config));
+  CCTL_TRY(const size_t copied, copyRegisters(source, *target));
 
   CCTL_CHECK(migration.before_step("opening the registry in etcd"));
   const uint64_t seen = highestIncarnation(identifyHosts(links, migration.hosts));
@@ -101,68 +111,120 @@ Result<RegistryMigrated> moveToEtcd(const RegistryMigration& migration, QuorumRe
 
 // ---- to the built-in engine --------------------------------------------------------------------
 
-bool isMigrationTarget(const registry::AcceptorReply& reply, const EtcdConfig& config) {
-  return reply.membership && reply.membership->cluster == config.target;
+// The target begins in epoch number 1, and opening it is a membership change of two steps.
+constexpr uint64_t kOpenedEpochNumber = 3;
+
+// What the hosts of the inventory held at one moment. The checks have passed for it.
+struct HostSurvey {
+  registry::Identities hosts;
+  std::optional<registry::Membership> target;
+  bool is_complete = false;  // the target was opened
+};
+
+Result<HostSurvey> surveyHosts(const RegistryMigration& migration, const EtcdConfig& config) {
+  HostSurvey survey{identifyHosts(migration.links, migration.hosts), std::nullopt};
+  survey.target = findMigrationTarget(survey.hosts, config);
+  survey.is_complete =
+      survey.target &&
+      survey.target->epoch >= registry::Epoch{config.incarnation + 1, kOpenedEpochNumber};
+  if (!survey.is_complete)
+    CCTL_CHECK(checkHostsAreFree(survey.hosts, migration.hosts.hosts, config));
+  if (survey.is_complete && registry::isSealed(*survey.target))
+    return fail(Code::kRefused,
+                "the registry under {} is obsolete: it was moved to the built-in engine, and from "
+                "there to etcd again; check registry.endpoints and registry.prefix",
+                migration.etcd.settings.prefix);
+  return survey;
 }
 
-// Every future member must answer, and hold nothing but the target or an obsolete registry.
-Result<void> checkHostsAreFree(const registry::Identities& members, const EtcdConfig& config) {
-  for (const auto& [host, answer] : members) {
-    if (!answer || answer->refusal != registry::Refusal::kNone)
-      return fail(Code::kUnreachable, "the migration needs every host of registry.hosts: {}",
-                  about(host, answer ? answer->why : answer.error().message));
-    const auto& held = answer->membership;
-    if (held && !isMigrationTarget(*answer, config) && !registry::isSealed(*held) &&
-        held->cluster != config.source)
-      return fail(Code::kRefused,
-                  "{} holds another built-in registry; name other hosts in registry.hosts, or "
-                  "remove shim/acceptor under its root and restart its shim",
+// If no member holds a registry, a command with `engine: builtin` could initialize one as soon as
+// etcd is sealed. An empty, sealed registry prevents that. Of two competing initializations, only
+// one succeeds.
+Result<void> reserveUnusedHosts(const RegistryMigration& migration, const HostSurvey& survey) {
+  std::vector<registry::HostIdentity> members;
+  for (const std::string& host : migration.hosts.hosts) {
+    const registry::AcceptorReply& reply = *survey.hosts.at(host);
+    if (reply.membership) return {};
+    members.push_back({registry::sealedName(host), reply});
+  }
+  CCTL_CHECK(migration.before_step("reserving the hosts of the built-in registry"));
+  CCTL_TRY(const registry::Beginning beginning, registry::planBirth(members, randomHex(16)));
+  registry::UnsealingLinks links(migration.links);
+  return QuorumRegisters(links, withSealedNames(migration.hosts)).recover(beginning);
+}
+
+// Records the ID and the incarnation of the target. A target that was lost keeps its ID, and its
+// successor has a higher incarnation.
+Result<EtcdConfig> sealEtcd(const RegistryMigration& migration, EtcdRegisters& etcd,
+                            EtcdConfig config, const HostSurvey& survey) {
+  const uint64_t seen = highestIncarnation(survey.hosts);
+  if (config.state == ConfigState::kSealed && (survey.target || seen <= config.incarnation))
+    return config;
+  CCTL_CHECK(migration.before_step("sealing the registry in etcd"));
+  if (config.state == ConfigState::kActive) config.target = randomHex(16);
+  config.state = ConfigState::kSealed;
+  config.incarnation = std::max(config.incarnation, seen);
+  return etcd.swapConfig(config);
+}
+
+registry::Membership targetMembership(const RegistryMigration& migration, const EtcdConfig& config,
+                                      const HostSurvey& survey) {
+  if (survey.target) return *survey.target;
+  registry::Membership target{config.target, {config.incarnation + 1, 1}, {}, std::nullopt};
+  for (const std::string& host : migration.hosts.hosts)
+    target.now.members.push_back({registry::sealedName(host), survey.hosts.at(host)->acceptor});
+  return target;
+}
+
+// Each host goes from its obsolete registry to the target in one step, so none ever looks unused.
+Result<void> takeOverHosts(const RegistryMigration& migration, const HostSurvey& survey,
+                           const registry::Membership& target) {
+  for (const std::string& host : migration.hosts.hosts) {
+    const registry::AcceptorReply& held = *survey.hosts.at(host);
+    if (!registry::isMember(target, held.acceptor)) continue;  // its disk was replaced since
+    registry::AcceptorRequest request = registry::installing(target, held.acceptor);
+    request.forced = true;
+    request.epoch = held.epoch;
+    CCTL_TRY(const registry::AcceptorReply reply,
+             registry::callAcceptor(migration.links, host, request, migration.hosts.operation));
+    if (reply.refusal == registry::Refusal::kNotServing)
+      return fail(Code::kFailed, "{}", about(host, reply.why));
+    if (!reply.membership || reply.membership->cluster != target.cluster ||
+        reply.epoch < target.epoch)
+      return fail(Code::kConflict,
+                  "{0} has not joined the new registry: another command has changed its data, or "
+                  "its shim is too old ('clusterctl bootstrap {0}' upgrades it)",
                   host);
   }
   return {};
 }
 
-// Leaves an empty, sealed registry on the hosts, unless an earlier run has created it.
-Result<void> createSealedTarget(QuorumRegisters& target, const std::vector<std::string>& hosts,
-                                const EtcdConfig& config) {
-  const registry::Identities before = target.identities(hosts);
-  CCTL_CHECK(checkHostsAreFree(before, config));
-  bool exists = false;
-  for (const auto& [host, answer] : before) {
-    if (isMigrationTarget(*answer, config))
-      exists = true;
-    else if (answer->membership)
-      CCTL_CHECK(target.discard(host, answer->acceptor));
-  }
-  if (exists) return {};
-  std::vector<registry::HostIdentity> members;
-  for (const auto& [host, answer] : target.identities(hosts)) {
-    if (!answer) return fail(answer.error());
-    members.push_back({registry::sealedName(host), *answer});
-  }
-  CCTL_TRY(const registry::Beginning beginning,
-           registry::planBirth(members, config.target, config.incarnation + 1));
-  return target.recover(beginning);
-}
-
-Result<RegistryMigrated> moveToBuiltin(const RegistryMigration& migration,
-                                       const EtcdConfig& config) {
+Result<RegistryMigrated> moveToBuiltin(const RegistryMigration& migration, const EtcdConfig& config,
+                                       const HostSurvey& survey) {
   CCTL_CHECK(migration.before_step("initializing the built-in registry"));
-  registry::UnsealingLinks links(migration.links);
-  QuorumRegisters target(links, withSealedNames(migration.hosts));
-  CCTL_CHECK(createSealedTarget(target, migration.hosts.hosts, config));
-  CCTL_TRY(const auto membership, target.membership());
-  if (!membership) return fail(Code::kConflict, "the hosts have lost the new registry");
+  const registry::Membership membership = targetMembership(migration, config, survey);
+  CCTL_CHECK(takeOverHosts(migration, survey, membership));
+  const uint64_t incarnation = membership.epoch.incarnation;
+  registry::UnsealingLinks links(migration.links, registry::Epoch{incarnation, kOpenedEpochNumber});
+  registry::QuorumOptions options = migration.hosts;
+  options.hosts = registry::hostsOf(membership.now.members);
+  QuorumRegisters target(links, options);
+  CCTL_CHECK(target.recover({membership, membership}));  // writes `config` if it is missing
+  CCTL_TRY(const auto current, target.membership());
 
-  RegistryMigrated migrated{true, membership->epoch.incarnation};
-  if (registry::isSealed(*membership)) {
+  RegistryMigrated migrated{true, incarnation};
+  if (registry::isSealed(*current)) {
     CCTL_CHECK(migration.before_step("copying the registers from etcd"));
-    EtcdRegisters source(migration.etcd, {}, ConfigState::kSealed);
-    CCTL_TRY(migrated.registers, copyRegisters(source, target));
+    CCTL_TRY(const auto source, openEtcdAt(migration.etcd, config));
+    CCTL_TRY(migrated.registers, copyRegisters(*source, target));
   }
   CCTL_CHECK(migration.before_step("opening the built-in registry"));
   CCTL_CHECK(renameMembers(target, registry::unsealedName));
   return migrated;
+}
+
+Result<uint64_t> refuseDeletedRegistry(bool) {
+  return fail(Code::kConflict, "the registry was deleted from etcd");
 }
 
 }  // namespace
@@ -170,7 +232,7 @@ Result<RegistryMigrated> moveToBuiltin(const RegistryMigration& migration,
 Result<RegistryMigrated> migrateToEtcd(const RegistryMigration& migration) {
   registry::UnsealingLinks links(migration.links);
   QuorumRegisters builtin(links, migration.hosts);
-  EtcdRegisters etcd(migration.etcd, {}, ConfigState::kImporting);
+  EtcdRegisters etcd(migration.etcd, refuseDeletedRegistry);
   CCTL_TRY(EtcdConfig config, etcd.readConfig());
   CCTL_TRY(const auto source, builtin.membership());
   if (!source)
@@ -181,15 +243,18 @@ Result<RegistryMigrated> migrateToEtcd(const RegistryMigration& migration) {
   if (is_sealed && config.state == ConfigState::kActive && config.source == source->cluster)
     return RegistryMigrated{false, config.incarnation};
   CCTL_CHECK(checkEtcdIsFree(config, *source));
+  if (config.state == ConfigState::kAbsent)
+    CCTL_CHECK(refuseOrphanRegisters(migration.etcd, config));
   if (!is_sealed) CCTL_CHECK(refuseLiveLocks(builtin));
   if (migration.dry_run) return RegistryMigrated{true};
 
   CCTL_CHECK(migration.confirm(
-      is_sealed && config.state == ConfigState::kAbsent
+      is_sealed && config.state != ConfigState::kImporting
           ? "The built-in registry was sealed earlier, and lacks every change since. Copy it to "
             "etcd anyway?"
           : "Seal the built-in registry and move its data to etcd?"));
-  if (config.state != ConfigState::kImporting) {
+  // An earlier, partial copy is valid only if the source has stayed sealed.
+  if (config.state != ConfigState::kImporting || !is_sealed) {
     CCTL_TRY(config, etcd.swapConfig({ConfigState::kImporting, config.incarnation, source->cluster,
                                       "", config.mod_revision}));
   }
@@ -199,22 +264,15 @@ Result<RegistryMigrated> migrateToEtcd(const RegistryMigration& migration) {
 }
 
 Result<RegistryMigrated> migrateToBuiltin(const RegistryMigration& migration) {
-  EtcdRegisters etcd(migration.etcd, [](bool) -> Result<uint64_t> {
-    return fail(Code::kConflict, "the registry was deleted from etcd");
-  });
+  EtcdRegisters etcd(migration.etcd, refuseDeletedRegistry);
   CCTL_TRY(EtcdConfig config, etcd.readConfig());
   if (config.state == ConfigState::kAbsent)
     return fail(Code::kNotFound,
                 "etcd holds no registry under {}; check registry.endpoints and registry.prefix",
                 migration.etcd.settings.prefix);
   if (config.state == ConfigState::kImporting) CCTL_CHECK(refuseClosed(config));
-  const registry::Identities members =
-      QuorumRegisters(migration.links, migration.hosts).identities(migration.hosts.hosts);
-  for (const auto& [host, answer] : members)
-    if (answer && isMigrationTarget(*answer, config) && !registry::isSealed(*answer->membership) &&
-        !answer->membership->old)
-      return RegistryMigrated{false, answer->epoch.incarnation};
-  CCTL_CHECK(checkHostsAreFree(members, config));
+  CCTL_TRY(HostSurvey survey, surveyHosts(migration, config));
+  if (survey.is_complete) return RegistryMigrated{false, survey.target->epoch.incarnation};
   if (config.state == ConfigState::kActive) CCTL_CHECK(refuseLiveLocks(etcd));
   if (migration.dry_run) return RegistryMigrated{true};
 
@@ -222,13 +280,13 @@ Result<RegistryMigrated> migrateToBuiltin(const RegistryMigration& migration) {
       config.state == ConfigState::kActive
           ? "Seal the registry in etcd and move its data to the built-in engine?"
           : "The registry in etcd was sealed earlier. Copy its data to the built-in engine?"));
-  if (config.state == ConfigState::kActive) {
-    CCTL_CHECK(migration.before_step("sealing the registry in etcd"));
-    const uint64_t seen = highestIncarnation(identifyHosts(migration.links, migration.hosts));
-    CCTL_TRY(config, etcd.swapConfig({ConfigState::kSealed, std::max(config.incarnation, seen),
-                                      config.source, randomHex(16), config.mod_revision}));
-  }
-  return moveToBuiltin(migration, config).map_error([](const Error& error) {
+  // Both engines may have changed during the question, and a rival may win the reservation.
+  CCTL_CHECK(openEtcdAt(migration.etcd, config));
+  CCTL_CHECK(reserveUnusedHosts(migration, survey));
+  CCTL_TRY(survey, surveyHosts(migration, config));
+  if (survey.is_complete) return RegistryMigrated{false, survey.target->epoch.incarnation};
+  CCTL_TRY(config, sealEtcd(migration, etcd, config, survey));
+  return moveToBuiltin(migration, config, survey).map_error([](const Error& error) {
     return migrationIncomplete(error, "builtin");
   });
 }

@@ -28,8 +28,8 @@ struct RegistryMigrated {
   size_t registers = 0;
 };
 
-// kLocked: an operation is in progress. kRefused: the target holds another live registry, or a
-// migration in the other direction is incomplete.
+// kLocked: an operation is in progress. kRefused: the target holds data from which the source does
+// not descend, or a migration in the other direction is incomplete.
 [[nodiscard]] Result<RegistryMigrated> migrateToEtcd(const RegistryMigration& migration);
 [[nodiscard]] Result<RegistryMigrated> migrateToBuiltin(const RegistryMigration& migration);
 

@@ -311,6 +311,10 @@ namespace {
 Result<std::string> clusterToRecover(const std::vector<registry::HostIdentity>& named,
                                      const std::vector<registry::HostIdentity>& all) {
   CCTL_TRY(const auto newest, registry::newestMembership(named, registry::clusterOfMost(named)));
+  if (newest && registry::isUnopened(*newest))
+    return fail(Code::kRefused,
+                "the data of the registry is still in etcd, because a migration is incomplete; run "
+                "'clusterctl registry migrate --to builtin' again");
   if (newest) return newest->cluster;
   std::vector<std::string> others;
   for (const registry::HostIdentity& host : all)
