@@ -5,12 +5,13 @@ import shutil
 import sys
 
 HERE = pathlib.Path(__file__).resolve().parent
-RECORDED = HERE / "0.1.0"
+RELEASES = {"0.1.0": "a9c42f0", "0.2.0": "b30194d"}
+RECORDED = HERE / "0.1.0"  # also has the inputs that later recordings share
 sys.path.insert(0, str(HERE.parent / "e2e"))
 
 from harness import CLUSTERCTL, SERVER, Cluster, namespaces_permitted, wait_for  # noqa: E402
 
-__all__ = ["HERE", "IDLE", "RECORDED", "SERVER", "CompatCluster", "namespaces_permitted", "wait_for"]
+__all__ = ["HERE", "IDLE", "RECORDED", "RELEASES", "SERVER", "CompatCluster", "namespaces_permitted", "wait_for"]
 
 CLUSTER_YAML = """\
 cluster: demo

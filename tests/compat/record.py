@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Records the stored data and the interface of the 0.1.0 build (commit a9c42f0) in tests/compat/0.1.0. Needs root.
+"""Records the stored data and the interface of a released build in tests/compat/VERSION. Needs root.
 
 Run it again only to cover more of that build, never to make a failing test pass.
 """
@@ -8,32 +8,37 @@ import argparse
 import json
 import pathlib
 
+import etcd_data
 import stored_data
 import surface
-from compat_cluster import RECORDED, CompatCluster
+from compat_cluster import HERE, RELEASES, CompatCluster
 
 
-def record_surface(binary):
+def record_surface(binary, release):
     with CompatCluster(binary) as cluster:
-        steps = surface.Session(cluster).run()
+        steps = surface.Session(cluster, release).run()
     recorded = {"commands": surface.command_line(binary), "short_options": surface.short_options(binary),
                 "manifest_keys": surface.manifest_keys(binary), "steps": steps}
-    (RECORDED / "surface.json").write_text(json.dumps(recorded, indent=1) + "\n")
+    if release != "0.1.0":
+        recorded["schema_keys"] = surface.schema_keys(binary)
+    (HERE / release / "surface.json").write_text(json.dumps(recorded, indent=1) + "\n")
 
 
 def main():
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--old", required=True, type=pathlib.Path, help="build directory of commit a9c42f0")
-    parser.add_argument("part", choices=["data", "surface"], help="data.tar.gz or surface.json")
+    parser.add_argument("--old", required=True, type=pathlib.Path, help="build directory of a released commit")
+    parser.add_argument("part", choices=["data", "etcd", "surface"], help="data.tar.gz, etcd.tar.gz or surface.json")
     options = parser.parse_args()
     binary = options.old.resolve() / "clusterctl"
-    if not binary.exists() or surface.run_offline(binary, "version").stdout != "clusterctl 0.1.0\n":
-        parser.error(f"{binary} is not clusterctl 0.1.0; `./dev compat` builds it in build/compat/build")
+    release = surface.version_of(binary) if binary.exists() else None
+    if release not in RELEASES:
+        parser.error(f"{binary} is no released clusterctl; `./dev compat` builds those in build/compat")
+    (HERE / release).mkdir(exist_ok=True)
     if options.part == "surface":
-        record_surface(binary)
+        record_surface(binary, release)
     else:
         with CompatCluster(binary) as cluster:
-            stored_data.record(cluster)
+            (stored_data if options.part == "data" else etcd_data).record(cluster, release)
 
 
 if __name__ == "__main__":

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Upgrades a live 0.1.0 cluster under load, then runs the old and the new clusterctl in turns on it. Needs root."""
+"""Upgrades a live cluster of each release under load, then runs the old and the new clusterctl in turns. Needs root."""
 
 import argparse
 import collections
@@ -11,9 +11,9 @@ import sys
 import threading
 import time
 
-from compat_cluster import HERE, CompatCluster, namespaces_permitted, wait_for
+import surface
+from compat_cluster import HERE, RELEASES, CompatCluster, namespaces_permitted, wait_for
 
-RELEASED_COMMIT = "a9c42f0"
 TOP = HERE.parent.parent
 
 # Writes numbered lines, so that a line lost during the upgrade shows.
@@ -36,21 +36,21 @@ def expect(what, actual, expected):
         raise AssertionError(f"{what}: expected {expected!r}, got {actual!r}")
 
 
-def build_released():
-    """Builds the released commit in build/compat and returns its build directory."""
-    source, build = TOP / "build/compat/source", TOP / "build/compat/build"
+def build_released(commit):
+    """Builds a released commit in build/compat and returns its build directory."""
+    source, build = TOP / f"build/compat/{commit}/source", TOP / f"build/compat/{commit}/build"
     if not source.exists():
-        archive = subprocess.run(["git", "-C", TOP, "archive", RELEASED_COMMIT], capture_output=True)
+        archive = subprocess.run(["git", "-C", TOP, "archive", commit], capture_output=True)
         if archive.returncode != 0:
-            sys.exit(f"compat: cannot read commit {RELEASED_COMMIT}: {archive.stderr.decode().strip()}\n"
+            sys.exit(f"compat: cannot read commit {commit}: {archive.stderr.decode().strip()}\n"
                      "Run `git fetch --unshallow`, or pass a build of that commit with --old.")
         unpacked = source.with_suffix(".partial")
         unpacked.mkdir(parents=True, exist_ok=True)
         subprocess.run(["tar", "--extract", "--directory", unpacked], input=archive.stdout, check=True)
         unpacked.rename(source)
-    say(f"== building {RELEASED_COMMIT} in {build}")
+    say(f"== building {commit} in {build}")
     subprocess.run(["cmake", "-S", source, "-B", build, "-G", "Ninja", "-DCMAKE_BUILD_TYPE=Release",
-                    "-DCLUSTERCTL_UNITY=ON", "-DBUILD_TESTING=OFF"], check=True)
+                    "-DCLUSTERCTL_UNITY=ON", "-DBUILD_TESTING=OFF", "-DCLUSTERCTL_DASHBOARD=OFF"], check=True)
     subprocess.run(["cmake", "--build", build, "--target", "clusterctl"], check=True)
     return build
 
@@ -141,7 +141,7 @@ class Comparison:
     def upgrade(self, load):
         say("== upgrading under load")
         before = self.processes("old")
-        expect("shim versions", self.shim_versions(), {"0.1.0"})
+        expect("shim versions", self.shim_versions(), {surface.version_of(self.binaries["old"])})
         findings = self.using("new").json("doctor", check=None)["findings"]
         expect("hosts with an old shim", [one["host"] for one in findings if one["check"] == "shim"],
                ["host1", "host2", "host3"])
@@ -170,6 +170,28 @@ class Comparison:
         self.check_agreement("1")
         load.check()
 
+    def fail_over_with_old_masters(self):
+        """Masters of the old build supervise the new shims and what the new build deploys, and are then upgraded."""
+        say("== old masters beside the new command and shims")
+        self.run("old", "serve --install")
+        c = self.using("new")
+        c.web("movable", place="{group: all, count: 1}", start_timeout="60s", more="failover: {after: 4s}\n")
+        c.release("movable", "1")
+        self.run("new", "deploy movable 1")
+        self.run("new", "migrate movable/0 --to host3")
+        c.bed.kill(3)
+        wait_for(lambda: [(one["host"] != "host3", one["state"]) for one in
+                          c.registry_file(1)["services"]["movable"]["endpoints"]] == [(True, "ready")],
+                 seconds=120, what="the failover")
+        c.bed.boot(3)
+        c.await_host(3)
+        wait_for(lambda: not c.processes(3, "services/movable/"), seconds=120, what="the removal of the old copy")
+        wait_for(lambda: not c.json("status", check=None).get("outages", True), what="the host's return")
+        self.run("new", "--lock-wait 60s serve --install")
+        version = surface.version_of(self.binaries["new"])
+        expect("the masters are upgraded",
+               [one["version"].startswith(version) for one in c.instances("clusterctl-master").values()], [True] * 3)
+
     def check_shims_are_new(self):
         expect("shim versions", self.shim_versions(), {self.using("new").json("version")["version"]})
 
@@ -195,18 +217,23 @@ class Comparison:
 def main():
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--build", required=True, type=pathlib.Path, help="build directory of the current source")
-    parser.add_argument("--old", type=pathlib.Path, help=f"build directory of {RELEASED_COMMIT} (default: build it)")
+    parser.add_argument("--old", type=pathlib.Path, action="append", default=[],
+                        help="build directory of a released commit; repeatable (default: build every release)")
     options = parser.parse_args()
-    for directory in filter(None, (options.build, options.old)):
+    for directory in (options.build, *options.old):
         if not (directory / "clusterctl").exists():
             parser.error(f"{directory} contains no clusterctl; build it first")
     if not namespaces_permitted():
         sys.exit("compat: the test hosts need root and permission to create namespaces")
-    old = (options.old or build_released()).resolve() / "clusterctl"
+    for old in options.old or map(build_released, RELEASES.values()):
+        compare(old.resolve() / "clusterctl", options.build.resolve() / "clusterctl")
 
+
+def compare(old, new):
+    release = surface.version_of(old)
     started = time.monotonic()
     with CompatCluster() as cluster:
-        comparison = Comparison(cluster, old, options.build.resolve() / "clusterctl")
+        comparison = Comparison(cluster, old, new)
         comparison.create()
         with Load(cluster, ["web", "socket"]) as load:
             comparison.upgrade(load)
@@ -214,7 +241,9 @@ def main():
             comparison.alternate(load, "new", "old", version="3", host="host2")
         comparison.check_shims_are_new()
         comparison.check_ticker()
-    say(f"compat: passed in {time.monotonic() - started:.0f} s; {load.answered} requests, none failed")
+        if release != "0.1.0":
+            comparison.fail_over_with_old_masters()
+    say(f"compat: {release} passed in {time.monotonic() - started:.0f} s; {load.answered} requests, none failed")
 
 
 if __name__ == "__main__":

@@ -1,7 +1,8 @@
 """Creates and unpacks data.tar.gz: the files of a cluster, and the answers of the build that wrote them.
 
     operator/   inventory, release store with signatures, and a saved plan
-    host1..3/   the root of each host, without the shim's executables and sockets
+    host1..3/   the root of each host, without the shim's executables and sockets, and without the masters'
+                executable and private keys
     answers.json
 """
 
@@ -12,12 +13,11 @@ import shutil
 import subprocess
 import tarfile
 
-from compat_cluster import IDLE, RECORDED, wait_for
+from compat_cluster import HERE, IDLE, wait_for
 
-ARCHIVE = RECORDED / "data.tar.gz"
 HOSTS = (1, 2, 3)
 OPERATOR_FILES = ("inventory", "releases", "web.plan")
-SKIPPED = re.compile(r"host\d/(run|shim/bin|shim/current)(/|$)")
+SKIPPED = re.compile(r"host\d/(run|shim/bin|shim/current|master/id_ed25519|services/clusterctl-master/\d[^/]*)(/|$)")
 
 SETTINGS = """\
 vars: {token: not-a-real-secret}
@@ -38,6 +38,17 @@ limits: {nofile: 512}
 logs: {max_size: 64K, keep: 5}
 """
 
+DATABASE = """\
+service: db
+place: {group: all, count: 1}
+run: [bin/db]
+stateful: true
+secrets: {password: {file: password}}
+env: {PASSWORD: "{{secret.password}}"}
+hooks: {pre_deploy: [/bin/true], post_deploy: [/bin/true]}
+"""
+DATABASE_PROGRAM = '#!/bin/sh\n[ -e rows ] || echo "first row" >rows\necho "$PASSWORD" >password\nexec sleep 100000\n'
+
 # The first run writes enough to rotate and compress its log.
 WORKER_PROGRAM = """\
 #!/bin/sh
@@ -51,6 +62,7 @@ exec sleep 100000
 # Commands whose output must still contain the recorded answer. `registry show KEY` is added for every register.
 QUERIES = ("history", "lock show", "registry show", "release list", "release verify web 2", "resolve web",
            "render web/0", "render worker/0")
+CHANGING = ("registry show leader", "registry show alerts", "registry show endpoints/clusterctl-master")
 STREAMS = ("events", "logs web -n 1000", "logs worker/0 -n 1000")
 
 
@@ -68,7 +80,23 @@ def json_lines(c, query):
     return [json.loads(line) for line in c.run("-o", "json", *query.split()).stdout.splitlines()]
 
 
-def populate(c):
+def populate_as_of_0_2(c):
+    """Secrets, hooks, a job, a stateful service that has moved, tokens, silences and installed masters."""
+    c.write("password", "not-a-real-password\n")
+    c.manifest("db", DATABASE)
+    c.release("db", "1", {"bin/db": DATABASE_PROGRAM})
+    c.run("deploy", "db", "1")
+    c.run("migrate", "db/0", "--to", "host2" if c.instances("db")["db/0"]["host"] == "host1" else "host1")
+    c.run("run", "db", "--", "/bin/true")
+    c.idle_service("nightly", "{hosts: [host2]}", 'schedule: "30 2 29 2 *"\n')
+    c.run("deploy", "nightly", "1")
+    (c.path / "token").write_text(c.run("token", "add", "ci", "--role", "operate").stdout)
+    c.run("alerts", "silence", "1h", "--host", "host3", "--reason", "maintenance")
+    c.run("failover", "pause")
+    c.run("serve", "--install")
+
+
+def populate(c, release):
     """Runs enough commands to create every kind of register and host file."""
     add_fixed_addresses(c)
     c.write_hosts(fixed_address, SETTINGS)
@@ -97,6 +125,8 @@ def populate(c):
     c.run("deploy", "retired", "1")
     c.run("retire", "retired", "--yes")
     (c.path / "inventory/services/retired.yaml").unlink()
+    if release != "0.1.0":
+        populate_as_of_0_2(c)
     c.run("drain", "host3", "--yes")
 
     c.manifest("locked", "service: locked\nplace: {hosts: [host1]}\nrun: [bin/idle]\n"
@@ -111,47 +141,57 @@ def populate(c):
     c.run("plan", "web", "--out", "web.plan")
 
 
-def collect_answers(c):
-    queries = [*QUERIES, *(f"registry show {key}" for key in c.json("registry", "show")["keys"])]
+def collect_answers(c, queries, streams):
+    queries = [*queries, *(f"registry show {key}" for key in c.json("registry", "show")["keys"])]
+    queries = [query for query in queries if query not in CHANGING]
     return {"queries": {query: c.json(*query.split()) for query in queries},
-            "streams": {query: json_lines(c, query) for query in STREAMS}}
+            "streams": {query: json_lines(c, query) for query in streams}}
 
 
-def check_portable(c):
+def check_portable(c, path):
     """Fails if the archive contains a private key or a path of this machine."""
     forbidden = [text.encode() for text in ("PRIVATE KEY", c.directory, str(c.bed.state.dir), c.binary)]
-    with tarfile.open(ARCHIVE) as archive:
+    with tarfile.open(path) as archive:
         for member in filter(tarfile.TarInfo.isfile, archive):
             content = archive.extractfile(member).read()
             if found := [text for text in forbidden if text in content]:
                 raise AssertionError(f"{member.name} contains {found}")
 
 
-def record(c):
+def hide_machine_name(c):
     c.wrapper = ["unshare", "--uts", "sh", "-c", 'hostname workstation && exec "$@"', "sh"]
-    populate(c)
-    answers = json.dumps(collect_answers(c), indent=1).encode()
+
+
+def record(c, release):
+    hide_machine_name(c)
+    populate(c, release)
+    files, queries = ((), ()) if release == "0.1.0" else (("token",), ("token list",))
+    pack(c, HERE / release / "data.tar.gz", OPERATOR_FILES + files, collect_answers(c, QUERIES + queries, STREAMS))
+
+
+def pack(c, path, operator_files, answers):
+    answers = json.dumps(answers, indent=1).encode()
     for host in HOSTS:
         c.bed.kill(host)
-    with tarfile.open(ARCHIVE, "w:gz") as archive:
-        for name in OPERATOR_FILES:
+    with tarfile.open(path, "w:gz") as archive:
+        for name in operator_files:
             archive.add(c.path / name, f"operator/{name}")
         for host in HOSTS:
             archive.add(c.root_path(host), f"host{host}", filter=lambda one: None if SKIPPED.match(one.name) else one)
         member = tarfile.TarInfo("answers.json")
         member.size = len(answers)
         archive.addfile(member, io.BytesIO(answers))
-    check_portable(c)
+    check_portable(c, path)
 
 
-def restore(c):
+def restore(c, path):
     """Puts the recorded files on the hosts and the operator's machine, and returns the recorded answers."""
     add_fixed_addresses(c)
     shutil.rmtree(c.inventory)
-    extract = ["tar", "--extract", "--same-permissions", "--strip-components=1", "--file", ARCHIVE, "--directory"]
+    extract = ["tar", "--extract", "--same-permissions", "--strip-components=1", "--file", path, "--directory"]
     subprocess.run([*extract, c.path, "operator"], check=True)
     for host in HOSTS:
         c.bed.exec(host, "mkdir", "-p", "/opt/clusterctl")
         subprocess.run([*extract, c.root_path(host), f"host{host}"], check=True)
-    with tarfile.open(ARCHIVE) as archive:
+    with tarfile.open(path) as archive:
         return json.load(archive.extractfile("answers.json"))

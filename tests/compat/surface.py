@@ -4,12 +4,14 @@ record.py stores the observations of the released build, and the tests compare t
 """
 
 import json
+import re
 import signal
 import socket
 import subprocess
 import tempfile
 
 from compat_cluster import RECORDED, SERVER, wait_for
+from serve_harness import Master
 
 # Completion offers only long options. With a missing inventory, these exit 65 unless an option is unknown (64).
 SHORT_OPTIONS = ("-h", "-q -v -y -l host1 -o json status", "status -w -n 1", "top -n 1", "logs web -f -n 1",
@@ -17,6 +19,13 @@ SHORT_OPTIONS = ("-h", "-q -v -y -l host1 -o json status", "status -w -n 1", "to
 
 # Hosts omit these keys when the value is zero, which depends on timing.
 SOMETIMES_OMITTED = {"cpu", "cpu_user", "cpu_system", "io_read", "io_written", "load1", "uptime", "max_rss"}
+
+ROUTES = ("/healthz", *(f"/api/v1/{path}" for path in (
+    "session", "overview", "problems", "instances", "services", "services/web", "hosts", "hosts/host1", "endpoints",
+    "dependencies", "status", "history", "events", "timeline", "usage", "services/web/releases", "operations")),
+    *(f"/v1/{path}" for path in (
+        "agent/self", "status/leader", "catalog/datacenters", "catalog/nodes", "catalog/services",
+        "catalog/service/web", "health/service/web", "health/state/any")))
 
 ASK_NAMING_SOCKET = """
 import socket
@@ -32,6 +41,10 @@ def run_offline(binary, *args):
     with tempfile.TemporaryDirectory() as home:
         return subprocess.run([binary, *map(str, args)], cwd=home, env={"HOME": home}, capture_output=True, text=True,
                               stdin=subprocess.DEVNULL, timeout=60)
+
+
+def version_of(binary):
+    return run_offline(binary, "version").stdout.split()[1]
 
 
 def complete(binary, *words):
@@ -70,6 +83,21 @@ def manifest_keys(binary):
     services = sorted(path.stem for path in (RECORDED / "inventory/services").iterdir())
     found = {line: output(line) for line in (f"render {service} --sample --version 1" for service in services)}
     return {**found, "hosts": output("hosts"), "validate": {"valid": output("validate")["valid"]}}
+
+
+def schema_keys(binary):
+    """Returns the path of every key in the schemas of the inventory, the manifests and the playbooks."""
+    def walk(schema, path):
+        if isinstance(schema, list):
+            return {key for one in schema for key in walk(one, path)}
+        if not isinstance(schema, dict):
+            return set()
+        named = {f"{path}.{name}": one for name, one in schema.get("properties", {}).items()}
+        others = [one for keyword, one in schema.items() if keyword != "properties"]
+        return {*named, *walk(others, path), *(key for name, one in named.items() for key in walk(one, name))}
+
+    return sorted(key for kind in complete(binary, "schema", "")
+                  for key in walk(json.loads(run_offline(binary, "schema", kind).stdout), kind))
 
 
 def json_values(text):
@@ -132,8 +160,9 @@ def changed_values(recorded, current, path=""):
 class Session:
     """Runs every command on a cluster. `steps` maps each step to its exit code and the types of its JSON keys."""
 
-    def __init__(self, cluster):
+    def __init__(self, cluster, release=None):
         self.c = cluster
+        self.release = release  # None: the current build
         self.steps = {}
 
     def run(self):
@@ -141,6 +170,8 @@ class Session:
         self.deploy()
         self.inspect()
         self.change()
+        if self.release != "0.1.0":
+            self.serve()
         self.contend()
         self.lose_hosts()
         self.remove()
@@ -216,6 +247,23 @@ class Session:
         self.step("plan --diff", "render client --diff", "apply")
         (c.path / "steps.yaml").write_bytes((RECORDED / "playbook.yaml").read_bytes())
         self.step("play steps.yaml -e version=2", "release prune web --keep 1 --dry-run", "retire web")
+
+    def serve(self):
+        """What 0.2.0 added: commands, HTTP routes and metrics."""
+        self.step("token add ci --role read", "token list", "token revoke ci", "failover pause", "failover resume",
+                  "alerts silence 1h --host host3", "alerts unsilence --host host3", "run client -- /bin/true",
+                  "release push web 2", "release rm web half --dry-run", "serve --install --dry-run")
+        with Master(self.c) as master:
+            master.await_leader()
+            self.note("POST restart", 0, json.dumps(master.act("services/client/restart")))
+            for route in ROUTES:
+                reply = master.request("GET", route)
+                self.note(f"GET {route}", reply.status, reply.body.decode())
+            paths = master.get("openapi.json")["paths"]
+            self.note("routes", 0, json.dumps({path: dict.fromkeys(methods, 0) for path, methods in paths.items()}))
+            metrics = re.findall(r"^# TYPE (\S+) (\S+)", master.request("GET", "/metrics").body.decode(), re.M)
+            self.note("metrics", 0, json.dumps({name: {kind: 0} for name, kind in metrics}))
+            master.stop()
 
     def contend(self):
         c = self.c

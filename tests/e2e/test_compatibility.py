@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""The current build against the stored data and the interface recorded from 0.1.0 (see docs/compatibility.md)."""
+"""The current build against the stored data and the interface of each release (see docs/compatibility.md)."""
 
 import json
 import os
@@ -9,14 +9,17 @@ import tempfile
 import unittest
 
 from harness import BUILD_DIR, CLUSTERCTL, TOP, namespaces_permitted, wait_for
+from serve_harness import Master
 
 sys.path.insert(0, os.path.join(TOP, "tests", "compat"))
 
+import etcd_data  # noqa: E402
 import stored_data  # noqa: E402
 import surface  # noqa: E402
-from compat_cluster import RECORDED, CompatCluster  # noqa: E402
+from compat_cluster import HERE, RECORDED, RELEASES, CompatCluster  # noqa: E402
 
-SURFACE = json.loads((RECORDED / "surface.json").read_text())
+SURFACES = {release: json.loads((HERE / release / "surface.json").read_text()) for release in RELEASES}
+MASTERS = "clusterctl-master"
 needs_hosts = unittest.skipUnless(namespaces_permitted(), "test hosts need root and namespaces")
 
 
@@ -26,11 +29,16 @@ class Interface(unittest.TestCase):
     def test_commands_and_options_remain(self):
         commands = surface.command_line(CLUSTERCTL)
         available = {name: {**commands[""], **options} for name, options in commands.items()}
-        self.assertEqual(surface.changed_values(SURFACE["commands"], available), [])
-        self.assertEqual(surface.short_options(CLUSTERCTL), SURFACE["short_options"])
+        short_options = surface.short_options(CLUSTERCTL)
+        for recorded in SURFACES.values():
+            self.assertEqual(surface.changed_values(recorded["commands"], available), [])
+            self.assertEqual(short_options, recorded["short_options"])
 
     def test_manifest_keys_keep_their_meaning(self):
-        self.assertEqual(surface.changed_values(SURFACE["manifest_keys"], surface.manifest_keys(CLUSTERCTL)), [])
+        keys = surface.manifest_keys(CLUSTERCTL)
+        for recorded in SURFACES.values():
+            self.assertEqual(surface.changed_values(recorded["manifest_keys"], keys), [])
+        self.assertEqual(set(SURFACES["0.2.0"]["schema_keys"]) - set(surface.schema_keys(CLUSTERCTL)), set())
 
     def test_a_missing_key_and_a_changed_type_are_detected(self):
         recorded = surface.key_types([{"gone": 1, "list": [{"port": 1}], "error": None}])
@@ -46,32 +54,64 @@ class JsonKeysAndExitCodes(unittest.TestCase):
     def test_every_command_keeps_them(self):
         with CompatCluster() as cluster:
             steps = surface.Session(cluster).run()
-        for name, recorded in SURFACE["steps"].items():
-            with self.subTest(name):
-                self.assertEqual(steps[name]["exit"], recorded["exit"])
-                self.assertEqual(surface.broken_keys(recorded["keys"], steps[name]["keys"]), [])
+        for release, recording in SURFACES.items():
+            for name, recorded in recording["steps"].items():
+                with self.subTest(name, release=release):
+                    self.assertEqual(steps[name]["exit"], recorded["exit"])
+                    self.assertEqual(surface.broken_keys(recorded["keys"], steps[name]["keys"]), [])
 
 
 @needs_hosts
 class StoredData(unittest.TestCase):
     maxDiff = None
 
-    def test_all_of_it_opens_and_a_saved_plan_applies(self):
+    def test_all_of_0_1_0_opens_and_a_saved_plan_applies(self):
         with CompatCluster() as self.c:
-            answers = stored_data.restore(self.c)
-            self.c.run("bootstrap")
-            wait_for(lambda: self.ready() == {"web/0", "web/1", "worker/0"}, what="the start of the services")
-            self.check_answers(answers)
+            self.open(stored_data.restore(self.c, HERE / "0.1.0/data.tar.gz"), "worker/0")
             self.check_host_files()
             self.check_client_library()
             self.check_changes()
 
-    def ready(self):
-        return {name for name, one in self.c.instances().items() if one["state"] == "ready"}
+    def test_all_of_0_2_0_opens_and_a_saved_plan_applies(self):
+        with CompatCluster() as self.c:
+            self.open(stored_data.restore(self.c, HERE / "0.2.0/data.tar.gz"), "worker/0", "db/0", "nightly/0")
+            self.check_changes()
+            self.c.run("serve", "--uninstall")  # the recording lacks the masters' executable
+            self.assertNotIn(f"desired/{MASTERS}", self.c.json("registry", "show")["keys"])
+            self.check_host_files()
+            self.check_data_and_secret_move()
+            with Master(self.c) as master:
+                master.request("GET", "/api/v1/overview", token=(self.c.path / "token").read_text().strip(), check=200)
+
+    def test_the_etcd_engine_of_0_2_0_opens(self):
+        with CompatCluster() as self.c, etcd_data.restored(self.c, "0.2.0") as answers:
+            self.open(answers)
+            self.c.run("rollback", "web")
+            self.assertEqual([one["version"] for one in self.c.endpoints("web")], ["1", "1"])
+
+    def open(self, answers, *beside_web):
+        def ready():
+            return {name for name, one in self.c.instances().items() if one["state"] == "ready"}
+
+        self.c.run("bootstrap")
+        wait_for(lambda: ready() == {"web/0", "web/1", *beside_web}, what="the start of the services")
+        self.check_answers(answers)
+
+    def check_data_and_secret_move(self):
+        (self.c.path / "inventory/password").unlink()
+        target = 2 if self.c.instances("db")["db/0"]["host"] == "host1" else 1
+        self.c.run("migrate", "db/0", "--to", f"host{target}")
+        data = self.c.bed.live_root(target) / "opt/clusterctl/services/db/instances/0/data"
+        self.assertEqual((data / "rows").read_text(), "first row\n")
+        pid = self.c.instances("db")["db/0"]["pid"]
+        self.assertIn("PASSWORD=not-a-real-password\0", self.c.bed.exec(target, "cat", f"/proc/{pid}/environ").stdout)
 
     def check_answers(self, answers):
         for query, recorded in answers["queries"].items():
             with self.subTest(query):
+                if query.startswith("resolve"):
+                    for needs_a_leader in ("master", "outages"):
+                        recorded.pop(needs_a_leader, None)
                 for lock in recorded.get("locks", []):
                     for depends_on_now in ("age_ms", "expired", "expires_in_ms", "holder_gone"):
                         del lock[depends_on_now]
