@@ -18,7 +18,7 @@ void JobQueue::post(const std::string& key, Millis delay, std::function<void()> 
 }
 
 void JobQueue::wakeOne() {
-  if (running_.size() == threads_.size() && threads_.size() < most_threads_)
+  if (running_.size() == threads_.size() && threads_.size() < options_.most_threads)
     threads_.emplace_back([this] { work(); });
   else
     changed_.notify_one();
@@ -41,7 +41,7 @@ void JobQueue::work() {
       running_.insert(key);
       if (!order_.empty()) wakeOne();
       lock.unlock();
-      if (budget_ != nullptr) budget_->spend(1);
+      if (options_.budget != nullptr) options_.budget->spend(1);
       job();
       job = nullptr;
       lock.lock();

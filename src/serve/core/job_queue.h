@@ -16,19 +16,31 @@
 namespace cctl::serve {
 
 // Thread-safe. Jobs with the same key never run at the same time.
-class JobQueue {
+class Jobs {
  public:
-  // Each job spends 1 of `budget` before it starts.
+  virtual ~Jobs() = default;
+  // Replaces a waiting job with the same key, and keeps the earlier of the two times.
+  virtual void post(const std::string& key, Millis delay, std::function<void()> job) = 0;
+  // Waits for the running jobs. Waiting and later ones are dropped.
+  virtual void stop() = 0;
+};
+
+struct JobOptions {
+  size_t most_threads = 1;
+  WorkBudget* budget = nullptr;  // each job spends 1 of it before it starts
+};
+
+class JobQueue final : public Jobs {
+ public:
+  explicit JobQueue(JobOptions options) : options_(std::move(options)) {}
   explicit JobQueue(size_t most_threads, WorkBudget* budget = nullptr)
-      : most_threads_(most_threads), budget_(budget) {}
-  ~JobQueue() { stop(); }
+      : options_{most_threads, budget} {}
+  ~JobQueue() override { stop(); }
   JobQueue(const JobQueue&) = delete;
   JobQueue& operator=(const JobQueue&) = delete;
 
-  // Replaces a waiting job with the same key, and keeps the earlier of the two times.
-  void post(const std::string& key, Millis delay, std::function<void()> job);
-  // Waits for the running jobs. Waiting and later ones are dropped.
-  void stop();
+  void post(const std::string& key, Millis delay, std::function<void()> job) override;
+  void stop() override;
 
  private:
   struct Job {
@@ -38,8 +50,7 @@ class JobQueue {
   void work();
   void wakeOne();
 
-  const size_t most_threads_;
-  WorkBudget* const budget_;
+  const JobOptions options_;
   std::mutex mutex_;
   std::condition_variable changed_;
   std::map<std::string, Job> waiting_;

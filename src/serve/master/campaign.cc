@@ -1,7 +1,6 @@
 #include "serve/master/campaign.h"
 
 #include "base/digest.h"
-#include "serve/master/master_clock.h"
 
 namespace cctl::serve {
 namespace {
@@ -11,45 +10,44 @@ constexpr Millis kRetryElection{100};
 
 }  // namespace
 
-Campaign::Campaign(registry::Registers& registers, const std::string& name)
-    : registers_(registers), election_(name, randomHex(8)) {}
+Campaign::Campaign(registry::Registers& registers, const std::string& name,
+                   const MasterRuntime& runtime)
+    : registers_(registers), runtime_(runtime), election_(name, randomHex(8)) {}
 
 void Campaign::start(OnChange on_change) {
-  thread_ = std::thread([this, call = std::move(on_change)] { run(call); });
+  on_change_ = std::move(on_change);
+  turns_->post("turn", Millis(0), [this] { turn({}); });
 }
 
-void Campaign::noteAlive() { alive_at_ = masterNow(); }
+void Campaign::noteAlive() { alive_at_ = runtime_.now(); }
 
 std::shared_ptr<Term> Campaign::term() const {
   const std::lock_guard lock(mutex_);
-  return election_.leads(masterNow()) ? term_ : nullptr;
+  return election_.leads(runtime_.now()) ? term_ : nullptr;
 }
 
-void Campaign::run(const OnChange& on_change) {
-  CampaignState state;
-  for (;;) {
-    const Result<void> stepped = step();
-    if (const CampaignState now = settle(stepped); now != state)
-      on_change(std::exchange(state, now), now);
-    std::unique_lock lock(mutex_);
-    const Millis now = masterNow();
-    const bool may_bid = stepped && now - alive_at_.load() < kLoopHangs;
-    const Millis pause = may_bid ? election_.pause(now) : kRetryElection;
-    lock.unlock();
-    if (!ops::systemRuntime().sleep(pause, &ending_) || ending_.cancelled()) return;
-  }
+void Campaign::turn(const CampaignState& before) {
+  const Result<void> stepped = step();
+  const CampaignState state = settle(stepped);
+  std::unique_lock lock(mutex_);
+  const Millis now = runtime_.now();
+  const bool may_bid = stepped && now - alive_at_.load() < kLoopHangs;
+  const Millis pause = may_bid ? election_.pause(now) : kRetryElection;
+  lock.unlock();
+  turns_->post("turn", pause, [this, state] { turn(state); });
+  if (state != before) on_change_(before, state);
 }
 
 Result<void> Campaign::step() {
   std::unique_lock lock(mutex_);
-  const Millis now = masterNow();
+  const Millis now = runtime_.now();
   const std::optional<Election::Bid> bid = election_.bid(now);
   lock.unlock();
   if (bid && now - alive_at_.load() < kLoopHangs) return place(*bid);
   CCTL_TRY(const protocol::RegisterValue value, registers_.read(ops::kLeaderKey));
   CCTL_TRY(const ops::LeaderRecord record, ops::decodeLeader(value));
   lock.lock();
-  election_.onSeen(value.revision, record, value.age, masterNow());
+  election_.onSeen(value.revision, record, value.age, runtime_.now());
   return {};
 }
 
@@ -61,13 +59,13 @@ Result<void> Campaign::place(const Election::Bid& bid) {
   if (reply.swapped)
     election_.onWritten(bid, reply.current.revision);
   else
-    election_.onSeen(reply.current.revision, record, reply.current.age, masterNow());
+    election_.onSeen(reply.current.revision, record, reply.current.age, runtime_.now());
   return {};
 }
 
 CampaignState Campaign::settle(const Result<void>& stepped) {
   const std::lock_guard lock(mutex_);
-  const Millis now = masterNow();
+  const Millis now = runtime_.now();
   const bool leads = election_.leads(now);
   if (term_ && (!leads || term_->number != election_.term()))
     std::exchange(term_, nullptr)->cancel.cancel();
@@ -79,12 +77,11 @@ CampaignState Campaign::settle(const Result<void>& stepped) {
 }
 
 void Campaign::resign() {
-  if (!thread_.joinable()) return;
-  ending_.cancel();
-  thread_.join();
+  if (has_resigned_.exchange(true)) return;
+  turns_->stop();
   std::unique_lock lock(mutex_);
   if (term_) std::exchange(term_, nullptr)->cancel.cancel();
-  const std::optional<Election::Bid> bid = election_.resignation(masterNow());
+  const std::optional<Election::Bid> bid = election_.resignation(runtime_.now());
   lock.unlock();
   if (bid) (void)place(*bid);  // if this fails, the lease expires
 }

@@ -5,9 +5,9 @@
 #include <functional>
 #include <memory>
 #include <mutex>
-#include <thread>
 
 #include "base/cancel.h"
+#include "serve/core/master_runtime.h"
 #include "serve/decide/election.h"
 
 namespace cctl::serve {
@@ -31,7 +31,7 @@ class Campaign {
  public:
   using OnChange = std::function<void(const CampaignState& before, const CampaignState& now)>;
 
-  Campaign(registry::Registers& registers, const std::string& name);
+  Campaign(registry::Registers& registers, const std::string& name, const MasterRuntime& runtime);
   ~Campaign() { resign(); }
 
   // `on_change` runs on the campaign's thread.
@@ -44,18 +44,20 @@ class Campaign {
   void resign();
 
  private:
-  void run(const OnChange& on_change);
+  void turn(const CampaignState& before);
   [[nodiscard]] Result<void> step();
   [[nodiscard]] Result<void> place(const Election::Bid& bid);
   CampaignState settle(const Result<void>& stepped);
 
   registry::Registers& registers_;
-  CancelToken ending_;
+  const MasterRuntime& runtime_;
+  OnChange on_change_;
+  std::atomic<bool> has_resigned_{false};
   std::atomic<Millis> alive_at_{Millis(0)};
   mutable std::mutex mutex_;
   Election election_;
   std::shared_ptr<Term> term_;
-  std::thread thread_;
+  const std::unique_ptr<Jobs> turns_ = runtime_.make_jobs({1});
 };
 
 }  // namespace cctl::serve

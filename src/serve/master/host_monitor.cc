@@ -2,8 +2,6 @@
 
 #include <algorithm>
 
-#include "serve/master/master_clock.h"
-
 namespace cctl::serve {
 namespace {
 
@@ -44,7 +42,7 @@ bool involves(const ServiceView& service, const std::set<HostName>& hosts) {
 void HostMonitor::configure(const Inventory& inventory) {
   const std::lock_guard lock(mutex_);
   hosts_ = inventory.host_order;
-  detector_.configure(hosts_, inventory.serve.down_after, masterNow());
+  detector_.configure(hosts_, inventory.serve.down_after, context_.runtime.now());
   // For hosts that this master never reaches. A session replaces the guess.
   for (const auto& [name, host] : inventory.hosts)
     if (const auto address = host.publishedAddress())
@@ -53,7 +51,7 @@ void HostMonitor::configure(const Inventory& inventory) {
 
 void HostMonitor::onHeard(const HostName& host) {
   const std::lock_guard lock(mutex_);
-  detector_.onHeard(host, masterNow());
+  detector_.onHeard(host, context_.runtime.now());
 }
 
 void HostMonitor::onSession(const ops::HostConnection& connection) {
@@ -65,17 +63,18 @@ void HostMonitor::onSession(const ops::HostConnection& connection) {
 
 void HostMonitor::onDialFailed(const HostName& host, const Error& error) {
   const std::lock_guard lock(mutex_);
-  detector_.onContact(host, contactOf(error), ops::withoutHost(host, error.message), masterNow());
+  detector_.onContact(host, contactOf(error), ops::withoutHost(host, error.message),
+                      context_.runtime.now());
 }
 
 void HostMonitor::restartTimers() {
   const std::lock_guard lock(mutex_);
-  detector_.restart(masterNow());
+  detector_.restart(context_.runtime.now());
 }
 
 void HostMonitor::tick() {
   std::unique_lock lock(mutex_);
-  const Millis now = masterNow();
+  const Millis now = context_.runtime.now();
   const DetectorActions actions = detector_.tick(now);
   const Millis interval = detector_.pingInterval();
   lock.unlock();
@@ -109,14 +108,14 @@ void HostMonitor::send(const WitnessProbe& probe) {
       request, [this, probe](const Result<protocol::WitnessReply>& reply) {
         if (!reply) return;  // the witness itself failed, which says nothing about the suspect
         const std::lock_guard replied(mutex_);
-        detector_.onProbe(probe, reply->result, masterNow());
+        detector_.onProbe(probe, reply->result, context_.runtime.now());
       });
 }
 
 void HostMonitor::apply(const HostVerdict& verdict) {
   context_.model.updateHost(verdict.host, [&](HostView& host) {
     host.state = verdict.state;
-    host.since = SystemClock().wall();
+    host.since = context_.runtime.clock->wall();
     host.detail = verdict.reason;
   });
   if (verdict.state == HostState::kSuspect) return;
@@ -145,12 +144,12 @@ void HostMonitor::settleMark(const HostName& host) {
   if (!context_.campaign.term()) return;
   std::unique_lock lock(mutex_);
   const HostState state = detector_.state(host);
-  const Millis silence = detector_.silence(host, masterNow());
+  const Millis silence = detector_.silence(host, context_.runtime.now());
   const bool is_marked = marked_.contains(host);
   lock.unlock();
   const std::shared_ptr<const HostView> view = context_.model.host(host);
   if (view && state == HostState::kDown && !is_marked) {
-    const ops::DownMark mark{SystemClock().wall() - silence, context_.model.master().name,
+    const ops::DownMark mark{context_.runtime.clock->wall() - silence, context_.model.master().name,
                              view->detail};
     if (!ops::markDown(context_.registers, host, mark)) return;
     const std::lock_guard marking(mutex_);
@@ -267,7 +266,7 @@ Losses HostMonitor::losses() const {
   const std::lock_guard lock(mutex_);
   Losses losses;
   losses.may_move = may_move_;
-  const Millis now = masterNow();
+  const Millis now = context_.runtime.now();
   for (const HostName& host : marked_)
     if (detector_.state(host) == HostState::kDown)
       losses.silence[host] = detector_.silence(host, now);

@@ -4,7 +4,6 @@
 #include <nlohmann/json.hpp>
 
 #include "ops/core/probe.h"
-#include "serve/master/master_clock.h"
 
 namespace cctl::serve {
 namespace {
@@ -84,7 +83,7 @@ void InstanceReports::take(const HostName& host, protocol::WatchItem item) {
 }
 
 void InstanceReports::noteFlaps(const HostName& host, const protocol::WatchItem& item) {
-  const Millis now = masterNow();
+  const Millis now = context_.runtime.now();
   const std::lock_guard lock(mutex_);
   for (const protocol::InstanceStatus& status : item.instances) {
     const Placed where{{ServiceName(status.service), status.index}, host};
@@ -116,7 +115,7 @@ void InstanceReports::readMissedEvents(const HostName& host, uint64_t after, uin
     return {};
   };
   (void)(*session)->shim->call<protocol::Empty>(
-      protocol::EventsRequest{after, SystemClock().wall() - kBackfill, false},
+      protocol::EventsRequest{after, context_.runtime.clock->wall() - kBackfill, false},
       Deadline::in(ops::kRequestTimeout), &context_.stopping, on_item);
 }
 
@@ -131,7 +130,7 @@ EndpointFacts InstanceReports::factsOf(const Endpoint& endpoint) const {
   const std::lock_guard lock(mutex_);
   const auto flap = flaps_.find({endpoint.instance, endpoint.host});
   return {sightOf(endpoint, host->instances),
-          flap == flaps_.end() ? Millis(0) : flap->second.holdLeft(masterNow())};
+          flap == flaps_.end() ? Millis(0) : flap->second.holdLeft(context_.runtime.now())};
 }
 
 std::set<HostName> InstanceReports::hostsWith(const ServiceName& service) const {

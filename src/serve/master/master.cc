@@ -17,13 +17,13 @@ class RunningMaster final : public Master, private SessionListener {
  public:
   RunningMaster(std::shared_ptr<const Inventory> inventory, Dialer& dialer, MasterOptions options)
       : options_(std::move(options)),
-        sessions_(dialer),
+        sessions_(dialer, options_.runtime),
         registers_(acceptors_, options_.open_registers),
-        campaign_(registers_, options_.name) {
+        campaign_(registers_, options_.name, options_.runtime) {
     model_.updateMaster([this](MasterView& master) { master.name = options_.name; });
     sessions_.listen(*this);
     setInventory(std::move(inventory));
-    ticker_ = ops::systemRuntime().every(kTickEvery, [this] { return tick(); });
+    ticker_ = options_.runtime.clock->every(kTickEvery, [this] { return tick(); });
     campaign_.start(
         [this](const CampaignState& before, const CampaignState& now) { onCampaign(before, now); });
   }
@@ -32,8 +32,8 @@ class RunningMaster final : public Master, private SessionListener {
   ~RunningMaster() override {
     campaign_.resign();
     stopping_.cancel();
-    quick_jobs_.stop();
-    slow_jobs_.stop();
+    quick_jobs_->stop();
+    slow_jobs_->stop();
     pusher_.stop();
     ticker_.reset();
     sessions_.close();
@@ -117,7 +117,7 @@ class RunningMaster final : public Master, private SessionListener {
       if (std::exchange(is_quorum_logged_, false)) log("the registry answers again");
       return;
     }
-    slow_jobs_.post("log the quorum", kWorthALine, [this] {
+    slow_jobs_->post("log the quorum", kWorthALine, [this] {
       const std::lock_guard later(quorum_mutex_);
       if (!quorum_problem_.empty() && !std::exchange(is_quorum_logged_, true))
         log("deciding nothing until the registry answers: " + quorum_problem_);
@@ -161,16 +161,17 @@ class RunningMaster final : public Master, private SessionListener {
   Campaign campaign_;
   EndpointPusher pusher_{sessions_, [this] { return campaign_.term() != nullptr; }};
   WorkBudget budget_{kJobsPerTick, kLongestBudgetWait};
-  JobQueue quick_jobs_{kQuickThreads, &budget_};
-  JobQueue slow_jobs_{kSlowThreads, &budget_};
+  const std::unique_ptr<Jobs> quick_jobs_ = options_.runtime.make_jobs({kQuickThreads, &budget_});
+  const std::unique_ptr<Jobs> slow_jobs_ = options_.runtime.make_jobs({kSlowThreads, &budget_});
   const MasterContext context_{
+      options_.runtime,
       model_,
       sessions_,
       registers_,
       campaign_,
       pusher_,
-      quick_jobs_,
-      slow_jobs_,
+      *quick_jobs_,
+      *slow_jobs_,
       budget_,
       stopping_,
       options_.log,

@@ -15,6 +15,7 @@ struct MasterOptions {
   std::string name;                                  // shown as the leader's
   std::function<void(const std::string& line)> log;  // thread-safe
   OpenRegisters open_registers = openClusterRegisters;
+  MasterRuntime runtime{};
 };
 
 class Master : public ClusterAccess {

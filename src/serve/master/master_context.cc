@@ -20,7 +20,7 @@ void MasterContext::announce(std::string kind, const HostName& host,
   const std::string subject = instance ? instance->text() : host.str();
   log(subject.empty() ? text : subject + ": " + text);
   ClusterEvent event;
-  event.at = SystemClock().wall();
+  event.at = runtime.clock->wall();
   event.kind = std::move(kind);
   event.host = host.str();
   if (instance) {

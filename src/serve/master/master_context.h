@@ -12,13 +12,14 @@
 namespace cctl::serve {
 
 struct MasterContext {
+  const MasterRuntime& runtime;
   ClusterModel& model;
   SessionPool& sessions;
   registry::Registers& registers;
   Campaign& campaign;
   EndpointPusher& pusher;
-  JobQueue& quick_jobs;  // they wait only for the registry
-  JobQueue& slow_jobs;   // they may wait for hosts and services
+  Jobs& quick_jobs;  // they wait only for the registry
+  Jobs& slow_jobs;   // they may wait for hosts and services
   WorkBudget& budget;
   const CancelToken& stopping;
   std::function<void(const std::string&)> log;

@@ -3,7 +3,6 @@
 #include <algorithm>
 
 #include "ops/engine/recover.h"
-#include "serve/master/master_clock.h"
 
 namespace cctl::serve {
 namespace {
@@ -23,9 +22,9 @@ std::optional<Millis> earlierOf(std::optional<Millis> a, std::optional<Millis> b
 
 }  // namespace
 
-void Repairs::Backoff::fail() {
+void Repairs::Backoff::fail(Millis now) {
   interval = std::clamp(interval * 2, kFirstBackoff, kLongestBackoff);
-  not_before = masterNow() + interval;
+  not_before = now + interval;
 }
 
 Repairs::Progress& Repairs::progressOf(const ServiceName& service) {
@@ -69,7 +68,8 @@ Repairs::Again Repairs::failOverIfDue(const std::shared_ptr<Term>& term, const M
     progress.last_problem.clear();
   }
   if (lost.empty() || !losses.may_move) return std::nullopt;
-  if (const Millis wait = progress.failover.not_before - masterNow(); wait > Millis(0)) return wait;
+  if (const Millis wait = progress.failover.not_before - context_.runtime.now(); wait > Millis(0))
+    return wait;
   std::set<HostName> due;
   Again again;
   for (const Placed& one : lost) {
@@ -86,7 +86,7 @@ Repairs::Again Repairs::failOverIfDue(const std::shared_ptr<Term>& term, const M
   // The visit reads the new placement, and then comes here again.
   context_.revisit(manifest.service, Millis(0));
   if (!outcome || outcome->moved.empty() || !outcome->failures.empty() || !outcome->stuck.empty())
-    progress.failover.fail();
+    progress.failover.fail(context_.runtime.now());
   return std::nullopt;
 }
 
@@ -155,7 +155,7 @@ Repairs::Again Repairs::recoverIfNeeded(const std::shared_ptr<Term>& term, const
     progress.recovery = {};
     return std::nullopt;
   }
-  const Millis now = masterNow();
+  const Millis now = context_.runtime.now();
   if (!has_stale_lock) {
     const auto lock = ops::readLock(context_.registers, name.str());
     if (!lock || *lock || !progress.drifts_since) progress.drifts_since = now;
@@ -165,7 +165,7 @@ Repairs::Again Repairs::recoverIfNeeded(const std::shared_ptr<Term>& term, const
   const Result<void> done = recover(term, snapshot, is_interrupted);
   if (!done && done.error().code != Code::kLocked)
     context_.log(fmt::format("{}: recovery failed: {}", name, done.error().message));
-  progress.recovery.fail();  // reset as soon as nothing is left to repair
+  progress.recovery.fail(context_.runtime.now());  // reset as soon as nothing is left to repair
   context_.revisit(name, Millis(0));
   return std::nullopt;
 }

@@ -28,7 +28,7 @@ class Repairs {
   struct Backoff {
     Millis not_before{0};
     Millis interval{0};
-    void fail();
+    void fail(Millis now);
   };
   // Only the service's own job uses it, except for the flag.
   struct Progress {

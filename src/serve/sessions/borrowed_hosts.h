@@ -30,7 +30,7 @@ class BorrowedHosts final : public ops::HostPool {
   ops::EventSink& events() override { return events_; }
   const CancelToken* cancel() const override { return cancel_; }
   size_t forks() const override { return kForks; }
-  ops::Runtime& runtime() const override { return ops::systemRuntime(); }
+  ops::Runtime& runtime() const override { return *sessions_.runtime().clock; }
 
  private:
   static constexpr size_t kForks = 16;

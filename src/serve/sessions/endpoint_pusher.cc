@@ -33,14 +33,14 @@ std::vector<ServiceName> EndpointPusher::noteRevisions(
 
 void EndpointPusher::flush() {
   std::unique_lock lock(mutex_);
-  const auto wait = std::chrono::floor<Millis>(next_round_ - std::chrono::steady_clock::now());
+  const auto wait = std::chrono::floor<Millis>(next_round_ - now());
   lock.unlock();
-  rounds_.post("round", std::max(Millis(0), wait), [this] { runRound(); });
+  rounds_->post("round", std::max(Millis(0), wait), [this] { runRound(); });
 }
 
 // A pause as long as the round leaves CPU time for the decisions whose results it sends.
 void EndpointPusher::runRound() {
-  const SteadyTime began = std::chrono::steady_clock::now();
+  const SteadyTime began = now();
   std::unique_lock lock(mutex_);
   if (next_round_ - began >= Millis(1)) {  // it was scheduled during the previous round
     lock.unlock();
@@ -50,9 +50,9 @@ void EndpointPusher::runRound() {
   lock.unlock();
   for (const HostName& host : hosts)
     if (may_push_()) push(host);
-  const SteadyTime now = std::chrono::steady_clock::now();
+  const SteadyTime ended = now();
   lock.lock();
-  next_round_ = now + std::min<SteadyTime::duration>(now - began, kLongestRoundPause);
+  next_round_ = ended + std::min<SteadyTime::duration>(ended - began, kLongestRoundPause);
 }
 
 void EndpointPusher::push(const HostName& host) {

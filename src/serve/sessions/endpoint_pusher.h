@@ -27,9 +27,10 @@ class EndpointPusher {
                                          bool is_complete);
   // Schedules a round, which also retries the pushes that failed.
   void flush();
-  void stop() { rounds_.stop(); }
+  void stop() { rounds_->stop(); }
 
  private:
+  SteadyTime now() const { return sessions_.runtime().clock->steady(); }
   void runRound();
   void push(const HostName& host);
   void settle(const HostName& host, const PushBatch& batch,
@@ -40,7 +41,7 @@ class EndpointPusher {
   std::mutex mutex_;  // guards the next two
   PushLedger ledger_;
   SteadyTime next_round_{};
-  JobQueue rounds_{1};
+  const std::unique_ptr<Jobs> rounds_ = sessions_.runtime().make_jobs({1});
 };
 
 }  // namespace cctl::serve

@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <nlohmann/json.hpp>
-#include <random>
 
 #include "protocol/features.h"
 
@@ -14,10 +13,10 @@ constexpr Millis kLongestRedial{2'000};
 constexpr Millis kExpectedBack{2'000};
 constexpr Millis kExpectedAtStart{6'000};
 
-Millis redialDelay(int failures) {
-  static thread_local std::mt19937 random{std::random_device{}()};
-  const Millis most = std::min(kLongestRedial, kFirstRedial * (1 << std::min(failures, 10)));
-  return Millis(std::uniform_int_distribution<Millis::rep>(most.count() / 2, most.count())(random));
+// `noise` keeps the hosts of one outage from being dialed in step.
+Millis redialDelay(int failures, size_t noise) {
+  const Millis half = std::min(kLongestRedial, kFirstRedial * (1 << std::min(failures, 10))) / 2;
+  return half + Millis(noise % static_cast<size_t>(half.count() + 1));
 }
 
 bool connectsTheSame(const Inventory& before, const Inventory& now, const HostName& name) {
@@ -56,13 +55,14 @@ void SessionPool::setInventory(std::shared_ptr<const Inventory> inventory) {
       const auto [slot, is_new] = slots_.try_emplace(host);
       if (!is_new) continue;
       slot->second.error = slot->second.error.context(host.str());
-      slot->second.expected_until = std::chrono::steady_clock::now() + kExpectedAtStart;
-      dials_.post(host.str(), Millis(0), [this, host] { dial(host); });
+      slot->second.expected_until = runtime_.now() + kExpectedAtStart;
+      dials_->post(host.str(), Millis(0), [this, host] { dial(host); });
     }
 }
 
 void SessionPool::dialSoon(const HostName& host, Slot& slot) {
-  dials_.post(host.str(), redialDelay(slot.failures++), [this, host] { dial(host); });
+  const size_t noise = std::hash<std::string>{}(fmt::format("{} {}", host, runtime_.now().count()));
+  dials_->post(host.str(), redialDelay(slot.failures++, noise), [this, host] { dial(host); });
 }
 
 void SessionPool::dial(const HostName& host) {
@@ -87,7 +87,6 @@ void SessionPool::dial(const HostName& host) {
   if (slot == slots_.end() || slot->second.epoch != epoch) return;
   slot->second.session = session;
   lock.unlock();
-  changed_.notify_all();
   listener_->onOpen(session);
 }
 
@@ -117,7 +116,7 @@ void SessionPool::end(const HostName& host, uint64_t epoch, const Error& error, 
   Slot& slot = found->second;
   slot.epoch = ++serial_;
   slot.error = {Code::kUnreachable, error.message, error.cause};
-  const SteadyTime now = std::chrono::steady_clock::now();
+  const Millis now = runtime_.now();
   slot.expected_until =
       may_return ? now + kExpectedBack : std::min(slot.expected_until, now + kExpectedBack);
   retire(std::exchange(slot.session, nullptr), error.message);
@@ -137,13 +136,13 @@ void SessionPool::drop(const HostName& host, const std::string& why) {
 // Operations may still hold the session, so it is closed before it is released.
 void SessionPool::retire(Session session, const std::string& why) {
   if (!session) return;
-  closer_.post(std::to_string(++serial_), Millis(0),
-               [session = std::move(session), why] { session->shim->close(why); });
+  closer_->post(std::to_string(++serial_), Millis(0),
+                [session = std::move(session), why] { session->shim->close(why); });
 }
 
 Session SessionPool::share(std::unique_ptr<ops::HostConnection> connection) {
   return {connection.release(), [this](ops::HostConnection* released) {
-            closer_.post(std::to_string(++serial_), Millis(0), [last = Session(released)] {});
+            closer_->post(std::to_string(++serial_), Millis(0), [last = Session(released)] {});
           }};
 }
 
@@ -161,17 +160,18 @@ Result<Session> SessionPool::find(const HostName& host) const {
 }
 
 Result<Session> SessionPool::await(const HostName& host) const {
-  constexpr Millis kLookEvery{50};
+  constexpr Millis kLookEvery{10};
   std::unique_lock lock(mutex_);
   for (;;) {
     const auto slot = slots_.find(host);
     if (slot == slots_.end()) break;
     const Session& session = slot->second.session;
     // A session that has failed is about to be ended by its watch.
-    if (session ? !session->shim->failure()
-                : std::chrono::steady_clock::now() >= slot->second.expected_until)
-      break;
-    changed_.wait_for(lock, kLookEvery);
+    if (session ? !session->shim->failure() : runtime_.now() >= slot->second.expected_until) break;
+    lock.unlock();
+    const Result<void> slept = runtime_.clock->sleep(kLookEvery, &closing_);
+    lock.lock();
+    if (!slept) break;
   }
   return lookUp(host);
 }
@@ -203,7 +203,7 @@ void SessionPool::pingAll() {
 
 void SessionPool::close() {
   closing_.cancel();
-  dials_.stop();
+  dials_->stop();
   std::map<HostName, Slot> slots;
   {
     const std::lock_guard lock(mutex_);
@@ -211,7 +211,7 @@ void SessionPool::close() {
   }
   for (const auto& [host, slot] : slots)
     if (slot.session) slot.session->shim->close("the master is stopping");
-  closer_.stop();
+  closer_->stop();
 }
 
 }  // namespace cctl::serve

@@ -2,13 +2,12 @@
 #pragma once
 
 #include <atomic>
-#include <condition_variable>
 #include <map>
 #include <memory>
 #include <mutex>
 
 #include "protocol/watch.h"
-#include "serve/core/job_queue.h"
+#include "serve/core/master_runtime.h"
 #include "serve/sessions/dialer.h"
 
 namespace cctl::serve {
@@ -28,7 +27,7 @@ class SessionListener {
 // Thread-safe. Sessions may be released on any thread, but not after the pool's destruction.
 class SessionPool {
  public:
-  explicit SessionPool(Dialer& dialer) : dialer_(dialer) {}
+  SessionPool(Dialer& dialer, const MasterRuntime& runtime) : dialer_(dialer), runtime_(runtime) {}
   ~SessionPool() { close(); }
 
   // Before the first setInventory(). `listener` must stay valid until close().
@@ -48,6 +47,7 @@ class SessionPool {
   // Fails the requests under way and connects again. TCP may take minutes to resume after a cut.
   void drop(const HostName& host, const std::string& why);
   void close();
+  const MasterRuntime& runtime() const { return runtime_; }
 
  private:
   struct Slot {
@@ -55,7 +55,7 @@ class SessionPool {
     uint64_t epoch = 0;  // of the latest attempt; callbacks of earlier ones are ignored
     int failures = 0;
     Error error{Code::kUnreachable, "not connected yet"};
-    SteadyTime expected_until{};
+    Millis expected_until{0};
   };
 
   void dialSoon(const HostName& host, Slot& slot);
@@ -68,14 +68,15 @@ class SessionPool {
   [[nodiscard]] Result<Session> lookUp(const HostName& host) const;
 
   Dialer& dialer_;
+  const MasterRuntime& runtime_;
   SessionListener* listener_ = nullptr;
   CancelToken closing_;
   std::atomic<uint64_t> serial_{0};
-  JobQueue closer_{4};  // a link cannot be closed on its own thread
-  JobQueue dials_{128};
+  // A link cannot be closed on its own thread.
+  const std::unique_ptr<Jobs> closer_ = runtime_.make_jobs({4});
+  const std::unique_ptr<Jobs> dials_ = runtime_.make_jobs({128});
 
   mutable std::mutex mutex_;
-  mutable std::condition_variable changed_;
   std::shared_ptr<const Inventory> inventory_;
   std::map<HostName, Slot> slots_;
 };

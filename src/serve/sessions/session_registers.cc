@@ -47,6 +47,7 @@ Result<std::shared_ptr<registry::Registers>> ReopenedRegisters::current() {
   const std::lock_guard lock(mutex_);
   if (!current_) {
     CCTL_TRY(current_, open_(links_, *inventory_));
+    concurrency_ = current_->concurrency();
   }
   return current_;
 }

@@ -4,6 +4,7 @@
 #include <functional>
 #include <optional>
 
+#include <atomic>
 #include "ops/etcd/etcd_watch.h"
 #include "registry/quorum_registers.h"
 #include "serve/sessions/session_pool.h"
@@ -43,6 +44,7 @@ class ReopenedRegisters final : public registry::Registers {
                                                            uint64_t expected,
                                                            JsonText value) override;
   [[nodiscard]] Result<std::vector<std::string>> list(const std::string& prefix) override;
+  size_t concurrency() const override { return concurrency_; }
 
  private:
   [[nodiscard]] Result<std::shared_ptr<registry::Registers>> current();
@@ -51,6 +53,7 @@ class ReopenedRegisters final : public registry::Registers {
 
   registry::AcceptorLinks& links_;
   const OpenRegisters open_;
+  std::atomic<size_t> concurrency_{1};  // of the registers that were opened last
   std::mutex mutex_;
   std::shared_ptr<const Inventory> inventory_;
   std::shared_ptr<registry::Registers> current_;
