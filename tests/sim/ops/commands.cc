@@ -47,12 +47,6 @@ ops::LifecycleRequest requestFor(ops::Action action, const std::string& target) 
   return request;
 }
 
-Command lifecycle(ops::Action action, const std::string& target) {
-  return {fmt::format("{} {}", ops::actionName(action), target), [=](ops::Operation& operation) {
-            return reportOf(operation, ops::lifecycle(operation, requestFor(action, target)));
-          }};
-}
-
 }  // namespace
 
 Command deploy(const std::string& service, const std::string& version,
@@ -77,15 +71,17 @@ Command rollback(const std::string& service, const std::string& version) {
           }};
 }
 
-Command apply() {
-  return {"apply", [](ops::Operation& operation) {
-            const auto plan = ops::planCluster(operation, {});
+Command apply(bool skip_unreachable) {
+  return {"apply", [=](ops::Operation& operation) {
+            ops::ApplyRequest request;
+            request.skip_unreachable = skip_unreachable;
+            const auto plan = ops::planCluster(operation, request);
             if (!plan) return refused(plan.error());
             if (plan->empty() && !plan->hasLeftovers()) {
               ops::tellEveryHost(operation);
               return ended(operation, std::nullopt, true);
             }
-            const auto outcome = ops::applyPlan(operation, {}, *plan);
+            const auto outcome = ops::applyPlan(operation, request, *plan);
             if (!outcome) return refused(outcome.error());
             return ended(operation, outcome->error,
                          std::all_of(outcome->services.begin(), outcome->services.end(),
@@ -93,10 +89,20 @@ Command apply() {
           }};
 }
 
-Command start(const std::string& target) { return lifecycle(ops::Action::kStart, target); }
-Command stop(const std::string& target) { return lifecycle(ops::Action::kStop, target); }
-Command restart(const std::string& target) { return lifecycle(ops::Action::kRestart, target); }
-Command reload(const std::string& target) { return lifecycle(ops::Action::kReload, target); }
+Command lifecycle(ops::Action action, const std::string& target, bool skip_unreachable) {
+  ops::LifecycleRequest request = requestFor(action, target);
+  request.skip_unreachable = skip_unreachable;
+  return {fmt::format("{} {}", ops::actionName(action), target), [=](ops::Operation& operation) {
+            return reportOf(operation, ops::lifecycle(operation, request));
+          }};
+}
+
+Command start(const std::string& target) { return lifecycle(ops::Action::kStart, target, false); }
+Command stop(const std::string& target) { return lifecycle(ops::Action::kStop, target, false); }
+Command restart(const std::string& target) {
+  return lifecycle(ops::Action::kRestart, target, false);
+}
+Command reload(const std::string& target) { return lifecycle(ops::Action::kReload, target, false); }
 
 Command withoutQuorum(ops::Action action, const std::string& target) {
   return {fmt::format("{} {} --without-quorum", ops::actionName(action), target),
@@ -107,10 +113,11 @@ Command withoutQuorum(ops::Action action, const std::string& target) {
           true};
 }
 
-Command retire(const std::string& service) {
+Command retire(const std::string& service, bool skip_unreachable) {
   return {"retire " + service, [=](ops::Operation& operation) {
             ops::RetireRequest request;
             request.service = ServiceName(service);
+            request.skip_unreachable = skip_unreachable;
             const auto outcome = ops::retire(operation, request);
             if (!outcome) return refused(outcome.error());
             return ended(operation, std::nullopt,
@@ -129,9 +136,10 @@ Command migrate(const std::string& instance, const std::string& to,
           }};
 }
 
-Command drain(const std::string& host, ops::OnStuck on_stuck) {
+Command drain(const std::string& host, ops::OnStuck on_stuck, bool skip_unreachable) {
   return {"drain " + host, [=](ops::Operation& operation) {
-            const auto outcome = ops::drain(operation, {HostName(host), on_stuck});
+            const auto outcome =
+                ops::drain(operation, {HostName(host), on_stuck, Millis(0), skip_unreachable});
             if (!outcome) return refused(outcome.error());
             return ended(operation, outcome->moved.error,
                          outcome->failures.empty() && isComplete(outcome->moved));

@@ -37,17 +37,19 @@ using Adjust = std::function<void(Request&)>;
 Command deploy(const std::string& service, const std::string& version,
                const Adjust<ops::DeployRequest>& adjust = {});
 Command rollback(const std::string& service, const std::string& version = "");
-Command apply();
+Command apply(bool skip_unreachable = false);
 // `target` is SERVICE or SERVICE/INDEX.
 Command start(const std::string& target);
 Command stop(const std::string& target);
+Command lifecycle(ops::Action action, const std::string& target, bool skip_unreachable);
 Command restart(const std::string& target);
 Command reload(const std::string& target);
 Command withoutQuorum(ops::Action action, const std::string& target);
-Command retire(const std::string& service);
+Command retire(const std::string& service, bool skip_unreachable = false);
 Command migrate(const std::string& instance, const std::string& to,
                 const Adjust<ops::MigrateRequest>& adjust = {});
-Command drain(const std::string& host, ops::OnStuck on_stuck = ops::OnStuck::kRefuse);
+Command drain(const std::string& host, ops::OnStuck on_stuck = ops::OnStuck::kRefuse,
+              bool skip_unreachable = false);
 Command undrain(const std::string& host);
 // Withdraws the host's endpoints and calls `clear`, which stands for the remote uninstall.
 Command unbootstrap(const std::string& host, const std::function<bool()>& clear);

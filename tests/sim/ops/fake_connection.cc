@@ -52,6 +52,15 @@ class InlineStream final : public ssh::Stream {
 }  // namespace
 
 FakeConnection::FakeConnection(FakeHost& fake, const Inventory& inventory, Deliver deliver)
+    : FakeConnection(fake, inventory,
+                     std::make_unique<InlineStream>(
+                         [this, send = std::move(deliver)](const std::string& request,
+                                                           const CancelToken* cancel) {
+                           return send(*this, request, cancel);
+                         })) {}
+
+FakeConnection::FakeConnection(FakeHost& fake, const Inventory& inventory,
+                               std::unique_ptr<ssh::Stream> stream)
     : host(fake), session_(fake.sessions), connection_(fake.connections) {
   name = HostName(fake.name);
   root = inventory.root;
@@ -62,12 +71,7 @@ FakeConnection::FakeConnection(FakeHost& fake, const Inventory& inventory, Deliv
   hello.user = "root";
   hello.boot_hook_problem = fake.boot_hook_problem;
   hello.features = fake.features;
-  shim = std::make_unique<ops::ShimClient>(
-      std::make_unique<InlineStream>(
-          [this, send = std::move(deliver)](const std::string& request, const CancelToken* cancel) {
-            return send(*this, request, cancel);
-          }),
-      fake.name);
+  shim = std::make_unique<ops::ShimClient>(std::move(stream), fake.name);
 }
 
 Result<ssh::ExecResult> FakeConnection::exec(const ssh::ExecRequest&, Deadline,

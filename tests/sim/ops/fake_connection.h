@@ -14,6 +14,7 @@ class FakeConnection final : public ops::HostConnection {
                                                const CancelToken*)>;
 
   FakeConnection(FakeHost& fake, const Inventory& inventory, Deliver deliver);
+  FakeConnection(FakeHost& fake, const Inventory& inventory, std::unique_ptr<ssh::Stream> stream);
   ~FakeConnection() override { shim.reset(); }
 
   std::optional<Error> linkFailure() const override { return link_failure; }

@@ -4,7 +4,11 @@
 #include <csignal>
 #include <nlohmann/json.hpp>
 
+#include "protocol/data_copy.h"
+#include "protocol/features.h"
 #include "protocol/names_patch.h"
+#include "protocol/staging.h"
+#include "protocol/watch.h"
 
 namespace cctl::opsim {
 namespace {
@@ -24,7 +28,10 @@ class Handler {
                 ConnectionsRequest, AllocateRequest, PrepareRequest, StartRequest, StopRequest,
                 RestartRequest, ReconfigureRequest, SignalRequest, ForgetRequest, FenceRequest,
                 PushRequest, SpecPutRequest, SpecGetRequest, HooksRequest, ViewsRequest,
-                SettingsRequest, StaleViewsRequest, PortsRequest, ReachRequest>(op, json);
+                SettingsRequest, StaleViewsRequest, PortsRequest, ReachRequest>(op, json) ||
+        (!host_.features.empty() &&
+         tryEach<OfferRequest, SecretsPutRequest, SecretsGetRequest, SecretsRemoveRequest,
+                 DataInfoRequest, DataReadRequest, DataWriteRequest, DataCommitRequest>(op, json));
     if (!known) answer_.reply = encodeError({Code::kBadInput, "the fake shim does not know " + op});
     return std::move(answer_);
   }
@@ -114,33 +121,8 @@ class Handler {
   }
 
   Result<HostStatus> serve(const StatusRequest& request) {
-    for (const auto& [ref, instance] : host_.instances) {
-      if (!request.service.empty() && ref.service != request.service) continue;
-      for (const auto& [number, generation] : instance.generations) {
-        const bool current = number == instance.current;
-        const bool stopped = generation.state == InstanceState::kStopped;
-        if (!generation.spec || (stopped && !current)) continue;
-        InstanceStatus status;
-        status.service = ref.service;
-        status.index = ref.index;
-        status.generation = number;
-        status.version = generation.spec->version;
-        status.release_digest = generation.spec->release_digest;
-        status.spec_digest = generation.spec->spec_digest;
-        status.state = generation.state;
-        status.current = current;
-        status.wanted = generation.up;
-        status.waits = current && generation.waits;
-        status.pid = generation.pid;
-        status.since = generation.since;
-        status.ports = generation.ports;
-        status.restarts = generation.restarts;
-        if (generation.last_exit) status.last_exit = *generation.last_exit;
-        if (generation.pid == 0 && !stopped) status.note = generation.problem;
-        if (current && stopped && instance.held) status.note = "stopped by " + instance.held_by;
-        answer_.items.push_back(encodeReply(status));
-      }
-    }
+    for (const InstanceStatus& one : host_.statuses(request.service))
+      answer_.items.push_back(encodeReply(one));
     HostStatus status;
     status.host = host_.name;
     status.now = now_;
@@ -268,6 +250,63 @@ class Handler {
     return PushReply{is_new, 0};
   }
 
+  Result<OfferReply> serve(const OfferRequest& request) const {
+    OfferReply reply;
+    const auto release = host_.releases.find({request.service, request.version});
+    reply.has_release = release != host_.releases.end() && release->second == request.digest;
+    reply.has_spec = host_.specs.contains(request.spec_digest);
+    if (!reply.has_release || !reply.has_spec) reply.facts = {"x86_64", "2.36", request.fact_names};
+    return reply;
+  }
+
+  Result<Empty> serve(const SecretsPutRequest& request) {
+    CCTL_CHECK(fence(request.service, request.caller));
+    CCTL_CHECK(needRoom());
+    host_.secrets[request.service] = {request.spec_digest, request.values};
+    return Empty{};
+  }
+
+  Result<StoredSecrets> serve(const SecretsGetRequest& request) const {
+    const auto found = host_.secrets.find(request.service);
+    if (found == host_.secrets.end() ||
+        (!request.spec_digest.empty() && request.spec_digest != found->second.spec_digest))
+      return fail(Code::kNotFound, "no secrets of {} are stored", request.service);
+    return found->second;
+  }
+
+  Result<Empty> serve(const SecretsRemoveRequest& request) {
+    CCTL_CHECK(fence(request.service, request.caller));
+    host_.secrets.erase(request.service);
+    return Empty{};
+  }
+
+  Result<DataInfo> serve(const DataInfoRequest& request) const {
+    DataInfo info;
+    info.empty = !host_.data.contains(request.instance);
+    return info;
+  }
+
+  // Only the digest of the data travels.
+  Result<DataSummary> serve(const DataReadRequest& request) {
+    CCTL_CHECK(fence(request.instance.service, request.caller));
+    const auto found = host_.data.find(request.instance);
+    if (found == host_.data.end()) return fail(Code::kNotFound, "no data directory");
+    return DataSummary{found->second};
+  }
+
+  Result<DataSummary> serve(const DataWriteRequest& request) {
+    CCTL_CHECK(fence(request.instance.service, request.caller));
+    CCTL_CHECK(needRoom());
+    answer_.items.push_back(encodeReply(Empty{}));
+    return DataSummary{};
+  }
+
+  Result<DataCommitReply> serve(const DataCommitRequest& request) {
+    CCTL_CHECK(fence(request.instance.service, request.caller));
+    host_.data[request.instance] = request.digest;
+    return DataCommitReply{};
+  }
+
   Result<Empty> serve(const SpecPutRequest& request) {
     if (host_.specs.contains(request.digest)) return Empty{};
     CCTL_CHECK(needRoom());
@@ -381,6 +420,41 @@ Answer FakeHost::handle(const Json& request, WallTime now, const Programs& progr
   return Handler(*this, now, programs).handle(request);
 }
 
+std::vector<InstanceStatus> FakeHost::statuses(const std::string& service) const {
+  std::vector<InstanceStatus> all;
+  for (const auto& [ref, instance] : instances) {
+    if (!service.empty() && ref.service != service) continue;
+    for (const auto& [number, generation] : instance.generations) {
+      const bool current = number == instance.current;
+      const bool stopped = generation.state == InstanceState::kStopped;
+      if (!generation.spec || (stopped && !current)) continue;
+      InstanceStatus status;
+      status.service = ref.service;
+      status.index = ref.index;
+      status.generation = number;
+      status.version = generation.spec->version;
+      status.release_digest = generation.spec->release_digest;
+      status.spec_digest = generation.spec->spec_digest;
+      status.state = generation.state;
+      status.current = current;
+      status.wanted = generation.up;
+      status.waits = current && generation.waits;
+      status.pid = generation.pid;
+      status.since = generation.since;
+      status.ports = generation.ports;
+      status.restarts = generation.restarts;
+      if (generation.last_exit) status.last_exit = *generation.last_exit;
+      if (generation.pid == 0 && !stopped) status.note = generation.problem;
+      if (current && stopped && instance.held) status.note = "stopped by " + instance.held_by;
+      status.stateful = generation.spec->stateful;
+      if (generation.spec->schedule) status.job.emplace();
+      status.has_data = data.contains(ref);
+      all.push_back(std::move(status));
+    }
+  }
+  return all;
+}
+
 void FakeHost::powerOff() {
   powered = false;
   ++sessions;
@@ -412,6 +486,13 @@ const FakeGeneration* FakeHost::listening(const protocol::InstanceRef& ref,
   for (const auto& [number, generation] : instance->second.generations)
     if (generation.ready() && generation.ports == ports) newest = &generation;
   return newest;
+}
+
+std::vector<std::string> currentFeatures() {
+  std::vector<std::string> features = supervisorFeatures();
+  features.insert(features.end(),
+                  {kWatchFeature, kSecretsFeature, kDataCopyFeature, kNamesPatchFeature});
+  return features;
 }
 
 bool changesInstances(const std::string& op) {

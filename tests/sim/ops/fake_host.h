@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "protocol/messages.h"
+#include "protocol/stored_secrets.h"
 
 namespace cctl::opsim {
 
@@ -91,6 +92,9 @@ struct FakeHost {
       return answer;
     };
   }
+  // What a status request for this service (empty: all) lists.
+  std::vector<protocol::InstanceStatus> statuses(const std::string& service) const;
+
   void powerOff();
   void boot(WallTime now, const Programs& programs);
 
@@ -106,7 +110,7 @@ struct FakeHost {
   std::optional<protocol::StartReply> startReply(const protocol::InstanceRef& ref,
                                                  int number) const;
 
-  bool reachable() const { return powered && !cut; }
+  bool reachable() const { return powered && !cut && !frozen; }
   // The generation that accepts connections on these ports; null if there is none.
   const FakeGeneration* listening(const protocol::InstanceRef& ref,
                                   const std::map<std::string, int>& ports) const;
@@ -123,6 +127,7 @@ struct FakeHost {
   // Faults.
   bool powered = true;
   bool cut = false;
+  bool frozen = false;  // its shim answers nothing
   bool disk_full = false;
   bool shim_runs = true;
   bool shim_can_start = true;
@@ -137,10 +142,15 @@ struct FakeHost {
   std::map<std::pair<std::string, std::string>, std::string> releases;  // digests
   std::map<std::string, std::shared_ptr<const std::string>> specs;
   std::map<std::string, protocol::NamedService> names;
+  std::map<std::string, protocol::StoredSecrets> secrets;  // by service
+  std::map<protocol::InstanceRef, std::string> data;       // a digest of each data directory
   protocol::SettingsReply settings;
   int next_port = 0;  // offset in the pool
   int next_pid = 100;
 };
+
+// What the current shim lists, except `run`: fake hosts run no commands.
+std::vector<std::string> currentFeatures();
 
 // Whether a request with this "op" can start, stop, signal or rewrite an instance.
 bool changesInstances(const std::string& op);

@@ -181,24 +181,22 @@ class SimProcess final : public OpenProcess, public ops::EventSink {
 
   Result<protocol::RegisterValue> read(const std::string& key) override {
     CCTL_CHECK(access({"", "read", key, false}, 0));
-    return valueOf(key);
+    return world_.read(key);
   }
 
   Result<protocol::RegisterWriteReply> write(const std::string& key, uint64_t expected,
                                              JsonText value) override {
     CCTL_CHECK(access({"", "write", key, true}, value.text.size()));
-    Register& stored = world_.registers[key];
-    const bool swapped = stored.revision == expected;
+    const bool swapped = world_.write(key, expected, std::move(value));
     if (swapped) {
-      stored = {expected + 1, std::move(value), world_.now};
       ++outcome_.writes;
-      noteWrite(key, stored);
+      noteWrite(key, world_.registers.at(key));
     }
     if (!runtime_.in_background && std::exchange(loses_reply_, false)) {
       log("the reply is lost");
       return fail(Code::kUnknownOutcome, "{}: no answer from the registry", key);
     }
-    return protocol::RegisterWriteReply{swapped, valueOf(key)};
+    return protocol::RegisterWriteReply{swapped, world_.read(key)};
   }
 
   Result<std::vector<std::string>> list(const std::string& prefix) override {
@@ -265,12 +263,6 @@ class SimProcess final : public OpenProcess, public ops::EventSink {
     return fail(Code::kNoQuorum, "the registry has no quorum");
   }
 
-  protocol::RegisterValue valueOf(const std::string& key) const {
-    const auto found = world_.registers.find(key);
-    if (found == world_.registers.end()) return {};
-    return {found->second.revision, found->second.value, world_.now - found->second.written};
-  }
-
   void noteWrite(const std::string& key, const Register& stored) {
     if (runtime_.in_background) return;
     const std::string name = key.substr(key.find('/') + 1);
@@ -306,7 +298,10 @@ class SimProcess final : public OpenProcess, public ops::EventSink {
 
   Result<void> checkConnected(FakeConnection& to) {
     if (to.sessionEnded()) {
-      if (!to.host.reachable()) runtime_.advance(kSilenceNoticed);
+      // The command itself may close the connection meanwhile.
+      for (const ops::Timer wait(runtime_, kSilenceNoticed);
+           !to.host.reachable() && !wait.passed() && !to.shim->failure();)
+        runtime_.advance(Millis(1'000));
       to.link_failure = Error{Code::kUnreachable, to.host.name + ": connection lost"};
       return fail(*to.link_failure);
     }
@@ -349,9 +344,7 @@ class SimProcess final : public OpenProcess, public ops::EventSink {
     if (!fenced && !may_be_unfenced) report({what + " has no fencing token"});
     if (fenced && superseded_.contains(service) && !holds(service))
       report({what + " was accepted after the lock was taken over"});
-    for (const EndedProcess& ended : answer.ended)
-      report(checkNotPublished(world_, effect.host, ended,
-                               effect.op == protocol::opOf<protocol::RestartRequest>()));
+    report(checkEnded(world_, effect.host, effect.op, answer));
     if (const auto most = options_.most_down.find(service);
         most != options_.most_down.end() && !answer.ended.empty())
       report(checkAvailability(world_, service, most->second, afflicted_));
@@ -389,13 +382,26 @@ std::string Outcome::text() const {
 }
 
 Outcome run(World& world, const Command& command, const RunOptions& options) {
-  const std::shared_ptr<const Inventory> inventory = world.inventory();  // a hook may replace it
-  return SimProcess(world, {*inventory, nextIdentity(world), options, command.unfenced})
+  // A hook may replace that of the world.
+  const std::shared_ptr<const Inventory> inventory =
+      options.inventory ? options.inventory : world.inventory();
+  return SimProcess(world, {*inventory, nextIdentity(world), options, command.unfenced, nullptr,
+                            nullptr, options.wait_until})
       .execute(command);
 }
 
 std::unique_ptr<OpenProcess> openProcess(World& world, ProcessSetup setup) {
   return std::make_unique<SimProcess>(world, std::move(setup));
+}
+
+Violations checkEnded(const World& world, const std::string& host, const std::string& op,
+                      const Answer& answer) {
+  Violations found;
+  for (const EndedProcess& ended : answer.ended)
+    for (std::string& one :
+         checkNotPublished(world, host, ended, op == protocol::opOf<protocol::RestartRequest>()))
+      found.push_back(std::move(one));
+  return found;
 }
 
 ops::Identity nextIdentity(World& world) {

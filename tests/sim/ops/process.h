@@ -27,6 +27,8 @@ struct RunOptions {
   std::function<bool(Json& request)> tamper = {};
   // Per service, the most instances that may be down on healthy hosts.
   std::map<std::string, size_t> most_down = {};
+  std::function<void(Millis)> wait_until = {};      // see SimRuntime
+  std::shared_ptr<const Inventory> inventory = {};  // null: that of the world
 };
 
 struct Outcome : Report {
@@ -81,6 +83,9 @@ class OpenProcess : public Process, public ops::HostPool, public registry::Regis
 };
 std::unique_ptr<OpenProcess> openProcess(World& world, ProcessSetup setup);
 
+// The invariants that hold after a fenced request has ended processes.
+std::vector<std::string> checkEnded(const World& world, const std::string& host,
+                                    const std::string& op, const Answer& answer);
 // The identity of the next command that starts in this world.
 ops::Identity nextIdentity(World& world);
 

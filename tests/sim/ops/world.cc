@@ -6,6 +6,7 @@
 #include "base/temp_dir.h"
 #include "model/parse/load.h"
 #include "ops/artifacts/release_source.h"
+#include "registry/membership.h"
 #include "release/release_store.h"
 
 namespace cctl::opsim {
@@ -27,11 +28,7 @@ class RegisterView final : public registry::Registers {
  public:
   explicit RegisterView(const World& world) : world_(world) {}
 
-  Result<protocol::RegisterValue> read(const std::string& key) override {
-    const auto found = world_.registers.find(key);
-    if (found == world_.registers.end()) return protocol::RegisterValue{};
-    return protocol::RegisterValue{found->second.revision, found->second.value};
-  }
+  Result<protocol::RegisterValue> read(const std::string& key) override { return world_.read(key); }
   Result<protocol::RegisterWriteReply> write(const std::string&, uint64_t, JsonText) override {
     return fail(Code::kRefused, "this view is read-only");
   }
@@ -132,6 +129,20 @@ void World::heal() {
     one.shim_runs = one.shim_can_start = true;
     one.latency = Millis(0);
   }
+}
+
+protocol::RegisterValue World::read(const std::string& key) const {
+  const auto found = registers.find(key);
+  if (found == registers.end()) return {};
+  return {found->second.revision, found->second.value, now - found->second.written};
+}
+
+bool World::write(const std::string& key, uint64_t expected, JsonText value) {
+  Register& stored = registers[key];
+  if (stored.revision != expected) return false;
+  const uint64_t next = expected + 1;
+  stored = {incarnation > 1 ? registry::raisedTo(incarnation, next) : next, std::move(value), now};
+  return true;
 }
 
 std::set<std::string> World::keysBelow(const std::string& prefix) const {

@@ -50,6 +50,10 @@ class World {
   // Ends all faults: boots hosts, heals the network, frees disks and restarts shims.
   void heal();
 
+  // One access to the registers, whatever the quorum. write() is a compare-and-set.
+  protocol::RegisterValue read(const std::string& key) const;
+  bool write(const std::string& key, uint64_t expected, JsonText value);
+
   // These read the registers directly: they need no quorum and are not effects.
   std::set<std::string> keysBelow(const std::string& prefix) const;  // without the prefix
   ops::Desired desired(const std::string& service) const;
@@ -66,7 +70,8 @@ class World {
   Programs programs = behaviorByName;
   WallTime epoch{Millis(1'700'000'000'000)};
   Millis now{0};
-  int commands = 0;  // started so far
+  uint64_t incarnation = 1;  // of the registry; a forced recovery raises it
+  int commands = 0;          // started so far
 
  private:
   void reload();

@@ -1,0 +1,53 @@
+// Plays events on a cluster with two masters. An event is one line of words:
+//
+//   wait MS | power-off HOST | shutdown HOST | boot HOST | boot-without-shim HOST
+//   cut HOST | cut HOST MASTER | cut-replies HOST MASTER | fill HOST | freeze HOST | heal HOST
+//   crash HOST SERVICE | break HOST SERVICE | hang HOST SERVICE | kill-shim HOST
+//   freeze MASTER | heal MASTER | restart-master MASTER
+//   back-up-registry | restore-registry | kill-command | interrupt-command
+//   $ COMMAND [--skip-unreachable] [--without-quorum] [--outdated]
+//
+// Commands run in the background. `--outdated` uses an inventory that lacks host5.
+#pragma once
+
+#include <list>
+
+#include "sim/cluster/sim_master.h"
+#include "sim/ops/process.h"
+
+namespace cctl::opsim {
+
+class Stage {
+ public:
+  Stage();
+  Stage(const Stage&) = delete;
+  Stage& operator=(const Stage&) = delete;
+  ~Stage();
+
+  // Throws std::invalid_argument for an unknown event.
+  void play(const std::string& event);
+  // Ends the faults that keep the masters from having a leader and a quorum, and no others. Then
+  // it waits for the commands.
+  void stabilize();
+  // Null if none leads.
+  SimMaster* leader();
+  const std::list<SimMaster>& masters() const { return masters_; }
+  Cluster& cluster() { return cluster_; }
+
+ private:
+  using Words = std::vector<std::string>;
+  bool playOnHost(const Words& words);
+  bool playOnMaster(const Words& words);
+  void startCommand(const Words& words);
+  void restoreRegistry();
+  void supervise();
+
+  Cluster cluster_;
+  std::list<SimMaster> masters_;
+  std::list<SimMaster> ended_masters_;
+  std::map<std::string, Register> backup_ = cluster_.world.registers;
+  int commands_ = 0;  // that are running
+  std::function<void(Process&)> next_effect_;
+};
+
+}  // namespace cctl::opsim

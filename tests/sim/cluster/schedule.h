@@ -1,0 +1,28 @@
+// Random schedules of faults and commands: making, running and shrinking them.
+#pragma once
+
+#include <string>
+#include <vector>
+
+#include "sim/ops/invariants.h"
+
+namespace cctl::opsim {
+
+using Schedule = std::vector<std::string>;  // see events.h
+
+Schedule randomSchedule(uint64_t seed);
+
+struct Played {
+  Violations violations;
+  std::vector<std::string> trace;
+};
+
+// Plays the events, lets the cluster be stable for a minute, and checks it.
+Played playSchedule(const Schedule& schedule);
+
+// Drops events for as long as the schedule still has a violation of the same kind.
+Schedule shrink(Schedule schedule, const std::string& violation);
+
+std::string kindOf(const std::string& violation);
+
+}  // namespace cctl::opsim
