@@ -47,6 +47,8 @@ enum class Cause {
   kCommandNotFound,   // the shell on a host did not find a command (exit status 127)
   kShimAbsent,        // no shim is installed on the host
   kShimNotRunning,    // a shim is installed, but no process of it runs
+  kShimNotBooted,     // the same since its host booted, so no service runs there either
+  kShimSilent,        // a shim took a request, and did not answer in time
   kShimSocketBroken,  // a shim runs, but cannot bind its control socket
   kShimUnusable,      // the login worked, but the shim did not answer or was the wrong one
   kSshRefused,        // the host refused the TCP connection

@@ -56,6 +56,13 @@ std::vector<std::string> requiredFeatures(const ReconfigureRequest& request) {
       [&](const Feature& one) { return one.in_reconfigure && one.in_reconfigure(request); });
 }
 
+std::string stoppedBy(const InstanceStatus& status) {
+  constexpr std::string_view kOldPrefix = "stopped by ";
+  const bool is_in_note = status.stopped_by.empty() && status.current &&
+                          status.state == InstanceState::kStopped && status.note.starts_with(kOldPrefix);
+  return is_in_note ? status.note.substr(kOldPrefix.size()) : status.stopped_by;
+}
+
 bool hasFeature(const HelloReply& hello, std::string_view name) {
   return std::find(hello.features.begin(), hello.features.end(), name) != hello.features.end();
 }

@@ -22,4 +22,7 @@ std::vector<std::string> missingFeatures(const HelloReply& hello,
                                          std::vector<std::string> required);
 bool hasFeature(const HelloReply& hello, std::string_view name);
 
+// InstanceStatus::stopped_by, also for shims before 0.3.0, which have it only in their note.
+std::string stoppedBy(const InstanceStatus& status);
+
 }  // namespace cctl::protocol

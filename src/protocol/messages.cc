@@ -242,6 +242,7 @@ CCTL_FIELDS(InstanceStatus) {
   v.maybe("status_text", m.status_text), v.maybe("not_limited", m.not_limited);
   v.maybe("note", m.note), v.maybe("last_exit", m.last_exit);
   v.maybe("job", m.job), v.maybe("stateful", m.stateful), v.maybe("has_data", m.has_data);
+  v.maybe("stopped_by", m.stopped_by);
 }
 CCTL_FIELDS(StatusRequest) { v.maybe("service", m.service); }
 CCTL_FIELDS(HostStatus) {

@@ -75,11 +75,13 @@ void overwriteFacts(const Fd& file, std::string facts) {
   [[maybe_unused]] const int cut = ::ftruncate(file.get(), size);
 }
 
+constexpr std::string_view kBootLine = "boot ";
+
 // For runningShimFacts().
 void tellFacts(const std::string& root, const Fd& lock, int anchor, const std::string& digest,
                const std::string& deaf) {
   const std::string facts =
-      fmt::format("{} {} {} {}\n{}\n", ::getpid(), anchor, kVersion, digest, deaf);
+      fmt::format("{} {} {} {}\n{}\n{}{}\n", ::getpid(), anchor, kVersion, digest, deaf, kBootLine, bootId());
   overwriteFacts(lock, facts);
   if (const auto copy = openFile(paths::shimInfo(root), O_WRONLY | O_CREAT, 0644))
     overwriteFacts(*copy, facts);
@@ -148,6 +150,13 @@ RunningShim runningShimFacts(const std::string& root) {
   if (!fd) return exists(paths::shimLock(root)) ? publicFacts(root) : RunningShim{};
   if (::flock(fd->get(), LOCK_SH | LOCK_NB) == 0) return {};
   return factsIn(*fd);
+}
+
+bool lastShimRanBeforeBoot(const std::string& root) {
+  const std::string facts = readFile(paths::shimInfo(root), 4096).value_or("");
+  const std::string boot = bootId();
+  return !boot.empty() && facts.find(fmt::format("\n{}", kBootLine)) != std::string::npos &&
+         facts.find(boot) == std::string::npos;
 }
 
 int runningShim(const std::string& root) { return runningShimFacts(root).pid; }

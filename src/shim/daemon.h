@@ -113,5 +113,7 @@ struct RunningShim {
 };
 RunningShim runningShimFacts(const std::string& root);
 int runningShim(const std::string& root);
+// Only while no shim runs. False if that is unknown.
+bool lastShimRanBeforeBoot(const std::string& root);
 
 }  // namespace cctl::shim

@@ -4,13 +4,15 @@ namespace cctl::ssh {
 
 Cause causeOfExit(int exit_status, std::string_view error_output) {
   constexpr int kNotFoundStatus = 127;  // POSIX.1, Shell Command Language, 2.8.2
-  // These two phrases are protocol. The relay of 0.1.0 reports its diagnosis only as text, and
+  // These phrases are protocol. The relay of 0.1.0 reports its diagnosis only as text, and
   // every later relay must keep printing them.
   constexpr std::string_view kSocketBroken = ", but nobody can talk to it: ";
   constexpr std::string_view kNotRunning = "; no shim runs there";
+  constexpr std::string_view kNotBooted = ", and none has since the host booted";
 
   if (exit_status == kNotFoundStatus) return Cause::kCommandNotFound;
   if (error_output.find(kSocketBroken) != std::string_view::npos) return Cause::kShimSocketBroken;
+  if (error_output.find(kNotBooted) != std::string_view::npos) return Cause::kShimNotBooted;
   if (error_output.find(kNotRunning) != std::string_view::npos) return Cause::kShimNotRunning;
   return Cause::kUnspecified;
 }

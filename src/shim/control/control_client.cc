@@ -46,6 +46,8 @@ Result<Fd> connectShim(const std::string& root) {
   auto fd = connectUnix(paths::controlSocket(root));
   if (fd || fd.error().code != Code::kUnreachable) return fd;
   const RunningShim shim = runningShimFacts(root);
+  if (shim.pid == 0 && lastShimRanBeforeBoot(root))
+    return fail(Code::kUnreachable, "{}, and none has since the host booted", fd.error().message);
   if (shim.pid == 0) return fd;
   if (!shim.deaf.empty())
     return fail(Code::kUnreachable,
