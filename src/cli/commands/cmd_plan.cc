@@ -334,7 +334,7 @@ Result<int> runApply(Context& context, PlanOptions options) {
   if (plan.empty() && !plan.hasLeftovers()) {
     // Hosts that were away before may have missed names. Settings come with them.
     if (!context.globals().dry_run) {
-      warnMissed(context, ops::tellEveryHost(*operation));
+      warnMissed(context, ops::syncAfterChange(*operation));
       plan.settings.clear();
     }
     return reportNothing(context, *operation, plan);

@@ -34,7 +34,7 @@ FindingText unreachable(const Finding& finding) {
         "see that the host is up and that `ssh` to it works from here; then "
         "clusterctl -v ping -l {}{}",
         finding.host,
-        problem.find("from the shim") == std::string::npos
+        finding.cause != Cause::kShimSilent
             ? ""
             : "; if that works, the shim there hangs: kill -9 it, and another takes its place");
   return {"ssh", std::move(problem), oneLine(std::move(mend))};
@@ -115,7 +115,7 @@ FindingText shim(const Finding& finding) {
   const std::string bootstrap = fmt::format("clusterctl bootstrap {}", finding.host);
   if (finding.trouble == Trouble::kNoShim) {
     const std::string text = ops::withoutHost(finding.host, finding.detail);
-    const bool is_there = text.find("no shim answers") != std::string::npos;
+    const bool is_there = finding.cause == Cause::kShimUnusable;
     return {"shim", text.substr(0, text.rfind("; run ")),
             bootstrap + (is_there ? " (--force where one runs and does not answer)" : "")};
   }

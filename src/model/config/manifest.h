@@ -126,6 +126,7 @@ struct Upgrade {
   Batch batch;
   UpgradeOrder order = UpgradeOrder::kStopFirst;
   Millis drain{5'000};      // at most: it ends when nobody is connected any more
+  Millis min_drain{0};      // at least, for clients that poll
   Millis observe{0};        // how long new instances must stay ready before they count as good
   int max_failures = 0;     // instances that may fail before all is put back
   int max_unreachable = 0;  // hosts that may be out of reach

@@ -682,6 +682,9 @@ class ManifestReader {
     Upgrade& value = manifest_.upgrade;
     if (manifest_.allPortsShareable()) value.order = UpgradeOrder::kStartFirst;
     auto upgrade = section(map_, "upgrade");
+    // Tags are for proxies that poll, and those open new connections until their next poll.
+    const bool is_polled = map_.find("tags") != nullptr;
+    if (is_polled) value.min_drain = value.drain;
     if (!upgrade) return;
     readCanary(*upgrade, value);
     if (const Node* batch = upgrade->find("batch"))
@@ -702,6 +705,9 @@ class ManifestReader {
     if (const Node* drain = upgrade->find("drain"))
       value.drain =
           readDuration(*drain, "upgrade.drain", Millis(0), kDay, problems_).value_or(value.drain);
+    if (is_polled) value.min_drain = value.drain;
+    if (const Node* least = upgrade->find("min_drain"))
+      value.min_drain = readDuration(*least, "upgrade.min_drain", Millis(0), kDay, problems_).value_or(value.min_drain);
     if (const Node* observe = upgrade->find("observe"))
       value.observe = readDuration(*observe, "upgrade.observe", Millis(0), kDay, problems_)
                           .value_or(value.observe);

@@ -330,7 +330,11 @@ class Planner {
     for (const auto& [place, generations] : groups_) {
       if (placed_.count(place) || handed_over_.contains(place)) continue;
       forget.items.push_back(oldOf(*principal(generations)));
-      if (!isPlacedSomewhere(place.instance)) withdraw.items.push_back(place.instance);
+      const auto successor = placed_.lower_bound({place.instance, HostName()});
+      if (successor != placed_.end() && successor->instance == place.instance)
+        forget.successors.push_back(*successor);
+      else
+        withdraw.items.push_back(place.instance);
     }
     for (const Placed& entry : input_.unseen) withdraw.items.push_back(entry.instance);
     if (forget.items.empty() && withdraw.items.empty()) return;
@@ -357,11 +361,6 @@ class Planner {
                       [&](const Change& change) { return change.target.instance == old.id; }))
         moved.push_back(old.id);
     return moved;
-  }
-
-  bool isPlacedSomewhere(const InstanceId& id) const {
-    return std::any_of(placed_.begin(), placed_.end(),
-                       [&](const Placed& placed) { return placed.instance == id; });
   }
 
   const PlanInput& input_;
@@ -419,6 +418,12 @@ Wave restartWave(const RestartInput& input, const std::vector<ObservedInstance>&
 }
 
 }  // namespace
+
+Plan planOf(std::vector<Step> steps, std::string title) {
+  Plan plan;
+  plan.waves.push_back({std::move(title), std::move(steps)});
+  return plan;
+}
 
 Plan planRollout(const PlanInput& input) { return Planner(input).plan(); }
 
@@ -478,7 +483,7 @@ std::vector<std::vector<Endpoint>> endpointStages(const Plan& plan, std::vector<
 std::string_view stepName(const Step& step) {
   constexpr std::string_view kNames[] = {"start",  "observe",   "publish",    "withdraw",
                                          "drain",  "stop",      "restart",    "forget",
-                                         "reload", "copy data", "commit move"};
+                                         "reload", "copy data", "commit move", "mark", "start", "stop", "signal", "discard", "restore", "resume", "revert"};
   static_assert(std::size(kNames) == std::variant_size_v<Step>);
   return kNames[step.index()];
 }

@@ -48,6 +48,7 @@ struct WithdrawStep {  // take entries out of the registry. Undo: the entries as
 struct DrainStep {
   std::vector<OldGeneration> items;
   Millis most{0};
+  bool announces = false;  // first: an interrupted command may not have pushed the endpoints
 };
 struct StopStep {  // old generations. Undo: start them again
   std::vector<OldGeneration> items;
@@ -60,6 +61,7 @@ struct RestartStep {
 struct ForgetStep {  // take instances off hosts where they no longer belong. Never undone: comes
                      // last
   std::vector<OldGeneration> items;
+  Placement successors{};  // the new places of those that have moved, recorded first
 };
 // Give running generations today's config and reload them. Undo: the same with the previous config
 struct ReloadStep {
@@ -73,9 +75,54 @@ struct CopyDataStep {
 // instance is undone any more
 struct CommitMoveStep {
   std::vector<Move> items;
+  bool source_is_stopped = true;  // and must have stayed so
+};
+// Record the operator's request. No earlier step of these instances is undone after that, and an
+// interrupt waits for the end of the wave
+struct MarkStep {
+  enum class As { kStarted, kStopped, kRetired };
+  std::vector<InstanceId> items;
+  As as = As::kStopped;
+  std::set<HostName> unreached{};  // hosts that must act on it when they return
+};
+// Start existing generations; 0 is the current one. Undo: nothing
+struct StartExistingStep {
+  std::vector<OldGeneration> items;
+};
+// Stop instances until they are started again, also across boots. Undo: nothing
+struct HoldStep {
+  std::vector<Placed> items;
+  std::string by{};  // another operator, whose stop this repeats
+};
+// Send a signal; 0 reloads as the manifest says. Undo: nothing
+struct SignalStep {
+  std::vector<Placed> items;
+  int number = 0;
+};
+
+// The steps that undo others.
+// Stop the generations that a StartStep has started, and remove these instances from their hosts
+struct DiscardStep {
+  std::vector<Placed> items;
+  std::set<InstanceId> removed{};
+};
+// Publish the entries that these instances had before the plan
+struct RestoreStep {
+  std::vector<InstanceId> items;
+  std::set<InstanceId> withheld{};  // stay withdrawn until their old generation runs again
+  bool drains_new = false;          // the new generations were published
+};
+// Start old generations again
+struct ResumeStep {
+  std::vector<OldGeneration> items;
+  bool were_stopped = true;  // false: only those that have ended by themselves
+};
+// Give reloaded generations their previous config
+struct RevertStep {
+  std::vector<ObservedInstance> items;
 };
 using Step = std::variant<StartStep, ObserveStep, PublishStep, WithdrawStep, DrainStep, StopStep,
-                          RestartStep, ForgetStep, ReloadStep, CopyDataStep, CommitMoveStep>;
+                          RestartStep, ForgetStep, ReloadStep, CopyDataStep, CommitMoveStep, MarkStep, StartExistingStep, HoldStep, SignalStep, DiscardStep, RestoreStep, ResumeStep, RevertStep>;
 
 // Shortest drain after a withdrawal: what readers need to hear of it.
 constexpr Millis kLeastDrain{1'000};
@@ -105,6 +152,9 @@ struct Plan {
 
   bool empty() const { return waves.empty() && strays.empty(); }
 };
+
+// A plan of one wave.
+Plan planOf(std::vector<Step> steps, std::string title = "");
 
 // The move of an instance that must never run on two hosts at once: a stateful one, or a job.
 struct Handover {

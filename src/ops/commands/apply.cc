@@ -13,19 +13,14 @@
 #include "ops/engine/change.h"
 #include "ops/engine/deploy_hooks.h"
 #include "ops/engine/port_holders.h"
-#include "ops/engine/recover.h"
+#include "ops/engine/reconcile.h"
 #include "ops/engine/sync.h"
 #include "ops/plan/removal.h"
 #include "release/release_store.h"
+#include "ops/engine/executor.h"
 
 namespace cctl::ops {
 namespace {
-
-Manifest standIn(const ServiceName& service) {
-  Manifest manifest;
-  manifest.service = service;
-  return manifest;
-}
 
 // For planning alone, the digest is all that matters of a release.
 ReleaseSource onlyDigest(const ServicePlan& plan) {
@@ -79,7 +74,7 @@ Result<void> planGone(Operation& operation, const ApplyRequest& request, Service
     snapshot.hosts[host].instances = std::move(report->instances);
   }
   plan.planned.observed = snapshot.generations();
-  plan.plan = planRemoval(snapshot);
+  plan.plan = planRemoval(snapshot, kLeastDrain);
   return {};
 }
 
@@ -91,26 +86,19 @@ Result<void> removeUnderLock(Operation& operation, const ApplyRequest& request,
   CCTL_CHECK(planGone(operation, request, now));
   CCTL_CHECK(approveWithin(approved, now.planned, now.plan));
   change.note(now.service, {now.version.str(), "", {}});
-  const Manifest manifest = standIn(now.service);
-  RolloutInput input;
-  input.inventory = &operation.inventory();
-  input.manifest = &manifest;
-  input.version = now.version;
-  input.skipped = now.skipped;
-  input.most_unreachable = now.skipped.size();
-  Rollout rollout(operation, std::move(input), change.lease(now.service));
-  auto done = rollout.run(now.plan);
+  const Manifest manifest = manifestOrStandIn(operation.inventory(), now.service);
+  const Limits limits{now.skipped, now.skipped.size()};
+  const PlanOutcome done = carryOut({operation, change.lease(now.service), {&operation.inventory(), &manifest}, limits}, now.plan);
   outcome.plan = now.plan;
-  outcome.failures = rollout.failures();
+  outcome.failures = done.failures;
   outcome.skipped = now.skipped;
-  outcome.skipped.insert(outcome.skipped.end(), rollout.lost().begin(), rollout.lost().end());
-  if (!done) outcome.error = done.error();
-  if (!done || !outcome.skipped.empty() || !outcome.failures.empty()) return {};
+  outcome.skipped.insert(outcome.skipped.end(), done.lost.begin(), done.lost.end());
+  outcome.error = done.error;
+  if (done.error || !outcome.skipped.empty() || !outcome.failures.empty()) return {};
   operation.reached("forget");
   const auto forgotten = [&]() -> Result<Desired> {
     CCTL_CHECK(removeHooksAndSecrets(Effects(operation, change.lease(now.service))));
-    return updateDesired(operation.registers, now.service,
-                         [](Desired& desired) { desired = Desired{}; });
+    return recordEdit(operation, now.service, forgetEverything());
   }();
   if (!forgotten) outcome.error = forgotten.error();
   return {};
@@ -319,8 +307,8 @@ Result<Releases> bringReleases(Operation& operation, const ClusterPlan& approved
 Result<DeployOutcome> settleFirst(Operation& operation, const ApplyRequest& request,
                                   const ServicePlan& plan) {
   DeployOutcome outcome;
-  CCTL_CHECK(recover(operation, "apply", plan.service, request.lock_wait));
-  outcome.missed = tellEveryHost(operation);
+  CCTL_CHECK(lockAndReconcile(operation, plan.service, recoveryPolicy("apply", request.lock_wait)));
+  outcome.missed = syncAfterChange(operation);
   return outcome;
 }
 

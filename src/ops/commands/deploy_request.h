@@ -4,7 +4,8 @@
 #include <functional>
 #include <map>
 #include <optional>
-#include "ops/engine/rollout.h"
+#include "ops/engine/dependants.h"
+#include "ops/plan/progress.h"
 #include "ops/plan/host_load.h"
 
 namespace cctl::ops {

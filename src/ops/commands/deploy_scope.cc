@@ -3,179 +3,167 @@
 #include <algorithm>
 
 #include "base/text.h"
-#include "model/config/spec.h"
 #include "model/core/node_set.h"
 #include "ops/artifacts/preflight.h"
 #include "ops/artifacts/stage.h"
-#include "ops/commands/other_changes.h"
+#include "ops/core/observe.h"
+#include "ops/core/render_context.h"
+#include "ops/core/secret_values.h"
 #include "ops/engine/port_holders.h"
-#include "ops/engine/recover.h"
-#include "ops/plan/host_load.h"
+#include "ops/plan/handovers.h"
 
 namespace cctl::ops {
 namespace {
 
 void addMissing(std::vector<HostName>& hosts, const std::vector<HostName>& more) {
+  std::set<HostName> present(hosts.begin(), hosts.end());
   for (const HostName& host : more)
-    if (std::find(hosts.begin(), hosts.end(), host) == hosts.end()) hosts.push_back(host);
+    if (present.insert(host).second) hosts.push_back(host);
 }
 
-}  // namespace
+bool readsSecretSources(const Deployment& d) { return d.request.action == "deploy" || d.request.action == "apply"; }
 
-Result<void> DeployScope::connect() {
-  if (request_.moves.empty() && !release_.isDigestOnly())
-    CCTL_CHECK(checkProgram(manifest_, release_.info));
-  // Before a shim is installed.
-  if (secretsFrom() == SecretsFrom::kSources && operation_.secrets.runs_sources)
-    CCTL_CHECK(loadSecrets());
-  const Inventory& inventory = operation_.inventory();
-  if (!request_.dry_run)
-    operation_.events.phase("connecting to " + counted(inventory.hosts.size(), "host"));
-  std::vector<HostName> order = inventory.registry_hosts;
-  addMissing(order, eligibleHosts(inventory, manifest_));
-  addMissing(order, allHosts(inventory));
-  operation_.fleet.begin(order, Need::kPlaced);
-  return place();
+Result<SecretValues> loadSecrets(const Deployment& d) {
+  return secretsFor(d.operation, d.inventory, d.manifest, readsSecretSources(d) ? SecretsFrom::kSources : SecretsFrom::kHosts,
+                    d.hasHooks() ? DeployHooks::kInclude : DeployHooks::kSkip);
 }
 
-Result<void> DeployScope::place() {
-  CCTL_TRY(const Desired desired, request_.moves.empty()
-                                      ? readFollowed(operation_, request_.service)
-                                      : readDesired(operation_.registers, request_.service));
-  outcome_.previous_version = desired.version;
-  previous_spec_ = desired.spec_digest;
-  rolling_to_ = desired.rolling_to;
-  rolling_by_ = desired.rolling_by;
-  rolling_back_to_ = desired.rolling_back_to;
-  outcome_.unfinished = desired.unfinished();
-  CCTL_TRY(placement_, wanted(desired));
-  const std::vector<std::string> clashes = checkFixedPorts(operation_.inventory(), placement_);
-  if (!clashes.empty()) return fail(Code::kBadInput, "{}", clashes.front());
-  CCTL_CHECK(findHeld(desired));
-  wanted_before_ = placementOf(request_.service, desired);
-  CCTL_CHECK(findHandovers());
-  concerned_.clear();
-  for (const Placed& placed : placement_) addMissing(concerned_, {placed.host});
-  for (const auto& [index, host] : desired.placement)
-    if (isConcerned(index) && operation_.inventory().findHost(HostName(host)))
-      addMissing(concerned_, {HostName(host)});
-  CCTL_TRY(ConcernedHosts usable, awaitConcerned(operation_, concerned_, mostUnreachable()));
-  hosts_ = std::move(usable.connected);
-  outcome_.skipped = std::move(usable.skipped);
-  CCTL_CHECK(checkDestinations());
-  lookElsewhere(desired);
-  CCTL_CHECK(checkUser());
-  return loadContext();
+// The desired state as it will be once interrupted moves are recorded.
+Result<Desired> readFollowed(const Deployment& d) {
+  CCTL_TRY(const Desired desired, readDesired(d.operation.registers, d.request.service));
+  if (desired.rolling_to.empty() || d.isMove()) return desired;
+  CCTL_TRY(Snapshot snapshot, observeService(d.operation, d.request.service, allHosts(d.operation.inventory())));
+  std::vector<StateDifference> moves = findDifferences(snapshot, nullptr);
+  std::erase_if(moves, [](const StateDifference& one) { return one.kind != Wrong::kUnrecordedMove; });
+  recordDifferences(std::move(moves), {}).apply(snapshot.desired);
+  return std::move(snapshot.desired);
 }
 
-Result<void> DeployScope::findHeld(const Desired& desired) {
-  held_.clear();
-  released_.clear();
-  for (const auto& [index, hold] : desired.held) {
-    // Who asks for one by its number means it: undrain.
-    CCTL_TRY(const bool released,
-             request_.moves.contains(index) ? Result<bool>(true) : leavesDrained(index, desired));
-    (released ? released_ : held_).push_back(index);
-  }
-  return {};
-}
-
-Result<bool> DeployScope::leavesDrained(int index, const Desired& desired) {
-  const InstanceId id{request_.service, index};
-  const auto from = desired.placement.find(index);
-  const bool goes = from != desired.placement.end() &&
-                    std::any_of(placement_.begin(), placement_.end(), [&](const Placed& placed) {
-                      return placed.instance == id && placed.host.str() != from->second;
-                    });
-  if (!goes || !request_.moves.empty()) return false;
-  CCTL_TRY(const HostMark mark, readHostMark(operation_.registers, HostName(from->second)));
-  return std::find(mark.stopped.begin(), mark.stopped.end(), id) != mark.stopped.end();
-}
-
-Result<void> DeployScope::checkDestinations() const {
-  if (request_.moves.empty()) return {};
-  for (const Placed& placed : placement_)
-    if (isSkipped(placed.host))
-      return fail(Code::kUnreachable, "nothing was moved: {} cannot go to {}, which is unreachable",
-                  placed.instance, placed.host);
-  return {};
-}
-
-void DeployScope::lookElsewhere(const Desired& desired) {
-  std::vector<HostName> others = eligibleHosts(inventory_, manifest_);
-  for (const std::string& host : desired.left_on) addMissing(others, {HostName(host)});
-  std::erase_if(others, [this](const HostName& host) {
-    return std::find(concerned_.begin(), concerned_.end(), host) != concerned_.end() ||
-           !operation_.inventory().findHost(host);
+// Moves keep the source's copy, so several hosts may have one.
+std::optional<HostName> hostWithNewestData(Operation& operation, const InstanceId& id, const std::vector<HostConnection*>& hosts) {
+  const auto found = callEach<protocol::DataInfo>(operation, hosts, [&](const HostConnection&) {
+    return protocol::DataInfoRequest{operation.ref(id)};
   });
+  std::optional<size_t> newest;
+  for (size_t i = 0; i < hosts.size(); ++i)
+    if (found[i] && !found[i]->empty && (!newest || found[i]->written_at > found[*newest]->written_at)) newest = i;
+  return newest ? std::optional(hosts[*newest]->name) : std::nullopt;
+}
+
+// Adds the stateful instances that are to be placed again, each on the host with its newest data.
+Placement withKeptData(const Deployment& d, Placement placed, const std::set<HostName>& drained) {
+  const int count = d.manifest.stateful ? d.manifest.place.count.value_or(0) : 0;
+  if (std::ssize(placed) >= count) return placed;
   HostErrors unreachable;
-  const auto connected = connectedOf(operation_.fleet, others, unreachable);
-  const auto reports = probeAll(operation_, connected, request_.service.str());
-  looked_at_.clear();
+  const auto hosts = connectedOf(d.operation.fleet, eligibleHosts(d.inventory, d.manifest), unreachable);
+  for (InstanceId id{d.request.service, 0}; id.index < count && std::ssize(placed) < count; ++id.index) {
+    if (std::any_of(placed.begin(), placed.end(), [&](const Placed& one) { return one.instance == id; })) continue;
+    const std::optional<HostName> host = hostWithNewestData(d.operation, id, hosts);
+    if (host && drained.contains(*host))
+      d.operation.warnOnce(id.text(), fmt::format("starts without its data on {}, which is drained", *host));
+    else if (host)
+      placed.push_back({id, *host});
+  }
+  std::sort(placed.begin(), placed.end());
+  return placed;
+}
+
+Result<Placement> placeWith(const Deployment& d, const Placement& before, const HostLoad& load, const std::set<HostName>& drained) {
+  CCTL_TRY(std::set<HostName> closed, hostsUsingFixedPorts(d.operation.registers, d.operation.inventory().services, d.manifest));
+  closed.insert(drained.begin(), drained.end());
+  auto placement = placeInstances(d.inventory, d.manifest, before, load, closed);
+  // If no other host is left, a later check names the holder of the port.
+  return placement ? placement : placeInstances(d.inventory, d.manifest, before, load, drained);
+}
+
+Result<Placement> placeAll(const Deployment& d, const Scope& scope) {
+  const DeployRequest& request = d.request;
+  if (d.isMove()) {
+    if (scope.desired.version != request.version.str())
+      return fail(Code::kStalePlan, "{}: nothing was moved: {} was deployed meanwhile", request.service, scope.desired.version);
+    Placement moved;
+    for (const auto& [index, host] : request.moves) moved.push_back({{request.service, index}, host});
+    return moved;
+  }
+  CCTL_TRY(const std::set<HostName> drained, readDrained(d.operation.registers));
+  const Placement before = withKeptData(d, scope.before, drained);
+  CCTL_TRY(Placement placement, placeWith(d, before, request.load.value_or(HostLoad()), drained));
+  // The load decides only where new instances go, and it costs a read of every service.
+  if (request.load || std::includes(before.begin(), before.end(), placement.begin(), placement.end())) return placement;
+  CCTL_TRY(const auto all, readAllDesired(d.operation.registers));
+  return placeWith(d, before, loadBeside(request.service, placementsOf(all)), drained);
+}
+
+// An instance runs again if a move names it, or if it leaves the host whose drain had stopped it.
+Result<bool> isReleased(const Deployment& d, const Scope& scope, int index) {
+  if (d.isMove()) return d.request.moves.contains(index);
+  for (const Move& move : movesBetween(scope.before, scope.placement)) {
+    if (move.id.index != index) continue;
+    CCTL_TRY(const HostMark mark, readHostMark(d.operation.registers, move.from));
+    return std::count(mark.stopped.begin(), mark.stopped.end(), move.id) > 0;
+  }
+  return false;
+}
+
+// Returns how many unreachable hosts `--without-data` abandons.
+Result<size_t> addHandovers(const Deployment& d, Scope& scope) {
+  const HandoverRules rules{d.isStateful(), d.manifest.isJob(), d.request.without_data};
+  const std::vector<Move> moves = movesBetween(scope.before, scope.placement);
+  std::set<HostName> lost;
+  size_t abandoned = 0;
+  for (const Move& move : rules.stateful ? moves : std::vector<Move>()) {
+    if (d.operation.inventory().findHost(move.from) == nullptr) {
+      lost.insert(move.from);
+    } else if (const auto host = d.operation.fleet.await(move.from); !host) {
+      if (host.error().code == Code::kCancelled) return fail(host.error());
+      if (lost.insert(move.from).second) ++abandoned;
+    }
+  }
+  CCTL_TRY(scope.handovers, findHandovers(moves, rules, lost));
+  return abandoned;
+}
+
+// Orphans on other hosts are removed too. Nothing belongs there, so none has to be reachable.
+void addHostsWithOrphans(const Deployment& d, const std::vector<HostName>& concerned, Scope& scope) {
+  const std::set<HostName> known(concerned.begin(), concerned.end());
+  std::vector<HostName> others = eligibleHosts(d.inventory, d.manifest);
+  addMissing(others, std::vector<HostName>(scope.desired.left_on.begin(), scope.desired.left_on.end()));
+  std::erase_if(others, [&](const HostName& host) { return known.contains(host) || d.operation.inventory().findHost(host) == nullptr; });
+  HostErrors unreachable;
+  const auto connected = connectedOf(d.operation.fleet, others, unreachable);
+  const auto reports = probeAll(d.operation, connected, d.request.service.str());
+  for (const HostConnection* host : scope.hosts) scope.observed.insert(host->name);
   for (HostConnection* host : connected) {
     const Result<HostReport>& report = reports.at(host->name);
-    if (!report) continue;
-    looked_at_.insert(host->name);
-    if (!report->instances.empty()) hosts_.push_back(host);
+    if (report) scope.observed.insert(host->name);
+    if (report && !report->instances.empty()) scope.hosts.push_back(host);
   }
-  // There is no plan without these.
-  for (const HostConnection* host : hosts_) looked_at_.insert(host->name);
 }
 
-bool DeployScope::isLeftAlone(const ObservedInstance& one) const {
-  return std::any_of(placement_.begin(), placement_.end(), [&](const Placed& placed) {
-    return placed.instance == one.id && isSkipped(placed.host);
-  });
+Result<void> addHosts(const Deployment& d, Scope& scope) {
+  std::vector<HostName> all;
+  for (const Placed& placed : scope.placement) all.push_back(placed.host);
+  for (const Placed& placed : scope.before)
+    if (d.concerns(placed.instance.index) && d.operation.inventory().findHost(placed.host) != nullptr) all.push_back(placed.host);
+  std::vector<HostName> concerned;
+  addMissing(concerned, all);
+  CCTL_TRY(ConcernedHosts usable, awaitConcerned(d.operation, concerned, scope.most_unreachable));
+  scope.hosts = std::move(usable.connected);
+  scope.skipped = std::move(usable.skipped);
+  for (const Placed& placed : scope.placement)
+    if (d.isMove() && scope.isSkipped(placed.host))
+      return fail(Code::kUnreachable, "nothing was moved: {} cannot go to {}, which is unreachable", placed.instance, placed.host);
+  addHostsWithOrphans(d, concerned, scope);
+  return {};
 }
 
-bool DeployScope::isConcerned(int index) const {
-  return request_.moves.empty() || request_.moves.count(index) != 0;
-}
-
-Result<Placement> DeployScope::wanted(const Desired& desired) {
-  if (request_.moves.empty()) {
-    CCTL_TRY(const std::set<HostName> drained, readDrained(operation_.registers));
-    const Placement before = withKeptData(placementOf(request_.service, desired), drained);
-    CCTL_TRY(Placement placement, placeWith(before, request_.load.value_or(HostLoad()), drained));
-    // The load decides only where new instances go, and it costs a read of every service.
-    if (request_.load ||
-        std::includes(before.begin(), before.end(), placement.begin(), placement.end()))
-      return placement;
-    CCTL_TRY(const auto all, readAllDesired(operation_.registers));
-    return placeWith(before, loadBeside(request_.service, placementsOf(all)), drained);
-  }
-  if (desired.version != request_.version.str())
-    return fail(Code::kStalePlan, "{}: nothing was moved: {} was deployed meanwhile",
-                request_.service, desired.version);
-  Placement moved;
-  for (const auto& [index, host] : request_.moves)
-    moved.push_back({{request_.service, index}, host});
-  return moved;
-}
-
-Result<Placement> DeployScope::placeWith(const Placement& before, const HostLoad& load,
-                                         const std::set<HostName>& drained) {
-  CCTL_TRY(std::set<HostName> closed,
-           hostsUsingFixedPorts(operation_.registers, operation_.inventory().services, manifest_));
-  closed.insert(drained.begin(), drained.end());
-  auto placement = placeInstances(inventory_, manifest_, before, load, closed);
-  // Where no other host is left, it is told who has the port.
-  return placement ? placement : placeInstances(inventory_, manifest_, before, load, drained);
-}
-
-size_t DeployScope::mostUnreachable() const {
-  if (request_.skip_unreachable) return kAnyNumber;
-  return abandoned_.size() +
-         (request_.moves.empty() ? static_cast<size_t>(manifest_.upgrade.max_unreachable) : 0);
-}
-
-Result<void> DeployScope::checkUser() {
+// A shim that is not root can start services only as itself.
+Result<void> checkUser(const Deployment& d, const Scope& scope) {
+  const std::string& user = d.manifest.user;
   std::vector<std::string> unable;
   std::string login;
-  for (const HostConnection* host : hosts_) {
-    if (!isPlacedOn(host->name) || host->hello.uid == 0 || manifest_.user == host->hello.user ||
-        manifest_.user.empty())
-      continue;
+  for (const HostConnection* host : scope.targets()) {
+    if (user.empty() || host->hello.uid == 0 || user == host->hello.user) continue;
     unable.push_back(host->name.str());
     login = host->hello.user;
   }
@@ -183,90 +171,103 @@ Result<void> DeployScope::checkUser() {
   return fail(Code::kBadInput,
               "{} is to run as {}, and the shim of {} runs as {}, which cannot become another "
               "user: bootstrap with `become: sudo`, log in as {}, or remove `user`",
-              request_.service, manifest_.user, foldNodeSet(unable), login, manifest_.user);
+              d.request.service, user, foldNodeSet(unable), login, user);
 }
 
-void DeployScope::warnOfHosts() {
-  const std::vector<HostConnection*> targets = pushTargets();
-  for (const HostConnection* host : targets)
-    if (!host->placed && !host->hello.boot_hook_problem.empty() &&
-        operation_.aftermath->told.insert(host->name.str() + " boot").second)
-      operation_.events.warning(host->name.str(), "services will not start after a reboot: " +
-                                                      host->hello.boot_hook_problem);
-  const bool as_root =
-      manifest_.user.empty() && std::any_of(targets.begin(), targets.end(),
-                                            [](const auto* host) { return host->hello.uid == 0; });
-  if (as_root && outcome_.previous_version.empty())
-    operation_.events.warning(
-        request_.service.str(),
-        "runs as root because its manifest has no `user`; set `user: root` if that is intended");
-}
-
-Result<void> DeployScope::checkOtherChanges() {
-  if (request_.action != "deploy" || previous_spec_.empty()) return {};
-  const auto changes = changesBesideVersion(operation_, manifest_, hosts_, context_);
-  if (!changes) return request_.version_only ? Result<void>(fail(changes.error())) : Result<void>();
-  if (changes->empty()) return {};
-  const std::string text =
-      fmt::format("besides the version, this inventory changes: {}", fmt::join(*changes, "; "));
-  if (request_.version_only)
-    return fail(
-        Code::kStalePlan,
-        "{}: nothing was changed: {}; update your checkout, or deploy without --version-only",
-        request_.service, text);
-  operation_.events.warning(request_.service.str(), text);
-  return {};
-}
-
-Result<void> DeployScope::push() {
-  const std::vector<HostConnection*> targets = pushTargets();
-  const bool again = targets == pushed_to_;
+Result<void> pushToTargets(const Deployment& d, Scope& scope) {
+  const std::vector<HostConnection*> targets = scope.targets();
+  const bool again = std::exchange(scope.pushed, targets) == targets;
   if (!again)
-    operation_.events.phase(fmt::format("pushing {} {} to {}", request_.service, request_.version,
-                                        counted(targets.size(), "host")));
-  pushed_to_ = targets;
-  operation_.reached("push");
-  const std::string spec = canonicalSpec(inventory_, manifest_, request_.version);
-  CCTL_CHECK(stageRelease(operation_, {release_, manifest_, spec, again}, targets));
-  if (!again && request_.moves.empty())
-    stageOnStandbys(operation_, {release_, manifest_, spec}, targets);
+    d.operation.events.phase(fmt::format("pushing {} {} to {}", d.request.service, d.request.version, counted(targets.size(), "host")));
+  d.operation.reached("push");
+  const std::string spec = canonicalSpec(d.inventory, d.manifest, d.request.version);
+  CCTL_CHECK(stageRelease(d.operation, {d.release, d.manifest, spec, again}, targets));
+  if (!again && !d.isMove()) stageOnStandbys(d.operation, {d.release, d.manifest, spec}, targets);
   return {};
 }
 
-Result<void> DeployScope::pushOrLeaveOut() {
+}  // namespace
+
+bool Deployment::isStateful() const {
+  const Manifest* today = operation.inventory().findService(request.service);
+  return manifest.stateful || (today != nullptr && today->stateful);
+}
+
+bool Deployment::hasHooks() const {
+  return request.action == "deploy" && (manifest.hooks.pre_deploy || manifest.hooks.post_deploy);
+}
+
+bool Scope::isSkipped(const HostName& host) const { return std::count(skipped.begin(), skipped.end(), host) > 0; }
+
+std::vector<HostConnection*> Scope::targets() const {
+  std::set<HostName> names;
+  for (const Placed& placed : placement) names.insert(placed.host);
+  std::vector<HostConnection*> found = hosts;
+  std::erase_if(found, [&](const HostConnection* host) { return !names.contains(host->name); });
+  return found;
+}
+
+Placement Scope::wholePlacement(const Deployment& deployment) const {
+  return deployment.isMove() ? withMoved(before, placement) : placement;
+}
+
+Result<void> connectForDeploy(const Deployment& deployment) {
+  const Deployment& d = deployment;
+  if (!d.isMove() && !d.release.isDigestOnly()) CCTL_CHECK(checkProgram(d.manifest, d.release.info));
+  if (readsSecretSources(d) && d.operation.secrets.runs_sources) CCTL_CHECK(loadSecrets(d));
+  const Inventory& inventory = d.operation.inventory();
+  if (!d.request.dry_run) d.operation.events.phase("connecting to " + counted(inventory.hosts.size(), "host"));
+  std::vector<HostName> order = inventory.registry_hosts;
+  addMissing(order, eligibleHosts(inventory, d.manifest));
+  addMissing(order, allHosts(inventory));
+  d.operation.fleet.begin(order, Need::kPlaced);
+  return {};
+}
+
+Result<Scope> findScope(const Deployment& deployment) {
+  const Deployment& d = deployment;
+  Scope scope;
+  CCTL_TRY(scope.desired, readFollowed(d));
+  scope.before = placementOf(d.request.service, scope.desired);
+  CCTL_TRY(scope.placement, placeAll(d, scope));
+  const std::vector<std::string> clashes = checkFixedPorts(d.operation.inventory(), scope.placement);
+  if (!clashes.empty()) return fail(Code::kBadInput, "{}", clashes.front());
+  for (const auto& [index, held] : scope.desired.held) {
+    CCTL_TRY(const bool is_released, isReleased(d, scope, index));
+    (is_released ? scope.released : scope.held).push_back(index);
+  }
+  CCTL_TRY(const size_t abandoned, addHandovers(d, scope));
+  // A move has no budgets: it is done or not.
+  const auto budget = static_cast<size_t>(d.isMove() ? 0 : d.manifest.upgrade.max_unreachable);
+  scope.most_unreachable = d.request.skip_unreachable ? kAnyNumber : abandoned + budget;
+  CCTL_CHECK(addHosts(d, scope));
+  CCTL_CHECK(checkUser(d, scope));
+  CCTL_TRY(scope.context.secrets, loadSecrets(d));
+  CCTL_TRY(scope.context.peers, peersFor(d.operation, d.inventory, d.manifest, scope.wholePlacement(d)));
+  return scope;
+}
+
+Result<Scope> pushRelease(const Deployment& deployment, Scope scope) {
   for (;;) {
-    auto pushed = push();
-    if (pushed || mostUnreachable() == 0 || !operation_.fleet.noteLost(hosts_)) return pushed;
-    CCTL_CHECK(place());
+    const Result<void> pushed = pushToTargets(deployment, scope);
+    if (pushed) return scope;
+    if (scope.most_unreachable == 0 || !deployment.operation.fleet.noteLost(scope.hosts)) return fail(pushed.error());
+    CCTL_TRY(scope, findScope(deployment));
   }
 }
 
-std::vector<HostConnection*> DeployScope::pushTargets() const {
-  std::vector<HostConnection*> targets;
-  for (HostConnection* host : hosts_)
-    if (isPlacedOn(host->name)) targets.push_back(host);
-  return targets;
+RunSetting settingOf(const Deployment& deployment, const Scope& scope) {
+  return {&deployment.inventory, &deployment.manifest, deployment.request.version, deployment.release.info.digest, &scope.context};
 }
 
-Result<void> DeployScope::checkPush() {
-  CCTL_CHECK(checkReleaseDigest(operation_.registers, request_.service, request_.version,
-                                release_.info.digest));
-  return checkHostsFit(operation_, release_.info, manifest_, pushTargets());
-}
-
-bool DeployScope::isPlacedOn(const HostName& host) const {
-  return std::any_of(placement_.begin(), placement_.end(),
-                     [&](const Placed& placed) { return placed.host == host; });
-}
-
-bool DeployScope::isPlaced(int index) const {
-  return std::any_of(placement_.begin(), placement_.end(),
-                     [&](const Placed& placed) { return placed.instance.index == index; });
-}
-
-bool DeployScope::isSkipped(const HostName& host) const {
-  return std::find(outcome_.skipped.begin(), outcome_.skipped.end(), host) !=
-         outcome_.skipped.end();
+Limits limitsOf(const Deployment& deployment, const Scope& scope) {
+  const DeployRequest& request = deployment.request;
+  return {.skipped = scope.skipped,
+          .most_unreachable = deployment.isMove() ? scope.skipped.size() : scope.most_unreachable,
+          .tolerates_stale_views = request.skip_unreachable,
+          .budgeted = !deployment.isMove(),
+          .roll_back = request.roll_back,
+          .resumes = !deployment.isMove() && scope.desired.rolling_to == request.version.str()};
 }
 
 }  // namespace cctl::ops

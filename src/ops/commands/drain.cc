@@ -5,6 +5,7 @@
 #include "model/config/master_service.h"
 #include "ops/commands/migrate.h"
 #include "ops/engine/sync.h"
+#include "ops/engine/effects.h"
 
 namespace cctl::ops {
 namespace {
@@ -35,7 +36,7 @@ class Drain {
     if (request_.dry_run) return std::move(outcome_);
     // Else what was moved or stopped has done so.
     if (outcome_.moved.services.empty() && outcome_.stopped.empty())
-      outcome_.moved.missed = tellEveryHost(operation_);
+      outcome_.moved.missed = syncAfterChange(operation_);
     return std::move(outcome_);
   }
 
@@ -142,18 +143,10 @@ class Drain {
   // host is out of reach, unlike for followMoved(): what is here then is to leave all the same.
   Result<void> settleArrivals(const ServiceName& service) {
     CCTL_TRY(const ServiceEndpoints published, readEndpoints(operation_.registers, service));
-    CCTL_CHECK(updateDesired(operation_.registers, service, [&](Desired& now) {
-      for (const Endpoint& one : published.endpoints) {
-        const auto moving = now.moving.find(one.instance.index);
-        if (moving == now.moving.end() || moving->second != one.host.str()) continue;
-        std::string& placed = now.placement[one.instance.index];
-        if (!placed.empty() && placed != moving->second) now.left_on.insert(placed);
-        placed = moving->second;
-      }
-      endMoves(now, [this](const HostName& host) {
-        return operation_.inventory().findHost(host) && operation_.fleet.await(host).has_value();
-      });
-    }));
+    HostErrors unreachable;
+    std::set<HostName> reachable;
+    for (const HostConnection* host : connectedOf(operation_.fleet, allHosts(operation_.inventory()), unreachable)) reachable.insert(host->name);
+    CCTL_CHECK(recordEdit(operation_, service, recordArrivals(published.endpoints, reachable)));
     return {};
   }
 

@@ -5,7 +5,6 @@
 #include "model/config/dependency_graph.h"
 #include "ops/artifacts/release_source.h"
 #include "ops/core/host_settings.h"
-#include "ops/engine/recover.h"
 #include "ops/engine/sync.h"
 
 namespace cctl::ops {
@@ -143,11 +142,11 @@ class Lifecycle {
     return reachable;
   }
 
-  // The services that something can be done to.
+  // The services that something can be done to. A stop is also recorded for skipped hosts.
   std::set<ServiceName> reachable() const {
     std::set<ServiceName> services;
     for (const auto& [service, chosen] : chosen_)
-      if (!reachableOf(service).empty()) services.insert(service);
+      if (!(request_.action == Action::kStop ? chosen.placed : reachableOf(service)).empty()) services.insert(service);
     return services;
   }
 
@@ -166,11 +165,7 @@ class Lifecycle {
     CCTL_CHECK(runTransaction(operation_, change, [&](Change& begun) -> Result<ChangeEnd> {
       // Somebody else may have moved, stopped or started them before we had the lock, or
       // was killed at it: then it is done to what clients were sent to.
-      for (const ServiceName& service : services)
-        if (operation_.aftermath->unsettled.contains(service))
-          CCTL_CHECK(recoverService(Effects(operation_, begun.lease(service))));
-        else
-          CCTL_CHECK(finishMoves(Effects(operation_, begun.lease(service)), OldCopy::kIsGone));
+      for (const ServiceName& service : services) CCTL_CHECK(recoverBeforeAction(operation_, begun.lease(service)));
       CCTL_CHECK(choose(services));
       CCTL_CHECK(connect());
       // Those that were mended in the inventory must not hold this back.
@@ -180,7 +175,7 @@ class Lifecycle {
     // Whoever takes a lock over puts in order what its holder left, also where a signal was all.
     if (only_signals && operation_.aftermath->unsettled.empty()) return {};
     operation_.reached("tell hosts");
-    outcome_.missed = tellEveryHost(operation_);
+    outcome_.missed = syncAfterChange(operation_);
     return {};
   }
 
@@ -193,13 +188,13 @@ class Lifecycle {
         outcome_.failures.insert(outcome_.failures.end(), down.begin(), down.end());
         if (!down.empty()) continue;
       }
-      if (placed.empty()) {
+      if ((request_.action == Action::kStop ? chosen_.at(service).placed : placed).empty()) {
         change.finish(service, {Ending::kDone, "nothing was left to do once it had the lock"});
         continue;
       }
       const Manifest& manifest = operation_.inventory().services.at(service);
       const size_t failures = outcome_.failures.size();
-      auto done = actOnService(operation_, request_, manifest, placed, change, outcome_);
+      auto done = actOnService(operation_, request_, manifest, chosen_.at(service).placed, change.lease(service), outcome_);
       if (!done) outcome_.error = done.error();
       if (outcome_.failures.size() > failures)
         change.finish(service, {Ending::kFailed, outcome_.failures.back().problem});

@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "ops/engine/recover.h"
+#include "ops/engine/reconcile.h"
 #include "ops/engine/sync.h"
 
 namespace cctl::ops {
@@ -61,7 +61,7 @@ Result<MigrateOutcome> migrate(Operation& operation, const MigrateRequest& reque
   CCTL_TRY(Desired desired, readDesired(operation.registers, manifest->service));
   // Where a move that was killed leaves them is known once it is ended.
   if (!desired.moving.empty() && !request.dry_run) {
-    CCTL_CHECK(recover(operation, "migrate", manifest->service, request.lock_wait));
+    CCTL_CHECK(lockAndReconcile(operation, manifest->service, recoveryPolicy("migrate", request.lock_wait)));
     CCTL_TRY(desired, readDesired(operation.registers, manifest->service));
   }
   CCTL_TRY(const AllDesired all, readAllDesired(operation.registers));
@@ -89,7 +89,7 @@ Result<MigrateOutcome> migrate(Operation& operation, const MigrateRequest& reque
       if (inventory.findHost(HostName(host)))
         CCTL_CHECK(takeOffStrays(operation, settings, HostName(host), manifest->service.str()));
     MigrateOutcome as_it_is;
-    if (!request.dry_run) as_it_is.missed = tellEveryHost(operation);
+    if (!request.dry_run) as_it_is.missed = syncAfterChange(operation);
     return as_it_is;
   }
   CCTL_TRY(MigrateOutcome outcome, carryOutAll(operation, settings, {moves}));

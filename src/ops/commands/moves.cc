@@ -6,7 +6,7 @@
 #include "ops/artifacts/release_source.h"
 #include "ops/artifacts/specs.h"
 #include "ops/core/observe.h"
-#include "ops/engine/recover.h"
+#include "ops/engine/reconcile.h"
 
 namespace cctl::ops {
 namespace {
@@ -28,7 +28,7 @@ Result<std::optional<Inventory>> asDeployed(Operation& operation, const ServiceM
 }
 
 // One service's moves, as a roll-out of what is deployed to other places.
-Result<DeployOutcome> carryOut(Operation& operation, const MoveSettings& settings,
+Result<DeployOutcome> moveOne(Operation& operation, const MoveSettings& settings,
                                const ServiceMoves& moves, const ReleaseSource& release,
                                const std::optional<Inventory>& as_deployed) {
   DeployRequest request;
@@ -145,12 +145,12 @@ Result<MigrateOutcome> carryOutAll(Operation& operation, const MoveSettings& set
                     [&](const Move& move) { return !isPlacedOn(move.from, now, move.id); });
       if (moves.moves.empty()) continue;
     }
-    auto moved = carryOut(operation, settings, moves, releases[i], as_deployed[i]);
+    auto moved = moveOne(operation, settings, moves, releases[i], as_deployed[i]);
     while (!moved && moved.error().code == Code::kConflict && !settings.only_there) {
       const Result<bool> again = redirect(operation, moves);
       if (!again) moved = fail(again.error());  // services before it have moved
       if (!again || !*again) break;
-      moved = carryOut(operation, settings, moves, releases[i], as_deployed[i]);
+      moved = moveOne(operation, settings, moves, releases[i], as_deployed[i]);
     }
     if (!moved) {
       outcome.error = moved.error();
@@ -172,28 +172,16 @@ Result<void> takeOffStrays(Operation& operation, const MoveSettings& settings, c
   const auto report = probeHostStatus(**host, only, operation.cancel);
   if (!report) return {};
   CCTL_TRY(const AllDesired all, readAllDesired(operation.registers));
-  std::set<ServiceName> left;
+  RepairPolicy policy{{{}, false, {}, name}, settings.action, settings.lock_wait, settings.dry_run};
+  policy.hosts = {name};
   for (const auto& [service, desired] : all) {
     if (ofService(report->instances, service).empty()) continue;
-    CCTL_TRY(const Snapshot snapshot,
-             snapshotFrom(operation, service, {*host}, {{name, report->instances}}));
-    for (const Orphan& one : findOrphans(snapshot, Keep::kPublished)) {
-      left.insert(service);
-      if (settings.dry_run)
-        operation.events.warning(one.id.text(),
-                                 fmt::format("generation {} ({}) on {} would be stopped, {}",
-                                             one.generation, one.version, one.host, one.why()));
-    }
-  }
-  if (settings.dry_run) return {};
-  for (const ServiceName& service : left) {
-    const ChangeRequest request{settings.action, {service}, settings.lock_wait, ""};
-    const auto done = runTransaction(operation, request, [&](Change& change) -> Result<ChangeEnd> {
-      CCTL_CHECK(stopOrphans(Effects(operation, change.lease(service)), {name}, Keep::kPublished));
-      return ChangeEnd();
-    });
-    // Whoever is at work there looks after them.
-    if (!done && done.error().code != Code::kLocked) return fail(done.error());
+    CCTL_TRY(const Snapshot snapshot, observeService(operation, service, {name}));
+    // If the service is locked, whoever is at work there removes them.
+    CCTL_TRY(const Reconciled done, reconcile(operation, snapshot, policy));
+    if (!done.failures.empty()) return fail(Code::kFailed, "{}: {}", name, done.failures.front().problem);
+    for (const StateDifference& one : settings.dry_run ? done.repaired : std::vector<StateDifference>())
+      operation.events.warning(one.subject(), fmt::format("generation {} on {} would be stopped, as it does not belong there", one.generation, name));
   }
   return {};
 }

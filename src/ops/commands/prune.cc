@@ -4,6 +4,7 @@
 
 #include "ops/engine/transaction.h"
 #include "release/release_store.h"
+#include "ops/engine/effects.h"
 
 namespace cctl::ops {
 namespace {
@@ -55,8 +56,7 @@ class Prune {
     const auto goes = [this](const GoodSpec& good) { return keep_.count(good.version) == 0; };
     if (std::none_of(desired_.good.begin(), desired_.good.end(), goes)) return {};
     operation_.reached("forget good specs");
-    CCTL_TRY(desired_, updateDesired(operation_.registers, request_.service,
-                                     [&](Desired& desired) { std::erase_if(desired.good, goes); }));
+    CCTL_TRY(desired_, recordEdit(operation_, request_.service, forgetGoodExcept({keep_.begin(), keep_.end()})));
     return {};
   }
 

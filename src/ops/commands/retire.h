@@ -40,7 +40,7 @@ struct RetireOutcome {
   Millis took{0};
 };
 
-// Withdraws the endpoints and tells every host; drains; tells the dependants; stops and forgets on
+// Withdraws the endpoints and reconfigures dependent services; drains; removes the instances from
 // every host; deletes `desired/S` and `endpoints/S`. Each step can be done again: after a kill at
 // any moment the same command finishes it. What is left on hosts that were out of reach stays in
 // `desired/S`, for the next run.

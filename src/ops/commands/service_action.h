@@ -4,8 +4,10 @@
 #include <optional>
 #include <set>
 #include "ops/engine/change.h"
-#include "ops/engine/rollout.h"
+#include "ops/engine/dependants.h"
+#include "ops/plan/progress.h"
 #include "ops/plan/selection.h"
+#include "ops/state/lock.h"
 
 namespace cctl::ops {
 
@@ -36,10 +38,13 @@ struct LifecycleOutcome {
   Millis took{0};
 };
 
-// Needs the service's lock. Both add to `outcome`.
-[[nodiscard]] Result<void> actOnService(Operation& operation, const LifecycleRequest& request,
-                                        const Manifest& manifest, std::vector<Placed> selected,
-                                        const Change& change, LifecycleOutcome& outcome);
+// Needs the service's lock. After an interrupted operation, the action then applies to what
+// clients were sent to.
+[[nodiscard]] Result<void> recoverBeforeAction(Operation& operation, Lease& lease);
+
+// Needs the service's lock. `selected` may include instances on the hosts that `outcome` has as
+// skipped. Both add to `outcome`.
+[[nodiscard]] Result<void> actOnService(Operation& operation, const LifecycleRequest& request, const Manifest& manifest, const Placement& selected, Lease& lease, LifecycleOutcome& outcome);
 // For dry runs. `stopped_first`: instances that the same command stops before.
 [[nodiscard]] Result<void> predictAction(Operation& operation, const LifecycleRequest& request,
                                          const ServiceName& service,

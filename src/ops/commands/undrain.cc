@@ -179,7 +179,7 @@ Result<void> openHost(Operation& operation, const UndrainRequest& request, const
   if (!opened && outcome.started.empty()) return fail(opened.error());
   if (!opened) outcome.error = opened.error();
   outcome.opened = opened.has_value();
-  if (targets.empty()) outcome.missed = tellEveryHost(operation);
+  if (targets.empty()) outcome.missed = syncAfterChange(operation);
   return {};
 }
 

@@ -7,87 +7,77 @@
 #include "ops/engine/drain_connections.h"
 #include "ops/engine/sync.h"
 #include "ops/plan/removal.h"
+#include "ops/engine/executor.h"
 
 namespace cctl::ops {
 namespace {
 
-class Withdrawal {
- public:
-  Withdrawal(Operation& operation, const std::set<HostName>& hosts)
-      : operation_(operation), hosts_(hosts) {}
-
-  Result<HostErrors> run(Millis lock_wait, const std::function<std::set<HostName>()>& take_off) {
-    operation_.fleet.begin(operation_.inventory().registry_hosts, Need::kShim);
-    CCTL_TRY(const auto all, readAllEndpoints(operation_.registers));
-    const ChangeRequest change{"unbootstrap", servicesPublishedOn(all, hosts_), lock_wait, "",
-                               false};
-    if (change.services.empty()) return HostErrors();
-    operation_.fleet.begin(allHosts(operation_.inventory()), Need::kShim);
-    operation_.reached("lock");
-    std::set<HostName> cleared;
-    CCTL_TRY(HostErrors missed, runChange(operation_, change, [&](Change& begun) {
-               return work(begun, change.services, take_off, cleared);
-             }));
-    std::erase_if(missed, [&](const auto& one) { return cleared.contains(one.first); });
-    return missed;
-  }
-
- private:
-  Result<ChangeEnd> work(const Change& change, const std::set<ServiceName>& services,
-                         const std::function<std::set<HostName>()>& take_off,
-                         std::set<HostName>& cleared) {
-    const auto withdrawn = [&]() -> Result<void> {
-      for (const ServiceName& service : services) {
-        CCTL_CHECK(change.held());
-        CCTL_CHECK(withdraw(Effects(operation_, change.lease(service))));
-      }
-      for (const ServiceName& service : services) awaitViews(operation_, service);
-      operation_.reached("drain");
-      return drainConnections(operation_, generations(), longest_drain_, operation_.cancel);
-    }();
-    if (withdrawn) cleared = take_off();
-    // What is still there.
-    for (auto& [service, endpoints] : withdrawn_) {
-      std::erase_if(endpoints, [&](const Endpoint& one) { return cleared.contains(one.host); });
-      CCTL_CHECK(publisherOf(Effects(operation_, change.lease(service)))
-                     .publish(endpoints, Why::kRestored));
-    }
-    if (!withdrawn) return fail(withdrawn.error());
-    const bool all = std::includes(cleared.begin(), cleared.end(), hosts_.begin(), hosts_.end());
-    return all ? ChangeEnd() : ChangeEnd{Ending::kPartial, "not every host was cleared"};
-  }
-
-  bool leaves(const Endpoint& endpoint) const { return hosts_.count(endpoint.host) != 0; }
-
-  std::vector<OldGeneration> generations() const {
-    std::vector<OldGeneration> all;
-    for (const auto& [service, endpoints] : withdrawn_)
-      for (const Endpoint& one : endpoints) all.push_back({one.instance, one.host});
-    return all;
-  }
-
-  Result<void> withdraw(const Effects& effects) {
-    const ServiceName& service = effects.service();
-    operation_.reached("withdraw");
-    const auto& manifests = operation_.inventory().services;
-    if (const auto found = manifests.find(service); found != manifests.end())
-      longest_drain_ = std::max(longest_drain_, found->second.upgrade.drain);
-    return publisherOf(effects).withdraw([this](const Endpoint& one) { return leaves(one); },
-                                         Why::kChanged, withdrawn_[service]);
-  }
-
-  Operation& operation_;
-  const std::set<HostName>& hosts_;
-  std::map<ServiceName, std::vector<Endpoint>> withdrawn_;
-  Millis longest_drain_{0};
+// One service's endpoints on the hosts that leave.
+struct Withdrawal {
+  Manifest manifest;
+  std::vector<OldGeneration> leaving{};
+  Progress progress{};
 };
+
+Execution executionOf(Operation& operation, const Change& change, const Withdrawal& one) {
+  return {operation, change.lease(one.manifest.service), {&operation.inventory(), &one.manifest}, bestEffort()};
+}
+
+// The services drain side by side.
+Result<void> withdrawAndDrain(Operation& operation, const Change& change, const std::set<HostName>& hosts, std::vector<Withdrawal>& all) {
+  std::vector<OldGeneration> leaving;
+  DrainTime time;
+  for (Withdrawal& one : all) {
+    CCTL_TRY(const ServiceEndpoints published, readEndpoints(operation.registers, one.manifest.service));
+    WithdrawStep step;
+    for (const Endpoint& endpoint : published.endpoints) {
+      if (!hosts.contains(endpoint.host)) continue;
+      step.items.push_back(endpoint.instance);
+      leaving.push_back(one.leaving.emplace_back(OldGeneration{endpoint.instance, endpoint.host}));
+    }
+    one.progress = execute(executionOf(operation, change, one), planOf({step}));
+    if (one.progress.error) return fail(*one.progress.error);
+    time = {std::max(time.least, one.manifest.upgrade.min_drain), std::max(time.most, one.manifest.upgrade.drain)};
+  }
+  for (const Withdrawal& one : all) awaitViews(operation, one.manifest.service);
+  operation.reached("drain");
+  return drainConnections(operation, leaving, time, operation.cancel);
+}
+
+Result<void> publishRemaining(Operation& operation, const Change& change, const std::set<HostName>& cleared, Withdrawal& one) {
+  std::set<InstanceId> remaining;
+  for (const OldGeneration& old : one.leaving)
+    if (!cleared.contains(old.host)) remaining.insert(old.id);
+  executeUndo(executionOf(operation, change, one), planUndoAlone(one.progress, remaining), one.progress);
+  if (one.progress.results.undo_errors.empty()) return {};
+  return fail(one.progress.results.undo_errors.front());
+}
 
 }  // namespace
 
 Result<HostErrors> withdrawFrom(Operation& operation, const std::set<HostName>& hosts,
                                 Millis lock_wait,
                                 const std::function<std::set<HostName>()>& take_off) {
-  return Withdrawal(operation, hosts).run(lock_wait, take_off);
+  operation.fleet.begin(operation.inventory().registry_hosts, Need::kShim);
+  CCTL_TRY(const auto published, readAllEndpoints(operation.registers));
+  const ChangeRequest request{"unbootstrap", servicesPublishedOn(published, hosts), lock_wait, ""};
+  if (request.services.empty()) return HostErrors();
+  std::vector<Withdrawal> all;
+  for (const ServiceName& service : request.services) all.push_back({manifestOrStandIn(operation.inventory(), service)});
+  std::set<HostName> cleared;
+  const auto work = [&](Change& change) -> Result<ChangeEnd> {
+    const Result<void> withdrawn = withdrawAndDrain(operation, change, hosts, all);
+    if (withdrawn) cleared = take_off();
+    for (Withdrawal& one : all) CCTL_CHECK(publishRemaining(operation, change, cleared, one));
+    CCTL_CHECK(withdrawn);
+    const bool is_whole = std::includes(cleared.begin(), cleared.end(), hosts.begin(), hosts.end());
+    return is_whole ? ChangeEnd() : ChangeEnd{Ending::kPartial, "not every host was cleared"};
+  };
+  operation.fleet.begin(allHosts(operation.inventory()), Need::kShim);
+  operation.reached("lock");
+  CCTL_TRY(HostErrors missed, runChange(operation, request, work));
+  std::erase_if(missed, [&](const auto& one) { return cleared.contains(one.first); });
+  return missed;
 }
 
 }  // namespace cctl::ops

@@ -4,6 +4,7 @@
 
 #include "ops/core/probe.h"
 #include "ops/engine/effects.h"
+#include "ops/engine/executor.h"
 
 namespace cctl::ops {
 namespace {
@@ -54,9 +55,7 @@ class WithoutQuorum {
 
   Result<void> actOnAll() {
     for (const Placed& placed : outcome_.selected) {
-      operation_.reached(actionName(request_.action));
-      if (operation_.cancel && operation_.cancel->cancelled())
-        return fail(Code::kCancelled, "interrupted");
+      if (operation_.isCancelled()) return fail(Code::kCancelled, "interrupted");
       auto failure = act(placed);
       if (!failure && failure.error().code == Code::kCancelled)
         return fail(Code::kCancelled, "interrupted: {} may still {} {}", placed.host,
@@ -92,18 +91,15 @@ class WithoutQuorum {
   }
 
   Result<std::optional<InstanceFailure>> act(const Placed& placed) {
-    const Effects effects(operation_, placed.instance.service, Unfenced::kWithoutQuorum);
-    if (request_.action == Action::kStop) {
-      CCTL_CHECK(effects.hold(placed, operation_.cancel));
-      return std::nullopt;
-    }
-    const auto reply = request_.action == Action::kStart
-                           ? effects.start(placed, 0, operation_.cancel)
-                           : effects.restart(placed, nullptr, operation_.cancel);
-    if (!reply) return fail(reply.error());
-    if (reply->state == protocol::InstanceState::kReady) return std::nullopt;
-    return InstanceFailure{placed.instance,      placed.host, reply->problem,
-                           reply->health_answer, reply->exit, false};
+    const Manifest manifest = manifestOrStandIn(operation_.inventory(), placed.instance.service);
+    const OldGeneration current{placed.instance, placed.host};
+    const Step step = request_.action == Action::kStop    ? Step(HoldStep{{placed}})
+                      : request_.action == Action::kStart ? Step(StartExistingStep{{current}})
+                                                          : Step(RestartStep{{current}});
+    const Progress progress = execute({operation_, {&operation_.inventory(), &manifest}}, planOf({step}));
+    if (progress.error) return fail(*progress.error);
+    if (progress.results.failures.empty()) return std::nullopt;
+    return progress.results.failures.front();
   }
 
   Operation& operation_;

@@ -157,7 +157,7 @@ std::map<HostName, std::string> brokenViews(Operation& operation, const ServiceN
 
 void awaitViews(Operation& operation, const ServiceName& service) {
   for (const auto& [host, why] : staleViews(operation, service, operation.cancel)) {
-    operation.aftermath->told.insert(host.str() + why);
+    operation.reported->isNew(host.str() + why);
     operation.events.warning(host.str(), why + "; its readers may still be sent to what stops now");
   }
 }

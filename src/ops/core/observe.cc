@@ -1,33 +1,108 @@
 #include "ops/core/observe.h"
 
+#include <algorithm>
+
+#include "ops/state/lock.h"
+
 namespace cctl::ops {
+namespace {
+
+using AllEndpoints = std::map<ServiceName, ServiceEndpoints>;
+using protocol::InstanceState;
+
+constexpr Millis kRestartTakes{3'000};
+constexpr Millis kAskAgain{100};
+constexpr Millis kLongestLeaderHold{30'000};
+
+bool isAnyRestarting(const AllEndpoints& all, const Statuses& statuses) {
+  for (const auto& [host, instances] : statuses)
+    for (const protocol::InstanceStatus& status : instances) {
+      const bool ends = status.wanted && (status.state == InstanceState::kStopping || status.state == InstanceState::kBackoff);
+      const auto service = all.find(ServiceName(status.service));
+      if ((!ends && status.state != InstanceState::kStarting) || service == all.end()) continue;
+      for (const Endpoint& one : service->second.endpoints)
+        if (one.instance.index == status.index && one.host == host && (!ends || one.state == EndpointState::kReady) &&
+            std::map<std::string, int>(one.ports.begin(), one.ports.end()) == status.ports)
+          return true;
+    }
+  return false;
+}
+
+// Only the leader knows how long a flapping instance must stay withdrawn.
+void addHost(const HostConnection& host, std::vector<protocol::InstanceStatus> instances, WallTime now, Snapshot& snapshot) {
+  for (const protocol::InstanceStatus& status : instances) {
+    const bool may_flap = host.hello.watched && status.restarts > 0 && now + host.ahead - status.since < kLongestLeaderHold;
+    const Endpoint* published = may_flap ? snapshot.endpointOf(status.index) : nullptr;
+    if (published != nullptr && published->state == EndpointState::kUnhealthy)
+      snapshot.holds[{published->instance, host.name}] = kLongestLeaderHold;
+  }
+  snapshot.hosts[host.name] = {host.published_address, std::move(instances)};
+}
+
+Result<void> addDrained(Operation& operation, Snapshot& snapshot) {
+  if (snapshot.desired.moving.empty()) return {};
+  CCTL_TRY(snapshot.drained, readDrained(operation.registers));
+  return {};
+}
+
+Result<void> addLocks(Operation& operation, std::map<ServiceName, Snapshot>& all) {
+  const auto locks = readAllLocks(operation.registers);
+  if (!locks && locks.error().code != Code::kCorrupt) return fail(locks.error());
+  if (!locks) operation.warnOnce("", locks.error().message);
+  for (const LockState& lock : locks.value_or(std::vector<LockState>()))
+    if (parseServiceName(lock.service))
+      all[ServiceName(lock.service)].lock = isLeftBehind(lock, operation.identity) ? LockStatus::kStale : LockStatus::kLive;
+  return {};
+}
+
+}  // namespace
 
 Result<Snapshot> observeService(Operation& operation, const ServiceName& service,
                                 const std::vector<HostName>& hosts) {
-  CCTL_TRY(Snapshot snapshot, snapshotFrom(operation, service, {}, {}));
+  Snapshot snapshot;
+  snapshot.service = service;
+  CCTL_TRY(snapshot.desired, readDesired(operation.registers, service));
+  CCTL_TRY(ServiceEndpoints published, readEndpoints(operation.registers, service));
+  snapshot.published = std::move(published.endpoints);
+  snapshot.endpoints_revision = published.revision;
+  CCTL_CHECK(addDrained(operation, snapshot));
   HostErrors unreachable;
   const std::vector<HostConnection*> connected = connectedOf(operation.fleet, hosts, unreachable);
   auto reports = probeAll(operation, connected, service.str());
   for (const HostConnection* host : connected) {
     if (Result<HostReport>& report = reports.at(host->name))
-      snapshot.hosts[host->name] = {host->published_address, std::move(report->instances)};
+      addHost(*host, std::move(report->instances), operation.runtime().wall(), snapshot);
     else
       snapshot.failed.emplace(host->name, report.error());
   }
   return snapshot;
 }
 
-Result<Snapshot> snapshotFrom(Operation& operation, const ServiceName& service,
-                              const std::vector<HostConnection*>& hosts, const Statuses& statuses) {
-  Snapshot snapshot;
-  snapshot.service = service;
-  CCTL_TRY(snapshot.desired, readDesired(operation.registers, service));
-  CCTL_TRY(ServiceEndpoints published, readEndpoints(operation.registers, service));
-  snapshot.published = std::move(published.endpoints);
-  for (const HostConnection* host : hosts)
-    if (const auto found = statuses.find(host->name); found != statuses.end())
-      snapshot.hosts[host->name] = {host->published_address, ofService(found->second, service)};
-  return snapshot;
+// The endpoints are read first: a command that starts or stops something afterwards raises their
+// revision, so that nothing is written on the strength of this observation.
+Result<std::map<ServiceName, Snapshot>> observeCluster(Operation& operation, const std::vector<HostConnection*>& hosts) {
+  CCTL_TRY(AllEndpoints endpoints, readAllEndpoints(operation.registers));
+  Statuses statuses = statusesOf(operation, hosts);
+  const Timer end(operation.runtime(), kRestartTakes);
+  while (isAnyRestarting(endpoints, statuses) && !end.passed() && operation.runtime().sleep(kAskAgain, operation.cancel))
+    statuses = statusesOf(operation, hosts);
+  operation.reached("health");
+  std::map<ServiceName, Snapshot> all;
+  CCTL_CHECK(addLocks(operation, all));
+  CCTL_TRY(auto desired, readAllDesired(operation.registers));
+  for (auto& [service, one] : desired) all[service].desired = std::move(one);
+  for (auto& [service, one] : endpoints) {
+    all[service].endpoints_revision = one.revision;
+    all[service].published = std::move(one.endpoints);
+  }
+  for (auto& [service, snapshot] : all) {
+    snapshot.service = service;
+    CCTL_CHECK(addDrained(operation, snapshot));
+    for (const HostConnection* host : hosts)
+      if (const auto found = statuses.find(host->name); found != statuses.end())
+        addHost(*host, ofService(found->second, service), operation.runtime().wall(), snapshot);
+  }
+  return all;
 }
 
 }  // namespace cctl::ops

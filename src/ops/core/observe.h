@@ -1,17 +1,22 @@
-// Takes snapshots of a service.
+// Takes snapshots of services.
 #pragma once
 
+#include <map>
+#include <vector>
+
+#include "ops/core/operation.h"
 #include "ops/core/probe.h"
 #include "ops/plan/snapshot.h"
 
 namespace cctl::ops {
 
-// Reads the registers and asks those of `hosts` that can be reached.
+// Reads the registers and asks those of `hosts` that can be reached. The lock is not read.
 [[nodiscard]] Result<Snapshot> observeService(Operation& operation, const ServiceName& service,
                                               const std::vector<HostName>& hosts);
-// The same with answers that the hosts have given already.
-[[nodiscard]] Result<Snapshot> snapshotFrom(Operation& operation, const ServiceName& service,
-                                            const std::vector<HostConnection*>& hosts,
-                                            const Statuses& statuses);
+
+// Every service that the registry knows, with its lock. Each host is asked once. Instances that
+// are restarting get a few seconds to become ready, because their state stands until the next
+// command.
+[[nodiscard]] Result<std::map<ServiceName, Snapshot>> observeCluster(Operation& operation, const std::vector<HostConnection*>& hosts);
 
 }  // namespace cctl::ops

@@ -26,7 +26,6 @@ struct Aftermath {
   std::set<ServiceName> busy;     // dependants that somebody else works at, waited for in vain
   std::set<ServiceName> changed;  // by this command, with or without success
   std::string stale;              // views of those that send their readers to what was before
-  std::set<std::string> told;     // warnings that say the same at the end of each of its changes
   // To be looked at at the end: what commands left that did not end and whose locks were taken
   // over, and what could not be put back while the registry was away.
   std::set<ServiceName> unsettled;
@@ -46,6 +45,19 @@ struct SecretAccess {
   std::shared_ptr<Resolved> resolved = std::make_shared<Resolved>();
 };
 
+// The warnings that a command has given, so that it gives each only once. Thread-safe.
+class ReportedOnce {
+ public:
+  bool isNew(const std::string& key) {
+    const std::lock_guard lock(mutex_);
+    return keys_.insert(key).second;
+  }
+
+ private:
+  std::mutex mutex_;
+  std::set<std::string> keys_;
+};
+
 struct Operation {
   HostPool& fleet;
   FencedRegisters& registers;
@@ -63,11 +75,16 @@ struct Operation {
   // What went wrong beside the work itself, each with a warning; of all copies of this.
   std::shared_ptr<Aftermath> aftermath = std::make_shared<Aftermath>();
   SecretAccess secrets = {};
+  std::shared_ptr<ReportedOnce> reported = std::make_shared<ReportedOnce>();
 
   const Inventory& inventory() const { return fleet.inventory(); }
   Runtime& runtime() const { return fleet.runtime(); }
   protocol::Caller caller(uint64_t token) const {
     return {identity.text(), command + remark, token};
+  }
+  bool isCancelled() const { return cancel != nullptr && cancel->cancelled(); }
+  void warnOnce(const std::string& subject, const std::string& text) const {
+    if (reported->isNew(subject + text)) events.warning(subject, text);
   }
   void reached(std::string_view step) const {
     if (on_step) on_step(step);
@@ -76,7 +93,7 @@ struct Operation {
   // The same, told to others and with a remark.
   Operation with(EventSink& listener, std::string text) const {
     return {fleet,   registers, listener,        cancel,   identity,  command,
-            on_step, deaf,      std::move(text), deployed, aftermath, secrets};
+            on_step, deaf,      std::move(text), deployed, aftermath, secrets, reported};
   }
 };
 

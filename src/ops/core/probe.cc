@@ -34,6 +34,11 @@ Result<HostReport> probeHostStatus(HostConnection& host, const std::string& serv
   return report;
 }
 
+Result<protocol::GenerationSpec> generationOn(Operation& operation, const Placed& where, int generation) {
+  CCTL_TRY(const HostConnection* host, operation.fleet.await(where.host));
+  return host->shim->call<protocol::GenerationSpec>(protocol::GenerationRequest{operation.ref(where.instance), generation}, Deadline::in(kRequestTimeout));
+}
+
 Result<Deadline> deadlineFor(HostConnection& host, const protocol::InstanceRef& ref,
                              int generation) {
   std::vector<int> generations = {generation};

@@ -44,6 +44,9 @@ std::vector<protocol::InstanceStatus> ofService(const std::vector<protocol::Inst
 [[nodiscard]] Result<Deadline> deadlineFor(HostConnection& host, const protocol::InstanceRef& ref,
                                            int generation);
 
+// Generation 0 is the current one.
+[[nodiscard]] Result<protocol::GenerationSpec> generationOn(Operation& operation, const Placed& where, int generation);
+
 // The entry of an instance that is ready there.
 Endpoint readyEndpoint(const InstanceId& id, const HostConnection& host, const Version& version,
                        const std::map<std::string, int>& ports);

@@ -2,6 +2,7 @@
 
 #include "base/digest.h"
 #include "ops/engine/effects.h"
+#include "ops/state/supervision.h"
 
 namespace cctl::ops {
 
@@ -32,6 +33,13 @@ Result<std::unique_ptr<Change>> Change::begin(Operation& operation, const Change
     change->open_.clear();  // nothing was done, so there is nothing to tell
     return fail(locked.error());
   }
+  // The locks hold a failover up, so no wait for a host may outlast the leader's verdict.
+  constexpr Millis kVerdictsEvery{1'000};
+  if (operation.fleet.isWatched())
+    change->verdicts_ = operation.runtime().every(kVerdictsEvery, [&operation] {
+      for (const auto& [host, why] : findKnownDown(operation.registers)) operation.fleet.abandonIfSilent(host, why);
+      return true;
+    });
   operation.aftermath->changed.insert(request.services.begin(), request.services.end());
   return change;
 }
@@ -61,6 +69,7 @@ ChangeRecord newRecord(const Operation& operation, std::string action, std::stri
 }
 
 Change::~Change() {
+  verdicts_.reset();
   finish({Ending::kFailed, "ended early"});
   for (const auto& [service, lease] : leases_) operation_.registers.release(*lease);
 }

@@ -81,6 +81,7 @@ class Change {
   Operation& operation_;
   std::map<ServiceName, std::unique_ptr<Lease>> leases_;
   std::set<ServiceName> open_;  // not in the history yet
+  std::unique_ptr<Ticker> verdicts_;
 };
 
 // Of what begins now, under an id that is shared by all that belongs to it.

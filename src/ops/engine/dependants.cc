@@ -100,19 +100,6 @@ Result<Manifest> manifestAsDeployed(Operation& operation, const ServiceName& ser
   return *today;
 }
 
-// What depends on what, and what follows: an edit of a manifest counts once it is deployed.
-const ServiceMap& servicesAsDeployed(Operation& operation) {
-  if (operation.deployed) return *operation.deployed;
-  const auto all = readAllDesired(operation.registers);
-  if (!all) return operation.inventory().services;
-  ServiceMap services;
-  for (const auto& [service, desired] : *all)
-    if (auto manifest = manifestAsDeployed(operation, service, desired))
-      services.emplace(service, std::move(*manifest));
-  operation.deployed = std::make_shared<const ServiceMap>(std::move(services));
-  return *operation.deployed;
-}
-
 Result<void> refreshAll(Operation& operation, const ServiceName& service, Why why,
                         const CancelToken* cancel) {
   const ServiceMap& services = servicesAsDeployed(operation);
@@ -136,6 +123,18 @@ Result<void> refreshAll(Operation& operation, const ServiceName& service, Why wh
 
 }  // namespace
 
+const ServiceMap& servicesAsDeployed(Operation& operation) {
+  if (operation.deployed) return *operation.deployed;
+  const auto all = readAllDesired(operation.registers);
+  if (!all) return operation.inventory().services;
+  ServiceMap services;
+  for (const auto& [service, desired] : *all)
+    if (auto manifest = manifestAsDeployed(operation, service, desired))
+      services.emplace(service, std::move(*manifest));
+  operation.deployed = std::make_shared<const ServiceMap>(std::move(services));
+  return *operation.deployed;
+}
+
 void addForeseen(const std::vector<DependantChange>& more, std::vector<DependantChange>& all) {
   for (const DependantChange& change : more) add(change, all);
 }
@@ -146,20 +145,13 @@ void refreshDependants(Operation& operation, const ServiceName& service) {
 
 Publisher publisherOf(const Effects& effects) { return {effects, refreshAll}; }
 
-std::vector<InstanceId> refreshStale(Operation& operation, bool dry_run) {
-  const ServiceMap& services = servicesAsDeployed(operation);
+std::vector<InstanceId> reconfigureDependent(Operation& operation, const Manifest& manifest, bool dry_run) {
   std::set<InstanceId> found;
-  for (const ServiceName& name : startOrder(services)) {
-    const Manifest& manifest = services.at(name);
-    if (manifest.depends_on.empty()) continue;
-    if (operation.cancel && operation.cancel->cancelled()) break;  // who is left was named
-    // Whoever changed what it needs while it was locked for this has left that to us.
-    for (int turn = 0; turn < kMostTurns; ++turn) {
-      const auto more = refresh(operation, manifest, strongestAction(manifest), Why::kLookedFor,
-                                operation.cancel, dry_run);
-      found.insert(more.begin(), more.end());
-      if (more.empty() || dry_run) break;
-    }
+  // A command that changed a dependency while this one was locked has left that to us.
+  for (int turn = 0; turn < kMostTurns; ++turn) {
+    const auto more = refresh(operation, manifest, strongestAction(manifest), Why::kLookedFor, operation.cancel, dry_run);
+    found.insert(more.begin(), more.end());
+    if (more.empty() || dry_run) break;
   }
   return {found.begin(), found.end()};
 }

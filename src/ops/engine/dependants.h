@@ -12,18 +12,19 @@ namespace cctl::ops {
 // interrupt ends it between two. What a person stopped gets its files and stays stopped. A restart
 // takes the dependant's own lock, unless this command has it, and its instances leave the registry
 // while they are down; so what depends on the dependant follows in turn. What cannot be refreshed,
-// or is left, is a warning: it goes on with what it has, until refreshStale() reaches it.
+// or is left, is a warning: it goes on with what it has, until the reconciler reaches it.
 void refreshDependants(Operation& operation, const ServiceName& service);
 
 // A publisher that reconfigures the dependent services after each change.
 Publisher publisherOf(const Effects& effects);
 
-// As refreshDependants() for every service that has dependencies, whatever changed: what an earlier
-// command could not reach, or did not come to before it was killed. At the end of every changing
-// command, and in `sync`. Hosts that are not connected are passed over in silence: they were told
-// of before. So are instances whose manifest or templates were edited since they were deployed.
-// Returns the instances that were brought up to date; a dry run only looks for them.
-std::vector<InstanceId> refreshStale(Operation& operation, bool dry_run);
+// The instances of a dependent service that were rendered from old endpoints. Hosts that are not
+// connected are passed over. Unless it is a dry run, they are reconfigured, and the result has
+// those for which that succeeded.
+std::vector<InstanceId> reconfigureDependent(Operation& operation, const Manifest& manifest, bool dry_run);
+
+// The manifests as they were deployed: an edit counts once it is deployed.
+const ServiceMap& servicesAsDeployed(Operation& operation);
 
 // kBadInput when the service has a port today that this manifest has not, and the config of a
 // dependant, as that is deployed, names it: that could follow to none of the new instances.

@@ -33,19 +33,20 @@ std::optional<int> connectionsTo(Operation& operation, const std::vector<OldGene
 }  // namespace
 
 Result<void> drainConnections(Operation& operation, const std::vector<OldGeneration>& items,
-                              Millis most, const CancelToken* cancel) {
+                              DrainTime time, const CancelToken* cancel) {
+  const Millis least = std::max(kLeastDrain, time.least);
   const auto begun = operation.runtime().steady();
   const auto since = [&](SteadyTime then) {
     return std::chrono::duration_cast<Millis>(operation.runtime().steady() - then);
   };
   std::optional<int> open = 0;
   SteadyTime busy = begun;
-  CCTL_CHECK(operation.runtime().sleep(kLeastDrain - kQuiet, cancel));
+  CCTL_CHECK(operation.runtime().sleep(least - kQuiet, cancel));
   for (;;) {
     open = connectionsTo(operation, items);
     if (open != 0) busy = operation.runtime().steady();
-    if (since(begun) >= kLeastDrain && since(busy) >= kQuiet) return {};
-    if (since(begun) >= std::max(kLeastDrain, most)) break;
+    if (since(begun) >= least && since(busy) >= kQuiet) return {};
+    if (since(begun) >= std::max(least, time.most)) break;
     CCTL_CHECK(operation.runtime().sleep(kEvery, cancel));
   }
   if (open.value_or(0) > 0)

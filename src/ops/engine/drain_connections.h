@@ -8,11 +8,16 @@
 
 namespace cctl::ops {
 
+struct DrainTime {
+  Millis least{0};  // a second, if it is shorter
+  Millis most{0};
+};
+
 // Waits until nobody has been connected to these for half a second, as their hosts see it in
-// /proc/net/tcp: at least a second, at most `most`; a generation 0 is any. Says how many are left.
+// /proc/net/tcp: within `time`; a generation 0 is any. Says how many are left.
 // Blocks; kCancelled when `cancel` (null: never) is set. A host that cannot tell counts as busy.
 [[nodiscard]] Result<void> drainConnections(Operation& operation,
-                                            const std::vector<OldGeneration>& items, Millis most,
+                                            const std::vector<OldGeneration>& items, DrainTime time,
                                             const CancelToken* cancel);
 
 }  // namespace cctl::ops

@@ -43,6 +43,10 @@ Result<void> raiseRevision(registry::Registers& registers, const std::string& ke
 
 }  // namespace
 
+Result<Desired> recordEdit(Operation& operation, const ServiceName& service, const DesiredEdit& edit) {
+  return updateDesired(operation.registers, service, edit.apply);
+}
+
 Result<protocol::AllocateReply> Effects::allocate(const Placed& where, const Manifest& manifest,
                                                   const std::vector<int>& avoid) const {
   const PortRange& pool = operation_.inventory().ports;

@@ -5,6 +5,7 @@
 #include <functional>
 
 #include "ops/core/operation.h"
+#include "ops/plan/desired_edits.h"
 
 namespace cctl::ops {
 
@@ -14,6 +15,9 @@ enum class Unfenced {
   kConfigOnly,     // config and SIGHUP for a dependent service; it is not started or stopped
   kHealthOnly,     // endpoint states, written by compare-and-set
 };
+
+// The only writer of `desired/S`. Returns the new value.
+[[nodiscard]] Result<Desired> recordEdit(Operation& operation, const ServiceName& service, const DesiredEdit& edit);
 
 // Requests are sent once more if the shim was replaced meanwhile. Thread-safe.
 class Effects {

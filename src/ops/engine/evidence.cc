@@ -10,6 +10,7 @@
 #include "base/file.h"
 #include "ops/core/difference.h"
 #include "ops/core/output_mask.h"
+#include "ops/core/probe.h"
 
 namespace cctl::ops {
 namespace {

@@ -14,7 +14,8 @@
 #include <string>
 #include <vector>
 
-#include "ops/engine/rollout.h"
+#include "ops/plan/progress.h"
+#include "ops/core/operation.h"
 
 namespace cctl::ops {
 

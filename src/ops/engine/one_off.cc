@@ -6,6 +6,7 @@
 #include "base/text.h"
 #include "model/core/signals.h"
 #include "ops/core/output_mask.h"
+#include "ops/core/probe.h"
 
 namespace cctl::ops {
 namespace {
@@ -137,7 +138,7 @@ Result<std::vector<InstanceFailure>> checkRenderings(const Effects& effects,
       });
   for (size_t i = 0; i < instances.size(); ++i) {
     // The rollout counts a lost host against its own budget.
-    if (!results[i] && !isUnreachable(results[i].error())) return fail(results[i].error());
+    if (!results[i] && results[i].error().code != Code::kUnreachable) return fail(results[i].error());
     if (results[i] && !results[i]->succeeded())
       failures.push_back(runFailure(instances[i], "check", *results[i]));
   }

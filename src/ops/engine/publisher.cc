@@ -13,14 +13,18 @@ const CancelToken* interruptFromNow(const Operation& operation) {
   return operation.cancel && operation.cancel->cancelled() ? nullptr : operation.cancel;
 }
 
-Result<void> Publisher::change(const std::function<void(std::vector<Endpoint>&)>& edit, Why why) {
+Result<ServiceEndpoints> Publisher::write(const std::function<void(std::vector<Endpoint>&)>& edit) {
   ServiceEndpoints before;
   CCTL_CHECK(effects_.changeEndpoints([&](std::vector<Endpoint>& all) {
     before.endpoints = all;
     edit(all);
   }));
-  has_written_ = true;
-  return announce(why, before);
+  return before;
+}
+
+Result<void> Publisher::change(const std::function<void(std::vector<Endpoint>&)>& edit, Why why) {
+  CCTL_TRY(const ServiceEndpoints before, write(edit));
+  return announce(why, &before);
 }
 
 Result<void> Publisher::publish(const std::vector<Endpoint>& endpoints, Why why) {
@@ -28,39 +32,23 @@ Result<void> Publisher::publish(const std::vector<Endpoint>& endpoints, Why why)
   return change([&](std::vector<Endpoint>& all) { putEndpoints(endpoints, all); }, why);
 }
 
-Result<void> Publisher::withdraw(const Selector& leaves, Why why,
-                                 std::vector<Endpoint>& withdrawn) {
-  return change(
-      [&](std::vector<Endpoint>& all) {
-        withdrawn.clear();  // the write may be retried
-        std::copy_if(all.begin(), all.end(), std::back_inserter(withdrawn), leaves);
-        std::erase_if(all, leaves);
-      },
-      why);
-}
-
-Result<void> Publisher::withdrawAndDrain(const Selector& leaves, Millis most,
-                                         const CancelToken* cancel) {
-  Operation& operation = effects_.operation();
-  std::vector<Endpoint> withdrawn;
-  CCTL_CHECK(withdraw(leaves, Why::kChanged, withdrawn));
-  awaitViews(operation, effects_.service());
+Result<void> Publisher::withdrawAndDrain(const Selector& leaves, const Upgrade& upgrade) {
+  CCTL_TRY(const ServiceEndpoints before, write([&](std::vector<Endpoint>& all) { std::erase_if(all, leaves); }));
+  CCTL_CHECK(announce(Why::kChanged, &before));
+  awaitViews(effects_.operation(), effects_.service());
   std::vector<OldGeneration> items;
-  for (const Endpoint& one : withdrawn) items.push_back({one.instance, one.host});
-  auto drained = drainConnections(operation, items, most, cancel);
-  if (drained) return {};
-  operation.reached("undo withdraw");
-  CCTL_CHECK(publish(withdrawn, Why::kRestored));
-  return drained;
+  for (const Endpoint& one : before.endpoints)
+    if (leaves(one)) items.push_back({one.instance, one.host});
+  return drainConnections(effects_.operation(), items, {upgrade.min_drain, upgrade.drain}, nullptr);
 }
 
-Result<void> Publisher::announce(Why why, const ServiceEndpoints& before) {
+Result<void> Publisher::announce(Why why, const ServiceEndpoints* before) {
   Operation& operation = effects_.operation();
   const CancelToken* cancel = interruptFromNow(operation);
   operation.reached("names");
   std::vector<HostName> hosts = allHosts(operation.inventory());
   std::erase_if(hosts, [&](const HostName& host) { return operation.deaf.contains(host); });
-  CCTL_TRY(const HostErrors missed, pushNames(operation, effects_.service(), hosts, &before));
+  CCTL_TRY(const HostErrors missed, pushNames(operation, effects_.service(), hosts, before));
   // A host that reports an error, such as a full disk, has still notified its clients.
   for (const auto& [host, error] : missed)
     if (error.code == Code::kUnreachable || error.code == Code::kTimeout)

@@ -28,23 +28,20 @@ class Publisher {
                                     Why why);
   // Replaces the entries of the same instances. Does nothing for an empty list.
   [[nodiscard]] Result<void> publish(const std::vector<Endpoint>& endpoints, Why why);
-  // The selected entries go to `withdrawn`, also if announcing that fails.
-  [[nodiscard]] Result<void> withdraw(const Selector& leaves, Why why,
-                                      std::vector<Endpoint>& withdrawn);
-  // Withdraws, waits for proxies (a stale one is a warning), and drains connections for at most
-  // `most`. If `cancel` interrupts that, the endpoints are published again.
-  [[nodiscard]] Result<void> withdrawAndDrain(const Selector& leaves, Millis most,
-                                              const CancelToken* cancel);
-
-  bool hasWritten() const { return has_written_; }
+  // The two halves of change(). write() returns the previous endpoints, so that hosts that have
+  // them get only the difference.
+  [[nodiscard]] Result<ServiceEndpoints> write(const std::function<void(std::vector<Endpoint>&)>& edit);
+  // Writes only over `changed.revision`. False if another writer was faster.
+  [[nodiscard]] Result<bool> swap(const ServiceEndpoints& changed) { return effects_.swapEndpoints(changed); }
+  // Deletes the endpoints and the desired state of a service that is gone.
+  [[nodiscard]] Result<void> deleteRecords() { return effects_.deleteRecords(); }
+  [[nodiscard]] Result<void> announce(Why why, const ServiceEndpoints* before = nullptr);
+  // Withdraws, waits for proxies (a stale one is a warning), and drains connections.
+  [[nodiscard]] Result<void> withdrawAndDrain(const Selector& leaves, const Upgrade& upgrade);
 
  private:
-  // Pushes the endpoints that replaced `before`, and reconfigures dependent services.
-  [[nodiscard]] Result<void> announce(Why why, const ServiceEndpoints& before);
-
   Effects effects_;
   DependentHook hook_;
-  bool has_written_ = false;
 };
 
 // An interrupt that came earlier is being served by a rollback, which must include the dependents.

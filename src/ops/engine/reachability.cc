@@ -26,17 +26,19 @@ Result<std::set<std::string>> silentPorts(Operation& operation, const Endpoint& 
 
 }  // namespace
 
-void Reachability::notePublished(Operation& operation, const std::vector<Endpoint>& published) {
+std::set<std::string> answeringPorts(Operation& operation, const std::vector<Endpoint>& published) {
+  std::set<std::string> answering;
   const auto silent = forEachOf<std::set<std::string>>(
       operation.fleet, published, [&](const Endpoint& one) { return silentPorts(operation, one); });
   for (size_t i = 0; i < published.size(); ++i)
     for (const auto& [name, port] : published[i].ports)
-      if (silent[i] && !silent[i]->contains(name)) answered_.insert(name);
+      if (silent[i] && !silent[i]->contains(name)) answering.insert(name);
+  return answering;
 }
 
-std::map<Placed, std::string> Reachability::check(Operation& operation, const Manifest& manifest,
-                                                  const std::vector<Endpoint>& fresh) {
-  const auto answered = [this](const std::string& name) { return answered_.contains(name); };
+std::map<Placed, std::string> checkReachable(Operation& operation, const Manifest& manifest,
+                                                  const std::vector<Endpoint>& fresh, const std::set<std::string>& answering) {
+  const auto answered = [&](const std::string& name) { return answering.contains(name); };
   // Without a probe, "ready" only means that the process has started.
   const Millis patience = std::holds_alternative<NoProbe>(manifest.health.ready)
                               ? manifest.health.start_timeout
@@ -61,7 +63,7 @@ std::map<Placed, std::string> Reachability::check(Operation& operation, const Ma
           name, fresh[i].address, fresh[i].ports.at(name));
       if (answered(name))
         problems.try_emplace({fresh[i].instance, fresh[i].host}, text);
-      else if (warned_.insert(name).second)
+      else if (operation.reported->isNew(fmt::format("{} port {}", manifest.service, name)))
         operation.events.warning(fresh[i].instance.text(), text);
     }
   }

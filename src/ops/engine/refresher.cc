@@ -89,8 +89,7 @@ void Refresher::warnOfEmptyLists(const std::vector<Stale>& stale) {
   if (action_ != OnChange::kReload || manifest_.check) return;  // a failed restart is noticed
   for (const Stale& one : stale)
     for (const ServiceName& service : one.emptied)
-      if (operation_.aftermath->told.insert(fmt::format("{} lacks {}", manifest_.service, service))
-              .second)
+      if (operation_.reported->isNew(fmt::format("{} lacks {}", manifest_.service, service)))
         operation_.events.warning(manifest_.service.str(),
                                   fmt::format("its config now lists no endpoint of {}, and a "
                                               "program that rejects such a config keeps its "
@@ -293,12 +292,7 @@ Result<void> Refresher::refusing(const Stale& one, Result<void> done) {
 
 Result<void> Refresher::refuseEndpoints() {
   const bool has_rest = !left_->empty();
-  CCTL_CHECK(updateDesired(operation_.registers, manifest_.service, [&](Desired& desired) {
-    for (const int index : refusing_)
-      has_rest ? (void)desired.refused_by.insert(index) : (void)desired.refused_by.erase(index);
-    if (has_rest) desired.refused_endpoints = digest_;
-    if (desired.refused_by.empty()) desired.refused_endpoints.clear();
-  }));
+  CCTL_CHECK(recordEdit(operation_, manifest_.service, refuseEndpointsEdit(refusing_, has_rest, digest_)));
   return {};
 }
 
@@ -311,10 +305,7 @@ Result<void> Refresher::acceptEndpoints(const std::vector<Stale>& batch) {
                         [&](const Placed& placed) { return placed.instance.index == index; });
   });
   if (refused_by_.empty()) refused_.clear();
-  CCTL_CHECK(updateDesired(operation_.registers, manifest_.service, [this](Desired& desired) {
-    desired.refused_endpoints = refused_;
-    desired.refused_by = refused_by_;
-  }));
+  CCTL_CHECK(recordEdit(operation_, manifest_.service, setRefusals(refused_by_, refused_)));
   return {};
 }
 
@@ -364,7 +355,7 @@ Result<void> Refresher::withdraw(Publisher& publisher, const std::vector<Stale>&
   // Without others, its clients have nowhere else to go.
   if (!has_others || std::none_of(before.endpoints.begin(), before.endpoints.end(), leaves))
     return {};
-  return publisher.withdrawAndDrain(leaves, manifest_.upgrade.drain, nullptr);
+  return publisher.withdrawAndDrain(leaves, manifest_.upgrade);
 }
 
 std::string Refresher::lastWords(const protocol::StartReply& reply) {

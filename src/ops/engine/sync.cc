@@ -8,8 +8,6 @@
 #include "ops/core/observe.h"
 #include "ops/core/serving.h"
 #include "ops/engine/dependants.h"
-#include "ops/engine/health.h"
-#include "ops/engine/recover.h"
 #include "ops/fleet/fleet_acceptors.h"
 #include "ops/masters/bundle_push.h"
 #include "ops/state/registry_care.h"
@@ -95,35 +93,6 @@ void endOlderRegistry(Operation& operation, const std::vector<HostConnection*>& 
 
 }  // namespace
 
-// Of one in Aftermath::unsettled: the work itself may have put all in order.
-static Result<bool> isLeftUnsettled(Operation& operation, const ServiceName& service,
-                                    const std::vector<HostConnection*>& hosts) {
-  CCTL_TRY(const Desired desired, readDesired(operation.registers, service));
-  if (!desired.rolling_to.empty()) return true;
-  CCTL_TRY(const auto said,
-           describeDriftOf(operation, service, hosts, statusesOf(operation, hosts)));
-  return !said.empty();
-}
-
-// By commands that were killed; what they had taken from its clients is published again.
-static Result<void> endLeftBehind(Operation& operation, const std::vector<HostConnection*>& hosts) {
-  CCTL_TRY(std::vector<ServiceName> settled, recoverStaleLocks(operation));
-  std::set<ServiceName> unsettled = std::exchange(operation.aftermath->unsettled, {});
-  for (const ServiceName& service : settled) unsettled.erase(service);
-  for (const ServiceName& service : unsettled) {
-    CCTL_TRY(const bool is_due, isLeftUnsettled(operation, service, hosts));
-    if (!is_due) continue;
-    const auto done = recover(operation, "sync", service);
-    if (!done && done.error().code != Code::kLocked) return fail(done.error());
-    settled.push_back(service);
-  }
-  for (const ServiceName& service : settled) {
-    CCTL_TRY(const auto said, repairDrift(operation, service, hosts));
-    for (const std::string& one : said) operation.events.warning("", one);
-  }
-  return {};
-}
-
 // But for what a person stopped.
 static bool allServe(Operation& operation, const ServiceName& service) {
   const auto desired = readDesired(operation.registers, service);
@@ -135,57 +104,35 @@ static bool allServe(Operation& operation, const ServiceName& service) {
   });
 }
 
-// What still runs where it was left while that was out of reach, as far as that can be asked by
-// now. Of a host that has nothing left the record is ended, unless somebody changes it just then.
-static void warnOfLeft(Operation& operation, const std::vector<HostConnection*>& hosts) {
-  const auto all = readAllDesired(operation.registers);
-  if (!all || std::all_of(all->begin(), all->end(),
-                          [](const auto& one) { return one.second.left_on.empty(); }))
-    return;
-  const Statuses statuses = statusesOf(operation, hosts);
-  const auto warn = [&](const std::string& whom, const std::string& text) {
-    if (operation.aftermath->told.insert(whom + text).second) operation.events.warning(whom, text);
-  };
-  for (const auto& [service, desired] : *all) {
-    if (desired.spec_digest.empty()) continue;  // retired in part, which is told elsewhere
-    std::set<std::string> clean;
-    for (const std::string& name : desired.left_on) {
-      const HostName host(name);
-      if (!operation.inventory().findHost(host)) continue;
-      const auto at = statuses.find(host);
-      if (at == statuses.end()) {
-        warn(name,
-             fmt::format("is unreachable, as it was when {} was changed: instances that were moved "
-                         "or removed may still run there until 'clusterctl sync' reaches it",
-                         service));
-        continue;
-      }
-      const Snapshot snapshot{
-          service, desired, {}, {{host, {"", ofService(at->second, service)}}}, {}};
-      const std::vector<Orphan> left = findOrphans(snapshot, Keep::kCurrentOnly);
-      if (left.empty()) clean.insert(name);
-      for (const Orphan& one : left)
-        warn(one.id.text(),
-             fmt::format("generation {} ({}) still runs on {}, {}: 'clusterctl sync' removes it "
-                         "once the instance serves where it belongs",
-                         one.generation, one.version, host, one.why()));
-    }
-    if (clean.empty()) continue;
-    [[maybe_unused]] const auto noted =
-        updateDesired(operation.registers, service, [&, &seen = desired](Desired& now) {
-          if (now.revision == seen.revision)
-            std::erase_if(now.left_on, [&](const auto& host) { return clean.contains(host); });
-        });
-  }
+// Views of the changed services that still send clients to the previous endpoints fail the command.
+static void checkViews(Operation& operation, const std::vector<HostConnection*>& hosts, const std::set<ServiceName>& changed) {
+  operation.aftermath->stale.clear();
+  const auto failing = failingViews(operation, hosts);
+  for (const ServiceName& service : failing.empty() ? std::set<ServiceName>() : changed)
+    for (const auto& [host, why] : staleViews(operation, service, operation.cancel, Millis(0)))
+      operation.aftermath->stale = host.str() + ": " + why;
+  for (const auto& [host, problems] : failing)
+    for (const std::string& problem : problems) operation.warnOnce(host.str(), problem);
 }
 
-static void warnUntold(Operation& operation, const Error& error) {
+// A dependent service counts against the command only if it failed during it, and still does.
+static void reconfigureAndJudge(Operation& operation, const std::vector<HostConnection*>& hosts) {
+  std::set<ServiceName>& unfit = operation.aftermath->unfit;
+  std::set<ServiceName> ours = std::exchange(unfit, {});
+  ServicesSynced synced;
+  reconcileDependents(operation, hosts, Extent::kCommand, synced);
+  std::erase_if(ours, [&](const ServiceName& service) { return !unfit.contains(service) && allServe(operation, service); });
+  unfit = std::move(ours);
+}
+
+static HostErrors warnUnpushed(Operation& operation, const Error& error) {
   operation.aftermath->untold = "the endpoints were not pushed: " + error.message;
   operation.events.warning("", operation.aftermath->untold);
+  return {};
 }
 
-HostErrors tellEveryHost(Operation& operation) {
-  const std::vector<HostName> hosts = allHosts(operation.inventory());
+HostErrors syncAfterChange(Operation& operation) {
+  std::vector<HostName> hosts = allHosts(operation.inventory());
   operation.fleet.begin(hosts, Need::kShim);
   HostErrors unreachable;
   const auto connections = connectedOf(operation.fleet, hosts, unreachable);
@@ -193,108 +140,33 @@ HostErrors tellEveryHost(Operation& operation) {
   warnOfMemberChange(operation);
   const std::set<ServiceName> changed = operation.aftermath->changed;  // not what others left
   endOlderRegistry(operation, connections);
-  // The work itself is done: the next command may do this, too.
-  const auto settled = endLeftBehind(operation, connections);
-  // All that follows would wait for it as well, and say the same.
-  if (!settled && settled.error().code == Code::kNoQuorum) {
-    warnUntold(operation, settled.error());
-    return {};
-  }
-  if (!settled)
-    operation.events.warning(
-        "", "what earlier operations left was not settled: " + settled.error().message);
-  if (const auto done = commitHealth(operation, connections, false); !done)
-    operation.events.warning(
-        "", "the health of the running instances was not committed to the registry: " +
-                done.error().message);
-  warnOfLeft(operation, connections);
-  auto missed = pushMissingNames(operation, hosts);
-  if (missed) {
-    operation.deaf.clear();
-    for (const auto& [host, error] : *missed) operation.deaf.insert(host);
-  } else {
-    warnUntold(operation, missed.error());
-  }
-  // Who did not take the names is told of, and may have been taken off just now.
-  std::vector<HostName> listening = hosts;
-  std::erase_if(listening, [&](const HostName& host) { return operation.deaf.count(host) != 0; });
-  pushHostSettings(operation, listening);
+
+  ServicesSynced synced;
+  const Result<void> reconciled = reconcileServices(operation, connections, Extent::kCommand, synced);
+  // All that follows would wait for the registry as well, and say the same.
+  if (!reconciled && reconciled.error().code == Code::kNoQuorum) return warnUnpushed(operation, reconciled.error());
+  if (!reconciled) operation.events.warning("", "the health of the running instances was not committed to the registry: " + reconciled.error().message);
+  for (const std::string& line : synced.reconciled) operation.events.warning("", line);
+
+  const Result<HostErrors> pushed = pushMissingNames(operation, hosts);
+  HostErrors missed = pushed ? *pushed : warnUnpushed(operation, pushed.error());
+  if (pushed) operation.deaf.clear();
+  for (const auto& [host, error] : missed) operation.deaf.insert(host);
+  std::erase_if(hosts, [&](const HostName& host) { return operation.deaf.contains(host); });
+  pushHostSettings(operation, hosts);
   updateMasters(operation);
-  operation.aftermath->stale.clear();
-  const auto failing = failingViews(operation, connections);
-  if (!failing.empty())
-    for (const ServiceName& service : changed)
-      for (const auto& [host, why] : staleViews(operation, service, operation.cancel, Millis(0)))
-        operation.aftermath->stale = host.str() + ": " + why;
-  for (const auto& [host, problems] : failing)
-    for (const std::string& problem : problems)
-      if (operation.aftermath->told.insert(host.str() + problem).second)
-        operation.events.warning(host.str(), problem);
-  // What earlier commands left is told, and is no failure of this one; nor is what has come right.
-  std::set<ServiceName>& unfit = operation.aftermath->unfit;
-  std::set<ServiceName> ours = std::exchange(unfit, {});
-  refreshStale(operation, false);
-  std::erase_if(ours, [&](const ServiceName& service) {
-    return !unfit.contains(service) && allServe(operation, service);
-  });
-  unfit = std::move(ours);
-  return missed ? std::move(*missed) : HostErrors();
+  checkViews(operation, connections, changed);
+  reconfigureAndJudge(operation, connections);
+  return missed;
 }
 
 Result<HostErrors> runChange(Operation& operation, const ChangeRequest& request, const Work& work) {
   CCTL_CHECK(runTransaction(operation, request, work));
   operation.reached("tell hosts");
-  return tellEveryHost(operation);
+  return syncAfterChange(operation);
 }
 
 namespace {
-
-// Roll-outs that were broken off, by Ctrl-C or because their lock was taken: whoever began them let
-// go of the lock. Those whose lock was taken over just now are settled already.
-Result<void> settleBrokenOff(Operation& operation, SyncOutcome& outcome, bool dry_run) {
-  const std::vector<ServiceName>& done = outcome.taken_over;
-  CCTL_TRY(const auto all, readAllDesired(operation.registers));
-  for (const auto& [service, desired] : all) {
-    if (const std::string left = retiredInPart(service, desired); !left.empty()) {
-      operation.events.warning(service.str(), left);
-      continue;
-    }
-    if (desired.rolling_to.empty() || std::find(done.begin(), done.end(), service) != done.end())
-      continue;
-    CCTL_TRY(const auto lock, readLock(operation.registers, service.str()));
-    if (lock) continue;
-    CCTL_TRY(const Snapshot snapshot,
-             observeService(operation, service, allHosts(operation.inventory())));
-    CCTL_TRY(const bool is_to_settle, isRecoverable(snapshot));
-    if (!is_to_settle) outcome.unfinished[service] = desired.unfinished();
-    if (is_to_settle && dry_run) outcome.to_settle[service] = desired.unfinished();
-    if (!is_to_settle || dry_run) continue;
-    const auto settled = recover(operation, "sync", service);
-    if (!settled && settled.error().code != Code::kLocked) return fail(settled.error());
-  }
-  return {};
-}
-
-Result<std::vector<std::string>> reconcileAll(Operation& operation,
-                                              const std::vector<HostConnection*>& hosts,
-                                              bool dry_run) {
-  std::vector<std::string> all;
-  const Statuses statuses = statusesOf(operation, hosts);
-  operation.reached("reconcile");
-  // What waits is started here, so what others need comes first.
-  for (const ServiceName& service : startOrder(operation.inventory().services)) {
-    CCTL_TRY(std::vector<std::string> said, describeDriftOf(operation, service, hosts, statuses));
-    if (said.empty()) continue;
-    CCTL_TRY(const std::optional<LockState> lock, readLock(operation.registers, service.str()));
-    if (lock && !isLeftBehind(*lock, operation.identity)) continue;
-    // What was seen without the lock may have been somebody's work under way.
-    if (!dry_run) {
-      CCTL_TRY(said, repairDrift(operation, service, hosts));
-    }
-    all.insert(all.end(), said.begin(), said.end());
-  }
-  return all;
-}
 
 // Returns who keeps the registry now; nobody where there was no change to finish.
 Result<std::vector<std::string>> finishMemberChange(registry::QuorumRegisters& registers) {
@@ -332,13 +204,6 @@ Result<SyncOutcome> syncAll(Operation& operation, registry::QuorumRegisters& reg
 Result<SyncOutcome> syncServices(Operation& operation, bool dry_run, SyncOutcome outcome) {
   const std::vector<HostName> hosts = allHosts(operation.inventory());
   operation.fleet.begin(hosts, Need::kStarted);
-  if (dry_run) {
-    CCTL_TRY(const auto left, findStaleLocks(operation));
-    for (const LockState& lock : left) outcome.taken_over.emplace_back(lock.service);
-  } else {
-    CCTL_TRY(outcome.taken_over, recoverStaleLocks(operation));
-  }
-  CCTL_CHECK(settleBrokenOff(operation, outcome, dry_run));
   CCTL_TRY(const auto marks, readHostMarks(operation.registers));
   for (const auto& [host, mark] : marks)
     if (mark.draining) operation.events.warning(host.str(), mark.unfinished(host));
@@ -346,19 +211,19 @@ Result<SyncOutcome> syncServices(Operation& operation, bool dry_run, SyncOutcome
   const auto connections = connectedOf(operation.fleet, hosts, unreachable);
   warnOfMembers(operation);
   if (!dry_run) endOlderRegistry(operation, connections);
-  CCTL_TRY(outcome.reconciled, reconcileAll(operation, connections, dry_run));
-  CCTL_TRY(outcome.changed, commitHealth(operation, connections, dry_run));
+  const Extent extent = dry_run ? Extent::kDrySync : Extent::kSync;
+  operation.reached("reconcile");
+  CCTL_CHECK(reconcileServices(operation, connections, extent, outcome));
   CCTL_TRY(const AllEndpoints all, readAllEndpoints(operation.registers));
   findBehind(operation, connections, all, outcome);
   outcome.settings = settingsBehind(operation, connections);
   if (dry_run) {
     outcome.missed = std::move(unreachable);
   } else {
-    warnOfLeft(operation, connections);
     CCTL_TRY(outcome.missed, pushMissingNames(operation, hosts));
     pushHostSettings(operation, hosts);
   }
-  outcome.dependants = refreshStale(operation, dry_run);
+  reconcileDependents(operation, connections, extent, outcome);
   outcome.views = failingViews(operation, connections);
   // What was not asked any more looks like nothing to do.
   if (operation.cancel && operation.cancel->cancelled())

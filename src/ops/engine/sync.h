@@ -5,23 +5,17 @@
 
 #include "ops/engine/transaction.h"
 #include "registry/quorum_registers.h"
+#include "ops/engine/sync_services.h"
 
 namespace cctl::ops {
 
-struct SyncOutcome {
+struct SyncOutcome : ServicesSynced {
   // Who keeps the registry from now on, where a change of members had been begun and was finished.
   std::vector<std::string> members;
   size_t settled = 0;                   // registers whose half-done write was finished
-  std::vector<std::string> changed;     // instances whose health was committed: "web/0 unhealthy"
-  std::vector<std::string> reconciled;  // "web/0 runs, and the registry had it as stopped"
   std::map<HostName, size_t> behind;    // services whose names a host lacked, and has now
-  std::vector<ServiceName> taken_over;  // whose lock an operation had left that did not end
-  std::map<ServiceName, std::string>
-      unfinished;  // roll-outs that stand half-way: "2.0.0 by alice@ws1"
-  std::map<ServiceName, std::string> to_settle;  // by a dry run: what such a one left behind
   std::map<HostName, std::vector<std::string>> settings;  // "alerts", "views" that a host lacked
   std::map<HostName, std::vector<std::string>> views;     // that a host cannot write, and why
-  std::vector<InstanceId> dependants;  // whose configs had older endpoints of others
   HostErrors missed;                   // hosts that could not be told
 };
 
@@ -37,13 +31,12 @@ struct SyncOutcome {
 [[nodiscard]] Result<SyncOutcome> syncServices(Operation& operation, bool dry_run,
                                                SyncOutcome outcome = {});
 
-// How every changing command ends (`runChange` calls it): health committed, then all names and
-// hooks to every host of the inventory, so that one that missed earlier changes converges now, then
-// configs that follow other services. Never fails the command: what went wrong is a warning, and
-// hosts that could not be told are returned.
-HostErrors tellEveryHost(Operation& operation);
+// How every changing command ends: the reconciler runs over all services, and every host gets the
+// endpoints and settings that it lacks. It never fails the command: what went wrong is a warning.
+// Returns the hosts that did not take the endpoints.
+HostErrors syncAfterChange(Operation& operation);
 
-// A whole command: the transaction and, if that succeeds, tellEveryHost().
+// A whole command: the transaction and, if that succeeds, syncAfterChange().
 [[nodiscard]] Result<HostErrors> runChange(Operation& operation, const ChangeRequest& request,
                                            const Work& work);
 

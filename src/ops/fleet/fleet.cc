@@ -10,6 +10,7 @@
 #include "ops/fleet/absent_shim.h"
 #include "ops/fleet/published_address.h"
 #include "transport/bootstrap.h"
+#include "protocol/watch.h"
 
 namespace cctl::ops {
 namespace {
@@ -318,11 +319,11 @@ Result<std::unique_ptr<ShimClient>> Fleet::openOn(ssh::HostLink& link, const Hos
           fmt::format("{0}: there is no shim in {1}; run 'clusterctl bootstrap {0}'", name, root),
           Cause::kShimAbsent});
     if (why.cause == Cause::kShimSocketBroken) return fail(Code::kUnreachable, "{}", why.message);
-    if (why.cause == Cause::kShimNotRunning)
-      return fail(Code::kNotFound,
-                  "{0}: the shim in {1} does not run; run 'clusterctl bootstrap {0}'", name, root);
-    return fail(Code::kNotFound, "{}: no shim answers in {} ({}); run 'clusterctl bootstrap {}'",
-                name, root, why.message, name);
+    if (why.cause == Cause::kShimNotRunning || why.cause == Cause::kShimNotBooted)
+      return fail(Error{Code::kNotFound, fmt::format(
+                  "{0}: the shim in {1} does not run; run 'clusterctl bootstrap {0}'", name, root), why.cause});
+    return fail(Error{Code::kNotFound, fmt::format("{}: no shim answers in {} ({}); run 'clusterctl bootstrap {}'",
+                name, root, why.message, name), Cause::kShimUnusable});
   };
   auto stream = link.openControl(paths::controlSocket(root), ssh::relayCommand(root),
                                  Deadline::in(kHelloTimeout), cancel);
@@ -503,6 +504,28 @@ void Fleet::skipKnownDown(std::function<std::map<HostName, Error>()> find) {
 bool Fleet::isWatched() {
   const std::lock_guard lock(mutex_);
   return isAnyWatched();
+}
+
+bool Fleet::isWatched() const {
+  const std::lock_guard lock(mutex_);
+  return isAnyWatched();
+}
+
+void Fleet::abandonIfSilent(const HostName& host, const Error& why) {
+  constexpr Millis kAnswersAtOnce{1'000};
+  std::unique_lock lock(mutex_);
+  const auto slot = slots_.find(host);
+  if (slot == slots_.end() || !slot->second.done || known_down_.contains(host)) return;
+  ShimClient* shim = slot->second.connection->shim.get();
+  lock.unlock();
+  if (shim == nullptr) return;
+  const auto answer = shim->call<protocol::Empty>(protocol::PingRequest{}, Deadline::in(kAnswersAtOnce));
+  if (answer || answer.error().code != Code::kUnreachable) return;
+  lock.lock();
+  known_down_.emplace(host, why);
+  lock.unlock();
+  changed_.notify_all();
+  shim->close(why.message);
 }
 
 bool Fleet::isAnyWatched() const {

@@ -72,6 +72,8 @@ class Fleet final : public HostPool {
   // `find` names hosts that are not worth waiting for, with their errors. It is called at most
   // once, when a host is slow and a master watches the others.
   void skipKnownDown(std::function<std::map<HostName, Error>()> find);
+  bool isWatched() const override;
+  void abandonIfSilent(const HostName& host, const Error& why) override;
   // Whether a master watches one of the connected hosts.
   bool isWatched();
   // What it was begun with, or raised to.
@@ -138,7 +140,7 @@ class Fleet final : public HostPool {
   CancelToken ending_;  // of the fleet, or with what it is for
   std::shared_ptr<ssh::SshContext> context_;
 
-  std::mutex mutex_;
+  mutable std::mutex mutex_;
   std::condition_variable changed_;
   std::deque<HostName> queue_;
   std::map<HostName, Slot> slots_;                         // nodes never move

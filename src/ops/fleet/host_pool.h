@@ -76,6 +76,10 @@ class HostPool {
   [[nodiscard]] virtual Result<HostConnection*> bulk(HostConnection& host) { return &host; }
   // Marks those of `hosts` whose session ended as unreachable for await(). True if there was one.
   virtual bool noteLost(const std::vector<HostConnection*>& hosts) = 0;
+  // Whether a master watches one of the connected hosts, and this pool is not its own.
+  virtual bool isWatched() const { return false; }
+  // Unless the host answers at once: fails its requests, and every later await(), with `why`.
+  virtual void abandonIfSilent(const HostName& /*host*/, const Error& /*why*/) {}
   // True only the first time for each host, so that a skipped host is reported once.
   virtual bool isNews(const HostName& host) = 0;
 

@@ -126,7 +126,7 @@ void pruneMasterFiles(Operation& operation, const std::vector<HostConnection*>& 
 }
 
 bool claimMastersUpdate(Operation& operation) {
-  return operation.aftermath->told.insert(kMasterService).second;
+  return operation.reported->isNew(kMasterService);
 }
 
 void updateMasters(Operation& operation) {

@@ -27,19 +27,18 @@ bool currentIsReady(const Snapshot& snapshot, const HostName& host, int index) {
   return status != nullptr && status->state == protocol::InstanceState::kReady;
 }
 
-// `if_unreachable` is the answer for a host that was not reached.
-bool isGoneFrom(const Snapshot& snapshot, int index, const HostName& host, bool if_unreachable) {
+// A host that was not reached counts as having given it up.
+bool isGoneFrom(const Snapshot& snapshot, int index, const HostName& host) {
   const auto found = snapshot.hosts.find(host);
-  if (found == snapshot.hosts.end()) return if_unreachable && !snapshot.failed.contains(host);
+  if (found == snapshot.hosts.end()) return !snapshot.failed.contains(host);
   return std::none_of(found->second.instances.begin(), found->second.instances.end(),
                       [&](const auto& status) { return status.index == index; });
 }
 
 }  // namespace
 
-FinishedMoves findFinishedMoves(const Snapshot& snapshot, OldCopy old_copy) {
+FinishedMoves findFinishedMoves(const Snapshot& snapshot) {
   const Desired& desired = snapshot.desired;
-  const bool may_run = old_copy == OldCopy::kMayRun;
   FinishedMoves moves;
   if (desired.rolling_to.empty()) return moves;
   for (const auto& [index, name] : desired.moving) {
@@ -53,42 +52,17 @@ FinishedMoves findFinishedMoves(const Snapshot& snapshot, OldCopy old_copy) {
     const protocol::InstanceStatus* target = snapshot.current(to, index);
     if (target == nullptr || target->stateful || target->job) continue;
     if (target->state == protocol::InstanceState::kReady && target->version == desired.version &&
-        isGoneFrom(snapshot, index, HostName(from->second), may_run))
+        isGoneFrom(snapshot, index, HostName(from->second)))
       moves.arrived.push_back(snapshot.endpointFor(to, *target));
   }
   std::vector<Endpoint> published = snapshot.published;
   putEndpoints(moves.arrived, published);
   for (const Endpoint& one : published) {
     const int index = one.instance.index;
-    if (hasMoved(one, desired) && currentIsReady(snapshot, one.host, index) &&
-        (may_run || isGoneFrom(snapshot, index, HostName(desired.placement.at(index)), false)))
+    if (hasMoved(one, desired) && currentIsReady(snapshot, one.host, index))
       moves.places[index] = one.host.str();
   }
   return moves;
-}
-
-void followMoves(const FinishedMoves& moves, OldCopy old_copy, Desired& desired) {
-  for (const auto& [index, host] : moves.places) {
-    std::string& place = desired.placement[index];
-    if (old_copy == OldCopy::kMayRun && place != host) desired.left_on.insert(place);
-    place = host;
-  }
-}
-
-Result<std::vector<Missing>> findMissing(const Snapshot& snapshot) {
-  const Desired& desired = snapshot.desired;
-  std::vector<Missing> missing;
-  if (desired.rolling_to.empty() || desired.spec_digest.empty()) return missing;
-  for (const Placed& placed : placementOf(snapshot.service, desired)) {
-    const int index = placed.instance.index;
-    if (snapshot.endpointOf(index) || desired.held.contains(index)) continue;
-    if (snapshot.failed.contains(placed.host)) return fail(snapshot.failed.at(placed.host));
-    const protocol::InstanceStatus* status = snapshot.current(placed.host, index);
-    if (status && !heldBy(*status) &&
-        (!status->wanted || (status->state == protocol::InstanceState::kReady && !status->job)))
-      missing.push_back({placed, *status});
-  }
-  return missing;
 }
 
 bool runsAsDesired(const InstanceId& id, const Desired& desired,
@@ -99,24 +73,14 @@ bool runsAsDesired(const InstanceId& id, const Desired& desired,
          (current->wanted || desired.held.count(id.index) != 0);
 }
 
-Result<bool> allRunAsDesired(const Snapshot& snapshot) {
+bool allRunAsDesired(const Snapshot& snapshot) {
   for (const Placed& placed : placementOf(snapshot.service, snapshot.desired)) {
-    if (snapshot.failed.contains(placed.host)) return fail(snapshot.failed.at(placed.host));
     const auto host = snapshot.hosts.find(placed.host);
     if (host == snapshot.hosts.end() ||
         !runsAsDesired(placed.instance, snapshot.desired, host->second.instances))
       return false;
   }
   return findOrphans(snapshot, Keep::kCurrentOnly).empty();
-}
-
-Result<bool> isRecoverable(const Snapshot& snapshot) {
-  CCTL_TRY(const bool all_run, allRunAsDesired(snapshot));
-  if (all_run) return true;
-  CCTL_TRY(const std::vector<Missing> missing, findMissing(snapshot));
-  return !missing.empty() || !findOrphans(snapshot, Keep::kServing).empty() ||
-         std::any_of(snapshot.published.begin(), snapshot.published.end(),
-                     [&](const Endpoint& one) { return hasMoved(one, snapshot.desired); });
 }
 
 }  // namespace cctl::ops

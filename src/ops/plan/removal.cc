@@ -11,7 +11,7 @@ std::vector<HostName> hostsWithInstances(const Inventory& inventory, const Snaps
   return {hosts.begin(), hosts.end()};
 }
 
-Plan planRemoval(const Snapshot& snapshot) {
+Plan planRemoval(const Snapshot& snapshot, Millis drain) {
   WithdrawStep withdraw;
   ForgetStep forget;
   std::set<Placed> seen;
@@ -23,19 +23,10 @@ Plan planRemoval(const Snapshot& snapshot) {
   if (withdraw.items.empty() && forget.items.empty()) return plan;
   Wave wave;
   wave.title = "remove all of it";
-  if (!withdraw.items.empty()) wave.steps = {withdraw, DrainStep{forget.items, kLeastDrain}};
+  if (!withdraw.items.empty()) wave.steps = {withdraw, DrainStep{forget.items, drain}};
   if (!forget.items.empty()) wave.steps.emplace_back(forget);
   plan.waves.push_back(std::move(wave));
   return plan;
-}
-
-bool keepOnly(const std::set<HostName>& uncleared, Desired& desired) {
-  const auto is_cleared = [&](const std::string& host) {
-    return !uncleared.contains(HostName(host));
-  };
-  std::erase_if(desired.placement, [&](const auto& one) { return is_cleared(one.second); });
-  std::erase_if(desired.left_on, is_cleared);
-  return !desired.placement.empty() || !desired.left_on.empty();
 }
 
 std::set<ServiceName> servicesPublishedOn(const std::map<ServiceName, ServiceEndpoints>& all,

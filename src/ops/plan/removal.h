@@ -14,11 +14,7 @@ namespace cctl::ops {
 std::vector<HostName> hostsWithInstances(const Inventory& inventory, const Snapshot& snapshot);
 
 // Withdraws, drains and removes every instance that the snapshot shows.
-Plan planRemoval(const Snapshot& snapshot);
-
-// The part of the desired state that a later `retire` needs in order to clear these hosts. False if
-// nothing remains.
-bool keepOnly(const std::set<HostName>& uncleared, Desired& desired);
+Plan planRemoval(const Snapshot& snapshot, Millis drain);
 
 // The services with an endpoint on one of the hosts.
 std::set<ServiceName> servicesPublishedOn(const std::map<ServiceName, ServiceEndpoints>& all,

@@ -1,6 +1,7 @@
 #include "ops/plan/snapshot.h"
 
 #include <algorithm>
+#include "protocol/features.h"
 
 namespace cctl::ops {
 namespace {
@@ -86,12 +87,9 @@ ObservedInstance observedFrom(const HostName& host, const protocol::InstanceStat
 }
 
 std::optional<Held> heldBy(const protocol::InstanceStatus& status) {
-  // This prefix of the note is part of the protocol (PROTOCOL.md).
-  static constexpr std::string_view kSays = "stopped by ";
-  const bool held = status.current && status.state == protocol::InstanceState::kStopped &&
-                    status.note.starts_with(kSays);
-  if (!held) return std::nullopt;
-  return Held{status.note.substr(kSays.size()), status.since};
+  std::string by = protocol::stoppedBy(status);
+  if (by.empty()) return std::nullopt;
+  return Held{std::move(by), status.since};
 }
 
 bool isStartedByHand(const protocol::InstanceStatus& status) {

@@ -7,6 +7,7 @@
 
 #include "model/plan/observed.h"
 #include "ops/state/records.h"
+#include <set>
 
 namespace cctl::ops {
 
@@ -15,12 +16,32 @@ struct HostState {
   std::vector<protocol::InstanceStatus> instances;  // of this service
 };
 
+enum class LockStatus {
+  kFree,   // or held by the observer
+  kLive,   // another operation is at work
+  kStale,  // its holder was interrupted
+};
+
+// The leader's verdict that a host runs nothing that clients can use.
+struct Loss {
+  Millis silence{0};
+  bool is_certain = false;  // it has booted without its shim; otherwise it is only silent
+};
+
 struct Snapshot {
   ServiceName service;
   Desired desired;
   std::vector<Endpoint> published;
   std::map<HostName, HostState> hosts;  // those that answered
   std::map<HostName, Error> failed;     // connected, but did not answer; the rest was not reached
+  uint64_t endpoints_revision = 0;
+  LockStatus lock = LockStatus::kFree;
+  std::set<HostName> drained{};
+  std::map<HostName, Loss> lost{};   // known only to a master
+  std::map<Placed, Millis> holds{};  // flapping instances, and how long they stay withdrawn
+  // Observing these two takes requests of their own, so only some callers do.
+  std::set<InstanceId> stale_renderings{};
+  std::set<HostName> unstaged{};  // failover candidates that lack the release, spec or secrets
 
   // The generation that a boot would start; null if there is none or the host did not answer.
   const protocol::InstanceStatus* current(const HostName& host, int index) const;

@@ -126,9 +126,9 @@ class Judge {
 
   void judgeError(const Error& error) {
     if (error.code == Code::kNotFound)
-      add(Trouble::kNoShim, Level::kBad, error.message);
+      add(Trouble::kNoShim, Level::kBad, error.message).cause = error.cause;
     else if (error.code == Code::kUnreachable || error.code == Code::kTimeout)
-      add(Trouble::kUnreachable, Level::kBad, error.message);
+      add(Trouble::kUnreachable, Level::kBad, error.message).cause = error.cause;
     else
       add(Trouble::kShimRefuses, Level::kBad, error.message);
     if (keepsRegistry())

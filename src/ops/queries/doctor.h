@@ -73,6 +73,7 @@ struct Finding {
   std::vector<std::string> names;
   uint64_t amount = 0;
   uint64_t limit = 0;
+  Cause cause = Cause::kUnspecified;  // of the error in `detail`
 };
 
 // A disk (or its inodes) with less than this free is nearly full; with less than that, full.

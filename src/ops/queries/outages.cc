@@ -52,14 +52,4 @@ std::vector<Outage> describeOutages(const Inventory& inventory, const Supervisio
   return outages;
 }
 
-std::map<HostName, Error> findKnownDown(registry::Registers& registers) {
-  std::map<HostName, Error> errors;
-  const Result<Supervision> supervision = readSupervision(registers);
-  if (!supervision || !supervision->has_leader) return errors;
-  for (const auto& [host, mark] : supervision->down)
-    errors[host] = {Code::kUnreachable,
-                    fmt::format("{}: skipped, because the master has found it to be down", host)};
-  return errors;
-}
-
 }  // namespace cctl::ops

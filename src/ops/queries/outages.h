@@ -20,7 +20,5 @@ std::vector<Outage> describeOutages(const Inventory& inventory, const Supervisio
                                     const std::map<ServiceName, Desired>& services,
                                     const std::set<HostName>& unreachable);
 
-// The errors with which a command skips the hosts that a live leader has marked as down.
-std::map<HostName, Error> findKnownDown(registry::Registers& registers);
 
 }  // namespace cctl::ops

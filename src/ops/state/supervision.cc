@@ -4,6 +4,7 @@
 #include <nlohmann/json.hpp>
 
 #include "base/stored_format.h"
+#include "ops/state/records.h"
 
 namespace cctl::ops {
 namespace {
@@ -57,15 +58,6 @@ JsonText encodeSwitch(const FailoverSwitch& state) {
                     {"released", released}})};
 }
 
-// Writes `value` unless the register is already set, or already null, as `value` is.
-Result<bool> toggleRegister(registry::Registers& registers, const std::string& key,
-                            const JsonText& value) {
-  CCTL_TRY(const protocol::RegisterValue now, registers.read(key));
-  if (now.value.isNull() == value.isNull()) return false;
-  CCTL_TRY(const auto reply, registers.write(key, now.revision, value));
-  return reply.swapped;
-}
-
 }  // namespace
 
 JsonText encodeLeader(const LeaderRecord& leader) {
@@ -79,16 +71,21 @@ Result<LeaderRecord> decodeLeader(const protocol::RegisterValue& value) {
   return decodeSupervised(value, kLeaderKey, leaderFrom);
 }
 
-Result<bool> markDown(registry::Registers& registers, const HostName& host, const DownMark& mark) {
-  return toggleRegister(registers, downKey(host),
-                        {dumpJson({{"format", kSupervisionFormat},
-                                   {"since", formatTime(mark.since)},
-                                   {"by", mark.by},
-                                   {"reason", mark.reason}})});
+Result<bool> markDown(registry::Registers& registers, const HostName& host, const DownMark& mark, const std::function<bool()>& still_leads) {
+  CCTL_TRY(const protocol::RegisterValue now, registers.read(downKey(host)));
+  if (!now.value.isNull() || !still_leads()) return false;
+  const JsonText value{dumpJson({{"format", kSupervisionFormat}, {"since", formatTime(mark.since)}, {"by", mark.by}, {"reason", mark.reason}})};
+  CCTL_TRY(const auto reply, registers.write(downKey(host), now.revision, value));
+  if (!reply.swapped || still_leads()) return reply.swapped;
+  CCTL_CHECK(registers.write(downKey(host), reply.current.revision, JsonText{}));
+  return false;
 }
 
 Result<bool> clearDown(registry::Registers& registers, const HostName& host) {
-  return toggleRegister(registers, downKey(host), JsonText{});
+  CCTL_TRY(const protocol::RegisterValue now, registers.read(downKey(host)));
+  if (now.value.isNull()) return false;
+  CCTL_TRY(const auto reply, registers.write(downKey(host), now.revision, JsonText{}));
+  return reply.swapped;
 }
 
 Result<std::set<HostName>> readDownHosts(registry::Registers& registers) {
@@ -116,8 +113,9 @@ Result<void> updateFailoverSwitch(registry::Registers& registers,
   return {};
 }
 
-std::string brakeReason(const std::set<HostName>& down, size_t host_count,
-                        const FailoverSwitch& state) {
+std::string brakeReason(std::set<HostName> down, size_t host_count, const FailoverSwitch& state, const std::set<HostName>& drained) {
+  for (const HostName& host : drained) down.erase(host);
+  host_count -= std::min(host_count, drained.size());
   const bool is_mass_loss =
       down.size() >= kBrakeHosts && down.size() * 100 > host_count * kBrakePercent;
   if (!is_mass_loss ||
@@ -132,7 +130,7 @@ std::string brakeReason(const std::set<HostName>& down, size_t host_count,
 std::string Supervision::brake(size_t host_count) const {
   std::set<HostName> hosts;
   for (const auto& [host, mark] : down) hosts.insert(host);
-  return brakeReason(hosts, host_count, failover);
+  return brakeReason(hosts, host_count, failover, drained);
 }
 
 Result<Supervision> readSupervision(registry::Registers& registers) {
@@ -148,7 +146,20 @@ Result<Supervision> readSupervision(registry::Registers& registers) {
     if (value.value.isNull()) continue;
     CCTL_TRY(all.down[host], decodeSupervised(value, downKey(host), downMarkFrom));
   }
+  if (all.down.size() >= kBrakeHosts) {
+    CCTL_TRY(all.drained, readDrained(registers));
+  }
   return all;
+}
+
+std::map<HostName, Error> findKnownDown(registry::Registers& registers) {
+  std::map<HostName, Error> errors;
+  const Result<Supervision> supervision = readSupervision(registers);
+  if (!supervision || !supervision->has_leader) return errors;
+  for (const auto& [host, mark] : supervision->down)
+    errors[host] = {Code::kUnreachable,
+                    fmt::format("{}: skipped, because the master has found it to be down", host)};
+  return errors;
 }
 
 }  // namespace cctl::ops

@@ -29,9 +29,10 @@ struct DownMark {
   std::string by{};
   std::string reason{};
 };
-// Keeps an existing mark. True if this call wrote it.
+// Keeps an existing mark. True if this call wrote it. A registry call can outlast the leader's
+// lease, so a mark is written, and kept, only while `still_leads` holds.
 [[nodiscard]] Result<bool> markDown(registry::Registers& registers, const HostName& host,
-                                    const DownMark& mark);
+                                    const DownMark& mark, const std::function<bool()>& still_leads);
 // True if this call removed it.
 [[nodiscard]] Result<bool> clearDown(registry::Registers& registers, const HostName& host);
 [[nodiscard]] Result<std::set<HostName>> readDownHosts(registry::Registers& registers);
@@ -47,17 +48,21 @@ struct FailoverSwitch {
                                                 const std::function<void(FailoverSwitch&)>& change);
 
 // Why so many hosts are down that nothing may move; empty if the brake is off.
-std::string brakeReason(const std::set<HostName>& down, size_t host_count,
-                        const FailoverSwitch& state);
+// Drained hosts may be switched off, so they do not count.
+std::string brakeReason(std::set<HostName> down, size_t host_count, const FailoverSwitch& state, const std::set<HostName>& drained = {});
 
 struct Supervision {
   LeaderRecord leader{};
   bool has_leader = false;  // its lease is live
   std::map<HostName, DownMark> down{};
   FailoverSwitch failover{};
+  std::set<HostName> drained{};  // read only if the brake might be on
 
   std::string brake(size_t host_count) const;
 };
 [[nodiscard]] Result<Supervision> readSupervision(registry::Registers& registers);
+
+// The errors with which a command skips the hosts that a live leader has marked as down.
+std::map<HostName, Error> findKnownDown(registry::Registers& registers);
 
 }  // namespace cctl::ops

@@ -437,7 +437,7 @@ components:
       required: [id, kind, severity, service, index, host, since, text]
       properties:
         id: {type: string, description: The same for as long as the problem lasts}
-        kind: {enum: [no-quorum, no-leader, brake, failover-paused, inventory, host, disk, service-down, instance]}
+        kind: {enum: [no-quorum, no-leader, brake, failover-paused, inventory, host, disk, service-down, instance, difference]}
         severity: {enum: [critical, warning]}
         service: {type: string, description: Empty if the problem is not about a service}
         index: {type: [integer, "null"]}

@@ -16,6 +16,7 @@
 #include "model/config/inventory.h"
 #include "ops/state/records.h"
 #include "protocol/messages.h"
+#include "ops/plan/differences.h"
 
 namespace cctl::serve {
 
@@ -79,6 +80,8 @@ struct ClusterSnapshot {
   MasterView master;
   std::map<HostName, std::shared_ptr<const HostView>> hosts;
   std::map<ServiceName, std::shared_ptr<const ServiceView>> services;  // the deployed ones
+  // Those that have lasted for some seconds.
+  std::map<ServiceName, std::shared_ptr<const std::vector<ops::StateDifference>>> differences;
 };
 
 struct ClusterEvent {
@@ -120,6 +123,7 @@ class ClusterModel {
   void updateHost(const HostName& name, const std::function<void(HostView&)>& change);
   // nullopt removes the service.
   void setService(const ServiceName& name, std::optional<ServiceView> view);
+  void setDifferences(const ServiceName& name, std::vector<ops::StateDifference> lasting);
   void updateMaster(const std::function<void(MasterView&)>& change);
   void addEvent(ClusterEvent event);
 

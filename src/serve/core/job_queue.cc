@@ -24,6 +24,14 @@ void JobQueue::wakeOne() {
     changed_.notify_one();
 }
 
+void JobQueue::run(const std::string& key, const std::function<void()>& job) const {
+  try {
+    job();
+  } catch (const std::exception& error) {
+    if (options_.log) options_.log("internal error in the job '" + key + "': " + error.what());
+  }
+}
+
 void JobQueue::work() {
   std::unique_lock lock(mutex_);
   while (!stopped_) {
@@ -42,7 +50,7 @@ void JobQueue::work() {
       if (!order_.empty()) wakeOne();
       lock.unlock();
       if (options_.budget != nullptr) options_.budget->spend(1);
-      job();
+      run(key, job);
       job = nullptr;
       lock.lock();
       running_.erase(key);

@@ -28,6 +28,8 @@ class Jobs {
 struct JobOptions {
   size_t most_threads = 1;
   WorkBudget* budget = nullptr;  // each job spends 1 of it before it starts
+  // A job that throws is abandoned, and the others go on.
+  std::function<void(const std::string& line)> log{};
 };
 
 class JobQueue final : public Jobs {
@@ -48,6 +50,7 @@ class JobQueue final : public Jobs {
     std::function<void()> run;
   };
   void work();
+  void run(const std::string& key, const std::function<void()>& job) const;
   void wakeOne();
 
   const JobOptions options_;

@@ -86,6 +86,14 @@ void addInstanceProblems(const ServiceName& name, const ServiceSummary& service,
   }
 }
 
+// One for each instance and host. A missing instance is already a problem of its own.
+void addDifferences(const ServiceName& name, const std::vector<ops::StateDifference>& differences, ClusterProblems& problems) {
+  std::set<Placed> seen;
+  for (const ops::StateDifference& one : differences)
+    if (one.kind != ops::Wrong::kMissing && seen.insert({one.id, one.host}).second)
+      problems.push_back({"difference", false, one.problem, one.host.str(), name.str(), one.id.index < 0 ? std::nullopt : std::optional(one.id.index)});
+}
+
 }  // namespace
 
 std::string ClusterProblem::id() const {
@@ -104,6 +112,7 @@ std::vector<ClusterProblem> currentProblems(const ClusterSummary& summary) {
            fmt::format("0 of {} ready", counted(static_cast<size_t>(service.desired), "instance")),
            "", name.str()});
   for (const auto& [name, service] : summary.services) addInstanceProblems(name, service, problems);
+  for (const auto& [name, lasting] : snapshot.differences) addDifferences(name, *lasting, problems);
   std::stable_partition(problems.begin(), problems.end(),
                         [](const ClusterProblem& problem) { return problem.critical; });
   return problems;

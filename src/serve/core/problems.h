@@ -11,7 +11,7 @@ namespace cctl::serve {
 
 struct ClusterProblem {
   // "no-quorum", "no-leader", "brake", "failover-paused", "inventory", "host", "disk",
-  // "service-down" or "instance".
+  // "service-down", "instance" or "difference".
   std::string kind;
   bool critical = false;
   std::string text;

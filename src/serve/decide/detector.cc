@@ -70,7 +70,9 @@ void Detector::onSession(const HostName& name) {
 
 void Detector::noteAnswer(Watched& host, HostState meaning, Millis now) {
   host.answer = host.contact == Contact::kNoShim ? HostState::kShimDown : meaning;
-  host.quiet_from = now + kAnswerLasts;
+  // A host that shuts down answers for a moment, and must be found down as fast as any other.
+  const bool is_lasting = host.state == HostState::kCutOff || host.state == HostState::kShimDown;
+  host.quiet_from = is_lasting && meaning != HostState::kSshdDown ? now + kAnswerLasts : now;
   host.found_silent.clear();
 }
 
@@ -120,6 +122,8 @@ HostVerdict Detector::judge(const HostName& name, const Watched& host, Millis no
   }
   // Only a heartbeat ends this: a host that boots without its shim runs no services.
   if (host.state == HostState::kDown) return {name, HostState::kDown, ""};
+  if (host.contact == Contact::kNotBooted && silence >= downAfter())
+    return {name, HostState::kDown, "it has booted without its shim, so it runs no service" + error};
   if (quiet >= downAfter() && !host.found_silent.empty())
     return {name, HostState::kDown,
             fmt::format("silent for {}, and {} got no answer from its sshd", humanDuration(silence),
@@ -202,6 +206,11 @@ DetectorActions Detector::tick(Millis now) {
 HostState Detector::state(const HostName& host) const {
   const auto found = hosts_.find(host);
   return found == hosts_.end() ? HostState::kConnecting : found->second.state;
+}
+
+bool Detector::runsNothing(const HostName& host) const {
+  const auto found = hosts_.find(host);
+  return found != hosts_.end() && found->second.contact == Contact::kNotBooted;
 }
 
 Millis Detector::silence(const HostName& host, Millis now) const {

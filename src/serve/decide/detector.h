@@ -12,7 +12,8 @@
 namespace cctl::serve {
 
 // How far this master's own attempt to connect got.
-enum class Contact { kNone, kRefused, kLoginFailed, kNoShim };
+// kNotBooted: no shim has run there since the host booted.
+enum class Contact { kNone, kRefused, kLoginFailed, kNoShim, kNotBooted };
 
 // Asks the witness's shim to fetch the SSH banner of the suspect.
 struct WitnessProbe {
@@ -53,6 +54,8 @@ class Detector {
   DetectorActions tick(Millis now);
 
   HostState state(const HostName& host) const;
+  // The host itself has confirmed it.
+  bool runsNothing(const HostName& host) const;
   // Since the last heartbeat or restart.
   Millis silence(const HostName& host, Millis now) const;
 

@@ -19,7 +19,13 @@ void Campaign::start(OnChange on_change) {
   turns_->post("turn", Millis(0), [this] { turn({}); });
 }
 
-void Campaign::noteAlive() { alive_at_ = runtime_.now(); }
+// The campaign's own thread may be waiting for the registry when the lease ends.
+void Campaign::noteAlive() {
+  const Millis now = runtime_.now();
+  alive_at_ = now;
+  const std::lock_guard lock(mutex_);
+  if (term_ && !election_.leads(now)) std::exchange(term_, nullptr)->cancel.cancel();
+}
 
 std::shared_ptr<Term> Campaign::term() const {
   const std::lock_guard lock(mutex_);

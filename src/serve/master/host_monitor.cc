@@ -14,6 +14,9 @@ Contact contactOf(const Error& error) {
       return Contact::kRefused;
     case Cause::kSshLoginFailed:
       return Contact::kLoginFailed;
+    case Cause::kShimNotBooted:
+      return Contact::kNotBooted;
+    case Cause::kShimSilent:
     case Cause::kShimAbsent:
     case Cause::kShimNotRunning:
     case Cause::kShimSocketBroken:
@@ -141,7 +144,8 @@ void HostMonitor::settleMarkSoon(const HostName& host) {
 
 // A failed write is repeated by the next poll.
 void HostMonitor::settleMark(const HostName& host) {
-  if (!context_.campaign.term()) return;
+  const std::shared_ptr<Term> term = context_.campaign.term();
+  if (!term) return;
   std::unique_lock lock(mutex_);
   const HostState state = detector_.state(host);
   const Millis silence = detector_.silence(host, context_.runtime.now());
@@ -151,7 +155,8 @@ void HostMonitor::settleMark(const HostName& host) {
   if (view && state == HostState::kDown && !is_marked) {
     const ops::DownMark mark{context_.runtime.clock->wall() - silence, context_.model.master().name,
                              view->detail};
-    if (!ops::markDown(context_.registers, host, mark)) return;
+    const auto still_leads = [&] { return context_.campaign.term() == term; };
+    if (!ops::markDown(context_.registers, host, mark, still_leads) || !still_leads()) return;
     const std::lock_guard marking(mutex_);
     marked_.insert(host);
   } else if (is_marked && (!view || state == HostState::kUp)) {
@@ -182,9 +187,9 @@ void HostMonitor::refresh() {
 }
 
 void HostMonitor::poll() {
-  (void)readMarks();  // the campaign reports a registry that does not answer
-  context_.pusher.flush();
   context_.quick_jobs.post("marks", kPollMarks, [this] { poll(); });
+  context_.pusher.flush();
+  (void)readMarks();  // the campaign reports a registry that does not answer
 }
 
 Result<void> HostMonitor::readMarks() {
@@ -213,13 +218,14 @@ Result<void> HostMonitor::readMarks() {
 }
 
 void HostMonitor::readDrained() {
-  if (const auto drained = ops::readDrained(context_.registers))
-    for (const auto snapshot = context_.model.snapshot();
-         const auto& [name, host] : snapshot->hosts)
-      if (const bool is_drained = drained->contains(name); host->drained != is_drained)
-        context_.model.updateHost(name,
-                                  [is_drained](HostView& view) { view.drained = is_drained; });
   context_.quick_jobs.post("drained hosts", kPollDrained, [this] { readDrained(); });
+  const auto drained = ops::readDrained(context_.registers);
+  if (!drained) return;
+  for (const auto snapshot = context_.model.snapshot(); const auto& [name, host] : snapshot->hosts)
+    if (const bool is_drained = drained->contains(name); host->drained != is_drained)
+      context_.model.updateHost(name, [is_drained](HostView& view) { view.drained = is_drained; });
+  const std::lock_guard lock(mutex_);
+  drained_ = *drained;
 }
 
 std::set<HostName> HostMonitor::hostsIn(std::initializer_list<HostState> states) const {
@@ -237,9 +243,11 @@ void HostMonitor::updateBrake() {
     if (detector_.state(host) != HostState::kUp) down.insert(host);
   std::set<HostName> feared = hostsIn({HostState::kSuspect, HostState::kConnecting});
   feared.insert(down.begin(), down.end());
-  const std::string brake = ops::brakeReason(down, hosts_.size(), switch_);
-  const bool may_move =
-      switch_.paused_by.empty() && ops::brakeReason(feared, hosts_.size(), switch_).empty();
+  const std::string brake = ops::brakeReason(down, hosts_.size(), switch_, drained_);
+  const bool is_braked = !ops::brakeReason(feared, hosts_.size(), switch_, drained_).empty();
+  // The other hosts of a large loss get the same time to return as the first one.
+  if (std::exchange(is_braked_, is_braked) && !is_braked) released_at_ = context_.runtime.now();
+  const bool may_move = switch_.paused_by.empty() && !is_braked;
   const bool is_freed = !std::exchange(may_move_, may_move) && may_move;
   const MasterView shown = context_.model.master();
   const bool was_braked = !shown.brake.empty();
@@ -269,7 +277,7 @@ Losses HostMonitor::losses() const {
   const Millis now = context_.runtime.now();
   for (const HostName& host : marked_)
     if (detector_.state(host) == HostState::kDown)
-      losses.silence[host] = detector_.silence(host, now);
+      losses.hosts[host] = {std::min(detector_.silence(host, now), now - released_at_), detector_.runsNothing(host)};
   return losses;
 }
 

@@ -4,12 +4,13 @@
 #include "ops/state/supervision.h"
 #include "serve/decide/detector.h"
 #include "serve/master/master_context.h"
+#include "ops/plan/snapshot.h"
 
 namespace cctl::serve {
 
 // The facts on which failovers are decided.
 struct Losses {
-  std::map<HostName, Millis> silence;  // of the hosts that are down, also in the registry
+  std::map<HostName, ops::Loss> hosts;  // that are down, also in the registry
   bool may_move = false;               // neither paused nor braked, and no mass loss is emerging
 };
 
@@ -59,7 +60,10 @@ class HostMonitor {
   std::set<HostName> newly_settled_;  // whose services are yet to be visited
   std::set<HostName> reported_;       // announced as down or unreachable
   ops::FailoverSwitch switch_;
+  std::set<HostName> drained_;
   bool may_move_ = false;
+  bool is_braked_ = false;    // also by losses that are still emerging
+  Millis released_at_ = Millis::min() / 2;  // the failover delays start again then
 };
 
 }  // namespace cctl::serve

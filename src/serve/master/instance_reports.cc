@@ -4,6 +4,7 @@
 #include <nlohmann/json.hpp>
 
 #include "ops/core/probe.h"
+#include "ops/plan/differences.h"
 
 namespace cctl::serve {
 namespace {
@@ -87,7 +88,7 @@ void InstanceReports::noteFlaps(const HostName& host, const protocol::WatchItem&
   const std::lock_guard lock(mutex_);
   for (const protocol::InstanceStatus& status : item.instances) {
     const Placed where{{ServiceName(status.service), status.index}, host};
-    if (status.current && isFailing(status)) flaps_[where].onFailing(now);
+    if (status.current && ops::isFailing(status)) flaps_[where].onFailing(now);
     const auto flap = flaps_.find(where);
     if (flap == flaps_.end() || status.state != protocol::InstanceState::kReady) continue;
     if (status.restarts == 0)  // a command has started it, and publishes it without a hold
@@ -124,15 +125,6 @@ std::shared_ptr<const HostView> InstanceReports::liveReport(const HostName& host
   return view && view->state == HostState::kUp && context_.sessions.find(host) ? view : nullptr;
 }
 
-EndpointFacts InstanceReports::factsOf(const Endpoint& endpoint) const {
-  const std::shared_ptr<const HostView> host = liveReport(endpoint.host);
-  if (!host) return {};
-  const std::lock_guard lock(mutex_);
-  const auto flap = flaps_.find({endpoint.instance, endpoint.host});
-  return {sightOf(endpoint, host->instances),
-          flap == flaps_.end() ? Millis(0) : flap->second.holdLeft(context_.runtime.now())};
-}
-
 std::set<HostName> InstanceReports::hostsWith(const ServiceName& service) const {
   const std::lock_guard lock(mutex_);
   const auto found = hosts_by_service_.find(service);
@@ -141,12 +133,17 @@ std::set<HostName> InstanceReports::hostsWith(const ServiceName& service) const 
 
 ops::Snapshot InstanceReports::snapshotOf(const ServiceName& name,
                                           const ServiceView& service) const {
-  ops::Snapshot snapshot{name, service.desired, service.endpoints.endpoints, {}, {}};
+  ops::Snapshot snapshot{name, service.desired, service.endpoints.endpoints, {}, {}, service.endpoints.revision};
   std::set<HostName> hosts = hostsWith(name);
+  for (const std::string& host : service.desired.left_on) hosts.emplace(host);
+  for (const Endpoint& endpoint : snapshot.published) hosts.insert(endpoint.host);
   for (const auto& [index, host] : service.desired.placement) hosts.emplace(host);
   for (const HostName& host : hosts)
     if (const std::shared_ptr<const HostView> view = liveReport(host))
       snapshot.hosts[host] = {view->address, ops::ofService(view->instances, name)};
+  const std::lock_guard lock(mutex_);
+  for (auto flap = flaps_.lower_bound({{name, 0}, HostName()}); flap != flaps_.end() && flap->first.instance.service == name; ++flap)
+    snapshot.holds[flap->first] = flap->second.holdLeft(context_.runtime.now());
   return snapshot;
 }
 

@@ -2,7 +2,7 @@
 #pragma once
 
 #include "ops/plan/snapshot.h"
-#include "serve/decide/endpoint_health.h"
+#include "serve/decide/flap_damper.h"
 #include "serve/master/master_context.h"
 
 namespace cctl::serve {
@@ -14,8 +14,6 @@ class InstanceReports {
 
   void take(const HostName& host, protocol::WatchItem item);
 
-  // kUnknown for a host that does not report now.
-  EndpointFacts factsOf(const Endpoint& endpoint) const;
   // With those hosts that report now, and that have or should have instances of the service.
   ops::Snapshot snapshotOf(const ServiceName& name, const ServiceView& service) const;
   // Version → spec digest, also from the last reports of hosts that are down.

@@ -127,8 +127,7 @@ class RunningMaster final : public Master, private SessionListener {
   void takeOver() {
     for (const auto snapshot = model_.snapshot(); const auto& [name, service] : snapshot->services)
       services_.revisit(name, Millis(0));
-    repairs_.watchLocks();
-    repairs_.reconfigureStale();
+    repairs_.sweep();
   }
 
   void onOpen(const Session& session) override {
@@ -138,7 +137,6 @@ class RunningMaster final : public Master, private SessionListener {
     });
     hosts_.onSession(*session);
     pusher_.flush();
-    repairs_.reconfigureStale();
   }
 
   void onDialFailed(const HostName& host, const Error& error) override {
@@ -161,10 +159,11 @@ class RunningMaster final : public Master, private SessionListener {
   Campaign campaign_;
   EndpointPusher pusher_{sessions_, [this] { return campaign_.term() != nullptr; }};
   WorkBudget budget_{kJobsPerTick, kLongestBudgetWait};
-  const std::unique_ptr<Jobs> quick_jobs_ = options_.runtime.make_jobs({kQuickThreads, &budget_});
-  const std::unique_ptr<Jobs> slow_jobs_ = options_.runtime.make_jobs({kSlowThreads, &budget_});
+  const std::unique_ptr<Jobs> quick_jobs_ = options_.runtime.make_jobs({kQuickThreads, &budget_, options_.log});
+  const std::unique_ptr<Jobs> slow_jobs_ = options_.runtime.make_jobs({kSlowThreads, &budget_, options_.log});
   const MasterContext context_{
       options_.runtime,
+      options_.ignored,
       model_,
       sessions_,
       registers_,
@@ -179,7 +178,7 @@ class RunningMaster final : public Master, private SessionListener {
   HostMonitor hosts_{context_};
   InstanceReports reports_{context_};
   Repairs repairs_{context_, hosts_, reports_};
-  ServiceMonitor services_{context_, hosts_, reports_, repairs_};
+  ServiceMonitor services_{context_, repairs_};
   RegistryWatch watch_{
       [this](const ServiceName& service) { services_.revisit(service, Millis(0)); },
       [this] { refresh(); }};

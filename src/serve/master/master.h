@@ -16,6 +16,7 @@ struct MasterOptions {
   std::function<void(const std::string& line)> log;  // thread-safe
   OpenRegisters open_registers = openClusterRegisters;
   MasterRuntime runtime{};
+  std::set<ops::Wrong> ignored{};  // never repaired; the simulator shows that each repair is needed
 };
 
 class Master : public ClusterAccess {

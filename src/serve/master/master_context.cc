@@ -1,7 +1,6 @@
 #include "serve/master/master_context.h"
 
 namespace cctl::serve {
-namespace {
 
 ops::Identity masterIdentity(const Term* term) {
   static const ops::Identity process = ops::currentIdentity();
@@ -11,8 +10,6 @@ ops::Identity masterIdentity(const Term* term) {
   identity.term = term == nullptr ? 0 : term->number;
   return identity;
 }
-
-}  // namespace
 
 void MasterContext::announce(std::string kind, const HostName& host,
                              const std::optional<InstanceId>& instance,

@@ -13,6 +13,7 @@ namespace cctl::serve {
 
 struct MasterContext {
   const MasterRuntime& runtime;
+  const std::set<ops::Wrong>& ignored;
   ClusterModel& model;
   SessionPool& sessions;
   registry::Registers& registers;
@@ -30,6 +31,9 @@ struct MasterContext {
   void announce(std::string kind, const HostName& host, const std::optional<InstanceId>& instance,
                 const std::string& text) const;
 };
+
+// In locks and in the history. `term` is null unless it leads.
+ops::Identity masterIdentity(const Term* term);
 
 // An operation that the master runs by itself. Its warnings go to the log.
 class MasterOperation final : private ops::EventSink {

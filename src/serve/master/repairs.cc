@@ -2,34 +2,124 @@
 
 #include <algorithm>
 
-#include "ops/engine/recover.h"
+#include "base/digest.h"
+#include "ops/engine/dependants.h"
 
 namespace cctl::serve {
 namespace {
 
+using ops::StateDifference;
+using ops::Wrong;
+using Differences = std::vector<StateDifference>;
+
 constexpr Millis kFirstBackoff{2'000};
-constexpr Millis kLongestBackoff{60'000};
+constexpr Millis kLongestBackoff{30'000};
 constexpr Millis kRetryLocked{500};
 constexpr Millis kRetrySpec{5'000};
-constexpr Millis kLocksEvery{2'000};
+constexpr Millis kSweepEvery{2'000};
 // The model may be a moment behind a command that has just ended.
-constexpr Millis kDriftLasts{1'000};
+constexpr Millis kRepairAfter{1'000};
+constexpr Millis kProblemAfter{5'000};
+// A dependent service is not reconfigured for an instance that is back within this time.
+constexpr Millis kDependantsAfter{2'000};
 constexpr int kFailoverCost = 25;  // in ordinary jobs
+constexpr size_t kStagingChecksPerSweep = 64;
 
-std::optional<Millis> earlierOf(std::optional<Millis> a, std::optional<Millis> b) {
-  return a && b ? std::min(a, b) : a ? a : b;
+Repairs::Again earlierOf(Repairs::Again a, Repairs::Again b) { return a && b ? std::min(a, b) : a ? a : b; }
+
+Repairs::Again nextDue(const Differences& found, const std::set<Wrong>& kinds) {
+  Repairs::Again again;
+  for (const StateDifference& one : found)
+    if (kinds.contains(one.kind) && one.due_in > Millis(0)) again = earlierOf(again, one.due_in);
+  return again;
+}
+
+std::string healthText(const StateDifference& change) {
+  const char* why = change.because == ops::Sight::kReady      ? "it is ready on"
+                    : change.because == ops::Sight::kHostDown ? "its host is down:"
+                    : change.because == ops::Sight::kFailing  ? "it crashed or failed its check on"
+                                                         : "it does not run on";
+  return fmt::format("{}: published as {}, because {} {}", change.id, endpointStateName(change.endpoint->state), why, change.host);
+}
+
+bool isAnyAbsent(const ops::Snapshot& snapshot) {
+  return std::any_of(snapshot.published.begin(), snapshot.published.end(), [&](const Endpoint& one) {
+    const auto host = snapshot.hosts.find(one.host);
+    return one.state == EndpointState::kReady && host != snapshot.hosts.end() && ops::sightOf(one, host->second.instances) == ops::Sight::kAbsent;
+  });
+}
+
+std::vector<HostName> hostsOf(const ops::Snapshot& snapshot) {
+  std::vector<HostName> hosts;
+  hosts.reserve(snapshot.hosts.size());
+  for (const auto& [host, state] : snapshot.hosts) hosts.push_back(host);
+  return hosts;
 }
 
 }  // namespace
+
+Millis Repairs::Backoff::waitFor(const Differences& due, Millis now) {
+  std::set<std::string> current;
+  for (const StateDifference& one : due) current.insert(one.key());
+  if (current.empty() || !std::includes(keys.begin(), keys.end(), current.begin(), current.end())) *this = {};
+  keys = std::move(current);
+  return std::max(Millis(0), not_before - now);
+}
 
 void Repairs::Backoff::fail(Millis now) {
   interval = std::clamp(interval * 2, kFirstBackoff, kLongestBackoff);
   not_before = now + interval;
 }
 
-Repairs::Progress& Repairs::progressOf(const ServiceName& service) {
-  const std::lock_guard lock(mutex_);
-  return progress_[service];
+ops::RepairScope Repairs::scopeOf(std::set<Wrong> kinds) const {
+  for (const Wrong kind : context_.ignored) kinds.erase(kind);
+  return {std::move(kinds), true};
+}
+
+ops::Snapshot Repairs::snapshotOf(const ServiceName& name, const ServiceView& service) const {
+  ops::Snapshot snapshot = reports_.snapshotOf(name, service);
+  snapshot.lost = hosts_.losses().hosts;
+  return snapshot;
+}
+
+Result<void> Repairs::readLockInto(ops::Snapshot& snapshot) const {
+  CCTL_TRY(const auto lock, ops::readLock(context_.registers, snapshot.service.str()));
+  const bool is_stale = lock && ops::isLeftBehind(*lock, masterIdentity(context_.campaign.term().get()));
+  snapshot.lock = is_stale ? ops::LockStatus::kStale : lock ? ops::LockStatus::kLive : ops::LockStatus::kFree;
+  return {};
+}
+
+Result<Repairs::Again> Repairs::publishHealth(const ServiceName& name, const ServiceView& service) {
+  const std::shared_ptr<Term> term = context_.campaign.term();
+  if (!term) return Again();
+  ops::Snapshot snapshot = snapshotOf(name, service);
+  // Only for an absent instance does the lock matter, so a crash is published without that read.
+  snapshot.lock = ops::LockStatus::kLive;
+  const bool needs_lock = isAnyAbsent(snapshot);
+  if (needs_lock) CCTL_CHECK(readLockInto(snapshot));
+  const ops::RepairPolicy policy{scopeOf({Wrong::kHealth})};
+  const Differences found = ops::findDifferences(snapshot, nullptr);
+  if (ops::dueRepairs(found, policy.scope).empty())
+    return earlierOf(nextDue(found, policy.scope.kinds), needs_lock ? Again(kRetryLocked) : Again());
+
+  MasterOperation operation(context_, term, "clusterctl serve");
+  operation->deployed = std::make_shared<const ServiceMap>();  // health needs no manifest
+  CCTL_TRY(const ops::Reconciled done, ops::reconcile(*operation, snapshot, policy));
+  if (done.repaired.empty()) return Millis(0);  // another writer was faster
+  CCTL_TRY(const ServiceEndpoints written, ops::readEndpoints(context_.registers, name));
+  context_.pusher.offer(name, written);
+  std::vector<std::string> lost;
+  for (const StateDifference& change : done.repaired) {
+    context_.log(healthText(change));
+    if (change.because == ops::Sight::kHostDown) lost.push_back(fmt::format("{} withdrawn: {} is down", change.id, change.host));
+  }
+  reconfigureDependants(name, lost.empty() ? kDependantsAfter : Millis(0));
+  if (!lost.empty())
+    context_.quick_jobs.post(fmt::format("history {} {}", name, written.revision), Millis(0), [this, term, name, lost] {
+      MasterOperation recording(context_, term, "clusterctl serve");
+      ops::addToHistory(*recording, name, ops::newRecord(*recording, "host-down", randomHex(8)), {ops::Ending::kDone, fmt::format("{}", fmt::join(lost, "; "))});
+    });
+  return Millis(0);
 }
 
 void Repairs::consider(const ServiceName& service, Millis delay) {
@@ -40,79 +130,108 @@ void Repairs::maintain(const ServiceName& name) {
   const std::shared_ptr<const ServiceView> known = context_.model.service(name);
   const ServiceView undeployed;  // its first deploy may have left a lock
   const ServiceView& service = known ? *known : undeployed;
-  std::shared_ptr<const Manifest> manifest;
-  Again again;
-  // Every master loads the manifest: the hosts that have it may be gone when it comes to lead.
-  if (!service.desired.spec_digest.empty()) {
-    manifest = manifests_.load(name, service.desired).value_or(nullptr);
-    if (!manifest) again = kRetrySpec;
+  std::unique_lock lock(mutex_);
+  Attempts& attempts = attempts_[name];
+  const Due due = due_[name];
+  due_[name].has_stale_lock = due_[name].checks_deeply = false;
+  lock.unlock();
+  if (std::exchange(attempts.spec_digest, service.desired.spec_digest) != service.desired.spec_digest) {
+    attempts.tried.clear();
+    attempts.staged.clear();
   }
-  if (const std::shared_ptr<Term> term = context_.campaign.term()) {
-    again = earlierOf(again, recoverIfNeeded(term, name, service));
-    if (manifest && manifest->failover)
-      again = earlierOf(again, failOverIfDue(term, *manifest, service));
+
+  // Every master loads the manifest: the hosts that have it may be gone when it comes to lead.
+  const bool has_spec = !service.desired.spec_digest.empty();
+  const std::shared_ptr<const Manifest> manifest = has_spec ? manifests_.load(name, service.desired).value_or(nullptr) : nullptr;
+  Again again = has_spec && !manifest ? Again(kRetrySpec) : Again();
+
+  ops::Snapshot snapshot = snapshotOf(name, service);
+  Differences found = ops::findDifferences(snapshot, manifest.get());
+  const auto is_health = [](const StateDifference& one) { return one.kind == Wrong::kHealth || one.kind == Wrong::kAddress; };
+  if (due.has_stale_lock || due.checks_deeply || !std::all_of(found.begin(), found.end(), is_health)) {
+    if (!readLockInto(snapshot)) snapshot.lock = ops::LockStatus::kLive;
+    if (snapshot.lock != ops::LockStatus::kFree) found = ops::findDifferences(snapshot, manifest.get());
+    if (snapshot.lock == ops::LockStatus::kLive) again = earlierOf(again, kRepairAfter);
+  }
+  const std::shared_ptr<Term> term = context_.campaign.term();
+  if (!term) attempts.stale_renderings.clear();
+  again = earlierOf(again, showLasting(name, found, attempts));
+  if (term) {
+    again = earlierOf(again, failOver(term, snapshot, found, attempts));
+    again = earlierOf(again, repair(term, snapshot, found, attempts));
+    if (due.checks_deeply && snapshot.lock == ops::LockStatus::kFree) checkDeeply(term, name, due.inputs, attempts);
   }
   if (again) consider(name, *again);
 }
 
-Repairs::Again Repairs::failOverIfDue(const std::shared_ptr<Term>& term, const Manifest& manifest,
-                                      const ServiceView& service) {
-  const Losses losses = hosts_.losses();
-  std::set<HostName> down;
-  for (const auto& [host, silence] : losses.silence) down.insert(host);
-  const Placement lost = ops::findLostInstances(manifest.service, service.desired, down);
-  Progress& progress = progressOf(manifest.service);
-  if (lost.empty()) {
-    progress.failover = {};
-    progress.failed_on.clear();
-    progress.last_problem.clear();
-  }
-  if (lost.empty() || !losses.may_move) return std::nullopt;
-  if (const Millis wait = progress.failover.not_before - context_.runtime.now(); wait > Millis(0))
-    return wait;
-  std::set<HostName> due;
+Repairs::Again Repairs::showLasting(const ServiceName& name, const Differences& found, Attempts& attempts) {
+  const Millis now = context_.runtime.now();
+  const std::map<std::string, Millis> before = std::exchange(attempts.since, {});
+  Differences lasting = attempts.stale_renderings;
   Again again;
-  for (const Placed& one : lost) {
-    const Millis left = manifest.failover->after - losses.silence.at(one.host);
-    if (left > Millis(0))
-      again = earlierOf(again, left);
+  for (const StateDifference& one : found) {
+    const auto seen = before.find(one.key());
+    const Millis since = attempts.since[one.key()] = seen == before.end() ? now : seen->second;
+    if (one.problem.empty()) continue;
+    if (now - since >= kProblemAfter)
+      lasting.push_back(one);
     else
-      due.insert(one.host);
+      again = earlierOf(again, since + kProblemAfter - now);
   }
-  if (due.empty()) return again;
-  const Result<ops::FailoverOutcome> outcome = failOver(term, manifest.service, std::move(due));
-  if (!outcome && outcome.error().code == Code::kLocked) return kRetryLocked;
-  if (!term->cancel.cancelled()) report(manifest.service, lost.front().instance, outcome);
-  // The visit reads the new placement, and then comes here again.
-  context_.revisit(manifest.service, Millis(0));
-  if (!outcome || outcome->moved.empty() || !outcome->failures.empty() || !outcome->stuck.empty())
-    progress.failover.fail(context_.runtime.now());
-  return std::nullopt;
+  context_.model.setDifferences(name, std::move(lasting));
+  return again;
 }
 
-Result<ops::FailoverOutcome> Repairs::failOver(const std::shared_ptr<Term>& term,
-                                               const ServiceName& service,
-                                               std::set<HostName> lost) {
+Repairs::Again Repairs::failOver(const std::shared_ptr<Term>& term, const ops::Snapshot& snapshot, const Differences& found, Attempts& attempts) {
+  ops::RepairPolicy policy{scopeOf({Wrong::kLost, Wrong::kGivenUp}), "failover"};
+  Differences due = ops::dueRepairs(found, policy.scope);
+  std::erase_if(due, [&](const auto& one) { return one.kind == Wrong::kGivenUp && attempts.tried.contains(one.id); });
+  const Millis wait = attempts.failover.waitFor(due, context_.runtime.now());
+  const Again later = nextDue(found, {Wrong::kLost});
+  if (due.empty()) {
+    attempts.failed_on.clear();
+    attempts.last_problem.clear();
+  }
+  if (due.empty() || !hosts_.losses().may_move) return later;
+  if (snapshot.lock == ops::LockStatus::kLive) return kRetryLocked;
+  if (wait > Millis(0)) return earlierOf(later, wait);
+
   context_.budget.spend(kFailoverCost);
   MasterOperation operation(context_, term, "clusterctl serve (failover)");
   operation->deployed = manifests_.all();
-  ops::FailoverRequest request{service, std::move(lost), progressOf(service).failed_on};
-  request.seen_specs = reports_.specsOf(service);
+  std::vector<Move> planned;
+  // A loss needs no host's report, which keeps the failover of a large service cheap.
+  const bool is_plain = snapshot.lock == ops::LockStatus::kFree && snapshot.desired.rolling_to.empty();
+  const bool only_losses = std::all_of(due.begin(), due.end(), [](const auto& one) { return one.kind == Wrong::kLost; });
+  if (!is_plain) policy.scope.kinds.merge(scopeOf({Wrong::kUnrecordedMove, Wrong::kUnpublished, Wrong::kOrphan, Wrong::kNotStarted, Wrong::kInterrupted}).kinds);
+  policy.hosts = is_plain && only_losses ? std::vector<HostName>() : hostsOf(snapshot);
+  policy.complete = [this](ops::Snapshot& again) { again.lost = hosts_.losses().hosts; };
+  policy.failover = failoverSetting(snapshot.service, attempts, planned);
+  const Result<ops::Reconciled> done = ops::lockAndReconcile(*operation, snapshot.service, policy);
+  reserve(planned, -1);
+  if (!done && done.error().code == Code::kLocked) return kRetryLocked;
+  if (!term->cancel.cancelled()) report(due.front().id, done, attempts);
+  attempts.failover.fail(context_.runtime.now());  // in case the differences last
+  context_.revisit(snapshot.service, Millis(0));
+  return later;
+}
+
+ops::FailoverSetting Repairs::failoverSetting(const ServiceName& service, const Attempts& attempts, std::vector<Move>& planned) {
+  ops::FailoverSetting setting{attempts.failed_on, {}, reports_.specsOf(service), attempts.tried};
   {
     const std::lock_guard lock(mutex_);
-    request.load = reserved_;
+    setting.load = reserved_;
   }
-  for (const auto snapshot = context_.model.snapshot();
-       const auto& [name, host] : snapshot->hosts) {
-    if (host->state != HostState::kUp) request.closed.insert(name);
-    request.load[name] += static_cast<int>(host->instances.size());
+  for (const auto cluster = context_.model.snapshot(); const auto& [name, host] : cluster->hosts) {
+    if (host->state != HostState::kUp) setting.closed.insert(name);
+    setting.load[name] += static_cast<int>(host->instances.size());
   }
-  std::vector<Move> planned;
-  request.on_planned = [&](const std::vector<Move>& moves) { reserve(planned = moves, 1); };
-  request.on_published = [&] { context_.revisit(service, Millis(0)); };
-  Result<ops::FailoverOutcome> outcome = ops::failOver(*operation, request);
-  reserve(planned, -1);
-  return outcome;
+  setting.on_planned = [this, &planned](const std::vector<Move>& moves) {
+    planned.insert(planned.end(), moves.begin(), moves.end());
+    reserve(moves, 1);
+  };
+  setting.on_published = [this, service] { context_.revisit(service, Millis(0)); };
+  return setting;
 }
 
 void Repairs::reserve(const std::vector<Move>& moves, int each) {
@@ -120,70 +239,125 @@ void Repairs::reserve(const std::vector<Move>& moves, int each) {
   for (const Move& move : moves) reserved_[move.to] += each;
 }
 
-void Repairs::report(const ServiceName& service, const InstanceId& first,
-                     const Result<ops::FailoverOutcome>& outcome) {
-  Progress& progress = progressOf(service);
+void Repairs::report(const InstanceId& first, const Result<ops::Reconciled>& done, Attempts& attempts) {
   const auto complain = [&](const HostName& host, const InstanceId& id, const std::string& text) {
-    if (std::exchange(progress.last_problem, text) != text)
-      context_.announce("failover-failed", host, id,
-                        "failover failed, and will be retried: " + text);
+    if (std::exchange(attempts.last_problem, text) != text)
+      context_.announce("failover-failed", host, id, "failover failed, and will be retried: " + text);
   };
-  if (!outcome) return complain({}, first, outcome.error().message);
-  for (const Move& move : outcome->moved)
+  if (!done) return complain({}, first, done.error().message);
+  const ops::FailoverOutcome& outcome = done->failover;
+  attempts.tried.insert(outcome.given_up.begin(), outcome.given_up.end());
+  for (const Move& move : outcome.moved)
     context_.announce("failover", move.to, move.id,
-                      fmt::format("failed over to {}, because {} is down", move.to, move.from));
-  for (const ops::InstanceFailure& failure : outcome->failures) {
+                      fmt::format("failed over to {}, because {}", move.to,
+                                  outcome.given_up.contains(move.id) ? fmt::format("it kept failing on {}", move.from) : fmt::format("{} is down", move.from)));
+  for (const ops::InstanceFailure& failure : outcome.failures) {
     complain(failure.host, failure.id, fmt::format("on {}: {}", failure.host, failure.problem));
-    progress.failed_on.insert(failure.host);
+    // An untried host is worth a try at once.
+    if (attempts.failed_on.insert(failure.host).second) attempts.failover.interval = Millis(0);
   }
-  if (outcome->stuck.empty()) return;
-  const Placed& stuck = outcome->stuck.front();
-  if (progress.failed_on.empty())
-    complain(stuck.host, stuck.instance, "no other host of its `place` can take it");
-  progress.failed_on.clear();
+  if (outcome.stuck.empty()) return;
+  if (attempts.failed_on.empty())
+    complain(outcome.stuck.front().host, outcome.stuck.front().instance, "no other host of its `place` can take it");
+  attempts.failed_on.clear();
 }
 
-Repairs::Again Repairs::recoverIfNeeded(const std::shared_ptr<Term>& term, const ServiceName& name,
-                                        const ServiceView& service) {
-  Progress& progress = progressOf(name);
-  const ops::Snapshot snapshot = reports_.snapshotOf(name, service);
-  const bool has_stale_lock = progress.has_stale_lock.exchange(false);
-  const bool is_interrupted = has_stale_lock || (!service.desired.rolling_to.empty() &&
-                                                 ops::isRecoverable(snapshot).value_or(false));
-  if (!is_interrupted && ops::describeDrift(snapshot, ops::findDrift(snapshot)).empty()) {
-    progress.drifts_since.reset();
-    progress.recovery = {};
-    return std::nullopt;
-  }
+Repairs::Again Repairs::repair(const std::shared_ptr<Term>& term, const ops::Snapshot& snapshot, const Differences& found, Attempts& attempts) {
+  // An address comes from the inventory, whose edits a master never applies.
+  ops::RepairPolicy policy{scopeOf(ops::everyKindExcept({Wrong::kLost, Wrong::kGivenUp, Wrong::kHealth, Wrong::kAddress}))};
+  const Differences due = ops::dueRepairs(found, policy.scope);
   const Millis now = context_.runtime.now();
-  if (!has_stale_lock) {
-    const auto lock = ops::readLock(context_.registers, name.str());
-    if (!lock || *lock || !progress.drifts_since) progress.drifts_since = now;
-    const Millis due = std::max(*progress.drifts_since + kDriftLasts, progress.recovery.not_before);
-    if (due > now) return due - now;
+  Millis wait = attempts.repair.waitFor(due, now);
+  if (due.empty()) return std::nullopt;
+  Millis oldest = now;
+  for (const StateDifference& one : due) oldest = std::min(oldest, attempts.since.at(one.key()));
+  if (snapshot.lock != ops::LockStatus::kStale) wait = std::max(wait, oldest + kRepairAfter - now);
+  if (wait > Millis(0)) return wait;
+
+  MasterOperation operation(context_, term, "clusterctl serve (recovery)");
+  operation->deployed = manifests_.all();
+  policy.hosts = hostsOf(snapshot);
+  const Result<ops::Reconciled> done = ops::reconcile(*operation, snapshot, policy);
+  if (!done) context_.log(fmt::format("{}: recovery failed: {}", snapshot.service, done.error().message));
+  if (done && !done->repaired.empty()) {
+    for (const std::string& line : ops::repairLines(done->repaired)) context_.log(line);
+    reconfigureDependants(snapshot.service, Millis(0));
   }
-  const Result<void> done = recover(term, snapshot, is_interrupted);
-  if (!done && done.error().code != Code::kLocked)
-    context_.log(fmt::format("{}: recovery failed: {}", name, done.error().message));
-  progress.recovery.fail(context_.runtime.now());  // reset as soon as nothing is left to repair
-  context_.revisit(name, Millis(0));
+  attempts.repair.fail(context_.runtime.now());  // in case the differences last
+  context_.revisit(snapshot.service, Millis(0));
   return std::nullopt;
 }
 
-Result<void> Repairs::recover(const std::shared_ptr<Term>& term, const ops::Snapshot& snapshot,
-                              bool is_interrupted) {
-  MasterOperation operation(context_, term, "clusterctl serve (recovery)");
+void Repairs::checkDeeply(const std::shared_ptr<Term>& term, const ServiceName& name, size_t inputs, Attempts& attempts) {
+  MasterOperation operation(context_, term, "clusterctl serve");
   operation->deployed = manifests_.all();
-  if (is_interrupted) return ops::recover(*operation, "sync", snapshot.service);
-  std::vector<HostName> hosts;
-  for (const auto& [host, state] : snapshot.hosts) hosts.push_back(host);
-  ops::HostErrors unreachable;
-  CCTL_TRY(const std::vector<std::string> lines,
-           ops::repairDrift(*operation, snapshot.service,
-                            ops::connectedOf(operation->fleet, hosts, unreachable)));
-  for (const std::string& line : lines) context_.log(line);
-  if (!lines.empty()) reconfigureDependants(snapshot.service, Millis(0));
-  return {};
+  std::vector<HostName> candidates;
+  bool has_more = false;
+  for (const auto cluster = context_.model.snapshot(); const auto& [host, view] : cluster->hosts) {
+    if (view->state != HostState::kUp || attempts.staged.contains(host)) continue;
+    has_more = candidates.size() == kStagingChecksPerSweep;
+    if (!has_more) candidates.push_back(host);
+  }
+  const Result<ops::Reconciled> done = ops::reconcileDeeply(*operation, name, candidates, {scopeOf({Wrong::kUnstaged, Wrong::kStaleRendering})});
+  const bool is_clean = done && !done->was_locked && done->failures.empty() && done->remaining.empty();
+  if (done) {
+    for (const std::string& line : ops::repairLines(done->repaired)) context_.log(line);
+    for (const StateDifference& one : done->repaired)
+      if (one.kind == Wrong::kStaleRendering) context_.log(fmt::format("{}: reconfigured, because it had old endpoints", one.id));
+    if (!done->was_locked) attempts.staged.insert(candidates.begin(), candidates.end());
+    for (const ops::InstanceFailure& failure : done->failures) attempts.staged.erase(failure.host);
+    attempts.stale_renderings = done->remaining;
+    consider(name);
+  }
+  const std::lock_guard lock(mutex_);
+  if (is_clean && !has_more) due_[name].checked = inputs;
+  if (!is_clean) due_[name].not_before = context_.runtime.now() + kLongestBackoff / 2;
+}
+
+// A check is due once its inputs have been at rest for two sweeps. A command that changes a
+// dependency reconfigures the service by itself, and may be vetoed by it.
+void Repairs::findDueChecks() {
+  const std::shared_ptr<const ServiceMap> manifests = manifests_.all();
+  const auto cluster = context_.model.snapshot();
+  const auto locks = ops::readAllLocks(context_.registers);
+  if (!locks) return;
+  const ops::Identity us = masterIdentity(context_.campaign.term().get());
+  std::set<ServiceName> locked;
+  const std::lock_guard guard(mutex_);
+  for (const ops::LockState& lock : *locks) {
+    if (!parseServiceName(lock.service)) continue;
+    const ServiceName service(lock.service);
+    locked.insert(service);
+    if (!ops::isLeftBehind(lock, us)) continue;
+    due_[service].has_stale_lock = true;
+    consider(service);
+  }
+  if (!manifests) return;
+  size_t hosts = us.term;
+  for (const auto& [name, host] : cluster->hosts) hosts = hosts * 31 + static_cast<size_t>(host->since.time_since_epoch().count());
+  for (const auto& [name, manifest] : *manifests) {
+    const auto service = cluster->services.find(name);
+    if (service == cluster->services.end() || (manifest.depends_on.empty() && !manifest.failover)) continue;
+    size_t inputs = hosts * 31 + service->second->desired.revision;
+    bool is_busy = locked.contains(name);
+    for (const ServiceName& needed : manifest.depends_on) {
+      const auto dependency = cluster->services.find(needed);
+      inputs = inputs * 31 + (dependency == cluster->services.end() ? 0 : dependency->second->endpoints.revision);
+      is_busy |= locked.contains(needed);
+    }
+    Due& due = due_[name];
+    due.unchanged_sweeps = std::exchange(due.inputs, inputs) == inputs && !is_busy ? due.unchanged_sweeps + 1 : 0;
+    if (due.unchanged_sweeps < 2 || due.checked == inputs || due.not_before > context_.runtime.now()) continue;
+    due.checks_deeply = true;
+    consider(name);
+  }
+}
+
+void Repairs::sweep(Millis delay) {
+  context_.quick_jobs.post("sweep", delay, [this] {
+    sweep(kSweepEvery);
+    if (context_.campaign.term()) findDueChecks();
+  });
 }
 
 void Repairs::reconfigureDependants(const ServiceName& service, Millis delay) {
@@ -193,32 +367,6 @@ void Repairs::reconfigureDependants(const ServiceName& service, Millis delay) {
     MasterOperation operation(context_, term, "clusterctl serve");
     operation->deployed = manifests_.all();
     ops::refreshDependants(*operation, service);
-  });
-}
-
-void Repairs::reconfigureStale() {
-  context_.slow_jobs.post("stale dependants", kDriftLasts, [this] {
-    const std::shared_ptr<Term> term = context_.campaign.term();
-    if (!term) return;
-    MasterOperation operation(context_, term, "clusterctl serve");
-    operation->deployed = manifests_.all();
-    for (const InstanceId& id : ops::refreshStale(*operation, false))
-      context_.log(fmt::format("{}: reconfigured, because it had old endpoints", id));
-  });
-}
-
-void Repairs::watchLocks(Millis delay) {
-  context_.quick_jobs.post("locks", delay, [this] {
-    watchLocks(kLocksEvery);
-    const std::shared_ptr<Term> term = context_.campaign.term();
-    if (!term) return;
-    MasterOperation operation(context_, term, "clusterctl serve");
-    const auto locks = ops::findStaleLocks(*operation);
-    if (!locks) return;
-    for (const ops::LockState& lock : *locks) {
-      progressOf(ServiceName(lock.service)).has_stale_lock = true;
-      consider(ServiceName(lock.service));
-    }
   });
 }
 

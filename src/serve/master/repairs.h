@@ -1,8 +1,13 @@
-// The leader's operations: failover, recovery after interrupted commands and returning hosts, and
-// the reconfiguration of dependent services. Each service is repaired independently.
+// Runs the reconciler for each service. Every master finds the differences, for its list of
+// problems. The leader also repairs them, with backoff.
 #pragma once
 
-#include "ops/commands/failover.h"
+#include <map>
+#include <mutex>
+#include <optional>
+#include <set>
+
+#include "ops/engine/reconcile.h"
 #include "serve/master/deployed_manifests.h"
 #include "serve/master/host_monitor.h"
 #include "serve/master/instance_reports.h"
@@ -12,56 +17,72 @@ namespace cctl::serve {
 // Thread-safe.
 class Repairs {
  public:
+  using Again = std::optional<Millis>;  // when to come back
+
   Repairs(const MasterContext& context, HostMonitor& hosts, InstanceReports& reports)
       : context_(context), hosts_(hosts), reports_(reports), manifests_(context) {}
 
-  // Looks at the model's picture of the service soon, and repairs it if necessary.
+  // The states of endpoints, at once. It waits only for the registry, and needs no lock.
+  [[nodiscard]] Result<Again> publishHealth(const ServiceName& name, const ServiceView& service);
+  // All other differences, soon.
   void consider(const ServiceName& service, Millis delay = Millis(0));
-  void reconfigureDependants(const ServiceName& service, Millis delay);
-  // For dependent services that missed a change, while their host or the leader was away.
-  void reconfigureStale();
-  // Looks for stale locks soon, and from then on at intervals.
-  void watchLocks(Millis delay = Millis(0));
+  // Looks for what no host reports: stale locks, stale renderings and unstaged hosts. It does so
+  // soon, and from then on at intervals.
+  void sweep(Millis delay = Millis(0));
 
  private:
-  // A repair that did not help is repeated at growing intervals.
+  // A repair is repeated at growing intervals for as long as the same differences last.
   struct Backoff {
+    std::set<std::string> keys;
     Millis not_before{0};
     Millis interval{0};
+    Millis waitFor(const std::vector<ops::StateDifference>& due, Millis now);
     void fail(Millis now);
   };
-  // Only the service's own job uses it, except for the flag.
-  struct Progress {
+  // Only the service's own job uses it.
+  struct Attempts {
+    std::map<std::string, Millis> since;  // of each difference, by its key
     Backoff failover;
-    Backoff recovery;
-    std::set<HostName> failed_on;  // avoided by the next failover, if there are other hosts
+    Backoff repair;
+    std::set<HostName> failed_on;  // avoided by the next failover
     std::string last_problem;      // is announced only once
-    std::optional<Millis> drifts_since;
-    std::atomic<bool> has_stale_lock{false};
+    std::string spec_digest;       // to which the next two refer
+    std::set<InstanceId> tried;    // see FailoverSetting
+    std::set<HostName> staged;
+    std::vector<ops::StateDifference> stale_renderings;
   };
-  using Again = std::optional<Millis>;
+  // What the sweep has found due, for the service's own job.
+  struct Due {
+    bool has_stale_lock = false;
+    size_t inputs = 0;  // a digest of what its instances are rendered from
+    int unchanged_sweeps = 0;
+    std::optional<size_t> checked;  // the inputs at the last clean check
+    Millis not_before{0};
+    bool checks_deeply = false;
+  };
 
-  Progress& progressOf(const ServiceName& service);
+  ops::RepairScope scopeOf(std::set<ops::Wrong> kinds) const;
+  ops::Snapshot snapshotOf(const ServiceName& name, const ServiceView& service) const;
+  [[nodiscard]] Result<void> readLockInto(ops::Snapshot& snapshot) const;
   void maintain(const ServiceName& name);
-  Again failOverIfDue(const std::shared_ptr<Term>& term, const Manifest& manifest,
-                      const ServiceView& service);
-  [[nodiscard]] Result<ops::FailoverOutcome> failOver(const std::shared_ptr<Term>& term,
-                                                      const ServiceName& service,
-                                                      std::set<HostName> lost);
+  Again showLasting(const ServiceName& name, const std::vector<ops::StateDifference>& found, Attempts& attempts);
+  Again failOver(const std::shared_ptr<Term>& term, const ops::Snapshot& snapshot, const std::vector<ops::StateDifference>& found, Attempts& attempts);
+  ops::FailoverSetting failoverSetting(const ServiceName& service, const Attempts& attempts, std::vector<Move>& planned);
   void reserve(const std::vector<Move>& moves, int each);
-  void report(const ServiceName& service, const InstanceId& first,
-              const Result<ops::FailoverOutcome>& outcome);
-  Again recoverIfNeeded(const std::shared_ptr<Term>& term, const ServiceName& name,
-                        const ServiceView& service);
-  [[nodiscard]] Result<void> recover(const std::shared_ptr<Term>& term,
-                                     const ops::Snapshot& snapshot, bool is_interrupted);
+  void report(const InstanceId& first, const Result<ops::Reconciled>& done, Attempts& attempts);
+  Again repair(const std::shared_ptr<Term>& term, const ops::Snapshot& snapshot, const std::vector<ops::StateDifference>& found, Attempts& attempts);
+  void checkDeeply(const std::shared_ptr<Term>& term, const ServiceName& name, size_t inputs, Attempts& attempts);
+  void findDueChecks();
+  void reconfigureDependants(const ServiceName& service, Millis delay);
 
   const MasterContext& context_;
   HostMonitor& hosts_;
   InstanceReports& reports_;
   DeployedManifests manifests_;
+
   std::mutex mutex_;
-  std::map<ServiceName, Progress> progress_;
+  std::map<ServiceName, Attempts> attempts_;
+  std::map<ServiceName, Due> due_;
   std::map<HostName, int> reserved_;  // replacements that are starting
 };
 

@@ -1,4 +1,4 @@
-// Follows the registers of each service, and, on the leader, commits the health of its endpoints.
+// Follows the registers of each service, and hands each reading to the reconciler.
 #pragma once
 
 #include "serve/master/host_monitor.h"
@@ -10,9 +10,8 @@ namespace cctl::serve {
 // Thread-safe.
 class ServiceMonitor {
  public:
-  ServiceMonitor(const MasterContext& context, HostMonitor& hosts, InstanceReports& reports,
-                 Repairs& repairs)
-      : context_(context), hosts_(hosts), reports_(reports), repairs_(repairs) {}
+  ServiceMonitor(const MasterContext& context, Repairs& repairs)
+      : context_(context), repairs_(repairs) {}
 
   void revisit(const ServiceName& service, Millis delay);
   // Reads all services soon, and from then on at long intervals.
@@ -24,16 +23,11 @@ class ServiceMonitor {
   void visit(const ServiceName& service);
   // Returns when to visit the service again.
   [[nodiscard]] Result<std::optional<Millis>> readAndCommit(const ServiceName& service);
-  [[nodiscard]] Result<HealthDecision> decide(const ServiceName& name, const ServiceView& service);
-  [[nodiscard]] Result<void> commit(const std::shared_ptr<Term>& term, const ServiceName& name,
-                                    ServiceView service, const std::vector<HealthChange>& changes);
   void record(const ServiceName& name, ServiceView service);
   void readAllOrRetry();
   [[nodiscard]] Result<void> readAll();
 
   const MasterContext& context_;
-  HostMonitor& hosts_;
-  InstanceReports& reports_;
   Repairs& repairs_;
   std::mutex recording_;
   std::atomic<bool> has_read_all_{false};

@@ -8,6 +8,7 @@ namespace cctl::serve {
 namespace {
 
 constexpr Millis kLongestRoundPause{250};
+constexpr Millis kFollowerWaits{2'000};
 
 }  // namespace
 
@@ -35,7 +36,7 @@ void EndpointPusher::flush() {
   std::unique_lock lock(mutex_);
   const auto wait = std::chrono::floor<Millis>(next_round_ - now());
   lock.unlock();
-  rounds_->post("round", std::max(Millis(0), wait), [this] { runRound(); });
+  rounds_->post("round", std::max(leads_() ? Millis(0) : kFollowerWaits, wait), [this] { runRound(); });
 }
 
 // A pause as long as the round leaves CPU time for the decisions whose results it sends.
@@ -49,7 +50,7 @@ void EndpointPusher::runRound() {
   const std::vector<HostName> hosts = ledger_.hostsToCheck();
   lock.unlock();
   for (const HostName& host : hosts)
-    if (may_push_()) push(host);
+    push(host);
   const SteadyTime ended = now();
   lock.lock();
   next_round_ = ended + std::min<SteadyTime::duration>(ended - began, kLongestRoundPause);

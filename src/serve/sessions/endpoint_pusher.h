@@ -15,9 +15,10 @@ namespace cctl::serve {
 // Thread-safe; no method but stop() blocks.
 class EndpointPusher {
  public:
-  // Nothing is sent while `may_push` returns false.
-  EndpointPusher(SessionPool& sessions, std::function<bool()> may_push)
-      : sessions_(sessions), may_push_(std::move(may_push)) {}
+  // Revisions make it safe for any master to push. One that does not lead waits a little, so that
+  // it sends only what the leader has not delivered.
+  EndpointPusher(SessionPool& sessions, std::function<bool()> leads)
+      : sessions_(sessions), leads_(std::move(leads)) {}
 
   // Does nothing for a revision that is not newer than the last one.
   void offer(const ServiceName& service, const ServiceEndpoints& endpoints);
@@ -37,7 +38,7 @@ class EndpointPusher {
               const std::optional<std::vector<std::string>>& mismatched);
 
   SessionPool& sessions_;
-  const std::function<bool()> may_push_;
+  const std::function<bool()> leads_;
   std::mutex mutex_;  // guards the next two
   PushLedger ledger_;
   SteadyTime next_round_{};

@@ -27,7 +27,7 @@ const World& deployedWorld() {
   return deployed;
 }
 
-Cluster::Cluster() {
+Cluster::Cluster(Mutant without) : mutant(std::move(without)) {
   world.programs = [this](const protocol::GenerationSpec& spec, const std::string& host) {
     const auto found = broken.find({host, spec.service});
     Program program(found == broken.end() ? behaviorByName(spec, host) : found->second);

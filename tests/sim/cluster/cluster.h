@@ -8,6 +8,7 @@
 #include "sim/cluster/fibers.h"
 #include "sim/ops/invariants.h"
 #include "sim/ops/world.h"
+#include "ops/plan/differences.h"
 
 namespace cctl::opsim {
 
@@ -20,8 +21,14 @@ const World& deployedWorld();
 
 enum class Cut { kNone, kBothWays, kReplies };
 
+// A row of the table of repairs that the masters do without.
+struct Mutant {
+  std::set<ops::Wrong> ignored{};
+  bool drops_pushes = false;
+};
+
 struct Cluster {
-  Cluster();
+  explicit Cluster(Mutant without);
   Cluster(const Cluster&) = delete;
   Cluster& operator=(const Cluster&) = delete;
   ~Cluster() = default;
@@ -33,6 +40,7 @@ struct Cluster {
   void log(const std::string& line);
   void report(const std::string& who, const Violations& found);
 
+  const Mutant mutant;
   World world = deployedWorld();
   Fibers fibers{world};
   std::map<std::pair<std::string, std::string>, Cut> cuts;  // by master and host

@@ -69,7 +69,7 @@ void killProcesses(FakeHost& host, const std::string& service, WallTime now) {
 
 }  // namespace
 
-Stage::Stage() {
+Stage::Stage(Mutant mutant) : cluster_(std::move(mutant)) {
   supervise();
   masters_.emplace_back(cluster_, "master1");
   cluster_.fibers.wait(Millis(1'000));

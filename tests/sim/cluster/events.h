@@ -19,7 +19,7 @@ namespace cctl::opsim {
 
 class Stage {
  public:
-  Stage();
+  explicit Stage(Mutant mutant = {});
   Stage(const Stage&) = delete;
   Stage& operator=(const Stage&) = delete;
   ~Stage();

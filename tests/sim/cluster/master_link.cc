@@ -126,10 +126,12 @@ class MasterLink final : public ssh::Stream {
     const Json request = Json::parse(frame.payload);
     const std::string op = request.value("op", "");
     if (op == opOf<protocol::PingRequest>()) return reply(frame.id, {{}, "{}", true, {}});
+    if (cluster_.mutant.drops_pushes && op.starts_with("names-")) return;
     if (op == opOf<protocol::WitnessRequest>())
       return witness(frame.id, protocol::decode<protocol::WitnessRequest>(request).value());
     if (op != opOf<protocol::WatchRequest>()) return reply(frame.id, handle(request));
     watch_ = frame.id;
+    host_.watched = true;
     reportChanges();
   }
 
@@ -209,7 +211,7 @@ class FakeDialer final : public serve::Dialer {
     if (is_silent()) return failure("no answer", Cause::kUnspecified);
     if (cluster_.shutting_down.contains(host.name)) return failure("refused", Cause::kSshRefused);
     if (host.frozen) return failure("the shim does not answer", Cause::kShimUnusable);
-    if (!host.shim_runs) return failure("the shim does not run", Cause::kShimNotRunning);
+    if (!host.shim_runs) return failure("the shim does not run", cluster_.booted_without_shim.contains(host.name) ? Cause::kShimNotBooted : Cause::kShimNotRunning);
     return std::make_unique<FakeConnection>(
         host, *inventory, std::make_unique<MasterLink>(cluster_, master_, party_, host));
   }

@@ -102,8 +102,8 @@ Schedule randomSchedule(uint64_t seed) {
   return schedule;
 }
 
-Played playSchedule(const Schedule& schedule) {
-  Stage stage;
+Played playSchedule(const Schedule& schedule, const Mutant& mutant) {
+  Stage stage(mutant);
   Cluster& cluster = stage.cluster();
   for (const std::string& event : schedule) stage.play(event);
   stage.stabilize();

@@ -4,7 +4,7 @@
 #include <string>
 #include <vector>
 
-#include "sim/ops/invariants.h"
+#include "sim/cluster/cluster.h"
 
 namespace cctl::opsim {
 
@@ -18,7 +18,7 @@ struct Played {
 };
 
 // Plays the events, lets the cluster be stable for a minute, and checks it.
-Played playSchedule(const Schedule& schedule);
+Played playSchedule(const Schedule& schedule, const Mutant& mutant = {});
 
 // Drops events for as long as the schedule still has a violation of the same kind.
 Schedule shrink(Schedule schedule, const std::string& violation);

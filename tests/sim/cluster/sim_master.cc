@@ -168,6 +168,7 @@ SimMaster::SimMaster(Cluster& cluster, std::string master_name)
       dialer(makeFakeDialer(cluster, name, party)) {
   serve::MasterOptions options;
   options.name = name;
+  options.ignored = cluster.mutant.ignored;
   options.log = [this, &cluster](const std::string& line) { cluster.log(name + "# " + line); };
   options.open_registers = [this, &cluster](registry::AcceptorLinks&, const Inventory&) {
     return Result<std::unique_ptr<registry::Registers>>(

@@ -78,7 +78,7 @@ Command apply(bool skip_unreachable) {
             const auto plan = ops::planCluster(operation, request);
             if (!plan) return refused(plan.error());
             if (plan->empty() && !plan->hasLeftovers()) {
-              ops::tellEveryHost(operation);
+              ops::syncAfterChange(operation);
               return ended(operation, std::nullopt, true);
             }
             const auto outcome = ops::applyPlan(operation, request, *plan);

@@ -119,6 +119,7 @@ struct FakeHost {
   std::string address;
   std::string boot_hook_problem;
   std::vector<std::string> features;
+  bool watched = false;  // by a master
   // By "op". Set one directly to stream items; otherwise use answerWith().
   std::map<std::string, std::function<Answer(FakeHost&, const Json& request)>> handlers;
   // Called when a process starts, becomes ready or exits.

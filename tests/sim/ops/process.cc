@@ -169,6 +169,16 @@ class SimProcess final : public OpenProcess, public ops::EventSink {
     return any;
   }
 
+  bool isWatched() const override {
+    return std::any_of(connections_.begin(), connections_.end(), [](const auto& one) { return one->hello.watched; });
+  }
+
+  void abandonIfSilent(const HostName& host, const Error& why) override {
+    const auto slot = slots_.find(host);
+    if (slot == slots_.end() || !slot->second.result || world_.hosts.at(host.str()).reachable()) return;
+    std::exchange(slot->second.result, fail(why)).value()->shim->close(why.message);
+  }
+
   bool isNews(const HostName& host) override { return reported_.insert(host).second; }
   const Inventory& inventory() const override { return *inventory_; }
   const CancelToken* cancel() const override { return outer_cancel_ ? outer_cancel_ : &cancel_; }

@@ -1,0 +1,170 @@
+#include "ops/engine/executor.h"
+
+#include "ops/engine/steps.h"
+
+namespace cctl::ops {
+namespace {
+
+StepResult performAny(const Execution& run, const Step& step, const Progress& progress) {
+  return std::visit([&](const auto& one) { return perform(run, one, progress); }, step);
+}
+
+// Once the operator's request is recorded, the rest of its wave must follow.
+Result<void> checkNotInterrupted(const Execution& run, const Progress& progress) {
+  if (run.operation.isCancelled() && !progress.results.is_marked)
+    return fail(Code::kCancelled, "interrupted");
+  return {};
+}
+
+// Fails if the budgets are spent. Otherwise it rolls the failed instances back alone.
+Result<void> containFailures(const Execution& run, const std::vector<InstanceFailure>& failures,
+                             Progress& progress) {
+  CCTL_CHECK(checkNotInterrupted(run, progress));
+  const std::optional<Error> spent = spentBudget(progress, run.limits, run.manifest().upgrade);
+  if (spent && run.limits.roll_back) return fail(*spent);
+  if (spent) progress.spent = spent;
+  const InstanceFailure& last = failures.back();
+  if (run.before_undo)
+    run.before_undo(progress, spent.value_or(Error{Code::kFailed, fmt::format("{} on {}: {}", last.id, last.host, last.problem)}));
+  std::set<InstanceId> reachable;
+  for (const InstanceFailure& one : failures) {
+    if (!one.unreachable) reachable.insert(one.id);
+    if (run.limits.vetoable)
+      run.operation.events.onEvent({OpEventKind::kFailure, one.id.text(), fmt::format("left out on {}: {}", one.host, one.problem), {}});
+  }
+  executeUndo(run, planUndoAlone(progress, reachable), progress);
+  return {};
+}
+
+Result<void> performAndAdvance(const Execution& run, const Step& first, Progress& progress) {
+  for (std::optional<Step> next = first; next;) {
+    const Step step = without(*next, progress.failed());
+    if (isEmpty(step)) break;
+    StepResult result = performAny(run, step, progress);
+    next = result.rest;
+    const std::optional<Error> error = result.error;
+    const std::vector<InstanceFailure> failures = result.results.failures;
+    advance(progress, std::move(result));
+    if (error) return fail(*error);
+    if (!failures.empty()) CCTL_CHECK(containFailures(run, failures, progress));
+  }
+  return {};
+}
+
+// Clients are sent only to instances that were seen ready just now.
+ObserveStep checkBefore(const Step& step, const Progress& progress) {
+  ObserveStep check;
+  if (const auto* publish = std::get_if<PublishStep>(&step)) check.items = publish->items;
+  if (const auto* commit = std::get_if<CommitMoveStep>(&step))
+    for (const Move& move : commit->items)
+      if (progress.results.started.contains(move.id)) check.items.push_back(move.id);
+  return check;
+}
+
+Result<void> executeWave(const Execution& run, const Wave& wave, Progress& progress) {
+  if (!wave.title.empty()) run.operation.events.phase((wave.canary ? "canary: " : "") + wave.title);
+  beginWave(progress, wave);
+  for (const Step& planned : wave.steps) {
+    if (isEmpty(without(planned, progress.failed()))) continue;
+    run.operation.reached(stepName(planned));
+    CCTL_CHECK(checkNotInterrupted(run, progress));
+    if (run.lease != nullptr && !run.lease->regain()) return fail(run.lease->lost());
+    CCTL_CHECK(performAndAdvance(run, checkBefore(planned, progress), progress));
+    progress.done.push_back(without(planned, progress.failed()));
+    CCTL_CHECK(performAndAdvance(run, planned, progress));
+  }
+  return {};
+}
+
+// An earlier run of the rollout may not have observed its instances to the end.
+Result<void> observeKept(const Execution& run, const Plan& plan, Progress& progress) {
+  ObserveStep step{{}, run.manifest().upgrade.observe};
+  if (!run.limits.resumes || step.duration == Millis(0)) return {};
+  for (const ObservedInstance& one : plan.kept_running) {
+    step.items.push_back(one.id);
+    progress.results.started[one.id] = {one.host, one.generation, one.version, one.ports, one.restarts};
+  }
+  CCTL_CHECK(performAndAdvance(run, step, progress));
+  advance(progress, {.ended = step.items});
+  return {};
+}
+
+Result<void> executeAll(const Execution& run, const Plan& plan, Progress& progress) {
+  progress.first_there.insert(plan.first_there.begin(), plan.first_there.end());
+  progress.is_undoable = false;
+  if (run.lease != nullptr) CCTL_CHECK(observeBefore(run, plan, progress));
+  progress.is_undoable = true;
+  CCTL_CHECK(observeKept(run, plan, progress));
+  const StepResult adopted = adoptKept(run, plan, progress);
+  advance(progress, adopted);
+  progress.is_undoable = !adopted.error;
+  if (adopted.error) return fail(*adopted.error);
+  for (const Wave& wave : plan.waves)
+    if (!progress.spent) CCTL_CHECK(executeWave(run, wave, progress));
+  advance(progress, findLostSince(run, progress));
+  return {};
+}
+
+PlanOutcome conclude(const Execution& run, const Progress& progress) {
+  PlanOutcome outcome = outcomeOf(progress, run.limits);
+  if (outcome.needs_recovery) run.operation.aftermath->unsettled.insert(run.service());
+  return outcome;
+}
+
+}  // namespace
+
+Progress execute(const Execution& run, const Plan& plan, Progress progress) {
+  if (const Result<void> done = executeAll(run, plan, progress); !done) progress.error = done.error();
+  return progress;
+}
+
+void executeUndo(const Execution& run, const Plan& plan, Progress& progress) {
+  for (const Wave& wave : plan.waves) {
+    if (!wave.title.empty()) run.operation.reached(wave.title);
+    for (const Step& planned : wave.steps) {
+      const Step step = without(planned, progress.results.pinned);
+      if (isEmpty(step)) continue;
+      StepResult result = performAny(run, step, progress);
+      if (result.error) result.results.undo_errors.push_back(*result.error);
+      advance(progress, std::move(result));
+    }
+  }
+}
+
+void undo(const Execution& run, Progress& progress) {
+  if (!progress.error || !progress.is_undoable || run.lease == nullptr) return;
+  if (!run.lease->regain()) {
+    progress.lock_lost = run.lease->lost();
+    return;
+  }
+  const bool interrupted = progress.error->code == Code::kCancelled;
+  if (!interrupted && run.before_undo) run.before_undo(progress, *progress.error);
+  run.operation.events.phase(interrupted ? "interrupted: rolling back the step in progress"
+                             : undoesEverything(progress, run.limits) ? "rolling back all changes"
+                                         : "rolling back the step in progress");
+  executeUndo(run, planUndo(progress, undoFrom(progress, run.limits)), progress);
+}
+
+PlanOutcome carryOut(const Execution& run, const Plan& plan) {
+  return carryOutTogether({{&run, &plan}}).front();
+}
+
+std::vector<PlanOutcome> carryOutTogether(
+    const std::vector<std::pair<const Execution*, const Plan*>>& plans) {
+  std::vector<Progress> begun;
+  std::optional<Error> cause;
+  for (const auto& [run, plan] : plans) {
+    const Progress& progress = begun.emplace_back(execute(*run, *plan));
+    if (progress.error && undoesEverything(progress, run->limits)) cause = progress.error;
+    if (progress.error || progress.spent) break;
+  }
+  std::vector<PlanOutcome> outcomes(begun.size());
+  for (size_t i = begun.size(); i-- > 0;) {
+    if (!begun[i].error) begun[i].error = cause;
+    undo(*plans[i].first, begun[i]);
+    outcomes[i] = conclude(*plans[i].first, begun[i]);
+  }
+  return outcomes;
+}
+
+}  // namespace cctl::ops

@@ -1,0 +1,26 @@
+// Carries out plans. Commands and the reconciler both use it.
+#pragma once
+
+#include <utility>
+#include <vector>
+
+#include "ops/engine/execution.h"
+
+namespace cctl::ops {
+
+// Runs the waves in order, until one fails. An instance that fails within the limits is rolled
+// back alone, and the later steps skip it. `progress` continues an earlier plan.
+Progress execute(const Execution& run, const Plan& plan, Progress progress = {});
+// Rolls back after an error, as far as the limits ask.
+void undo(const Execution& run, Progress& progress);
+// Runs the result of planUndo().
+void executeUndo(const Execution& run, const Plan& plan, Progress& progress);
+
+// execute(), undo() and outcomeOf().
+PlanOutcome carryOut(const Execution& run, const Plan& plan);
+// Several services in order. If one is rolled back, so are those before it, and the later ones do
+// not begin.
+std::vector<PlanOutcome> carryOutTogether(
+    const std::vector<std::pair<const Execution*, const Plan*>>& plans);
+
+}  // namespace cctl::ops

@@ -1,0 +1,53 @@
+// The reconciler: compares a service with its desired state, and repairs what differs. The leader,
+// `sync`, and the start and the end of every command call it. Only their policies differ.
+#pragma once
+
+#include "ops/engine/change.h"
+#include "ops/engine/replacements.h"
+#include "ops/plan/repair_plan.h"
+
+namespace cctl::ops {
+
+struct RepairPolicy {
+  RepairScope scope;
+  std::string action = "sync";  // in the history
+  Millis lock_wait{0};
+  bool dry_run = false;
+  bool takes_lock = true;  // false: only what a compare-and-set can repair
+  // The hosts to observe under the lock. All are observed after an interrupted operation.
+  std::optional<std::vector<HostName>> hosts{};
+  // The leader adds what only it knows, such as lost hosts, to each observation.
+  std::function<void(Snapshot&)> complete{};
+  FailoverSetting failover{};
+};
+
+// Everything except what only a leader may do.
+RepairPolicy syncPolicy();
+// Only what an interrupted operation has left.
+RepairPolicy recoveryPolicy(const std::string& action, Millis lock_wait = Millis(0));
+
+struct Reconciled {
+  std::vector<StateDifference> repaired;  // of a dry run: those that would be
+  std::vector<StateDifference> remaining;
+  std::vector<InstanceFailure> failures;
+  FailoverOutcome failover;
+  bool was_locked = false;  // by another operation, so that some repairs had to wait
+};
+
+// Takes the service's lock, and observes again, if `snapshot` shows a repair that needs it. A
+// repair that fails is a warning; an error means that the registry failed.
+[[nodiscard]] Result<Reconciled> reconcile(Operation& operation, const Snapshot& snapshot, const RepairPolicy& policy);
+
+// The same under a lock that the caller holds.
+[[nodiscard]] Result<Reconciled> reconcileLocked(Operation& operation, Lease& lease, const RepairPolicy& policy);
+// Takes the lock in any case. kLocked if another operation holds it.
+[[nodiscard]] Result<Reconciled> lockAndReconcile(Operation& operation, const ServiceName& service, const RepairPolicy& policy);
+
+// The two differences that take further requests to observe: stale renderings, and those of
+// `candidates` that lack something for a failover.
+[[nodiscard]] Result<Reconciled> reconcileDeeply(Operation& operation, const ServiceName& service, const std::vector<HostName>& candidates, RepairPolicy policy);
+
+// The lines that report these repairs, except those that were already shown as warnings.
+std::vector<std::string> repairLines(const std::vector<StateDifference>& repaired);
+
+}  // namespace cctl::ops

@@ -1,0 +1,43 @@
+// The repairs that start new generations of what is deployed: on the same host, or, in a failover,
+// on another. All of them need the service's lock, except findUnstaged().
+#pragma once
+
+#include "ops/engine/effects.h"
+#include "ops/plan/differences.h"
+#include "ops/plan/progress.h"
+
+namespace cctl::ops {
+
+// What the leader contributes to a failover.
+struct FailoverSetting {
+  std::set<HostName> closed{};  // not to be used, beside the drained ones
+  std::map<HostName, int> load{};
+  std::map<std::string, std::string> seen_specs{};  // see versionToStart()
+  std::set<InstanceId> tried{};                     // given up on by a shim, and already moved once
+  // Called with the chosen hosts, before anything starts there.
+  std::function<void(const std::vector<Move>&)> on_planned{};
+  // Called once the registry has a replacement. The caller pushes the endpoints to the hosts.
+  std::function<void()> on_published = [] {};
+};
+
+struct FailoverOutcome {
+  std::vector<Move> moved;
+  Placement stuck;                        // no host can take them
+  std::vector<InstanceFailure> failures;  // on the hosts that were chosen
+  std::set<InstanceId> given_up;          // of those that were tried, the ones whose host is up
+};
+
+// Starts replacements on other hosts, and records and publishes each as soon as it is ready. It
+// moves nothing while failover is paused or the brake is on. An interruption leaves an orphan
+// before the record, and a ready but unpublished instance after it.
+[[nodiscard]] Result<void> failOver(Operation& operation, Lease& lease, const Snapshot& snapshot,
+                                    const std::vector<StateDifference>& differences, const FailoverSetting& setting, FailoverOutcome& outcome);
+
+// Brings missing and outdated instances to the deployed spec, one at a time.
+std::vector<Result<void>> rollEach(Operation& operation, Lease& lease, const Snapshot& snapshot, const std::vector<StateDifference>& differences);
+
+// Those of `candidates` that may take over instances, and lack the release, the spec or the secrets.
+[[nodiscard]] Result<std::set<HostName>> findUnstaged(Operation& operation, const Snapshot& snapshot, const Manifest& manifest, std::vector<HostName> candidates);
+std::vector<Result<void>> stageEach(const Effects& effects, const Snapshot& snapshot, const std::vector<StateDifference>& differences);
+
+}  // namespace cctl::ops

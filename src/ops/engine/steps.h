@@ -1,0 +1,54 @@
+// One function for each kind of step. Each reads the progress so far, acts through the effects, and
+// returns what it did. Only the executor calls them.
+#pragma once
+
+#include "ops/engine/execution.h"
+
+namespace cctl::ops {
+
+// steps_start.cc
+StepResult perform(const Execution& run, const StartStep& step, const Progress& progress);
+StepResult perform(const Execution& run, const StartExistingStep& step, const Progress& progress);
+StepResult perform(const Execution& run, const RestartStep& step, const Progress& progress);
+StepResult perform(const Execution& run, const ReloadStep& step, const Progress& progress);
+StepResult perform(const Execution& run, const ResumeStep& step, const Progress& progress);
+StepResult perform(const Execution& run, const RevertStep& step, const Progress& progress);
+// Reads the endpoints before the plan, and finds out which of their ports answer.
+[[nodiscard]] Result<void> observeBefore(const Execution& run, const Plan& plan, Progress& progress);
+
+// steps_observe.cc
+StepResult perform(const Execution& run, const ObserveStep& step, const Progress& progress);
+// The started instances whose hosts were lost during later waves.
+StepResult findLostSince(const Execution& run, const Progress& progress);
+
+// steps_clients.cc
+StepResult perform(const Execution& run, const PublishStep& step, const Progress& progress);
+StepResult perform(const Execution& run, const WithdrawStep& step, const Progress& progress);
+StepResult perform(const Execution& run, const DrainStep& step, const Progress& progress);
+StepResult perform(const Execution& run, const RestoreStep& step, const Progress& progress);
+StepResult perform(const Execution& run, const CommitMoveStep& step, const Progress& progress);
+// Publishes what the plan keeps, and stops the orphans beside it.
+StepResult adoptKept(const Execution& run, const Plan& plan, const Progress& progress);
+
+// steps_stop.cc
+StepResult perform(const Execution& run, const MarkStep& step, const Progress& progress);
+StepResult perform(const Execution& run, const StopStep& step, const Progress& progress);
+StepResult perform(const Execution& run, const HoldStep& step, const Progress& progress);
+StepResult perform(const Execution& run, const SignalStep& step, const Progress& progress);
+StepResult perform(const Execution& run, const ForgetStep& step, const Progress& progress);
+StepResult perform(const Execution& run, const DiscardStep& step, const Progress& progress);
+StepResult perform(const Execution& run, const CopyDataStep& step, const Progress& progress);
+
+inline std::optional<Error> errorOf(const Result<void>& result) {
+  return result ? std::nullopt : std::optional(result.error());
+}
+
+// One error with the messages of all that failed.
+inline std::optional<Error> joinErrors(const std::vector<Result<void>>& results) {
+  std::optional<Error> joined;
+  for (const Result<void>& one : results)
+    if (!one) joined = Error{one.error().code, (joined ? joined->message + "; " : "") + one.error().message};
+  return joined;
+}
+
+}  // namespace cctl::ops

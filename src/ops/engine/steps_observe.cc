@@ -1,0 +1,73 @@
+// The step that watches started instances.
+#include <algorithm>
+
+#include "base/text.h"
+#include "ops/core/probe.h"
+#include "ops/engine/steps.h"
+
+namespace cctl::ops {
+namespace {
+
+constexpr Millis kObserveEvery{250};
+
+// A crash between two observations shows as a restart.
+std::optional<InstanceFailure> verifyRunning(const InstanceId& id, const Running& running, const Result<HostReport>& report) {
+  if (!report) return failureOf(id, running.host, report.error());
+  const auto found = std::find_if(report->instances.begin(), report->instances.end(), [&](const auto& status) {
+        return status.index == id.index && status.generation == running.generation;
+      });
+  if (found == report->instances.end())
+    return InstanceFailure{id, running.host, "was ready, and is not there any more"};
+  const int restarts = found->restarts - running.restarts;
+  if (found->state == protocol::InstanceState::kReady && restarts <= 0) return std::nullopt;
+  const auto state = protocol::stateName(found->state);
+  return InstanceFailure{id, running.host,
+      restarts > 0 ? fmt::format("was ready, and then ended by itself; it is {} after {}", state, counted(static_cast<size_t>(restarts), "restart"))
+                   : fmt::format("was ready, and is {} now", state),
+      found->note, found->last_exit};
+}
+
+std::vector<InstanceFailure> verifyAll(const Execution& run, const std::vector<InstanceId>& ids, const Progress& progress) {
+  const std::map<InstanceId, Running>& started = progress.results.started;
+  std::set<HostName> hosts;
+  for (const InstanceId& id : ids) hosts.insert(started.at(id).host);
+  const auto reports = probeHosts(run.operation.fleet, hosts, run.service().str(),
+                                  progress.results.is_marked ? nullptr : run.operation.cancel);
+  std::vector<InstanceFailure> failures;
+  for (const InstanceId& id : ids)
+    if (auto failure = verifyRunning(id, started.at(id), reports.at(started.at(id).host)))
+      failures.push_back(std::move(*failure));
+  return failures;
+}
+
+}  // namespace
+
+StepResult perform(const Execution& run, const ObserveStep& step, const Progress& progress) {
+  const Timer end(run.operation.runtime(), step.duration);
+  if (step.duration > Millis(0))
+    run.operation.events.phase(fmt::format("observing {} for {}", counted(step.items.size(), "new instance"), humanDuration(step.duration)));
+  StepResult result;
+  while (!result.error) {
+    result.results.failures = verifyAll(run, step.items, progress);
+    if (end.passed()) break;
+    if (!result.results.failures.empty()) {
+      result.rest = ObserveStep{step.items, end.left()};
+      break;
+    }
+    result.error = errorOf(run.operation.runtime().sleep(std::min(kObserveEvery, end.left()), run.operation.cancel));
+  }
+  return result;
+}
+
+StepResult findLostSince(const Execution& run, const Progress& progress) {
+  const std::set<InstanceId> failed = progress.failed();
+  std::vector<InstanceId> doubtful;
+  for (const auto& [id, running] : progress.results.started)
+    if (run.operation.deaf.contains(running.host) && !failed.contains(id)) doubtful.push_back(id);
+  StepResult result;
+  for (InstanceFailure& failure : verifyAll(run, doubtful, progress))
+    if (failure.unreachable) result.results.late_failures.push_back(std::move(failure));
+  return result;
+}
+
+}  // namespace cctl::ops

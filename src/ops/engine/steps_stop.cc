@@ -1,0 +1,122 @@
+// The steps that stop, signal and remove instances, and that copy the data of stopped ones.
+#include "ops/engine/data_copy.h"
+#include "ops/engine/steps.h"
+
+namespace cctl::ops {
+namespace {
+
+// Calls act(instance), which returns what to report, for all instances at once.
+template <typename Act>
+StepResult signalEach(const Execution& run, const std::vector<Placed>& items, const Act& act) {
+  const auto texts = forEachOf<std::string>(run.operation.fleet, items, act);
+  StepResult result;
+  for (size_t i = 0; i < items.size(); ++i) {
+    const auto& [id, host] = items[i];
+    if (!texts[i]) {
+      result.results.failures.push_back(failureOf(id, host, texts[i].error()));
+      continue;
+    }
+    result.results.signalled.push_back(id);
+    run.operation.events.step(id.text(), *texts[i]);
+  }
+  return result;
+}
+
+}  // namespace
+
+StepResult perform(const Execution& run, const MarkStep& step, const Progress& /*progress*/) {
+  const Held held{run.operation.identity.text(), run.operation.runtime().wall()};
+  const auto recorded = recordEdit(run.operation, run.service(), recordRequest(step, held));
+  StepResult result;
+  if (!recorded) result.error = recorded.error();
+  // Any other error leaves it open whether the write happened.
+  if (!recorded && recorded.error().code == Code::kNoQuorum) return result;
+  result.results.is_marked = true;
+  result.committed = step.items;
+  return result;
+}
+
+// A generation on a lost host is an orphan, which is removed when the host returns.
+StepResult perform(const Execution& run, const StopStep& step, const Progress& /*progress*/) {
+  auto stopped = doForEach(run.operation.fleet, step.items, [&](const OldGeneration& old) -> Result<void> {
+    CCTL_TRY(const auto reply, run.effects.stopAndReport({old.id, old.host}, old.generation));
+    if (reply.killed && run.manifest().stateful)
+      run.operation.events.warning(old.id.text(), fmt::format("was killed on {} at the end of `stop.grace`, so it may "
+                                         "not have saved its data; raise `stop.grace`", old.host));
+    run.operation.events.step(old.id.text(), fmt::format("old generation {} stopped on {}", old.generation, old.host));
+    return {};
+  });
+  StepResult result;
+  for (size_t i = 0; i < stopped.size(); ++i)
+    if (!stopped[i] && stopped[i].error().code == Code::kUnreachable)
+      result.results.failures.push_back(failureOf(step.items[i].id, step.items[i].host, std::exchange(stopped[i], {}).error()));
+  if (const std::optional<Error> error = joinErrors(stopped)) return {.error = error};
+  return result;
+}
+
+StepResult perform(const Execution& run, const HoldStep& step, const Progress& /*progress*/) {
+  return signalEach(run, step.items, [&](const Placed& one) -> Result<std::string> {
+    const Timer timer(run.operation.runtime());
+    CCTL_TRY(const auto reply, run.effects.hold(one, run.lease == nullptr ? run.operation.cancel : nullptr, step.by));
+    return fmt::format("stopped on {}{}", one.host, reply.killed ? ", killed after " + humanDuration(timer.elapsed()) : "");
+  });
+}
+
+StepResult perform(const Execution& run, const SignalStep& step, const Progress& /*progress*/) {
+  const auto& reload = run.manifest().reload;
+  const bool runs_command = step.number == 0 && reload && reload->command;
+  return signalEach(run, step.items, [&](const Placed& one) -> Result<std::string> {
+    CCTL_CHECK(step.number != 0 ? run.effects.signal(one, step.number)
+                                : run.effects.reload(one, runs_command ? reload->command->timeout : Millis(0)));
+    return fmt::format("{} on {}", runs_command ? "reloaded" : "signalled", one.host);
+  });
+}
+
+// A removal is never undone, so one that fails undoes nothing else either.
+StepResult perform(const Execution& run, const ForgetStep& step, const Progress& progress) {
+  StepResult result;
+  const std::set<InstanceId> failed = progress.failed();
+  for (const Placed& one : step.successors)
+    if (!failed.contains(one.instance)) result.results.relocated.push_back(one);
+  if (!result.results.relocated.empty())
+    if (const auto recorded = recordEdit(run.operation, run.service(), recordPlaces(result.results.relocated)); !recorded) {
+      result.error = recorded.error();
+      return result;
+    }
+  const auto removed = forEachOf<protocol::StopReply>(run.operation.fleet, step.items,
+      [&](const OldGeneration& old) { return run.effects.remove({old.id, old.host}); });
+  for (size_t i = 0; i < removed.size(); ++i) {
+    const OldGeneration& old = step.items[i];
+    if (removed[i]) {
+      result.results.removed.push_back({old.id, old.host});
+      run.operation.events.step(old.id.text(), fmt::format("removed from {}{}", old.host, removed[i]->killed ? ", killed" : ""));
+      continue;
+    }
+    InstanceFailure& failure = result.results.late_failures.emplace_back(failureOf(old.id, old.host, removed[i].error()));
+    failure.problem = fmt::format("not removed (the next 'clusterctl sync' removes it): {}", failure.problem);
+  }
+  return result;
+}
+
+// A host that knew nothing of an instance must forget it, or it would start it at the next boot.
+StepResult perform(const Execution& run, const DiscardStep& step, const Progress& progress) {
+  StepResult result;
+  result.error = joinErrors(doForEach(run.operation.fleet, step.items, [&](const Placed& one) -> Result<void> {
+    const auto fresh = progress.results.started.find(one.instance);
+    if (fresh == progress.results.started.end()) return {};
+    CCTL_CHECK(run.effects.stop(one, fresh->second.generation, fresh->second.before));
+    if (step.removed.contains(one.instance)) CCTL_CHECK(run.effects.remove(one));
+    return {};
+  }));
+  for (const Placed& one : step.items) result.ended.push_back(one.instance);
+  return result;
+}
+
+StepResult perform(const Execution& run, const CopyDataStep& step, const Progress& /*progress*/) {
+  for (const Move& move : step.items)
+    if (const Result<void> copied = copyData(run.effects, move); !copied)
+      return {.error = copied.error().context(fmt::format("cannot copy the data of {}", move.id))};
+  return {};
+}
+
+}  // namespace cctl::ops

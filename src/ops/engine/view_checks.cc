@@ -1,0 +1,48 @@
+#include "ops/engine/view_checks.h"
+
+#include <algorithm>
+
+#include "ops/core/host_settings.h"
+
+namespace cctl::ops {
+
+StaleViews unreachableViews(Operation& operation, const ServiceName& service) {
+  const std::set<HostName> showing = operation.inventory().hostsWithViews(&service);
+  StaleViews found;
+  for (const HostName& host : showing)
+    if (operation.deaf.contains(host)) found[host] = "did not receive the new endpoints";
+  HostErrors unreachable;
+  connectedOf(operation.fleet, {showing.begin(), showing.end()}, unreachable);
+  for (const auto& [host, error] : unreachable)
+    if (error.code == Code::kUnreachable) found[host] = withoutHost(host, error.message);
+  for (auto& [host, why] : found) why = fmt::format("it has a view of {}, and {}", service, why);
+  return found;
+}
+
+Result<void> tolerateStaleViews(Operation& operation, const Limits& limits, std::set<HostName> lost,
+                                const StaleViews& stale) {
+  lost.insert(limits.skipped.begin(), limits.skipped.end());
+  for (const auto& [host, why] : stale) lost.insert(host);
+  if (stale.empty() || limits.tolerates_stale_views || lost.size() <= limits.most_unreachable) {
+    for (const auto& [host, why] : stale) operation.warnOnce(host.str(), why);
+    return {};
+  }
+  const auto& [host, why] = *stale.begin();
+  operation.reported->isNew(host.str() + why);  // the error says it
+  return fail(Code::kFailed,
+    "{}: {}\n  Its readers would be sent to instances that are about to stop: fix the view, or remove it "
+    "from `views` if it is unused, and run this again; --skip-unreachable continues anyway", host, why);
+}
+
+Result<void> checkViewsFor(Operation& operation, const ServiceName& service, const Limits& limits, const Plan& plan) {
+  const auto drains = [](const Wave& wave) { return !drainedBy(wave).empty(); };
+  if (plan.strays.empty() && std::none_of(plan.waves.begin(), plan.waves.end(), drains)) return {};
+  StaleViews stale = brokenViews(operation, service, operation.cancel);
+  const Code code = stale.empty() ? Code::kUnreachable : Code::kFailed;
+  stale.merge(unreachableViews(operation, service));
+  if (const Result<void> tolerated = tolerateStaleViews(operation, limits, {}, stale); !tolerated)
+    return fail(code, "{}: nothing was changed: {}", service, tolerated.error().message);
+  return {};
+}
+
+}  // namespace cctl::ops

@@ -1,0 +1,27 @@
+// A process must not stop while a proxy's view still sends clients to it. A host with a stale view
+// counts as unreachable.
+#pragma once
+
+#include <map>
+#include <string>
+
+#include "ops/core/operation.h"
+#include "ops/plan/progress.h"
+
+namespace cctl::ops {
+
+using StaleViews = std::map<HostName, std::string>;  // with the reason
+
+// The hosts that have a view of the service and cannot be reached.
+StaleViews unreachableViews(Operation& operation, const ServiceName& service);
+
+// kFailed if these hosts and the `lost` ones exceed the limits. Otherwise each is a warning.
+[[nodiscard]] Result<void> tolerateStaleViews(Operation& operation, const Limits& limits,
+                                              std::set<HostName> lost, const StaleViews& stale);
+
+// The same before anything is changed, for the views that would be stale during the plan. The
+// error is kUnreachable if only unreachable hosts cause it.
+[[nodiscard]] Result<void> checkViewsFor(Operation& operation, const ServiceName& service,
+                                         const Limits& limits, const Plan& plan);
+
+}  // namespace cctl::ops

@@ -1,0 +1,242 @@
+#include "ops/plan/progress.h"
+
+#include <algorithm>
+
+#include "base/text.h"
+#include "ops/core/host_errors.h"
+#include "ops/plan/snapshot.h"
+
+namespace cctl::ops {
+namespace {
+
+template <typename T>
+void appendAll(std::vector<T>& all, std::vector<T>&& more) {
+  all.insert(all.end(), std::make_move_iterator(more.begin()), std::make_move_iterator(more.end()));
+}
+
+std::string firstFailure(const Results& results, bool unreachable) {
+  for (const InstanceFailure& one : results.failures)
+    if (one.unreachable == unreachable)
+      return fmt::format("{} on {}: {}", one.id, one.host, one.problem);
+  return "";
+}
+
+std::set<InstanceId> withdrawnBefore(const Progress& progress, size_t index) {
+  std::set<InstanceId> ids;
+  for (size_t i = 0; i < index; ++i)
+    if (const auto* withdraw = std::get_if<WithdrawStep>(&progress.done[i]))
+      ids.insert(withdraw->items.begin(), withdraw->items.end());
+  return ids;
+}
+
+// `step` is, or is part of, progress.done[index].
+Wave undoWave(Progress& progress, const Step& step, size_t index) {
+  Wave wave{"undo " + std::string(stepName(step)), {}};
+  if (const auto* start = std::get_if<StartStep>(&step))
+    wave.steps = {DiscardStep{start->items, progress.first_there}};
+  else if (const auto* publish = std::get_if<PublishStep>(&step))
+    wave.steps = {RestoreStep{publish->items, withdrawnBefore(progress, index), true}};
+  else if (const auto* withdraw = std::get_if<WithdrawStep>(&step))
+    wave.steps = {RestoreStep{withdraw->items, withdrawnBefore(progress, index)}};
+  else if (const auto* stop = std::get_if<StopStep>(&step))
+    wave.steps = {ResumeStep{stop->items}};
+  else if (const auto* reload = std::get_if<ReloadStep>(&step))
+    wave.steps = {RevertStep{reload->items}};
+  else if (const auto* restart = std::get_if<RestartStep>(&step))
+    for (const OldGeneration& one : restart->items) progress.results.started.erase(one.id);
+  return wave;
+}
+
+bool isInterrupt(const Progress& progress) { return progress.error->code == Code::kCancelled; }
+
+// Proxies that cannot be reached may send clients to what earlier waves started.
+bool earlierWavesMustStay(const Progress& progress, const Limits& limits) {
+  return progress.results.views_unreachable && limits.budgeted && progress.wave_start > 0;
+}
+
+std::string undoErrorsText(const Results& results) {
+  std::set<std::string> texts;
+  for (const Error& error : results.undo_errors) texts.insert(error.message);
+  return fmt::format("{}", fmt::join(texts, "; "));
+}
+
+Error errorAfterUndo(const Progress& progress, const Limits& limits) {
+  const Error& cause = *progress.error;
+  if (!progress.is_undoable) return cause;
+  if (progress.lock_lost)
+    return {Code::kPartial, cause.cause == Cause::kLockLost
+                                ? cause.message
+                                : cause.message + "; " + progress.lock_lost->message};
+  if (std::string why = undoErrorsText(progress.results); !why.empty()) {
+    if (const size_t at = why.find(cause.message); at != std::string::npos)
+      why.replace(at, cause.message.size(), "for the same reason");
+    return {Code::kPartial, fmt::format("{}\nputting back failed: {}", cause.message, why)};
+  }
+  if (earlierWavesMustStay(progress, limits) && !isInterrupt(progress))
+    return {Code::kPartial,
+            cause.message + "\nwhat was brought before stays, for those readers may use it"};
+  return undoesEverything(progress, limits) ? Error{Code::kRolledBack, cause.message} : cause;
+}
+
+}  // namespace
+
+InstanceFailure failureOf(const InstanceId& id, const HostName& host, const Error& error) {
+  return {id, host, withoutHost(host, error.message), "", {}, error.code == Code::kUnreachable};
+}
+
+InstanceFailure failureOf(const Placed& where, const protocol::StartReply& reply) {
+  return {where.instance, where.host, reply.problem, reply.health_answer, reply.exit, false, reply.port_taken};
+}
+
+Limits bestEffort() {
+  return {.most_unreachable = SIZE_MAX, .tolerates_stale_views = true, .budgeted = false, .roll_back = false, .vetoable = false};
+}
+
+std::set<InstanceId> Progress::failed() const {
+  std::set<InstanceId> ids;
+  for (const InstanceFailure& one : results.failures) ids.insert(one.id);
+  return ids;
+}
+
+std::set<HostName> Progress::lostHosts() const {
+  std::set<HostName> hosts;
+  for (const auto* list : {&results.failures, &results.late_failures})
+    for (const InstanceFailure& one : *list)
+      if (one.unreachable) hosts.insert(one.host);
+  return hosts;
+}
+
+std::vector<OldGeneration> drainedBy(const Wave& wave) {
+  std::vector<OldGeneration> drained;
+  for (const Step& step : wave.steps)
+    if (const auto* drain = std::get_if<DrainStep>(&step))
+      drained.insert(drained.end(), drain->items.begin(), drain->items.end());
+  return drained;
+}
+
+void beginWave(Progress& progress, const Wave& wave) {
+  progress.wave_start = progress.done.size();
+  progress.replaced[progress.wave_start] = drainedBy(wave);
+}
+
+void advance(Progress& progress, StepResult step) {
+  Results& all = progress.results;
+  Results& more = step.results;
+  for (auto& [id, running] : more.started) all.started[id] = std::move(running);
+  for (const InstanceId& id : step.ended) all.started.erase(id);
+  all.previous_configs.merge(more.previous_configs);
+  all.down.merge(more.down);
+  all.pinned.merge(more.pinned);
+  appendAll(all.signalled, std::move(more.signalled));
+  appendAll(all.failures, std::move(more.failures));
+  appendAll(all.late_failures, std::move(more.late_failures));
+  appendAll(all.removed, std::move(more.removed));
+  appendAll(all.relocated, std::move(more.relocated));
+  appendAll(all.handed_over, std::move(more.handed_over));
+  appendAll(all.undo_errors, std::move(more.undo_errors));
+  all.is_marked |= more.is_marked;
+  all.views_unreachable |= more.views_unreachable;
+  if (!step.adopted.empty()) putEndpoints(step.adopted, progress.published);
+  if (step.committed.empty()) return;
+  const std::set<InstanceId> committed(step.committed.begin(), step.committed.end());
+  for (Step& done : progress.done) done = without(done, committed);
+  for (auto& [wave, old] : progress.replaced)
+    std::erase_if(old, [&](const OldGeneration& one) { return committed.contains(one.id); });
+}
+
+std::optional<Error> spentBudget(const Progress& progress, const Limits& limits,
+                                 const Upgrade& upgrade) {
+  const std::vector<InstanceFailure>& failures = progress.results.failures;
+  const auto unhealthy = static_cast<size_t>(std::count_if(
+      failures.begin(), failures.end(), [](const auto& one) { return !one.unreachable; }));
+  const auto most_failures = limits.budgeted ? static_cast<size_t>(upgrade.max_failures) : 0;
+  if (unhealthy > most_failures) {
+    std::string text = firstFailure(progress.results, false);
+    if (most_failures > 0)
+      text += fmt::format(" ({} failed, upgrade.max_failures is {})", counted(unhealthy, "instance"), most_failures);
+    return Error{Code::kFailed, text};
+  }
+  const std::set<HostName> lost = progress.lostHosts();
+  const size_t unreachable = lost.size() + limits.skipped.size();
+  if (lost.empty() || unreachable <= limits.most_unreachable) return std::nullopt;
+  std::string text = firstFailure(progress.results, true);
+  if (text.empty()) text = fmt::format("{} cannot be reached", *lost.begin());
+  if (limits.budgeted && upgrade.max_unreachable > 0)
+    text += fmt::format(" ({} unreachable, upgrade.max_unreachable is {})", counted(unreachable, "host"), upgrade.max_unreachable);
+  return Error{Code::kFailed, text};
+}
+
+bool undoesEverything(const Progress& progress, const Limits& limits) {
+  return !isInterrupt(progress) && limits.roll_back && !earlierWavesMustStay(progress, limits);
+}
+
+// A move has no budgets: it is done or not.
+size_t undoFrom(const Progress& progress, const Limits& limits) {
+  return undoesEverything(progress, limits) || !limits.budgeted ? 0 : progress.wave_start;
+}
+
+Plan planUndo(Progress& progress, size_t from) {
+  Plan plan;
+  for (; progress.done.size() > from; progress.done.pop_back())
+    plan.waves.push_back(undoWave(progress, progress.done.back(), progress.done.size() - 1));
+  Wave last;
+  if (from == 0) {
+    ForgetStep forget;
+    for (const Placed& one : std::exchange(progress.discarded_alone, {}))
+      forget.items.push_back({one.instance, one.host});
+    last.steps.emplace_back(std::move(forget));
+  }
+  // A host that booted meanwhile has started only the new generation.
+  ResumeStep resume{{}, false};
+  for (auto wave = progress.replaced.lower_bound(from); wave != progress.replaced.end();
+       wave = progress.replaced.erase(wave))
+    std::copy_if(wave->second.begin(), wave->second.end(), std::back_inserter(resume.items),
+                 [](const OldGeneration& one) { return one.ready; });
+  last.steps.emplace_back(std::move(resume));
+  plan.waves.push_back(std::move(last));
+  return plan;
+}
+
+Plan planUndoAlone(Progress& progress, const std::set<InstanceId>& ids) {
+  Plan plan;
+  for (size_t i = progress.done.size(); i > progress.wave_start; --i) {
+    const Step part = onlyOf(progress.done[i - 1], ids);
+    if (isEmpty(part)) continue;
+    progress.done[i - 1] = without(progress.done[i - 1], ids);
+    Wave& wave = plan.waves.emplace_back(Wave{"", undoWave(progress, part, i - 1).steps});
+    // The failed instance stays on its host, for its operator to inspect.
+    auto* discard = wave.steps.empty() ? nullptr : std::get_if<DiscardStep>(&wave.steps.front());
+    if (discard == nullptr) continue;
+    for (const Placed& one : discard->items)
+      if (discard->removed.contains(one.instance) && progress.results.started.contains(one.instance))
+        progress.discarded_alone.push_back(one);
+    discard->removed.clear();
+  }
+  return plan;
+}
+
+PlanOutcome outcomeOf(const Progress& progress, const Limits& limits) {
+  const Results& results = progress.results;
+  PlanOutcome outcome{progress.spent, results.failures, progress.lostHosts(), results};
+  outcome.failures.insert(outcome.failures.end(), results.late_failures.begin(), results.late_failures.end());
+  // The registry may be back by the end of the command.
+  outcome.needs_recovery = std::any_of(results.undo_errors.begin(), results.undo_errors.end(),
+                                       [](const Error& one) { return one.code == Code::kNoQuorum; });
+  if (!progress.error) {
+    outcome.went_through = !progress.spent;
+    if (!results.undo_errors.empty()) outcome.error = Error{Code::kPartial, undoErrorsText(results)};
+    return outcome;
+  }
+  outcome.error = errorAfterUndo(progress, limits);
+  outcome.ended_as_before = progress.is_undoable && outcome.error->code == Code::kCancelled && undoFrom(progress, limits) == 0;
+  if (results.handed_over.empty()) return outcome;
+  std::vector<std::string> moves;
+  for (const Move& move : results.handed_over) moves.push_back(fmt::format("{} to {}", move.id, move.to));
+  outcome.needs_recovery = true;
+  outcome.error = Error{Code::kPartial,
+          fmt::format("{}\nthe move of {} is not undone; run the same command again to finish",
+                      outcome.error->message, fmt::join(moves, ", "))};
+  return outcome;
+}
+
+}  // namespace cctl::ops

@@ -1,0 +1,129 @@
+// How far a plan has come, as a value, and what follows from that: what to undo, and the outcome.
+#pragma once
+
+#include <map>
+#include <optional>
+#include <set>
+#include <string>
+#include <vector>
+
+#include "model/plan/plan.h"
+#include "protocol/messages.h"
+
+namespace cctl::ops {
+
+struct InstanceFailure {
+  InstanceId id;
+  HostName host;
+  std::string problem;
+  std::string health_answer{};
+  std::optional<protocol::ExitReport> exit{};
+  bool unreachable = false;                // its host did not answer; counts for max_unreachable
+  std::vector<std::string> ports_taken{};  // by another process
+};
+// For a request to its host that ended in `error`, or a start that did not make it ready.
+InstanceFailure failureOf(const InstanceId& id, const HostName& host, const Error& error);
+InstanceFailure failureOf(const Placed& where, const protocol::StartReply& reply);
+
+// A generation that the plan has started, restarted or reloaded.
+struct Running {
+  HostName host;
+  int generation = 0;
+  Version version;
+  std::map<std::string, int> ports;
+  int restarts = 0;  // when it was first observed
+  int before = 0;    // the generation that a boot would have started
+  bool is_job = false;
+};
+
+// What a plan may tolerate, and what it does about the rest.
+struct Limits {
+  std::vector<HostName> skipped{};  // unreachable from the start
+  size_t most_unreachable = 0;      // hosts, those included
+  bool tolerates_stale_views = false;
+  bool budgeted = true;  // false: no instance may fail, whatever `upgrade` allows
+  // False: a failed instance is rolled back alone, its wave is finished, and the plan ends there.
+  bool roll_back = true;
+  bool vetoable = true;  // by a dependent service that fails with the new endpoints
+  bool resumes = false;  // an interrupted rollout, whose instances must be observed too
+};
+// For steps that are carried out as far as possible, and that nothing can veto.
+Limits bestEffort();
+
+// What steps have done.
+struct Results {
+  std::map<InstanceId, Running> started{};
+  std::map<InstanceId, protocol::GenerationSpec> previous_configs{};
+  std::vector<InstanceId> signalled{};           // or stopped on request
+  std::vector<InstanceFailure> failures{};       // later steps skip these instances
+  std::vector<InstanceFailure> late_failures{};  // nothing is undone for their sake
+  Placement removed{};
+  Placement relocated{};  // new places that may have been recorded
+  std::vector<Move> handed_over{};
+  std::set<InstanceId> down{};    // no generation that clients knew runs
+  std::set<InstanceId> pinned{};  // new generations that stay, because clients may use them
+  std::vector<Error> undo_errors{};
+  bool is_marked = false;  // a MarkStep may have been recorded
+  bool views_unreachable = false;
+};
+
+struct StepResult {
+  Results results{};
+  std::vector<InstanceId> ended{};      // no longer count as started
+  std::vector<InstanceId> committed{};  // past their point of no return
+  std::vector<Endpoint> adopted{};      // published, and now part of the state before the plan
+  std::optional<Step> rest{};           // to run once the failures are dealt with
+  std::optional<Error> error{};
+};
+
+struct Progress {
+  // The state before the plan.
+  std::vector<Endpoint> published;
+  std::set<std::string> answering_ports;  // by name
+  std::set<InstanceId> first_there;
+
+  std::vector<Step> done;  // includes a step that failed half-way
+  size_t wave_start = 0;   // the index in `done` of the current wave's first step
+  std::map<size_t, std::vector<OldGeneration>> replaced;  // by wave_start
+  Placement discarded_alone;  // failed, and still known to a host that had no such instance
+  Results results;
+
+  std::optional<Error> error;      // ended the plan early
+  std::optional<Error> spent;      // a budget is spent, and the limits forbid a rollback
+  std::optional<Error> lock_lost;  // so nothing could be undone
+  bool is_undoable = true;         // false: the error came before the first wave
+
+  std::set<InstanceId> failed() const;
+  std::set<HostName> lostHosts() const;
+};
+
+void beginWave(Progress& progress, const Wave& wave);
+void advance(Progress& progress, StepResult step);
+// The error, if more instances or hosts have failed than the limits allow.
+std::optional<Error> spentBudget(const Progress& progress, const Limits& limits,
+                                 const Upgrade& upgrade);
+// The generations that lose their clients in this wave.
+std::vector<OldGeneration> drainedBy(const Wave& wave);
+
+// After an error: the index in `done` from which steps are undone.
+size_t undoFrom(const Progress& progress, const Limits& limits);
+bool undoesEverything(const Progress& progress, const Limits& limits);
+// These take the steps out of `progress`, and return one wave for each, last step first.
+Plan planUndo(Progress& progress, size_t from);
+Plan planUndoAlone(Progress& progress, const std::set<InstanceId>& ids);  // in the current wave
+
+struct PlanOutcome {
+  // kRolledBack: all is as before. kPartial: not everything could be undone. kCancelled: the
+  // current wave was undone, or every wave of a plan without budgets. kFailed: it ended without a
+  // rollback, as the limits ask.
+  std::optional<Error> error;
+  std::vector<InstanceFailure> failures;
+  std::set<HostName> lost;
+  Results results;
+  bool went_through = false;     // every wave ran, whatever `error` says
+  bool ended_as_before = false;  // interrupted in its first wave, which was undone
+  bool needs_recovery = false;
+};
+PlanOutcome outcomeOf(const Progress& progress, const Limits& limits);
+
+}  // namespace cctl::ops

@@ -1,0 +1,43 @@
+// Decides which differences to repair next, and how.
+#pragma once
+
+#include <set>
+#include <vector>
+
+#include "model/plan/plan.h"
+#include "ops/plan/differences.h"
+
+namespace cctl::ops {
+
+// What one caller of the reconciler may repair.
+struct RepairScope {
+  std::set<Wrong> kinds;
+  bool recovers = false;  // also what an interrupted operation left
+  // An operator's request for these instances, or for this host, confirms the registry: their
+  // orphans go although nothing serves in their place.
+  std::set<InstanceId> confirmed{};
+  HostName confirmed_host{};
+};
+
+std::set<Wrong> everyKindExcept(const std::set<Wrong>& excluded);
+
+// Endpoint states, addresses and obsolete records are written by compare-and-set, and a dependent
+// service is locked by its own reconfiguration.
+bool needsLock(Wrong kind);
+
+// Those that are due and in scope, and whose key is not in `attempted`.
+std::vector<StateDifference> dueRepairs(const std::vector<StateDifference>& differences, const RepairScope& scope,
+                                        const std::set<std::string>& attempted = {});
+
+// The repairs of one stage. A later stage needs a new observation.
+enum class Stage { kRecord, kStop, kMove, kResume, kRoll, kClose, kHealth, kStage, kReconfigure };
+struct RepairRound {
+  Stage stage = Stage::kRecord;
+  std::vector<StateDifference> differences;  // empty: nothing is left to do
+  Plan plan;                                 // of kStop and kResume
+};
+RepairRound planRepair(std::vector<StateDifference> due, const Upgrade& upgrade);
+
+void repairEndpoints(const std::vector<StateDifference>& differences, std::vector<Endpoint>& endpoints);
+
+}  // namespace cctl::ops
