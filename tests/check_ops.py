@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""The rules for src/ops: no include cycle between modules, no long file, and one module with effects.
+"""The rules for src/ops: no include cycle between modules, no long file, and few modules with effects.
 
 A module is a header and the source file of the same name. check_layers.py applies these rules.
 """
@@ -12,17 +12,37 @@ EFFECTS = re.compile(r"\b((Allocate|Prepare|Start|Stop|Restart|Reconfigure|Signa
                      r"|updateEndpoints|replaceEndpoints|deleteService)\b")
 MAY_HAVE_EFFECTS = {"ops/engine/effects", "ops/state/records"}  # the latter defines the register writes
 
+# What the key matches may appear only in the modules that its value matches. Dependent services are reconfigured inside
+# a publish step.
+RESERVED = {
+    r"(effects_?|Effects\(.*\))\s*\.(allocate|prepare|start|restart|stop|stopAndReport|hold|remove|signal|reload"
+    r"|reconfigure)\(": r"ops/engine/(steps_\w+|refresher)",
+    r"\.(changeEndpoints|swapEndpoints)\(": r"ops/engine/(publisher|steps_clients)",
+    r'"ops/engine/steps\.h"': r"ops/engine/(steps_\w+|executor)",
+    r"\bupdateDesired\(": r"ops/(engine/effects|state/records)",
+    r"\bDesiredEdit\s*\{|DesiredEdit \w+\s*[={]": r"ops/plan/desired_edits",
+}
+METHOD = re.compile(r"^\w[^(\n]*\b([A-Z]\w+)::~?\w+\(", re.M)
+
 
 def problems(source: pathlib.Path) -> list[str]:
     found = []
     includes: dict[str, set[str]] = {}
-    for path in sorted([*source.glob("ops/**/*.h"), *source.glob("ops/**/*.cc"), *source.glob("cli/**/*.cc")]):
+    homes: dict[str, str] = {}
+    for path in sorted([*source.glob("ops/**/*.h"), *source.glob("ops/**/*.cc"), *source.glob("cli/**/*.cc"),
+                        *source.glob("serve/**/*.cc")]):
         name = path.relative_to(source)
         module = name.with_suffix("").as_posix()
         text = path.read_text(encoding="utf-8")
         if (effect := EFFECTS.search(text)) and module not in MAY_HAVE_EFFECTS:
             found.append(f"src/{name}:1: only ops/engine/effects may use {effect[0]}")
+        for pattern, allowed in RESERVED.items():
+            if (use := re.search(pattern, text)) and not re.fullmatch(allowed, module):
+                found.append(f"src/{name}:1: only {allowed} may use {use[0]}")
         if module.startswith("ops/"):
+            for owner in set(METHOD.findall(text)):
+                if homes.setdefault(owner, module) != module:
+                    found.append(f"src/{name}:1: {owner} also has methods in {homes[owner]}")
             includes.setdefault(module, set()).update(set(re.findall(r'#include "(ops/.*)\.h"', text)) - {module})
             if text.count("\n") > MOST_LINES:
                 found.append(f"src/{name}:1: more than {MOST_LINES} lines; split it")

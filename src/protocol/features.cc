@@ -59,7 +59,8 @@ std::vector<std::string> requiredFeatures(const ReconfigureRequest& request) {
 std::string stoppedBy(const InstanceStatus& status) {
   constexpr std::string_view kOldPrefix = "stopped by ";
   const bool is_in_note = status.stopped_by.empty() && status.current &&
-                          status.state == InstanceState::kStopped && status.note.starts_with(kOldPrefix);
+                          status.state == InstanceState::kStopped &&
+                          status.note.starts_with(kOldPrefix);
   return is_in_note ? status.note.substr(kOldPrefix.size()) : status.stopped_by;
 }
 

@@ -498,7 +498,7 @@ struct InstanceStatus {
   std::optional<ExitReport> last_exit;
   std::optional<JobStatus> job{};
   bool stateful = false;
-  bool has_data = false;  // the data directory is not empty
+  bool has_data = false;     // the data directory is not empty
   std::string stopped_by{};  // the caller whose request holds it stopped; see stoppedBy()
 };
 

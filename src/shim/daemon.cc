@@ -80,8 +80,8 @@ constexpr std::string_view kBootLine = "boot ";
 // For runningShimFacts().
 void tellFacts(const std::string& root, const Fd& lock, int anchor, const std::string& digest,
                const std::string& deaf) {
-  const std::string facts =
-      fmt::format("{} {} {} {}\n{}\n{}{}\n", ::getpid(), anchor, kVersion, digest, deaf, kBootLine, bootId());
+  const std::string facts = fmt::format("{} {} {} {}\n{}\n{}{}\n", ::getpid(), anchor, kVersion,
+                                        digest, deaf, kBootLine, bootId());
   overwriteFacts(lock, facts);
   if (const auto copy = openFile(paths::shimInfo(root), O_WRONLY | O_CREAT, 0644))
     overwriteFacts(*copy, facts);

@@ -54,7 +54,9 @@ struct StepWords {
   std::string operator()(const CopyDataStep&) const { return "copy and verify the data"; }
   std::string operator()(const CommitMoveStep&) const { return "switch to the new host"; }
   template <typename Other>
-  std::string operator()(const Other& step) const { return std::string(stepName(step)); }
+  std::string operator()(const Other& step) const {
+    return std::string(stepName(step));
+  }
 };
 
 // The lines that change and where they are, without those around them.

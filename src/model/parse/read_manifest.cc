@@ -707,7 +707,8 @@ class ManifestReader {
           readDuration(*drain, "upgrade.drain", Millis(0), kDay, problems_).value_or(value.drain);
     if (is_polled) value.min_drain = value.drain;
     if (const Node* least = upgrade->find("min_drain"))
-      value.min_drain = readDuration(*least, "upgrade.min_drain", Millis(0), kDay, problems_).value_or(value.min_drain);
+      value.min_drain = readDuration(*least, "upgrade.min_drain", Millis(0), kDay, problems_)
+                            .value_or(value.min_drain);
     if (const Node* observe = upgrade->find("observe"))
       value.observe = readDuration(*observe, "upgrade.observe", Millis(0), kDay, problems_)
                           .value_or(value.observe);

@@ -481,9 +481,10 @@ std::vector<std::vector<Endpoint>> endpointStages(const Plan& plan, std::vector<
 }
 
 std::string_view stepName(const Step& step) {
-  constexpr std::string_view kNames[] = {"start",  "observe",   "publish",    "withdraw",
-                                         "drain",  "stop",      "restart",    "forget",
-                                         "reload", "copy data", "commit move", "mark", "start", "stop", "signal", "discard", "restore", "resume", "revert"};
+  constexpr std::string_view kNames[] = {
+      "start",  "observe", "publish",   "withdraw",    "drain", "stop",  "restart",
+      "forget", "reload",  "copy data", "commit move", "mark",  "start", "stop",
+      "signal", "discard", "restore",   "resume",      "revert"};
   static_assert(std::size(kNames) == std::variant_size_v<Step>);
   return kNames[step.index()];
 }

@@ -122,7 +122,9 @@ struct RevertStep {
   std::vector<ObservedInstance> items;
 };
 using Step = std::variant<StartStep, ObserveStep, PublishStep, WithdrawStep, DrainStep, StopStep,
-                          RestartStep, ForgetStep, ReloadStep, CopyDataStep, CommitMoveStep, MarkStep, StartExistingStep, HoldStep, SignalStep, DiscardStep, RestoreStep, ResumeStep, RevertStep>;
+                          RestartStep, ForgetStep, ReloadStep, CopyDataStep, CommitMoveStep,
+                          MarkStep, StartExistingStep, HoldStep, SignalStep, DiscardStep,
+                          RestoreStep, ResumeStep, RevertStep>;
 
 // Shortest drain after a withdrawal: what readers need to hear of it.
 constexpr Millis kLeastDrain{1'000};

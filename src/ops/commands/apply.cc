@@ -12,12 +12,12 @@
 #include "ops/core/probe.h"
 #include "ops/engine/change.h"
 #include "ops/engine/deploy_hooks.h"
+#include "ops/engine/executor.h"
 #include "ops/engine/port_holders.h"
 #include "ops/engine/reconcile.h"
 #include "ops/engine/sync.h"
 #include "ops/plan/removal.h"
 #include "release/release_store.h"
-#include "ops/engine/executor.h"
 
 namespace cctl::ops {
 namespace {
@@ -88,7 +88,9 @@ Result<void> removeUnderLock(Operation& operation, const ApplyRequest& request,
   change.note(now.service, {now.version.str(), "", {}});
   const Manifest manifest = manifestOrStandIn(operation.inventory(), now.service);
   const Limits limits{now.skipped, now.skipped.size()};
-  const PlanOutcome done = carryOut({operation, change.lease(now.service), {&operation.inventory(), &manifest}, limits}, now.plan);
+  const PlanOutcome done =
+      carryOut({operation, change.lease(now.service), {&operation.inventory(), &manifest}, limits},
+               now.plan);
   outcome.plan = now.plan;
   outcome.failures = done.failures;
   outcome.skipped = now.skipped;

@@ -31,7 +31,8 @@ struct DeployPart {
 Result<Scope> pushBeforeLock(const Deployment& d, Scope scope) {
   CCTL_CHECK(checkFeaturesFor(d, scope));
   d.operation.reached("fix digest");
-  CCTL_CHECK(fixReleaseDigest(d.operation.registers, d.request.service, d.request.version, d.release.info.digest));
+  CCTL_CHECK(fixReleaseDigest(d.operation.registers, d.request.service, d.request.version,
+                              d.release.info.digest));
   if (!d.request.skip_unreachable && !unreachableViews(d.operation, d.request.service).empty()) {
     CCTL_TRY(const DeployOutcome planned, planDeploy(d, scope));
     CCTL_CHECK(checkViewsFor(d.operation, d.request.service, limitsOf(d, scope), planned.plan));
@@ -43,7 +44,9 @@ Result<Scope> pushBeforeLock(const Deployment& d, Scope scope) {
 // and from an interrupted handover, which starts over.
 Result<void> recoverMoves(const Deployment& d, const Scope& scope, Lease& lease) {
   CCTL_TRY(const Desired desired, readDesired(d.operation.registers, d.request.service));
-  const auto is_other = [&](const auto& one) { return !d.concerns(one.first) || !scope.handovers.empty(); };
+  const auto is_other = [&](const auto& one) {
+    return !d.concerns(one.first) || !scope.handovers.empty();
+  };
   if (!d.isMove() && !desired.rolling_to.empty())
     CCTL_CHECK(reconcileLocked(d.operation, lease, {{{Wrong::kUnrecordedMove}, true}}));
   if (d.isMove() && std::any_of(desired.moving.begin(), desired.moving.end(), is_other))
@@ -53,13 +56,20 @@ Result<void> recoverMoves(const Deployment& d, const Scope& scope, Lease& lease)
 
 Result<RolloutIntent> intentOf(const Deployment& d, const Scope& scope, const PlanInput& planned) {
   const DeployRequest& request = d.request;
-  RolloutIntent intent{scope.desired, request.version.str(), specDigest(d.inventory, d.manifest, request.version),
-                       d.operation.identity.text(), request.action == "rollback", d.isMove(), scope.placement, scope.released};
+  RolloutIntent intent{scope.desired,
+                       request.version.str(),
+                       specDigest(d.inventory, d.manifest, request.version),
+                       d.operation.identity.text(),
+                       request.action == "rollback",
+                       d.isMove(),
+                       scope.placement,
+                       scope.released};
   for (const auto& [id, handover] : scope.handovers) intent.handovers.insert(id);
   intent.skipped.insert(scope.skipped.begin(), scope.skipped.end());
   intent.observed = scope.observed;
   for (const ObservedInstance& one : planned.observed)
-    intent.was_mixed |= !scope.desired.rolling_to.empty() && one.current && one.running && one.version.str() != scope.desired.version;
+    intent.was_mixed |= !scope.desired.rolling_to.empty() && one.current && one.running &&
+                        one.version.str() != scope.desired.version;
   CCTL_TRY(const ServiceEndpoints published, readEndpoints(d.operation.registers, request.service));
   intent.was_silent = published.endpoints.empty();
   return intent;
@@ -72,7 +82,8 @@ Result<void> planUnderLock(DeployPart& part, Change& change) {
   CCTL_CHECK(recoverMoves(d, part.scope, lease));
   CCTL_TRY(Scope scope, findScope(d));
   scope.pushed = part.scope.pushed;
-  change.note(d.request.service, {scope.desired.version, d.request.version.str(), d.release.signers});
+  change.note(d.request.service,
+              {scope.desired.version, d.request.version.str(), d.release.signers});
   CCTL_CHECK(checkOtherChanges(d, scope));
   CCTL_TRY(part.scope, pushRelease(d, std::move(scope)));
   d.operation.reached("plan");
@@ -94,12 +105,16 @@ Result<std::vector<InstanceFailure>> runCommandsBefore(const DeployPart& part) {
   const PlanInput& planned = part.outcome.planned;
   std::vector<InstanceFailure> failures;
   // If nothing runs, the shim's own check before each start comes early enough.
-  if (std::any_of(planned.observed.begin(), planned.observed.end(), [](const auto& one) { return one.running; })) {
+  if (std::any_of(planned.observed.begin(), planned.observed.end(),
+                  [](const auto& one) { return one.running; })) {
     CCTL_TRY(failures, checkRenderings(run.effects, run.setting, renewedBy(part.outcome.plan)));
   }
-  if (!failures.empty() || !part.deployment.hasHooks() || part.scope.placement.empty()) return failures;
+  if (!failures.empty() || !part.deployment.hasHooks() || part.scope.placement.empty())
+    return failures;
   if (planned.placement.empty())
-    return fail(Code::kUnreachable, "{}: nothing was changed: no host of it can be reached to run its hooks", run.service());
+    return fail(Code::kUnreachable,
+                "{}: nothing was changed: no host of it can be reached to run its hooks",
+                run.service());
   CCTL_TRY(const auto failure, runPreDeploy(run.effects, run.setting, planned.placement.front()));
   if (failure) failures.push_back(*failure);
   return failures;
@@ -110,10 +125,14 @@ Result<void> markBegun(const DeployPart& part) {
   const DeployOutcome& outcome = part.outcome;
   if (part.intent.leavesRolloutOpen())
     d.operation.events.warning(d.request.service.str(),
-        fmt::format("a roll-out of {} is incomplete, and a move does not resume it; see 'clusterctl plan {}'", outcome.unfinished, d.request.service));
+                               fmt::format("a roll-out of {} is incomplete, and a move does not "
+                                           "resume it; see 'clusterctl plan {}'",
+                                           outcome.unfinished, d.request.service));
   else if (!outcome.unfinished.empty())
-    d.operation.events.warning(d.request.service.str(),
-        fmt::format("a roll-out of {} is incomplete, and this command completes it{}", outcome.unfinished, outcome.plan.empty() ? ": all runs as it should" : ""));
+    d.operation.events.warning(
+        d.request.service.str(),
+        fmt::format("a roll-out of {} is incomplete, and this command completes it{}",
+                    outcome.unfinished, outcome.plan.empty() ? ": all runs as it should" : ""));
   if (!outcome.plan.empty()) {
     d.operation.reached("mark begun");
     CCTL_CHECK(recordEdit(d.operation, d.request.service, beginRollout(part.intent)));
@@ -121,10 +140,19 @@ Result<void> markBegun(const DeployPart& part) {
   return checkNotDrained(d, part.scope);
 }
 
-void keepEvidence(DeployPart& part, const Timeline& timeline, WallTime begun, const Progress& progress, const Error& cause) {
+void keepEvidence(DeployPart& part, const Timeline& timeline, WallTime begun,
+                  const Progress& progress, const Error& cause) {
   const Deployment& d = part.deployment;
   if (d.request.evidence.empty()) return;
-  EvidenceInput input{d.request.service, d.request.version, part.outcome.previous_version, begun, cause, &timeline, progress.results.failures, {}, {}};
+  EvidenceInput input{d.request.service,
+                      d.request.version,
+                      part.outcome.previous_version,
+                      begun,
+                      cause,
+                      &timeline,
+                      progress.results.failures,
+                      {},
+                      {}};
   for (const auto& [id, running] : progress.results.started) input.fresh[id] = running.generation;
   for (const Wave& wave : part.outcome.plan.waves)
     for (const Step& step : wave.steps)
@@ -149,16 +177,22 @@ int countReady(const DeployOutcome& outcome, const PlanOutcome& done) {
 }
 
 // What an earlier run of the same rollout had done is not undone, so not all is as before it.
-std::optional<Error> errorOf(const DeployRequest& request, const DeployOutcome& outcome, const PlanOutcome& done) {
+std::optional<Error> errorOf(const DeployRequest& request, const DeployOutcome& outcome,
+                             const PlanOutcome& done) {
   const std::vector<InstanceId>& kept = outcome.plan.kept;
   const std::string& before = outcome.previous_version;
-  if (!done.error || done.error->code != Code::kRolledBack || outcome.unfinished.empty() || kept.empty() || before == request.version.str())
+  if (!done.error || done.error->code != Code::kRolledBack || outcome.unfinished.empty() ||
+      kept.empty() || before == request.version.str())
     return done.error;
-  return Error{Code::kPartial,
-      fmt::format("the changes of this run were undone, but {} {} at {} since the incomplete roll-out of {}; {}",
-                  fmt::join(kept, ", "), kept.size() == 1 ? "stays" : "stay", request.version, outcome.unfinished,
+  return Error{
+      Code::kPartial,
+      fmt::format("the changes of this run were undone, but {} {} at {} since the incomplete "
+                  "roll-out of {}; {}",
+                  fmt::join(kept, ", "), kept.size() == 1 ? "stays" : "stay", request.version,
+                  outcome.unfinished,
                   before.empty() ? std::string("deploy another version")
-                                 : fmt::format("'clusterctl deploy {} {}' rolls everything back", request.service, before))};
+                                 : fmt::format("'clusterctl deploy {} {}' rolls everything back",
+                                               request.service, before))};
 }
 
 void commit(DeployPart& part, PlanOutcome done) {
@@ -171,17 +205,27 @@ void commit(DeployPart& part, PlanOutcome done) {
   outcome.skipped.insert(outcome.skipped.end(), done.lost.begin(), done.lost.end());
   // Only values that a rollout has proven replace those that a failover would use.
   if (done.went_through)
-    if (const auto stored = storeSecrets(d.operation, {d.inventory, d.manifest, part.scope.wholePlacement(d), part.scope.context.secrets},
-                                         part.intent.spec_digest, part.run->effects.caller()); !stored)
-      d.operation.events.warning(d.request.service.str(), "its secrets were not stored on the hosts: " + stored.error().message);
+    if (const auto stored = storeSecrets(
+            d.operation,
+            {d.inventory, d.manifest, part.scope.wholePlacement(d), part.scope.context.secrets},
+            part.intent.spec_digest, part.run->effects.caller());
+        !stored)
+      d.operation.events.warning(
+          d.request.service.str(),
+          "its secrets were not stored on the hosts: " + stored.error().message);
   d.operation.reached("record");
-  const auto recorded = recordEdit(d.operation, d.request.service, commitRollout(part.intent, done, outcome.ready, d.operation.runtime().wall()));
+  const auto recorded =
+      recordEdit(d.operation, d.request.service,
+                 commitRollout(part.intent, done, outcome.ready, d.operation.runtime().wall()));
   if (!recorded && !outcome.error) {
     outcome.unrecorded = true;
-    outcome.error = Error{Code::kPartial, "the registry was not updated: " + recorded.error().message};
+    outcome.error =
+        Error{Code::kPartial, "the registry was not updated: " + recorded.error().message};
   }
   if (done.went_through) warnAfterRollout(d, part.scope, outcome.plan);
-  if (!d.hasHooks() || outcome.error || !outcome.failures.empty() || outcome.planned.placement.empty()) return;
+  if (!d.hasHooks() || outcome.error || !outcome.failures.empty() ||
+      outcome.planned.placement.empty())
+    return;
   const Placed& where = outcome.planned.placement.front();
   const HookResult result = runPostDeploy(part.run->effects, part.run->setting, where);
   outcome.post_deploy = result ? *result : failureOf(where.instance, where.host, result.error());
@@ -189,14 +233,16 @@ void commit(DeployPart& part, PlanOutcome done) {
 
 PlanOutcome notBegun(const std::string& why) { return {Error{Code::kRolledBack, why}, {}, {}, {}}; }
 
-Result<void> rollOut(std::deque<DeployPart>& parts, Change& change, const Timeline& timeline, WallTime begun) {
+Result<void> rollOut(std::deque<DeployPart>& parts, Change& change, const Timeline& timeline,
+                     WallTime begun) {
   for (DeployPart& part : parts) CCTL_CHECK(planUnderLock(part, change));
   for (DeployPart& part : parts) {
     CCTL_TRY(part.outcome.failures, runCommandsBefore(part));
     if (part.outcome.failures.empty()) continue;
     const InstanceFailure& first = part.outcome.failures.front();
     for (DeployPart& any : parts) {
-      any.outcome.error = notBegun(fmt::format("{} on {}: {}", first.id, first.host, first.problem)).error;
+      any.outcome.error =
+          notBegun(fmt::format("{} on {}: {}", first.id, first.host, first.problem)).error;
       any.outcome.not_begun = true;
     }
     return {};
@@ -204,14 +250,18 @@ Result<void> rollOut(std::deque<DeployPart>& parts, Change& change, const Timeli
   std::vector<std::pair<const Execution*, const Plan*>> plans;
   for (DeployPart& part : parts) {
     Result<void> marked = markBegun(part);
-    for (size_t i = 0; !marked && marked.error().code == Code::kConflict && i <= plans.size(); ++i) commit(parts[i], notBegun(""));
+    for (size_t i = 0; !marked && marked.error().code == Code::kConflict && i <= plans.size(); ++i)
+      commit(parts[i], notBegun(""));
     if (!marked) return marked;
-    part.run->before_undo = [&](const Progress& progress, const Error& cause) { keepEvidence(part, timeline, begun, progress, cause); };
+    part.run->before_undo = [&](const Progress& progress, const Error& cause) {
+      keepEvidence(part, timeline, begun, progress, cause);
+    };
     plans.emplace_back(&*part.run, &part.outcome.plan);
   }
   const std::vector<PlanOutcome> done = carryOutTogether(plans);
   for (size_t i = 0; i < parts.size(); ++i)
-    commit(parts[i], i < done.size() ? done[i] : notBegun("not begun, because a service before it failed"));
+    commit(parts[i],
+           i < done.size() ? done[i] : notBegun("not begun, because a service before it failed"));
   return {};
 }
 
@@ -220,13 +270,16 @@ Result<void> rollOut(std::deque<DeployPart>& parts, Change& change, const Timeli
 ChangeEnd endOf(const DeployOutcome& outcome) {
   if (outcome.error) return ChangeEnd::of(outcome.error);
   std::vector<std::string> parts;
-  for (const InstanceFailure& one : outcome.failures) parts.push_back(fmt::format("{} on {}: {}", one.id, one.host, one.problem));
+  for (const InstanceFailure& one : outcome.failures)
+    parts.push_back(fmt::format("{} on {}: {}", one.id, one.host, one.problem));
   if (outcome.post_deploy) parts.push_back(outcome.post_deploy->problem);
   for (const HostName& host : outcome.skipped) parts.push_back(fmt::format("left out: {}", host));
-  return parts.empty() ? ChangeEnd() : ChangeEnd{Ending::kPartial, fmt::format("{}", fmt::join(parts, "; "))};
+  return parts.empty() ? ChangeEnd()
+                       : ChangeEnd{Ending::kPartial, fmt::format("{}", fmt::join(parts, "; "))};
 }
 
-Result<std::vector<DeployOutcome>> deployTogether(Operation& caller, const std::vector<ServiceRelease>& services) {
+Result<std::vector<DeployOutcome>> deployTogether(Operation& caller,
+                                                  const std::vector<ServiceRelease>& services) {
   const Timer timer(caller.runtime());
   const WallTime begun = caller.runtime().wall();
   const DeployRequest& first = *services.front().request;
@@ -235,9 +288,11 @@ Result<std::vector<DeployOutcome>> deployTogether(Operation& caller, const std::
   ChangeRequest request{first.action, {}, first.lock_wait, first.version.str()};
   std::deque<DeployPart> parts;
   for (const auto& [wanted, release] : services) {
-    const Inventory& inventory = wanted->inventory != nullptr ? *wanted->inventory : operation.inventory();
+    const Inventory& inventory =
+        wanted->inventory != nullptr ? *wanted->inventory : operation.inventory();
     CCTL_TRY(const Manifest* manifest, inventory.service(wanted->service.str()));
-    DeployPart& part = parts.emplace_back(DeployPart{{operation, *wanted, *release, inventory, *manifest}});
+    DeployPart& part =
+        parts.emplace_back(DeployPart{{operation, *wanted, *release, inventory, *manifest}});
     CCTL_CHECK(connectForDeploy(part.deployment));
     CCTL_TRY(part.scope, findScope(part.deployment));
     if (!release->isDigestOnly()) warnOfHosts(part.deployment, part.scope);
@@ -253,10 +308,11 @@ Result<std::vector<DeployOutcome>> deployTogether(Operation& caller, const std::
   if (!first.dry_run) {
     operation.reached("lock");
     CCTL_TRY(missed, runChange(operation, request, [&](Change& change) -> Result<ChangeEnd> {
-      CCTL_CHECK(rollOut(parts, change, timeline, begun));
-      for (const DeployPart& part : parts) change.finish(part.deployment.request.service, endOf(part.outcome));
-      return ChangeEnd();
-    }));
+               CCTL_CHECK(rollOut(parts, change, timeline, begun));
+               for (const DeployPart& part : parts)
+                 change.finish(part.deployment.request.service, endOf(part.outcome));
+               return ChangeEnd();
+             }));
   }
   std::vector<DeployOutcome> outcomes;
   for (DeployPart& part : parts) {
@@ -267,7 +323,8 @@ Result<std::vector<DeployOutcome>> deployTogether(Operation& caller, const std::
   return outcomes;
 }
 
-Result<DeployOutcome> deploy(Operation& operation, const DeployRequest& request, const ReleaseSource& release) {
+Result<DeployOutcome> deploy(Operation& operation, const DeployRequest& request,
+                             const ReleaseSource& release) {
   CCTL_TRY(std::vector<DeployOutcome> outcomes, deployTogether(operation, {{&request, &release}}));
   return std::move(outcomes.front());
 }

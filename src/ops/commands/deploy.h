@@ -18,7 +18,8 @@ struct ServiceRelease {
 };
 // Several services, in this order, which succeed or roll back together. The first request gives the
 // action and the lock wait, and says whether it is a dry run.
-[[nodiscard]] Result<std::vector<DeployOutcome>> deployTogether(Operation& caller, const std::vector<ServiceRelease>& services);
+[[nodiscard]] Result<std::vector<DeployOutcome>> deployTogether(
+    Operation& caller, const std::vector<ServiceRelease>& services);
 
 // For the history. What the budgets of `upgrade` let pass is not all that was asked for.
 ChangeEnd endOf(const DeployOutcome& outcome);

@@ -10,7 +10,8 @@ namespace cctl::ops {
 // A deploy from an outdated checkout would silently undo what colleagues have changed.
 [[nodiscard]] Result<void> checkOtherChanges(const Deployment& deployment, const Scope& scope);
 // Under the lock: the plan is still the one that was approved.
-[[nodiscard]] Result<void> checkApproved(const Deployment& deployment, const Scope& scope, const DeployOutcome& planned);
+[[nodiscard]] Result<void> checkApproved(const Deployment& deployment, const Scope& scope,
+                                         const DeployOutcome& planned);
 // `drain` marks the host before it reads placements, and a deploy writes its placement before it
 // reads the marks. At least one sees the other.
 [[nodiscard]] Result<void> checkNotDrained(const Deployment& deployment, const Scope& scope);

@@ -5,8 +5,8 @@
 #include <map>
 #include <optional>
 #include "ops/engine/dependants.h"
-#include "ops/plan/progress.h"
 #include "ops/plan/host_load.h"
+#include "ops/plan/progress.h"
 
 namespace cctl::ops {
 

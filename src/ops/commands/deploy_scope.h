@@ -13,7 +13,8 @@ struct Deployment {
   Operation& operation;
   const DeployRequest& request;
   const ReleaseSource& release;
-  const Inventory& inventory;  // that has the manifest; hosts and other services are the operation's
+  const Inventory&
+      inventory;  // that has the manifest; hosts and other services are the operation's
   const Manifest& manifest;
 
   bool isMove() const { return !request.moves.empty(); }

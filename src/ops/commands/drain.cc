@@ -4,8 +4,8 @@
 #include "model/config/dependency_graph.h"
 #include "model/config/master_service.h"
 #include "ops/commands/migrate.h"
-#include "ops/engine/sync.h"
 #include "ops/engine/effects.h"
+#include "ops/engine/sync.h"
 
 namespace cctl::ops {
 namespace {
@@ -145,7 +145,9 @@ class Drain {
     CCTL_TRY(const ServiceEndpoints published, readEndpoints(operation_.registers, service));
     HostErrors unreachable;
     std::set<HostName> reachable;
-    for (const HostConnection* host : connectedOf(operation_.fleet, allHosts(operation_.inventory()), unreachable)) reachable.insert(host->name);
+    for (const HostConnection* host :
+         connectedOf(operation_.fleet, allHosts(operation_.inventory()), unreachable))
+      reachable.insert(host->name);
     CCTL_CHECK(recordEdit(operation_, service, recordArrivals(published.endpoints, reachable)));
     return {};
   }

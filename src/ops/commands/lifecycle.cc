@@ -146,7 +146,8 @@ class Lifecycle {
   std::set<ServiceName> reachable() const {
     std::set<ServiceName> services;
     for (const auto& [service, chosen] : chosen_)
-      if (!(request_.action == Action::kStop ? chosen.placed : reachableOf(service)).empty()) services.insert(service);
+      if (!(request_.action == Action::kStop ? chosen.placed : reachableOf(service)).empty())
+        services.insert(service);
     return services;
   }
 
@@ -165,7 +166,8 @@ class Lifecycle {
     CCTL_CHECK(runTransaction(operation_, change, [&](Change& begun) -> Result<ChangeEnd> {
       // Somebody else may have moved, stopped or started them before we had the lock, or
       // was killed at it: then it is done to what clients were sent to.
-      for (const ServiceName& service : services) CCTL_CHECK(recoverBeforeAction(operation_, begun.lease(service)));
+      for (const ServiceName& service : services)
+        CCTL_CHECK(recoverBeforeAction(operation_, begun.lease(service)));
       CCTL_CHECK(choose(services));
       CCTL_CHECK(connect());
       // Those that were mended in the inventory must not hold this back.
@@ -194,7 +196,8 @@ class Lifecycle {
       }
       const Manifest& manifest = operation_.inventory().services.at(service);
       const size_t failures = outcome_.failures.size();
-      auto done = actOnService(operation_, request_, manifest, chosen_.at(service).placed, change.lease(service), outcome_);
+      auto done = actOnService(operation_, request_, manifest, chosen_.at(service).placed,
+                               change.lease(service), outcome_);
       if (!done) outcome_.error = done.error();
       if (outcome_.failures.size() > failures)
         change.finish(service, {Ending::kFailed, outcome_.failures.back().problem});

@@ -61,7 +61,8 @@ Result<MigrateOutcome> migrate(Operation& operation, const MigrateRequest& reque
   CCTL_TRY(Desired desired, readDesired(operation.registers, manifest->service));
   // Where a move that was killed leaves them is known once it is ended.
   if (!desired.moving.empty() && !request.dry_run) {
-    CCTL_CHECK(lockAndReconcile(operation, manifest->service, recoveryPolicy("migrate", request.lock_wait)));
+    CCTL_CHECK(lockAndReconcile(operation, manifest->service,
+                                recoveryPolicy("migrate", request.lock_wait)));
     CCTL_TRY(desired, readDesired(operation.registers, manifest->service));
   }
   CCTL_TRY(const AllDesired all, readAllDesired(operation.registers));

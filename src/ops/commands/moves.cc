@@ -29,8 +29,8 @@ Result<std::optional<Inventory>> asDeployed(Operation& operation, const ServiceM
 
 // One service's moves, as a roll-out of what is deployed to other places.
 Result<DeployOutcome> moveOne(Operation& operation, const MoveSettings& settings,
-                               const ServiceMoves& moves, const ReleaseSource& release,
-                               const std::optional<Inventory>& as_deployed) {
+                              const ServiceMoves& moves, const ReleaseSource& release,
+                              const std::optional<Inventory>& as_deployed) {
   DeployRequest request;
   request.action = settings.action;
   request.service = moves.service;
@@ -179,9 +179,14 @@ Result<void> takeOffStrays(Operation& operation, const MoveSettings& settings, c
     CCTL_TRY(const Snapshot snapshot, observeService(operation, service, {name}));
     // If the service is locked, whoever is at work there removes them.
     CCTL_TRY(const Reconciled done, reconcile(operation, snapshot, policy));
-    if (!done.failures.empty()) return fail(Code::kFailed, "{}: {}", name, done.failures.front().problem);
-    for (const StateDifference& one : settings.dry_run ? done.repaired : std::vector<StateDifference>())
-      operation.events.warning(one.subject(), fmt::format("generation {} on {} would be stopped, as it does not belong there", one.generation, name));
+    if (!done.failures.empty())
+      return fail(Code::kFailed, "{}: {}", name, done.failures.front().problem);
+    for (const StateDifference& one :
+         settings.dry_run ? done.repaired : std::vector<StateDifference>())
+      operation.events.warning(
+          one.subject(),
+          fmt::format("generation {} on {} would be stopped, as it does not belong there",
+                      one.generation, name));
   }
   return {};
 }

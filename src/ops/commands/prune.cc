@@ -2,9 +2,9 @@
 
 #include <algorithm>
 
+#include "ops/engine/effects.h"
 #include "ops/engine/transaction.h"
 #include "release/release_store.h"
-#include "ops/engine/effects.h"
 
 namespace cctl::ops {
 namespace {
@@ -56,7 +56,8 @@ class Prune {
     const auto goes = [this](const GoodSpec& good) { return keep_.count(good.version) == 0; };
     if (std::none_of(desired_.good.begin(), desired_.good.end(), goes)) return {};
     operation_.reached("forget good specs");
-    CCTL_TRY(desired_, recordEdit(operation_, request_.service, forgetGoodExcept({keep_.begin(), keep_.end()})));
+    CCTL_TRY(desired_, recordEdit(operation_, request_.service,
+                                  forgetGoodExcept({keep_.begin(), keep_.end()})));
     return {};
   }
 

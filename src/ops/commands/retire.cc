@@ -5,12 +5,12 @@
 
 #include "model/config/dependency_graph.h"
 #include "model/plan/plan.h"
+#include "ops/core/observe.h"
 #include "ops/core/probe.h"
 #include "ops/engine/deploy_hooks.h"
+#include "ops/engine/executor.h"
 #include "ops/engine/sync.h"
 #include "ops/plan/removal.h"
-#include "ops/engine/executor.h"
-#include "ops/core/observe.h"
 
 namespace cctl::ops {
 namespace {
@@ -18,8 +18,10 @@ namespace {
 Result<std::vector<HostName>> connectForRetire(Operation& operation, const RetireRequest& request) {
   operation.fleet.begin(allHosts(operation.inventory()), Need::kStarted);
   CCTL_TRY(const Desired desired, readDesired(operation.registers, request.service));
-  const auto concerned = hostsWithInstances(operation.inventory(), {request.service, desired, {}, {}, {}});
-  CCTL_TRY(ConcernedHosts usable, awaitConcerned(operation, concerned, request.skip_unreachable ? kAnyNumber : 0));
+  const auto concerned =
+      hostsWithInstances(operation.inventory(), {request.service, desired, {}, {}, {}});
+  CCTL_TRY(ConcernedHosts usable,
+           awaitConcerned(operation, concerned, request.skip_unreachable ? kAnyNumber : 0));
   return std::move(usable.skipped);
 }
 
@@ -44,17 +46,20 @@ Result<void> deleteRecordsOf(const Execution& run, const RetireOutcome& outcome)
   std::set<HostName> uncleared(outcome.skipped.begin(), outcome.skipped.end());
   for (const auto& [host, error] : outcome.failed) uncleared.insert(host);
   CCTL_TRY(const Desired left, recordEdit(run.operation, run.service(), keepOnly(uncleared)));
-  return left.placement.empty() && left.left_on.empty() ? publisherOf(run.effects).deleteRecords() : Result<void>();
+  return left.placement.empty() && left.left_on.empty() ? publisherOf(run.effects).deleteRecords()
+                                                        : Result<void>();
 }
 
-Result<void> removeEverywhere(Operation& operation, Lease& lease, const Snapshot& snapshot, RetireOutcome& outcome) {
+Result<void> removeEverywhere(Operation& operation, Lease& lease, const Snapshot& snapshot,
+                              RetireOutcome& outcome) {
   const Manifest manifest = manifestOrStandIn(operation.inventory(), snapshot.service);
   const Execution run(operation, lease, {&operation.inventory(), &manifest}, bestEffort());
   const PlanOutcome done = carryOut(run, planRetirement(snapshot, manifest));
   outcome.removed = done.results.removed;
   outcome.failed = snapshot.failed;
   for (const InstanceFailure& one : done.failures)
-    outcome.failed.emplace(one.host, Error{one.unreachable ? Code::kUnreachable : Code::kFailed, fmt::format("{}: {}", one.host, one.problem)});
+    outcome.failed.emplace(one.host, Error{one.unreachable ? Code::kUnreachable : Code::kFailed,
+                                           fmt::format("{}: {}", one.host, one.problem)});
   if (done.error && done.error->code == Code::kCancelled)
     return fail(Code::kCancelled, "interrupted: {} goes on as before", snapshot.service);
   if (done.error) return fail(*done.error);
@@ -62,17 +67,22 @@ Result<void> removeEverywhere(Operation& operation, Lease& lease, const Snapshot
   return deleteRecordsOf(run, outcome);
 }
 
-Result<ChangeEnd> retireLocked(Operation& operation, Change& change, const ServiceName& service, RetireOutcome& outcome) {
-  CCTL_TRY(const Snapshot snapshot, observeService(operation, service, allHosts(operation.inventory())));
+Result<ChangeEnd> retireLocked(Operation& operation, Change& change, const ServiceName& service,
+                               RetireOutcome& outcome) {
+  CCTL_TRY(const Snapshot snapshot,
+           observeService(operation, service, allHosts(operation.inventory())));
   change.note(service, {snapshot.desired.version, "", {}});
   // The mark makes later pushes reach the hosts that miss this one.
   operation.reached("mark retired");
   CCTL_CHECK(markRetired(operation.registers, service));
-  const Result<void> removed = removeEverywhere(operation, change.lease(service), snapshot, outcome);
-  const std::string failed = outcome.failed.empty() ? "" : describeHostErrors(outcome.failed).message;
+  const Result<void> removed =
+      removeEverywhere(operation, change.lease(service), snapshot, outcome);
+  const std::string failed =
+      outcome.failed.empty() ? "" : describeHostErrors(outcome.failed).message;
   if (!removed && removed.error().code == Code::kCancelled) return fail(removed.error());
   if (!removed)
-    return fail(Code::kPartial, "{} is retired in part; run the same command again: {}{}", service, removed.error().message, failed.empty() ? "" : "\n" + failed);
+    return fail(Code::kPartial, "{} is retired in part; run the same command again: {}{}", service,
+                removed.error().message, failed.empty() ? "" : "\n" + failed);
   if (!failed.empty()) return ChangeEnd{Ending::kPartial, failed};
   if (outcome.skipped.empty()) return ChangeEnd();
   return ChangeEnd{Ending::kPartial, fmt::format("left out: {}", fmt::join(outcome.skipped, ", "))};
@@ -103,11 +113,15 @@ Result<RetireOutcome> retire(Operation& operation, const RetireRequest& request)
   if (request.dry_run) {
     CCTL_CHECK(checkUnlocked(operation, {service}, request.lock_wait));
     CCTL_TRY(const ServiceEndpoints now, readEndpoints(operation.registers, service));
-    if (!now.endpoints.empty()) CCTL_CHECK(foreseeDependants(operation, service, {{}}, outcome.dependants));
+    if (!now.endpoints.empty())
+      CCTL_CHECK(foreseeDependants(operation, service, {{}}, outcome.dependants));
     return outcome;
   }
   operation.reached("lock");
-  CCTL_TRY(outcome.missed, runChange(operation, {"retire", {service}, request.lock_wait, ""}, [&](Change& change) { return retireLocked(operation, change, service, outcome); }));
+  CCTL_TRY(outcome.missed,
+           runChange(operation, {"retire", {service}, request.lock_wait, ""}, [&](Change& change) {
+             return retireLocked(operation, change, service, outcome);
+           }));
   outcome.took = timer.elapsed();
   return outcome;
 }

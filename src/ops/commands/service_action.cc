@@ -2,11 +2,11 @@
 
 #include <algorithm>
 
+#include "ops/core/probe.h"
 #include "ops/core/render_context.h"
 #include "ops/core/serving.h"
-#include "ops/engine/reconcile.h"
-#include "ops/core/probe.h"
 #include "ops/engine/executor.h"
+#include "ops/engine/reconcile.h"
 #include "ops/engine/view_checks.h"
 
 namespace cctl::ops {
@@ -66,7 +66,8 @@ Plan planStart(const Placement& selected) {
 }
 
 // An instance on a skipped host is withdrawn now, and stopped when its host returns.
-Plan planStop(const Placement& reachable, const Placement& selected, const std::vector<Endpoint>& published, const Upgrade& upgrade) {
+Plan planStop(const Placement& reachable, const Placement& selected,
+              const std::vector<Endpoint>& published, const Upgrade& upgrade) {
   const std::set<Placed> is_reachable(reachable.begin(), reachable.end());
   MarkStep mark{{}, MarkStep::As::kStopped};
   for (const Placed& one : selected) {
@@ -84,27 +85,38 @@ Plan planStop(const Placement& reachable, const Placement& selected, const std::
   return planOf({withdraw, drain, mark, HoldStep{reachable}});
 }
 
-Result<Plan> planAction(Operation& operation, const LifecycleRequest& request, const Manifest& manifest, const Placement& reachable, const Placement& selected) {
+Result<Plan> planAction(Operation& operation, const LifecycleRequest& request,
+                        const Manifest& manifest, const Placement& reachable,
+                        const Placement& selected) {
   if (request.action == Action::kStart) return planStart(reachable);
   if (request.action == Action::kReload || request.action == Action::kSignal)
     return planOf({SignalStep{reachable, request.action == Action::kSignal ? request.signal : 0}});
   CCTL_TRY(const ServiceEndpoints now, readEndpoints(operation.registers, manifest.service));
-  if (request.action == Action::kStop) return planStop(reachable, selected, now.endpoints, manifest.upgrade);
+  if (request.action == Action::kStop)
+    return planStop(reachable, selected, now.endpoints, manifest.upgrade);
   CCTL_TRY(const Desired desired, readDesired(operation.registers, manifest.service));
   CCTL_TRY(std::vector<ObservedInstance> instances, observeEach(operation, reachable));
-  return planRestart(restartInput(operation, manifest, desired, std::move(instances), now.endpoints));
+  return planRestart(
+      restartInput(operation, manifest, desired, std::move(instances), now.endpoints));
 }
 
-// A restart follows `upgrade`. It has nothing to go back to, so it ends where its budgets are spent.
-Limits limitsOf(const LifecycleRequest& request, const Manifest& manifest, const LifecycleOutcome& outcome) {
+// A restart follows `upgrade`. It has nothing to go back to, so it ends where its budgets are
+// spent.
+Limits limitsOf(const LifecycleRequest& request, const Manifest& manifest,
+                const LifecycleOutcome& outcome) {
   if (request.action != Action::kRestart) return bestEffort();
-  const size_t most = request.skip_unreachable ? kAnyNumber : static_cast<size_t>(manifest.upgrade.max_unreachable);
-  return {.skipped = outcome.skipped, .most_unreachable = most, .tolerates_stale_views = request.skip_unreachable, .roll_back = false};
+  const size_t most =
+      request.skip_unreachable ? kAnyNumber : static_cast<size_t>(manifest.upgrade.max_unreachable);
+  return {.skipped = outcome.skipped,
+          .most_unreachable = most,
+          .tolerates_stale_views = request.skip_unreachable,
+          .roll_back = false};
 }
 
 // Removes the orphans of the selected instances. An interrupted rollout may have left them on any
 // host. A stop itself ends every generation where the instance belongs.
-Result<void> removeOrphans(const Execution& run, Action action, const Placement& selected, bool closes_rollout) {
+Result<void> removeOrphans(const Execution& run, Action action, const Placement& selected,
+                           bool closes_rollout) {
   CCTL_TRY(const Desired desired, readDesired(run.operation.registers, run.service()));
   RepairPolicy policy;
   std::set<HostName> hosts;
@@ -116,7 +128,8 @@ Result<void> removeOrphans(const Execution& run, Action action, const Placement&
     if (run.operation.inventory().findHost(HostName(host)) != nullptr) hosts.emplace(host);
   if (desired.rolling_to.empty() && hosts.empty()) return {};
   if (desired.rolling_to.empty()) policy.hosts.emplace(hosts.begin(), hosts.end());
-  if (closes_rollout && !run.lease->leftBehind()) policy.scope = {{Wrong::kInterrupted}, true, policy.scope.confirmed};
+  if (closes_rollout && !run.lease->leftBehind())
+    policy.scope = {{Wrong::kInterrupted}, true, policy.scope.confirmed};
   CCTL_TRY(const Reconciled done, reconcileLocked(run.operation, *run.lease, policy));
   for (const std::string& line : repairLines(done.repaired)) run.operation.events.warning("", line);
   if (done.failures.empty() || done.failures.front().unreachable) return {};
@@ -128,21 +141,35 @@ Result<void> keepFromUndrain(Operation& operation, const Placement& selected) {
   CCTL_TRY(const auto marks, readHostMarks(operation.registers));
   for (const Placed& placed : selected) {
     const auto mark = marks.find(placed.host);
-    if (mark != marks.end() && std::count(mark->second.stopped.begin(), mark->second.stopped.end(), placed.instance) > 0)
-      CCTL_CHECK(updateHostMark(operation.registers, placed.host, [&](HostMark& now) { std::erase(now.stopped, placed.instance); }));
+    if (mark != marks.end() &&
+        std::count(mark->second.stopped.begin(), mark->second.stopped.end(), placed.instance) > 0)
+      CCTL_CHECK(updateHostMark(operation.registers, placed.host,
+                                [&](HostMark& now) { std::erase(now.stopped, placed.instance); }));
   }
   return {};
 }
 
 // The release of an instance whose new generation would differ in nothing but its ports.
-Result<std::optional<std::string>> releaseIfUnchanged(const Execution& run, const Placed& placed, const Version& version) {
+Result<std::optional<std::string>> releaseIfUnchanged(const Execution& run, const Placed& placed,
+                                                      const Version& version) {
   Operation& operation = run.operation;
   CCTL_TRY(const auto spec, generationOn(operation, placed, 0));
   CCTL_TRY(const EndpointsByService endpoints, endpointsFor(operation.registers, run.manifest()));
-  CCTL_TRY(const RenderContext context, deployedContext(operation, operation.inventory(), run.manifest(), placed));
+  CCTL_TRY(const RenderContext context,
+           deployedContext(operation, operation.inventory(), run.manifest(), placed));
   CCTL_TRY(const HostConnection* host, operation.fleet.await(placed.host));
   CCTL_TRY(const Difference difference, compareWithToday(*host,
-           {&operation.inventory(), &run.manifest(), placed.instance, version, spec.release_digest, 0, {}, &endpoints, "", &context}, spec));
+                                                         {&operation.inventory(),
+                                                          &run.manifest(),
+                                                          placed.instance,
+                                                          version,
+                                                          spec.release_digest,
+                                                          0,
+                                                          {},
+                                                          &endpoints,
+                                                          "",
+                                                          &context},
+                                                         spec));
   return difference.empty() ? std::optional(spec.release_digest) : std::nullopt;
 }
 
@@ -157,15 +184,21 @@ Result<void> startOnOtherPorts(const Execution& run, const Version& version, Pla
     std::optional<std::string> release;
     if (std::any_of(failure.ports_taken.begin(), failure.ports_taken.end(), is_auto)) {
       CCTL_TRY(release, releaseIfUnchanged(run, placed, version));
-      failure.problem += fmt::format("; 'clusterctl deploy {} {}' gives it another", run.service(), version);
+      failure.problem +=
+          fmt::format("; 'clusterctl deploy {} {}' gives it another", run.service(), version);
     }
     if (!release) {
       done.failures.push_back(std::move(failure));
       continue;
     }
     Plan plan = planOf({StopStep{{{placed.instance, placed.host}}}});
-    plan.waves.push_back({"on other ports: others have taken theirs", {StartStep{{placed}}, PublishStep{{placed.instance}}}});
-    PlanOutcome again = carryOut({run.operation, *run.lease, {run.setting.inventory, &run.manifest(), version, *release}, run.limits}, plan);
+    plan.waves.push_back({"on other ports: others have taken theirs",
+                          {StartStep{{placed}}, PublishStep{{placed.instance}}}});
+    PlanOutcome again = carryOut({run.operation,
+                                  *run.lease,
+                                  {run.setting.inventory, &run.manifest(), version, *release},
+                                  run.limits},
+                                 plan);
     if (again.error && again.failures.empty()) return fail(*again.error);
     done.results.started.merge(again.results.started);
     done.failures.insert(done.failures.end(), again.failures.begin(), again.failures.end());
@@ -176,26 +209,32 @@ Result<void> startOnOtherPorts(const Execution& run, const Version& version, Pla
 Result<void> finishStart(const Execution& run, PlanOutcome& done) {
   CCTL_TRY(const Desired desired, readDesired(run.operation.registers, run.service()));
   CCTL_CHECK(startOnOtherPorts(run, Version(desired.version), done));
-  for (const auto& [id, running] : done.results.started) warnOfOldVersion(run.operation, id, running.version, desired);
+  for (const auto& [id, running] : done.results.started)
+    warnOfOldVersion(run.operation, id, running.version, desired);
   // An interrupt ends the reconfiguring of dependent services without an error.
   if (run.operation.isCancelled()) return fail(Code::kCancelled, "interrupted");
   return {};
 }
 
 // A host that missed the stop, or an earlier change, may still run the service.
-Result<void> finishStop(const Execution& run, const PlanOutcome& done, std::vector<HostName>& skipped) {
-  CCTL_TRY(const Desired desired, done.lost.empty() ? readDesired(run.operation.registers, run.service())
-                                                    : recordEdit(run.operation, run.service(), recordSkips(done.lost)));
+Result<void> finishStop(const Execution& run, const PlanOutcome& done,
+                        std::vector<HostName>& skipped) {
+  CCTL_TRY(const Desired desired,
+           done.lost.empty() ? readDesired(run.operation.registers, run.service())
+                             : recordEdit(run.operation, run.service(), recordSkips(done.lost)));
   for (const std::string& name : desired.left_on)
-    if (const HostName host(name); run.operation.inventory().findHost(host) != nullptr && !done.lost.contains(host) &&
-        !run.operation.fleet.await(host) && std::count(skipped.begin(), skipped.end(), host) == 0)
+    if (const HostName host(name); run.operation.inventory().findHost(host) != nullptr &&
+                                   !done.lost.contains(host) && !run.operation.fleet.await(host) &&
+                                   std::count(skipped.begin(), skipped.end(), host) == 0)
       skipped.push_back(host);
   return {};
 }
 
 // Failures of instances are reported by themselves, and are not an error.
-Result<void> finishAction(const Execution& run, Action action, const Placement& reachable, PlanOutcome& done, LifecycleOutcome& outcome) {
-  if (done.error && (done.failures.empty() || done.error->code != Code::kFailed)) return fail(*done.error);
+Result<void> finishAction(const Execution& run, Action action, const Placement& reachable,
+                          PlanOutcome& done, LifecycleOutcome& outcome) {
+  if (done.error && (done.failures.empty() || done.error->code != Code::kFailed))
+    return fail(*done.error);
   if (action == Action::kReload || action == Action::kSignal) return {};
   if (action == Action::kStart) CCTL_CHECK(finishStart(run, done));
   if (action == Action::kStop) CCTL_CHECK(finishStop(run, done, outcome.skipped));
@@ -207,21 +246,31 @@ Result<void> finishAction(const Execution& run, Action action, const Placement& 
 }  // namespace
 
 Result<void> recoverBeforeAction(Operation& operation, Lease& lease) {
-  if (lease.leftBehind()) return reconcileLocked(operation, lease, recoveryPolicy("sync")).map([](const auto&) {});
+  if (lease.leftBehind())
+    return reconcileLocked(operation, lease, recoveryPolicy("sync")).map([](const auto&) {});
   CCTL_TRY(const Desired desired, readDesired(operation.registers, ServiceName(lease.service())));
-  if (!desired.rolling_to.empty()) CCTL_CHECK(reconcileLocked(operation, lease, {{{Wrong::kUnrecordedMove}, true}}));
+  if (!desired.rolling_to.empty())
+    CCTL_CHECK(reconcileLocked(operation, lease, {{{Wrong::kUnrecordedMove}, true}}));
   return {};
 }
 
-Result<void> actOnService(Operation& operation, const LifecycleRequest& request, const Manifest& manifest, const Placement& selected, Lease& lease, LifecycleOutcome& outcome) {
+Result<void> actOnService(Operation& operation, const LifecycleRequest& request,
+                          const Manifest& manifest, const Placement& selected, Lease& lease,
+                          LifecycleOutcome& outcome) {
   const Action action = request.action;
-  const Execution run(operation, lease, {&operation.inventory(), &manifest}, limitsOf(request, manifest, outcome));
+  const Execution run(operation, lease, {&operation.inventory(), &manifest},
+                      limitsOf(request, manifest, outcome));
   Placement reachable = selected;
-  std::erase_if(reachable, [&](const Placed& one) { return std::count(outcome.skipped.begin(), outcome.skipped.end(), one.host) > 0; });
-  if (action != Action::kReload && action != Action::kSignal) CCTL_CHECK(removeOrphans(run, action, reachable, false));
+  std::erase_if(reachable, [&](const Placed& one) {
+    return std::count(outcome.skipped.begin(), outcome.skipped.end(), one.host) > 0;
+  });
+  if (action != Action::kReload && action != Action::kSignal)
+    CCTL_CHECK(removeOrphans(run, action, reachable, false));
   CCTL_TRY(const Plan plan, planAction(operation, request, manifest, reachable, selected));
-  if (action == Action::kRestart) CCTL_CHECK(checkViewsFor(operation, manifest.service, run.limits, plan));
-  if (action == Action::kStop && !request.until_undrain) CCTL_CHECK(keepFromUndrain(operation, selected));
+  if (action == Action::kRestart)
+    CCTL_CHECK(checkViewsFor(operation, manifest.service, run.limits, plan));
+  if (action == Action::kStop && !request.until_undrain)
+    CCTL_CHECK(keepFromUndrain(operation, selected));
   if (action != Action::kRestart && !lease.held()) return fail(lease.lost());
 
   PlanOutcome done = carryOut(run, plan);
@@ -230,11 +279,14 @@ Result<void> actOnService(Operation& operation, const LifecycleRequest& request,
   std::set<InstanceId> failed;
   for (const InstanceFailure& one : done.failures) failed.insert(one.id);
   outcome.failures.insert(outcome.failures.end(), done.failures.begin(), done.failures.end());
-  outcome.done.insert(outcome.done.end(), done.results.signalled.begin(), done.results.signalled.end());
+  outcome.done.insert(outcome.done.end(), done.results.signalled.begin(),
+                      done.results.signalled.end());
   for (const auto& [id, running] : done.results.started)
     if (!failed.contains(id)) outcome.done.push_back(id);
-  if (finished || !done.results.is_marked || finished.error().code == Code::kCancelled) return finished;
-  return fail(Code::kPartial, "{}: interrupted half-way: {}; run the same command again", manifest.service, finished.error().message);
+  if (finished || !done.results.is_marked || finished.error().code == Code::kCancelled)
+    return finished;
+  return fail(Code::kPartial, "{}: interrupted half-way: {}; run the same command again",
+              manifest.service, finished.error().message);
 }
 
 Result<void> predictAction(Operation& operation, const LifecycleRequest& request,
@@ -252,7 +304,8 @@ Result<void> predictAction(Operation& operation, const LifecycleRequest& request
     fresh[one.id] = readyEndpoint(one.id, *host, one.version, one.ports);
   }
   CCTL_TRY(const Plan plan, planAction(operation, request, manifest, selected, selected));
-  if (request.action == Action::kRestart) CCTL_CHECK(checkViewsFor(operation, service, limitsOf(request, manifest, outcome), plan));
+  if (request.action == Action::kRestart)
+    CCTL_CHECK(checkViewsFor(operation, service, limitsOf(request, manifest, outcome), plan));
   return foreseeDependants(operation, service, endpointStages(plan, now.endpoints, fresh),
                            outcome.dependants, stopped_first);
 }

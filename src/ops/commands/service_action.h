@@ -44,7 +44,9 @@ struct LifecycleOutcome {
 
 // Needs the service's lock. `selected` may include instances on the hosts that `outcome` has as
 // skipped. Both add to `outcome`.
-[[nodiscard]] Result<void> actOnService(Operation& operation, const LifecycleRequest& request, const Manifest& manifest, const Placement& selected, Lease& lease, LifecycleOutcome& outcome);
+[[nodiscard]] Result<void> actOnService(Operation& operation, const LifecycleRequest& request,
+                                        const Manifest& manifest, const Placement& selected,
+                                        Lease& lease, LifecycleOutcome& outcome);
 // For dry runs. `stopped_first`: instances that the same command stops before.
 [[nodiscard]] Result<void> predictAction(Operation& operation, const LifecycleRequest& request,
                                          const ServiceName& service,

@@ -5,9 +5,9 @@
 #include "ops/core/host_settings.h"
 #include "ops/engine/dependants.h"
 #include "ops/engine/drain_connections.h"
+#include "ops/engine/executor.h"
 #include "ops/engine/sync.h"
 #include "ops/plan/removal.h"
-#include "ops/engine/executor.h"
 
 namespace cctl::ops {
 namespace {
@@ -20,15 +20,20 @@ struct Withdrawal {
 };
 
 Execution executionOf(Operation& operation, const Change& change, const Withdrawal& one) {
-  return {operation, change.lease(one.manifest.service), {&operation.inventory(), &one.manifest}, bestEffort()};
+  return {operation,
+          change.lease(one.manifest.service),
+          {&operation.inventory(), &one.manifest},
+          bestEffort()};
 }
 
 // The services drain side by side.
-Result<void> withdrawAndDrain(Operation& operation, const Change& change, const std::set<HostName>& hosts, std::vector<Withdrawal>& all) {
+Result<void> withdrawAndDrain(Operation& operation, const Change& change,
+                              const std::set<HostName>& hosts, std::vector<Withdrawal>& all) {
   std::vector<OldGeneration> leaving;
   DrainTime time;
   for (Withdrawal& one : all) {
-    CCTL_TRY(const ServiceEndpoints published, readEndpoints(operation.registers, one.manifest.service));
+    CCTL_TRY(const ServiceEndpoints published,
+             readEndpoints(operation.registers, one.manifest.service));
     WithdrawStep step;
     for (const Endpoint& endpoint : published.endpoints) {
       if (!hosts.contains(endpoint.host)) continue;
@@ -37,18 +42,21 @@ Result<void> withdrawAndDrain(Operation& operation, const Change& change, const 
     }
     one.progress = execute(executionOf(operation, change, one), planOf({step}));
     if (one.progress.error) return fail(*one.progress.error);
-    time = {std::max(time.least, one.manifest.upgrade.min_drain), std::max(time.most, one.manifest.upgrade.drain)};
+    time = {std::max(time.least, one.manifest.upgrade.min_drain),
+            std::max(time.most, one.manifest.upgrade.drain)};
   }
   for (const Withdrawal& one : all) awaitViews(operation, one.manifest.service);
   operation.reached("drain");
   return drainConnections(operation, leaving, time, operation.cancel);
 }
 
-Result<void> publishRemaining(Operation& operation, const Change& change, const std::set<HostName>& cleared, Withdrawal& one) {
+Result<void> publishRemaining(Operation& operation, const Change& change,
+                              const std::set<HostName>& cleared, Withdrawal& one) {
   std::set<InstanceId> remaining;
   for (const OldGeneration& old : one.leaving)
     if (!cleared.contains(old.host)) remaining.insert(old.id);
-  executeUndo(executionOf(operation, change, one), planUndoAlone(one.progress, remaining), one.progress);
+  executeUndo(executionOf(operation, change, one), planUndoAlone(one.progress, remaining),
+              one.progress);
   if (one.progress.results.undo_errors.empty()) return {};
   return fail(one.progress.results.undo_errors.front());
 }
@@ -63,7 +71,8 @@ Result<HostErrors> withdrawFrom(Operation& operation, const std::set<HostName>& 
   const ChangeRequest request{"unbootstrap", servicesPublishedOn(published, hosts), lock_wait, ""};
   if (request.services.empty()) return HostErrors();
   std::vector<Withdrawal> all;
-  for (const ServiceName& service : request.services) all.push_back({manifestOrStandIn(operation.inventory(), service)});
+  for (const ServiceName& service : request.services)
+    all.push_back({manifestOrStandIn(operation.inventory(), service)});
   std::set<HostName> cleared;
   const auto work = [&](Change& change) -> Result<ChangeEnd> {
     const Result<void> withdrawn = withdrawAndDrain(operation, change, hosts, all);

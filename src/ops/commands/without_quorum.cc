@@ -96,7 +96,8 @@ class WithoutQuorum {
     const Step step = request_.action == Action::kStop    ? Step(HoldStep{{placed}})
                       : request_.action == Action::kStart ? Step(StartExistingStep{{current}})
                                                           : Step(RestartStep{{current}});
-    const Progress progress = execute({operation_, {&operation_.inventory(), &manifest}}, planOf({step}));
+    const Progress progress =
+        execute({operation_, {&operation_.inventory(), &manifest}}, planOf({step}));
     if (progress.error) return fail(*progress.error);
     if (progress.results.failures.empty()) return std::nullopt;
     return progress.results.failures.front();

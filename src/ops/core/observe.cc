@@ -17,11 +17,13 @@ constexpr Millis kLongestLeaderHold{30'000};
 bool isAnyRestarting(const AllEndpoints& all, const Statuses& statuses) {
   for (const auto& [host, instances] : statuses)
     for (const protocol::InstanceStatus& status : instances) {
-      const bool ends = status.wanted && (status.state == InstanceState::kStopping || status.state == InstanceState::kBackoff);
+      const bool ends = status.wanted && (status.state == InstanceState::kStopping ||
+                                          status.state == InstanceState::kBackoff);
       const auto service = all.find(ServiceName(status.service));
       if ((!ends && status.state != InstanceState::kStarting) || service == all.end()) continue;
       for (const Endpoint& one : service->second.endpoints)
-        if (one.instance.index == status.index && one.host == host && (!ends || one.state == EndpointState::kReady) &&
+        if (one.instance.index == status.index && one.host == host &&
+            (!ends || one.state == EndpointState::kReady) &&
             std::map<std::string, int>(one.ports.begin(), one.ports.end()) == status.ports)
           return true;
     }
@@ -29,9 +31,11 @@ bool isAnyRestarting(const AllEndpoints& all, const Statuses& statuses) {
 }
 
 // Only the leader knows how long a flapping instance must stay withdrawn.
-void addHost(const HostConnection& host, std::vector<protocol::InstanceStatus> instances, WallTime now, Snapshot& snapshot) {
+void addHost(const HostConnection& host, std::vector<protocol::InstanceStatus> instances,
+             WallTime now, Snapshot& snapshot) {
   for (const protocol::InstanceStatus& status : instances) {
-    const bool may_flap = host.hello.watched && status.restarts > 0 && now + host.ahead - status.since < kLongestLeaderHold;
+    const bool may_flap = host.hello.watched && status.restarts > 0 &&
+                          now + host.ahead - status.since < kLongestLeaderHold;
     const Endpoint* published = may_flap ? snapshot.endpointOf(status.index) : nullptr;
     if (published != nullptr && published->state == EndpointState::kUnhealthy)
       snapshot.holds[{published->instance, host.name}] = kLongestLeaderHold;
@@ -51,7 +55,8 @@ Result<void> addLocks(Operation& operation, std::map<ServiceName, Snapshot>& all
   if (!locks) operation.warnOnce("", locks.error().message);
   for (const LockState& lock : locks.value_or(std::vector<LockState>()))
     if (parseServiceName(lock.service))
-      all[ServiceName(lock.service)].lock = isLeftBehind(lock, operation.identity) ? LockStatus::kStale : LockStatus::kLive;
+      all[ServiceName(lock.service)].lock =
+          isLeftBehind(lock, operation.identity) ? LockStatus::kStale : LockStatus::kLive;
   return {};
 }
 
@@ -80,11 +85,13 @@ Result<Snapshot> observeService(Operation& operation, const ServiceName& service
 
 // The endpoints are read first: a command that starts or stops something afterwards raises their
 // revision, so that nothing is written on the strength of this observation.
-Result<std::map<ServiceName, Snapshot>> observeCluster(Operation& operation, const std::vector<HostConnection*>& hosts) {
+Result<std::map<ServiceName, Snapshot>> observeCluster(Operation& operation,
+                                                       const std::vector<HostConnection*>& hosts) {
   CCTL_TRY(AllEndpoints endpoints, readAllEndpoints(operation.registers));
   Statuses statuses = statusesOf(operation, hosts);
   const Timer end(operation.runtime(), kRestartTakes);
-  while (isAnyRestarting(endpoints, statuses) && !end.passed() && operation.runtime().sleep(kAskAgain, operation.cancel))
+  while (isAnyRestarting(endpoints, statuses) && !end.passed() &&
+         operation.runtime().sleep(kAskAgain, operation.cancel))
     statuses = statusesOf(operation, hosts);
   operation.reached("health");
   std::map<ServiceName, Snapshot> all;

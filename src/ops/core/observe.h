@@ -17,6 +17,7 @@ namespace cctl::ops {
 // Every service that the registry knows, with its lock. Each host is asked once. Instances that
 // are restarting get a few seconds to become ready, because their state stands until the next
 // command.
-[[nodiscard]] Result<std::map<ServiceName, Snapshot>> observeCluster(Operation& operation, const std::vector<HostConnection*>& hosts);
+[[nodiscard]] Result<std::map<ServiceName, Snapshot>> observeCluster(
+    Operation& operation, const std::vector<HostConnection*>& hosts);
 
 }  // namespace cctl::ops

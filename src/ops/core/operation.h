@@ -92,8 +92,8 @@ struct Operation {
   protocol::InstanceRef ref(const InstanceId& id) const { return {id.service.str(), id.index}; }
   // The same, told to others and with a remark.
   Operation with(EventSink& listener, std::string text) const {
-    return {fleet,   registers, listener,        cancel,   identity,  command,
-            on_step, deaf,      std::move(text), deployed, aftermath, secrets, reported};
+    return {fleet, registers,       listener, cancel,    identity, command, on_step,
+            deaf,  std::move(text), deployed, aftermath, secrets,  reported};
   }
 };
 

@@ -34,9 +34,12 @@ Result<HostReport> probeHostStatus(HostConnection& host, const std::string& serv
   return report;
 }
 
-Result<protocol::GenerationSpec> generationOn(Operation& operation, const Placed& where, int generation) {
+Result<protocol::GenerationSpec> generationOn(Operation& operation, const Placed& where,
+                                              int generation) {
   CCTL_TRY(const HostConnection* host, operation.fleet.await(where.host));
-  return host->shim->call<protocol::GenerationSpec>(protocol::GenerationRequest{operation.ref(where.instance), generation}, Deadline::in(kRequestTimeout));
+  return host->shim->call<protocol::GenerationSpec>(
+      protocol::GenerationRequest{operation.ref(where.instance), generation},
+      Deadline::in(kRequestTimeout));
 }
 
 Result<Deadline> deadlineFor(HostConnection& host, const protocol::InstanceRef& ref,
@@ -63,9 +66,8 @@ std::map<HostName, Result<HostReport>> probeHosts(HostPool& fleet, const std::se
                                                   const CancelToken* cancel) {
   const std::vector<HostName> names(hosts.begin(), hosts.end());
   auto results = forEachOf<HostReport>(fleet, names, [&](const HostName& name) {
-    return atHost<HostReport>(fleet, name, [&](HostConnection& host) {
-      return probeHostStatus(host, service, cancel);
-    });
+    return atHost<HostReport>(
+        fleet, name, [&](HostConnection& host) { return probeHostStatus(host, service, cancel); });
   });
   std::map<HostName, Result<HostReport>> reports;
   for (size_t i = 0; i < names.size(); ++i) reports.emplace(names[i], std::move(results[i]));

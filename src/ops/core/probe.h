@@ -45,7 +45,8 @@ std::vector<protocol::InstanceStatus> ofService(const std::vector<protocol::Inst
                                            int generation);
 
 // Generation 0 is the current one.
-[[nodiscard]] Result<protocol::GenerationSpec> generationOn(Operation& operation, const Placed& where, int generation);
+[[nodiscard]] Result<protocol::GenerationSpec> generationOn(Operation& operation,
+                                                            const Placed& where, int generation);
 
 // The entry of an instance that is ready there.
 Endpoint readyEndpoint(const InstanceId& id, const HostConnection& host, const Version& version,

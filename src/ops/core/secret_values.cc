@@ -164,13 +164,20 @@ Result<void> storeSecrets(Operation& operation, const DeployedSecrets& secrets,
   return {};
 }
 
-Result<HostErrors> copyStoredSecrets(Operation& operation, const Inventory& inventory, const Manifest& manifest, const std::set<HostName>& hosts, const std::string& spec_digest, const protocol::Caller& caller) {
+Result<HostErrors> copyStoredSecrets(Operation& operation, const Inventory& inventory,
+                                     const Manifest& manifest, const std::set<HostName>& hosts,
+                                     const std::string& spec_digest,
+                                     const protocol::Caller& caller) {
   const ServiceName& service = manifest.service;
   CCTL_TRY(auto keepers, readSecretHosts(operation.registers, service));
-  if (!keepers || std::includes(keepers->begin(), keepers->end(), hosts.begin(), hosts.end())) return HostErrors();
-  CCTL_TRY(const SecretValues values, currentStoredValues(operation, service, neededSecrets(inventory, manifest)));
-  if (values.empty()) return fail(Code::kUnreachable, "no host that keeps the secrets of {} answers", service);
-  const HostErrors errors = sendToKeepers(operation, hosts, protocol::SecretsPutRequest{service.str(), spec_digest, values, caller});
+  if (!keepers || std::includes(keepers->begin(), keepers->end(), hosts.begin(), hosts.end()))
+    return HostErrors();
+  CCTL_TRY(const SecretValues values,
+           currentStoredValues(operation, service, neededSecrets(inventory, manifest)));
+  if (values.empty())
+    return fail(Code::kUnreachable, "no host that keeps the secrets of {} answers", service);
+  const HostErrors errors = sendToKeepers(
+      operation, hosts, protocol::SecretsPutRequest{service.str(), spec_digest, values, caller});
   for (const HostName& host : hosts)
     if (!errors.contains(host)) keepers->insert(host);
   CCTL_CHECK(writeSecretHosts(operation.registers, service, keepers));

@@ -44,7 +44,11 @@ struct DeployedSecrets {
                                         const protocol::Caller& caller);
 
 // Gives the stored values to further hosts, and records them as keepers. Returns those that failed.
-[[nodiscard]] Result<HostErrors> copyStoredSecrets(Operation& operation, const Inventory& inventory, const Manifest& manifest, const std::set<HostName>& hosts, const std::string& spec_digest, const protocol::Caller& caller);
+[[nodiscard]] Result<HostErrors> copyStoredSecrets(Operation& operation, const Inventory& inventory,
+                                                   const Manifest& manifest,
+                                                   const std::set<HostName>& hosts,
+                                                   const std::string& spec_digest,
+                                                   const protocol::Caller& caller);
 // Removes the values from all hosts. If a keeper is unreachable, the next call tries again.
 [[nodiscard]] Result<void> removeSecrets(Operation& operation, const ServiceName& service,
                                          const protocol::Caller& caller);

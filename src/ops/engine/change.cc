@@ -37,7 +37,8 @@ Result<std::unique_ptr<Change>> Change::begin(Operation& operation, const Change
   constexpr Millis kVerdictsEvery{1'000};
   if (operation.fleet.isWatched())
     change->verdicts_ = operation.runtime().every(kVerdictsEvery, [&operation] {
-      for (const auto& [host, why] : findKnownDown(operation.registers)) operation.fleet.abandonIfSilent(host, why);
+      for (const auto& [host, why] : findKnownDown(operation.registers))
+        operation.fleet.abandonIfSilent(host, why);
       return true;
     });
   operation.aftermath->changed.insert(request.services.begin(), request.services.end());

@@ -92,7 +92,8 @@ void add(const DependantChange& change, std::vector<DependantChange>& all) {
 Result<Manifest> manifestAsDeployed(Operation& operation, const ServiceName& service,
                                     const Desired& desired) {
   if (!desired.spec_digest.empty()) {
-    auto spec = fetchSpecIfEdited(operation, service, Version(desired.version), desired.spec_digest);
+    auto spec =
+        fetchSpecIfEdited(operation, service, Version(desired.version), desired.spec_digest);
     if (spec && *spec) return std::move((*spec)->manifest);
   }
   const Manifest* today = operation.inventory().findService(service);
@@ -145,11 +146,13 @@ void refreshDependants(Operation& operation, const ServiceName& service) {
 
 Publisher publisherOf(const Effects& effects) { return {effects, refreshAll}; }
 
-std::vector<InstanceId> reconfigureDependent(Operation& operation, const Manifest& manifest, bool dry_run) {
+std::vector<InstanceId> reconfigureDependent(Operation& operation, const Manifest& manifest,
+                                             bool dry_run) {
   std::set<InstanceId> found;
   // A command that changed a dependency while this one was locked has left that to us.
   for (int turn = 0; turn < kMostTurns; ++turn) {
-    const auto more = refresh(operation, manifest, strongestAction(manifest), Why::kLookedFor, operation.cancel, dry_run);
+    const auto more = refresh(operation, manifest, strongestAction(manifest), Why::kLookedFor,
+                              operation.cancel, dry_run);
     found.insert(more.begin(), more.end());
     if (more.empty() || dry_run) break;
   }

@@ -21,7 +21,8 @@ Publisher publisherOf(const Effects& effects);
 // The instances of a dependent service that were rendered from old endpoints. Hosts that are not
 // connected are passed over. Unless it is a dry run, they are reconfigured, and the result has
 // those for which that succeeded.
-std::vector<InstanceId> reconfigureDependent(Operation& operation, const Manifest& manifest, bool dry_run);
+std::vector<InstanceId> reconfigureDependent(Operation& operation, const Manifest& manifest,
+                                             bool dry_run);
 
 // The manifests as they were deployed: an edit counts once it is deployed.
 const ServiceMap& servicesAsDeployed(Operation& operation);

@@ -43,7 +43,8 @@ Result<void> raiseRevision(registry::Registers& registers, const std::string& ke
 
 }  // namespace
 
-Result<Desired> recordEdit(Operation& operation, const ServiceName& service, const DesiredEdit& edit) {
+Result<Desired> recordEdit(Operation& operation, const ServiceName& service,
+                           const DesiredEdit& edit) {
   return updateDesired(operation.registers, service, edit.apply);
 }
 

@@ -17,7 +17,8 @@ enum class Unfenced {
 };
 
 // The only writer of `desired/S`. Returns the new value.
-[[nodiscard]] Result<Desired> recordEdit(Operation& operation, const ServiceName& service, const DesiredEdit& edit);
+[[nodiscard]] Result<Desired> recordEdit(Operation& operation, const ServiceName& service,
+                                         const DesiredEdit& edit);
 
 // Requests are sent once more if the shim was replaced meanwhile. Thread-safe.
 class Effects {

@@ -14,8 +14,8 @@
 #include <string>
 #include <vector>
 
-#include "ops/plan/progress.h"
 #include "ops/core/operation.h"
+#include "ops/plan/progress.h"
 
 namespace cctl::ops {
 

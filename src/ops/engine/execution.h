@@ -11,10 +11,17 @@ namespace cctl::ops {
 
 struct Execution {
   Execution(Operation& op, Lease& held, RunSetting what, Limits tolerated)
-      : operation(op), effects(op, held), lease(&held), setting(std::move(what)), limits(std::move(tolerated)) {}
+      : operation(op),
+        effects(op, held),
+        lease(&held),
+        setting(std::move(what)),
+        limits(std::move(tolerated)) {}
   // For `--without-quorum`: no lock, and no access to the registry.
   Execution(Operation& op, RunSetting what)
-      : operation(op), effects(op, what.manifest->service, Unfenced::kWithoutQuorum), setting(std::move(what)), limits(bestEffort()) {}
+      : operation(op),
+        effects(op, what.manifest->service, Unfenced::kWithoutQuorum),
+        setting(std::move(what)),
+        limits(bestEffort()) {}
 
   const Manifest& manifest() const { return *setting.manifest; }
   const ServiceName& service() const { return effects.service(); }

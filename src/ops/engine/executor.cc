@@ -25,12 +25,17 @@ Result<void> containFailures(const Execution& run, const std::vector<InstanceFai
   if (spent) progress.spent = spent;
   const InstanceFailure& last = failures.back();
   if (run.before_undo)
-    run.before_undo(progress, spent.value_or(Error{Code::kFailed, fmt::format("{} on {}: {}", last.id, last.host, last.problem)}));
+    run.before_undo(progress,
+                    spent.value_or(Error{Code::kFailed, fmt::format("{} on {}: {}", last.id,
+                                                                    last.host, last.problem)}));
   std::set<InstanceId> reachable;
   for (const InstanceFailure& one : failures) {
     if (!one.unreachable) reachable.insert(one.id);
     if (run.limits.vetoable)
-      run.operation.events.onEvent({OpEventKind::kFailure, one.id.text(), fmt::format("left out on {}: {}", one.host, one.problem), {}});
+      run.operation.events.onEvent({OpEventKind::kFailure,
+                                    one.id.text(),
+                                    fmt::format("left out on {}: {}", one.host, one.problem),
+                                    {}});
   }
   executeUndo(run, planUndoAlone(progress, reachable), progress);
   return {};
@@ -82,7 +87,8 @@ Result<void> observeKept(const Execution& run, const Plan& plan, Progress& progr
   if (!run.limits.resumes || step.duration == Millis(0)) return {};
   for (const ObservedInstance& one : plan.kept_running) {
     step.items.push_back(one.id);
-    progress.results.started[one.id] = {one.host, one.generation, one.version, one.ports, one.restarts};
+    progress.results.started[one.id] = {one.host, one.generation, one.version, one.ports,
+                                        one.restarts};
   }
   CCTL_CHECK(performAndAdvance(run, step, progress));
   advance(progress, {.ended = step.items});
@@ -114,7 +120,8 @@ PlanOutcome conclude(const Execution& run, const Progress& progress) {
 }  // namespace
 
 Progress execute(const Execution& run, const Plan& plan, Progress progress) {
-  if (const Result<void> done = executeAll(run, plan, progress); !done) progress.error = done.error();
+  if (const Result<void> done = executeAll(run, plan, progress); !done)
+    progress.error = done.error();
   return progress;
 }
 
@@ -140,8 +147,9 @@ void undo(const Execution& run, Progress& progress) {
   const bool interrupted = progress.error->code == Code::kCancelled;
   if (!interrupted && run.before_undo) run.before_undo(progress, *progress.error);
   run.operation.events.phase(interrupted ? "interrupted: rolling back the step in progress"
-                             : undoesEverything(progress, run.limits) ? "rolling back all changes"
-                                         : "rolling back the step in progress");
+                             : undoesEverything(progress, run.limits)
+                                 ? "rolling back all changes"
+                                 : "rolling back the step in progress");
   executeUndo(run, planUndo(progress, undoFrom(progress, run.limits)), progress);
 }
 

@@ -138,7 +138,8 @@ Result<std::vector<InstanceFailure>> checkRenderings(const Effects& effects,
       });
   for (size_t i = 0; i < instances.size(); ++i) {
     // The rollout counts a lost host against its own budget.
-    if (!results[i] && results[i].error().code != Code::kUnreachable) return fail(results[i].error());
+    if (!results[i] && results[i].error().code != Code::kUnreachable)
+      return fail(results[i].error());
     if (results[i] && !results[i]->succeeded())
       failures.push_back(runFailure(instances[i], "check", *results[i]));
   }

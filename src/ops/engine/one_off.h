@@ -5,10 +5,10 @@
 #include <string>
 #include <string_view>
 
+#include "ops/core/render.h"
+#include "ops/engine/effects.h"
 #include "ops/plan/progress.h"
 #include "protocol/runs.h"
-#include "ops/engine/effects.h"
-#include "ops/core/render.h"
 
 namespace cctl::ops {
 

@@ -2,8 +2,8 @@
 
 #include <algorithm>
 
-#include "ops/commands/retire.h"
 #include "ops/core/probe.h"
+#include "ops/plan/snapshot.h"
 
 namespace cctl::ops {
 namespace {

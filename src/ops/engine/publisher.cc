@@ -33,7 +33,8 @@ Result<void> Publisher::publish(const std::vector<Endpoint>& endpoints, Why why)
 }
 
 Result<void> Publisher::withdrawAndDrain(const Selector& leaves, const Upgrade& upgrade) {
-  CCTL_TRY(const ServiceEndpoints before, write([&](std::vector<Endpoint>& all) { std::erase_if(all, leaves); }));
+  CCTL_TRY(const ServiceEndpoints before,
+           write([&](std::vector<Endpoint>& all) { std::erase_if(all, leaves); }));
   CCTL_CHECK(announce(Why::kChanged, &before));
   awaitViews(effects_.operation(), effects_.service());
   std::vector<OldGeneration> items;

@@ -30,9 +30,12 @@ class Publisher {
   [[nodiscard]] Result<void> publish(const std::vector<Endpoint>& endpoints, Why why);
   // The two halves of change(). write() returns the previous endpoints, so that hosts that have
   // them get only the difference.
-  [[nodiscard]] Result<ServiceEndpoints> write(const std::function<void(std::vector<Endpoint>&)>& edit);
+  [[nodiscard]] Result<ServiceEndpoints> write(
+      const std::function<void(std::vector<Endpoint>&)>& edit);
   // Writes only over `changed.revision`. False if another writer was faster.
-  [[nodiscard]] Result<bool> swap(const ServiceEndpoints& changed) { return effects_.swapEndpoints(changed); }
+  [[nodiscard]] Result<bool> swap(const ServiceEndpoints& changed) {
+    return effects_.swapEndpoints(changed);
+  }
   // Deletes the endpoints and the desired state of a service that is gone.
   [[nodiscard]] Result<void> deleteRecords() { return effects_.deleteRecords(); }
   [[nodiscard]] Result<void> announce(Why why, const ServiceEndpoints* before = nullptr);

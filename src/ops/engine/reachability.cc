@@ -37,7 +37,8 @@ std::set<std::string> answeringPorts(Operation& operation, const std::vector<End
 }
 
 std::map<Placed, std::string> checkReachable(Operation& operation, const Manifest& manifest,
-                                                  const std::vector<Endpoint>& fresh, const std::set<std::string>& answering) {
+                                             const std::vector<Endpoint>& fresh,
+                                             const std::set<std::string>& answering) {
   const auto answered = [&](const std::string& name) { return answering.contains(name); };
   // Without a probe, "ready" only means that the process has started.
   const Millis patience = std::holds_alternative<NoProbe>(manifest.health.ready)

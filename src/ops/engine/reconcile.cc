@@ -13,15 +13,20 @@ namespace {
 Manifest manifestOf(Operation& operation, const ServiceName& service) {
   const ServiceMap& services = servicesAsDeployed(operation);
   const auto found = services.find(service);
-  return found != services.end() ? found->second : manifestOrStandIn(operation.inventory(), service);
+  return found != services.end() ? found->second
+                                 : manifestOrStandIn(operation.inventory(), service);
 }
 
 // Most snapshots show nothing that depends on the manifest, which may have to be fetched.
 std::vector<StateDifference> differencesOf(Operation& operation, const Snapshot& snapshot) {
   std::vector<StateDifference> found;
   if (!operation.deployed) found = findDifferences(snapshot, nullptr);
-  const auto needs_manifest = [](const StateDifference& one) { return one.kind == Wrong::kMissing || one.kind == Wrong::kOutdated; };
-  if (!operation.deployed && snapshot.lost.empty() && std::none_of(found.begin(), found.end(), needs_manifest)) return found;
+  const auto needs_manifest = [](const StateDifference& one) {
+    return one.kind == Wrong::kMissing || one.kind == Wrong::kOutdated;
+  };
+  if (!operation.deployed && snapshot.lost.empty() &&
+      std::none_of(found.begin(), found.end(), needs_manifest))
+    return found;
   const ServiceMap& services = servicesAsDeployed(operation);
   const auto manifest = services.find(snapshot.service);
   return findDifferences(snapshot, manifest == services.end() ? nullptr : &manifest->second);
@@ -33,19 +38,26 @@ void noteRepaired(Operation& operation, const StateDifference& one, Reconciled& 
 }
 
 // Endpoints first: once the desired state is written, the difference is no longer visible.
-Result<void> record(const Effects& effects, const Snapshot& snapshot, const std::vector<StateDifference>& differences) {
-  if (std::any_of(differences.begin(), differences.end(), [](const auto& one) { return one.endpoint || one.withdraws; }))
-    CCTL_CHECK(publisherOf(effects).write([&](std::vector<Endpoint>& all) { repairEndpoints(differences, all); }));
-  if (std::all_of(differences.begin(), differences.end(), [](const auto& one) { return one.kind == Wrong::kUnpublished || one.kind == Wrong::kStaleLock; }))
+Result<void> record(const Effects& effects, const Snapshot& snapshot,
+                    const std::vector<StateDifference>& differences) {
+  if (std::any_of(differences.begin(), differences.end(),
+                  [](const auto& one) { return one.endpoint || one.withdraws; }))
+    CCTL_CHECK(publisherOf(effects).write(
+        [&](std::vector<Endpoint>& all) { repairEndpoints(differences, all); }));
+  if (std::all_of(differences.begin(), differences.end(), [](const auto& one) {
+        return one.kind == Wrong::kUnpublished || one.kind == Wrong::kStaleLock;
+      }))
     return {};
   std::set<HostName> answered;
   for (const auto& [host, state] : snapshot.hosts) answered.insert(host);
-  CCTL_CHECK(recordEdit(effects.operation(), snapshot.service, recordDifferences(differences, answered)));
+  CCTL_CHECK(
+      recordEdit(effects.operation(), snapshot.service, recordDifferences(differences, answered)));
   return {};
 }
 
 // By compare-and-set on what the snapshot saw: whoever was faster has made it obsolete.
-Result<void> repairHealth(const Effects& effects, const Snapshot& snapshot, const std::vector<StateDifference>& due, Reconciled& result) {
+Result<void> repairHealth(const Effects& effects, const Snapshot& snapshot,
+                          const std::vector<StateDifference>& due, Reconciled& result) {
   std::vector<StateDifference> entries;
   std::set<HostName> caught_up;
   for (const StateDifference& one : due) {
@@ -53,7 +65,8 @@ Result<void> repairHealth(const Effects& effects, const Snapshot& snapshot, cons
     if (one.endpoint) entries.push_back(one);
   }
   if (!caught_up.empty())
-    CCTL_CHECK(recordEdit(effects.operation(), snapshot.service, forgetSkips(caught_up, snapshot.desired.revision)));
+    CCTL_CHECK(recordEdit(effects.operation(), snapshot.service,
+                          forgetSkips(caught_up, snapshot.desired.revision)));
   if (entries.empty()) return {};
   ServiceEndpoints changed{snapshot.endpoints_revision, snapshot.published};
   repairEndpoints(entries, changed.endpoints);
@@ -62,36 +75,49 @@ Result<void> repairHealth(const Effects& effects, const Snapshot& snapshot, cons
   return {};
 }
 
-void reconfigure(Operation& operation, const std::vector<StateDifference>& due, Reconciled& result) {
+void reconfigure(Operation& operation, const std::vector<StateDifference>& due,
+                 Reconciled& result) {
   const ServiceName& service = due.front().id.service;
-  for (const InstanceId& id : reconfigureDependent(operation, manifestOf(operation, service), false))
+  for (const InstanceId& id :
+       reconfigureDependent(operation, manifestOf(operation, service), false))
     result.repaired.push_back({Wrong::kStaleRendering, id});
 }
 
 // Only the views of reachable hosts keep an orphan running.
-Result<void> runRepairPlan(Operation& operation, Lease& lease, const RepairRound& round, Reconciled& result) {
+Result<void> runRepairPlan(Operation& operation, Lease& lease, const RepairRound& round,
+                           Reconciled& result) {
   const Manifest manifest = manifestOf(operation, ServiceName(lease.service()));
   Limits limits = bestEffort();
   limits.tolerates_stale_views = false;
   limits.most_unreachable = unreachableViews(operation, manifest.service).size();
-  const Progress progress = execute({operation, lease, {&operation.inventory(), &manifest}, limits}, round.plan);
+  const Progress progress =
+      execute({operation, lease, {&operation.inventory(), &manifest}, limits}, round.plan);
   if (progress.error && progress.error->code != Code::kFailed) return fail(*progress.error);
   const std::vector<InstanceFailure> failures = outcomeOf(progress, limits).failures;
   result.failures.insert(result.failures.end(), failures.begin(), failures.end());
   for (const StateDifference& one : round.differences) {
-    const auto failure = std::find_if(failures.begin(), failures.end(), [&](const auto& failed) { return failed.id == one.id && failed.host == one.host; });
+    const auto failure = std::find_if(failures.begin(), failures.end(), [&](const auto& failed) {
+      return failed.id == one.id && failed.host == one.host;
+    });
     if (progress.error)
-      operation.warnOnce(one.subject(), fmt::format("keeps running on {} until its proxies can be notified: {}", one.host,
-                                                    progress.error->message.substr(0, progress.error->message.find('\n'))));
+      operation.warnOnce(
+          one.subject(),
+          fmt::format("keeps running on {} until its proxies can be notified: {}", one.host,
+                      progress.error->message.substr(0, progress.error->message.find('\n'))));
     else if (failure != failures.end())
-      operation.events.warning(one.subject(), fmt::format("{} on {}: {}", round.stage == Stage::kResume ? "does not come up" : "was not stopped", one.host, failure->problem));
+      operation.events.warning(
+          one.subject(),
+          fmt::format("{} on {}: {}",
+                      round.stage == Stage::kResume ? "does not come up" : "was not stopped",
+                      one.host, failure->problem));
     else
       noteRepaired(operation, one, result);
   }
   return {};
 }
 
-Result<void> noteEach(Operation& operation, const RepairRound& round, const std::vector<Result<void>>& done, Reconciled& result) {
+Result<void> noteEach(Operation& operation, const RepairRound& round,
+                      const std::vector<Result<void>>& done, Reconciled& result) {
   for (size_t i = 0; i < done.size(); ++i) {
     const StateDifference& one = round.differences[i];
     if (done[i]) {
@@ -101,13 +127,14 @@ Result<void> noteEach(Operation& operation, const RepairRound& round, const std:
     const Error& error = done[i].error();
     if (error.code == Code::kCancelled || error.code == Code::kNoQuorum) return fail(error);
     result.failures.push_back(failureOf(one.id, one.host, error));
-    operation.events.warning(one.subject(), fmt::format("was not brought up to date on {}: {}", one.host, result.failures.back().problem));
+    operation.events.warning(one.subject(), fmt::format("was not brought up to date on {}: {}",
+                                                        one.host, result.failures.back().problem));
   }
   return {};
 }
 
-Result<void> repair(Operation& operation, Lease& lease, const Snapshot& snapshot, const RepairRound& round,
-                    const RepairPolicy& policy, Reconciled& result) {
+Result<void> repair(Operation& operation, Lease& lease, const Snapshot& snapshot,
+                    const RepairRound& round, const RepairPolicy& policy, Reconciled& result) {
   const Effects effects(operation, lease);
   switch (round.stage) {
     case Stage::kRecord:
@@ -119,9 +146,11 @@ Result<void> repair(Operation& operation, Lease& lease, const Snapshot& snapshot
     case Stage::kResume:
       return runRepairPlan(operation, lease, round, result);
     case Stage::kMove:
-      return failOver(operation, lease, snapshot, round.differences, policy.failover, result.failover);
+      return failOver(operation, lease, snapshot, round.differences, policy.failover,
+                      result.failover);
     case Stage::kRoll:
-      return noteEach(operation, round, rollEach(operation, lease, snapshot, round.differences), result);
+      return noteEach(operation, round, rollEach(operation, lease, snapshot, round.differences),
+                      result);
     case Stage::kStage:
       return noteEach(operation, round, stageEach(effects, snapshot, round.differences), result);
     case Stage::kHealth:
@@ -137,13 +166,19 @@ ChangeEnd endOfRepairs(const Reconciled& result, bool was_recovery) {
   if (was_recovery) parts.insert(parts.begin(), "looked after what had not ended");
   const FailoverOutcome& failover = result.failover;
   for (const Move& move : failover.moved)
-    parts.push_back(fmt::format("{} moved from {}, {}, to {}", move.id, move.from,
-                                failover.given_up.contains(move.id) ? "where it kept failing" : "which is down", move.to));
+    parts.push_back(fmt::format(
+        "{} moved from {}, {}, to {}", move.id, move.from,
+        failover.given_up.contains(move.id) ? "where it kept failing" : "which is down", move.to));
   const bool did_something = !parts.empty();
   for (const auto* failures : {&failover.failures, &result.failures})
-    for (const InstanceFailure& one : *failures) parts.push_back(fmt::format("{} failed on {}: {}", one.id, one.host, one.problem));
-  const bool is_whole = failover.failures.empty() && failover.stuck.empty() && result.failures.empty();
-  return {is_whole ? Ending::kDone : did_something ? Ending::kPartial : Ending::kFailed, fmt::format("{}", fmt::join(parts, "; "))};
+    for (const InstanceFailure& one : *failures)
+      parts.push_back(fmt::format("{} failed on {}: {}", one.id, one.host, one.problem));
+  const bool is_whole =
+      failover.failures.empty() && failover.stuck.empty() && result.failures.empty();
+  return {is_whole        ? Ending::kDone
+          : did_something ? Ending::kPartial
+                          : Ending::kFailed,
+          fmt::format("{}", fmt::join(parts, "; "))};
 }
 
 }  // namespace
@@ -151,13 +186,17 @@ ChangeEnd endOfRepairs(const Reconciled& result, bool was_recovery) {
 RepairPolicy syncPolicy() { return {{everyKindExcept({Wrong::kLost, Wrong::kGivenUp}), true}}; }
 
 RepairPolicy recoveryPolicy(const std::string& action, Millis lock_wait) {
-  return {{everyKindExcept({Wrong::kLost, Wrong::kGivenUp, Wrong::kMissing, Wrong::kOutdated}), true}, action, lock_wait};
+  return {
+      {everyKindExcept({Wrong::kLost, Wrong::kGivenUp, Wrong::kMissing, Wrong::kOutdated}), true},
+      action,
+      lock_wait};
 }
 
 Result<Reconciled> reconcileLocked(Operation& operation, Lease& lease, const RepairPolicy& policy) {
   const ServiceName service(lease.service());
   const bool took_over = lease.leftBehind().has_value() && policy.scope.recovers;
-  const std::vector<HostName> hosts = policy.hosts && !took_over ? *policy.hosts : allHosts(operation.inventory());
+  const std::vector<HostName> hosts =
+      policy.hosts && !took_over ? *policy.hosts : allHosts(operation.inventory());
   Reconciled result;
   // Each difference is attempted once, so this ends.
   for (std::set<std::string> attempted;;) {
@@ -165,7 +204,8 @@ Result<Reconciled> reconcileLocked(Operation& operation, Lease& lease, const Rep
     snapshot.lock = took_over ? LockStatus::kStale : LockStatus::kFree;
     if (policy.complete) policy.complete(snapshot);
     result.remaining = differencesOf(operation, snapshot);
-    std::erase_if(result.remaining, [](const StateDifference& one) { return one.kind == Wrong::kStaleLock; });
+    std::erase_if(result.remaining,
+                  [](const StateDifference& one) { return one.kind == Wrong::kStaleLock; });
     std::vector<StateDifference> due = dueRepairs(result.remaining, policy.scope, attempted);
     if (due.empty()) break;
     if (operation.isCancelled()) return fail(Code::kCancelled, "interrupted");
@@ -174,45 +214,56 @@ Result<Reconciled> reconcileLocked(Operation& operation, Lease& lease, const Rep
     CCTL_CHECK(repair(operation, lease, snapshot, round, policy, result));
   }
   for (const StateDifference& one : result.remaining)
-    if (one.kind == Wrong::kInterrupted && policy.scope.kinds.contains(one.kind)) operation.warnOnce(one.subject(), one.problem);
-  if (policy.scope.recovers && policy.scope.kinds.contains(Wrong::kInterrupted)) operation.aftermath->unsettled.erase(service);
+    if (one.kind == Wrong::kInterrupted && policy.scope.kinds.contains(one.kind))
+      operation.warnOnce(one.subject(), one.problem);
+  if (policy.scope.recovers && policy.scope.kinds.contains(Wrong::kInterrupted))
+    operation.aftermath->unsettled.erase(service);
   return result;
 }
 
-Result<Reconciled> lockAndReconcile(Operation& operation, const ServiceName& service, const RepairPolicy& policy) {
-  CCTL_TRY(const auto change, Change::begin(operation, {policy.action, {service}, policy.lock_wait, ""}));
+Result<Reconciled> lockAndReconcile(Operation& operation, const ServiceName& service,
+                                    const RepairPolicy& policy) {
+  CCTL_TRY(const auto change,
+           Change::begin(operation, {policy.action, {service}, policy.lock_wait, ""}));
   Result<Reconciled> result = reconcileLocked(operation, change->lease(service), policy);
   if (!result) {
     change->finish(ChangeEnd::of(result.error()));
     return result;
   }
-  const bool was_recovery = change->leftBehind(service) ||
-      std::any_of(result->repaired.begin(), result->repaired.end(), [](const auto& one) { return one.is_recovery; });
+  const bool was_recovery =
+      change->leftBehind(service) || std::any_of(result->repaired.begin(), result->repaired.end(),
+                                                 [](const auto& one) { return one.is_recovery; });
   const ChangeEnd end = endOfRepairs(*result, was_recovery);
   if (end.detail.empty()) change->leaveUnrecorded(service);
   change->finish(end);
   return result;
 }
 
-Result<Reconciled> reconcile(Operation& operation, const Snapshot& snapshot, const RepairPolicy& policy) {
+Result<Reconciled> reconcile(Operation& operation, const Snapshot& snapshot,
+                             const RepairPolicy& policy) {
   Reconciled result;
   result.remaining = differencesOf(operation, snapshot);
   std::vector<StateDifference> due = dueRepairs(result.remaining, policy.scope);
   if (policy.dry_run) result.repaired = due;
   if (due.empty() || policy.dry_run) return result;
-  if (policy.takes_lock && std::any_of(due.begin(), due.end(), [](const auto& one) { return needsLock(one.kind); })) {
+  if (policy.takes_lock &&
+      std::any_of(due.begin(), due.end(), [](const auto& one) { return needsLock(one.kind); })) {
     Result<Reconciled> locked = lockAndReconcile(operation, snapshot.service, policy);
     if (locked || locked.error().code != Code::kLocked) return locked;
     result.was_locked = true;
   }
-  std::erase_if(due, [&](const StateDifference& one) { return needsLock(one.kind) && (one.kind != Wrong::kUnpublished || result.was_locked); });
-  CCTL_CHECK(repairHealth(Effects(operation, snapshot.service, Unfenced::kHealthOnly), snapshot, due, result));
+  std::erase_if(due, [&](const StateDifference& one) {
+    return needsLock(one.kind) && (one.kind != Wrong::kUnpublished || result.was_locked);
+  });
+  CCTL_CHECK(repairHealth(Effects(operation, snapshot.service, Unfenced::kHealthOnly), snapshot,
+                          due, result));
   std::erase_if(due, [](const StateDifference& one) { return one.kind != Wrong::kStaleRendering; });
   if (!due.empty()) reconfigure(operation, due, result);
   return result;
 }
 
-Result<Reconciled> reconcileDeeply(Operation& operation, const ServiceName& service, const std::vector<HostName>& candidates, RepairPolicy policy) {
+Result<Reconciled> reconcileDeeply(Operation& operation, const ServiceName& service,
+                                   const std::vector<HostName>& candidates, RepairPolicy policy) {
   const Manifest manifest = manifestOf(operation, service);
   Snapshot snapshot;
   snapshot.service = service;
@@ -228,9 +279,11 @@ Result<Reconciled> reconcileDeeply(Operation& operation, const ServiceName& serv
 
   snapshot = {};
   snapshot.service = service;
-  for (const InstanceId& id : reconfigureDependent(operation, manifest, true)) snapshot.stale_renderings.insert(id);
+  for (const InstanceId& id : reconfigureDependent(operation, manifest, true))
+    snapshot.stale_renderings.insert(id);
   CCTL_TRY(const Reconciled reconfigured, reconcile(operation, snapshot, policy));
-  result.repaired.insert(result.repaired.end(), reconfigured.repaired.begin(), reconfigured.repaired.end());
+  result.repaired.insert(result.repaired.end(), reconfigured.repaired.begin(),
+                         reconfigured.repaired.end());
   if (reconfigured.repaired.empty()) result.remaining = reconfigured.remaining;
   return result;
 }
@@ -238,7 +291,8 @@ Result<Reconciled> reconcileDeeply(Operation& operation, const ServiceName& serv
 std::vector<std::string> repairLines(const std::vector<StateDifference>& repaired) {
   std::vector<std::string> lines;
   for (const StateDifference& one : repaired)
-    if (!one.repaired.empty() && !one.isWarning() && needsLock(one.kind)) lines.push_back(one.repaired);
+    if (!one.repaired.empty() && !one.isWarning() && needsLock(one.kind))
+      lines.push_back(one.repaired);
   return lines;
 }
 

@@ -36,16 +36,21 @@ struct Reconciled {
 
 // Takes the service's lock, and observes again, if `snapshot` shows a repair that needs it. A
 // repair that fails is a warning; an error means that the registry failed.
-[[nodiscard]] Result<Reconciled> reconcile(Operation& operation, const Snapshot& snapshot, const RepairPolicy& policy);
+[[nodiscard]] Result<Reconciled> reconcile(Operation& operation, const Snapshot& snapshot,
+                                           const RepairPolicy& policy);
 
 // The same under a lock that the caller holds.
-[[nodiscard]] Result<Reconciled> reconcileLocked(Operation& operation, Lease& lease, const RepairPolicy& policy);
+[[nodiscard]] Result<Reconciled> reconcileLocked(Operation& operation, Lease& lease,
+                                                 const RepairPolicy& policy);
 // Takes the lock in any case. kLocked if another operation holds it.
-[[nodiscard]] Result<Reconciled> lockAndReconcile(Operation& operation, const ServiceName& service, const RepairPolicy& policy);
+[[nodiscard]] Result<Reconciled> lockAndReconcile(Operation& operation, const ServiceName& service,
+                                                  const RepairPolicy& policy);
 
 // The two differences that take further requests to observe: stale renderings, and those of
 // `candidates` that lack something for a failover.
-[[nodiscard]] Result<Reconciled> reconcileDeeply(Operation& operation, const ServiceName& service, const std::vector<HostName>& candidates, RepairPolicy policy);
+[[nodiscard]] Result<Reconciled> reconcileDeeply(Operation& operation, const ServiceName& service,
+                                                 const std::vector<HostName>& candidates,
+                                                 RepairPolicy policy);
 
 // The lines that report these repairs, except those that were already shown as warnings.
 std::vector<std::string> repairLines(const std::vector<StateDifference>& repaired);

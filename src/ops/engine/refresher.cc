@@ -292,7 +292,8 @@ Result<void> Refresher::refusing(const Stale& one, Result<void> done) {
 
 Result<void> Refresher::refuseEndpoints() {
   const bool has_rest = !left_->empty();
-  CCTL_CHECK(recordEdit(operation_, manifest_.service, refuseEndpointsEdit(refusing_, has_rest, digest_)));
+  CCTL_CHECK(
+      recordEdit(operation_, manifest_.service, refuseEndpointsEdit(refusing_, has_rest, digest_)));
   return {};
 }
 

@@ -31,13 +31,20 @@ struct FailoverOutcome {
 // moves nothing while failover is paused or the brake is on. An interruption leaves an orphan
 // before the record, and a ready but unpublished instance after it.
 [[nodiscard]] Result<void> failOver(Operation& operation, Lease& lease, const Snapshot& snapshot,
-                                    const std::vector<StateDifference>& differences, const FailoverSetting& setting, FailoverOutcome& outcome);
+                                    const std::vector<StateDifference>& differences,
+                                    const FailoverSetting& setting, FailoverOutcome& outcome);
 
 // Brings missing and outdated instances to the deployed spec, one at a time.
-std::vector<Result<void>> rollEach(Operation& operation, Lease& lease, const Snapshot& snapshot, const std::vector<StateDifference>& differences);
+std::vector<Result<void>> rollEach(Operation& operation, Lease& lease, const Snapshot& snapshot,
+                                   const std::vector<StateDifference>& differences);
 
-// Those of `candidates` that may take over instances, and lack the release, the spec or the secrets.
-[[nodiscard]] Result<std::set<HostName>> findUnstaged(Operation& operation, const Snapshot& snapshot, const Manifest& manifest, std::vector<HostName> candidates);
-std::vector<Result<void>> stageEach(const Effects& effects, const Snapshot& snapshot, const std::vector<StateDifference>& differences);
+// Those of `candidates` that may take over instances, and lack the release, the spec or the
+// secrets.
+[[nodiscard]] Result<std::set<HostName>> findUnstaged(Operation& operation,
+                                                      const Snapshot& snapshot,
+                                                      const Manifest& manifest,
+                                                      std::vector<HostName> candidates);
+std::vector<Result<void>> stageEach(const Effects& effects, const Snapshot& snapshot,
+                                    const std::vector<StateDifference>& differences);
 
 }  // namespace cctl::ops

@@ -14,7 +14,8 @@ StepResult perform(const Execution& run, const ReloadStep& step, const Progress&
 StepResult perform(const Execution& run, const ResumeStep& step, const Progress& progress);
 StepResult perform(const Execution& run, const RevertStep& step, const Progress& progress);
 // Reads the endpoints before the plan, and finds out which of their ports answer.
-[[nodiscard]] Result<void> observeBefore(const Execution& run, const Plan& plan, Progress& progress);
+[[nodiscard]] Result<void> observeBefore(const Execution& run, const Plan& plan,
+                                         Progress& progress);
 
 // steps_observe.cc
 StepResult perform(const Execution& run, const ObserveStep& step, const Progress& progress);
@@ -47,7 +48,9 @@ inline std::optional<Error> errorOf(const Result<void>& result) {
 inline std::optional<Error> joinErrors(const std::vector<Result<void>>& results) {
   std::optional<Error> joined;
   for (const Result<void>& one : results)
-    if (!one) joined = Error{one.error().code, (joined ? joined->message + "; " : "") + one.error().message};
+    if (!one)
+      joined =
+          Error{one.error().code, (joined ? joined->message + "; " : "") + one.error().message};
   return joined;
 }
 

@@ -20,29 +20,34 @@ Result<Endpoint> endpointOf(const Execution& run, const InstanceId& id, const Ru
 }
 
 // Of those that were started. A job has none.
-Result<std::vector<Endpoint>> endpointsOf(const Execution& run, const std::vector<InstanceId>& ids, const Progress& progress) {
+Result<std::vector<Endpoint>> endpointsOf(const Execution& run, const std::vector<InstanceId>& ids,
+                                          const Progress& progress) {
   std::vector<Endpoint> endpoints;
   for (const InstanceId& id : ids)
-    if (const auto running = progress.results.started.find(id); running != progress.results.started.end() && !running->second.is_job) {
+    if (const auto running = progress.results.started.find(id);
+        running != progress.results.started.end() && !running->second.is_job) {
       CCTL_TRY(endpoints.emplace_back(), endpointOf(run, id, running->second));
     }
   return endpoints;
 }
 
-Result<void> awaitViewsOf(const Execution& run, StaleViews stale, const Progress& progress, const CancelToken* cancel) {
+Result<void> awaitViewsOf(const Execution& run, StaleViews stale, const Progress& progress,
+                          const CancelToken* cancel) {
   stale.merge(staleViews(run.operation, run.service(), cancel));
   if (cancel != nullptr && cancel->cancelled()) return fail(Code::kCancelled, "interrupted");
   return tolerateStaleViews(run.operation, run.limits, progress.lostHosts(), stale);
 }
 
-Result<void> drainFor(const Execution& run, const std::vector<OldGeneration>& items, Millis most, const CancelToken* cancel) {
+Result<void> drainFor(const Execution& run, const std::vector<OldGeneration>& items, Millis most,
+                      const CancelToken* cancel) {
   return drainConnections(run.operation, items, {run.manifest().upgrade.min_drain, most}, cancel);
 }
 
 // A start without a quorum needs no lock, and would have written to the original after the copy.
 Result<void> checkSourceStayedDown(Operation& operation, const Move& move) {
   if (operation.inventory().findHost(move.from) == nullptr) return {};
-  const auto report = probeHosts(operation.fleet, {move.from}, move.id.service.str(), nullptr).at(move.from);
+  const auto report =
+      probeHosts(operation.fleet, {move.from}, move.id.service.str(), nullptr).at(move.from);
   const auto runs = [&](const protocol::InstanceStatus& status) {
     return status.index == move.id.index && (status.wanted || status.pid != 0);
   };
@@ -52,23 +57,27 @@ Result<void> checkSourceStayedDown(Operation& operation, const Move& move) {
 
 // One write to the desired state is the point of no return. A write that reports an error may have
 // happened, so the undo is given up before it. Recovery then follows whatever the registry says.
-Result<void> commitMoves(const Execution& run, const CommitMoveStep& step, const Progress& progress, StepResult& result) {
+Result<void> commitMoves(const Execution& run, const CommitMoveStep& step, const Progress& progress,
+                         StepResult& result) {
   for (const Move& move : step.items)
     if (step.source_is_stopped) CCTL_CHECK(checkSourceStayedDown(run.operation, move));
   result.results.handed_over = step.items;
   for (const Move& move : step.items) result.committed.push_back(move.id);
-  CCTL_CHECK(recordEdit(run.operation, run.service(), recordMoves(run.operation.inventory(), step.items)));
+  CCTL_CHECK(
+      recordEdit(run.operation, run.service(), recordMoves(run.operation.inventory(), step.items)));
   CCTL_TRY(const std::vector<Endpoint> endpoints, endpointsOf(run, result.committed, progress));
   if (endpoints.empty()) return {};
   run.operation.reached("publish");
   if (!run.push_moved) return publisherOf(run.effects).publish(endpoints, Why::kChanged);
-  CCTL_CHECK(run.effects.changeEndpoints([&](std::vector<Endpoint>& all) { putEndpoints(endpoints, all); }));
+  CCTL_CHECK(run.effects.changeEndpoints(
+      [&](std::vector<Endpoint>& all) { putEndpoints(endpoints, all); }));
   run.push_moved();
   return {};
 }
 
 // If a kept instance has failed its observation, the older generation beside it stays instead.
-Result<std::vector<Endpoint>> endpointsToKeep(const Execution& run, const Plan& plan, const Progress& progress,
+Result<std::vector<Endpoint>> endpointsToKeep(const Execution& run, const Plan& plan,
+                                              const Progress& progress,
                                               std::vector<OldGeneration>& orphans) {
   const std::set<InstanceId> failed = progress.failed();
   const std::set<HostName> lost = progress.lostHosts();
@@ -78,31 +87,38 @@ Result<std::vector<Endpoint>> endpointsToKeep(const Execution& run, const Plan& 
     if (lost.contains(one.host)) continue;
     Running running{one.host, one.generation, one.version, one.ports};
     if (failed.contains(one.id)) {
-      const auto older = std::find_if(orphans.begin(), orphans.end(), [&](const OldGeneration& old) {
-        return old.id == one.id && old.host == one.host;
-      });
+      const auto older = std::find_if(
+          orphans.begin(), orphans.end(),
+          [&](const OldGeneration& old) { return old.id == one.id && old.host == one.host; });
       if (older == orphans.end()) continue;
       CCTL_TRY(const auto spec, generationOn(run.operation, {one.id, one.host}, older->generation));
-      running = {one.host, std::exchange(older->generation, one.generation), Version(spec.version), spec.ports};
+      running = {one.host, std::exchange(older->generation, one.generation), Version(spec.version),
+                 spec.ports};
     }
     CCTL_TRY(Endpoint endpoint, endpointOf(run, one.id, running));
-    if (!one.job && std::find(progress.published.begin(), progress.published.end(), endpoint) == progress.published.end())
+    if (!one.job && std::find(progress.published.begin(), progress.published.end(), endpoint) ==
+                        progress.published.end())
       endpoints.push_back(std::move(endpoint));
   }
   return endpoints;
 }
 
-Result<void> adopt(const Execution& run, const Plan& plan, const Progress& progress, StepResult& result) {
+Result<void> adopt(const Execution& run, const Plan& plan, const Progress& progress,
+                   StepResult& result) {
   Operation& operation = run.operation;
   std::vector<OldGeneration> orphans = plan.strays;
   CCTL_TRY(result.adopted, endpointsToKeep(run, plan, progress, orphans));
   CCTL_CHECK(publisherOf(run.effects).publish(result.adopted, Why::kChanged));
   if (orphans.empty()) return {};
-  if (const StepResult drained = perform(run, DrainStep{orphans, run.manifest().upgrade.drain, true}, progress); drained.error)
+  if (const StepResult drained =
+          perform(run, DrainStep{orphans, run.manifest().upgrade.drain, true}, progress);
+      drained.error)
     return fail(*drained.error);
   for (const OldGeneration& one : orphans) {
-    operation.events.warning(one.id.text(),
-        fmt::format("stopping generation {} on {}, left over from a roll-out that was not finished", one.generation, one.host));
+    operation.events.warning(
+        one.id.text(),
+        fmt::format("stopping generation {} on {}, left over from a roll-out that was not finished",
+                    one.generation, one.host));
     CCTL_CHECK(run.effects.stop({one.id, one.host}, one.generation));
   }
   return {};
@@ -111,12 +127,19 @@ Result<void> adopt(const Execution& run, const Plan& plan, const Progress& progr
 // The new generations lose their clients as gently as the old ones would have.
 Result<void> restore(const Execution& run, const RestoreStep& step, const Progress& progress) {
   const std::set<InstanceId> ids(step.items.begin(), step.items.end());
-  CCTL_CHECK(publisherOf(run.effects).change([&](std::vector<Endpoint>& endpoints) {
-    std::erase_if(endpoints, [&](const Endpoint& now) { return ids.contains(now.instance); });
-    for (const Endpoint& one : progress.published)
-      if (ids.contains(one.instance) && !progress.results.down.contains(one.instance) && !step.withheld.contains(one.instance))
-        endpoints.push_back(one);
-  }, Why::kRestored));
+  CCTL_CHECK(publisherOf(run.effects)
+                 .change(
+                     [&](std::vector<Endpoint>& endpoints) {
+                       std::erase_if(endpoints, [&](const Endpoint& now) {
+                         return ids.contains(now.instance);
+                       });
+                       for (const Endpoint& one : progress.published)
+                         if (ids.contains(one.instance) &&
+                             !progress.results.down.contains(one.instance) &&
+                             !step.withheld.contains(one.instance))
+                           endpoints.push_back(one);
+                     },
+                     Why::kRestored));
   if (!step.drains_new) return {};
   // Unreachable hosts never got the new endpoints.
   CCTL_CHECK(awaitViewsOf(run, {}, progress, nullptr));
@@ -130,15 +153,16 @@ Result<void> restore(const Execution& run, const RestoreStep& step, const Progre
 
 StepResult perform(const Execution& run, const PublishStep& step, const Progress& progress) {
   return {.error = errorOf(endpointsOf(run, step.items, progress).and_then([&](const auto& fresh) {
-    return publisherOf(run.effects).publish(fresh, reasonOf(run));
-  }))};
+            return publisherOf(run.effects).publish(fresh, reasonOf(run));
+          }))};
 }
 
 StepResult perform(const Execution& run, const WithdrawStep& step, const Progress& /*progress*/) {
   const std::set<InstanceId> ids(step.items.begin(), step.items.end());
   const auto leaves = [&](const Endpoint& one) { return ids.contains(one.instance); };
   Publisher publisher = publisherOf(run.effects);
-  const auto before = publisher.write([&](std::vector<Endpoint>& all) { std::erase_if(all, leaves); });
+  const auto before =
+      publisher.write([&](std::vector<Endpoint>& all) { std::erase_if(all, leaves); });
   if (before) return {.error = errorOf(publisher.announce(reasonOf(run), &*before))};
   StepResult result{.error = before.error()};
   // Without a quorum nothing was written, so there is nothing to undo.
@@ -148,12 +172,14 @@ StepResult perform(const Execution& run, const WithdrawStep& step, const Progres
 
 StepResult perform(const Execution& run, const DrainStep& step, const Progress& progress) {
   if (step.announces)
-    if (const Result<void> announced = publisherOf(run.effects).announce(Why::kChanged); !announced) return {.error = announced.error()};
+    if (const Result<void> announced = publisherOf(run.effects).announce(Why::kChanged); !announced)
+      return {.error = announced.error()};
   const StaleViews unreachable = unreachableViews(run.operation, run.service());
   StepResult result;
   result.error = errorOf(awaitViewsOf(run, unreachable, progress, run.operation.cancel));
   result.results.views_unreachable = result.error && !unreachable.empty();
-  if (!result.error) result.error = errorOf(drainFor(run, step.items, step.most, run.operation.cancel));
+  if (!result.error)
+    result.error = errorOf(drainFor(run, step.items, step.most, run.operation.cancel));
   return result;
 }
 
@@ -163,7 +189,8 @@ StepResult perform(const Execution& run, const RestoreStep& step, const Progress
   if (!result.error || !step.drains_new) return result;
   for (const InstanceId& id : step.items) {
     result.results.pinned.insert(id);
-    result.results.undo_errors.push_back({Code::kPartial, fmt::format("{} goes on as it is, for clients may be sent to it", id)});
+    result.results.undo_errors.push_back(
+        {Code::kPartial, fmt::format("{} goes on as it is, for clients may be sent to it", id)});
   }
   return result;
 }

@@ -11,9 +11,11 @@ namespace {
 constexpr Millis kObserveEvery{250};
 
 // A crash between two observations shows as a restart.
-std::optional<InstanceFailure> verifyRunning(const InstanceId& id, const Running& running, const Result<HostReport>& report) {
+std::optional<InstanceFailure> verifyRunning(const InstanceId& id, const Running& running,
+                                             const Result<HostReport>& report) {
   if (!report) return failureOf(id, running.host, report.error());
-  const auto found = std::find_if(report->instances.begin(), report->instances.end(), [&](const auto& status) {
+  const auto found =
+      std::find_if(report->instances.begin(), report->instances.end(), [&](const auto& status) {
         return status.index == id.index && status.generation == running.generation;
       });
   if (found == report->instances.end())
@@ -22,12 +24,15 @@ std::optional<InstanceFailure> verifyRunning(const InstanceId& id, const Running
   if (found->state == protocol::InstanceState::kReady && restarts <= 0) return std::nullopt;
   const auto state = protocol::stateName(found->state);
   return InstanceFailure{id, running.host,
-      restarts > 0 ? fmt::format("was ready, and then ended by itself; it is {} after {}", state, counted(static_cast<size_t>(restarts), "restart"))
-                   : fmt::format("was ready, and is {} now", state),
-      found->note, found->last_exit};
+                         restarts > 0
+                             ? fmt::format("was ready, and then ended by itself; it is {} after {}",
+                                           state, counted(static_cast<size_t>(restarts), "restart"))
+                             : fmt::format("was ready, and is {} now", state),
+                         found->note, found->last_exit};
 }
 
-std::vector<InstanceFailure> verifyAll(const Execution& run, const std::vector<InstanceId>& ids, const Progress& progress) {
+std::vector<InstanceFailure> verifyAll(const Execution& run, const std::vector<InstanceId>& ids,
+                                       const Progress& progress) {
   const std::map<InstanceId, Running>& started = progress.results.started;
   std::set<HostName> hosts;
   for (const InstanceId& id : ids) hosts.insert(started.at(id).host);
@@ -45,7 +50,9 @@ std::vector<InstanceFailure> verifyAll(const Execution& run, const std::vector<I
 StepResult perform(const Execution& run, const ObserveStep& step, const Progress& progress) {
   const Timer end(run.operation.runtime(), step.duration);
   if (step.duration > Millis(0))
-    run.operation.events.phase(fmt::format("observing {} for {}", counted(step.items.size(), "new instance"), humanDuration(step.duration)));
+    run.operation.events.phase(fmt::format("observing {} for {}",
+                                           counted(step.items.size(), "new instance"),
+                                           humanDuration(step.duration)));
   StepResult result;
   while (!result.error) {
     result.results.failures = verifyAll(run, step.items, progress);
@@ -54,7 +61,8 @@ StepResult perform(const Execution& run, const ObserveStep& step, const Progress
       result.rest = ObserveStep{step.items, end.left()};
       break;
     }
-    result.error = errorOf(run.operation.runtime().sleep(std::min(kObserveEvery, end.left()), run.operation.cancel));
+    result.error = errorOf(
+        run.operation.runtime().sleep(std::min(kObserveEvery, end.left()), run.operation.cancel));
   }
   return result;
 }

@@ -21,9 +21,11 @@ struct Attempt {
 };
 
 template <typename Item, typename Try>
-std::vector<Attempt> attemptEach(const Execution& run, const std::vector<Item>& items, size_t at_once, const Try& attempt) {
+std::vector<Attempt> attemptEach(const Execution& run, const std::vector<Item>& items,
+                                 size_t at_once, const Try& attempt) {
   std::vector<Attempt> attempts(items.size());
-  run.operation.runtime().forEach(items.size(), at_once, [&](size_t i) { attempts[i] = attempt(items[i]); });
+  run.operation.runtime().forEach(items.size(), at_once,
+                                  [&](size_t i) { attempts[i] = attempt(items[i]); });
   return attempts;
 }
 
@@ -32,27 +34,31 @@ void addAttempt(const InstanceId& id, Attempt attempt, Results& results) {
   if (attempt.failure) results.failures.push_back(std::move(*attempt.failure));
 }
 
-Result<protocol::GenerationSpec> renderFor(const Execution& run, const Placed& where, int generation,
-                                           const std::map<std::string, int>& ports,
+Result<protocol::GenerationSpec> renderFor(const Execution& run, const Placed& where,
+                                           int generation, const std::map<std::string, int>& ports,
                                            const EndpointsByService& endpoints) {
   const RunSetting& setting = run.setting;
   CCTL_TRY(const HostConnection* host, run.operation.fleet.await(where.host));
-  return renderGeneration(run.operation, *host,
-                          {setting.inventory, setting.manifest, where.instance, setting.version,
-                           setting.release_digest, generation, ports, &endpoints, "", setting.context});
+  return renderGeneration(
+      run.operation, *host,
+      {setting.inventory, setting.manifest, where.instance, setting.version, setting.release_digest,
+       generation, ports, &endpoints, "", setting.context});
 }
 
-Result<protocol::StartReply> startNew(const Execution& run, const Placed& where, const std::vector<int>& avoid,
+Result<protocol::StartReply> startNew(const Execution& run, const Placed& where,
+                                      const std::vector<int>& avoid,
                                       const EndpointsByService& endpoints, Attempt& attempt) {
   CCTL_TRY(const auto allocated, run.effects.allocate(where, run.manifest(), avoid));
   CCTL_TRY(auto spec, renderFor(run, where, allocated.generation, allocated.ports, endpoints));
   CCTL_CHECK(run.effects.prepare(where.host, std::move(spec)));
-  attempt.running = {where.host, allocated.generation, run.setting.version, allocated.ports, 0, allocated.current, run.manifest().isJob()};
+  attempt.running = {where.host, allocated.generation, run.setting.version,   allocated.ports,
+                     0,          allocated.current,    run.manifest().isJob()};
   return run.effects.start(where, allocated.generation, run.operation.cancel);
 }
 
 // Another process may take a port between its allocation and the start.
-Attempt startOnFreePorts(const Execution& run, const Placed& where, const EndpointsByService& endpoints) {
+Attempt startOnFreePorts(const Execution& run, const Placed& where,
+                         const EndpointsByService& endpoints) {
   const auto is_fixed = [&](const std::string& name) {
     const Port* port = run.manifest().findPort(name);
     return port != nullptr && port->fixed;
@@ -60,40 +66,48 @@ Attempt startOnFreePorts(const Execution& run, const Placed& where, const Endpoi
   Attempt attempt;
   std::vector<int> avoid;
   auto reply = startNew(run, where, avoid, endpoints, attempt);
-  for (int turn = 1; turn < kPortAttempts && reply && reply->state != protocol::InstanceState::kReady; ++turn) {
+  for (int turn = 1;
+       turn < kPortAttempts && reply && reply->state != protocol::InstanceState::kReady; ++turn) {
     const std::vector<std::string>& taken = reply->port_taken;
     if (taken.empty() || std::any_of(taken.begin(), taken.end(), is_fixed)) break;
     for (const std::string& name : taken) avoid.push_back(attempt.running->ports[name]);
     run.operation.events.step(where.instance.text(), "port was taken meanwhile, trying another");
-    reply = run.effects.stop(where, attempt.running->generation, attempt.running->before)
-                .and_then([&] { return startNew(run, where, avoid, endpoints, attempt); });
+    reply =
+        run.effects.stop(where, attempt.running->generation, attempt.running->before).and_then([&] {
+          return startNew(run, where, avoid, endpoints, attempt);
+        });
   }
   if (reply) attempt.not_limited = reply->not_limited;
   if (!reply || reply->state != protocol::InstanceState::kReady) {
-    attempt.failure = reply ? failureOf(where, *reply) : failureOf(where.instance, where.host, reply.error());
+    attempt.failure =
+        reply ? failureOf(where, *reply) : failureOf(where.instance, where.host, reply.error());
     return attempt;
   }
   std::string text = fmt::format("ready on {} in {}", where.host, humanDuration(reply->took));
-  for (const auto& [name, number] : attempt.running->ports) text += fmt::format(", {} {}", name, number);
+  for (const auto& [name, number] : attempt.running->ports)
+    text += fmt::format(", {} {}", name, number);
   run.operation.events.step(where.instance.text(), text);
   return attempt;
 }
 
-void warnOfLimits(const Execution& run, const std::map<std::string, std::set<HostName>>& hosts_by_limit) {
+void warnOfLimits(const Execution& run,
+                  const std::map<std::string, std::set<HostName>>& hosts_by_limit) {
   for (const auto& [limit, hosts] : hosts_by_limit)
     if (run.operation.reported->isNew(run.service().str() + limit))
       run.operation.events.warning(run.service().str(),
-                              fmt::format("runs on {} without a limit that it asks for: {}; "
-                                          "'clusterctl doctor' looks at every host",
-                                          fmt::join(hosts, ", "), limit));
+                                   fmt::format("runs on {} without a limit that it asks for: {}; "
+                                               "'clusterctl doctor' looks at every host",
+                                               fmt::join(hosts, ", "), limit));
 }
 
 // What a start or restart of an existing generation came to.
-Attempt attemptFrom(const Execution& run, const Placed& where, const Result<protocol::StartReply>& reply) {
-  const auto spec = reply.and_then([&](const protocol::StartReply& started) -> Result<protocol::GenerationSpec> {
-    if (started.state != protocol::InstanceState::kReady) return protocol::GenerationSpec();
-    return generationOn(run.operation, where, started.generation);
-  });
+Attempt attemptFrom(const Execution& run, const Placed& where,
+                    const Result<protocol::StartReply>& reply) {
+  const auto spec =
+      reply.and_then([&](const protocol::StartReply& started) -> Result<protocol::GenerationSpec> {
+        if (started.state != protocol::InstanceState::kReady) return protocol::GenerationSpec();
+        return generationOn(run.operation, where, started.generation);
+      });
   if (!spec) {
     Error error = spec.error();
     if (error.code == Code::kNotFound)
@@ -101,8 +115,10 @@ Attempt attemptFrom(const Execution& run, const Placed& where, const Result<prot
     return {.failure = failureOf(where.instance, where.host, error)};
   }
   if (reply->state != protocol::InstanceState::kReady) return {.failure = failureOf(where, *reply)};
-  run.operation.events.step(where.instance.text(), fmt::format("ready on {} in {}", where.host, humanDuration(reply->took)));
-  return {Running{where.host, reply->generation, Version(spec->version), spec->ports, 0, 0, spec->schedule.has_value()}};
+  run.operation.events.step(where.instance.text(), fmt::format("ready on {} in {}", where.host,
+                                                               humanDuration(reply->took)));
+  return {Running{where.host, reply->generation, Version(spec->version), spec->ports, 0, 0,
+                  spec->schedule.has_value()}};
 }
 
 // With a lock, an interrupt must not end the wait: the instance would stay withdrawn.
@@ -116,8 +132,9 @@ Result<void> startOld(const Execution& run, const OldGeneration& old) {
   if (old.ready && !ready)
     return fail(Code::kPartial, "{} on {}: the old generation {} is not ready again: {}", old.id,
                 old.host, old.generation, reply.problem);
-  run.operation.events.step(old.id.text(), fmt::format("old generation {} {} on {}", old.generation,
-                                     ready ? "runs again" : "is tried again", old.host));
+  run.operation.events.step(old.id.text(),
+                            fmt::format("old generation {} {} on {}", old.generation,
+                                        ready ? "runs again" : "is tried again", old.host));
   return {};
 }
 
@@ -139,8 +156,9 @@ Result<void> observeBefore(const Execution& run, const Plan& plan, Progress& pro
 StepResult perform(const Execution& run, const StartStep& step, const Progress& progress) {
   const auto endpoints = endpointsFor(run.operation.registers, run.manifest());
   if (!endpoints) return {.error = endpoints.error()};
-  std::vector<Attempt> attempts = attemptEach(run, step.items, run.operation.fleet.forks(),
-      [&](const Placed& one) { return startOnFreePorts(run, one, *endpoints); });
+  std::vector<Attempt> attempts =
+      attemptEach(run, step.items, run.operation.fleet.forks(),
+                  [&](const Placed& one) { return startOnFreePorts(run, one, *endpoints); });
   StepResult result;
   std::map<std::string, std::set<HostName>> hosts_by_limit;
   std::vector<Endpoint> fresh;
@@ -148,25 +166,32 @@ StepResult perform(const Execution& run, const StartStep& step, const Progress& 
     const auto& [id, host] = step.items[i];
     for (const std::string& limit : attempts[i].not_limited) hosts_by_limit[limit].insert(host);
     if (const auto connection = run.operation.fleet.await(host); connection && !attempts[i].failure)
-      fresh.push_back(readyEndpoint(id, **connection, run.setting.version, attempts[i].running->ports));
+      fresh.push_back(
+          readyEndpoint(id, **connection, run.setting.version, attempts[i].running->ports));
     addAttempt(id, std::move(attempts[i]), result.results);
   }
   warnOfLimits(run, hosts_by_limit);
   if (run.operation.isCancelled()) return result;
-  for (const auto& [where, problem] : checkReachable(run.operation, run.manifest(), fresh, progress.answering_ports))
+  for (const auto& [where, problem] :
+       checkReachable(run.operation, run.manifest(), fresh, progress.answering_ports))
     result.results.failures.push_back({where.instance, where.host, problem});
   return result;
 }
 
-StepResult perform(const Execution& run, const StartExistingStep& step, const Progress& /*progress*/) {
-  std::vector<Attempt> attempts = attemptEach(run, step.items, run.operation.fleet.forks(), [&](const OldGeneration& old) {
-    const Placed where{old.id, old.host};
-    Attempt attempt = attemptFrom(run, where, run.effects.start(where, old.generation, cancelWithoutLock(run)));
-    if (attempt.running) attempt.running->restarts = INT_MAX;  // it may have run, and restarted, before
-    return attempt;
-  });
+StepResult perform(const Execution& run, const StartExistingStep& step,
+                   const Progress& /*progress*/) {
+  std::vector<Attempt> attempts =
+      attemptEach(run, step.items, run.operation.fleet.forks(), [&](const OldGeneration& old) {
+        const Placed where{old.id, old.host};
+        Attempt attempt = attemptFrom(
+            run, where, run.effects.start(where, old.generation, cancelWithoutLock(run)));
+        if (attempt.running)
+          attempt.running->restarts = INT_MAX;  // it may have run, and restarted, before
+        return attempt;
+      });
   StepResult result;
-  for (size_t i = 0; i < attempts.size(); ++i) addAttempt(step.items[i].id, std::move(attempts[i]), result.results);
+  for (size_t i = 0; i < attempts.size(); ++i)
+    addAttempt(step.items[i].id, std::move(attempts[i]), result.results);
   return result;
 }
 
@@ -175,7 +200,8 @@ StepResult perform(const Execution& run, const RestartStep& step, const Progress
   for (const OldGeneration& old : step.items) ids.insert(old.id);
   // If the instances that were to serve meanwhile are lost, these take turns.
   const bool others_serve = countServing(run.operation.fleet, progress.published, ids) > 0;
-  std::vector<Attempt> attempts = attemptEach(run, step.items, others_serve ? run.operation.fleet.forks() : 1,
+  std::vector<Attempt> attempts = attemptEach(
+      run, step.items, others_serve ? run.operation.fleet.forks() : 1,
       [&](const OldGeneration& old) {
         const Placed where{old.id, old.host};
         return attemptFrom(run, where, run.effects.restart(where, nullptr, cancelWithoutLock(run)));
@@ -187,7 +213,8 @@ StepResult perform(const Execution& run, const RestartStep& step, const Progress
     if (failure && run.lease != nullptr && !serves(run.operation.fleet, old.id, old.host, 0)) {
       result.results.down.insert(old.id);
       if (failure->unreachable)
-        failure->problem += "; it was withdrawn, and 'clusterctl sync' publishes it again once it is ready";
+        failure->problem +=
+            "; it was withdrawn, and 'clusterctl sync' publishes it again once it is ready";
     }
     addAttempt(old.id, std::move(attempts[i]), result.results);
   }
@@ -197,11 +224,13 @@ StepResult perform(const Execution& run, const RestartStep& step, const Progress
 StepResult perform(const Execution& run, const ReloadStep& step, const Progress& /*progress*/) {
   const auto endpoints = endpointsFor(run.operation.registers, run.manifest());
   if (!endpoints) return {.error = endpoints.error()};
-  const auto previous = forEachOf<protocol::GenerationSpec>(run.operation.fleet, step.items,
+  const auto previous = forEachOf<protocol::GenerationSpec>(
+      run.operation.fleet, step.items,
       [&](const ObservedInstance& one) -> Result<protocol::GenerationSpec> {
         const Placed where{one.id, one.host};
         CCTL_TRY(auto running, generationOn(run.operation, where, one.generation));
-        CCTL_TRY(const auto fresh, renderFor(run, where, one.generation, running.ports, *endpoints));
+        CCTL_TRY(const auto fresh,
+                 renderFor(run, where, one.generation, running.ports, *endpoints));
         CCTL_CHECK(run.effects.reconfigure(where, fresh, SIGHUP));
         run.operation.events.step(one.id.text(), fmt::format("reloaded on {}", one.host));
         return running;
@@ -214,22 +243,26 @@ StepResult perform(const Execution& run, const ReloadStep& step, const Progress&
       continue;
     }
     result.results.previous_configs[one.id] = *previous[i];
-    result.results.started[one.id] = {one.host, one.generation, one.version, one.ports, one.restarts};
+    result.results.started[one.id] = {one.host, one.generation, one.version, one.ports,
+                                      one.restarts};
   }
   return result;
 }
 
 StepResult perform(const Execution& run, const RevertStep& step, const Progress& progress) {
   StepResult result;
-  result.error = joinErrors(doForEach(run.operation.fleet, step.items, [&](const ObservedInstance& one) -> Result<void> {
-    const auto previous = progress.results.previous_configs.find(one.id);
-    if (previous == progress.results.previous_configs.end()) return {};
-    const Placed where{one.id, one.host};
-    if (serves(run.operation.fleet, one.id, one.host, 0)) return run.effects.reconfigure(where, previous->second, SIGHUP);
-    CCTL_TRY(const auto reply, run.effects.restart(where, &previous->second));
-    if (reply.state == protocol::InstanceState::kReady) return {};
-    return fail(Code::kPartial, "{} on {} is not ready with its previous config: {}", one.id, one.host, reply.problem);
-  }));
+  result.error = joinErrors(
+      doForEach(run.operation.fleet, step.items, [&](const ObservedInstance& one) -> Result<void> {
+        const auto previous = progress.results.previous_configs.find(one.id);
+        if (previous == progress.results.previous_configs.end()) return {};
+        const Placed where{one.id, one.host};
+        if (serves(run.operation.fleet, one.id, one.host, 0))
+          return run.effects.reconfigure(where, previous->second, SIGHUP);
+        CCTL_TRY(const auto reply, run.effects.restart(where, &previous->second));
+        if (reply.state == protocol::InstanceState::kReady) return {};
+        return fail(Code::kPartial, "{} on {} is not ready with its previous config: {}", one.id,
+                    one.host, reply.problem);
+      }));
   for (const ObservedInstance& one : step.items) result.ended.push_back(one.id);
   return result;
 }
@@ -237,13 +270,14 @@ StepResult perform(const Execution& run, const RevertStep& step, const Progress&
 // If an old generation does not come back, its successor stays in its place. Without one, the
 // instance stays withdrawn until its shim has started it.
 StepResult perform(const Execution& run, const ResumeStep& step, const Progress& progress) {
-  const auto started = doForEach(run.operation.fleet, step.items, [&](const OldGeneration& old) -> Result<void> {
-    if (step.were_stopped) return startOld(run, old);
-    if (progress.results.down.contains(old.id) || stillServes(run, old)) return {};
-    const Result<void> again = startOld(run, old);
-    // On a lost host it still runs, as far as anybody knows.
-    return !again && again.error().code == Code::kUnreachable ? Result<void>() : again;
-  });
+  const auto started =
+      doForEach(run.operation.fleet, step.items, [&](const OldGeneration& old) -> Result<void> {
+        if (step.were_stopped) return startOld(run, old);
+        if (progress.results.down.contains(old.id) || stillServes(run, old)) return {};
+        const Result<void> again = startOld(run, old);
+        // On a lost host it still runs, as far as anybody knows.
+        return !again && again.error().code == Code::kUnreachable ? Result<void>() : again;
+      });
   StepResult result{.error = joinErrors(started)};
   for (size_t i = 0; i < started.size() && step.were_stopped; ++i) {
     const OldGeneration& old = step.items[i];
@@ -254,7 +288,8 @@ StepResult perform(const Execution& run, const ResumeStep& step, const Progress&
       continue;
     }
     result.results.pinned.insert(old.id);
-    result.results.undo_errors.push_back({Code::kPartial, fmt::format("{} stays at {}", old.id, successor->second.version)});
+    result.results.undo_errors.push_back(
+        {Code::kPartial, fmt::format("{} stays at {}", old.id, successor->second.version)});
     (void)run.effects.stop({old.id, old.host}, old.generation);  // or it is an orphan
   }
   return result;

@@ -38,18 +38,23 @@ StepResult perform(const Execution& run, const MarkStep& step, const Progress& /
 
 // A generation on a lost host is an orphan, which is removed when the host returns.
 StepResult perform(const Execution& run, const StopStep& step, const Progress& /*progress*/) {
-  auto stopped = doForEach(run.operation.fleet, step.items, [&](const OldGeneration& old) -> Result<void> {
-    CCTL_TRY(const auto reply, run.effects.stopAndReport({old.id, old.host}, old.generation));
-    if (reply.killed && run.manifest().stateful)
-      run.operation.events.warning(old.id.text(), fmt::format("was killed on {} at the end of `stop.grace`, so it may "
-                                         "not have saved its data; raise `stop.grace`", old.host));
-    run.operation.events.step(old.id.text(), fmt::format("old generation {} stopped on {}", old.generation, old.host));
-    return {};
-  });
+  auto stopped =
+      doForEach(run.operation.fleet, step.items, [&](const OldGeneration& old) -> Result<void> {
+        CCTL_TRY(const auto reply, run.effects.stopAndReport({old.id, old.host}, old.generation));
+        if (reply.killed && run.manifest().stateful)
+          run.operation.events.warning(
+              old.id.text(), fmt::format("was killed on {} at the end of `stop.grace`, so it may "
+                                         "not have saved its data; raise `stop.grace`",
+                                         old.host));
+        run.operation.events.step(old.id.text(), fmt::format("old generation {} stopped on {}",
+                                                             old.generation, old.host));
+        return {};
+      });
   StepResult result;
   for (size_t i = 0; i < stopped.size(); ++i)
     if (!stopped[i] && stopped[i].error().code == Code::kUnreachable)
-      result.results.failures.push_back(failureOf(step.items[i].id, step.items[i].host, std::exchange(stopped[i], {}).error()));
+      result.results.failures.push_back(
+          failureOf(step.items[i].id, step.items[i].host, std::exchange(stopped[i], {}).error()));
   if (const std::optional<Error> error = joinErrors(stopped)) return {.error = error};
   return result;
 }
@@ -57,8 +62,10 @@ StepResult perform(const Execution& run, const StopStep& step, const Progress& /
 StepResult perform(const Execution& run, const HoldStep& step, const Progress& /*progress*/) {
   return signalEach(run, step.items, [&](const Placed& one) -> Result<std::string> {
     const Timer timer(run.operation.runtime());
-    CCTL_TRY(const auto reply, run.effects.hold(one, run.lease == nullptr ? run.operation.cancel : nullptr, step.by));
-    return fmt::format("stopped on {}{}", one.host, reply.killed ? ", killed after " + humanDuration(timer.elapsed()) : "");
+    CCTL_TRY(const auto reply,
+             run.effects.hold(one, run.lease == nullptr ? run.operation.cancel : nullptr, step.by));
+    return fmt::format("stopped on {}{}", one.host,
+                       reply.killed ? ", killed after " + humanDuration(timer.elapsed()) : "");
   });
 }
 
@@ -66,8 +73,9 @@ StepResult perform(const Execution& run, const SignalStep& step, const Progress&
   const auto& reload = run.manifest().reload;
   const bool runs_command = step.number == 0 && reload && reload->command;
   return signalEach(run, step.items, [&](const Placed& one) -> Result<std::string> {
-    CCTL_CHECK(step.number != 0 ? run.effects.signal(one, step.number)
-                                : run.effects.reload(one, runs_command ? reload->command->timeout : Millis(0)));
+    CCTL_CHECK(step.number != 0
+                   ? run.effects.signal(one, step.number)
+                   : run.effects.reload(one, runs_command ? reload->command->timeout : Millis(0)));
     return fmt::format("{} on {}", runs_command ? "reloaded" : "signalled", one.host);
   });
 }
@@ -79,21 +87,28 @@ StepResult perform(const Execution& run, const ForgetStep& step, const Progress&
   for (const Placed& one : step.successors)
     if (!failed.contains(one.instance)) result.results.relocated.push_back(one);
   if (!result.results.relocated.empty())
-    if (const auto recorded = recordEdit(run.operation, run.service(), recordPlaces(result.results.relocated)); !recorded) {
+    if (const auto recorded =
+            recordEdit(run.operation, run.service(), recordPlaces(result.results.relocated));
+        !recorded) {
       result.error = recorded.error();
       return result;
     }
-  const auto removed = forEachOf<protocol::StopReply>(run.operation.fleet, step.items,
-      [&](const OldGeneration& old) { return run.effects.remove({old.id, old.host}); });
+  const auto removed = forEachOf<protocol::StopReply>(
+      run.operation.fleet, step.items, [&](const OldGeneration& old) {
+        return run.effects.remove({old.id, old.host});
+      });
   for (size_t i = 0; i < removed.size(); ++i) {
     const OldGeneration& old = step.items[i];
     if (removed[i]) {
       result.results.removed.push_back({old.id, old.host});
-      run.operation.events.step(old.id.text(), fmt::format("removed from {}{}", old.host, removed[i]->killed ? ", killed" : ""));
+      run.operation.events.step(old.id.text(), fmt::format("removed from {}{}", old.host,
+                                                           removed[i]->killed ? ", killed" : ""));
       continue;
     }
-    InstanceFailure& failure = result.results.late_failures.emplace_back(failureOf(old.id, old.host, removed[i].error()));
-    failure.problem = fmt::format("not removed (the next 'clusterctl sync' removes it): {}", failure.problem);
+    InstanceFailure& failure =
+        result.results.late_failures.emplace_back(failureOf(old.id, old.host, removed[i].error()));
+    failure.problem =
+        fmt::format("not removed (the next 'clusterctl sync' removes it): {}", failure.problem);
   }
   return result;
 }
@@ -101,13 +116,14 @@ StepResult perform(const Execution& run, const ForgetStep& step, const Progress&
 // A host that knew nothing of an instance must forget it, or it would start it at the next boot.
 StepResult perform(const Execution& run, const DiscardStep& step, const Progress& progress) {
   StepResult result;
-  result.error = joinErrors(doForEach(run.operation.fleet, step.items, [&](const Placed& one) -> Result<void> {
-    const auto fresh = progress.results.started.find(one.instance);
-    if (fresh == progress.results.started.end()) return {};
-    CCTL_CHECK(run.effects.stop(one, fresh->second.generation, fresh->second.before));
-    if (step.removed.contains(one.instance)) CCTL_CHECK(run.effects.remove(one));
-    return {};
-  }));
+  result.error =
+      joinErrors(doForEach(run.operation.fleet, step.items, [&](const Placed& one) -> Result<void> {
+        const auto fresh = progress.results.started.find(one.instance);
+        if (fresh == progress.results.started.end()) return {};
+        CCTL_CHECK(run.effects.stop(one, fresh->second.generation, fresh->second.before));
+        if (step.removed.contains(one.instance)) CCTL_CHECK(run.effects.remove(one));
+        return {};
+      }));
   for (const Placed& one : step.items) result.ended.push_back(one.instance);
   return result;
 }

@@ -105,7 +105,8 @@ static bool allServe(Operation& operation, const ServiceName& service) {
 }
 
 // Views of the changed services that still send clients to the previous endpoints fail the command.
-static void checkViews(Operation& operation, const std::vector<HostConnection*>& hosts, const std::set<ServiceName>& changed) {
+static void checkViews(Operation& operation, const std::vector<HostConnection*>& hosts,
+                       const std::set<ServiceName>& changed) {
   operation.aftermath->stale.clear();
   const auto failing = failingViews(operation, hosts);
   for (const ServiceName& service : failing.empty() ? std::set<ServiceName>() : changed)
@@ -121,7 +122,9 @@ static void reconfigureAndJudge(Operation& operation, const std::vector<HostConn
   std::set<ServiceName> ours = std::exchange(unfit, {});
   ServicesSynced synced;
   reconcileDependents(operation, hosts, Extent::kCommand, synced);
-  std::erase_if(ours, [&](const ServiceName& service) { return !unfit.contains(service) && allServe(operation, service); });
+  std::erase_if(ours, [&](const ServiceName& service) {
+    return !unfit.contains(service) && allServe(operation, service);
+  });
   unfit = std::move(ours);
 }
 
@@ -142,10 +145,15 @@ HostErrors syncAfterChange(Operation& operation) {
   endOlderRegistry(operation, connections);
 
   ServicesSynced synced;
-  const Result<void> reconciled = reconcileServices(operation, connections, Extent::kCommand, synced);
+  const Result<void> reconciled =
+      reconcileServices(operation, connections, Extent::kCommand, synced);
   // All that follows would wait for the registry as well, and say the same.
-  if (!reconciled && reconciled.error().code == Code::kNoQuorum) return warnUnpushed(operation, reconciled.error());
-  if (!reconciled) operation.events.warning("", "the health of the running instances was not committed to the registry: " + reconciled.error().message);
+  if (!reconciled && reconciled.error().code == Code::kNoQuorum)
+    return warnUnpushed(operation, reconciled.error());
+  if (!reconciled)
+    operation.events.warning(
+        "", "the health of the running instances was not committed to the registry: " +
+                reconciled.error().message);
   for (const std::string& line : synced.reconciled) operation.events.warning("", line);
 
   const Result<HostErrors> pushed = pushMissingNames(operation, hosts);

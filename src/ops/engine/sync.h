@@ -3,20 +3,20 @@
 
 #include <vector>
 
+#include "ops/engine/sync_services.h"
 #include "ops/engine/transaction.h"
 #include "registry/quorum_registers.h"
-#include "ops/engine/sync_services.h"
 
 namespace cctl::ops {
 
 struct SyncOutcome : ServicesSynced {
   // Who keeps the registry from now on, where a change of members had been begun and was finished.
   std::vector<std::string> members;
-  size_t settled = 0;                   // registers whose half-done write was finished
-  std::map<HostName, size_t> behind;    // services whose names a host lacked, and has now
+  size_t settled = 0;                 // registers whose half-done write was finished
+  std::map<HostName, size_t> behind;  // services whose names a host lacked, and has now
   std::map<HostName, std::vector<std::string>> settings;  // "alerts", "views" that a host lacked
   std::map<HostName, std::vector<std::string>> views;     // that a host cannot write, and why
-  HostErrors missed;                   // hosts that could not be told
+  HostErrors missed;                                      // hosts that could not be told
 };
 
 // Finishes writes that were accepted and not committed, and a change of members that was begun;

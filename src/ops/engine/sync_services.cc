@@ -14,7 +14,8 @@ RepairPolicy policyFor(const Operation& operation, const Snapshot& snapshot, Ext
   RepairPolicy policy = syncPolicy();
   policy.dry_run = extent == Extent::kDrySync;
   if (extent != Extent::kCommand) return policy;
-  if (snapshot.lock == LockStatus::kStale || operation.aftermath->unsettled.contains(snapshot.service))
+  if (snapshot.lock == LockStatus::kStale ||
+      operation.aftermath->unsettled.contains(snapshot.service))
     return recoveryPolicy("sync");
   // A command does not lock the services of others.
   policy.scope = {{Wrong::kHealth, Wrong::kAddress, Wrong::kUnpublished, Wrong::kObsoleteSkip}};
@@ -22,33 +23,50 @@ RepairPolicy policyFor(const Operation& operation, const Snapshot& snapshot, Ext
   return policy;
 }
 
-void warnOfRemaining(Operation& operation, const Snapshot& snapshot, const Reconciled& done, const RepairPolicy& policy, Extent extent) {
+void warnOfRemaining(Operation& operation, const Snapshot& snapshot, const Reconciled& done,
+                     const RepairPolicy& policy, Extent extent) {
   const Desired& desired = snapshot.desired;
   if (const std::string left = retiredInPart(snapshot.service, desired); !left.empty()) {
     if (extent != Extent::kCommand) operation.events.warning(snapshot.service.str(), left);
     return;
   }
   for (const StateDifference& one : done.remaining) {
-    const bool is_left = one.kind == Wrong::kOrphan && desired.left_on.contains(one.host.str()) && extent != Extent::kDrySync;
-    const bool is_news = one.kind == Wrong::kInterrupted ? extent == Extent::kCommand && policy.scope.recovers : extent != Extent::kCommand;
-    if (!one.problem.empty() && (is_left || (is_news && !one.is_repairable))) operation.warnOnce(one.subject(), one.problem);
+    const bool is_left = one.kind == Wrong::kOrphan && desired.left_on.contains(one.host.str()) &&
+                         extent != Extent::kDrySync;
+    const bool is_news = one.kind == Wrong::kInterrupted
+                             ? extent == Extent::kCommand && policy.scope.recovers
+                             : extent != Extent::kCommand;
+    if (!one.problem.empty() && (is_left || (is_news && !one.is_repairable)))
+      operation.warnOnce(one.subject(), one.problem);
   }
   for (const std::string& host : desired.left_on)
-    if (extent != Extent::kDrySync && !snapshot.hosts.contains(HostName(host)) && operation.inventory().findHost(HostName(host)) != nullptr)
-      operation.warnOnce(host, fmt::format("is unreachable, as it was when {} was changed: instances that were moved "
-                         "or removed may still run there until 'clusterctl sync' reaches it", snapshot.service));
+    if (extent != Extent::kDrySync && !snapshot.hosts.contains(HostName(host)) &&
+        operation.inventory().findHost(HostName(host)) != nullptr)
+      operation.warnOnce(
+          host,
+          fmt::format("is unreachable, as it was when {} was changed: instances that were moved "
+                      "or removed may still run there until 'clusterctl sync' reaches it",
+                      snapshot.service));
   for (const StateDifference& one : done.repaired)
-    if (one.kind == Wrong::kUnpublished && desired.rolling_to.empty() && one.endpoint->version.str() != desired.version)
-      operation.warnOnce(snapshot.service.str(), fmt::format("{0} runs, and the registry knows of {1} only: it has missed a deploy. "
-                    "'clusterctl deploy {2} {0}' tells it; 'clusterctl apply {2}' goes back to {1}", one.endpoint->version, desired.version, snapshot.service));
+    if (one.kind == Wrong::kUnpublished && desired.rolling_to.empty() &&
+        one.endpoint->version.str() != desired.version)
+      operation.warnOnce(
+          snapshot.service.str(),
+          fmt::format(
+              "{0} runs, and the registry knows of {1} only: it has missed a deploy. "
+              "'clusterctl deploy {2} {0}' tells it; 'clusterctl apply {2}' goes back to {1}",
+              one.endpoint->version, desired.version, snapshot.service));
 }
 
-void addToSynced(const Snapshot& snapshot, const Reconciled& done, Extent extent, ServicesSynced& synced) {
+void addToSynced(const Snapshot& snapshot, const Reconciled& done, Extent extent,
+                 ServicesSynced& synced) {
   const auto is_recovery = [](const StateDifference& one) { return one.is_recovery; };
   for (std::string& line : repairLines(done.repaired)) synced.reconciled.push_back(std::move(line));
   for (const StateDifference& one : done.repaired)
-    if (one.kind == Wrong::kHealth || one.kind == Wrong::kAddress) synced.changed.push_back(one.repaired);
-  if (snapshot.lock == LockStatus::kStale && !done.was_locked) synced.taken_over.push_back(snapshot.service);
+    if (one.kind == Wrong::kHealth || one.kind == Wrong::kAddress)
+      synced.changed.push_back(one.repaired);
+  if (snapshot.lock == LockStatus::kStale && !done.was_locked)
+    synced.taken_over.push_back(snapshot.service);
   if (snapshot.lock != LockStatus::kFree || snapshot.desired.rolling_to.empty()) return;
   if (std::none_of(done.repaired.begin(), done.repaired.end(), is_recovery))
     synced.unfinished[snapshot.service] = snapshot.desired.unfinished();
@@ -66,9 +84,11 @@ Result<void> clearDownMarks(Operation& operation, const Snapshot& any) {
 
 }  // namespace
 
-Result<void> reconcileServices(Operation& operation, const std::vector<HostConnection*>& hosts, Extent extent, ServicesSynced& synced) {
+Result<void> reconcileServices(Operation& operation, const std::vector<HostConnection*>& hosts,
+                               Extent extent, ServicesSynced& synced) {
   CCTL_TRY(auto snapshots, observeCluster(operation, hosts));
-  if (!snapshots.empty() && extent != Extent::kDrySync) CCTL_CHECK(clearDownMarks(operation, snapshots.begin()->second));
+  if (!snapshots.empty() && extent != Extent::kDrySync)
+    CCTL_CHECK(clearDownMarks(operation, snapshots.begin()->second));
   // Instances may be started, so what others depend on comes first.
   std::vector<ServiceName> order = startOrder(operation.inventory().services);
   for (const auto& [service, snapshot] : snapshots)
@@ -85,7 +105,8 @@ Result<void> reconcileServices(Operation& operation, const std::vector<HostConne
   return {};
 }
 
-void reconcileDependents(Operation& operation, const std::vector<HostConnection*>& hosts, Extent extent, ServicesSynced& synced) {
+void reconcileDependents(Operation& operation, const std::vector<HostConnection*>& hosts,
+                         Extent extent, ServicesSynced& synced) {
   std::vector<HostName> candidates;
   for (const HostConnection* host : hosts)
     if (extent != Extent::kCommand) candidates.push_back(host->name);
@@ -97,9 +118,12 @@ void reconcileDependents(Operation& operation, const std::vector<HostConnection*
     if (operation.isCancelled()) break;
     if (manifest.depends_on.empty() && (!manifest.failover || candidates.empty())) continue;
     const auto done = reconcileDeeply(operation, service, candidates, policy);
-    if (!done) operation.events.warning(service.str(), "was not brought up to date: " + done.error().message);
+    if (!done)
+      operation.events.warning(service.str(),
+                               "was not brought up to date: " + done.error().message);
     if (!done) continue;
-    for (std::string& line : repairLines(done->repaired)) synced.reconciled.push_back(std::move(line));
+    for (std::string& line : repairLines(done->repaired))
+      synced.reconciled.push_back(std::move(line));
     for (const StateDifference& one : done->repaired)
       if (one.kind == Wrong::kStaleRendering) synced.dependants.push_back(one.id);
   }

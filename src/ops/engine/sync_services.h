@@ -9,9 +9,10 @@ struct ServicesSynced {
   std::vector<std::string> changed;     // endpoints whose state was committed: "web/0 unhealthy"
   std::vector<std::string> reconciled;  // "web/0 runs, and the registry had it as stopped"
   std::vector<ServiceName> taken_over;  // whose lock was stale
-  std::map<ServiceName, std::string> unfinished;  // rollouts that wait for an operator: "2.0.0 by alice@ws1"
-  std::map<ServiceName, std::string> to_settle;   // of a dry run: rollouts that it would recover
-  std::vector<InstanceId> dependants;  // whose configs had older endpoints of others
+  std::map<ServiceName, std::string>
+      unfinished;  // rollouts that wait for an operator: "2.0.0 by alice@ws1"
+  std::map<ServiceName, std::string> to_settle;  // of a dry run: rollouts that it would recover
+  std::vector<InstanceId> dependants;            // whose configs had older endpoints of others
 };
 
 enum class Extent {
@@ -21,9 +22,12 @@ enum class Extent {
 };
 
 // What a command may not repair is a warning.
-[[nodiscard]] Result<void> reconcileServices(Operation& operation, const std::vector<HostConnection*>& hosts, Extent extent, ServicesSynced& synced);
+[[nodiscard]] Result<void> reconcileServices(Operation& operation,
+                                             const std::vector<HostConnection*>& hosts,
+                                             Extent extent, ServicesSynced& synced);
 // Reconfigures dependent services. `sync` also stages releases for failover. Call it once the hosts
 // have the endpoints.
-void reconcileDependents(Operation& operation, const std::vector<HostConnection*>& hosts, Extent extent, ServicesSynced& synced);
+void reconcileDependents(Operation& operation, const std::vector<HostConnection*>& hosts,
+                         Extent extent, ServicesSynced& synced);
 
 }  // namespace cctl::ops

@@ -10,13 +10,16 @@ namespace {
 
 // So that the work does not undo what an operator did without a quorum. The work itself decides
 // what starts and what is removed.
-Result<void> recordAndPublish(Operation& operation, Lease& lease, const std::vector<HostName>& hosts) {
-  RepairPolicy policy{{{Wrong::kUnrecordedStop, Wrong::kUnrecordedStart, Wrong::kRunsStopped, Wrong::kUnpublished}}};
+Result<void> recordAndPublish(Operation& operation, Lease& lease,
+                              const std::vector<HostName>& hosts) {
+  RepairPolicy policy{{{Wrong::kUnrecordedStop, Wrong::kUnrecordedStart, Wrong::kRunsStopped,
+                        Wrong::kUnpublished}}};
   policy.hosts = hosts;
   CCTL_TRY(const Reconciled done, reconcileLocked(operation, lease, policy));
   const std::vector<std::string> lines = repairLines(done.repaired);
   if (lines.empty()) return {};
-  addToHistory(operation, ServiceName(lease.service()), newRecord(operation, "take-over", randomHex(8)),
+  addToHistory(operation, ServiceName(lease.service()),
+               newRecord(operation, "take-over", randomHex(8)),
                {Ending::kDone, fmt::format("{}", fmt::join(lines, ", "))});
   for (const std::string& line : lines) operation.events.warning("", "taken over: " + line);
   return {};
@@ -28,14 +31,17 @@ Result<void> publishRecovered(Operation& operation) {
   std::set<HostName> names;
   for (const auto& [service, endpoints] : all)
     for (const Endpoint& endpoint : endpoints.endpoints)
-      if (endpoint.state == EndpointState::kUnhealthy && operation.inventory().findHost(endpoint.host) != nullptr)
+      if (endpoint.state == EndpointState::kUnhealthy &&
+          operation.inventory().findHost(endpoint.host) != nullptr)
         names.insert(endpoint.host);
   if (names.empty()) return {};
   const std::vector<HostName> hosts(names.begin(), names.end());
   operation.fleet.begin(hosts, Need::kShim);
   HostErrors unreachable;
-  CCTL_TRY(const auto snapshots, observeCluster(operation, connectedOf(operation.fleet, hosts, unreachable)));
-  for (const auto& [service, snapshot] : snapshots) CCTL_CHECK(reconcile(operation, snapshot, {{{Wrong::kHealth}}}));
+  CCTL_TRY(const auto snapshots,
+           observeCluster(operation, connectedOf(operation.fleet, hosts, unreachable)));
+  for (const auto& [service, snapshot] : snapshots)
+    CCTL_CHECK(reconcile(operation, snapshot, {{{Wrong::kHealth}}}));
   return {};
 }
 

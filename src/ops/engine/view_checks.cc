@@ -29,12 +29,16 @@ Result<void> tolerateStaleViews(Operation& operation, const Limits& limits, std:
   }
   const auto& [host, why] = *stale.begin();
   operation.reported->isNew(host.str() + why);  // the error says it
-  return fail(Code::kFailed,
-    "{}: {}\n  Its readers would be sent to instances that are about to stop: fix the view, or remove it "
-    "from `views` if it is unused, and run this again; --skip-unreachable continues anyway", host, why);
+  return fail(
+      Code::kFailed,
+      "{}: {}\n  Its readers would be sent to instances that are about to stop: fix the view, or "
+      "remove it "
+      "from `views` if it is unused, and run this again; --skip-unreachable continues anyway",
+      host, why);
 }
 
-Result<void> checkViewsFor(Operation& operation, const ServiceName& service, const Limits& limits, const Plan& plan) {
+Result<void> checkViewsFor(Operation& operation, const ServiceName& service, const Limits& limits,
+                           const Plan& plan) {
   const auto drains = [](const Wave& wave) { return !drainedBy(wave).empty(); };
   if (plan.strays.empty() && std::none_of(plan.waves.begin(), plan.waves.end(), drains)) return {};
   StaleViews stale = brokenViews(operation, service, operation.cancel);

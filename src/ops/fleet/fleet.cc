@@ -9,8 +9,8 @@
 #include "model/core/host_paths.h"
 #include "ops/fleet/absent_shim.h"
 #include "ops/fleet/published_address.h"
-#include "transport/bootstrap.h"
 #include "protocol/watch.h"
+#include "transport/bootstrap.h"
 
 namespace cctl::ops {
 namespace {
@@ -320,10 +320,15 @@ Result<std::unique_ptr<ShimClient>> Fleet::openOn(ssh::HostLink& link, const Hos
           Cause::kShimAbsent});
     if (why.cause == Cause::kShimSocketBroken) return fail(Code::kUnreachable, "{}", why.message);
     if (why.cause == Cause::kShimNotRunning || why.cause == Cause::kShimNotBooted)
-      return fail(Error{Code::kNotFound, fmt::format(
-                  "{0}: the shim in {1} does not run; run 'clusterctl bootstrap {0}'", name, root), why.cause});
-    return fail(Error{Code::kNotFound, fmt::format("{}: no shim answers in {} ({}); run 'clusterctl bootstrap {}'",
-                name, root, why.message, name), Cause::kShimUnusable});
+      return fail(
+          Error{Code::kNotFound,
+                fmt::format("{0}: the shim in {1} does not run; run 'clusterctl bootstrap {0}'",
+                            name, root),
+                why.cause});
+    return fail(Error{Code::kNotFound,
+                      fmt::format("{}: no shim answers in {} ({}); run 'clusterctl bootstrap {}'",
+                                  name, root, why.message, name),
+                      Cause::kShimUnusable});
   };
   auto stream = link.openControl(paths::controlSocket(root), ssh::relayCommand(root),
                                  Deadline::in(kHelloTimeout), cancel);
@@ -501,11 +506,6 @@ void Fleet::skipKnownDown(std::function<std::map<HostName, Error>()> find) {
   find_known_down_ = std::move(find);
 }
 
-bool Fleet::isWatched() {
-  const std::lock_guard lock(mutex_);
-  return isAnyWatched();
-}
-
 bool Fleet::isWatched() const {
   const std::lock_guard lock(mutex_);
   return isAnyWatched();
@@ -519,7 +519,8 @@ void Fleet::abandonIfSilent(const HostName& host, const Error& why) {
   ShimClient* shim = slot->second.connection->shim.get();
   lock.unlock();
   if (shim == nullptr) return;
-  const auto answer = shim->call<protocol::Empty>(protocol::PingRequest{}, Deadline::in(kAnswersAtOnce));
+  const auto answer =
+      shim->call<protocol::Empty>(protocol::PingRequest{}, Deadline::in(kAnswersAtOnce));
   if (answer || answer.error().code != Code::kUnreachable) return;
   lock.lock();
   known_down_.emplace(host, why);

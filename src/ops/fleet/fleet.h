@@ -74,8 +74,6 @@ class Fleet final : public HostPool {
   void skipKnownDown(std::function<std::map<HostName, Error>()> find);
   bool isWatched() const override;
   void abandonIfSilent(const HostName& host, const Error& why) override;
-  // Whether a master watches one of the connected hosts.
-  bool isWatched();
   // What it was begun with, or raised to.
   Need needOf(const HostName& host);
   // Blocks until one of them is connected, or all have failed. Returns the first of those that are

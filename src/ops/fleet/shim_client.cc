@@ -82,7 +82,8 @@ Result<void> waitFor(int event, Deadline deadline, const CancelToken* cancel,
                      const std::string& host) {
   if (cancel && cancel->cancelled()) return fail(Code::kCancelled, "{}: interrupted", host);
   if (deadline.passed())
-    return fail(Error{Code::kUnreachable, host + ": no answer from the shim in time", Cause::kShimSilent});
+    return fail(
+        Error{Code::kUnreachable, host + ": no answer from the shim in time", Cause::kShimSilent});
   std::array<pollfd, 2> fds = {pollfd{event, POLLIN, 0},
                                pollfd{cancel ? cancel->fd() : -1, POLLIN, 0}};
   if (::poll(fds.data(), fds.size(), deadline.pollTimeout()) < 0 && errno != EINTR)

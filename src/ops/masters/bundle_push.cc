@@ -9,6 +9,25 @@
 namespace cctl::ops {
 namespace {
 
+// The masters must keep watching a host that has instances.
+Result<void> checkNoHostIsDropped(Operation& operation, const MasterRoutes& routes) {
+  const auto is_dropped = [&](const HostName& host) {
+    return routes.contains(host) && operation.inventory().findHost(host) == nullptr;
+  };
+  if (std::none_of(routes.begin(), routes.end(),
+                   [&](const auto& one) { return is_dropped(one.first); }))
+    return {};
+  CCTL_TRY(const auto all, readAllDesired(operation.registers));
+  for (const auto& [service, desired] : all)
+    for (const Placed& placed : placementOf(service, desired))
+      if (is_dropped(placed.host) && service.str() != kMasterService)
+        return fail(Code::kRefused,
+                    "this inventory lacks {}, where {} is placed; update your checkout, or run "
+                    "'clusterctl apply {}' to move it",
+                    placed.host, placed.instance, service);
+  return {};
+}
+
 Result<void> pushInventory(Operation& operation, const MasterRecord& record) {
   const Inventory& inventory = operation.inventory();
   HostErrors unreachable;
@@ -16,6 +35,9 @@ Result<void> pushInventory(Operation& operation, const MasterRecord& record) {
       connectedMasters(operation.fleet, record.keys, unreachable);
   if (masters.empty()) return fail(Code::kUnreachable, "none of their hosts is reachable");
   CCTL_TRY(MasterRoutes routes, knownRoutes(operation, record));
+  CCTL_CHECK(checkNoHostIsDropped(operation, routes));
+  for (const auto& [name, manifest] : inventory.services)
+    CCTL_CHECK(checkMastersUnderstand(operation, manifest));
   std::vector<HostConnection*> changed =
       connectedOf(operation.fleet, allHosts(inventory), unreachable);
   std::erase_if(changed, [&](const HostConnection* host) {
@@ -69,10 +91,18 @@ Result<Bundle> fetchBundle(HostPool& hosts, const MasterRecord& record) {
 Result<MasterRoutes> knownRoutes(Operation& operation, const MasterRecord& record) {
   const Result<Bundle> previous = fetchBundle(operation.fleet, record);
   if (!previous) return MasterRoutes();
-  CCTL_TRY(MasterRoutes routes, routesOf(*previous));
-  std::erase_if(routes,
-                [&](const auto& one) { return !operation.inventory().findHost(one.first); });
-  return routes;
+  return routesOf(*previous);
+}
+
+Result<void> checkMastersUnderstand(Operation& operation, const Manifest& manifest) {
+  const auto* upgrade = manifest.source.find("upgrade");
+  if (upgrade == nullptr || upgrade->find("min_drain") == nullptr) return {};
+  CCTL_TRY(const Desired masters, readDesired(operation.registers, ServiceName(kMasterService)));
+  if (!masters.version.starts_with("0.2.")) return {};
+  return fail(Code::kRefused,
+              "{}: the installed masters ({}) do not know upgrade.min_drain; run 'clusterctl serve "
+              "--install' first",
+              manifest.service, masters.version);
 }
 
 Result<void> storeBundle(HostConnection& host, const Bundle& bundle,
@@ -125,9 +155,7 @@ void pruneMasterFiles(Operation& operation, const std::vector<HostConnection*>& 
       operation, hosts, [&](const HostConnection&) { return request; }, operation.cancel);
 }
 
-bool claimMastersUpdate(Operation& operation) {
-  return operation.reported->isNew(kMasterService);
-}
+bool claimMastersUpdate(Operation& operation) { return operation.reported->isNew(kMasterService); }
 
 void updateMasters(Operation& operation) {
   const bool in_master = !operation.secrets.runs_sources;

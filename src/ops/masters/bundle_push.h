@@ -12,8 +12,8 @@ namespace cctl::ops {
 
 // From the first host of a master that has it. kNotFound if no reachable one does.
 [[nodiscard]] Result<Bundle> fetchBundle(HostPool& hosts, const MasterRecord& record);
-// The routes of the current bundle, for the hosts that are still in the inventory. Empty if no
-// reachable host has that bundle.
+// The routes of the current bundle. Empty if no reachable host has that bundle. Those of removed
+// hosts stay until `serve --install`, because an outdated checkout may have removed them.
 [[nodiscard]] Result<MasterRoutes> knownRoutes(Operation& operation, const MasterRecord& record);
 // The shim keeps it among its stored secrets, with mode 0600.
 [[nodiscard]] Result<void> storeBundle(HostConnection& host, const Bundle& bundle,
@@ -37,5 +37,8 @@ void pruneMasterFiles(Operation& operation, const std::vector<HostConnection*>& 
 void updateMasters(Operation& operation);
 // Makes updateMasters() do nothing for the rest of the command. False if that was so already.
 bool claimMastersUpdate(Operation& operation);
+
+// kRefused if the manifest has a key that the installed masters would reject.
+[[nodiscard]] Result<void> checkMastersUnderstand(Operation& operation, const Manifest& manifest);
 
 }  // namespace cctl::ops

@@ -239,6 +239,9 @@ Result<MastersOutcome> installMasters(Operation& operation, const MastersRequest
                                  certificateDigest(without_routes)));
   CCTL_TRY(const MasterRecord before, readMasterRecord(operation.registers));
   CCTL_TRY(MasterRoutes routes, knownRoutes(operation, before));
+  std::erase_if(routes, [&](const auto& one) {
+    return operation.inventory().findHost(one.first) == nullptr;
+  });
 
   operation.events.phase("pushing clusterctl to " + counted(masters.size(), "host"));
   CCTL_CHECK(stageRelease(operation, {release, spec.manifest, ""}, masters));

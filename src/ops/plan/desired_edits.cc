@@ -15,7 +15,8 @@ bool failedAt(const PlanOutcome& outcome, const Placed& place) {
 bool isUndone(const RolloutIntent& intent, const PlanOutcome& outcome) {
   const Code code = outcome.error->code;
   return code == Code::kRolledBack ||
-         (code == Code::kCancelled && (intent.is_move || (outcome.ended_as_before && intent.before.rolling_to.empty())));
+         (code == Code::kCancelled &&
+          (intent.is_move || (outcome.ended_as_before && intent.before.rolling_to.empty())));
 }
 
 void closeMarks(const RolloutIntent& intent, bool has_failed, Desired& desired) {
@@ -29,7 +30,8 @@ void closeMarks(const RolloutIntent& intent, bool has_failed, Desired& desired) 
 void restorePlaces(const RolloutIntent& intent, const PlanOutcome& outcome, Desired& desired) {
   const std::map<int, std::string>& before = intent.before.placement;
   for (const Placed& one : outcome.results.relocated)
-    if (before.contains(one.instance.index)) desired.placement[one.instance.index] = before.at(one.instance.index);
+    if (before.contains(one.instance.index))
+      desired.placement[one.instance.index] = before.at(one.instance.index);
   for (const Placed& one : intent.placement)
     if (!before.contains(one.instance.index)) desired.placement.erase(one.instance.index);
 }
@@ -40,8 +42,10 @@ void commitPlaces(const RolloutIntent& intent, const PlanOutcome& outcome, Desir
     const int index = one.instance.index;
     placed.insert(index);
     // A handover records itself.
-    const bool has_arrived = !intent.skipped.contains(one.host) && !failedAt(outcome, one) && !intent.handovers.contains(one.instance);
-    if (has_arrived || !desired.placement.contains(index)) desired.placement[index] = one.host.str();
+    const bool has_arrived = !intent.skipped.contains(one.host) && !failedAt(outcome, one) &&
+                             !intent.handovers.contains(one.instance);
+    if (has_arrived || !desired.placement.contains(index))
+      desired.placement[index] = one.host.str();
   }
   for (const int index : intent.released) desired.held.erase(index);
   if (intent.is_move) return;
@@ -56,14 +60,17 @@ void commitSkips(const RolloutIntent& intent, const PlanOutcome& outcome, Desire
   for (const auto* hosts : {&intent.skipped, &outcome.lost})
     for (const HostName& host : *hosts) desired.left_on.insert(host.str());
   for (const InstanceFailure& one : outcome.failures)
-    if (const auto placed = desired.placement.find(one.id.index); placed == desired.placement.end() || placed->second != one.host.str())
+    if (const auto placed = desired.placement.find(one.id.index);
+        placed == desired.placement.end() || placed->second != one.host.str())
       desired.left_on.insert(one.host.str());
 }
 
 // A move proves a spec only if all of the service was stopped before.
 bool provesSpec(const RolloutIntent& intent, const PlanOutcome& outcome, int ready) {
-  return !outcome.error && (ready > 0 || intent.placement.empty()) && (!intent.is_move || intent.was_silent) &&
-         std::all_of(outcome.failures.begin(), outcome.failures.end(), [](const auto& one) { return one.unreachable; });
+  return !outcome.error && (ready > 0 || intent.placement.empty()) &&
+         (!intent.is_move || intent.was_silent) &&
+         std::all_of(outcome.failures.begin(), outcome.failures.end(),
+                     [](const auto& one) { return one.unreachable; });
 }
 
 void moveTo(int index, const std::string& host, Desired& desired) {
@@ -97,11 +104,14 @@ DesiredEdit commitRollout(RolloutIntent intent, PlanOutcome outcome, int ready, 
       commitSkips(intent, outcome, desired);
       if (!intent.is_move) desired.version = intent.version;
       if (!intent.is_move) desired.spec_digest = intent.spec_digest;
-      if (provesSpec(intent, outcome, ready)) recordGood(desired, {desired.version, desired.spec_digest, now});
+      if (provesSpec(intent, outcome, ready))
+        recordGood(desired, {desired.version, desired.spec_digest, now});
     } else if (has_ended) {
       restorePlaces(intent, outcome, desired);
     }
-    endMoves(desired, [&](const HostName& host) { return intent.observed.contains(host) && !outcome.lost.contains(host); });
+    endMoves(desired, [&](const HostName& host) {
+      return intent.observed.contains(host) && !outcome.lost.contains(host);
+    });
     if (desired.version.empty() && desired.rolling_to.empty()) desired.placement.clear();
   }};
 }
@@ -144,7 +154,8 @@ DesiredEdit forgetSkips(std::set<HostName> hosts, uint64_t revision) {
   }};
 }
 
-DesiredEdit recordDifferences(std::vector<StateDifference> differences, std::set<HostName> answered) {
+DesiredEdit recordDifferences(std::vector<StateDifference> differences,
+                              std::set<HostName> answered) {
   return {[differences = std::move(differences), answered = std::move(answered)](Desired& desired) {
     for (const StateDifference& one : differences) {
       if (one.kind == Wrong::kUnrecordedStop) desired.held[one.id.index] = one.held;
@@ -162,7 +173,8 @@ DesiredEdit recordDifferences(std::vector<StateDifference> differences, std::set
 DesiredEdit recordArrivals(std::vector<Endpoint> published, std::set<HostName> reachable) {
   return {[published = std::move(published), reachable = std::move(reachable)](Desired& desired) {
     for (const Endpoint& one : published)
-      if (const auto to = desired.moving.find(one.instance.index); to != desired.moving.end() && to->second == one.host.str())
+      if (const auto to = desired.moving.find(one.instance.index);
+          to != desired.moving.end() && to->second == one.host.str())
         moveTo(to->first, to->second, desired);
     endMoves(desired, [&](const HostName& host) { return reachable.contains(host); });
   }};
@@ -170,7 +182,9 @@ DesiredEdit recordArrivals(std::vector<Endpoint> published, std::set<HostName> r
 
 DesiredEdit keepOnly(std::set<HostName> uncleared) {
   return {[uncleared = std::move(uncleared)](Desired& desired) {
-    const auto is_cleared = [&](const std::string& host) { return !uncleared.contains(HostName(host)); };
+    const auto is_cleared = [&](const std::string& host) {
+      return !uncleared.contains(HostName(host));
+    };
     desired.spec_digest.clear();
     std::erase_if(desired.placement, [&](const auto& one) { return is_cleared(one.second); });
     std::erase_if(desired.left_on, is_cleared);
@@ -183,17 +197,19 @@ DesiredEdit forgetEverything() {
 
 DesiredEdit forgetGoodExcept(std::set<std::string> versions) {
   return {[versions = std::move(versions)](Desired& desired) {
-    std::erase_if(desired.good, [&](const GoodSpec& good) { return !versions.contains(good.version); });
+    std::erase_if(desired.good,
+                  [&](const GoodSpec& good) { return !versions.contains(good.version); });
   }};
 }
 
 DesiredEdit refuseEndpointsEdit(std::set<int> indices, bool others_wait, std::string digest) {
-  return {[indices = std::move(indices), others_wait, digest = std::move(digest)](Desired& desired) {
-    for (const int index : indices) desired.refused_by.erase(index);
-    if (others_wait) desired.refused_by.insert(indices.begin(), indices.end());
-    if (others_wait) desired.refused_endpoints = digest;
-    if (desired.refused_by.empty()) desired.refused_endpoints.clear();
-  }};
+  return {
+      [indices = std::move(indices), others_wait, digest = std::move(digest)](Desired& desired) {
+        for (const int index : indices) desired.refused_by.erase(index);
+        if (others_wait) desired.refused_by.insert(indices.begin(), indices.end());
+        if (others_wait) desired.refused_endpoints = digest;
+        if (desired.refused_by.empty()) desired.refused_endpoints.clear();
+      }};
 }
 
 DesiredEdit setRefusals(std::set<int> indices, std::string digest) {

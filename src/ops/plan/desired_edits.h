@@ -52,7 +52,8 @@ DesiredEdit recordSkips(std::set<HostName> hosts);
 // Without effect if the register no longer has `revision` (0: any).
 DesiredEdit forgetSkips(std::set<HostName> hosts, uint64_t revision = 0);
 // What the reconciler has found on the hosts that answered.
-DesiredEdit recordDifferences(std::vector<StateDifference> differences, std::set<HostName> answered);
+DesiredEdit recordDifferences(std::vector<StateDifference> differences,
+                              std::set<HostName> answered);
 // Moves count where clients are sent, even if that host is unreachable.
 DesiredEdit recordArrivals(std::vector<Endpoint> published, std::set<HostName> reachable);
 

@@ -2,10 +2,10 @@
 
 #include <algorithm>
 
+#include "model/config/master_service.h"
 #include "ops/plan/endpoint_health.h"
 #include "ops/plan/failover_plan.h"
 #include "ops/plan/recovery.h"
-#include "model/config/master_service.h"
 
 namespace cctl::ops {
 namespace {
@@ -16,7 +16,8 @@ using protocol::InstanceStatus;
 
 // A snapshot, and what several rules derive from it.
 struct Facts {
-  Facts(const Snapshot& of, const Manifest* deployed) : snapshot(of), desired(of.desired), manifest(deployed) {
+  Facts(const Snapshot& of, const Manifest* deployed)
+      : snapshot(of), desired(of.desired), manifest(deployed) {
     for (const Endpoint& one : of.published) endpoints.emplace(one.instance.index, &one);
   }
 
@@ -38,7 +39,9 @@ struct Facts {
   std::map<int, const Endpoint*> endpoints;
 };
 
-StateDifference about(Wrong kind, const Placed& placed) { return {kind, placed.instance, placed.host}; }
+StateDifference about(Wrong kind, const Placed& placed) {
+  return {kind, placed.instance, placed.host};
+}
 
 std::string generationText(const InstanceStatus& status, const HostName& host) {
   return fmt::format("generation {} ({}) on {}", status.generation, status.version, host);
@@ -47,27 +50,33 @@ std::string generationText(const InstanceStatus& status, const HostName& host) {
 // A spec that the registry does not know may be newer than the registry.
 bool missedRollout(const Facts& facts, const HostName& host, const InstanceStatus& status) {
   const Desired& desired = facts.desired;
-  return facts.wasSkipped(host) && !facts.isRolling() && status.spec_digest != desired.spec_digest &&
-         std::any_of(desired.good.begin(), desired.good.end(), [&](const GoodSpec& good) { return good.spec == status.spec_digest; });
+  return facts.wasSkipped(host) && !facts.isRolling() &&
+         status.spec_digest != desired.spec_digest &&
+         std::any_of(desired.good.begin(), desired.good.end(),
+                     [&](const GoodSpec& good) { return good.spec == status.spec_digest; });
 }
 
 // ---- an instance that the registry has as stopped ----
 
-void checkStopped(const Facts& facts, const Placed& placed, const InstanceStatus* status, Differences& found) {
+void checkStopped(const Facts& facts, const Placed& placed, const InstanceStatus* status,
+                  Differences& found) {
   const Held& held = facts.desired.held.at(placed.instance.index);
   const bool runs = status != nullptr && isStartedByHand(*status);
   if (runs && !status->remade && !facts.wasSkipped(placed.host)) {
     StateDifference& start = found.emplace_back(about(Wrong::kUnrecordedStart, placed));
     start.repaired = fmt::format("{} runs, and the registry had it as stopped", placed.instance);
-    if (status->state == InstanceState::kReady && !status->job) start.endpoint = facts.snapshot.endpointFor(placed.host, *status);
+    if (status->state == InstanceState::kReady && !status->job)
+      start.endpoint = facts.snapshot.endpointFor(placed.host, *status);
     return;
   }
   const bool is_published = facts.endpointOf(placed.instance.index) != nullptr;
   if (!runs && !(is_published && facts.snapshot.hosts.contains(placed.host))) return;
   StateDifference& stop = found.emplace_back(about(Wrong::kRunsStopped, placed));
-  stop.problem = fmt::format("runs although {} stopped it; run 'clusterctl stop {}'", held.by, placed.instance);
-  stop.repaired = fmt::format("{} stopped again, as {} had stopped it: {} had {}", placed.instance, held.by, placed.host,
-                              runs && status->remade ? "lost its state and started it" : "missed that");
+  stop.problem = fmt::format("runs although {} stopped it; run 'clusterctl stop {}'", held.by,
+                             placed.instance);
+  stop.repaired = fmt::format(
+      "{} stopped again, as {} had stopped it: {} had {}", placed.instance, held.by, placed.host,
+      runs && status->remade ? "lost its state and started it" : "missed that");
   stop.held = held;
   stop.withdraws = is_published;
   stop.generation = runs ? status->generation : 0;
@@ -76,45 +85,63 @@ void checkStopped(const Facts& facts, const Placed& placed, const InstanceStatus
 // ---- an instance that should run ----
 
 bool existsElsewhere(const Facts& facts, const Placed& placed) {
-  return std::any_of(facts.snapshot.hosts.begin(), facts.snapshot.hosts.end(), [&](const auto& host) {
-    const InstanceStatus* status = currentOf(host.second.instances, placed.instance.index);
-    return status != nullptr && status->wanted && (status->job || !facts.wasSkipped(host.first));
-  });
+  return std::any_of(
+      facts.snapshot.hosts.begin(), facts.snapshot.hosts.end(), [&](const auto& host) {
+        const InstanceStatus* status = currentOf(host.second.instances, placed.instance.index);
+        return status != nullptr && status->wanted &&
+               (status->job || !facts.wasSkipped(host.first));
+      });
 }
 
 void checkMissing(const Facts& facts, const Placed& placed, Differences& found) {
   if (facts.isRolling()) return;
   StateDifference& missing = found.emplace_back(about(Wrong::kMissing, placed));
-  missing.is_repairable = facts.mayRender() && !facts.manifest->stateful && !existsElsewhere(facts, placed);
-  missing.problem = fmt::format("is missing on {}; run 'clusterctl apply {}'", placed.host, placed.instance.service);
+  missing.is_repairable =
+      facts.mayRender() && !facts.manifest->stateful && !existsElsewhere(facts, placed);
+  missing.problem = fmt::format("is missing on {}; run 'clusterctl apply {}'", placed.host,
+                                placed.instance.service);
   missing.repaired = fmt::format("{} started: it was missing on {}", placed.instance, placed.host);
 }
 
-void checkStarted(const Facts& facts, const Placed& placed, const InstanceStatus& status, Differences& found) {
-  const bool was_stopped_by_rollout = facts.isRolling() && !status.wanted && facts.endpointOf(status.index) == nullptr;
+void checkStarted(const Facts& facts, const Placed& placed, const InstanceStatus& status,
+                  Differences& found) {
+  const bool was_stopped_by_rollout =
+      facts.isRolling() && !status.wanted && facts.endpointOf(status.index) == nullptr;
   // An interrupted rollout may have moved a waiting instance elsewhere.
-  if (!was_stopped_by_rollout && !(status.waits && !facts.isRolling() && status.version == facts.desired.version)) return;
+  if (!was_stopped_by_rollout &&
+      !(status.waits && !facts.isRolling() && status.version == facts.desired.version))
+    return;
   StateDifference& start = found.emplace_back(about(Wrong::kNotStarted, placed));
   start.generation = status.generation;
   start.is_recovery = was_stopped_by_rollout;
   start.repaired = was_stopped_by_rollout
-          ? generationText(status, placed.host) + " runs again: an interrupted operation had stopped it"
-          : fmt::format("{} started: it had waited for that since {} came back", placed.instance, placed.host);
+                       ? generationText(status, placed.host) +
+                             " runs again: an interrupted operation had stopped it"
+                       : fmt::format("{} started: it had waited for that since {} came back",
+                                     placed.instance, placed.host);
 }
 
-void checkSpec(const Facts& facts, const Placed& placed, const InstanceStatus& status, Differences& found) {
+void checkSpec(const Facts& facts, const Placed& placed, const InstanceStatus& status,
+               Differences& found) {
   const Desired& desired = facts.desired;
   const bool was_missed = missedRollout(facts, placed.host, status);
   if (!was_missed && (facts.isRolling() || status.version == desired.version)) return;
   StateDifference& outdated = found.emplace_back(about(Wrong::kOutdated, placed));
   outdated.is_repairable = was_missed && facts.mayRender();
-  outdated.problem = status.waits
-          ? fmt::format("waits since its host started, at {}, which was replaced by {} meanwhile: 'clusterctl apply {}' brings it up", status.version, desired.version, placed.instance.service)
-          : fmt::format("runs {0}, and the registry has {1}; 'clusterctl apply {2}' goes to {1}, and 'clusterctl deploy {2} {0}' to {0}", status.version, desired.version, placed.instance.service);
-  outdated.repaired = fmt::format("{} replaced: {} had missed the rollout of {}", placed.instance, placed.host, desired.version);
+  outdated.problem = status.waits ? fmt::format(
+                                        "waits since its host started, at {}, which was replaced "
+                                        "by {} meanwhile: 'clusterctl apply {}' brings it up",
+                                        status.version, desired.version, placed.instance.service)
+                                  : fmt::format(
+                                        "runs {0}, and the registry has {1}; 'clusterctl apply "
+                                        "{2}' goes to {1}, and 'clusterctl deploy {2} {0}' to {0}",
+                                        status.version, desired.version, placed.instance.service);
+  outdated.repaired = fmt::format("{} replaced: {} had missed the rollout of {}", placed.instance,
+                                  placed.host, desired.version);
 }
 
-void checkPublished(const Facts& facts, const Placed& placed, const InstanceStatus& status, Differences& found) {
+void checkPublished(const Facts& facts, const Placed& placed, const InstanceStatus& status,
+                    Differences& found) {
   const Snapshot& snapshot = facts.snapshot;
   if (status.state != InstanceState::kReady || !status.wanted || status.job) return;
   const Endpoint* published = facts.endpointOf(status.index);
@@ -124,40 +151,54 @@ void checkPublished(const Facts& facts, const Placed& placed, const InstanceStat
     return;
   StateDifference unpublished = about(Wrong::kUnpublished, placed);
   unpublished.endpoint = snapshot.endpointFor(placed.host, status);
-  unpublished.problem = fmt::format("is ready on {}, but clients are not sent there; see 'clusterctl plan {}'", placed.host, snapshot.service);
+  unpublished.problem =
+      fmt::format("is ready on {}, but clients are not sent there; see 'clusterctl plan {}'",
+                  placed.host, snapshot.service);
   if (is_here) {  // the published generation is gone
-    unpublished.repaired = fmt::format("{} published as {}, which {} runs", placed.instance, status.version, placed.host);
+    unpublished.repaired = fmt::format("{} published as {}, which {} runs", placed.instance,
+                                       status.version, placed.host);
   } else if (facts.isRolling()) {
     if (published != nullptr) return;
     unpublished.is_recovery = true;
-    unpublished.repaired = generationText(status, placed.host) + " is published: an interrupted operation had left it unpublished";
+    unpublished.repaired = generationText(status, placed.host) +
+                           " is published: an interrupted operation had left it unpublished";
   } else {
     // A host that was given up does not get the instance back by returning.
-    const bool serves_elsewhere = published != nullptr && snapshot.isReady(published->host, status.index) && !facts.wasSkipped(published->host);
+    const bool serves_elsewhere = published != nullptr &&
+                                  snapshot.isReady(published->host, status.index) &&
+                                  !facts.wasSkipped(published->host);
     unpublished.is_repairable = !serves_elsewhere && belongsPublished(facts.desired, status);
-    unpublished.repaired = placed.instance.text() + " published again: it is ready, and was not in the registry";
+    unpublished.repaired =
+        placed.instance.text() + " published again: it is ready, and was not in the registry";
   }
   found.push_back(std::move(unpublished));
 }
 
-void checkGivenUp(const Facts& facts, const Placed& placed, const InstanceStatus& status, Differences& found) {
-  if (status.state != InstanceState::kFailed || facts.manifest == nullptr || !facts.manifest->failover || facts.isRolling()) return;
+void checkGivenUp(const Facts& facts, const Placed& placed, const InstanceStatus& status,
+                  Differences& found) {
+  if (status.state != InstanceState::kFailed || facts.manifest == nullptr ||
+      !facts.manifest->failover || facts.isRolling())
+    return;
   const auto& placement = facts.desired.placement;
-  const bool works_elsewhere = std::any_of(placement.begin(), placement.end(), [&](const auto& other) {
-    const InstanceStatus* there = facts.snapshot.current(HostName(other.second), other.first);
-    return there != nullptr && there->state == InstanceState::kReady && there->spec_digest == status.spec_digest;
-  });
+  const bool works_elsewhere =
+      std::any_of(placement.begin(), placement.end(), [&](const auto& other) {
+        const InstanceStatus* there = facts.snapshot.current(HostName(other.second), other.first);
+        return there != nullptr && there->state == InstanceState::kReady &&
+               there->spec_digest == status.spec_digest;
+      });
   if (works_elsewhere) found.push_back(about(Wrong::kGivenUp, placed));
 }
 
 void checkPlaced(const Facts& facts, const Placed& placed, Differences& found) {
   const InstanceStatus* status = facts.snapshot.current(placed.host, placed.instance.index);
-  if (facts.desired.held.contains(placed.instance.index)) return checkStopped(facts, placed, status, found);
+  if (facts.desired.held.contains(placed.instance.index))
+    return checkStopped(facts, placed, status, found);
   if (!facts.snapshot.hosts.contains(placed.host) || facts.desired.spec_digest.empty()) return;
   if (status == nullptr) return checkMissing(facts, placed, found);
   if (const std::optional<Held> held = heldBy(*status)) {
     StateDifference& stop = found.emplace_back(about(Wrong::kUnrecordedStop, placed));
-    stop.repaired = fmt::format("{} is stopped, by {}, and the registry had it as running", placed.instance, held->by);
+    stop.repaired = fmt::format("{} is stopped, by {}, and the registry had it as running",
+                                placed.instance, held->by);
     stop.held = *held;
     stop.withdraws = true;
     return;
@@ -172,10 +213,12 @@ void checkLost(const Facts& facts, Differences& found) {
   const Snapshot& snapshot = facts.snapshot;
   std::set<HostName> down;
   for (const auto& [host, loss] : snapshot.lost) down.insert(host);
-  if (down.empty() || facts.manifest == nullptr || !facts.manifest->failover || facts.desired.spec_digest.empty()) return;
+  if (down.empty() || facts.manifest == nullptr || !facts.manifest->failover ||
+      facts.desired.spec_digest.empty())
+    return;
   for (const Placed& placed : findLostInstances(snapshot.service, facts.desired, down))
-    found.emplace_back(about(Wrong::kLost, placed)).due_in =
-        std::max(Millis(0), facts.manifest->failover->after - snapshot.lost.at(placed.host).silence);
+    found.emplace_back(about(Wrong::kLost, placed)).due_in = std::max(
+        Millis(0), facts.manifest->failover->after - snapshot.lost.at(placed.host).silence);
 }
 
 // ---- what runs where it should not ----
@@ -184,7 +227,8 @@ void checkLost(const Facts& facts, Differences& found) {
 bool mayRemove(const Facts& facts, const Orphan& orphan) {
   const int index = orphan.id.index;
   const auto home = facts.desired.placement.find(index);
-  if (home == facts.desired.placement.end() || facts.desired.held.contains(index)) return facts.wasSkipped(orphan.host);
+  if (home == facts.desired.placement.end() || facts.desired.held.contains(index))
+    return facts.wasSkipped(orphan.host);
   const InstanceStatus* there = facts.snapshot.current(HostName(home->second), index);
   if (there == nullptr || there->state != InstanceState::kReady) return false;
   const Endpoint* published = facts.endpointOf(index);
@@ -193,7 +237,8 @@ bool mayRemove(const Facts& facts, const Orphan& orphan) {
 
 void checkOrphans(const Facts& facts, Differences& found) {
   const Snapshot& snapshot = facts.snapshot;
-  for (const Orphan& orphan : findOrphans(snapshot, facts.isInterrupted() ? Keep::kServing : Keep::kPublished)) {
+  for (const Orphan& orphan :
+       findOrphans(snapshot, facts.isInterrupted() ? Keep::kServing : Keep::kPublished)) {
     StateDifference& one = found.emplace_back(about(Wrong::kOrphan, {orphan.id, orphan.host}));
     const std::string which = fmt::format("generation {} ({})", orphan.generation, orphan.version);
     const auto home = facts.desired.placement.find(orphan.id.index);
@@ -201,22 +246,32 @@ void checkOrphans(const Facts& facts, Differences& found) {
     one.is_repairable = one.is_recovery || mayRemove(facts, orphan);
     one.generation = orphan.generation;
     one.removes = orphan.elsewhere;
-    one.problem = fmt::format("{} still runs on {}, {}: 'clusterctl sync' removes it once the instance serves where it belongs", which, orphan.host, orphan.why());
+    one.problem = fmt::format(
+        "{} still runs on {}, {}: 'clusterctl sync' removes it once the instance serves where it "
+        "belongs",
+        which, orphan.host, orphan.why());
     if (one.is_recovery || !one.is_repairable)
       one.repaired = fmt::format("stopping {} on {}, {}", which, orphan.host, orphan.why());
     else if (home == facts.desired.placement.end())
-      one.repaired = fmt::format("{} removed from {}: it is no longer placed", orphan.id, orphan.host);
+      one.repaired =
+          fmt::format("{} removed from {}: it is no longer placed", orphan.id, orphan.host);
     else
-      one.repaired = fmt::format("{} removed from {}: it {} on {}", orphan.id, orphan.host,
-                                 facts.desired.held.contains(orphan.id.index) ? "is stopped" : "runs", home->second);
+      one.repaired = fmt::format(
+          "{} removed from {}: it {} on {}", orphan.id, orphan.host,
+          facts.desired.held.contains(orphan.id.index) ? "is stopped" : "runs", home->second);
   }
   for (const Endpoint& endpoint : snapshot.published) {
-    if (facts.isRolling() || facts.desired.placement.contains(endpoint.instance.index) || !snapshot.hosts.contains(endpoint.host)) continue;
-    StateDifference& one = found.emplace_back(about(Wrong::kOrphan, {endpoint.instance, endpoint.host}));
+    if (facts.isRolling() || facts.desired.placement.contains(endpoint.instance.index) ||
+        !snapshot.hosts.contains(endpoint.host))
+      continue;
+    StateDifference& one =
+        found.emplace_back(about(Wrong::kOrphan, {endpoint.instance, endpoint.host}));
     one.is_repairable = facts.wasSkipped(endpoint.host);
     one.withdraws = one.removes = true;
-    one.problem = fmt::format("is published on {}, but not placed; see 'clusterctl plan {}'", endpoint.host, snapshot.service);
-    one.repaired = fmt::format("{} removed from {}: it is no longer placed", endpoint.instance, endpoint.host);
+    one.problem = fmt::format("is published on {}, but not placed; see 'clusterctl plan {}'",
+                              endpoint.host, snapshot.service);
+    one.repaired =
+        fmt::format("{} removed from {}: it is no longer placed", endpoint.instance, endpoint.host);
   }
 }
 
@@ -225,13 +280,17 @@ void checkRetired(const Facts& facts, Differences& found) {
     std::set<int> seen;
     for (const InstanceStatus& status : state.instances) {
       if (!seen.insert(status.index).second) continue;
-      StateDifference& one = found.emplace_back(about(Wrong::kOrphan, {{facts.snapshot.service, status.index}, host}));
+      StateDifference& one =
+          found.emplace_back(about(Wrong::kOrphan, {{facts.snapshot.service, status.index}, host}));
       // A backup from before a later deploy would have the same record.
       const auto placed = facts.desired.placement.find(status.index);
-      one.is_repairable = facts.wasSkipped(host) || (placed != facts.desired.placement.end() && placed->second == host.str());
+      one.is_repairable = facts.wasSkipped(host) ||
+                          (placed != facts.desired.placement.end() && placed->second == host.str());
       one.removes = true;
       one.withdraws = facts.endpointOf(status.index) != nullptr;
-      one.problem = fmt::format("is still on {}, although it was retired; run 'clusterctl retire {}'", host, one.id.service);
+      one.problem =
+          fmt::format("is still on {}, although it was retired; run 'clusterctl retire {}'", host,
+                      one.id.service);
       one.repaired = fmt::format("{} removed from {}: it was retired", one.id, host);
     }
   }
@@ -242,12 +301,15 @@ void checkRetired(const Facts& facts, Differences& found) {
 void checkMoves(const Facts& facts, Differences& found) {
   const FinishedMoves moves = findFinishedMoves(facts.snapshot);
   for (const auto& [index, host] : moves.places) {
-    StateDifference& move = found.emplace_back(about(Wrong::kUnrecordedMove, {{facts.snapshot.service, index}, HostName(host)}));
+    StateDifference& move = found.emplace_back(
+        about(Wrong::kUnrecordedMove, {{facts.snapshot.service, index}, HostName(host)}));
     move.is_recovery = true;
     for (const Endpoint& arrived : moves.arrived) {
       if (arrived.instance.index != index) continue;
       move.endpoint = arrived;
-      move.repaired = fmt::format("is published on {}: its move there is incomplete, and it is not available on {}", host, facts.desired.placement.at(index));
+      move.repaired = fmt::format(
+          "is published on {}: its move there is incomplete, and it is not available on {}", host,
+          facts.desired.placement.at(index));
     }
   }
 }
@@ -257,25 +319,38 @@ std::string howToFinish(const Snapshot& snapshot, const std::string& rollout) {
   Snapshot carried_out = snapshot;
   carried_out.desired.version = desired.rolling_to;
   if (allRunAsDesired(carried_out))
-    return fmt::format("{0} was carried out, and not recorded: 'clusterctl deploy {1} {2}' does that; 'clusterctl apply {1}' would put {3} back",
-                       rollout, snapshot.service, desired.rolling_to, desired.version.empty() ? "nothing" : desired.version);
+    return fmt::format(
+        "{0} was carried out, and not recorded: 'clusterctl deploy {1} {2}' does that; 'clusterctl "
+        "apply {1}' would put {3} back",
+        rollout, snapshot.service, desired.rolling_to,
+        desired.version.empty() ? "nothing" : desired.version);
   if (desired.moving.empty())
-    return fmt::format("{0} is still there in part; finish it with 'clusterctl deploy {1} {2}', or deploy another version", rollout, snapshot.service, desired.rolling_to);
+    return fmt::format(
+        "{0} is still there in part; finish it with 'clusterctl deploy {1} {2}', or deploy another "
+        "version",
+        rollout, snapshot.service, desired.rolling_to);
   const auto& [index, host] = *desired.moving.begin();
   return fmt::format("an interrupted move is still incomplete; 'clusterctl {}' finishes it",
-                     snapshot.drained.contains(HostName(host)) ? "undrain " + host : fmt::format("migrate {}/{} --to {}", snapshot.service, index, host));
+                     snapshot.drained.contains(HostName(host))
+                         ? "undrain " + host
+                         : fmt::format("migrate {}/{} --to {}", snapshot.service, index, host));
 }
 
 void checkRollout(const Snapshot& snapshot, Differences& found) {
   const Desired& desired = snapshot.desired;
   const std::string rollout = "the interrupted roll-out of " + desired.unfinished();
-  StateDifference& one = found.emplace_back(StateDifference{Wrong::kInterrupted, {snapshot.service, -1}});
+  StateDifference& one =
+      found.emplace_back(StateDifference{Wrong::kInterrupted, {snapshot.service, -1}});
   one.is_recovery = true;
   one.is_repairable = allRunAsDesired(snapshot);
   one.problem = howToFinish(snapshot, rollout);
-  one.repaired = desired.version.empty() ? rollout + " is undone: nothing of it runs"
-          : fmt::format("{} is {}: all that runs is at {}; 'clusterctl plan {}' shows whether anything is left to do",
-                        rollout, desired.version == desired.rolling_to ? "over" : "undone", desired.version, snapshot.service);
+  one.repaired = desired.version.empty()
+                     ? rollout + " is undone: nothing of it runs"
+                     : fmt::format(
+                           "{} is {}: all that runs is at {}; 'clusterctl plan {}' shows whether "
+                           "anything is left to do",
+                           rollout, desired.version == desired.rolling_to ? "over" : "undone",
+                           desired.version, snapshot.service);
 }
 
 void checkSkips(const Facts& facts, Differences& found) {
@@ -292,18 +367,24 @@ void checkUnlocked(const Facts& facts, Differences& found) {
     found.push_back({.kind = Wrong::kStaleLock, .id = {snapshot.service, -1}, .is_recovery = true});
   if (facts.isRetired()) return checkRetired(facts, found);
   checkMoves(facts, found);
-  for (const Placed& placed : placementOf(snapshot.service, facts.desired)) checkPlaced(facts, placed, found);
+  for (const Placed& placed : placementOf(snapshot.service, facts.desired))
+    checkPlaced(facts, placed, found);
   checkOrphans(facts, found);
   if (facts.isRolling())
     checkRollout(snapshot, found);
   else
     checkSkips(facts, found);
   for (const HostName& host : snapshot.unstaged)
-    found.push_back({.kind = Wrong::kUnstaged, .id = {snapshot.service, -1}, .host = host,
-                     .repaired = fmt::format("{} {} staged on {} for failover", snapshot.service, facts.desired.version, host)});
+    found.push_back({.kind = Wrong::kUnstaged,
+                     .id = {snapshot.service, -1},
+                     .host = host,
+                     .repaired = fmt::format("{} {} staged on {} for failover", snapshot.service,
+                                             facts.desired.version, host)});
   for (const InstanceId& id : snapshot.stale_renderings)
-    found.push_back({.kind = Wrong::kStaleRendering, .id = id,
-                     .problem = "has old endpoints of the services that it depends on; run 'clusterctl sync'"});
+    found.push_back(
+        {.kind = Wrong::kStaleRendering,
+         .id = id,
+         .problem = "has old endpoints of the services that it depends on; run 'clusterctl sync'"});
 }
 
 }  // namespace
@@ -318,10 +399,13 @@ std::vector<StateDifference> findDifferences(const Snapshot& snapshot, const Man
   if (snapshot.lock != LockStatus::kLive) checkUnlocked(facts, found);
   checkLost(facts, found);
   std::set<int> outdated;
-  for (const Endpoint& one : facts.desired.left_on.empty() ? std::vector<Endpoint>() : snapshot.published)
-    if (const InstanceStatus* status = snapshot.current(one.host, one.instance.index); status != nullptr && missedRollout(facts, one.host, *status))
+  for (const Endpoint& one :
+       facts.desired.left_on.empty() ? std::vector<Endpoint>() : snapshot.published)
+    if (const InstanceStatus* status = snapshot.current(one.host, one.instance.index);
+        status != nullptr && missedRollout(facts, one.host, *status))
       outdated.insert(one.instance.index);
-  for (StateDifference& one : findHealthDifferences(snapshot, outdated)) found.push_back(std::move(one));
+  for (StateDifference& one : findHealthDifferences(snapshot, outdated))
+    found.push_back(std::move(one));
   return found;
 }
 

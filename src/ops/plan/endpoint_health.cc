@@ -16,23 +16,33 @@ bool mustNotReturn(const Desired& desired, const Endpoint& endpoint) {
   const int index = endpoint.instance.index;
   const auto placed = desired.placement.find(index);
   return desired.left_on.contains(endpoint.host.str()) &&
-         (placed == desired.placement.end() || placed->second != endpoint.host.str() || desired.held.contains(index));
+         (placed == desired.placement.end() || placed->second != endpoint.host.str() ||
+          desired.held.contains(index));
 }
 
 StateDifference switched(Endpoint endpoint, Sight because, Millis due_in = Millis(0)) {
   endpoint.state = because == Sight::kReady ? EndpointState::kReady : EndpointState::kUnhealthy;
-  return {.kind = Wrong::kHealth, .id = endpoint.instance, .host = endpoint.host,
+  return {.kind = Wrong::kHealth,
+          .id = endpoint.instance,
+          .host = endpoint.host,
           .repaired = fmt::format("{} {}", endpoint.instance, endpointStateName(endpoint.state)),
-          .due_in = due_in, .endpoint = endpoint, .because = because};
+          .due_in = due_in,
+          .endpoint = endpoint,
+          .because = because};
 }
 
 void addAddresses(const Snapshot& snapshot, std::vector<StateDifference>& found) {
   for (Endpoint endpoint : snapshot.published) {
     const auto host = snapshot.hosts.find(endpoint.host);
-    if (host == snapshot.hosts.end() || host->second.address.empty() || host->second.address == endpoint.address) continue;
+    if (host == snapshot.hosts.end() || host->second.address.empty() ||
+        host->second.address == endpoint.address)
+      continue;
     endpoint.address = host->second.address;
-    found.push_back({.kind = Wrong::kAddress, .id = endpoint.instance, .host = endpoint.host,
-                     .repaired = fmt::format("{} published at its new address {}", endpoint.instance, endpoint.address),
+    found.push_back({.kind = Wrong::kAddress,
+                     .id = endpoint.instance,
+                     .host = endpoint.host,
+                     .repaired = fmt::format("{} published at its new address {}",
+                                             endpoint.instance, endpoint.address),
                      .endpoint = endpoint});
   }
 }
@@ -55,8 +65,10 @@ Sight sightOf(const Endpoint& endpoint, const std::vector<protocol::InstanceStat
       const auto found = status.ports.find(port.first);
       return found != status.ports.end() && found->second == port.second;
     };
-    if (status.index != endpoint.instance.index || status.service != endpoint.instance.service.str() ||
-        status.version != endpoint.version.str() || !std::all_of(endpoint.ports.begin(), endpoint.ports.end(), has_port))
+    if (status.index != endpoint.instance.index ||
+        status.service != endpoint.instance.service.str() ||
+        status.version != endpoint.version.str() ||
+        !std::all_of(endpoint.ports.begin(), endpoint.ports.end(), has_port))
       continue;
     if (status.state == protocol::InstanceState::kReady) return Sight::kReady;
     if (isFailing(status)) sight = Sight::kFailing;
@@ -64,7 +76,8 @@ Sight sightOf(const Endpoint& endpoint, const std::vector<protocol::InstanceStat
   return sight;
 }
 
-std::vector<StateDifference> findHealthDifferences(const Snapshot& snapshot, const std::set<int>& outdated) {
+std::vector<StateDifference> findHealthDifferences(const Snapshot& snapshot,
+                                                   const std::set<int>& outdated) {
   std::vector<StateDifference> found;
   std::vector<const Endpoint*> silent;
   std::vector<const Endpoint*> last_resort;
@@ -88,14 +101,16 @@ std::vector<StateDifference> findHealthDifferences(const Snapshot& snapshot, con
     } else if (sight == Sight::kReady && hold_left > Millis(0)) {
       // It was restarted faster than the leader could act.
       found.push_back(switched(endpoint, Sight::kFailing));
-    } else if (sight == Sight::kFailing || sight == Sight::kHostDown || (sight == Sight::kAbsent && snapshot.lock != LockStatus::kLive)) {
+    } else if (sight == Sight::kFailing || sight == Sight::kHostDown ||
+               (sight == Sight::kAbsent && snapshot.lock != LockStatus::kLive)) {
       found.push_back(switched(endpoint, sight));
     } else {
       ++serving;
     }
   }
   if (serving == 0)
-    for (const Endpoint* endpoint : last_resort) found.push_back(switched(*endpoint, Sight::kReady));
+    for (const Endpoint* endpoint : last_resort)
+      found.push_back(switched(*endpoint, Sight::kReady));
   // Silence is no proof, so it never withdraws the last ready endpoint.
   if (serving == 0 && last_resort.empty() && !silent.empty()) silent.pop_back();
   for (const Endpoint* endpoint : silent) found.push_back(switched(*endpoint, Sight::kHostDown));

@@ -6,6 +6,7 @@
 namespace cctl::ops {
 
 // The instances of `outdated` are published again only if no other is ready.
-std::vector<StateDifference> findHealthDifferences(const Snapshot& snapshot, const std::set<int>& outdated);
+std::vector<StateDifference> findHealthDifferences(const Snapshot& snapshot,
+                                                   const std::set<int>& outdated);
 
 }  // namespace cctl::ops

@@ -8,7 +8,7 @@ namespace cctl::ops {
 
 // The instances that are placed on `down` hosts, except those that an operator stopped.
 Placement findLostInstances(const ServiceName& service, const Desired& desired,
- const std::set<HostName>& down);
+                            const std::set<HostName>& down);
 
 struct LostVersion {
   Version version;

@@ -85,11 +85,16 @@ InstanceFailure failureOf(const InstanceId& id, const HostName& host, const Erro
 }
 
 InstanceFailure failureOf(const Placed& where, const protocol::StartReply& reply) {
-  return {where.instance, where.host, reply.problem, reply.health_answer, reply.exit, false, reply.port_taken};
+  return {where.instance, where.host, reply.problem,   reply.health_answer,
+          reply.exit,     false,      reply.port_taken};
 }
 
 Limits bestEffort() {
-  return {.most_unreachable = SIZE_MAX, .tolerates_stale_views = true, .budgeted = false, .roll_back = false, .vetoable = false};
+  return {.most_unreachable = SIZE_MAX,
+          .tolerates_stale_views = true,
+          .budgeted = false,
+          .roll_back = false,
+          .vetoable = false};
 }
 
 std::set<InstanceId> Progress::failed() const {
@@ -153,7 +158,8 @@ std::optional<Error> spentBudget(const Progress& progress, const Limits& limits,
   if (unhealthy > most_failures) {
     std::string text = firstFailure(progress.results, false);
     if (most_failures > 0)
-      text += fmt::format(" ({} failed, upgrade.max_failures is {})", counted(unhealthy, "instance"), most_failures);
+      text += fmt::format(" ({} failed, upgrade.max_failures is {})",
+                          counted(unhealthy, "instance"), most_failures);
     return Error{Code::kFailed, text};
   }
   const std::set<HostName> lost = progress.lostHosts();
@@ -162,7 +168,8 @@ std::optional<Error> spentBudget(const Progress& progress, const Limits& limits,
   std::string text = firstFailure(progress.results, true);
   if (text.empty()) text = fmt::format("{} cannot be reached", *lost.begin());
   if (limits.budgeted && upgrade.max_unreachable > 0)
-    text += fmt::format(" ({} unreachable, upgrade.max_unreachable is {})", counted(unreachable, "host"), upgrade.max_unreachable);
+    text += fmt::format(" ({} unreachable, upgrade.max_unreachable is {})",
+                        counted(unreachable, "host"), upgrade.max_unreachable);
   return Error{Code::kFailed, text};
 }
 
@@ -208,7 +215,8 @@ Plan planUndoAlone(Progress& progress, const std::set<InstanceId>& ids) {
     auto* discard = wave.steps.empty() ? nullptr : std::get_if<DiscardStep>(&wave.steps.front());
     if (discard == nullptr) continue;
     for (const Placed& one : discard->items)
-      if (discard->removed.contains(one.instance) && progress.results.started.contains(one.instance))
+      if (discard->removed.contains(one.instance) &&
+          progress.results.started.contains(one.instance))
         progress.discarded_alone.push_back(one);
     discard->removed.clear();
   }
@@ -218,24 +226,30 @@ Plan planUndoAlone(Progress& progress, const std::set<InstanceId>& ids) {
 PlanOutcome outcomeOf(const Progress& progress, const Limits& limits) {
   const Results& results = progress.results;
   PlanOutcome outcome{progress.spent, results.failures, progress.lostHosts(), results};
-  outcome.failures.insert(outcome.failures.end(), results.late_failures.begin(), results.late_failures.end());
+  outcome.failures.insert(outcome.failures.end(), results.late_failures.begin(),
+                          results.late_failures.end());
   // The registry may be back by the end of the command.
-  outcome.needs_recovery = std::any_of(results.undo_errors.begin(), results.undo_errors.end(),
-                                       [](const Error& one) { return one.code == Code::kNoQuorum; });
+  outcome.needs_recovery =
+      std::any_of(results.undo_errors.begin(), results.undo_errors.end(),
+                  [](const Error& one) { return one.code == Code::kNoQuorum; });
   if (!progress.error) {
     outcome.went_through = !progress.spent;
-    if (!results.undo_errors.empty()) outcome.error = Error{Code::kPartial, undoErrorsText(results)};
+    if (!results.undo_errors.empty())
+      outcome.error = Error{Code::kPartial, undoErrorsText(results)};
     return outcome;
   }
   outcome.error = errorAfterUndo(progress, limits);
-  outcome.ended_as_before = progress.is_undoable && outcome.error->code == Code::kCancelled && undoFrom(progress, limits) == 0;
+  outcome.ended_as_before = progress.is_undoable && outcome.error->code == Code::kCancelled &&
+                            undoFrom(progress, limits) == 0;
   if (results.handed_over.empty()) return outcome;
   std::vector<std::string> moves;
-  for (const Move& move : results.handed_over) moves.push_back(fmt::format("{} to {}", move.id, move.to));
+  for (const Move& move : results.handed_over)
+    moves.push_back(fmt::format("{} to {}", move.id, move.to));
   outcome.needs_recovery = true;
-  outcome.error = Error{Code::kPartial,
-          fmt::format("{}\nthe move of {} is not undone; run the same command again to finish",
-                      outcome.error->message, fmt::join(moves, ", "))};
+  outcome.error =
+      Error{Code::kPartial,
+            fmt::format("{}\nthe move of {} is not undone; run the same command again to finish",
+                        outcome.error->message, fmt::join(moves, ", "))};
   return outcome;
 }
 

@@ -19,5 +19,4 @@ bool runsAsDesired(const InstanceId& id, const Desired& desired,
 // placed instance was not reached.
 bool allRunAsDesired(const Snapshot& snapshot);
 
-
 }  // namespace cctl::ops

@@ -42,7 +42,8 @@ Plan planStops(const std::vector<StateDifference>& differences, const Upgrade& u
     if (one.withdraws) withdraw.items.push_back(one.id);
     if (one.withdraws || one.kind == Wrong::kOrphan) drain.items.push_back(old);
     if (one.kind == Wrong::kRunsStopped && one.generation != 0)
-      holds.try_emplace(one.held.by, HoldStep{{}, one.held.by}).first->second.items.push_back({one.id, one.host});
+      holds.try_emplace(one.held.by, HoldStep{{}, one.held.by})
+          .first->second.items.push_back({one.id, one.host});
     else if (one.kind == Wrong::kOrphan && !one.removes)
       stop.items.push_back(old);
     else if (one.removes && removed.insert({one.id, one.host}).second)
@@ -72,15 +73,20 @@ std::set<Wrong> everyKindExcept(const std::set<Wrong>& excluded) {
   return kinds;
 }
 
-bool needsLock(Wrong kind) { return stages().at(kind) != Stage::kHealth && kind != Wrong::kStaleRendering; }
+bool needsLock(Wrong kind) {
+  return stages().at(kind) != Stage::kHealth && kind != Wrong::kStaleRendering;
+}
 
-std::vector<StateDifference> dueRepairs(const std::vector<StateDifference>& differences, const RepairScope& scope,
+std::vector<StateDifference> dueRepairs(const std::vector<StateDifference>& differences,
+                                        const RepairScope& scope,
                                         const std::set<std::string>& attempted) {
   std::vector<StateDifference> due;
   for (const StateDifference& one : differences) {
-    const bool is_confirmed = one.kind == Wrong::kOrphan && (scope.confirmed.contains(one.id) || one.host == scope.confirmed_host);
+    const bool is_confirmed = one.kind == Wrong::kOrphan && (scope.confirmed.contains(one.id) ||
+                                                             one.host == scope.confirmed_host);
     const bool is_in_scope = scope.kinds.contains(one.kind) && (scope.recovers || !one.is_recovery);
-    if ((is_confirmed || (is_in_scope && one.is_repairable)) && one.due_in == Millis(0) && !attempted.contains(one.key()))
+    if ((is_confirmed || (is_in_scope && one.is_repairable)) && one.due_in == Millis(0) &&
+        !attempted.contains(one.key()))
       due.push_back(one);
   }
   return due;
@@ -89,14 +95,16 @@ std::vector<StateDifference> dueRepairs(const std::vector<StateDifference>& diff
 RepairRound planRepair(std::vector<StateDifference> due, const Upgrade& upgrade) {
   RepairRound round{Stage::kReconfigure, {}, {}};
   for (const StateDifference& one : due) round.stage = std::min(round.stage, stages().at(one.kind));
-  std::erase_if(due, [&](const StateDifference& one) { return stages().at(one.kind) != round.stage; });
+  std::erase_if(due,
+                [&](const StateDifference& one) { return stages().at(one.kind) != round.stage; });
   if (round.stage == Stage::kStop) round.plan = planStops(due, upgrade);
   if (round.stage == Stage::kResume) round.plan = planResumes(due);
   round.differences = std::move(due);
   return round;
 }
 
-void repairEndpoints(const std::vector<StateDifference>& differences, std::vector<Endpoint>& endpoints) {
+void repairEndpoints(const std::vector<StateDifference>& differences,
+                     std::vector<Endpoint>& endpoints) {
   std::map<InstanceId, Endpoint> all;
   for (Endpoint& one : endpoints) all.emplace(one.instance, std::move(one));
   for (const StateDifference& one : differences) {

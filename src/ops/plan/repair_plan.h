@@ -26,7 +26,8 @@ std::set<Wrong> everyKindExcept(const std::set<Wrong>& excluded);
 bool needsLock(Wrong kind);
 
 // Those that are due and in scope, and whose key is not in `attempted`.
-std::vector<StateDifference> dueRepairs(const std::vector<StateDifference>& differences, const RepairScope& scope,
+std::vector<StateDifference> dueRepairs(const std::vector<StateDifference>& differences,
+                                        const RepairScope& scope,
                                         const std::set<std::string>& attempted = {});
 
 // The repairs of one stage. A later stage needs a new observation.
@@ -38,6 +39,7 @@ struct RepairRound {
 };
 RepairRound planRepair(std::vector<StateDifference> due, const Upgrade& upgrade);
 
-void repairEndpoints(const std::vector<StateDifference>& differences, std::vector<Endpoint>& endpoints);
+void repairEndpoints(const std::vector<StateDifference>& differences,
+                     std::vector<Endpoint>& endpoints);
 
 }  // namespace cctl::ops

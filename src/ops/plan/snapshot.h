@@ -5,9 +5,9 @@
 #include <optional>
 #include <vector>
 
+#include <set>
 #include "model/plan/observed.h"
 #include "ops/state/records.h"
-#include <set>
 
 namespace cctl::ops {
 

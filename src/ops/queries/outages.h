@@ -20,5 +20,4 @@ std::vector<Outage> describeOutages(const Inventory& inventory, const Supervisio
                                     const std::map<ServiceName, Desired>& services,
                                     const std::set<HostName>& unreachable);
 
-
 }  // namespace cctl::ops

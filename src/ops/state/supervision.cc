@@ -71,10 +71,14 @@ Result<LeaderRecord> decodeLeader(const protocol::RegisterValue& value) {
   return decodeSupervised(value, kLeaderKey, leaderFrom);
 }
 
-Result<bool> markDown(registry::Registers& registers, const HostName& host, const DownMark& mark, const std::function<bool()>& still_leads) {
+Result<bool> markDown(registry::Registers& registers, const HostName& host, const DownMark& mark,
+                      const std::function<bool()>& still_leads) {
   CCTL_TRY(const protocol::RegisterValue now, registers.read(downKey(host)));
   if (!now.value.isNull() || !still_leads()) return false;
-  const JsonText value{dumpJson({{"format", kSupervisionFormat}, {"since", formatTime(mark.since)}, {"by", mark.by}, {"reason", mark.reason}})};
+  const JsonText value{dumpJson({{"format", kSupervisionFormat},
+                                 {"since", formatTime(mark.since)},
+                                 {"by", mark.by},
+                                 {"reason", mark.reason}})};
   CCTL_TRY(const auto reply, registers.write(downKey(host), now.revision, value));
   if (!reply.swapped || still_leads()) return reply.swapped;
   CCTL_CHECK(registers.write(downKey(host), reply.current.revision, JsonText{}));
@@ -113,7 +117,8 @@ Result<void> updateFailoverSwitch(registry::Registers& registers,
   return {};
 }
 
-std::string brakeReason(std::set<HostName> down, size_t host_count, const FailoverSwitch& state, const std::set<HostName>& drained) {
+std::string brakeReason(std::set<HostName> down, size_t host_count, const FailoverSwitch& state,
+                        const std::set<HostName>& drained) {
   for (const HostName& host : drained) down.erase(host);
   host_count -= std::min(host_count, drained.size());
   const bool is_mass_loss =

@@ -49,7 +49,8 @@ struct FailoverSwitch {
 
 // Why so many hosts are down that nothing may move; empty if the brake is off.
 // Drained hosts may be switched off, so they do not count.
-std::string brakeReason(std::set<HostName> down, size_t host_count, const FailoverSwitch& state, const std::set<HostName>& drained = {});
+std::string brakeReason(std::set<HostName> down, size_t host_count, const FailoverSwitch& state,
+                        const std::set<HostName>& drained = {});
 
 struct Supervision {
   LeaderRecord leader{};

@@ -76,7 +76,10 @@ std::optional<Json> changeBetween(const ClusterSnapshot& before, const ClusterSn
                     });
   const bool master = before.inventory != after.inventory ||
                       visibleFields(before.master) != visibleFields(after.master);
-  forEachDifference(before.differences, after.differences, [&](const ServiceName& name, const auto*, const auto*) { changed.services.insert(name.str()); });
+  forEachDifference(before.differences, after.differences,
+                    [&](const ServiceName& name, const auto&, const auto&) {
+                      changed.services.insert(name.str());
+                    });
   if (!master && changed.hosts.empty() && changed.services.empty()) return std::nullopt;
   return Json{{"services", changed.services}, {"hosts", changed.hosts}, {"master", master}};
 }

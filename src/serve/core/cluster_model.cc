@@ -112,20 +112,26 @@ void ClusterModel::setService(const ServiceName& name, std::optional<ServiceView
   });
 }
 
-void ClusterModel::setDifferences(const ServiceName& name, std::vector<ops::StateDifference> lasting) {
+void ClusterModel::setDifferences(const ServiceName& name,
+                                  std::vector<ops::StateDifference> lasting) {
   {
-    const auto is_same = [](const auto& a, const auto& b) { return a.key() == b.key() && a.problem == b.problem; };
+    const auto is_same = [](const auto& a, const auto& b) {
+      return a.key() == b.key() && a.problem == b.problem;
+    };
     const std::lock_guard lock(mutex_);
     const auto known = current_.differences.find(name);
-    if (known == current_.differences.end() ? lasting.empty()
-            : std::equal(lasting.begin(), lasting.end(), known->second->begin(), known->second->end(), is_same))
+    if (known == current_.differences.end()
+            ? lasting.empty()
+            : std::equal(lasting.begin(), lasting.end(), known->second->begin(),
+                         known->second->end(), is_same))
       return;
   }
   write([&] {
     if (lasting.empty())
       current_.differences.erase(name);
     else
-      current_.differences[name] = std::make_shared<const std::vector<ops::StateDifference>>(std::move(lasting));
+      current_.differences[name] =
+          std::make_shared<const std::vector<ops::StateDifference>>(std::move(lasting));
   });
 }
 

@@ -14,9 +14,9 @@
 #include <vector>
 
 #include "model/config/inventory.h"
+#include "ops/plan/differences.h"
 #include "ops/state/records.h"
 #include "protocol/messages.h"
-#include "ops/plan/differences.h"
 
 namespace cctl::serve {
 

@@ -87,11 +87,13 @@ void addInstanceProblems(const ServiceName& name, const ServiceSummary& service,
 }
 
 // One for each instance and host. A missing instance is already a problem of its own.
-void addDifferences(const ServiceName& name, const std::vector<ops::StateDifference>& differences, ClusterProblems& problems) {
+void addDifferences(const ServiceName& name, const std::vector<ops::StateDifference>& differences,
+                    ClusterProblems& problems) {
   std::set<Placed> seen;
   for (const ops::StateDifference& one : differences)
     if (one.kind != ops::Wrong::kMissing && seen.insert({one.id, one.host}).second)
-      problems.push_back({"difference", false, one.problem, one.host.str(), name.str(), one.id.index < 0 ? std::nullopt : std::optional(one.id.index)});
+      problems.push_back({"difference", false, one.problem, one.host.str(), name.str(),
+                          one.id.index < 0 ? std::nullopt : std::optional(one.id.index)});
 }
 
 }  // namespace

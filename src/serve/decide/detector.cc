@@ -123,7 +123,8 @@ HostVerdict Detector::judge(const HostName& name, const Watched& host, Millis no
   // Only a heartbeat ends this: a host that boots without its shim runs no services.
   if (host.state == HostState::kDown) return {name, HostState::kDown, ""};
   if (host.contact == Contact::kNotBooted && silence >= downAfter())
-    return {name, HostState::kDown, "it has booted without its shim, so it runs no service" + error};
+    return {name, HostState::kDown,
+            "it has booted without its shim, so it runs no service" + error};
   if (quiet >= downAfter() && !host.found_silent.empty())
     return {name, HostState::kDown,
             fmt::format("silent for {}, and {} got no answer from its sshd", humanDuration(silence),

@@ -277,7 +277,8 @@ Losses HostMonitor::losses() const {
   const Millis now = context_.runtime.now();
   for (const HostName& host : marked_)
     if (detector_.state(host) == HostState::kDown)
-      losses.hosts[host] = {std::min(detector_.silence(host, now), now - released_at_), detector_.runsNothing(host)};
+      losses.hosts[host] = {std::min(detector_.silence(host, now), now - released_at_),
+                            detector_.runsNothing(host)};
   return losses;
 }
 

@@ -1,17 +1,17 @@
 // Runs the failure detector, and keeps the registers `down/H` and the brake in step with it.
 #pragma once
 
+#include "ops/plan/snapshot.h"
 #include "ops/state/supervision.h"
 #include "serve/decide/detector.h"
 #include "serve/master/master_context.h"
-#include "ops/plan/snapshot.h"
 
 namespace cctl::serve {
 
 // The facts on which failovers are decided.
 struct Losses {
   std::map<HostName, ops::Loss> hosts;  // that are down, also in the registry
-  bool may_move = false;               // neither paused nor braked, and no mass loss is emerging
+  bool may_move = false;                // neither paused nor braked, and no mass loss is emerging
 };
 
 // Thread-safe.
@@ -62,7 +62,7 @@ class HostMonitor {
   ops::FailoverSwitch switch_;
   std::set<HostName> drained_;
   bool may_move_ = false;
-  bool is_braked_ = false;    // also by losses that are still emerging
+  bool is_braked_ = false;                  // also by losses that are still emerging
   Millis released_at_ = Millis::min() / 2;  // the failover delays start again then
 };
 

@@ -133,7 +133,8 @@ std::set<HostName> InstanceReports::hostsWith(const ServiceName& service) const 
 
 ops::Snapshot InstanceReports::snapshotOf(const ServiceName& name,
                                           const ServiceView& service) const {
-  ops::Snapshot snapshot{name, service.desired, service.endpoints.endpoints, {}, {}, service.endpoints.revision};
+  ops::Snapshot snapshot{name, service.desired,           service.endpoints.endpoints, {},
+                         {},   service.endpoints.revision};
   std::set<HostName> hosts = hostsWith(name);
   for (const std::string& host : service.desired.left_on) hosts.emplace(host);
   for (const Endpoint& endpoint : snapshot.published) hosts.insert(endpoint.host);
@@ -142,7 +143,8 @@ ops::Snapshot InstanceReports::snapshotOf(const ServiceName& name,
     if (const std::shared_ptr<const HostView> view = liveReport(host))
       snapshot.hosts[host] = {view->address, ops::ofService(view->instances, name)};
   const std::lock_guard lock(mutex_);
-  for (auto flap = flaps_.lower_bound({{name, 0}, HostName()}); flap != flaps_.end() && flap->first.instance.service == name; ++flap)
+  for (auto flap = flaps_.lower_bound({{name, 0}, HostName()});
+       flap != flaps_.end() && flap->first.instance.service == name; ++flap)
     snapshot.holds[flap->first] = flap->second.holdLeft(context_.runtime.now());
   return snapshot;
 }

@@ -159,8 +159,10 @@ class RunningMaster final : public Master, private SessionListener {
   Campaign campaign_;
   EndpointPusher pusher_{sessions_, [this] { return campaign_.term() != nullptr; }};
   WorkBudget budget_{kJobsPerTick, kLongestBudgetWait};
-  const std::unique_ptr<Jobs> quick_jobs_ = options_.runtime.make_jobs({kQuickThreads, &budget_, options_.log});
-  const std::unique_ptr<Jobs> slow_jobs_ = options_.runtime.make_jobs({kSlowThreads, &budget_, options_.log});
+  const std::unique_ptr<Jobs> quick_jobs_ =
+      options_.runtime.make_jobs({kQuickThreads, &budget_, options_.log});
+  const std::unique_ptr<Jobs> slow_jobs_ =
+      options_.runtime.make_jobs({kSlowThreads, &budget_, options_.log});
   const MasterContext context_{
       options_.runtime,
       options_.ignored,

@@ -25,7 +25,9 @@ constexpr Millis kDependantsAfter{2'000};
 constexpr int kFailoverCost = 25;  // in ordinary jobs
 constexpr size_t kStagingChecksPerSweep = 64;
 
-Repairs::Again earlierOf(Repairs::Again a, Repairs::Again b) { return a && b ? std::min(a, b) : a ? a : b; }
+Repairs::Again earlierOf(Repairs::Again a, Repairs::Again b) {
+  return a && b ? std::min(a, b) : a ? a : b;
+}
 
 Repairs::Again nextDue(const Differences& found, const std::set<Wrong>& kinds) {
   Repairs::Again again;
@@ -38,15 +40,18 @@ std::string healthText(const StateDifference& change) {
   const char* why = change.because == ops::Sight::kReady      ? "it is ready on"
                     : change.because == ops::Sight::kHostDown ? "its host is down:"
                     : change.because == ops::Sight::kFailing  ? "it crashed or failed its check on"
-                                                         : "it does not run on";
-  return fmt::format("{}: published as {}, because {} {}", change.id, endpointStateName(change.endpoint->state), why, change.host);
+                                                              : "it does not run on";
+  return fmt::format("{}: published as {}, because {} {}", change.id,
+                     endpointStateName(change.endpoint->state), why, change.host);
 }
 
 bool isAnyAbsent(const ops::Snapshot& snapshot) {
-  return std::any_of(snapshot.published.begin(), snapshot.published.end(), [&](const Endpoint& one) {
-    const auto host = snapshot.hosts.find(one.host);
-    return one.state == EndpointState::kReady && host != snapshot.hosts.end() && ops::sightOf(one, host->second.instances) == ops::Sight::kAbsent;
-  });
+  return std::any_of(snapshot.published.begin(), snapshot.published.end(),
+                     [&](const Endpoint& one) {
+                       const auto host = snapshot.hosts.find(one.host);
+                       return one.state == EndpointState::kReady && host != snapshot.hosts.end() &&
+                              ops::sightOf(one, host->second.instances) == ops::Sight::kAbsent;
+                     });
 }
 
 std::vector<HostName> hostsOf(const ops::Snapshot& snapshot) {
@@ -61,7 +66,8 @@ std::vector<HostName> hostsOf(const ops::Snapshot& snapshot) {
 Millis Repairs::Backoff::waitFor(const Differences& due, Millis now) {
   std::set<std::string> current;
   for (const StateDifference& one : due) current.insert(one.key());
-  if (current.empty() || !std::includes(keys.begin(), keys.end(), current.begin(), current.end())) *this = {};
+  if (current.empty() || !std::includes(keys.begin(), keys.end(), current.begin(), current.end()))
+    *this = {};
   keys = std::move(current);
   return std::max(Millis(0), not_before - now);
 }
@@ -84,8 +90,11 @@ ops::Snapshot Repairs::snapshotOf(const ServiceName& name, const ServiceView& se
 
 Result<void> Repairs::readLockInto(ops::Snapshot& snapshot) const {
   CCTL_TRY(const auto lock, ops::readLock(context_.registers, snapshot.service.str()));
-  const bool is_stale = lock && ops::isLeftBehind(*lock, masterIdentity(context_.campaign.term().get()));
-  snapshot.lock = is_stale ? ops::LockStatus::kStale : lock ? ops::LockStatus::kLive : ops::LockStatus::kFree;
+  const bool is_stale =
+      lock && ops::isLeftBehind(*lock, masterIdentity(context_.campaign.term().get()));
+  snapshot.lock = is_stale ? ops::LockStatus::kStale
+                  : lock   ? ops::LockStatus::kLive
+                           : ops::LockStatus::kFree;
   return {};
 }
 
@@ -100,7 +109,8 @@ Result<Repairs::Again> Repairs::publishHealth(const ServiceName& name, const Ser
   const ops::RepairPolicy policy{scopeOf({Wrong::kHealth})};
   const Differences found = ops::findDifferences(snapshot, nullptr);
   if (ops::dueRepairs(found, policy.scope).empty())
-    return earlierOf(nextDue(found, policy.scope.kinds), needs_lock ? Again(kRetryLocked) : Again());
+    return earlierOf(nextDue(found, policy.scope.kinds),
+                     needs_lock ? Again(kRetryLocked) : Again());
 
   MasterOperation operation(context_, term, "clusterctl serve");
   operation->deployed = std::make_shared<const ServiceMap>();  // health needs no manifest
@@ -111,14 +121,17 @@ Result<Repairs::Again> Repairs::publishHealth(const ServiceName& name, const Ser
   std::vector<std::string> lost;
   for (const StateDifference& change : done.repaired) {
     context_.log(healthText(change));
-    if (change.because == ops::Sight::kHostDown) lost.push_back(fmt::format("{} withdrawn: {} is down", change.id, change.host));
+    if (change.because == ops::Sight::kHostDown)
+      lost.push_back(fmt::format("{} withdrawn: {} is down", change.id, change.host));
   }
   reconfigureDependants(name, lost.empty() ? kDependantsAfter : Millis(0));
   if (!lost.empty())
-    context_.quick_jobs.post(fmt::format("history {} {}", name, written.revision), Millis(0), [this, term, name, lost] {
-      MasterOperation recording(context_, term, "clusterctl serve");
-      ops::addToHistory(*recording, name, ops::newRecord(*recording, "host-down", randomHex(8)), {ops::Ending::kDone, fmt::format("{}", fmt::join(lost, "; "))});
-    });
+    context_.quick_jobs.post(
+        fmt::format("history {} {}", name, written.revision), Millis(0), [this, term, name, lost] {
+          MasterOperation recording(context_, term, "clusterctl serve");
+          ops::addToHistory(*recording, name, ops::newRecord(*recording, "host-down", randomHex(8)),
+                            {ops::Ending::kDone, fmt::format("{}", fmt::join(lost, "; "))});
+        });
   return Millis(0);
 }
 
@@ -135,22 +148,28 @@ void Repairs::maintain(const ServiceName& name) {
   const Due due = due_[name];
   due_[name].has_stale_lock = due_[name].checks_deeply = false;
   lock.unlock();
-  if (std::exchange(attempts.spec_digest, service.desired.spec_digest) != service.desired.spec_digest) {
+  if (std::exchange(attempts.spec_digest, service.desired.spec_digest) !=
+      service.desired.spec_digest) {
     attempts.tried.clear();
     attempts.staged.clear();
   }
 
   // Every master loads the manifest: the hosts that have it may be gone when it comes to lead.
   const bool has_spec = !service.desired.spec_digest.empty();
-  const std::shared_ptr<const Manifest> manifest = has_spec ? manifests_.load(name, service.desired).value_or(nullptr) : nullptr;
+  const std::shared_ptr<const Manifest> manifest =
+      has_spec ? manifests_.load(name, service.desired).value_or(nullptr) : nullptr;
   Again again = has_spec && !manifest ? Again(kRetrySpec) : Again();
 
   ops::Snapshot snapshot = snapshotOf(name, service);
   Differences found = ops::findDifferences(snapshot, manifest.get());
-  const auto is_health = [](const StateDifference& one) { return one.kind == Wrong::kHealth || one.kind == Wrong::kAddress; };
-  if (due.has_stale_lock || due.checks_deeply || !std::all_of(found.begin(), found.end(), is_health)) {
+  const auto is_health = [](const StateDifference& one) {
+    return one.kind == Wrong::kHealth || one.kind == Wrong::kAddress;
+  };
+  if (due.has_stale_lock || due.checks_deeply ||
+      !std::all_of(found.begin(), found.end(), is_health)) {
     if (!readLockInto(snapshot)) snapshot.lock = ops::LockStatus::kLive;
-    if (snapshot.lock != ops::LockStatus::kFree) found = ops::findDifferences(snapshot, manifest.get());
+    if (snapshot.lock != ops::LockStatus::kFree)
+      found = ops::findDifferences(snapshot, manifest.get());
     if (snapshot.lock == ops::LockStatus::kLive) again = earlierOf(again, kRepairAfter);
   }
   const std::shared_ptr<Term> term = context_.campaign.term();
@@ -159,12 +178,14 @@ void Repairs::maintain(const ServiceName& name) {
   if (term) {
     again = earlierOf(again, failOver(term, snapshot, found, attempts));
     again = earlierOf(again, repair(term, snapshot, found, attempts));
-    if (due.checks_deeply && snapshot.lock == ops::LockStatus::kFree) checkDeeply(term, name, due.inputs, attempts);
+    if (due.checks_deeply && snapshot.lock == ops::LockStatus::kFree)
+      checkDeeply(term, name, due.inputs, attempts);
   }
   if (again) consider(name, *again);
 }
 
-Repairs::Again Repairs::showLasting(const ServiceName& name, const Differences& found, Attempts& attempts) {
+Repairs::Again Repairs::showLasting(const ServiceName& name, const Differences& found,
+                                    Attempts& attempts) {
   const Millis now = context_.runtime.now();
   const std::map<std::string, Millis> before = std::exchange(attempts.since, {});
   Differences lasting = attempts.stale_renderings;
@@ -182,10 +203,13 @@ Repairs::Again Repairs::showLasting(const ServiceName& name, const Differences& 
   return again;
 }
 
-Repairs::Again Repairs::failOver(const std::shared_ptr<Term>& term, const ops::Snapshot& snapshot, const Differences& found, Attempts& attempts) {
+Repairs::Again Repairs::failOver(const std::shared_ptr<Term>& term, const ops::Snapshot& snapshot,
+                                 const Differences& found, Attempts& attempts) {
   ops::RepairPolicy policy{scopeOf({Wrong::kLost, Wrong::kGivenUp}), "failover"};
   Differences due = ops::dueRepairs(found, policy.scope);
-  std::erase_if(due, [&](const auto& one) { return one.kind == Wrong::kGivenUp && attempts.tried.contains(one.id); });
+  std::erase_if(due, [&](const auto& one) {
+    return one.kind == Wrong::kGivenUp && attempts.tried.contains(one.id);
+  });
   const Millis wait = attempts.failover.waitFor(due, context_.runtime.now());
   const Again later = nextDue(found, {Wrong::kLost});
   if (due.empty()) {
@@ -201,9 +225,14 @@ Repairs::Again Repairs::failOver(const std::shared_ptr<Term>& term, const ops::S
   operation->deployed = manifests_.all();
   std::vector<Move> planned;
   // A loss needs no host's report, which keeps the failover of a large service cheap.
-  const bool is_plain = snapshot.lock == ops::LockStatus::kFree && snapshot.desired.rolling_to.empty();
-  const bool only_losses = std::all_of(due.begin(), due.end(), [](const auto& one) { return one.kind == Wrong::kLost; });
-  if (!is_plain) policy.scope.kinds.merge(scopeOf({Wrong::kUnrecordedMove, Wrong::kUnpublished, Wrong::kOrphan, Wrong::kNotStarted, Wrong::kInterrupted}).kinds);
+  const bool is_plain =
+      snapshot.lock == ops::LockStatus::kFree && snapshot.desired.rolling_to.empty();
+  const bool only_losses =
+      std::all_of(due.begin(), due.end(), [](const auto& one) { return one.kind == Wrong::kLost; });
+  if (!is_plain)
+    policy.scope.kinds.merge(scopeOf({Wrong::kUnrecordedMove, Wrong::kUnpublished, Wrong::kOrphan,
+                                      Wrong::kNotStarted, Wrong::kInterrupted})
+                                 .kinds);
   policy.hosts = is_plain && only_losses ? std::vector<HostName>() : hostsOf(snapshot);
   policy.complete = [this](ops::Snapshot& again) { again.lost = hosts_.losses().hosts; };
   policy.failover = failoverSetting(snapshot.service, attempts, planned);
@@ -216,7 +245,8 @@ Repairs::Again Repairs::failOver(const std::shared_ptr<Term>& term, const ops::S
   return later;
 }
 
-ops::FailoverSetting Repairs::failoverSetting(const ServiceName& service, const Attempts& attempts, std::vector<Move>& planned) {
+ops::FailoverSetting Repairs::failoverSetting(const ServiceName& service, const Attempts& attempts,
+                                              std::vector<Move>& planned) {
   ops::FailoverSetting setting{attempts.failed_on, {}, reports_.specsOf(service), attempts.tried};
   {
     const std::lock_guard lock(mutex_);
@@ -239,10 +269,12 @@ void Repairs::reserve(const std::vector<Move>& moves, int each) {
   for (const Move& move : moves) reserved_[move.to] += each;
 }
 
-void Repairs::report(const InstanceId& first, const Result<ops::Reconciled>& done, Attempts& attempts) {
+void Repairs::report(const InstanceId& first, const Result<ops::Reconciled>& done,
+                     Attempts& attempts) {
   const auto complain = [&](const HostName& host, const InstanceId& id, const std::string& text) {
     if (std::exchange(attempts.last_problem, text) != text)
-      context_.announce("failover-failed", host, id, "failover failed, and will be retried: " + text);
+      context_.announce("failover-failed", host, id,
+                        "failover failed, and will be retried: " + text);
   };
   if (!done) return complain({}, first, done.error().message);
   const ops::FailoverOutcome& outcome = done->failover;
@@ -250,7 +282,9 @@ void Repairs::report(const InstanceId& first, const Result<ops::Reconciled>& don
   for (const Move& move : outcome.moved)
     context_.announce("failover", move.to, move.id,
                       fmt::format("failed over to {}, because {}", move.to,
-                                  outcome.given_up.contains(move.id) ? fmt::format("it kept failing on {}", move.from) : fmt::format("{} is down", move.from)));
+                                  outcome.given_up.contains(move.id)
+                                      ? fmt::format("it kept failing on {}", move.from)
+                                      : fmt::format("{} is down", move.from)));
   for (const ops::InstanceFailure& failure : outcome.failures) {
     complain(failure.host, failure.id, fmt::format("on {}: {}", failure.host, failure.problem));
     // An untried host is worth a try at once.
@@ -258,13 +292,16 @@ void Repairs::report(const InstanceId& first, const Result<ops::Reconciled>& don
   }
   if (outcome.stuck.empty()) return;
   if (attempts.failed_on.empty())
-    complain(outcome.stuck.front().host, outcome.stuck.front().instance, "no other host of its `place` can take it");
+    complain(outcome.stuck.front().host, outcome.stuck.front().instance,
+             "no other host of its `place` can take it");
   attempts.failed_on.clear();
 }
 
-Repairs::Again Repairs::repair(const std::shared_ptr<Term>& term, const ops::Snapshot& snapshot, const Differences& found, Attempts& attempts) {
+Repairs::Again Repairs::repair(const std::shared_ptr<Term>& term, const ops::Snapshot& snapshot,
+                               const Differences& found, Attempts& attempts) {
   // An address comes from the inventory, whose edits a master never applies.
-  ops::RepairPolicy policy{scopeOf(ops::everyKindExcept({Wrong::kLost, Wrong::kGivenUp, Wrong::kHealth, Wrong::kAddress}))};
+  ops::RepairPolicy policy{scopeOf(
+      ops::everyKindExcept({Wrong::kLost, Wrong::kGivenUp, Wrong::kHealth, Wrong::kAddress}))};
   const Differences due = ops::dueRepairs(found, policy.scope);
   const Millis now = context_.runtime.now();
   Millis wait = attempts.repair.waitFor(due, now);
@@ -278,7 +315,8 @@ Repairs::Again Repairs::repair(const std::shared_ptr<Term>& term, const ops::Sna
   operation->deployed = manifests_.all();
   policy.hosts = hostsOf(snapshot);
   const Result<ops::Reconciled> done = ops::reconcile(*operation, snapshot, policy);
-  if (!done) context_.log(fmt::format("{}: recovery failed: {}", snapshot.service, done.error().message));
+  if (!done)
+    context_.log(fmt::format("{}: recovery failed: {}", snapshot.service, done.error().message));
   if (done && !done->repaired.empty()) {
     for (const std::string& line : ops::repairLines(done->repaired)) context_.log(line);
     reconfigureDependants(snapshot.service, Millis(0));
@@ -288,7 +326,8 @@ Repairs::Again Repairs::repair(const std::shared_ptr<Term>& term, const ops::Sna
   return std::nullopt;
 }
 
-void Repairs::checkDeeply(const std::shared_ptr<Term>& term, const ServiceName& name, size_t inputs, Attempts& attempts) {
+void Repairs::checkDeeply(const std::shared_ptr<Term>& term, const ServiceName& name, size_t inputs,
+                          Attempts& attempts) {
   MasterOperation operation(context_, term, "clusterctl serve");
   operation->deployed = manifests_.all();
   std::vector<HostName> candidates;
@@ -298,12 +337,15 @@ void Repairs::checkDeeply(const std::shared_ptr<Term>& term, const ServiceName& 
     has_more = candidates.size() == kStagingChecksPerSweep;
     if (!has_more) candidates.push_back(host);
   }
-  const Result<ops::Reconciled> done = ops::reconcileDeeply(*operation, name, candidates, {scopeOf({Wrong::kUnstaged, Wrong::kStaleRendering})});
-  const bool is_clean = done && !done->was_locked && done->failures.empty() && done->remaining.empty();
+  const Result<ops::Reconciled> done = ops::reconcileDeeply(
+      *operation, name, candidates, {scopeOf({Wrong::kUnstaged, Wrong::kStaleRendering})});
+  const bool is_clean =
+      done && !done->was_locked && done->failures.empty() && done->remaining.empty();
   if (done) {
     for (const std::string& line : ops::repairLines(done->repaired)) context_.log(line);
     for (const StateDifference& one : done->repaired)
-      if (one.kind == Wrong::kStaleRendering) context_.log(fmt::format("{}: reconfigured, because it had old endpoints", one.id));
+      if (one.kind == Wrong::kStaleRendering)
+        context_.log(fmt::format("{}: reconfigured, because it had old endpoints", one.id));
     if (!done->was_locked) attempts.staged.insert(candidates.begin(), candidates.end());
     for (const ops::InstanceFailure& failure : done->failures) attempts.staged.erase(failure.host);
     attempts.stale_renderings = done->remaining;
@@ -334,20 +376,26 @@ void Repairs::findDueChecks() {
   }
   if (!manifests) return;
   size_t hosts = us.term;
-  for (const auto& [name, host] : cluster->hosts) hosts = hosts * 31 + static_cast<size_t>(host->since.time_since_epoch().count());
+  for (const auto& [name, host] : cluster->hosts)
+    hosts = hosts * 31 + static_cast<size_t>(host->since.time_since_epoch().count());
   for (const auto& [name, manifest] : *manifests) {
     const auto service = cluster->services.find(name);
-    if (service == cluster->services.end() || (manifest.depends_on.empty() && !manifest.failover)) continue;
+    if (service == cluster->services.end() || (manifest.depends_on.empty() && !manifest.failover))
+      continue;
     size_t inputs = hosts * 31 + service->second->desired.revision;
     bool is_busy = locked.contains(name);
     for (const ServiceName& needed : manifest.depends_on) {
       const auto dependency = cluster->services.find(needed);
-      inputs = inputs * 31 + (dependency == cluster->services.end() ? 0 : dependency->second->endpoints.revision);
+      inputs = inputs * 31 +
+               (dependency == cluster->services.end() ? 0 : dependency->second->endpoints.revision);
       is_busy |= locked.contains(needed);
     }
     Due& due = due_[name];
-    due.unchanged_sweeps = std::exchange(due.inputs, inputs) == inputs && !is_busy ? due.unchanged_sweeps + 1 : 0;
-    if (due.unchanged_sweeps < 2 || due.checked == inputs || due.not_before > context_.runtime.now()) continue;
+    due.unchanged_sweeps =
+        std::exchange(due.inputs, inputs) == inputs && !is_busy ? due.unchanged_sweeps + 1 : 0;
+    if (due.unchanged_sweeps < 2 || due.checked == inputs ||
+        due.not_before > context_.runtime.now())
+      continue;
     due.checks_deeply = true;
     consider(name);
   }

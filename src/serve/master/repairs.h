@@ -65,13 +65,18 @@ class Repairs {
   ops::Snapshot snapshotOf(const ServiceName& name, const ServiceView& service) const;
   [[nodiscard]] Result<void> readLockInto(ops::Snapshot& snapshot) const;
   void maintain(const ServiceName& name);
-  Again showLasting(const ServiceName& name, const std::vector<ops::StateDifference>& found, Attempts& attempts);
-  Again failOver(const std::shared_ptr<Term>& term, const ops::Snapshot& snapshot, const std::vector<ops::StateDifference>& found, Attempts& attempts);
-  ops::FailoverSetting failoverSetting(const ServiceName& service, const Attempts& attempts, std::vector<Move>& planned);
+  Again showLasting(const ServiceName& name, const std::vector<ops::StateDifference>& found,
+                    Attempts& attempts);
+  Again failOver(const std::shared_ptr<Term>& term, const ops::Snapshot& snapshot,
+                 const std::vector<ops::StateDifference>& found, Attempts& attempts);
+  ops::FailoverSetting failoverSetting(const ServiceName& service, const Attempts& attempts,
+                                       std::vector<Move>& planned);
   void reserve(const std::vector<Move>& moves, int each);
   void report(const InstanceId& first, const Result<ops::Reconciled>& done, Attempts& attempts);
-  Again repair(const std::shared_ptr<Term>& term, const ops::Snapshot& snapshot, const std::vector<ops::StateDifference>& found, Attempts& attempts);
-  void checkDeeply(const std::shared_ptr<Term>& term, const ServiceName& name, size_t inputs, Attempts& attempts);
+  Again repair(const std::shared_ptr<Term>& term, const ops::Snapshot& snapshot,
+               const std::vector<ops::StateDifference>& found, Attempts& attempts);
+  void checkDeeply(const std::shared_ptr<Term>& term, const ServiceName& name, size_t inputs,
+                   Attempts& attempts);
   void findDueChecks();
   void reconfigureDependants(const ServiceName& service, Millis delay);
 

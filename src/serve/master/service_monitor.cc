@@ -2,7 +2,6 @@
 
 #include <algorithm>
 
-
 namespace cctl::serve {
 namespace {
 
@@ -81,7 +80,9 @@ Result<void> ServiceMonitor::readAll() {
   for (auto& [name, one] : desired) all[name].desired = std::move(one);
   for (auto& [name, one] : endpoints) all[name].endpoints = std::move(one);
   for (auto& [name, service] : all) record(name, std::move(service));
-  for (const auto snapshot = context_.model.snapshot(); const auto& [name, service] : snapshot->services) visitIn(name, Millis(0));
+  for (const auto snapshot = context_.model.snapshot();
+       const auto& [name, service] : snapshot->services)
+    visitIn(name, Millis(0));
   return {};
 }
 

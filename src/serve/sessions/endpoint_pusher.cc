@@ -36,7 +36,8 @@ void EndpointPusher::flush() {
   std::unique_lock lock(mutex_);
   const auto wait = std::chrono::floor<Millis>(next_round_ - now());
   lock.unlock();
-  rounds_->post("round", std::max(leads_() ? Millis(0) : kFollowerWaits, wait), [this] { runRound(); });
+  rounds_->post("round", std::max(leads_() ? Millis(0) : kFollowerWaits, wait),
+                [this] { runRound(); });
 }
 
 // A pause as long as the round leaves CPU time for the decisions whose results it sends.
@@ -49,8 +50,7 @@ void EndpointPusher::runRound() {
   }
   const std::vector<HostName> hosts = ledger_.hostsToCheck();
   lock.unlock();
-  for (const HostName& host : hosts)
-    push(host);
+  for (const HostName& host : hosts) push(host);
   const SteadyTime ended = now();
   lock.lock();
   next_round_ = ended + std::min<SteadyTime::duration>(ended - began, kLongestRoundPause);

@@ -968,7 +968,8 @@ std::vector<protocol::InstanceStatus> Supervisor::status(const std::string& serv
       status.waits = current && generation.waits;
       if (status.waits)
         status.note = "waits since its host started (boot: wait); 'clusterctl sync' starts it";
-      if (current && record.held && status.state == InstanceState::kStopped && status.note.empty()) {
+      if (current && record.held && status.state == InstanceState::kStopped &&
+          status.note.empty()) {
         status.note = record.held_by.empty() ? "stopped" : "stopped by " + record.held_by;
         status.stopped_by = record.held_by;
       }

@@ -5,10 +5,10 @@
 #include <string>
 #include <vector>
 
+#include "ops/plan/differences.h"
 #include "sim/cluster/fibers.h"
 #include "sim/ops/invariants.h"
 #include "sim/ops/world.h"
-#include "ops/plan/differences.h"
 
 namespace cctl::opsim {
 

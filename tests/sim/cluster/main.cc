@@ -57,16 +57,21 @@ int catchMutants() {
       {"stage on candidates", {{Wrong::kUnstaged}}},
       {"reconfigure dependent services", {{Wrong::kStaleRendering}}},
       {"push endpoints", {{}, true}},
-      {"recover", {{Wrong::kStaleLock, Wrong::kInterrupted, Wrong::kNotStarted, Wrong::kUnrecordedMove}}},
+      {"recover",
+       {{Wrong::kStaleLock, Wrong::kInterrupted, Wrong::kNotStarted, Wrong::kUnrecordedMove}}},
   };
   int missed = 0;
   for (const auto& [row, mutant] : rows) {
     Violations found;
     uint64_t seed = 0;
-    while (found.empty() && seed < kMostSchedules) found = playSchedule(randomSchedule(++seed), mutant).violations;
+    while (found.empty() && seed < kMostSchedules)
+      found = playSchedule(randomSchedule(++seed), mutant).violations;
     // The same schedule must pass with the row.
     const bool is_caught = !found.empty() && playSchedule(randomSchedule(seed)).violations.empty();
-    std::cout << fmt::format("{}: {}\n", row, is_caught ? fmt::format("{} (--seed {})", found.front(), seed) : "NOT CAUGHT") << std::flush;
+    std::cout << fmt::format(
+                     "{}: {}\n", row,
+                     is_caught ? fmt::format("{} (--seed {})", found.front(), seed) : "NOT CAUGHT")
+              << std::flush;
     missed += is_caught ? 0 : 1;
   }
   return missed == 0 ? 0 : 1;

@@ -211,7 +211,10 @@ class FakeDialer final : public serve::Dialer {
     if (is_silent()) return failure("no answer", Cause::kUnspecified);
     if (cluster_.shutting_down.contains(host.name)) return failure("refused", Cause::kSshRefused);
     if (host.frozen) return failure("the shim does not answer", Cause::kShimUnusable);
-    if (!host.shim_runs) return failure("the shim does not run", cluster_.booted_without_shim.contains(host.name) ? Cause::kShimNotBooted : Cause::kShimNotRunning);
+    if (!host.shim_runs)
+      return failure("the shim does not run", cluster_.booted_without_shim.contains(host.name)
+                                                  ? Cause::kShimNotBooted
+                                                  : Cause::kShimNotRunning);
     return std::make_unique<FakeConnection>(
         host, *inventory, std::make_unique<MasterLink>(cluster_, master_, party_, host));
   }

@@ -106,7 +106,9 @@ class ServiceCheck {
 
   bool servesSameSpec(const FakeGeneration& failed) const {
     return std::any_of(desired_.placement.begin(), desired_.placement.end(), [&](const auto& one) {
-      return serves(one.first) && currentGeneration(world_.hosts.at(one.second), {service_, one.first})->spec->spec_digest == failed.spec->spec_digest;
+      return serves(one.first) &&
+             currentGeneration(world_.hosts.at(one.second), {service_, one.first})
+                     ->spec->spec_digest == failed.spec->spec_digest;
     });
   }
 
@@ -120,11 +122,16 @@ class ServiceCheck {
 
   void checkCandidates() {
     bool has_keeper = false;
-    for (const auto& [name, host] : world_.hosts) has_keeper |= see_.isUsable(name) && see_.has("secrets/web", name);
-    if (!has_keeper || !desired_.rolling_to.empty() || desired_.spec_digest.empty() || see_.cluster.registry_was_restored) return;
+    for (const auto& [name, host] : world_.hosts)
+      has_keeper |= see_.isUsable(name) && see_.has("secrets/web", name);
+    if (!has_keeper || !desired_.rolling_to.empty() || desired_.spec_digest.empty() ||
+        see_.cluster.registry_was_restored)
+      return;
     for (const char* name : {"host3", "host4", "host5"})
-      if (const FakeHost& host = world_.hosts.at(name); see_.isUsable(name) && !host.disk_full &&
-          (!host.releases.contains({service_, desired_.version}) || !host.specs.contains(desired_.spec_digest) || !see_.has("secrets/web", name)))
+      if (const FakeHost& host = world_.hosts.at(name);
+          see_.isUsable(name) && !host.disk_full &&
+          (!host.releases.contains({service_, desired_.version}) ||
+           !host.specs.contains(desired_.spec_digest) || !see_.has("secrets/web", name)))
         found_.push_back(fmt::format("unstaged: {} could not take over {}", name, service_));
   }
 
@@ -150,7 +157,8 @@ class ServiceCheck {
     const FakeGeneration* now = currentGeneration(there, {service_, index});
     const bool can_run = see_.canRun(host, service_);
     if (now != nullptr && now->state == protocol::InstanceState::kFailed)
-      return differs("given-up", index, host, "its shim gave up", hasSpareHost(host) && servesSameSpec(*now) && !wasFailedOver(index));
+      return differs("given-up", index, host, "its shim gave up",
+                     hasSpareHost(host) && servesSameSpec(*now) && !wasFailedOver(index));
     if (now == nullptr || !now->ready())
       return differs("missing", index, host, "it does not run",
                      can_run && (now == nullptr || !now->up) &&

@@ -20,25 +20,39 @@ constexpr Regression kRegressions[] = {
     {"a host that shuts down is withdrawn as fast as one that loses power",
      "shutdown host4; wait 3500", "web", "host3 1"},
     {"a host that boots without its shim loses even the last endpoint",
-     "$ stop web/0; wait 4000; $ failover pause; wait 2000; power-off host4; boot-without-shim host4; wait 40000", "web", ""},
+     "$ stop web/0; wait 4000; $ failover pause; wait 2000; power-off host4; boot-without-shim "
+     "host4; wait 40000",
+     "web", ""},
     {"silence never withdraws the last endpoint",
-     "$ stop web/0; wait 4000; $ failover pause; wait 2000; power-off host4; wait 40000", "web", "host4 1"},
+     "$ stop web/0; wait 4000; $ failover pause; wait 2000; power-off host4; wait 40000", "web",
+     "host4 1"},
     {"a deploy stops waiting for a host that is down",
      "$ deploy web 2; wait 1000; power-off host4; wait 13000", "web", "host3 1, host5 1"},
     {"a ready replacement is published while another hangs",
-     "$ drain host5; wait 500; $ undrain host5; wait 500; $ migrate web/0 host4; wait 5000; hang host5 web; power-off host4; wait 6000", "web", "host3 1"},
-    {"a full disk sends the failover to the next host",
-     "fill host5; power-off host4; wait 9000", "web", "host3 1, host3 1"},
+     "$ drain host5; wait 500; $ undrain host5; wait 500; $ migrate web/0 host4; wait 5000; hang "
+     "host5 web; power-off host4; wait 6000",
+     "web", "host3 1"},
+    {"a full disk sends the failover to the next host", "fill host5; power-off host4; wait 9000",
+     "web", "host3 1, host3 1"},
     {"drained hosts do not count for the brake",
-     "$ drain host5; wait 6000; $ drain host2; wait 6000; power-off host5; power-off host2; wait 5000; power-off host4; wait 6000", "web", "host3 1, host3 1"},
+     "$ drain host5; wait 6000; $ drain host2; wait 6000; power-off host5; power-off host2; wait "
+     "5000; power-off host4; wait 6000",
+     "web", "host3 1, host3 1"},
     {"releasing the brake restarts the failover delays",
-     "power-off host2; power-off host4; power-off host5; wait 20000; boot host5; wait 2000; boot host4; wait 9000", "web", "host3 1, host4 1"},
+     "power-off host2; power-off host4; power-off host5; wait 20000; boot host5; wait 2000; boot "
+     "host4; wait 9000",
+     "web", "host3 1, host4 1"},
     {"a stop reaches a host that it skipped",
-     "power-off host4; wait 4000; $ stop front --skip-unreachable; wait 20000; boot host4; wait 10000", "front", ""},
+     "power-off host4; wait 4000; $ stop front --skip-unreachable; wait 20000; boot host4; wait "
+     "10000",
+     "front", ""},
     {"a rollout reaches a host that it skipped",
-     "power-off host4; wait 4000; $ deploy front 2 --skip-unreachable; wait 20000; boot host4; wait 15000", "front", "host1 2, host4 2"},
+     "power-off host4; wait 4000; $ deploy front 2 --skip-unreachable; wait 20000; boot host4; "
+     "wait 15000",
+     "front", "host1 2, host4 2"},
     {"a later start without a quorum is recorded",
-     "$ stop front/1; wait 5000; $ start front/1 --without-quorum; wait 5000", "front", "host1 1, host4 1"},
+     "$ stop front/1; wait 5000; $ start front/1 --without-quorum; wait 5000", "front",
+     "host1 1, host4 1"},
     {"a restored registry rolls nothing back",
      "back-up-registry; $ deploy db 2; wait 10000; restore-registry; wait 60000", "db", "host5 2"},
 };
@@ -46,7 +60,8 @@ constexpr Regression kRegressions[] = {
 std::string readyEndpoints(const World& world, const std::string& service) {
   std::vector<std::string> ready;
   for (const Endpoint& one : world.endpoints(service))
-    if (one.state == EndpointState::kReady) ready.push_back(fmt::format("{} {}", one.host, one.version));
+    if (one.state == EndpointState::kReady)
+      ready.push_back(fmt::format("{} {}", one.host, one.version));
   return fmt::format("{}", fmt::join(ready, ", "));
 }
 
@@ -63,7 +78,8 @@ int runRegressions() {
     std::cout << fmt::format("{}: {}\n", holds ? "ok" : "FAILED", one.name);
     if (holds) continue;
     ++failed;
-    std::cout << fmt::format("  {} is [{}], not [{}]\n  cluster_sim play '{}'\n", one.service, actual, one.expected, one.events);
+    std::cout << fmt::format("  {} is [{}], not [{}]\n  cluster_sim play '{}'\n", one.service,
+                             actual, one.expected, one.events);
   }
   return failed;
 }

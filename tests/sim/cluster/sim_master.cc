@@ -28,13 +28,16 @@ class FiberRuntime final : public ops::Runtime {
   void forEach(size_t count, size_t at_once, const std::function<void(size_t)>& work) override {
     if (count == 1) return work(0);
     size_t next = 0;
-    size_t working = std::min(count, at_once);
-    for (size_t i = 0; i < working; ++i)
+    const size_t workers = std::min(count, at_once);
+    size_t ended = 0;
+    const auto is_working = [&] { return ended < workers; };
+    for (size_t i = 0; i < workers; ++i)
       fibers_.spawn(&party_, [&] {
         while (next < count) work(next++);
-        --working;
+        ++ended;
       });
-    for (Millis pause(1); working > 0; pause = std::min(pause * 2, kFiberPoll)) fibers_.wait(pause);
+    for (Millis pause(1); is_working(); pause = std::min(pause * 2, kFiberPoll))
+      fibers_.wait(pause);
   }
 
   std::unique_ptr<ops::Ticker> every(Millis interval, std::function<bool()> task) override {

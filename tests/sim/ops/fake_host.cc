@@ -446,7 +446,8 @@ std::vector<InstanceStatus> FakeHost::statuses(const std::string& service) const
       if (generation.last_exit) status.last_exit = *generation.last_exit;
       if (generation.pid == 0 && !stopped) status.note = generation.problem;
       if (current && stopped && instance.held) status.note = "stopped by " + instance.held_by;
-      if (current && stopped && instance.held && !features.empty()) status.stopped_by = instance.held_by;
+      if (current && stopped && instance.held && !features.empty())
+        status.stopped_by = instance.held_by;
       status.stateful = generation.spec->stateful;
       if (generation.spec->schedule) status.job.emplace();
       status.has_data = data.contains(ref);

@@ -170,12 +170,14 @@ class SimProcess final : public OpenProcess, public ops::EventSink {
   }
 
   bool isWatched() const override {
-    return std::any_of(connections_.begin(), connections_.end(), [](const auto& one) { return one->hello.watched; });
+    return std::any_of(connections_.begin(), connections_.end(),
+                       [](const auto& one) { return one->hello.watched; });
   }
 
   void abandonIfSilent(const HostName& host, const Error& why) override {
     const auto slot = slots_.find(host);
-    if (slot == slots_.end() || !slot->second.result || world_.hosts.at(host.str()).reachable()) return;
+    if (slot == slots_.end() || !slot->second.result || world_.hosts.at(host.str()).reachable())
+      return;
     std::exchange(slot->second.result, fail(why)).value()->shim->close(why.message);
   }
 

@@ -2,10 +2,10 @@
 #include <doctest/doctest.h>
 
 #include "model/plan/planned_change.h"
-#include "ops/plan/drift.h"
 #include "ops/plan/handovers.h"
 #include "ops/plan/host_load.h"
 #include "ops/plan/recovery.h"
+#include "ops/plan/repair_plan.h"
 #include "ops/plan/selection.h"
 
 namespace cctl::ops {
@@ -103,18 +103,19 @@ TEST_CASE("handover: recovery follows the recorded host") {
     REQUIRE(orphans.size() == 1);
     CHECK(orphans[0].host != owner);
     CHECK(orphans[0].elsewhere);
-    const auto missing = findMissing(snapshot);
-    REQUIRE(missing->size() == 1);
-    CHECK(missing->front().placed.host == owner);
+    const auto starts = dueRepairs(findDifferences(snapshot, nullptr),
+                                   {{Wrong::kNotStarted, Wrong::kUnpublished}, true});
+    REQUIRE(starts.size() == 1);
+    CHECK(starts.front().host == owner);
   }
 }
 
 TEST_CASE("handover: an unrecorded target is not published when the source is unreachable") {
   Snapshot snapshot = interruptedMove(kSource);
   snapshot.hosts.erase(kSource);
-  CHECK(findFinishedMoves(snapshot, OldCopy::kMayRun).arrived.empty());
+  CHECK(findFinishedMoves(snapshot).arrived.empty());
   snapshot.hosts[kTarget].instances[0].stateful = false;
-  CHECK(findFinishedMoves(snapshot, OldCopy::kMayRun).arrived.size() == 1);
+  CHECK(findFinishedMoves(snapshot).arrived.size() == 1);
 }
 
 TEST_CASE("handover: without the registry, two copies are ambiguous") {
@@ -152,11 +153,14 @@ TEST_CASE("jobs: no plan publishes one, and no repair does") {
 
   Snapshot snapshot = interruptedMove(kSource);
   snapshot.hosts = {{kSource, {"", {armedJob()}}}};
-  CHECK(findMissing(snapshot)->empty());
+  const auto due = [&](const std::set<Wrong>& kinds) {
+    return dueRepairs(findDifferences(snapshot, nullptr), {kinds, true}).size();
+  };
+  CHECK(due({Wrong::kNotStarted, Wrong::kUnpublished}) == 0);
   snapshot.desired.rolling_to.clear();
-  CHECK(findDrift(snapshot).none());
+  CHECK(due(everyKindExcept({})) == 0);
   snapshot.hosts[kTarget].instances = {armedJob()};
-  CHECK(findDrift(snapshot).orphans.size() == 1);
+  CHECK(due({Wrong::kOrphan}) == 1);
 }
 
 TEST_CASE(

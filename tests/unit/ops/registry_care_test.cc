@@ -2,7 +2,6 @@
 
 #include <doctest/doctest.h>
 
-#include "ops/engine/health.h"
 #include "ops/plan/snapshot.h"
 
 using namespace cctl;
@@ -114,57 +113,16 @@ TEST_CASE("members that join and leave are told apart while they change") {
   CHECK(judgeMember(joint, {"h4", "a4"}, silent).role == "joining");
 }
 
-TEST_CASE("what its host says of an instance decides the state of its endpoint") {
-  using S = protocol::InstanceState;
-  Endpoint endpoint{{ServiceName("web"), 1}, HostName("h1"), "10.0.0.1",
-                    {{"main", 21000}},       Version("1"),   EndpointState::kReady};
-  CHECK_FALSE(healthOf(endpoint, {statusOf(S::kReady, 21000)}));
-  CHECK(healthOf(endpoint, {statusOf(S::kUnhealthy, 21000)}) == EndpointState::kUnhealthy);
-  CHECK(healthOf(endpoint, {statusOf(S::kFailed, 21000)}) == EndpointState::kUnhealthy);
-  CHECK(healthOf(endpoint, {}) == EndpointState::kUnhealthy);
-  // Another generation of it, on another port, says nothing of this one.
-  CHECK(healthOf(endpoint, {statusOf(S::kReady, 21001)}) == EndpointState::kUnhealthy);
-  endpoint.state = EndpointState::kUnhealthy;
-  CHECK(healthOf(endpoint, {statusOf(S::kReady, 21000)}) == EndpointState::kReady);
-  endpoint.state = EndpointState::kDraining;
-  CHECK_FALSE(healthOf(endpoint, {}));
-}
-
-TEST_CASE("what serves in the place of a published endpoint that is gone is found") {
-  using S = protocol::InstanceState;
-  Endpoint endpoint{{ServiceName("web"), 1}, HostName("h1"), "10.0.0.1",
-                    {{"main", 21000}},       Version("1"),   EndpointState::kReady};
-  const auto instance = [](S state, int port, const std::string& version, bool current) {
-    protocol::InstanceStatus status = statusOf(state, port);
-    status.version = version;
-    status.current = status.wanted = current;
-    return status;
-  };
-  const auto fresh = instance(S::kReady, 21001, "2", true);
-  const auto old = instance(S::kStopped, 21000, "1", false);
-  const auto found = [&](const std::vector<protocol::InstanceStatus>& statuses) {
-    const auto* successor = successorOf(endpoint, statuses);
-    return successor == nullptr ? 0 : successor->ports.at("main");
-  };
-  CHECK(found({old, fresh}) == 21001);
-  CHECK(found({instance(S::kReady, 21000, "2", true)}) == 21000);  // of another version alone
-  CHECK(found({old}) == 0);
-  CHECK(found({old, instance(S::kUnhealthy, 21001, "2", true)}) == 0);
-  CHECK(found({old, instance(S::kReady, 21001, "2", false)}) == 0);
-  // In the middle of a roll-out both may be ready.
-  CHECK(found({instance(S::kReady, 21000, "1", false), fresh}) == 0);
-  endpoint.state = EndpointState::kUnhealthy;
-  CHECK(found({old, fresh}) == 21001);
-  endpoint.state = EndpointState::kDraining;
-  CHECK(found({old, fresh}) == 0);
-}
-
 TEST_CASE("who holds an instance down is known by what its host says") {
   protocol::InstanceStatus status = statusOf(protocol::InstanceState::kStopped, 21000);
   status.current = true;
   status.note = "stopped by alice@ws1";
   CHECK(heldBy(status)->by == "alice@ws1");
   CHECK_FALSE(isStartedByHand(status));
+  status.note = "any text";
+  status.stopped_by = "bob@ws2";
+  CHECK(heldBy(status)->by == "bob@ws2");
+  status.stopped_by.clear();
   status.note = "backoff 3.2 s";
   CHECK_FALSE(heldBy(status));
   status.state = protocol::InstanceState::kReady;

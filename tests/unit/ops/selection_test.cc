@@ -2,6 +2,7 @@
 
 #include <doctest/doctest.h>
 
+#include "ops/plan/desired_edits.h"
 #include "ops/plan/removal.h"
 
 namespace cctl::ops {
@@ -35,9 +36,11 @@ TEST_CASE("removal: only hosts that were not cleared stay in the desired state")
   snapshot.desired.left_on = {"host2"};
   CHECK(hostsWithInstances(twoHostInventory(), snapshot) ==
         std::vector{HostName("host1"), HostName("host2")});
-  CHECK(keepOnly({HostName("host2")}, snapshot.desired));
+  keepOnly({HostName("host2")}).apply(snapshot.desired);
+  CHECK(snapshot.desired.left_on == std::set<std::string>{"host2"});
   CHECK(snapshot.desired.placement.empty());
-  CHECK_FALSE(keepOnly({}, snapshot.desired));
+  keepOnly({}).apply(snapshot.desired);
+  CHECK(snapshot.desired.left_on.empty());
 }
 
 }  // namespace cctl::ops

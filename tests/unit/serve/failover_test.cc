@@ -1,8 +1,9 @@
 // Failover as a whole operation, in the simulator.
-#include "ops/commands/failover.h"
+#include "ops/engine/reconcile.h"
 
 #include <doctest/doctest.h>
 
+#include "ops/plan/failover_plan.h"
 #include "ops/queries/outages.h"
 #include "sim/ops/invariants.h"
 #include "sim/ops/scenarios.h"
@@ -22,24 +23,30 @@ Command onRegisters(const std::function<Result<void>(registry::Registers&)>& wor
 void loseHost(World& world, int number) {
   world.host(number).powerOff();
   mustRun(world, onRegisters([&](registry::Registers& registers) {
-            return ops::markDown(registers, HostName(world.host(number).name), {}).map([](bool) {});
+            return ops::markDown(registers, HostName(world.host(number).name), {},
+                                 [] { return true; })
+                .map([](bool) {});
           }));
 }
 
 // As the leader of `term` runs it.
 Command failOverAs(uint64_t term, const World& world, ops::FailoverOutcome* result = nullptr) {
-  ops::FailoverRequest request{ServiceName("svc")};
+  ops::RepairPolicy policy{
+      {{ops::Wrong::kLost, ops::Wrong::kOrphan, ops::Wrong::kUnpublished}, true}, "failover"};
+  std::map<HostName, ops::Loss> lost;
   for (const auto& [name, host] : world.hosts) {
-    if (!host.powered) request.lost.emplace(name);
+    if (!host.powered) lost[HostName(name)].silence = Millis(60'000);
     for (const auto& [ref, instance] : host.instances)
       for (const auto& [number, generation] : instance.generations)
         if (generation.spec)
-          request.seen_specs[generation.spec->version] = generation.spec->spec_digest;
+          policy.failover.seen_specs[generation.spec->version] = generation.spec->spec_digest;
   }
+  policy.complete = [lost](ops::Snapshot& snapshot) { snapshot.lost = lost; };
   return {"failover", [=](ops::Operation& operation) -> Report {
             operation.identity.term = term;
-            const auto outcome = ops::failOver(operation, request);
-            if (outcome && result != nullptr) *result = *outcome;
+            operation.fleet.begin(ops::allHosts(operation.inventory()), ops::Need::kShim);
+            const auto outcome = ops::lockAndReconcile(operation, ServiceName("svc"), policy);
+            if (outcome && result != nullptr) *result = outcome->failover;
             return outcome ? Report{} : Report{Verdict::kFailed, outcome.error()};
           }};
 }
@@ -189,6 +196,25 @@ TEST_CASE(
   CHECK(ops::brakeReason(three, 7, {"", {}, three}).empty());
   CHECK_FALSE(
       ops::brakeReason({HostName("a"), HostName("b"), HostName("d")}, 7, {"", {}, three}).empty());
+}
+
+TEST_CASE("failover: drained hosts do not count for the brake") {
+  const std::set<HostName> three = {HostName("a"), HostName("b"), HostName("c")};
+  CHECK_FALSE(ops::brakeReason(three, 6, {}).empty());
+  CHECK(ops::brakeReason(three, 6, {}, {HostName("a")}).empty());
+}
+
+TEST_CASE("failover: a leader whose lease ends during the write leaves no host marked") {
+  for (const int checks_that_pass : {0, 1, 2}) {
+    World world;
+    int checks = 0;
+    mustRun(world, onRegisters([&](registry::Registers& registers) {
+              return ops::markDown(registers, HostName("host3"), {},
+                                   [&] { return checks++ < checks_that_pass; })
+                  .map([](bool) {});
+            }));
+    CHECK(world.keysBelow("down/").size() == (checks_that_pass == 2 ? 1 : 0));
+  }
 }
 
 TEST_CASE("failover: without a leader, an outage names the command that moves the instances") {

@@ -3,6 +3,7 @@
 #include <doctest/doctest.h>
 
 #include <future>
+#include <stdexcept>
 
 namespace cctl::serve {
 namespace {
@@ -27,6 +28,16 @@ TEST_CASE("jobs: a blocked key delays no other, and its waiting jobs coalesce in
   release.set_value();
   CHECK(result.get() == 2);
   queue.stop();
+}
+
+TEST_CASE("jobs: one that throws is logged, and the next one runs") {
+  std::string logged;
+  std::promise<void> ran;
+  JobQueue queue({1, nullptr, [&](const std::string& line) { logged = line; }});
+  queue.post("a", Millis(0), [] { throw std::runtime_error("broken"); });
+  queue.post("b", Millis(1), [&] { ran.set_value(); });
+  ran.get_future().wait();
+  CHECK(logged == "internal error in the job 'a': broken");
 }
 
 TEST_CASE("jobs: a stopped queue releases the jobs that it does not run") {
