@@ -11,6 +11,7 @@
 #include "ops/engine/executor.h"
 #include "ops/engine/sync.h"
 #include "ops/plan/removal.h"
+#include "ops/state/supervision.h"
 
 namespace cctl::ops {
 namespace {
@@ -39,6 +40,22 @@ Plan planRetirement(const Snapshot& snapshot, const Manifest& manifest) {
   return plan;
 }
 
+// A host that this inventory lacks counts as gone, unless the leader still sees it up.
+HostErrors unknownButUp(Operation& operation, const Desired& desired) {
+  HostErrors unknown;
+  for (const auto& [index, host] : desired.placement)
+    if (operation.inventory().findHost(HostName(host)) == nullptr)
+      unknown[HostName(host)] = {
+          Code::kUnreachable,
+          fmt::format("{}: is not in this inventory; the master removes what runs there", host)};
+  if (unknown.empty()) return unknown;
+  const Result<Supervision> supervision = readSupervision(operation.registers);
+  std::erase_if(unknown, [&](const auto& one) {
+    return supervision && (!supervision->has_leader || supervision->down.contains(one.first));
+  });
+  return unknown;
+}
+
 // What stays in the registry is what could not be removed.
 Result<void> deleteRecordsOf(const Execution& run, const RetireOutcome& outcome) {
   run.operation.reached("delete keys");
@@ -57,6 +74,7 @@ Result<void> removeEverywhere(Operation& operation, Lease& lease, const Snapshot
   const PlanOutcome done = carryOut(run, planRetirement(snapshot, manifest));
   outcome.removed = done.results.removed;
   outcome.failed = snapshot.failed;
+  outcome.failed.merge(unknownButUp(operation, snapshot.desired));
   for (const InstanceFailure& one : done.failures)
     outcome.failed.emplace(one.host, Error{one.unreachable ? Code::kUnreachable : Code::kFailed,
                                            fmt::format("{}: {}", one.host, one.problem)});

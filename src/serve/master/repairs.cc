@@ -4,6 +4,7 @@
 
 #include "base/digest.h"
 #include "ops/engine/dependants.h"
+#include "ops/state/secret_record.h"
 
 namespace cctl::serve {
 namespace {
@@ -330,6 +331,10 @@ void Repairs::checkDeeply(const std::shared_ptr<Term>& term, const ServiceName& 
                           Attempts& attempts) {
   MasterOperation operation(context_, term, "clusterctl serve");
   operation->deployed = manifests_.all();
+  // A command that stores secrets strikes off every host that it does not reach.
+  if (std::exchange(attempts.staged_for, inputs) != inputs)
+    if (const auto keepers = ops::readSecretHosts(context_.registers, name); keepers && *keepers)
+      std::erase_if(attempts.staged, [&](const auto& host) { return !(*keepers)->contains(host); });
   std::vector<HostName> candidates;
   bool has_more = false;
   for (const auto cluster = context_.model.snapshot(); const auto& [host, view] : cluster->hosts) {

@@ -49,6 +49,7 @@ class Repairs {
     std::string spec_digest;       // to which the next two refer
     std::set<InstanceId> tried;    // see FailoverSetting
     std::set<HostName> staged;
+    size_t staged_for = 0;  // the inputs of the check that last confirmed `staged`
     std::vector<ops::StateDifference> stale_renderings;
   };
   // What the sweep has found due, for the service's own job.

@@ -4,6 +4,6 @@ add_executable(cluster_sim cluster.cc events.cc fibers.cc main.cc master_link.cc
 target_link_libraries(cluster_sim PRIVATE layer_serve ops_world)
 clusterctl_tune(cluster_sim 1)
 clusterctl_unity(cluster_sim)
-add_test(NAME cluster_schedules COMMAND cluster_sim run --seed 1 --schedules 2)
+add_test(NAME cluster_schedules COMMAND cluster_sim run --seed 1 --schedules 500)
 add_test(NAME cluster_regressions COMMAND cluster_sim regressions)
 set_tests_properties(cluster_schedules cluster_regressions PROPERTIES LABELS unit TIMEOUT 900)

@@ -18,7 +18,7 @@ struct Regression {
 
 constexpr Regression kRegressions[] = {
     {"a host that shuts down is withdrawn as fast as one that loses power",
-     "shutdown host4; wait 3500", "web", "host3 1"},
+     "$ failover pause; wait 2000; shutdown host4; wait 3500", "web", "host3 1"},
     {"a host that boots without its shim loses even the last endpoint",
      "$ stop web/0; wait 4000; $ failover pause; wait 2000; power-off host4; boot-without-shim "
      "host4; wait 40000",
@@ -29,7 +29,7 @@ constexpr Regression kRegressions[] = {
     {"a deploy stops waiting for a host that is down",
      "$ deploy web 2; wait 1000; power-off host4; wait 13000", "web", "host3 1, host5 1"},
     {"a ready replacement is published while another hangs",
-     "$ drain host5; wait 500; $ undrain host5; wait 500; $ migrate web/0 host4; wait 5000; hang "
+     "$ retire db; wait 3000; $ retire job; wait 3000; $ migrate web/0 host4; wait 5000; hang "
      "host5 web; power-off host4; wait 6000",
      "web", "host3 1"},
     {"a full disk sends the failover to the next host", "fill host5; power-off host4; wait 9000",
@@ -53,6 +53,11 @@ constexpr Regression kRegressions[] = {
     {"a later start without a quorum is recorded",
      "$ stop front/1; wait 5000; $ start front/1 --without-quorum; wait 5000", "front",
      "host1 1, host4 1"},
+    {"a retire from an outdated inventory is finished by the leader",
+     "$ retire db --outdated; wait 10000", "db", ""},
+    {"secrets return to a host that an outdated inventory lacks",
+     "wait 12000; $ deploy web 1 --outdated; wait 15000; power-off host4; wait 6000", "web",
+     "host3 1, host5 1"},
     {"a restored registry rolls nothing back",
      "back-up-registry; $ deploy db 2; wait 10000; restore-registry; wait 60000", "db", "host5 2"},
 };
