@@ -29,7 +29,7 @@ Json deployJson(const ops::DeployRequest& request, const ops::DeployOutcome& out
   for (const auto& failure : outcome.failures) failures.push_back(failureJson(failure));
   if (outcome.post_deploy) failures.push_back(failureJson(*outcome.post_deploy));
   for (const HostName& host : outcome.skipped) skipped.push_back(host.str());
-  for (const auto& [host, error] : outcome.missed)
+  for (const auto& [host, error] : outcome.propagation.missed)
     missed.push_back({{"host", host.str()}, {"error", error.message}});
   for (const Wave& wave : outcome.plan.waves) waves.push_back(wave.title);
   for (const InstanceId& id : outcome.plan.held) held.push_back(id.text());
@@ -185,14 +185,14 @@ std::string causeText(const ops::DeployOutcome& outcome) {
   return is_told ? "" : outcome.error->message + "\n";
 }
 
-int showDeploy(Context& context, const ops::Operation& operation, const ops::DeployRequest& request,
+int showDeploy(Context& context, const ops::DeployRequest& request,
                const ops::DeployOutcome& outcome, const Timings* timings = nullptr) {
-  const int exit_code = withAftermath(operation, deployExitCode(outcome));
-  warnMissed(context, outcome.missed);
+  const int exit_code = withPropagation(outcome.propagation, deployExitCode(outcome));
+  warnMissed(context, outcome.propagation.missed);
   if (context.json()) {
     Json json = deployJson(request, outcome, exit_code, context.globals().diff);
     if (timings != nullptr) json["timings"] = timings->json();
-    context.printJson(withAftermath(operation, std::move(json)));
+    context.printJson(withPropagation(outcome.propagation, std::move(json)));
     return exit_code;
   }
   std::string text =
@@ -245,7 +245,7 @@ Result<int> runDeploy(Context& context, const DeployOptions& options) {
   CCTL_TRY(const ops::DeployOutcome outcome, ops::deploy(operation, request, release));
   if (request.dry_run)
     CCTL_CHECK(ops::checkUnlocked(operation, {request.service}, request.lock_wait));
-  return showDeploy(context, operation, request, outcome, options.timings ? &timings : nullptr);
+  return showDeploy(context, request, outcome, options.timings ? &timings : nullptr);
 }
 
 void addDeployOptions(CLI::App& app, DeployOptions& options) {
@@ -285,7 +285,7 @@ Result<int> runRollback(Context& context, const DeployOptions& options) {
         fmt::format("runs as it was with {}; the inventory says otherwise by now, and the next "
                     "deploy or apply follows the inventory",
                     outcome.version));
-  return showDeploy(context, *operation, request, outcome.deploy);
+  return showDeploy(context, request, outcome.deploy);
 }
 
 Run defineRollback(CLI::App& app) {
@@ -392,10 +392,11 @@ Result<int> runLifecycle(Context& context, ops::Action action, const LifecycleOp
   CCTL_TRY(const ops::LifecycleOutcome outcome,
            options.without_quorum ? ops::lifecycleWithoutQuorum(*operation, request)
                                   : ops::lifecycle(*operation, request));
-  const int exit_code = withAftermath(*operation, lifecycleExitCode(outcome));
-  warnMissed(context, outcome.missed);
+  const int exit_code = withPropagation(outcome.propagation, lifecycleExitCode(outcome));
+  warnMissed(context, outcome.propagation.missed);
   if (context.json()) {
-    context.printJson(withAftermath(*operation, lifecycleJson(request, outcome, exit_code)));
+    context.printJson(
+        withPropagation(outcome.propagation, lifecycleJson(request, outcome, exit_code)));
     return exit_code;
   }
   std::string text;

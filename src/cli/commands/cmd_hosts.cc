@@ -318,7 +318,7 @@ Result<void> withdrawAndTakeOff(Context& context, const std::vector<Leaving>& le
     taken = true;
     return take_off();
   });
-  if (missed) warnMissed(context, *missed);
+  if (missed) warnMissed(context, missed->missed);
   if (!missed && (missed.error().code == Code::kLocked || missed.error().code == Code::kCancelled))
     return fail(missed.error());
   if (!missed)

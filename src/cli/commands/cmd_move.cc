@@ -107,8 +107,8 @@ Result<int> runMigrate(Context& context, const MigrateOptions& options) {
   request.dry_run = context.globals().dry_run;
   CCTL_TRY(ops::Operation * operation, context.operation());
   CCTL_TRY(const ops::MigrateOutcome outcome, ops::migrate(*operation, request));
-  const int exit_code = withAftermath(*operation, movesExitCode(outcome));
-  warnMissed(context, outcome.missed);
+  const int exit_code = withPropagation(outcome.propagation, movesExitCode(outcome));
+  warnMissed(context, outcome.propagation.missed);
   if (context.json()) {
     const Json json = {{"format", 1},
                        {"services", movesJson(outcome)},
@@ -116,7 +116,7 @@ Result<int> runMigrate(Context& context, const MigrateOptions& options) {
                        {"error", outcome.error ? Json(outcome.error->message) : Json()},
                        {"exit", exit_code},
                        {"milliseconds", outcome.took.count()}};
-    context.printJson(withAftermath(*operation, json));
+    context.printJson(withPropagation(outcome.propagation, json));
     return exit_code;
   }
   std::string text = movesText(outcome, request.dry_run, context.painter());
@@ -231,10 +231,11 @@ Result<int> runDrain(Context& context, const DrainOptions& options) {
                                            options.stop ? ", and stop what cannot be moved" : "")));
   CCTL_TRY(ops::Operation * operation, context.operation());
   CCTL_TRY(const ops::DrainOutcome outcome, ops::drain(*operation, request));
-  const int exit_code = withAftermath(*operation, drainExitCode(outcome));
-  warnMissed(context, outcome.moved.missed);
+  const int exit_code = withPropagation(outcome.moved.propagation, drainExitCode(outcome));
+  warnMissed(context, outcome.moved.propagation.missed);
   if (context.json()) {
-    context.printJson(withAftermath(*operation, drainJson(request, outcome, exit_code)));
+    context.printJson(
+        withPropagation(outcome.moved.propagation, drainJson(request, outcome, exit_code)));
     return exit_code;
   }
   std::string text = movesText(outcome.moved, request.dry_run, context.painter());
@@ -323,11 +324,12 @@ Result<int> runUndrain(Context& context, const std::string& name, bool back) {
   request.dry_run = context.globals().dry_run;
   CCTL_TRY(ops::Operation * operation, context.operation());
   CCTL_TRY(const ops::UndrainOutcome outcome, ops::undrain(*operation, request));
-  warnMissed(context, outcome.missed);
-  warnMissed(context, outcome.back.missed);
-  const int exit_code = withAftermath(*operation, undrainExitCode(outcome));
+  ops::Propagation propagation = outcome.propagation;
+  if (!outcome.back.services.empty()) propagation.add(outcome.back.propagation);
+  warnMissed(context, propagation.missed);
+  const int exit_code = withPropagation(propagation, undrainExitCode(outcome));
   if (context.json()) {
-    context.printJson(withAftermath(*operation, undrainJson(request, outcome, exit_code)));
+    context.printJson(withPropagation(propagation, undrainJson(request, outcome, exit_code)));
     return exit_code;
   }
   std::string text;

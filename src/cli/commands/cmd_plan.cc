@@ -227,7 +227,7 @@ Json appliedJson(const Context& context, const ops::ApplyOutcome& outcome,
                         {"evidence", one.outcome.evidence},
                         {"error", one.outcome.error ? Json(one.outcome.error->message) : Json()}});
   }
-  for (const auto& [host, error] : outcome.missed)
+  for (const auto& [host, error] : outcome.propagation.missed)
     missed.push_back({{"host", host.str()}, {"error", error.message}});
   Json json = clusterJson(context, plan);
   json["applied"] = services;
@@ -277,13 +277,14 @@ int applyExitCode(const ops::ApplyOutcome& outcome, const ops::ClusterPlan& plan
   return first && outcome.error->code == Code::kRolledBack ? kExitRolledBack : kExitPartial;
 }
 
-Result<int> reportApplied(Context& context, const ops::Operation& operation,
-                          const ops::ApplyOutcome& outcome, const ops::ClusterPlan& plan) {
+Result<int> reportApplied(Context& context, const ops::ApplyOutcome& outcome,
+                          const ops::ClusterPlan& plan) {
   const int applied = applyExitCode(outcome, plan);
-  const int exit_code = withAftermath(operation, applied);
-  warnMissed(context, outcome.missed);
+  const int exit_code = withPropagation(outcome.propagation, applied);
+  warnMissed(context, outcome.propagation.missed);
   if (context.json()) {
-    context.printJson(withAftermath(operation, appliedJson(context, outcome, plan, exit_code)));
+    context.printJson(
+        withPropagation(outcome.propagation, appliedJson(context, outcome, plan, exit_code)));
     return exit_code;
   }
   std::string text;
@@ -310,10 +311,11 @@ Result<int> reportApplied(Context& context, const ops::Operation& operation,
   return exit_code;
 }
 
-int reportNothing(Context& context, const ops::Operation& operation, const ops::ClusterPlan& plan) {
-  const int exit_code = withAftermath(operation, leavesOut(plan) ? kExitUnreachable : kExitOk);
+int reportNothing(Context& context, const ops::Propagation& propagation,
+                  const ops::ClusterPlan& plan) {
+  const int exit_code = withPropagation(propagation, leavesOut(plan) ? kExitUnreachable : kExitOk);
   if (context.json()) {
-    context.printJson(withAftermath(operation, appliedJson(context, {}, plan, exit_code)));
+    context.printJson(withPropagation(propagation, appliedJson(context, {}, plan, exit_code)));
     return exit_code;
   }
   std::string text = clusterText(context, plan);
@@ -333,11 +335,13 @@ Result<int> runApply(Context& context, PlanOptions options) {
     CCTL_CHECK(checkHolds(options.file, saved, plan, originOf(*operation, request)));
   if (plan.empty() && !plan.hasLeftovers()) {
     // Hosts that were away before may have missed names. Settings come with them.
+    ops::Propagation propagation;
     if (!context.globals().dry_run) {
-      warnMissed(context, ops::syncAfterChange(*operation));
+      propagation = ops::syncAfterChange(*operation);
+      warnMissed(context, propagation.missed);
       plan.settings.clear();
     }
-    return reportNothing(context, *operation, plan);
+    return reportNothing(context, propagation, plan);
   }
   if (context.globals().dry_run) {
     CCTL_CHECK(ops::checkApply(*operation, request, plan));
@@ -355,7 +359,7 @@ Result<int> runApply(Context& context, PlanOptions options) {
   if (plan.hasRemovals())
     CCTL_CHECK(context.confirm("This takes instances away for good. Carry it out?"));
   CCTL_TRY(const ops::ApplyOutcome outcome, ops::applyPlan(*operation, request, plan));
-  return reportApplied(context, *operation, outcome, plan);
+  return reportApplied(context, outcome, plan);
 }
 
 Run defineApply(CLI::App& app) {

@@ -297,7 +297,7 @@ Json syncJson(const ops::SyncOutcome& outcome, bool dry_run) {
   for (const auto& [host, what] : outcome.settings) settings[host.str()] = what;
   for (const InstanceId& id : outcome.dependants) dependants.push_back(id.text());
   for (const auto& [host, count] : outcome.behind) behind[host.str()] = count;
-  for (const auto& [host, error] : outcome.missed) missed[host.str()] = error.message;
+  for (const auto& [host, error] : outcome.propagation.missed) missed[host.str()] = error.message;
   for (const auto& [host, problems] : outcome.views) views[host.str()] = problems;
   return {{"format", 1},
           {"dry_run", dry_run},
@@ -381,11 +381,11 @@ Result<int> runSync(Context& context) {
     CCTL_TRY(const auto membership, registers->membership());
     tellInventory(context, operation->inventory(), *membership);
   }
-  warnMissed(context, outcome.missed);
+  warnMissed(context, outcome.propagation.missed);
   for (const auto& [host, problems] : outcome.views)
     for (const std::string& problem : problems) context.progress().warning(host.str(), problem);
-  const int exit_code = errorsExitCode(ops::countAsAway(outcome.missed));
-  return outcome.views.empty() ? withAftermath(*operation, exit_code) : kExitFailed;
+  const int exit_code = errorsExitCode(ops::countAsAway(outcome.propagation.missed));
+  return outcome.views.empty() ? withPropagation(outcome.propagation, exit_code) : kExitFailed;
 }
 
 }  // namespace

@@ -174,7 +174,7 @@ Json retireJson(const ServiceName& service, const ops::RetireView& view,
   for (const HostName& host : outcome.skipped) skipped.push_back(host.str());
   for (const auto& [host, error] : outcome.failed)
     failed.push_back({{"host", host.str()}, {"error", error.message}});
-  for (const auto& [host, error] : outcome.missed)
+  for (const auto& [host, error] : outcome.propagation.missed)
     missed.push_back({{"host", host.str()}, {"error", error.message}});
   Json json = clientsJson(view.clients);
   json["format"] = 1, json["service"] = service.str(), json["version"] = view.version;
@@ -245,11 +245,12 @@ Result<int> runRetire(Context& context, const RetireOptions& options) {
                              context.globals().dry_run};
   CCTL_TRY(request.lock_wait, context.lockWait());
   CCTL_TRY(const ops::RetireOutcome outcome, ops::retire(*operation, request));
-  const int exit_code = withAftermath(*operation, retireExitCode(outcome));
-  warnMissed(context, outcome.missed);
+  const int exit_code = withPropagation(outcome.propagation, retireExitCode(outcome));
+  warnMissed(context, outcome.propagation.missed);
   if (context.json())
-    context.printJson(withAftermath(
-        *operation, retireJson(service, view, outcome, context.globals().dry_run, exit_code)));
+    context.printJson(
+        withPropagation(outcome.propagation,
+                        retireJson(service, view, outcome, context.globals().dry_run, exit_code)));
   else if (context.globals().dry_run)
     context.print(obstaclesText(service, view) + dependantsText(outcome.dependants) +
                   fmt::format("would retire {} {}: {}; dry run, nothing was changed\n", service,

@@ -141,24 +141,22 @@ int errorsExitCode(const ops::HostErrors& errors) {
   return code == Code::kCancelled || code == Code::kUnreachable ? exitCodeOf(code) : kExitFailed;
 }
 
-int withAftermath(const ops::Operation& operation, int code) {
+int withPropagation(const ops::Propagation& propagation, int code) {
   if (code != kExitOk) return code;
-  if (!operation.aftermath->unfit.empty() || !operation.aftermath->stale.empty())
-    return kExitFailed;
-  return operation.aftermath->untold.empty() ? kExitOk : kExitPartial;
+  if (propagation.hasFailed()) return kExitFailed;
+  return propagation.unpushed.empty() ? kExitOk : kExitPartial;
 }
 
-Json withAftermath(const ops::Operation& operation, Json json) {
+Json withPropagation(const ops::Propagation& propagation, Json json) {
   Json& error = json.at("error");
-  const ops::Aftermath& aftermath = *operation.aftermath;
   if (!error.is_null()) return json;
-  if (!aftermath.unfit.empty())
+  if (!propagation.unfit.empty())
     error = fmt::format("these did not take the new endpoints of what they depend on: {}",
-                        fmt::join(aftermath.unfit, ", "));
-  else if (!aftermath.untold.empty())
-    error = aftermath.untold;
-  else if (!aftermath.stale.empty())
-    error = aftermath.stale;
+                        fmt::join(propagation.unfit, ", "));
+  else if (!propagation.unpushed.empty())
+    error = propagation.unpushed;
+  else if (!propagation.stale_view.empty())
+    error = propagation.stale_view;
   else if (const Json failures = json.value("failures", Json::array()); !failures.empty())
     error = fmt::format("{} on {}: {}", failures[0].value("instance", ""),
                         failures[0].value("host", ""), failures[0].value("problem", ""));

@@ -60,11 +60,10 @@ void warnMissed(Context& context, const ops::HostErrors& missed);
 // else 0.
 int errorsExitCode(const ops::HostErrors& errors);
 
-// `code`, unless all went well but for dependants that did not take the new endpoints, or for hosts
-// that could not be told them since the quorum was lost.
-int withAftermath(const ops::Operation& operation, int code);
-// The same in the "error" of what is printed, where nothing else stands there.
-Json withAftermath(const ops::Operation& operation, Json json);
+// `code`, unless the command's own work succeeded and its new endpoints did not get through.
+int withPropagation(const ops::Propagation& propagation, int code);
+// The same for the "error" of JSON output, if that is null.
+Json withPropagation(const ops::Propagation& propagation, Json json);
 
 std::string portsText(const std::map<std::string, int>& ports);
 

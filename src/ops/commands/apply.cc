@@ -113,7 +113,7 @@ Result<DeployOutcome> removeGone(Operation& operation, const ApplyRequest& reque
     CCTL_CHECK(removeUnderLock(operation, request, approved, change, outcome));
     return endOf(outcome);
   };
-  CCTL_TRY(outcome.missed,
+  CCTL_TRY(outcome.propagation,
            runChange(operation, {"apply", {approved.service}, request.lock_wait, ""}, work));
   return outcome;
 }
@@ -310,7 +310,7 @@ Result<DeployOutcome> settleFirst(Operation& operation, const ApplyRequest& requ
                                   const ServicePlan& plan) {
   DeployOutcome outcome;
   CCTL_CHECK(lockAndReconcile(operation, plan.service, recoveryPolicy("apply", request.lock_wait)));
-  outcome.missed = syncAfterChange(operation);
+  outcome.propagation = syncAfterChange(operation);
   return outcome;
 }
 
@@ -444,7 +444,7 @@ Result<ApplyOutcome> applyPlan(Operation& operation, const ApplyRequest& request
       outcome.error = applied.error();
       break;
     }
-    outcome.missed = applied->missed;
+    outcome.propagation.add(applied->propagation);
     outcome.error = applied->error;
     outcome.services.push_back({plan.service, plan.version, plan.gone, std::move(*applied)});
     if (outcome.error) break;

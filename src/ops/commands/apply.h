@@ -21,13 +21,13 @@ struct ApplyRequest {
 // What one service comes to.
 struct ServicePlan {
   ServiceName service;
-  Version version;          // as last deployed; empty: never, so there is nothing to converge to
-  bool gone = false;        // its manifest was taken out: all of it is to be removed
-  std::string retired;      // that it was, and what brings it back; it has no version then
+  Version version;             // as last deployed; empty: never, so there is nothing to converge to
+  bool gone = false;           // its manifest was taken out: all of it is to be removed
+  std::string retired;         // that it was, and what brings it back; it has no version then
   std::string deploy_command;  // set if it has no version
-  std::string unfinished;   // the version of a roll-out that did not end
-  std::string under_way;    // who works at it now
-  std::string left_behind;  // who holds its lock and is not heard of any more
+  std::string unfinished;      // the version of a roll-out that did not end
+  std::string under_way;       // who works at it now
+  std::string left_behind;     // who holds its lock and is not heard of any more
   // Its manifest was edited, in what no instance has to be replaced for: on_change, upgrade, …
   bool edited = false;
   bool secrets_behind = false;  // a host lacks its current secrets, and no instance changes
@@ -76,9 +76,9 @@ struct AppliedService {
 
 struct ApplyOutcome {
   std::vector<AppliedService> services;  // those that were begun; the last one may have failed
-  HostErrors missed;                     // hosts that were not told the new endpoints
-  std::optional<Error> error;            // why it ended early
-  bool any_applied = false;  // a service was changed and came to its end, not merely looked after
+  Propagation propagation;
+  std::optional<Error> error;  // why it ended early
+  bool any_applied = false;    // a service was changed and came to its end, not merely looked after
   Millis took{0};
 };
 

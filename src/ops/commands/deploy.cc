@@ -304,10 +304,10 @@ Result<std::vector<DeployOutcome>> deployTogether(Operation& caller,
     request.services.insert(wanted->service);
     request.hosts.insert(request.hosts.end(), part.scope.hosts.begin(), part.scope.hosts.end());
   }
-  HostErrors missed;
+  Propagation propagation;
   if (!first.dry_run) {
     operation.reached("lock");
-    CCTL_TRY(missed, runChange(operation, request, [&](Change& change) -> Result<ChangeEnd> {
+    CCTL_TRY(propagation, runChange(operation, request, [&](Change& change) -> Result<ChangeEnd> {
                CCTL_CHECK(rollOut(parts, change, timeline, begun));
                for (const DeployPart& part : parts)
                  change.finish(part.deployment.request.service, endOf(part.outcome));
@@ -316,7 +316,7 @@ Result<std::vector<DeployOutcome>> deployTogether(Operation& caller,
   }
   std::vector<DeployOutcome> outcomes;
   for (DeployPart& part : parts) {
-    part.outcome.missed = missed;
+    part.outcome.propagation = propagation;
     part.outcome.took = timer.elapsed();
     outcomes.push_back(std::move(part.outcome));
   }

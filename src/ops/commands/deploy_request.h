@@ -46,8 +46,8 @@ struct DeployOutcome {
   int instances = 0;                        // that should run
   int ready = 0;                            // of these, on the wanted version when it ended
   std::vector<InstanceFailure> failures;
-  std::vector<HostName> skipped;       // unreachable, left out as allowed, or lost on the way
-  HostErrors missed;                   // hosts that were not told the new endpoints
+  std::vector<HostName> skipped;  // unreachable, left out as allowed, or lost on the way
+  Propagation propagation;
   bool unrecorded = false;             // all is done, but the registry was not told: see `error`
   bool interrupted_as_before = false;  // in its first wave, which was put back
   std::vector<std::string> evidence;   // directories that were written

@@ -36,7 +36,7 @@ class Drain {
     if (request_.dry_run) return std::move(outcome_);
     // Else what was moved or stopped has done so.
     if (outcome_.moved.services.empty() && outcome_.stopped.empty())
-      outcome_.moved.missed = syncAfterChange(operation_);
+      outcome_.moved.propagation = syncAfterChange(operation_);
     return std::move(outcome_);
   }
 
@@ -193,7 +193,7 @@ class Drain {
     if (!stopped) return fail(stopped.error());
     outcome_.stopped = request_.dry_run ? instancesOf(stopped->selected) : std::move(stopped->done);
     outcome_.dependants = std::move(stopped->dependants);
-    outcome_.moved.missed.merge(stopped->missed);
+    outcome_.moved.propagation.add(stopped->propagation);
     outcome_.failures.insert(outcome_.failures.end(), stopped->failures.begin(),
                              stopped->failures.end());
     if (!stopped->skipped.empty())

@@ -163,7 +163,7 @@ class Lifecycle {
     const std::vector<HostName> viewing(with_views.begin(), with_views.end());
     if (!only_signals) operation_.fleet.begin(viewing, Need::kPlaced);
     operation_.reached("lock");
-    CCTL_CHECK(runTransaction(operation_, change, [&](Change& begun) -> Result<ChangeEnd> {
+    const auto work = [&](Change& begun) -> Result<ChangeEnd> {
       // Somebody else may have moved, stopped or started them before we had the lock, or
       // was killed at it: then it is done to what clients were sent to.
       for (const ServiceName& service : services)
@@ -173,11 +173,12 @@ class Lifecycle {
       // Those that were mended in the inventory must not hold this back.
       if (!only_signals) pushHostSettings(operation_, viewing);
       return actInOrder(begun, inOrder(services));
-    }));
+    };
+    CCTL_TRY(const Changed changed, runTransaction(operation_, change, work));
     // Whoever takes a lock over puts in order what its holder left, also where a signal was all.
-    if (only_signals && operation_.aftermath->unsettled.empty()) return {};
+    if (only_signals && changed.taken_over.empty()) return {};
     operation_.reached("tell hosts");
-    outcome_.missed = syncAfterChange(operation_);
+    outcome_.propagation = syncAfterChange(operation_, changed);
     return {};
   }
 

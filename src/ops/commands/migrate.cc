@@ -90,7 +90,7 @@ Result<MigrateOutcome> migrate(Operation& operation, const MigrateRequest& reque
       if (inventory.findHost(HostName(host)))
         CCTL_CHECK(takeOffStrays(operation, settings, HostName(host), manifest->service.str()));
     MigrateOutcome as_it_is;
-    if (!request.dry_run) as_it_is.missed = syncAfterChange(operation);
+    if (!request.dry_run) as_it_is.propagation = syncAfterChange(operation);
     return as_it_is;
   }
   CCTL_TRY(MigrateOutcome outcome, carryOutAll(operation, settings, {moves}));

@@ -73,7 +73,7 @@ struct UndrainOutcome {
   std::vector<InstanceId> started;          // of a dry run: that would be
   std::vector<DependantChange> dependants;  // of a dry run: those that would follow the starts
   std::vector<InstanceFailure> failures;
-  HostErrors missed;
+  Propagation propagation;
   std::optional<Error> error;
 };
 

@@ -156,7 +156,7 @@ Result<MigrateOutcome> carryOutAll(Operation& operation, const MoveSettings& set
       outcome.error = moved.error();
     } else {
       outcome.error = moved->error;
-      outcome.missed = moved->missed;
+      outcome.propagation.add(moved->propagation);
       moves.outcome = std::move(*moved);
     }
   }

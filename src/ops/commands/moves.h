@@ -17,7 +17,7 @@ struct ServiceMoves {
 
 struct MigrateOutcome {
   std::vector<ServiceMoves> services;
-  HostErrors missed;
+  Propagation propagation;
   std::optional<Error> error;  // why it ended early
   Millis took{0};
 };

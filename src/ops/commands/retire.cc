@@ -136,7 +136,7 @@ Result<RetireOutcome> retire(Operation& operation, const RetireRequest& request)
     return outcome;
   }
   operation.reached("lock");
-  CCTL_TRY(outcome.missed,
+  CCTL_TRY(outcome.propagation,
            runChange(operation, {"retire", {service}, request.lock_wait, ""}, [&](Change& change) {
              return retireLocked(operation, change, service, outcome);
            }));

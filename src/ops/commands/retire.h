@@ -32,10 +32,10 @@ struct RetireRequest {
 };
 
 struct RetireOutcome {
-  std::vector<Placed> removed;              // by this run
-  std::vector<HostName> skipped;            // unreachable and left out: what runs there goes on
-  HostErrors failed;                        // hosts that did not do it
-  HostErrors missed;                        // hosts that were not told that the names are gone
+  std::vector<Placed> removed;    // by this run
+  std::vector<HostName> skipped;  // unreachable and left out: what runs there goes on
+  HostErrors failed;              // hosts that did not do it
+  Propagation propagation;
   std::vector<DependantChange> dependants;  // of a dry run: those that would follow
   Millis took{0};
 };

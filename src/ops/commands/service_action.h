@@ -32,7 +32,7 @@ struct LifecycleOutcome {
   std::vector<InstanceId> done;
   std::vector<InstanceFailure> failures;
   std::vector<HostName> skipped;
-  HostErrors missed;
+  Propagation propagation;
   std::vector<DependantChange> dependants;  // of a dry run: those that would follow
   std::optional<Error> error;               // why it ended early: kLocked, kCancelled, …
   Millis took{0};

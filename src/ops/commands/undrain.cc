@@ -74,7 +74,7 @@ Result<void> startAsTheyAre(Operation& operation, const UndrainRequest& request,
   outcome.started.insert(outcome.started.end(), done.begin(), done.end());
   outcome.failures.insert(outcome.failures.end(), started.failures.begin(), started.failures.end());
   addForeseen(started.dependants, outcome.dependants);
-  outcome.missed = std::move(started.missed);
+  outcome.propagation.add(std::move(started.propagation));
   if (started.error) return fail(*started.error);
   return {};
 }
@@ -91,7 +91,7 @@ Result<void> startAsDeployed(Operation& operation, const UndrainRequest& request
                            std::nullopt};
   const MoveSettings settings{"undrain", request.lock_wait, false, request.dry_run, true};
   CCTL_TRY(MigrateOutcome brought, carryOutAll(operation, settings, {moves}));
-  outcome.missed = std::move(brought.missed);
+  outcome.propagation.add(std::move(brought.propagation));
   const auto& done = brought.services.front().outcome;
   if (done) addForeseen(done->dependants, outcome.dependants);
   const bool has_failed = done && !done->failures.empty();
@@ -158,7 +158,7 @@ Result<void> openHost(Operation& operation, const UndrainRequest& request, const
   if (request.dry_run) return startStopped(operation, request, targets, outcome);
   outcome.failures = findDown(operation, request.host, mark, targets);
   const size_t down = outcome.failures.size();
-  std::set<ServiceName>& starting = operation.aftermath->starting;
+  std::set<ServiceName>& starting = operation.starting;
   for (const Target& target : targets) starting.insert(target.service);
   for (auto first = targets.begin(); first != targets.end() && !outcome.error;) {
     const auto last = std::find_if(
@@ -179,7 +179,7 @@ Result<void> openHost(Operation& operation, const UndrainRequest& request, const
   if (!opened && outcome.started.empty()) return fail(opened.error());
   if (!opened) outcome.error = opened.error();
   outcome.opened = opened.has_value();
-  if (targets.empty()) outcome.missed = syncAfterChange(operation);
+  if (targets.empty()) outcome.propagation = syncAfterChange(operation);
   return {};
 }
 

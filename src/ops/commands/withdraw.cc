@@ -63,13 +63,13 @@ Result<void> publishRemaining(Operation& operation, const Change& change,
 
 }  // namespace
 
-Result<HostErrors> withdrawFrom(Operation& operation, const std::set<HostName>& hosts,
-                                Millis lock_wait,
-                                const std::function<std::set<HostName>()>& take_off) {
+Result<Propagation> withdrawFrom(Operation& operation, const std::set<HostName>& hosts,
+                                 Millis lock_wait,
+                                 const std::function<std::set<HostName>()>& take_off) {
   operation.fleet.begin(operation.inventory().registry_hosts, Need::kShim);
   CCTL_TRY(const auto published, readAllEndpoints(operation.registers));
   const ChangeRequest request{"unbootstrap", servicesPublishedOn(published, hosts), lock_wait, ""};
-  if (request.services.empty()) return HostErrors();
+  if (request.services.empty()) return Propagation();
   std::vector<Withdrawal> all;
   for (const ServiceName& service : request.services)
     all.push_back({manifestOrStandIn(operation.inventory(), service)});
@@ -84,9 +84,9 @@ Result<HostErrors> withdrawFrom(Operation& operation, const std::set<HostName>& 
   };
   operation.fleet.begin(allHosts(operation.inventory()), Need::kShim);
   operation.reached("lock");
-  CCTL_TRY(HostErrors missed, runChange(operation, request, work));
-  std::erase_if(missed, [&](const auto& one) { return cleared.contains(one.first); });
-  return missed;
+  CCTL_TRY(Propagation propagation, runChange(operation, request, work));
+  std::erase_if(propagation.missed, [&](const auto& one) { return cleared.contains(one.first); });
+  return propagation;
 }
 
 }  // namespace cctl::ops

@@ -11,7 +11,7 @@
 
 #include "base/cancel.h"
 #include "model/config/dependency_graph.h"
-#include "ops/core/host_errors.h"
+#include "ops/core/propagation.h"
 #include "ops/fleet/event.h"
 #include "ops/fleet/host_pool.h"
 #include "ops/state/fenced_registers.h"
@@ -19,19 +19,6 @@
 #include "ops/state/records.h"
 
 namespace cctl::ops {
-
-struct Aftermath {
-  std::set<ServiceName> unfit;    // dependants that did not take new endpoints
-  std::string untold;             // why the hosts could not be told the endpoints of today
-  std::set<ServiceName> busy;     // dependants that somebody else works at, waited for in vain
-  std::set<ServiceName> changed;  // by this command, with or without success
-  std::string stale;              // views of those that send their readers to what was before
-  // To be looked at at the end: what commands left that did not end and whose locks were taken
-  // over, and what could not be put back while the registry was away.
-  std::set<ServiceName> unsettled;
-  // Dependants of which this command is about to start something: those that serve follow after.
-  std::set<ServiceName> starting;
-};
 
 // How an operation gets the values of secrets, and which hosts keep them (core/secret_values.h).
 struct SecretAccess {
@@ -72,8 +59,8 @@ struct Operation {
   std::string remark = {};  // behind the command, in the journals of hosts
   // Manifests as they were deployed, once somebody asked for them: see dependants.cc.
   std::shared_ptr<const ServiceMap> deployed = {};
-  // What went wrong beside the work itself, each with a warning; of all copies of this.
-  std::shared_ptr<Aftermath> aftermath = std::make_shared<Aftermath>();
+  // Dependent services that this command starts later. Their running instances wait for that.
+  std::set<ServiceName> starting = {};
   SecretAccess secrets = {};
   std::shared_ptr<ReportedOnce> reported = std::make_shared<ReportedOnce>();
 
@@ -92,8 +79,8 @@ struct Operation {
   protocol::InstanceRef ref(const InstanceId& id) const { return {id.service.str(), id.index}; }
   // The same, told to others and with a remark.
   Operation with(EventSink& listener, std::string text) const {
-    return {fleet, registers,       listener, cancel,    identity, command, on_step,
-            deaf,  std::move(text), deployed, aftermath, secrets,  reported};
+    return {fleet, registers,       listener, cancel,   identity, command, on_step,
+            deaf,  std::move(text), deployed, starting, secrets,  reported};
   }
 };
 

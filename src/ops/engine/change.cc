@@ -41,7 +41,6 @@ Result<std::unique_ptr<Change>> Change::begin(Operation& operation, const Change
         operation.fleet.abandonIfSilent(host, why);
       return true;
     });
-  operation.aftermath->changed.insert(request.services.begin(), request.services.end());
   return change;
 }
 
@@ -129,7 +128,6 @@ Result<void> Change::takeOver(const ServiceName& service, Lease& lease) {
     operation_.events.warning(service.str(),
                               "not recorded in the history: " + added.error().message);
   CCTL_CHECK(lease.recordedLeftBehind());
-  operation_.aftermath->unsettled.insert(service);
   return Effects(operation_, lease).fence();
 }
 

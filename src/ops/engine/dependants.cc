@@ -20,26 +20,23 @@ OnChange actionFor(const Manifest& manifest, const ServiceName& service) {
 Result<void> refreshAll(Operation& operation, const ServiceName& service, Why why,
                         const CancelToken* cancel);
 
-// With `refusals`, a dependent service that fails goes there instead of into a warning.
-std::vector<InstanceId> refresh(Operation& operation, const Manifest& dependant, OnChange action,
-                                Why why, const CancelToken* cancel, bool dry_run,
-                                std::vector<std::string>* refusals = nullptr) {
+// It fails only to veto a proposed change.
+Result<Reconfigured> refresh(Operation& operation, const Manifest& dependant, OnChange action,
+                             Why why, const CancelToken* cancel, bool dry_run) {
   std::vector<InstanceId> found;
   Refresher refresher({operation, dependant, action, why, cancel}, refreshAll);
-  auto refreshed = refresher.run(found, dry_run);
-  // Whoever has the lock comes to it at his end.
-  if (!refreshed && refreshed.error().code == Code::kLocked && why == Why::kLookedFor) return {};
-  if (!refreshed && refusals != nullptr && !waitsForNext(refreshed.error().code)) {
-    refusals->push_back(fmt::format("{} does not run with the new endpoints: {}", dependant.service,
-                                    refreshed.error().message));
-    return {};
-  }
-  if (!refreshed) {
-    found.clear();
-    operation.events.warning(dependant.service.str(), refresher.describe(refreshed.error()));
-    if (!waitsForNext(refreshed.error().code)) operation.aftermath->unfit.insert(dependant.service);
-  }
-  return found;
+  const Result<void> refreshed = refresher.run(found, dry_run);
+  if (refreshed) return Reconfigured{{found.begin(), found.end()}, refresher.isUnrenderable()};
+  const Error& error = refreshed.error();
+  // The holder of the lock reconfigures it when its command ends.
+  if (error.code == Code::kLocked && why == Why::kLookedFor) return Reconfigured();
+  if (why == Why::kProposed && !waitsForNext(error.code))
+    return fail(Code::kFailed,
+                "{} does not run with the new endpoints: {}\n  Mend that, or stop it to go on "
+                "without it",
+                dependant.service, error.message);
+  operation.events.warning(dependant.service.str(), refresher.describe(error));
+  return Reconfigured{{}, !waitsForNext(error.code)};
 }
 
 // What an unknown change asks for: the strongest that any of its dependencies would.
@@ -112,12 +109,7 @@ Result<void> refreshAll(Operation& operation, const ServiceName& service, Why wh
   });
   for (const ServiceName& name : names) {
     const Manifest& dependant = services.at(name);
-    std::vector<std::string> refusals;
-    refresh(operation, dependant, actionFor(dependant, service), why, cancel, false,
-            why == Why::kProposed ? &refusals : nullptr);
-    if (!refusals.empty())
-      return fail(Code::kFailed, "{}\n  Mend that, or stop it to go on without it",
-                  refusals.front());
+    CCTL_CHECK(refresh(operation, dependant, actionFor(dependant, service), why, cancel, false));
   }
   return {};
 }
@@ -146,17 +138,17 @@ void refreshDependants(Operation& operation, const ServiceName& service) {
 
 Publisher publisherOf(const Effects& effects) { return {effects, refreshAll}; }
 
-std::vector<InstanceId> reconfigureDependent(Operation& operation, const Manifest& manifest,
-                                             bool dry_run) {
-  std::set<InstanceId> found;
+Reconfigured reconfigureDependent(Operation& operation, const Manifest& manifest, bool dry_run) {
+  Reconfigured all;
   // A command that changed a dependency while this one was locked has left that to us.
   for (int turn = 0; turn < kMostTurns; ++turn) {
-    const auto more = refresh(operation, manifest, strongestAction(manifest), Why::kLookedFor,
-                              operation.cancel, dry_run);
-    found.insert(more.begin(), more.end());
-    if (more.empty() || dry_run) break;
+    const Result<Reconfigured> more = refresh(operation, manifest, strongestAction(manifest),
+                                              Why::kLookedFor, operation.cancel, dry_run);
+    all.instances.insert(more->instances.begin(), more->instances.end());
+    all.is_unfit = more->is_unfit;
+    if (more->instances.empty() || dry_run) break;
   }
-  return {found.begin(), found.end()};
+  return all;
 }
 
 Result<void> checkPortsKept(Operation& operation, const Manifest& next, const Version& version) {

@@ -18,11 +18,13 @@ void refreshDependants(Operation& operation, const ServiceName& service);
 // A publisher that reconfigures the dependent services after each change.
 Publisher publisherOf(const Effects& effects);
 
-// The instances of a dependent service that were rendered from old endpoints. Hosts that are not
-// connected are passed over. Unless it is a dry run, they are reconfigured, and the result has
-// those for which that succeeded.
-std::vector<InstanceId> reconfigureDependent(Operation& operation, const Manifest& manifest,
-                                             bool dry_run);
+struct Reconfigured {
+  std::set<InstanceId> instances;  // of a dry run: those that would be
+  bool is_unfit = false;  // it cannot be rendered with the new endpoints, or fails with them
+};
+
+// Reconfigures the instances that were rendered from old endpoints, on the connected hosts.
+Reconfigured reconfigureDependent(Operation& operation, const Manifest& manifest, bool dry_run);
 
 // The manifests as they were deployed: an edit counts once it is deployed.
 const ServiceMap& servicesAsDeployed(Operation& operation);

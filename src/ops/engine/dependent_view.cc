@@ -97,14 +97,6 @@ bool DependentView::wasStartedByHand(const Placed& placed) {
                                });
 }
 
-Result<std::vector<HostConnection*>> DependentView::placedHosts() {
-  CCTL_TRY(const Placement placement, readPlacement());
-  std::set<HostName> hosts;
-  for (const Placed& placed : placement) hosts.insert(placed.host);
-  HostErrors unreachable;
-  return connectedOf(operation_.fleet, {hosts.begin(), hosts.end()}, unreachable);
-}
-
 bool DependentView::isHeld(const InstanceId& id) const { return held_.count(id.index) != 0; }
 
 Result<std::vector<Stale>> DependentView::findStale(bool tell) {
@@ -132,7 +124,8 @@ Result<std::vector<Stale>> DependentView::findStale(bool tell) {
 
 void DependentView::tellBehind(const InstanceId& id, const Error& error, bool tell) {
   const bool is_hopeless = error.code == Code::kBadInput;
-  if (is_hopeless && operation_.aftermath->unfit.insert(manifest_.service).second)
+  is_unrenderable_ |= is_hopeless;
+  if (is_hopeless && operation_.reported->isNew("cannot render " + manifest_.service.str()))
     operation_.events.warning(
         id.text(), fmt::format("still has the old endpoints, since its config cannot be made with "
                                "the new ones: {}; fix that, then run 'clusterctl apply {}'",

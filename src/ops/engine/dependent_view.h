@@ -49,7 +49,6 @@ class DependentView {
   Result<void> readServing();
   // Without a quorum: the registry has it as stopped still.
   bool wasStartedByHand(const Placed& placed);
-  Result<std::vector<HostConnection*>> placedHosts();
   bool isHeld(const InstanceId& id) const;
   Result<std::vector<Stale>> findStale(bool tell);
   // No command will bring up to date what cannot be rendered.
@@ -87,6 +86,7 @@ class DependentView {
   Placement placement_;
   size_t serving_ = 0;  // those that clients are sent to
   bool is_rolling_ = false;
+  bool is_unrenderable_ = false;  // with today's endpoints
   std::string refused_, digest_;  // of endpoints: those that did not do, and today's
   std::set<int> refused_by_;
   std::set<int> held_;

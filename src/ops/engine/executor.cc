@@ -111,12 +111,6 @@ Result<void> executeAll(const Execution& run, const Plan& plan, Progress& progre
   return {};
 }
 
-PlanOutcome conclude(const Execution& run, const Progress& progress) {
-  PlanOutcome outcome = outcomeOf(progress, run.limits);
-  if (outcome.needs_recovery) run.operation.aftermath->unsettled.insert(run.service());
-  return outcome;
-}
-
 }  // namespace
 
 Progress execute(const Execution& run, const Plan& plan, Progress progress) {
@@ -170,7 +164,7 @@ std::vector<PlanOutcome> carryOutTogether(
   for (size_t i = begun.size(); i-- > 0;) {
     if (!begun[i].error) begun[i].error = cause;
     undo(*plans[i].first, begun[i]);
-    outcomes[i] = conclude(*plans[i].first, begun[i]);
+    outcomes[i] = outcomeOf(begun[i], plans[i].first->limits);
   }
   return outcomes;
 }

@@ -5,6 +5,7 @@
 #include "ops/core/observe.h"
 #include "ops/engine/dependants.h"
 #include "ops/engine/executor.h"
+#include "ops/engine/recording.h"
 #include "ops/engine/view_checks.h"
 
 namespace cctl::ops {
@@ -37,24 +38,6 @@ void noteRepaired(Operation& operation, const StateDifference& one, Reconciled& 
   if (one.isWarning()) operation.events.warning(one.subject(), one.repaired);
 }
 
-// Endpoints first: once the desired state is written, the difference is no longer visible.
-Result<void> record(const Effects& effects, const Snapshot& snapshot,
-                    const std::vector<StateDifference>& differences) {
-  if (std::any_of(differences.begin(), differences.end(),
-                  [](const auto& one) { return one.endpoint || one.withdraws; }))
-    CCTL_CHECK(publisherOf(effects).write(
-        [&](std::vector<Endpoint>& all) { repairEndpoints(differences, all); }));
-  if (std::all_of(differences.begin(), differences.end(), [](const auto& one) {
-        return one.kind == Wrong::kUnpublished || one.kind == Wrong::kStaleLock;
-      }))
-    return {};
-  std::set<HostName> answered;
-  for (const auto& [host, state] : snapshot.hosts) answered.insert(host);
-  CCTL_CHECK(
-      recordEdit(effects.operation(), snapshot.service, recordDifferences(differences, answered)));
-  return {};
-}
-
 // By compare-and-set on what the snapshot saw: whoever was faster has made it obsolete.
 Result<void> repairHealth(const Effects& effects, const Snapshot& snapshot,
                           const std::vector<StateDifference>& due, Reconciled& result) {
@@ -78,9 +61,10 @@ Result<void> repairHealth(const Effects& effects, const Snapshot& snapshot,
 void reconfigure(Operation& operation, const std::vector<StateDifference>& due,
                  Reconciled& result) {
   const ServiceName& service = due.front().id.service;
-  for (const InstanceId& id :
-       reconfigureDependent(operation, manifestOf(operation, service), false))
+  const Reconfigured done = reconfigureDependent(operation, manifestOf(operation, service), false);
+  for (const InstanceId& id : done.instances)
     result.repaired.push_back({Wrong::kStaleRendering, id});
+  result.is_unfit = done.is_unfit;
 }
 
 // Only the views of reachable hosts keep an orphan running.
@@ -139,7 +123,7 @@ Result<void> repair(Operation& operation, Lease& lease, const Snapshot& snapshot
   switch (round.stage) {
     case Stage::kRecord:
     case Stage::kClose:
-      CCTL_CHECK(record(effects, snapshot, round.differences));
+      CCTL_CHECK(recordRepairs(operation, publisherOf(effects), snapshot, round.differences));
       for (const StateDifference& one : round.differences) noteRepaired(operation, one, result);
       break;
     case Stage::kStop:
@@ -216,8 +200,6 @@ Result<Reconciled> reconcileLocked(Operation& operation, Lease& lease, const Rep
   for (const StateDifference& one : result.remaining)
     if (one.kind == Wrong::kInterrupted && policy.scope.kinds.contains(one.kind))
       operation.warnOnce(one.subject(), one.problem);
-  if (policy.scope.recovers && policy.scope.kinds.contains(Wrong::kInterrupted))
-    operation.aftermath->unsettled.erase(service);
   return result;
 }
 
@@ -279,11 +261,12 @@ Result<Reconciled> reconcileDeeply(Operation& operation, const ServiceName& serv
 
   snapshot = {};
   snapshot.service = service;
-  for (const InstanceId& id : reconfigureDependent(operation, manifest, true))
-    snapshot.stale_renderings.insert(id);
+  Reconfigured stale = reconfigureDependent(operation, manifest, true);
+  snapshot.stale_renderings = std::move(stale.instances);
   CCTL_TRY(const Reconciled reconfigured, reconcile(operation, snapshot, policy));
   result.repaired.insert(result.repaired.end(), reconfigured.repaired.begin(),
                          reconfigured.repaired.end());
+  result.is_unfit = stale.is_unfit || reconfigured.is_unfit;
   if (reconfigured.repaired.empty()) result.remaining = reconfigured.remaining;
   return result;
 }

@@ -31,6 +31,7 @@ struct Reconciled {
   std::vector<StateDifference> remaining;
   std::vector<InstanceFailure> failures;
   FailoverOutcome failover;
+  bool is_unfit = false;    // it cannot be rendered, or fails, with its dependencies' endpoints
   bool was_locked = false;  // by another operation, so that some repairs had to wait
 };
 

@@ -4,8 +4,10 @@
 #include <csignal>
 
 #include "model/core/node_set.h"
+#include "ops/core/name_push.h"
 #include "ops/core/serving.h"
-#include "ops/engine/transaction.h"
+#include "ops/engine/change.h"
+#include "ops/engine/recording.h"
 
 namespace cctl::ops {
 namespace {
@@ -15,7 +17,7 @@ constexpr Millis kSettled{300};  // after a SIGHUP
 // An instance that other endpoints killed, or these, may run with them for some seconds.
 constexpr Millis kAccepted{10'000};
 constexpr Millis kAcceptedEvery{500};
-constexpr Millis kBusy{30'000};  // what one that somebody else restarts is waited for
+constexpr Millis kBusy{30'000};  // from the start of the operation that holds the lock
 
 bool isAway(const Error& error) {
   return error.code == Code::kUnreachable || error.code == Code::kTimeout;
@@ -43,7 +45,7 @@ Result<void> Refresher::run(std::vector<InstanceId>& found, bool dry_run) {
   left_.emplace(found.begin(), found.end());
   if (dry_run) return {};
   CCTL_CHECK(leaveStopped(stale, operation_.registers.leaseOn(manifest_.service)));
-  if (stale.empty() || operation_.aftermath->starting.contains(manifest_.service)) return {};
+  if (stale.empty() || operation_.starting.contains(manifest_.service)) return {};
   if (action_ == OnChange::kNone)
     return inBatches(stale, operation_.registers.leaseOn(manifest_.service));
   warnOfEmptyLists(stale);
@@ -53,27 +55,29 @@ Result<void> Refresher::run(std::vector<InstanceId>& found, bool dry_run) {
   // This very command is to do something to it, too, and may come to that much later.
   if (const Lease* ours = operation_.registers.leaseOn(manifest_.service))
     return runWithin(operation_, *ours, action, [&] { return underLock(stale, *ours); });
-  ChangeRequest change{action, {manifest_.service}, restarts && mayWait() ? kBusy : Millis(0), ""};
-  // One that was killed may have left instances withdrawn, also such as are not stale.
-  if (restarts) {
-    CCTL_TRY(change.hosts, placedHosts());
-  }
-  bool has_lock = false;
-  const auto done = runTransaction(operation_, change, [&](Change& begun) -> Result<ChangeEnd> {
-    has_lock = true;
-    // What was stopped without a quorum, or tried by another command, is known only now.
-    CCTL_TRY(stale, findStale(false));
-    CCTL_CHECK(leaveStopped(stale, &begun.lease(manifest_.service)));
-    CCTL_CHECK(checkAccepted(stale));
-    CCTL_CHECK(underLock(stale, begun.lease(manifest_.service)));
-    return ChangeEnd{};
-  });
-  if (done) return {};
-  if (done.error().code == Code::kLocked) operation_.aftermath->busy.insert(manifest_.service);
+  const auto change = Change::begin(operation_, {action, {manifest_.service}, patience(), ""});
   // A new generation of it is under way, say: those that serve until then must know where to go.
-  const bool anyway =
-      !restarts && !has_lock && why_ != Why::kLookedFor && done.error().code == Code::kLocked;
-  return anyway ? inBatches(stale, nullptr) : Result<void>(fail(done.error()));
+  if (!change && change.error().code == Code::kLocked && !restarts && why_ != Why::kLookedFor)
+    return inBatches(stale, nullptr);
+  if (!change) return fail(change.error());
+  Result<void> done = afterLocking(stale, (*change)->lease(manifest_.service));
+  (*change)->finish(done ? ChangeEnd() : ChangeEnd::of(done.error()));
+  return done;
+}
+
+// What was stopped without a quorum, or tried by another command, is known only now.
+Result<void> Refresher::afterLocking(std::vector<Stale>& stale, const Lease& lease) {
+  if (action_ == OnChange::kRestart) {
+    std::set<HostName> hosts;
+    for (const Placed& placed : placement_) hosts.insert(placed.host);
+    CCTL_CHECK(recordObserved(operation_, {Effects(operation_, lease), hook_}, manifest_.service,
+                              {hosts.begin(), hosts.end()}));
+    CCTL_CHECK(pushMissingNames(operation_, {hosts.begin(), hosts.end()}));
+  }
+  CCTL_TRY(stale, findStale(false));
+  CCTL_CHECK(leaveStopped(stale, &lease));
+  CCTL_CHECK(checkAccepted(stale));
+  return underLock(stale, lease);
 }
 
 std::string Refresher::describe(const Error& error) const {
@@ -97,8 +101,12 @@ void Refresher::warnOfEmptyLists(const std::vector<Stale>& stale) {
                                               service));
 }
 
-bool Refresher::mayWait() const {
-  return why_ != Why::kLookedFor && !operation_.aftermath->busy.contains(manifest_.service);
+Millis Refresher::patience() const {
+  if (action_ != OnChange::kRestart || why_ == Why::kLookedFor) return Millis(0);
+  const auto lock = readLock(operation_.registers, manifest_.service.str()).value_or(std::nullopt);
+  if (!lock) return kBusy;
+  const auto held = operation_.runtime().wall() - lock->holder.began;
+  return std::clamp(kBusy - std::chrono::duration_cast<Millis>(held), Millis(0), kBusy);
 }
 
 Result<void> Refresher::underLock(std::vector<Stale>& stale, const Lease& lease) {

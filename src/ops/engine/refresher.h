@@ -16,14 +16,16 @@ class Refresher : private DependentView {
 
   // Those that were found to be behind go to `found`.
   Result<void> run(std::vector<InstanceId>& found, bool dry_run);
+  bool isUnrenderable() const { return is_unrenderable_; }
   // For people, when run() failed.
   std::string describe(const Error& error) const;
 
  private:
   void warnOfEmptyLists(const std::vector<Stale>& stale);
 
-  // For whoever else works at it.
-  bool mayWait() const;
+  // How long to wait for another operation's lock.
+  Millis patience() const;
+  Result<void> afterLocking(std::vector<Stale>& stale, const Lease& lease);
   Result<void> underLock(std::vector<Stale>& stale, const Lease& lease);
   static bool isLostOne(const Stale& one);
   // Where one that had served does not become ready with these endpoints, the rest goes on with the

@@ -91,10 +91,8 @@ void endOlderRegistry(Operation& operation, const std::vector<HostConnection*>& 
       operation.cancel);
 }
 
-}  // namespace
-
 // But for what a person stopped.
-static bool allServe(Operation& operation, const ServiceName& service) {
+bool allServe(Operation& operation, const ServiceName& service) {
   const auto desired = readDesired(operation.registers, service);
   if (!desired) return false;
   const Placement placement = placementOf(service, *desired);
@@ -104,49 +102,63 @@ static bool allServe(Operation& operation, const ServiceName& service) {
   });
 }
 
-// Views of the changed services that still send clients to the previous endpoints fail the command.
-static void checkViews(Operation& operation, const std::vector<HostConnection*>& hosts,
+// A view of a changed service that still sends clients to the previous endpoints, or "".
+std::string checkViews(Operation& operation, const std::vector<HostConnection*>& hosts,
                        const std::set<ServiceName>& changed) {
-  operation.aftermath->stale.clear();
+  std::string stale;
   const auto failing = failingViews(operation, hosts);
   for (const ServiceName& service : failing.empty() ? std::set<ServiceName>() : changed)
     for (const auto& [host, why] : staleViews(operation, service, operation.cancel, Millis(0)))
-      operation.aftermath->stale = host.str() + ": " + why;
+      stale = host.str() + ": " + why;
   for (const auto& [host, problems] : failing)
     for (const std::string& problem : problems) operation.warnOnce(host.str(), problem);
+  return stale;
 }
 
-// A dependent service counts against the command only if it failed during it, and still does.
-static void reconfigureAndJudge(Operation& operation, const std::vector<HostConnection*>& hosts) {
-  std::set<ServiceName>& unfit = operation.aftermath->unfit;
-  std::set<ServiceName> ours = std::exchange(unfit, {});
-  ServicesSynced synced;
-  reconcileDependents(operation, hosts, Extent::kCommand, synced);
-  std::erase_if(ours, [&](const ServiceName& service) {
-    return !unfit.contains(service) && allServe(operation, service);
-  });
-  unfit = std::move(ours);
+// Whether the history has a reload or restart of it by this command that failed.
+bool failedToFollow(Operation& operation, const ServiceName& service, WallTime since) {
+  constexpr uint64_t kRecentEntries = 8;
+  const auto history = readHistory(operation.registers, service, kRecentEntries);
+  return history &&
+         std::any_of(history->entries.begin(), history->entries.end(), [&](const auto& entry) {
+           return entry.change.identity == operation.identity && entry.change.began >= since &&
+                  entry.change.action.starts_with("on-change") &&
+                  entry.end.ending == Ending::kFailed;
+         });
 }
 
-static HostErrors warnUnpushed(Operation& operation, const Error& error) {
-  operation.aftermath->untold = "the endpoints were not pushed: " + error.message;
-  operation.events.warning("", operation.aftermath->untold);
-  return {};
+// A service counts against the command only if it depends on what changed, and still fails.
+std::set<ServiceName> findUnfit(Operation& operation, const Changed& changed,
+                                const std::set<ServiceName>& still_behind) {
+  std::set<ServiceName> unfit;
+  for (const ServiceName& service : changed.services)
+    for (const ServiceName& dependant : allDependants(servicesAsDeployed(operation), service))
+      if (still_behind.contains(dependant) ||
+          (!allServe(operation, dependant) && failedToFollow(operation, dependant, changed.began)))
+        unfit.insert(dependant);
+  return unfit;
 }
 
-HostErrors syncAfterChange(Operation& operation) {
+Propagation warnUnpushed(Operation& operation, const Error& error) {
+  Propagation propagation{.unpushed = "the endpoints were not pushed: " + error.message};
+  operation.events.warning("", propagation.unpushed);
+  return propagation;
+}
+
+}  // namespace
+
+Propagation syncAfterChange(Operation& operation, const Changed& changed) {
   std::vector<HostName> hosts = allHosts(operation.inventory());
   operation.fleet.begin(hosts, Need::kShim);
   HostErrors unreachable;
   const auto connections = connectedOf(operation.fleet, hosts, unreachable);
   warnOfMembers(operation);
   warnOfMemberChange(operation);
-  const std::set<ServiceName> changed = operation.aftermath->changed;  // not what others left
   endOlderRegistry(operation, connections);
 
   ServicesSynced synced;
   const Result<void> reconciled =
-      reconcileServices(operation, connections, Extent::kCommand, synced);
+      reconcileServices(operation, connections, Extent::kCommand, synced, changed);
   // All that follows would wait for the registry as well, and say the same.
   if (!reconciled && reconciled.error().code == Code::kNoQuorum)
     return warnUnpushed(operation, reconciled.error());
@@ -157,21 +169,23 @@ HostErrors syncAfterChange(Operation& operation) {
   for (const std::string& line : synced.reconciled) operation.events.warning("", line);
 
   const Result<HostErrors> pushed = pushMissingNames(operation, hosts);
-  HostErrors missed = pushed ? *pushed : warnUnpushed(operation, pushed.error());
+  Propagation propagation = pushed ? Propagation{*pushed} : warnUnpushed(operation, pushed.error());
   if (pushed) operation.deaf.clear();
-  for (const auto& [host, error] : missed) operation.deaf.insert(host);
+  for (const auto& [host, error] : propagation.missed) operation.deaf.insert(host);
   std::erase_if(hosts, [&](const HostName& host) { return operation.deaf.contains(host); });
   pushHostSettings(operation, hosts);
   updateMasters(operation);
-  checkViews(operation, connections, changed);
-  reconfigureAndJudge(operation, connections);
-  return missed;
+  propagation.stale_view = checkViews(operation, connections, changed.services);
+  reconcileDependents(operation, connections, Extent::kCommand, synced);
+  propagation.unfit = findUnfit(operation, changed, synced.propagation.unfit);
+  return propagation;
 }
 
-Result<HostErrors> runChange(Operation& operation, const ChangeRequest& request, const Work& work) {
-  CCTL_CHECK(runTransaction(operation, request, work));
+Result<Propagation> runChange(Operation& operation, const ChangeRequest& request,
+                              const Work& work) {
+  CCTL_TRY(const Changed changed, runTransaction(operation, request, work));
   operation.reached("tell hosts");
-  return syncAfterChange(operation);
+  return syncAfterChange(operation, changed);
 }
 
 namespace {
@@ -226,9 +240,9 @@ Result<SyncOutcome> syncServices(Operation& operation, bool dry_run, SyncOutcome
   findBehind(operation, connections, all, outcome);
   outcome.settings = settingsBehind(operation, connections);
   if (dry_run) {
-    outcome.missed = std::move(unreachable);
+    outcome.propagation.missed = std::move(unreachable);
   } else {
-    CCTL_TRY(outcome.missed, pushMissingNames(operation, hosts));
+    CCTL_TRY(outcome.propagation.missed, pushMissingNames(operation, hosts));
     pushHostSettings(operation, hosts);
   }
   reconcileDependents(operation, connections, extent, outcome);

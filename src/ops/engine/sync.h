@@ -16,7 +16,6 @@ struct SyncOutcome : ServicesSynced {
   std::map<HostName, size_t> behind;  // services whose names a host lacked, and has now
   std::map<HostName, std::vector<std::string>> settings;  // "alerts", "views" that a host lacked
   std::map<HostName, std::vector<std::string>> views;     // that a host cannot write, and why
-  HostErrors missed;                                      // hosts that could not be told
 };
 
 // Finishes writes that were accepted and not committed, and a change of members that was begun;
@@ -33,11 +32,10 @@ struct SyncOutcome : ServicesSynced {
 
 // How every changing command ends: the reconciler runs over all services, and every host gets the
 // endpoints and settings that it lacks. It never fails the command: what went wrong is a warning.
-// Returns the hosts that did not take the endpoints.
-HostErrors syncAfterChange(Operation& operation);
+Propagation syncAfterChange(Operation& operation, const Changed& changed = {});
 
 // A whole command: the transaction and, if that succeeds, syncAfterChange().
-[[nodiscard]] Result<HostErrors> runChange(Operation& operation, const ChangeRequest& request,
-                                           const Work& work);
+[[nodiscard]] Result<Propagation> runChange(Operation& operation, const ChangeRequest& request,
+                                            const Work& work);
 
 }  // namespace cctl::ops

@@ -10,12 +10,12 @@
 namespace cctl::ops {
 namespace {
 
-RepairPolicy policyFor(const Operation& operation, const Snapshot& snapshot, Extent extent) {
+RepairPolicy policyFor(const Snapshot& snapshot, Extent extent, const Changed& changed) {
   RepairPolicy policy = syncPolicy();
   policy.dry_run = extent == Extent::kDrySync;
   if (extent != Extent::kCommand) return policy;
-  if (snapshot.lock == LockStatus::kStale ||
-      operation.aftermath->unsettled.contains(snapshot.service))
+  if (snapshot.lock == LockStatus::kStale || changed.taken_over.contains(snapshot.service) ||
+      (changed.services.contains(snapshot.service) && !snapshot.desired.rolling_to.empty()))
     return recoveryPolicy("sync");
   // A command does not lock the services of others.
   policy.scope = {{Wrong::kHealth, Wrong::kAddress, Wrong::kUnpublished, Wrong::kObsoleteSkip}};
@@ -85,7 +85,7 @@ Result<void> clearDownMarks(Operation& operation, const Snapshot& any) {
 }  // namespace
 
 Result<void> reconcileServices(Operation& operation, const std::vector<HostConnection*>& hosts,
-                               Extent extent, ServicesSynced& synced) {
+                               Extent extent, ServicesSynced& synced, const Changed& changed) {
   CCTL_TRY(auto snapshots, observeCluster(operation, hosts));
   if (!snapshots.empty() && extent != Extent::kDrySync)
     CCTL_CHECK(clearDownMarks(operation, snapshots.begin()->second));
@@ -96,12 +96,11 @@ Result<void> reconcileServices(Operation& operation, const std::vector<HostConne
   for (const ServiceName& service : order) {
     const auto snapshot = snapshots.find(service);
     if (snapshot == snapshots.end()) continue;
-    const RepairPolicy policy = policyFor(operation, snapshot->second, extent);
+    const RepairPolicy policy = policyFor(snapshot->second, extent, changed);
     CCTL_TRY(const Reconciled done, reconcile(operation, snapshot->second, policy));
     warnOfRemaining(operation, snapshot->second, done, policy, extent);
     addToSynced(snapshot->second, done, extent, synced);
   }
-  operation.aftermath->unsettled.clear();
   return {};
 }
 
@@ -122,6 +121,7 @@ void reconcileDependents(Operation& operation, const std::vector<HostConnection*
       operation.events.warning(service.str(),
                                "was not brought up to date: " + done.error().message);
     if (!done) continue;
+    if (done->is_unfit) synced.propagation.unfit.insert(service);
     for (std::string& line : repairLines(done->repaired))
       synced.reconciled.push_back(std::move(line));
     for (const StateDifference& one : done->repaired)

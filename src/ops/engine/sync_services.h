@@ -1,7 +1,7 @@
 // Reconciles all services, for `sync` and for the end of every changing command.
 #pragma once
 
-#include "ops/core/operation.h"
+#include "ops/engine/transaction.h"
 
 namespace cctl::ops {
 
@@ -13,6 +13,7 @@ struct ServicesSynced {
       unfinished;  // rollouts that wait for an operator: "2.0.0 by alice@ws1"
   std::map<ServiceName, std::string> to_settle;  // of a dry run: rollouts that it would recover
   std::vector<InstanceId> dependants;            // whose configs had older endpoints of others
+  Propagation propagation;
 };
 
 enum class Extent {
@@ -24,7 +25,8 @@ enum class Extent {
 // What a command may not repair is a warning.
 [[nodiscard]] Result<void> reconcileServices(Operation& operation,
                                              const std::vector<HostConnection*>& hosts,
-                                             Extent extent, ServicesSynced& synced);
+                                             Extent extent, ServicesSynced& synced,
+                                             const Changed& changed = {});
 // Reconfigures dependent services. `sync` also stages releases for failover. Call it once the hosts
 // have the endpoints.
 void reconcileDependents(Operation& operation, const std::vector<HostConnection*>& hosts,

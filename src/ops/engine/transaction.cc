@@ -61,12 +61,16 @@ Result<ChangeEnd> prepareAndWork(Operation& operation, Change& change, const Cha
 
 }  // namespace
 
-Result<void> runTransaction(Operation& operation, const ChangeRequest& request, const Work& work) {
+Result<Changed> runTransaction(Operation& operation, const ChangeRequest& request,
+                               const Work& work) {
+  Changed changed{request.services, {}, operation.runtime().wall()};
   CCTL_TRY(const auto change, Change::begin(operation, request));
   const Result<ChangeEnd> end = prepareAndWork(operation, *change, request, work);
   change->finish(end ? *end : ChangeEnd::of(end.error()));
   if (!end) return fail(end.error());
-  return {};
+  for (const ServiceName& service : request.services)
+    if (change->leftBehind(service)) changed.taken_over.insert(service);
+  return changed;
 }
 
 }  // namespace cctl::ops

@@ -14,8 +14,15 @@ namespace cctl::ops {
 
 using Work = std::function<Result<ChangeEnd>(Change&)>;
 
+// What a transaction leaves for the end of its command.
+struct Changed {
+  std::set<ServiceName> services{};
+  std::set<ServiceName> taken_over{};  // from an interrupted operation
+  WallTime began{};
+};
+
 // Returns the work's error, which the history records as ChangeEnd::of says.
-[[nodiscard]] Result<void> runTransaction(Operation& operation, const ChangeRequest& request,
-                                          const Work& work);
+[[nodiscard]] Result<Changed> runTransaction(Operation& operation, const ChangeRequest& request,
+                                             const Work& work);
 
 }  // namespace cctl::ops

@@ -3,7 +3,6 @@
 #include <algorithm>
 
 #include "model/config/master_service.h"
-#include "ops/plan/endpoint_health.h"
 #include "ops/plan/failover_plan.h"
 #include "ops/plan/recovery.h"
 
@@ -388,10 +387,6 @@ void checkUnlocked(const Facts& facts, Differences& found) {
 }
 
 }  // namespace
-
-std::string StateDifference::key() const {
-  return fmt::format("{} {} {} {}", static_cast<int>(kind), id.index, host, generation);
-}
 
 std::vector<StateDifference> findDifferences(const Snapshot& snapshot, const Manifest* manifest) {
   const Facts facts(snapshot, manifest);

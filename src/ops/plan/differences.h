@@ -1,77 +1,15 @@
 // The only definition of "wrong": how the hosts and the endpoints differ from the desired state.
 #pragma once
 
-#include <optional>
-#include <string>
 #include <vector>
 
 #include "model/config/manifest.h"
-#include "ops/plan/snapshot.h"
+#include "ops/plan/endpoint_health.h"
 
 namespace cctl::ops {
-
-// In the order of their repair. See repair_plan.cc.
-enum class Wrong {
-  kStaleLock,
-  kUnrecordedStop,   // made without a quorum
-  kUnrecordedStart,  // likewise
-  kUnrecordedMove,   // clients use the new host of an interrupted move
-  kUnpublished,      // it is ready, and clients are not sent to it
-  kRunsStopped,      // it runs or is published, although an operator stopped it
-  kOrphan,           // it runs where it is not placed, or beside its successor
-  kLost,             // its host is down
-  kGivenUp,          // its shim no longer restarts it
-  kNotStarted,       // its generation exists
-  kMissing,          // its host has no generation of it
-  kOutdated,         // it has another spec
-  kInterrupted,      // a rollout or a move is incomplete
-  kHealth,           // its endpoint has the wrong state
-  kAddress,          // its host has a new address
-  kObsoleteSkip,     // a host that is recorded as skipped has caught up
-  kUnstaged,
-  kStaleRendering,
-};
-
-// What is known of the process behind an endpoint.
-enum class Sight {
-  kUnknown,  // its host does not answer, and is not known to be down
-  kHostDown,
-  kReady,
-  kFailing,  // it crashed or fails its liveness check
-  kAbsent,   // it is stopped, or stops or starts on request
-};
-
-struct StateDifference {
-  Wrong kind = Wrong::kHealth;
-  InstanceId id{};  // index -1: the whole service
-  HostName host{};
-  // False: the registry may be the outdated side, or an operator must choose.
-  bool is_repairable = true;
-  std::string problem{};     // with the command that resolves it
-  std::string repaired{};    // what to report after the repair
-  bool is_recovery = false;  // of an interrupted operation
-  Millis due_in{0};          // until the repair may begin
-
-  // What the repair needs.
-  int generation = 0;
-  std::optional<Endpoint> endpoint{};  // the right entry
-  Sight because = Sight::kUnknown;
-  Held held{};
-  bool withdraws = false;
-  bool removes = false;  // the instance from its host, not only one generation
-
-  std::string subject() const { return id.index < 0 ? id.service.str() : id.text(); }
-  // Its repair is shown at once, as a warning about the subject.
-  bool isWarning() const { return (is_recovery || !is_repairable) && !repaired.empty(); }
-  std::string key() const;  // the same for as long as it lasts
-};
 
 // `manifest` is the deployed one; null if it is unknown. While another operation holds the lock,
 // only what that operation cannot have caused is a difference.
 std::vector<StateDifference> findDifferences(const Snapshot& snapshot, const Manifest* manifest);
-
-bool isFailing(const protocol::InstanceStatus& status);
-// By the report of the endpoint's host.
-Sight sightOf(const Endpoint& endpoint, const std::vector<protocol::InstanceStatus>& report);
 
 }  // namespace cctl::ops

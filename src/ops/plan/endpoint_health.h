@@ -1,9 +1,13 @@
 // The part of findDifferences() that decides the states and addresses of published endpoints.
 #pragma once
 
-#include "ops/plan/differences.h"
+#include "ops/plan/state_difference.h"
 
 namespace cctl::ops {
+
+bool isFailing(const protocol::InstanceStatus& status);
+// By the report of the endpoint's host.
+Sight sightOf(const Endpoint& endpoint, const std::vector<protocol::InstanceStatus>& report);
 
 // The instances of `outdated` are published again only if no other is ready.
 std::vector<StateDifference> findHealthDifferences(const Snapshot& snapshot,

@@ -228,10 +228,6 @@ PlanOutcome outcomeOf(const Progress& progress, const Limits& limits) {
   PlanOutcome outcome{progress.spent, results.failures, progress.lostHosts(), results};
   outcome.failures.insert(outcome.failures.end(), results.late_failures.begin(),
                           results.late_failures.end());
-  // The registry may be back by the end of the command.
-  outcome.needs_recovery =
-      std::any_of(results.undo_errors.begin(), results.undo_errors.end(),
-                  [](const Error& one) { return one.code == Code::kNoQuorum; });
   if (!progress.error) {
     outcome.went_through = !progress.spent;
     if (!results.undo_errors.empty())
@@ -245,7 +241,6 @@ PlanOutcome outcomeOf(const Progress& progress, const Limits& limits) {
   std::vector<std::string> moves;
   for (const Move& move : results.handed_over)
     moves.push_back(fmt::format("{} to {}", move.id, move.to));
-  outcome.needs_recovery = true;
   outcome.error =
       Error{Code::kPartial,
             fmt::format("{}\nthe move of {} is not undone; run the same command again to finish",

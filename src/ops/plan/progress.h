@@ -122,7 +122,6 @@ struct PlanOutcome {
   Results results;
   bool went_through = false;     // every wave ran, whatever `error` says
   bool ended_as_before = false;  // interrupted in its first wave, which was undone
-  bool needs_recovery = false;
 };
 PlanOutcome outcomeOf(const Progress& progress, const Limits& limits);
 

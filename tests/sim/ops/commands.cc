@@ -16,11 +16,10 @@ Report refused(const Error& error) {
   return {error.code == Code::kNoQuorum ? Verdict::kNoQuorum : Verdict::kFailed, error};
 }
 
-Report ended(const ops::Operation& operation, const std::optional<Error>& error, bool complete) {
+Report ended(const ops::Propagation& after, const std::optional<Error>& error, bool complete) {
   if (error)
     return {error->code == Code::kRolledBack ? Verdict::kRolledBack : Verdict::kFailed, error};
-  const ops::Aftermath& after = *operation.aftermath;
-  const bool clean = after.unfit.empty() && after.stale.empty() && after.untold.empty();
+  const bool clean = !after.hasFailed() && after.unpushed.empty();
   return {complete && clean ? Verdict::kDone : Verdict::kFailed};
 }
 
@@ -35,9 +34,9 @@ bool isComplete(const ops::MigrateOutcome& outcome) {
 }
 
 template <typename Outcome>
-Report reportOf(const ops::Operation& operation, const Result<Outcome>& outcome) {
+Report reportOf(const Result<Outcome>& outcome) {
   if (!outcome) return refused(outcome.error());
-  return ended(operation, outcome->error, isComplete(*outcome));
+  return ended(outcome->propagation, outcome->error, isComplete(*outcome));
 }
 
 ops::LifecycleRequest requestFor(ops::Action action, const std::string& target) {
@@ -57,7 +56,7 @@ Command deploy(const std::string& service, const std::string& version,
   if (adjust) adjust(request);
   const ops::ReleaseSource* release = &World::release(service, version);
   return {fmt::format("deploy {} {}", service, version), [=](ops::Operation& operation) {
-            return reportOf(operation, ops::deploy(operation, request, *release));
+            return reportOf(ops::deploy(operation, request, *release));
           }};
 }
 
@@ -67,7 +66,7 @@ Command rollback(const std::string& service, const std::string& version) {
             request.service = ServiceName(service);
             const auto to = version.empty() ? std::nullopt : std::optional(Version(version));
             const auto outcome = ops::rollback(operation, request, to);
-            return reportOf(operation, outcome.map([](const auto& one) { return one.deploy; }));
+            return reportOf(outcome.map([](const auto& one) { return one.deploy; }));
           }};
 }
 
@@ -77,13 +76,11 @@ Command apply(bool skip_unreachable) {
             request.skip_unreachable = skip_unreachable;
             const auto plan = ops::planCluster(operation, request);
             if (!plan) return refused(plan.error());
-            if (plan->empty() && !plan->hasLeftovers()) {
-              ops::syncAfterChange(operation);
-              return ended(operation, std::nullopt, true);
-            }
+            if (plan->empty() && !plan->hasLeftovers())
+              return ended(ops::syncAfterChange(operation), std::nullopt, true);
             const auto outcome = ops::applyPlan(operation, request, *plan);
             if (!outcome) return refused(outcome.error());
-            return ended(operation, outcome->error,
+            return ended(outcome->propagation, outcome->error,
                          std::all_of(outcome->services.begin(), outcome->services.end(),
                                      [](const auto& one) { return isComplete(one.outcome); }));
           }};
@@ -92,9 +89,8 @@ Command apply(bool skip_unreachable) {
 Command lifecycle(ops::Action action, const std::string& target, bool skip_unreachable) {
   ops::LifecycleRequest request = requestFor(action, target);
   request.skip_unreachable = skip_unreachable;
-  return {fmt::format("{} {}", ops::actionName(action), target), [=](ops::Operation& operation) {
-            return reportOf(operation, ops::lifecycle(operation, request));
-          }};
+  return {fmt::format("{} {}", ops::actionName(action), target),
+          [=](ops::Operation& operation) { return reportOf(ops::lifecycle(operation, request)); }};
 }
 
 Command start(const std::string& target) { return lifecycle(ops::Action::kStart, target, false); }
@@ -107,8 +103,7 @@ Command reload(const std::string& target) { return lifecycle(ops::Action::kReloa
 Command withoutQuorum(ops::Action action, const std::string& target) {
   return {fmt::format("{} {} --without-quorum", ops::actionName(action), target),
           [=](ops::Operation& operation) {
-            return reportOf(operation,
-                            ops::lifecycleWithoutQuorum(operation, requestFor(action, target)));
+            return reportOf(ops::lifecycleWithoutQuorum(operation, requestFor(action, target)));
           },
           true};
 }
@@ -120,7 +115,7 @@ Command retire(const std::string& service, bool skip_unreachable) {
             request.skip_unreachable = skip_unreachable;
             const auto outcome = ops::retire(operation, request);
             if (!outcome) return refused(outcome.error());
-            return ended(operation, std::nullopt,
+            return ended(outcome->propagation, std::nullopt,
                          outcome->failed.empty() && outcome->skipped.empty());
           }};
 }
@@ -131,9 +126,8 @@ Command migrate(const std::string& instance, const std::string& to,
   request.target = parseTarget(instance).value();
   request.to = HostName(to);
   if (adjust) adjust(request);
-  return {fmt::format("migrate {} --to {}", instance, to), [=](ops::Operation& operation) {
-            return reportOf(operation, ops::migrate(operation, request));
-          }};
+  return {fmt::format("migrate {} --to {}", instance, to),
+          [=](ops::Operation& operation) { return reportOf(ops::migrate(operation, request)); }};
 }
 
 Command drain(const std::string& host, ops::OnStuck on_stuck, bool skip_unreachable) {
@@ -141,7 +135,7 @@ Command drain(const std::string& host, ops::OnStuck on_stuck, bool skip_unreacha
             const auto outcome =
                 ops::drain(operation, {HostName(host), on_stuck, Millis(0), skip_unreachable});
             if (!outcome) return refused(outcome.error());
-            return ended(operation, outcome->moved.error,
+            return ended(outcome->moved.propagation, outcome->moved.error,
                          outcome->failures.empty() && isComplete(outcome->moved));
           }};
 }
@@ -150,7 +144,7 @@ Command undrain(const std::string& host) {
   return {"undrain " + host, [=](ops::Operation& operation) {
             const auto outcome = ops::undrain(operation, {HostName(host)});
             if (!outcome) return refused(outcome.error());
-            return ended(operation, outcome->error, outcome->failures.empty());
+            return ended(outcome->propagation, outcome->error, outcome->failures.empty());
           }};
 }
 
@@ -158,11 +152,11 @@ Command unbootstrap(const std::string& host, const std::function<bool()>& clear)
   return {"unbootstrap " + host, [=](ops::Operation& operation) {
             const std::set<HostName> hosts = {HostName(host)};
             bool cleared = true;
-            const auto missed = ops::withdrawFrom(operation, hosts, Millis(0), [&] {
+            const auto after = ops::withdrawFrom(operation, hosts, Millis(0), [&] {
               cleared = clear();
               return cleared ? hosts : std::set<HostName>();
             });
-            return missed ? ended(operation, std::nullopt, cleared) : refused(missed.error());
+            return after ? ended(*after, std::nullopt, cleared) : refused(after.error());
           }};
 }
 
@@ -170,7 +164,7 @@ Command sync() {
   return {"sync", [](ops::Operation& operation) {
             const auto outcome = ops::syncServices(operation, false);
             if (!outcome) return refused(outcome.error());
-            return ended(operation, std::nullopt, outcome->missed.empty());
+            return ended(outcome->propagation, std::nullopt, outcome->propagation.missed.empty());
           }};
 }
 
