@@ -486,6 +486,8 @@ std::string_view stepName(const Step& step) {
       "forget", "reload",  "copy data", "commit move", "mark",  "start", "stop",
       "signal", "discard", "restore",   "resume",      "revert"};
   static_assert(std::size(kNames) == std::variant_size_v<Step>);
+  if (const auto* mark = std::get_if<MarkStep>(&step); mark && mark->as != MarkStep::As::kRetired)
+    return mark->as == MarkStep::As::kStopped ? "hold" : "let go";
   return kNames[step.index()];
 }
 

@@ -246,8 +246,11 @@ Result<void> finishAction(const Execution& run, Action action, const Placement& 
 }  // namespace
 
 Result<void> recoverBeforeAction(Operation& operation, Lease& lease) {
-  if (lease.leftBehind())
-    return reconcileLocked(operation, lease, recoveryPolicy("sync")).map([](const auto&) {});
+  if (lease.leftBehind()) {
+    CCTL_TRY(const Reconciled done, reconcileLocked(operation, lease, recoveryPolicy("sync")));
+    for (const std::string& line : repairLines(done.repaired)) operation.events.warning("", line);
+    return {};
+  }
   CCTL_TRY(const Desired desired, readDesired(operation.registers, ServiceName(lease.service())));
   if (!desired.rolling_to.empty())
     CCTL_CHECK(reconcileLocked(operation, lease, {{{Wrong::kUnrecordedMove}, true}}));

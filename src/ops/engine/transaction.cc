@@ -1,5 +1,7 @@
 #include "ops/engine/transaction.h"
 
+#include <algorithm>
+
 #include "base/digest.h"
 #include "ops/core/name_push.h"
 #include "ops/core/observe.h"
@@ -17,10 +19,11 @@ Result<void> recordAndPublish(Operation& operation, Lease& lease,
   policy.hosts = hosts;
   CCTL_TRY(const Reconciled done, reconcileLocked(operation, lease, policy));
   const std::vector<std::string> lines = repairLines(done.repaired);
-  if (lines.empty()) return {};
-  addToHistory(operation, ServiceName(lease.service()),
-               newRecord(operation, "take-over", randomHex(8)),
-               {Ending::kDone, fmt::format("{}", fmt::join(lines, ", "))});
+  if (std::any_of(done.repaired.begin(), done.repaired.end(),
+                  [](const auto& one) { return one.kind != Wrong::kUnpublished; }))
+    addToHistory(operation, ServiceName(lease.service()),
+                 newRecord(operation, "take-over", randomHex(8)),
+                 {Ending::kDone, fmt::format("{}", fmt::join(lines, ", "))});
   for (const std::string& line : lines) operation.events.warning("", "taken over: " + line);
   return {};
 }
