@@ -7,3 +7,5 @@ foreach(LIBRARY archive zstd z bz2 lzma nettle)
   find_library(STATIC_${LIBRARY} NAMES lib${LIBRARY}.a REQUIRED)
   target_link_libraries(layer_release PUBLIC ${STATIC_${LIBRARY}})
 endforeach()
+# See archive_reader.cc.
+target_link_options(layer_release INTERFACE LINKER:--wrap=archive_mstring_copy_mbs_len_l)

@@ -1,81 +1,40 @@
 #include "release/unpack.h"
 
-#include <archive.h>
-#include <archive_entry.h>
 #include <fcntl.h>
 #include <sys/stat.h>
 #include <unistd.h>
-#include <zlib.h>
 
 #include <algorithm>
 #include <array>
 #include <cerrno>
-#include <clocale>
 #include <map>
-#include <memory>
-#include <vector>
+#include <set>
 
 #include "base/clock.h"
 #include "base/file.h"
 #include "model/core/host_paths.h"
 #include "model/core/release_tree.h"
 #include "model/core/utf8.h"
+#include "release/archive_reader.h"
 
 namespace cctl::release {
 namespace {
 
-constexpr size_t kUnpackBlock = 256u << 10;
 constexpr size_t kMaxArchiveEntries = 2 * kMaxReleaseFiles;  // directories count too
 
-// libarchive converts names to the character set of the thread's locale.
-class Utf8Locale {
- public:
-  Utf8Locale() : locale_(::newlocale(LC_CTYPE_MASK, "C.UTF-8", nullptr)) {
-    if (locale_ != nullptr) previous_ = ::uselocale(locale_);
-  }
-  ~Utf8Locale() {
-    if (locale_ == nullptr) return;
-    ::uselocale(previous_);
-    ::freelocale(locale_);
-  }
-  Utf8Locale(const Utf8Locale&) = delete;
-  Utf8Locale& operator=(const Utf8Locale&) = delete;
-
- private:
-  locale_t locale_;
-  locale_t previous_ = nullptr;
-};
-
-// Decompresses gzip with zlib, because libarchive 3.6 does not verify the gzip checksum.
-struct GzipInput {
-  std::unique_ptr<gzFile_s, decltype(&gzclose)> file{nullptr, gzclose};
-  std::vector<char> block = std::vector<char>(kUnpackBlock);
-
-  // The size of the next block: 0 at the end, and -1 if the data is damaged or truncated.
-  int next() {
-    const int size = gzread(file.get(), block.data(), kUnpackBlock);
-    int status = Z_OK;
-    gzerror(file.get(), &status);
-    return status == Z_OK ? size : -1;
-  }
-
-  static la_ssize_t read(archive* reader, void* self, const void** data) {
-    auto* input = static_cast<GzipInput*>(self);
-    *data = input->block.data();
-    const int size = input->next();
-    if (size < 0) archive_set_error(reader, EIO, "the gzip data is damaged or truncated");
-    return size;
-  }
-};
+// macOS keeps the extended attributes of NAME in the AppleDouble file ._NAME (RFC 1740).
+bool isMacMetadata(std::string_view name, std::string_view content) {
+  return name.substr(name.rfind('/') + 1).starts_with("._") &&
+         content.starts_with(std::string_view("\0\5\26\7", 4));
+}
 
 // The path below the directory. Empty for the top, and for an entry that `strip` removes.
-Result<std::string> entryPath(const char* name, size_t strip) {
-  if (name == nullptr) return fail(Code::kBadInput, "the name of an entry is not UTF-8");
+Result<std::string> entryPath(std::string_view name, size_t strip) {
   std::string path;
   for (std::string_view rest = name; !rest.empty();) {
     const std::string_view part = rest.substr(0, rest.find('/'));
     rest.remove_prefix(std::min(part.size() + 1, rest.size()));
-    if (*name == '/' || part == "..")
+    if (name.front() == '/' || part == "..")
       return fail(Code::kBadInput,
                   "the entry \"{}\" leads out of the release: create the archive with relative "
                   "paths that have no \"..\"",
@@ -93,64 +52,29 @@ Result<std::string> entryPath(const char* name, size_t strip) {
 // Symbolic links are created after all files and directories, so no write can follow one.
 class Unpacker {
  public:
-  Unpacker(std::string directory, const UnpackOptions& options)
-      : directory_(std::move(directory)), options_(options) {}
+  Unpacker(ArchiveReader& reader, std::string directory, const UnpackOptions& options)
+      : reader_(reader), directory_(std::move(directory)), options_(options) {}
 
-  Result<void> run(const std::string& path) {
-    CCTL_CHECK(open(path));
+  Result<Unpacked> run() {
     for (size_t count = 0;; ++count) {
-      archive_entry* entry = nullptr;
-      const int status = archive_read_next_header(reader_.get(), &entry);
-      if (status == ARCHIVE_EOF) break;
-      if (status < ARCHIVE_WARN) return readError();
+      CCTL_TRY(const std::optional<ArchiveEntry> entry, reader_.next());
+      if (!entry) break;
       if (count == kMaxArchiveEntries)
         return fail(Code::kBadInput, "it has more than {} entries", kMaxArchiveEntries);
       CCTL_CHECK(checkCancelled());
-      CCTL_CHECK(extract(entry));
+      CCTL_CHECK(extract(*entry));
     }
-    CCTL_CHECK(readGzipTrailer());
-    return createLinks();
+    CCTL_CHECK(reader_.verify([this](size_t padding) { return charge(padding); }));
+    CCTL_CHECK(createLinks());
+    return Unpacked{mac_metadata_.size()};
   }
 
  private:
-  Result<void> open(const std::string& path) {
-    if (isDirectory(path))
-      return fail(Code::kBadInput, "it is a directory: add it without --unpack");
-    CCTL_TRY(input_, openFile(path, O_RDONLY));
-    archive* reader = reader_.get();
-    archive_read_support_filter_zstd(reader);
-    archive_read_support_format_tar(reader);
-    // Only a zip file's central directory has the modes and the links.
-    archive_read_support_format_zip_seekable(reader);
-    std::array<char, 2> magic{};
-    if (::pread(input_.get(), magic.data(), magic.size(), 0) == 2 &&
-        std::string_view(magic.data(), magic.size()) == "\x1f\x8b")
-      gzip_.file.reset(gzdopen(input_.release(), "rb"));
-    const int status = gzip_.file
-                           ? archive_read_open(reader, &gzip_, nullptr, GzipInput::read, nullptr)
-                           : archive_read_open_fd(reader, input_.get(), kUnpackBlock);
-    if (status != ARCHIVE_OK) return readError();
-    return {};
-  }
-
-  tl::unexpected<Error> readError() const {
-    const char* reason = archive_error_string(reader_.get());
-    return fail(Code::kBadInput,
-                "cannot unpack it ({}); --unpack needs an intact .tar, .tar.gz, .tar.zst or .zip "
-                "file",
-                printable(reason != nullptr ? reason : "unknown error"));
-  }
+  using Kind = ArchiveEntry::Kind;
 
   Result<void> checkCancelled() const {
     if (options_.cancel != nullptr && options_.cancel->cancelled())
       return fail(Code::kCancelled, "interrupted");
-    return {};
-  }
-
-  Result<void> readGzipTrailer() {
-    int size = 0;
-    while (gzip_.file && (size = gzip_.next()) > 0) CCTL_CHECK(charge(static_cast<uint64_t>(size)));
-    if (size < 0) return fail(Code::kBadInput, "the gzip data is damaged or truncated");
     return {};
   }
 
@@ -161,47 +85,63 @@ class Unpacker {
                 humanSize(options_.max_size));
   }
 
-  // As in tar, a later entry replaces an earlier one of the same name.
-  Result<void> extract(archive_entry* entry) {
-    CCTL_TRY(const std::string path,
-             entryPath(archive_entry_pathname(entry), options_.strip_components));
-    const mode_t type = archive_entry_filetype(entry);
-    if (path.empty() && type == AE_IFDIR) return {};
+  Result<void> extract(const ArchiveEntry& entry) {
+    CCTL_TRY(const std::string path, entryPath(entry.name, options_.strip_components));
+    if (entry.kind == Kind::kDirectory) {
+      // The Finder's zip files repeat the directories below __MACOSX, for the metadata.
+      if (path.empty() || entry.name.starts_with("__MACOSX/")) return {};
+      return makeDirs(paths::join(directory_, path));
+    }
+    CCTL_TRY(const std::string_view start,
+             entry.kind == Kind::kFile ? reader_.read() : std::string_view());
+    if (isMacMetadata(entry.name, start) ||
+        (entry.kind == Kind::kHardLink && mac_metadata_.contains(entry.target))) {
+      mac_metadata_.insert(entry.name);
+      return copyFile(start, Fd());
+    }
     if (path.empty())
       return fail(Code::kBadInput, "--strip-components {} would drop the file \"{}\"",
-                  options_.strip_components, printable(archive_entry_pathname(entry)));
+                  options_.strip_components, printable(entry.name));
+    if (entry.kind == Kind::kHardLink) return hardLink(entry.target, path);
+    CCTL_CHECK(makeRoomFor(path));
+    if (entry.kind == Kind::kSymlink) {
+      links_[path] = entry.target;
+      return {};
+    }
+    if (entry.kind != Kind::kFile || (entry.mode & (S_ISUID | S_ISGID)) != 0)
+      return fail(Code::kBadInput,
+                  "{} is a device, FIFO or set-ID file, which a release cannot contain", path);
+    CCTL_TRY(const Fd file,
+             openFile(paths::join(directory_, path), O_WRONLY | O_CREAT | O_EXCL | O_NOFOLLOW,
+                      (entry.mode & 0111) != 0 ? 0755 : 0644));
+    return copyFile(start, file);
+  }
+
+  // As in tar, a later entry replaces an earlier one of the same name.
+  Result<void> makeRoomFor(const std::string& path) {
     const std::string target = paths::join(directory_, path);
-    if (type == AE_IFDIR) return makeDirs(target);
     CCTL_CHECK(makeDirs(target.substr(0, target.rfind('/'))));
     links_.erase(path);
     if (::unlink(target.c_str()) != 0 && errno != ENOENT)
       return fail(Code::kBadInput, "{} is both a file and a directory", path);
-    if (const char* original = archive_entry_hardlink(entry)) return hardLink(original, path);
-    if (const char* link = archive_entry_symlink(entry); link != nullptr && type == AE_IFLNK) {
-      links_[path] = link;
-      return {};
-    }
-    const mode_t mode = archive_entry_perm(entry);
-    if (type != AE_IFREG || (mode & (S_ISUID | S_ISGID)) != 0)
-      return fail(Code::kBadInput,
-                  "{} is a device, FIFO or set-ID file, which a release cannot contain", path);
-    return writeFile(target, (mode & 0111) != 0 ? 0755 : 0644);
+    return {};
   }
 
-  Result<void> writeFile(const std::string& target, mode_t mode) {
-    CCTL_TRY(const Fd file, openFile(target, O_WRONLY | O_CREAT | O_EXCL | O_NOFOLLOW, mode));
-    for (;;) {
-      const la_ssize_t size = archive_read_data(reader_.get(), block_.data(), block_.size());
-      if (size < 0) return readError();
-      if (size == 0) return {};
-      CCTL_CHECK(charge(static_cast<uint64_t>(size)));
-      CCTL_CHECK(writeAll(file.get(), {block_.data(), static_cast<size_t>(size)}));
+  // Without a file it only reads the entry, which verifies its checksum.
+  Result<void> copyFile(std::string_view block, const Fd& file) {
+    while (!block.empty()) {
+      CCTL_CHECK(charge(block.size()));
+      if (file) CCTL_CHECK(writeAll(file.get(), block));
+      CCTL_TRY(block, reader_.read());
     }
+    return {};
   }
 
   // The store copies each name, so each counts toward the limit.
-  Result<void> hardLink(const char* original, const std::string& path) {
+  Result<void> hardLink(const std::string& original, const std::string& path) {
     CCTL_TRY(const std::string source, entryPath(original, options_.strip_components));
+    // tar stores a file that it is given twice as a link to itself.
+    if (source != path) CCTL_CHECK(makeRoomFor(path));
     if (const auto found = links_.find(source); found != links_.end()) {
       links_[path] = found->second;
       return {};
@@ -211,6 +151,7 @@ class Unpacker {
     if (::lstat(from.c_str(), &info) != 0 || !S_ISREG(info.st_mode))
       return fail(Code::kBadInput, "{} is a hard link to \"{}\", which is no file of the archive",
                   path, printable(original));
+    if (source == path) return {};
     if (::link(from.c_str(), paths::join(directory_, path).c_str()) != 0)
       return failErrno(errno, path);
     return charge(static_cast<uint64_t>(info.st_size));
@@ -226,15 +167,11 @@ class Unpacker {
     return {};
   }
 
-  std::string directory_;
-  UnpackOptions options_;
-  Utf8Locale locale_;
-  Fd input_;
-  GzipInput gzip_;
-  std::unique_ptr<archive, decltype(&archive_read_free)> reader_{archive_read_new(),
-                                                                 archive_read_free};
-  std::vector<char> block_ = std::vector<char>(kUnpackBlock);
+  ArchiveReader& reader_;
+  const std::string directory_;
+  const UnpackOptions options_;
   std::map<std::string, std::string> links_;  // path → target
+  std::set<std::string> mac_metadata_;        // the names of the skipped entries
   uint64_t size_ = 0;
 };
 
@@ -246,9 +183,16 @@ bool hasArchiveSuffix(std::string_view path) {
                      [&](const char* suffix) { return path.ends_with(suffix); });
 }
 
-Result<void> unpackArchive(const std::string& archive, const std::string& directory,
-                           const UnpackOptions& options) {
-  auto unpacked = Unpacker(directory, options).run(archive);
+Result<Unpacked> unpackArchive(const std::string& archive, const std::string& directory,
+                               const UnpackOptions& options) {
+  const auto unpack = [&]() -> Result<Unpacked> {
+    if (isDirectory(archive))
+      return fail(Code::kBadInput, "it is a directory: add it without --unpack");
+    CCTL_TRY(const Fd file, openFile(archive, O_RDONLY));
+    CCTL_TRY(const auto reader, ArchiveReader::open(file.get()));
+    return Unpacker(*reader, directory, options).run();
+  };
+  auto unpacked = unpack();
   if (unpacked || unpacked.error().code == Code::kNotFound) return unpacked;
   return fail(unpacked.error().context(archive));
 }

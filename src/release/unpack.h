@@ -18,6 +18,10 @@ struct UnpackOptions {
   const CancelToken* cancel = nullptr;
 };
 
+struct Unpacked {
+  size_t mac_metadata_files = 0;  // that were skipped
+};
+
 // Whether the name ends like that of a supported archive.
 bool hasArchiveSuffix(std::string_view path);
 
@@ -25,7 +29,8 @@ bool hasArchiveSuffix(std::string_view path);
 // the content. kBadInput for a damaged or unsupported archive, an entry that escapes or is not a
 // file, directory or link, and content over the limit. The targets of symbolic links are left to
 // scanSource().
-[[nodiscard]] Result<void> unpackArchive(const std::string& archive, const std::string& directory,
-                                         const UnpackOptions& options);
+[[nodiscard]] Result<Unpacked> unpackArchive(const std::string& archive,
+                                             const std::string& directory,
+                                             const UnpackOptions& options);
 
 }  // namespace cctl::release

@@ -59,10 +59,15 @@ Result<release::AddOutcome> addArchive(const release::ReleaseStore& store,
     CCTL_TRY(unpack.max_size, asUsage(parseSize(options.max_size)));
   }
   CCTL_TRY(const TempDir directory, TempDir::create("clusterctl-unpack"));
-  CCTL_CHECK(release::unpackArchive(options.path, directory.path(), unpack));
+  CCTL_TRY(const release::Unpacked unpacked,
+           release::unpackArchive(options.path, directory.path(), unpack));
   auto added = store.add(service, version, directory.path(), how);
   if (!added && added.error().message.starts_with(directory.path()))
     added.error().message.replace(0, directory.path().size(), options.path);
+  if (added && unpacked.mac_metadata_files > 0)
+    added->warnings.push_back(fmt::format("skipped {} with macOS metadata (._NAME) in {}",
+                                          counted(unpacked.mac_metadata_files, "file"),
+                                          options.path));
   return added;
 }
 

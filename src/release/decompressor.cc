@@ -1,0 +1,93 @@
+#include "release/decompressor.h"
+
+#include <unistd.h>
+#include <zstd.h>
+
+#define ZLIB_CONST
+#include <zlib.h>
+
+#include <array>
+#include <cerrno>
+
+namespace cctl::release {
+namespace {
+
+// As in gzip(1), a file has one or more members, and may be padded with zeros.
+class GzipDecompressor final : public Decompressor {
+ public:
+  explicit GzipDecompressor(int fd) : Decompressor(fd, "gzip") {
+    inflateInit2(&stream_, MAX_WBITS + 16);  // inflate() fails if this did
+  }
+  ~GzipDecompressor() override { inflateEnd(&stream_); }
+  GzipDecompressor(const GzipDecompressor&) = delete;
+  GzipDecompressor& operator=(const GzipDecompressor&) = delete;
+
+ private:
+  Step decode(std::string_view input, std::string& output) override {
+    in_padding_ = in_padding_ || (after_member_ && input.starts_with('\0'));
+    if (in_padding_)
+      return {input.size(), 0, true, input.find_first_not_of('\0') != std::string_view::npos};
+    stream_.next_in = reinterpret_cast<const Bytef*>(input.data());
+    stream_.avail_in = static_cast<uInt>(input.size());
+    stream_.next_out = reinterpret_cast<Bytef*>(output.data());
+    stream_.avail_out = static_cast<uInt>(output.size());
+    const int status = inflate(&stream_, Z_NO_FLUSH);
+    after_member_ = status == Z_STREAM_END;
+    const Step step{input.size() - stream_.avail_in, output.size() - stream_.avail_out,
+                    after_member_, status != Z_OK && !after_member_};
+    if (after_member_) inflateReset(&stream_);
+    return step;
+  }
+
+  z_stream stream_{};
+  bool after_member_ = false;
+  bool in_padding_ = false;
+};
+
+class ZstdDecompressor final : public Decompressor {
+ public:
+  explicit ZstdDecompressor(int fd) : Decompressor(fd, "zstd") {}
+
+ private:
+  Step decode(std::string_view input, std::string& output) override {
+    ZSTD_inBuffer from{input.data(), input.size(), 0};
+    ZSTD_outBuffer to{output.data(), output.size(), 0};
+    const size_t status = ZSTD_decompressStream(context_.get(), &to, &from);
+    return {from.pos, to.pos, status == 0, ZSTD_isError(status) != 0};
+  }
+
+  std::unique_ptr<ZSTD_DCtx, decltype(&ZSTD_freeDCtx)> context_{ZSTD_createDCtx(), ZSTD_freeDCtx};
+};
+
+}  // namespace
+
+std::unique_ptr<Decompressor> Decompressor::open(int fd) {
+  std::array<char, 4> start{};
+  if (::pread(fd, start.data(), start.size(), 0) < 0) return nullptr;
+  const std::string_view magic(start.data(), start.size());
+  if (magic.starts_with("\x1f\x8b")) return std::make_unique<GzipDecompressor>(fd);
+  // pzstd starts with a skippable frame (RFC 8878, 3.1.2).
+  const bool is_skippable = (magic[0] & 0xf0) == 0x50 && magic.ends_with("\x2a\x4d\x18");
+  if (magic == "\x28\xb5\x2f\xfd" || is_skippable) return std::make_unique<ZstdDecompressor>(fd);
+  return nullptr;
+}
+
+Result<std::string_view> Decompressor::next() {
+  for (;;) {
+    if (unread_.empty()) {
+      const ssize_t got = ::read(fd_, input_.data(), input_.size());
+      if (got < 0) return failErrno(errno, "cannot read it");
+      unread_ = {input_.data(), static_cast<size_t>(got)};
+    }
+    const bool at_end = unread_.empty();
+    if (at_end && may_end_) return std::string_view();
+    const Step step = decode(unread_, output_);
+    unread_.remove_prefix(step.consumed);
+    may_end_ = step.may_end;
+    if (step.damaged || (at_end && step.produced == 0 && !may_end_))
+      return fail(Code::kBadInput, "the {} data is damaged or truncated", format_);
+    if (step.produced > 0) return std::string_view(output_.data(), step.produced);
+  }
+}
+
+}  // namespace cctl::release
