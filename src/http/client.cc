@@ -8,6 +8,7 @@
 #include <system_error>
 #include <thread>
 
+#include "base/version.h"
 #include "http/parser.h"
 
 namespace cctl::http {
@@ -24,14 +25,14 @@ std::string originOf(const Url& url) {
 using Addresses = std::shared_ptr<addrinfo>;
 
 // getaddrinfo(3) has no deadline, so it runs on a thread that the caller can abandon.
-Result<Addresses> resolveAddresses(const Url& url, const Patience& patience) {
+Result<Addresses> resolveAddresses(const Authority& peer, const Patience& patience) {
   struct Lookup {
     CancelToken done;
     int status = 0;
     Addresses addresses;
   };
   const auto lookup = std::make_shared<Lookup>();
-  std::thread([lookup, host = url.authority.host, port = std::to_string(url.port())] {
+  std::thread([lookup, host = peer.host, port = std::to_string(*peer.port)] {
     addrinfo hints{};
     hints.ai_socktype = SOCK_STREAM;
     addrinfo* found = nullptr;
@@ -58,8 +59,8 @@ Result<Fd> connectToAddress(const addrinfo& address, const Patience& patience) {
 }
 
 // Each address but the last gets half of the remaining time, so that a silent one hides no other.
-Result<Fd> connectToHost(const Url& url, const Patience& patience) {
-  CCTL_TRY(const Addresses addresses, resolveAddresses(url, patience));
+Result<Fd> connectToHost(const Authority& peer, const Patience& patience) {
+  CCTL_TRY(const Addresses addresses, resolveAddresses(peer, patience));
   const addrinfo* address = addresses.get();
   for (; address->ai_next != nullptr; address = address->ai_next) {
     const Millis share(patience.deadline.pollTimeout(10'000) / 2);
@@ -69,9 +70,22 @@ Result<Fd> connectToHost(const Url& url, const Patience& patience) {
   return connectToAddress(*address, patience);
 }
 
-Result<std::string> requestBytes(const ClientRequest& request, const Url& url) {
-  std::string bytes = fmt::format("{} {} HTTP/1.1\r\nHost: {}\r\n", request.method, url.target,
-                                  url.authority.text());
+// The request line and the headers that every request has. `proxy` is the one that reads them.
+std::string requestStart(std::string_view method, std::string_view target, const Authority& host,
+                         const std::optional<Proxy>& proxy) {
+  std::string bytes = fmt::format("{} {} HTTP/1.1\r\nHost: {}\r\nUser-Agent: clusterctl/{}\r\n",
+                                  method, target, host.text(), kVersion);
+  if (proxy && !proxy->authorization.empty())
+    bytes += fmt::format("Proxy-Authorization: {}\r\n", proxy->authorization);
+  return bytes;
+}
+
+Result<std::string> requestBytes(const ClientRequest& request, const Url& url,
+                                 const std::optional<Proxy>& proxy) {
+  std::string bytes =
+      proxy && !url.tls
+          ? requestStart(request.method, originOf(url) + url.target, url.authority, proxy)
+          : requestStart(request.method, url.target, url.authority, std::nullopt);
   for (const auto& [name, value] : request.headers) {
     if ((name + value).find_first_of("\r\n") != std::string::npos)
       return fail(Code::kBadInput, "a header contains a line break");
@@ -107,6 +121,34 @@ Result<void> readResponse(Channel& channel, std::string& input, Parser& parser,
   }
 }
 
+// Skips interim responses.
+Result<std::unique_ptr<Parser>> readFinalResponse(Channel& channel, std::string& input,
+                                                  Parser::Kind kind, const Patience& patience,
+                                                  const Client::OnBody& on_body,
+                                                  uint64_t body_limit) {
+  for (;;) {
+    auto parser = Parser::create(kind, kResponseHeaderLimit, UINT64_MAX);
+    CCTL_CHECK(readResponse(channel, input, *parser, patience, on_body, body_limit));
+    if (parser->message().status / 100 != 1) return parser;
+  }
+}
+
+// Asks the proxy to relay the connection to `server` (RFC 9110, 9.3.6).
+Result<void> openTunnel(Channel& channel, const Authority& server, const Proxy& proxy,
+                        const Patience& patience) {
+  CCTL_CHECK(
+      channel.write(requestStart("CONNECT", server.text(), server, proxy) + "\r\n", patience));
+  std::string input;
+  const auto reply =
+      readFinalResponse(channel, input, Parser::Kind::kResponseToHead, patience, {}, 0);
+  if (!reply && reply.error().code != Code::kUnknownOutcome) return fail(reply.error());
+  if (!reply) return fail(Code::kUnreachable, "{}", reply.error().message);
+  const int status = (*reply)->message().status;
+  if (status / 100 == 2) return {};
+  return fail(Code::kUnreachable, "the proxy refused the tunnel with status {} {}", status,
+              reasonPhrase(status));
+}
+
 }  // namespace
 
 Result<TlsContext> Client::tlsContext() {
@@ -117,7 +159,8 @@ Result<TlsContext> Client::tlsContext() {
   return tls_;
 }
 
-Result<Channel> Client::channelTo(const Url& url, const Patience& patience) {
+Result<Channel> Client::channelTo(const Url& url, const std::optional<Proxy>& proxy,
+                                  const Patience& patience) {
   {
     const std::lock_guard lock(mutex_);
     std::erase_if(idle_, [](const auto& one) {
@@ -127,8 +170,10 @@ Result<Channel> Client::channelTo(const Url& url, const Patience& patience) {
     if (auto idle = idle_.extract(originOf(url))) return std::move(idle.mapped().channel);
   }
   CCTL_TRY(const TlsContext context, url.tls ? tlsContext() : TlsContext());
-  CCTL_TRY(Fd socket, connectToHost(url, patience));
+  const Authority server{url.authority.host, url.port()};
+  CCTL_TRY(Fd socket, connectToHost(proxy ? proxy->authority : server, patience));
   Channel channel(std::move(socket));
+  if (proxy && url.tls) CCTL_CHECK(openTunnel(channel, server, *proxy, patience));
   if (context) CCTL_CHECK(channel.connectTls(context, url.authority.host, patience));
   return channel;
 }
@@ -136,32 +181,33 @@ Result<Channel> Client::channelTo(const Url& url, const Patience& patience) {
 Result<Response> Client::send(const ClientRequest& request, Deadline deadline,
                               const CancelToken* cancel, const OnBody& on_body) {
   CCTL_TRY(const Url url, parseUrl(request.url));
-  CCTL_TRY(const std::string bytes, requestBytes(request, url));
+  CCTL_TRY(const std::optional<Proxy> proxy, proxyFor(url, options_.proxies));
+  CCTL_TRY(const std::string bytes, requestBytes(request, url, proxy));
   const std::string origin = originOf(url);
+  const std::string route =
+      proxy ? origin + " through the proxy " + proxy->authority.text() : origin;
   const Patience patience{deadline, cancel};
-  Result<Channel> channel = channelTo(url, patience);
+  Result<Channel> channel = channelTo(url, proxy, patience);
   if (!channel) {
     if (channel.error().code == Code::kTimeout) channel.error().code = Code::kUnreachable;
-    return fail(channel.error().context(origin));
+    return fail(channel.error().context(route));
   }
   if (auto sent = channel->write(bytes, patience); !sent)
-    return fail(afterSending(sent.error()).context(origin));
+    return fail(afterSending(sent.error()).context(route));
 
   const auto kind =
       request.method == "HEAD" ? Parser::Kind::kResponseToHead : Parser::Kind::kResponse;
   std::string input;
-  std::unique_ptr<Parser> parser;
-  do {  // skips interim responses
-    parser = Parser::create(kind, kResponseHeaderLimit, UINT64_MAX);
-    auto read = readResponse(*channel, input, *parser, patience, on_body, options_.body_limit);
-    if (!read) return fail(read.error().context(origin));
-  } while (parser->message().status / 100 == 1);
+  const auto read =
+      readFinalResponse(*channel, input, kind, patience, on_body, options_.body_limit);
+  if (!read) return fail(read.error().context(route));
+  Parser& parser = **read;
 
-  if (parser->keepsAlive() && input.empty()) {
+  if (parser.keepsAlive() && input.empty()) {
     const std::lock_guard lock(mutex_);
     idle_.emplace(origin, Idle{std::move(*channel), Deadline::in(kIdleLifetime)});
   }
-  ParsedMessage& message = parser->message();
+  ParsedMessage& message = parser.message();
   return Response{message.status, std::move(message.headers), std::move(message.body)};
 }
 

@@ -1,5 +1,5 @@
-// A blocking HTTP/1.1 client with keep-alive and verified TLS. It follows no redirects, uses no
-// proxy, and never repeats a request.
+// A blocking HTTP/1.1 client with keep-alive and verified TLS. It follows no redirects, and
+// never repeats a request.
 #pragma once
 
 #include <cstdint>
@@ -11,19 +11,20 @@
 
 #include "http/channel.h"
 #include "http/message.h"
-#include "http/url.h"
+#include "http/proxy.h"
 
 namespace cctl::http {
 
 struct ClientOptions {
   TlsFiles tls{};                    // read at the first https request
   uint64_t body_limit = 64u << 20u;  // of a response that is not streamed
+  ProxySettings proxies{};
 };
 
 struct ClientRequest {
   std::string method;
   std::string url;
-  Headers headers{};  // the client adds Host and Content-Length
+  Headers headers{};  // the client adds Host, User-Agent and Content-Length
   std::string body{};
 };
 
@@ -37,7 +38,7 @@ class Client {
 
   // Any status is a success. With `on_body`, the body of a 2xx response goes there instead of into
   // the result. Errors name the host and port, but never the path:
-  //   kBadInput        the URL, a header or a TLS file is invalid
+  //   kBadInput        the URL, a header, a proxy or a TLS file is invalid
   //   kUnreachable     no connection could be made in time, so nothing was sent
   //   kRefused         the server's certificate is not trusted, so nothing was sent
   //   kUnknownOutcome  the connection failed or the response is invalid
@@ -52,7 +53,8 @@ class Client {
     Channel channel;
     Deadline expires;
   };
-  Result<Channel> channelTo(const Url& url, const Patience& patience);
+  Result<Channel> channelTo(const Url& url, const std::optional<Proxy>& proxy,
+                            const Patience& patience);
   Result<TlsContext> tlsContext();
 
   const ClientOptions options_;

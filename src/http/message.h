@@ -19,7 +19,7 @@ std::string lowerCase(std::string_view text);
 
 struct Request {
   std::string method;
-  std::string target;  // the path and the query, as received
+  std::string target;  // the path and the query, not decoded
   Headers headers{};
   std::string body{};
   std::string peer{};  // the client's IP address

@@ -22,6 +22,11 @@ class BeastParser final : public Parser, private beast::http::basic_parser<kIsRe
 
   std::optional<ParseFailure> parse(std::string& input) override {
     size_t used = 0;
+    // Some clients send an empty line after a body (RFC 9112, 2.2).
+    if (kIsRequest && header_bytes_ == 0) {
+      if (input == "\r") return std::nullopt;
+      if (input.starts_with("\r\n")) header_bytes_ = used = 2;
+    }
     Status status;
     while (!status && used < input.size() && !isDone()) {
       const bool in_header = !hasHeader();
@@ -36,7 +41,7 @@ class BeastParser final : public Parser, private beast::http::basic_parser<kIsRe
     const size_t pending = (waits ? input.size() : 0) + (hasHeader() ? 0 : header_bytes_);
     if (status == beast::http::error::header_limit ||
         std::max(header_bytes_, pending) > most_header_)
-      return ParseFailure{431, "the headers exceed " + std::to_string(most_header_) + " bytes"};
+      return headerTooLong(input);
     if (status == beast::http::error::body_limit)
       return ParseFailure{413, "the body exceeds " + std::to_string(most_body_) + " bytes"};
     if (status && !waits) return ParseFailure{400, "invalid HTTP: " + status.message()};
@@ -53,6 +58,14 @@ class BeastParser final : public Parser, private beast::http::basic_parser<kIsRe
   ParsedMessage& message() override { return message_; }
 
  private:
+  ParseFailure headerTooLong(const std::string& unparsed) const {
+    const std::string limit = std::to_string(most_header_) + " bytes";
+    if (kIsRequest &&
+        (message_.method.empty() ? unparsed.find('\n') : message_.target.size()) >= most_header_)
+      return {414, "the request line exceeds " + limit};
+    return {431, "the headers exceed " + limit};
+  }
+
   void on_request_impl(beast::http::verb, Text method, Text target, int version, Status&) override {
     message_.method.assign(method.data(), method.size());
     message_.target.assign(target.data(), target.size());

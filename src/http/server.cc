@@ -9,10 +9,11 @@
 #include <array>
 #include <atomic>
 #include <cerrno>
+#include <ctime>
 #include <system_error>
 
-#include "http/parser.h"
-#include "http/url.h"
+#include "base/url.h"
+#include "http/request.h"
 
 namespace cctl::http {
 namespace {
@@ -64,6 +65,15 @@ Response refusalOf(const ServerOptions& options, const ParseFailure& failure) {
   return {failure.status, {{"Content-Type", "text/plain"}}, failure.reason + "\n"};
 }
 
+// RFC 9110, 5.6.7. The names are English, because the process keeps the C locale.
+std::string httpDateNow() {
+  const std::time_t now = std::time(nullptr);
+  std::tm parts{};
+  std::array<char, 64> text{};
+  std::strftime(text.data(), text.size(), "%a, %d %b %Y %H:%M:%S GMT", ::gmtime_r(&now, &parts));
+  return text.data();
+}
+
 // How a response is sent, which depends on the request.
 struct Delivery {
   bool keep_alive = false;
@@ -73,8 +83,8 @@ struct Delivery {
 
 std::string headOf(const ServerOptions& options, const Response& response,
                    const Delivery& delivery) {
-  std::string head =
-      fmt::format("HTTP/1.1 {} {}\r\n", response.status, reasonPhrase(response.status));
+  std::string head = fmt::format("HTTP/1.1 {} {}\r\nDate: {}\r\n", response.status,
+                                 reasonPhrase(response.status), httpDateNow());
   for (const Headers* headers : {&options.headers, &response.headers})
     for (const auto& [name, value] : *headers)
       head += fmt::format("{}: {}\r\n", name, value.substr(0, value.find_first_of("\r\n")));
@@ -101,12 +111,17 @@ class Server::Connection {
   }
 
   void noteGone() { gone_.cancel(); }
+  // The client has either left, or closed only its sending side and awaits the response. Only
+  // sending tells which.
+  void noteEndOfInput() { input_ended_ = std::min(input_ended_, std::chrono::steady_clock::now()); }
   bool hasEnded() const { return ended_; }
-  SteadyTime waitingSince() const { return waiting_since_; }
-  // Closes the connection unless a request is being answered.
+  SteadyTime expendableSince() const { return std::min(waiting_since_.load(), input_ended_); }
+  // Closes the connection, unless it is answering a client that is certainly there.
   bool evict() {
     SteadyTime since = waiting_since_;
-    if (since == kBusy || !waiting_since_.compare_exchange_strong(since, kBusy)) return false;
+    if (input_ended_ == kBusy &&
+        (since == kBusy || !waiting_since_.compare_exchange_strong(since, kBusy)))
+      return false;
     ::shutdown(channel_.fd(), SHUT_RDWR);
     return true;
   }
@@ -129,28 +144,41 @@ class Server::Connection {
   bool answerOne(Millis idle) {
     if (input_.empty() && !channel_.read(input_, within(idle)).value_or(false)) return false;
     const auto parser = Parser::create(Parser::Kind::kRequest, limits_.header, limits_.body);
-    if (const auto failure = readRequest(*parser)) {
-      respond(refusalOf(server_.options_, *failure), {});
-      return false;
-    }
+    const auto failure = readRequest(*parser);
+    ParsedMessage& message = parser->message();
+    const bool head_only = message.method == "HEAD";
+    if (failure) return refuse(*failure, head_only);
     if (waiting_since_.exchange(kBusy) == kBusy) return false;  // evicted
 
-    ParsedMessage& message = parser->message();
     const bool is_current = message.version == 11;
-    const Delivery delivery{is_current && parser->keepsAlive(), is_current,
-                            message.method == "HEAD"};
-    const Request request{delivery.head_only ? "GET" : message.method, std::move(message.target),
-                          std::move(message.headers), std::move(message.body), peer_};
-    bool sent = false;
+    const Delivery delivery{is_current && parser->keepsAlive(), is_current, head_only};
+    Result<Request> request = requestOf(std::move(message));
+    bool stays_open = false;
     try {
-      sent = respond(server_.handler_(request, gone_), delivery);
+      stays_open = request ? respond(answer(*request), delivery) && delivery.keep_alive
+                           : refuse({400, request.error().message}, head_only);
     } catch (const std::exception& error) {
       // A failing handler must not end the process.
-      respond(refusalOf(server_.options_, {500, fmt::format("internal error: {}", error.what())}),
-              {});
+      refuse({500, fmt::format("internal error: {}", error.what())}, head_only);
     }
     waiting_since_ = std::chrono::steady_clock::now();
-    return sent && delivery.keep_alive;
+    return stays_open;
+  }
+
+  // Always false, because the connection does not stay open.
+  bool refuse(const ParseFailure& why, bool head_only) {
+    respond(refusalOf(server_.options_, why), {.head_only = head_only});
+    return false;
+  }
+
+  Response answer(Request& request) {
+    if (request.target == "*") return {204};
+    request.peer = peer_;
+    Response response = server_.handler_(request, gone_);
+    // A read that was interrupted may report healthy hosts as unreachable.
+    if (request.method == "GET" && gone_.cancelled())
+      return refusalOf(server_.options_, {503, "the request was interrupted; try again"});
+    return response;
   }
 
   std::optional<ParseFailure> readRequest(Parser& parser) {
@@ -158,8 +186,8 @@ class Server::Connection {
     for (bool invited = false;;) {
       if (auto failure = parser.parse(input_)) return failure;
       if (parser.isDone()) return std::nullopt;
-      if (parser.hasHeader() && !std::exchange(invited, true) &&
-          findHeader(parser.message().headers, "expect"))
+      if (parser.hasHeader() && !std::exchange(invited, true) && parser.message().version == 11 &&
+          lowerCase(findHeader(parser.message().headers, "expect").value_or("")) == "100-continue")
         (void)channel_.write("HTTP/1.1 100 Continue\r\n\r\n", patience);  // the read fails too
       if (channel_.read(input_, patience).value_or(false)) continue;
       if (!patience.deadline.passed()) return ParseFailure{400, "the request is incomplete"};
@@ -192,6 +220,7 @@ class Server::Connection {
   std::string input_;
   CancelToken gone_;
   std::atomic<SteadyTime> waiting_since_{std::chrono::steady_clock::now()};  // for a request
+  SteadyTime input_ended_ = kBusy;  // only for the server's `acceptor_`
   std::atomic<bool> ended_{false};
   std::thread thread_;  // last, because it uses the other members
 };
@@ -233,8 +262,10 @@ void Server::acceptConnections() {
     if (::epoll_wait(events_.get(), &event, 1, timeout) != 1) continue;
     const int fd = event.data.fd;
     if (fd == listener_.get()) acceptOne();
-    if (const auto closed = connections_.find(fd); closed != connections_.end())
-      closed->second->noteGone();
+    const auto closed = connections_.find(fd);
+    if (closed == connections_.end()) continue;
+    closed->second->noteEndOfInput();
+    if ((event.events & (EPOLLHUP | EPOLLERR)) != 0) closed->second->noteGone();
   }
 }
 
@@ -243,7 +274,7 @@ bool Server::makeRoom() {
   if (connections_.size() < options_.limits.connections) return true;
   const auto oldest =
       std::min_element(connections_.begin(), connections_.end(), [](const auto& a, const auto& b) {
-        return a.second->waitingSince() < b.second->waitingSince();
+        return a.second->expendableSince() < b.second->expendableSince();
       });
   if (oldest == connections_.end() || !oldest->second->evict()) return false;
   connections_.erase(oldest);
@@ -271,7 +302,7 @@ void Server::acceptOne() {
   } catch (const std::system_error&) {
     return;  // no thread is available, and the connection has been closed
   }
-  watchDescriptor(events_, fd, EPOLLRDHUP | EPOLLONESHOT);
+  watchDescriptor(events_, fd, EPOLLRDHUP | EPOLLET);
 }
 
 }  // namespace cctl::http

@@ -14,10 +14,10 @@
 namespace cctl::http {
 
 struct ServerLimits {
-  uint32_t header = 16u << 10u;  // bytes; beyond it: 431
+  uint32_t header = 16u << 10u;  // bytes; beyond it: 414 or 431
   uint64_t body = 64u << 10u;    // bytes; beyond it: 413
-  // At this limit, a new connection replaces the one that has waited longest for a request. If all
-  // are being answered, the new one is refused with 503.
+  // At this limit, a new connection replaces the one that has waited longest for a request, or
+  // whose client has stopped sending. If there is none, the new one is refused with 503.
   size_t connections = 512;
   Millis request{10'000};  // from the first byte of a request to its last; beyond it: 408
   Millis idle{60'000};     // between requests
@@ -34,8 +34,9 @@ struct ServerOptions {
   std::function<Response(int status, const std::string& reason)> refusal{};
 };
 
-// `gone` is set when the client closes the connection or the server stops. It stays valid until the
-// response has been sent. HEAD arrives as GET.
+// `gone` is set when the connection is lost or the server stops. A client that closes it in order
+// is noticed only by writing, so a stream must write regularly. `gone` stays valid until the
+// response has been sent. See requestOf() for the form of the request.
 using Handler = std::function<Response(const Request& request, const CancelToken& gone)>;
 
 class Server {

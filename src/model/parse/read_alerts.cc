@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "model/core/url.h"
+#include "base/url.h"
 #include "model/parse/reader.h"
 #include "model/parse/schema.h"
 #include "model/render/secret_uses.h"
@@ -196,10 +196,11 @@ class AlertReader {
                     problems_);
     const bool plausible =
         text.starts_with("{{") || text.starts_with("http://") || text.starts_with("https://");
-    if (templated ? !plausible : !isHttpUrl(text))
+    if (templated ? !plausible : !parseUrl(text))
       problems_.add(where, "alerts.webhook: the value is not an http:// or https:// URL",
                     "use a URL without spaces or a user name, or \"{{secret.NAME}}\"");
-    else if (!target.ca_file.empty() && text.starts_with("http://"))
+    else if (!target.ca_file.empty() &&
+             (templated ? text.starts_with("http://") : !parseUrl(text)->tls))
       problems_.add(where, "alerts.webhook: ca is set, but the URL does not use TLS",
                     "use https://, or remove ca");
   }

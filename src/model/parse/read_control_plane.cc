@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "model/core/url.h"
+#include "base/url.h"
 #include "model/parse/read_secrets.h"
 #include "model/parse/reader.h"
 
@@ -26,7 +26,7 @@ Result<std::string> parseAllowedHost(std::string_view text) {
 // The text is not repeated in the error, because it may hold a password.
 Result<std::string> parseEtcdEndpoint(std::string_view text) {
   if (text.ends_with('/')) text.remove_suffix(1);
-  if (isHttpUrl(text) && text.find_first_of("/?#", text.find("//") + 2) == std::string_view::npos)
+  if (parseUrl(text) && text.find_first_of("/?#", text.find("//") + 2) == std::string_view::npos)
     return std::string(text);
   return fail(Code::kBadInput,
               "expected a URL without a path or a user name, such as https://10.0.0.1:2379");
@@ -63,7 +63,7 @@ void readEtcdEndpoints(const Node& node, bool tls, EtcdSettings& etcd, Problems&
   for (const Node* item : readOneOrMore(node, "registry.endpoints", problems)) {
     auto url = readParsed(*item, "registry.endpoints", parseEtcdEndpoint, problems);
     if (!url) continue;
-    if (tls && url->starts_with("http://"))
+    if (tls && !parseUrl(*url)->tls)
       problems.add(
           item->where(),
           fmt::format("registry.endpoints: {} does not use TLS, but registry.tls is set", *url),

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <nlohmann/json.hpp>
 
-#include "model/core/url.h"
+#include "base/url.h"
 #include "model/render/template_tags.h"
 
 namespace cctl {
@@ -57,7 +57,7 @@ Result<std::string> renderWebhookUrl(const WebhookTarget& target, const SecretVa
   Problems problems;
   const TemplateContext scope = TemplateValue::Object{{"secret", secretScope(values)}};
   std::string url = renderTemplate(target.url.text, target.url.where, scope, problems);
-  if (problems.empty() && !isHttpUrl(url))
+  if (problems.empty() && !parseUrl(url))
     problems.add(target.url.where, "alerts.webhook: the value is not an http:// or https:// URL",
                  "check the secrets that it uses");
   if (!problems.empty()) return fail(toError(problems.sorted()));

@@ -3,8 +3,11 @@
 #include <nlohmann/json.hpp>
 
 #include "base/digest.h"
+#include "base/split.h"
 #include "base/subprocess.h"
 #include "http/client.h"
+#include "model/core/secrets.h"
+#include "model/core/utf8.h"
 #include "model/render/secret_uses.h"
 #include "ops/core/secret_reader.h"
 #include "protocol/stored_secrets.h"
@@ -32,18 +35,38 @@ std::string escapedForSlack(const std::string& text) {
   return escaped;
 }
 
+// The body of a refusal, on one line. Error pages often repeat the URL, which may hold a token.
+std::string refusalReason(std::string_view body, const std::string& url,
+                          const SecretValues& secrets) {
+  constexpr size_t kShortestToken = 8;
+  std::vector<std::string> hidden;
+  for (const auto& [name, value] : secrets) hidden.push_back(value);
+  const std::string target = parseUrl(url).value_or(Url()).target;
+  for (const std::string_view part : splitAt(target, "/?&="))
+    if (part.size() >= kShortestToken)
+      hidden.insert(hidden.end(),
+                    {std::string(part), percentDecoded(part).value_or(std::string(part))});
+  const std::string text = hideSecrets(body, hidden);
+  std::vector<std::string_view> words = splitAt(text, " \t\r\n");
+  std::erase(words, "");
+  return printable(fmt::format("{}", fmt::join(words, " ")));
+}
+
 Result<void> postWebhook(const WebhookTarget& target, const Json& message,
                          const SecretValues& secrets, const CancelToken* cancel) {
   CCTL_TRY(const std::string url, renderWebhookUrl(target, secrets));
   http::ClientOptions options;
   options.tls.ca = ssh::expandTilde(target.ca_file, ssh::homeDirectory());
   options.body_limit = 1U << 20;
+  options.proxies = http::proxiesFromEnvironment();
   CCTL_TRY(const http::Response response,
            http::Client(options).send(
                {"POST", url, {{"Content-Type", "application/json"}}, dumpJson(message)},
                Deadline::in(kDeliveryTimeout), cancel));
   if (response.status / 100 == 2) return {};
-  return fail(Code::kFailed, "the receiver answered with status {}", response.status);
+  const std::string reason = refusalReason(response.body, url, secrets);
+  return fail(Code::kFailed, "the receiver answered with status {}{}", response.status,
+              reason.empty() ? "" : ": " + reason);
 }
 
 Result<void> feedProgram(const std::vector<std::string>& argv, const std::string& input,

@@ -3,8 +3,10 @@
 #include <algorithm>
 #include <atomic>
 
+#include "base/split.h"
+#include "base/url.h"
+#include "http/request.h"
 #include "http/server.h"
-#include "http/url.h"
 #include "serve/api/rate_limiter.h"
 #include "serve/api/routes.h"
 #include "serve/page/assets.h"
@@ -37,8 +39,8 @@ bool isLoopback(const std::string& host) {
 
 bool isWildcard(const std::string& address) { return address == "0.0.0.0" || address == "::"; }
 
-Result<http::Authority> listenAddress(const ApiOptions& options) {
-  Result<http::Authority> parsed = http::parseAuthority(options.listen);
+Result<Authority> listenAddress(const ApiOptions& options) {
+  Result<Authority> parsed = parseAuthority(options.listen);
   if (parsed && parsed->host == "localhost") parsed->host = "127.0.0.1";
   const auto address = parsed && parsed->port ? readIpAddress(parsed->host) : std::nullopt;
   if (!address)
@@ -46,7 +48,7 @@ Result<http::Authority> listenAddress(const ApiOptions& options) {
         Code::kUsage,
         "--listen {}: expected an IP address and a port, such as 127.0.0.1:8470 or [::1]:8470",
         options.listen);
-  return http::Authority{*address, parsed->port};
+  return Authority{*address, parsed->port};
 }
 
 // Browsers say where a request comes from; other clients send neither header.
@@ -58,11 +60,28 @@ bool isCrossSite(const http::Headers& headers) {
   return origin && *origin != "http://" + host && *origin != "https://" + host;
 }
 
-std::string credentialOf(const http::Headers& headers) {
+// Only Consul's paths take a token in the query. As in Consul, it overrides the headers.
+std::string credentialOf(const http::Headers& headers, const http::RequestTarget& target) {
+  const bool is_consul = !target.path.empty() && target.path.front() == "v1";
+  if (const auto token = http::findHeader(target.query, "token");
+      is_consul && token && !token->empty())
+    return *token;
   constexpr std::string_view kScheme = "bearer ";
   const std::string value = http::findHeader(headers, "authorization").value_or("");
-  if (http::lowerCase(value).starts_with(kScheme)) return value.substr(kScheme.size());
+  if (http::lowerCase(value).starts_with(kScheme))
+    return value.substr(std::min(value.find_first_not_of(' ', kScheme.size()), value.size()));
   return http::findHeader(headers, "x-consul-token").value_or("");
+}
+
+// "gzip;q=0" refuses it (RFC 9110, 12.5.3).
+bool acceptsGzip(const http::Headers& headers) {
+  std::string codings = http::lowerCase(http::findHeader(headers, "accept-encoding").value_or(""));
+  std::erase(codings, ' ');
+  const auto list = splitAt(codings, ",");
+  return std::any_of(list.begin(), list.end(), [](std::string_view one) {
+    return one == "gzip" ||
+           (one.starts_with("gzip;q=") && one.find_first_of("123456789") != std::string_view::npos);
+  });
 }
 
 std::optional<http::Response> pageResponse(const http::Request& request) {
@@ -71,15 +90,14 @@ std::optional<http::Response> pageResponse(const http::Request& request) {
   const auto asset = std::find_if(assets.begin(), assets.end(),
                                   [&](const PageAsset& one) { return one.path == path; });
   if (request.method != "GET" || asset == assets.end()) return std::nullopt;
-  const auto mentions = [&](std::string_view header, std::string_view text) {
-    return http::findHeader(request.headers, header).value_or("").find(text) != std::string::npos;
-  };
   http::Headers headers = {{"Content-Type", std::string(asset->content_type)},
                            {"ETag", "W/" + std::string(asset->etag)},
                            {"Cache-Control", "no-cache"},
                            {"Vary", "Accept-Encoding"}};
-  if (mentions("if-none-match", asset->etag)) return http::Response{304, headers};
-  if (asset->gzipped.empty() || !mentions("accept-encoding", "gzip"))
+  const std::string cached = http::findHeader(request.headers, "if-none-match").value_or("");
+  if (cached == "*" || cached.find(asset->etag) != std::string::npos)
+    return http::Response{304, headers};
+  if (asset->gzipped.empty() || !acceptsGzip(request.headers))
     return http::Response{200, headers, std::string(asset->body)};
   headers.emplace_back("Content-Encoding", "gzip");
   return http::Response{200, headers, std::string(asset->gzipped)};
@@ -97,6 +115,7 @@ RouteMatch matchRoute(const std::string& method, const std::vector<std::string>&
     auto captures = matchPath(route.pattern, path);
     if (captures && route.method == method) return {&route, std::move(*captures), {}};
     if (captures) match.other_methods.push_back(route.method);
+    if (captures && route.method == "GET") match.other_methods.emplace_back("HEAD");
   }
   return match;
 }
@@ -126,8 +145,7 @@ Answer runRoute(const Route& route, const http::RequestTarget& target, Call& cal
 
 class ListeningApi final : public ApiServer {
  public:
-  ListeningApi(ClusterAccess& cluster, CommandRunner& runner, ApiOptions options,
-               http::Authority address)
+  ListeningApi(ClusterAccess& cluster, CommandRunner& runner, ApiOptions options, Authority address)
       : options_(std::move(options)), address_(std::move(address)), state_(cluster, runner) {}
 
   Result<void> listen() {
@@ -157,7 +175,7 @@ class ListeningApi final : public ApiServer {
 
   std::string urlFor(const std::string& host) const {
     return fmt::format("{}://{}", hasTls() ? "https" : "http",
-                       http::Authority{host, server_->port()}.text());
+                       Authority{host, server_->port()}.text());
   }
 
   // Defends against DNS rebinding.
@@ -171,11 +189,9 @@ class ListeningApi final : public ApiServer {
   }
 
   std::optional<http::Response> refuseHost(const http::Headers& headers) const {
-    const auto count = std::count_if(headers.begin(), headers.end(),
-                                     [](const auto& header) { return header.first == "host"; });
-    const auto host = http::parseAuthority(http::findHeader(headers, "host").value_or(""));
-    if (count != 1 || !host) return errorResponse(400, "the request needs one valid Host header");
-    if (acceptsHost(host->host)) return std::nullopt;
+    // A browser always names a host, so a request without one cannot come from a rebound page.
+    const auto host = parseAuthority(http::findHeader(headers, "host").value_or(""));
+    if (!host || acceptsHost(host->host)) return std::nullopt;
     return errorResponse(
         403, fmt::format("this master does not serve the name {0}; start it with --allow-host {0}",
                          host->host));
@@ -211,21 +227,29 @@ class ListeningApi final : public ApiServer {
     return is_free ? slot : nullptr;
   }
 
+  // Reads from memory are free, because a proxy such as Traefik rereads every service after each
+  // change. Each token has its own budget, so that strangers behind the same proxy cannot use it
+  // up.
+  bool isWithinRate(const http::Request& request, const Route* route,
+                    const std::optional<Principal>& known) {
+    if (known && route != nullptr && route->method == "GET" && !route->contacts_hosts) return true;
+    return limiter_.allows(known ? "token " + known->name : request.peer, state_.clock.steady());
+  }
+
   http::Response handle(const http::Request& request, const CancelToken& gone) {
     Call call{state_, request, gone};
-    call.secret = credentialOf(request.headers);
-    // Each token has its own budget, so that strangers behind the same proxy cannot use it up.
+    const Result<http::RequestTarget> target = http::parseRequestTarget(request.target);
+    const RouteMatch match = target ? matchRoute(request.method, target->path) : RouteMatch();
+    const Route* route = match.route;
+    call.secret = credentialOf(request.headers, target.value_or(http::RequestTarget()));
     const std::optional<Principal> known = state_.authenticator.find(call.secret);
-    if (!limiter_.allows(known ? "token " + known->name : request.peer, state_.clock.steady()))
+    if (!isWithinRate(request, route, known))
       return errorResponse(429,
                            fmt::format("the limit is {} requests per second", kRequestsPerSecond));
     if (auto refusal = refuseHost(request.headers)) return *refusal;
-    const Result<http::RequestTarget> target = http::parseRequestTarget(request.target);
     if (!target) return errorResponse(target.error());
     if (auto page = pageResponse(request)) return *page;
 
-    const RouteMatch match = matchRoute(request.method, target->path);
-    const Route* route = match.route;
     if (auto refusal = refuseAccess(route != nullptr ? route->access : Access::kRead, known, call))
       return *refusal;
     if (route == nullptr) return noSuchRoute(match);
@@ -241,7 +265,7 @@ class ListeningApi final : public ApiServer {
   }
 
   const ApiOptions options_;
-  const http::Authority address_;
+  const Authority address_;
   ApiState state_;
   RateLimiter limiter_{kRequestsPerSecond, kRequestBurst};
   std::atomic<int> host_requests_{0};
@@ -251,7 +275,7 @@ class ListeningApi final : public ApiServer {
 }  // namespace
 
 Result<void> checkApiOptions(const ApiOptions& options) {
-  CCTL_TRY(const http::Authority address, listenAddress(options));
+  CCTL_TRY(const Authority address, listenAddress(options));
   if (options.tls_certificate.empty() != options.tls_key.empty())
     return fail(Code::kUsage, "--tls-cert and --tls-key must be given together");
   if (!isLoopback(address.host) && options.tls_certificate.empty() && !options.behind_proxy)
@@ -260,8 +284,7 @@ Result<void> checkApiOptions(const ApiOptions& options) {
                 "--tls-key, or --behind-proxy if a proxy terminates TLS",
                 options.listen);
   for (const std::string& name : options.allowed_hosts)
-    if (const auto parsed = http::parseAuthority(name);
-        !isIpAddress(name) && (!parsed || parsed->port))
+    if (const auto parsed = parseAuthority(name); !isIpAddress(name) && (!parsed || parsed->port))
       return fail(Code::kUsage, "--allow-host {}: expected a host name without a port", name);
   return {};
 }
@@ -269,7 +292,7 @@ Result<void> checkApiOptions(const ApiOptions& options) {
 Result<std::unique_ptr<ApiServer>> ApiServer::start(ClusterAccess& cluster, CommandRunner& runner,
                                                     const ApiOptions& options) {
   CCTL_CHECK(checkApiOptions(options));
-  CCTL_TRY(http::Authority address, listenAddress(options));
+  CCTL_TRY(Authority address, listenAddress(options));
   auto api = std::make_unique<ListeningApi>(cluster, runner, options, std::move(address));
   CCTL_CHECK(api->listen());
   return std::unique_ptr<ApiServer>(std::move(api));

@@ -4,7 +4,7 @@
 #include <nlohmann/json.hpp>
 #include <set>
 
-#include "http/url.h"
+#include "http/request.h"
 #include "serve/api/handlers.h"
 
 namespace cctl::serve {

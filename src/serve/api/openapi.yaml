@@ -14,6 +14,11 @@ paths:
       security: []
       responses:
         "200": {description: The master runs, content: {application/json: {schema: {$ref: "#/components/schemas/Health"}}}}
+    options:
+      summary: The same, for HAProxy's default health check
+      security: []
+      responses:
+        "200": {description: The master runs, content: {application/json: {schema: {$ref: "#/components/schemas/Health"}}}}
   /metrics:
     get:
       summary: Metrics in the Prometheus text format

@@ -6,6 +6,7 @@ std::span<const Route> allRoutes() {
   using enum Access;
   static const std::vector<Route> routes = {
       {"GET", "/healthz", kOpen, getHealth, "*"},
+      {"OPTIONS", "/healthz", kOpen, getHealth, "*"},  // the default method of HAProxy's checks
       {"GET", "/metrics", kRead, getMetrics, "", true},
       {"GET", "/api/v1/openapi.json", kRead, getOpenApi},
       {"GET", "/api/v1/session", kRead, getSession},

@@ -7,6 +7,7 @@
 #include "base/subprocess.h"
 #include "base/temp_dir.h"
 #include "http/client.h"
+#include "http/request.h"
 #include "http/server.h"
 
 namespace cctl::http {
@@ -36,6 +37,7 @@ class RawClient {
   RawClient(const Server& server, std::string_view bytes) : channel_(connected(server.port())) {
     (void)channel_.write(bytes, {generous(), nullptr});  // the server may have refused already
   }
+  void stopSending() { ::shutdown(channel_.fd(), SHUT_WR); }
   std::string readToEnd() {
     std::string all;
     while (channel_.read(all, {generous(), nullptr}).value_or(false)) continue;
@@ -72,7 +74,7 @@ TEST_CASE("a stream arrives in parts, and the handler learns that the client lef
   CancelToken noticed;
   const auto server = started([&](const Request&, const CancelToken& gone) {
     return Response{200, {}, "", [&](const BodyWriter& write) {
-                      write("first");
+                      while (write("first")) continue;
                       if (awaitToken(gone)) noticed.cancel();
                     }};
   });
@@ -80,7 +82,7 @@ TEST_CASE("a stream arrives in parts, and the handler learns that the client lef
       {"GET", urlOf(*server)}, generous(), nullptr,
       [](std::string_view part) -> Result<void> { return fail(Code::kConflict, "got {}", part); });
   REQUIRE(!response);
-  CHECK(response.error().message.ends_with("got first"));
+  CHECK(response.error().message.find("got f") != std::string::npos);
   CHECK(awaitToken(noticed));
 }
 
@@ -142,9 +144,10 @@ TEST_CASE("TLS verifies the issuer and the name") {
 TEST_CASE("the server answers pipelined and chunked requests") {
   const auto server = started(echo);
   const std::string answer =
-      RawClient(*server,
-                "POST /a HTTP/1.1\r\nTransfer-Encoding: chunked\r\n\r\n2\r\nhi\r\n0\r\n\r\n"
-                "HEAD /b HTTP/1.1\r\n\r\nGET /c HTTP/1.0\r\n\r\n")
+      RawClient(
+          *server,
+          "POST /a HTTP/1.1\r\nHost: a\r\nTransfer-Encoding: chunked\r\n\r\n2\r\nhi\r\n0\r\n\r\n"
+          "\r\nHEAD /b HTTP/1.1\r\nHost: a\r\n\r\nGET /c HTTP/1.0\r\n\r\n")
           .readToEnd();
   CHECK(answer.find("<POST /a hi>") != std::string::npos);
   CHECK(answer.find("/b") == std::string::npos);
@@ -153,11 +156,16 @@ TEST_CASE("the server answers pipelined and chunked requests") {
 
 TEST_CASE("the server refuses ambiguous and oversized requests, and closes the connection") {
   const auto server = started(echo);
-  const std::string post = "POST / HTTP/1.1\r\n";
+  const std::string post = "POST / HTTP/1.1\r\nHost: a\r\n";
   std::string many_headers = post;
   for (int i = 0; i < 4'000; ++i) many_headers += "X-Many: 1234\r\n";
   const std::vector<std::pair<std::string, std::string>> cases = {
       {"400", "nonsense\r\n\r\n"},
+      {"400", "GET / HTTP/1.1\r\n\r\n"},
+      {"400", "GET / HTTP/1.0\r\nHost: a b\r\n\r\n"},
+      {"400", "GET ftp://a/ HTTP/1.0\r\n\r\n"},
+      {"400", post + "Host: b\r\n\r\n"},
+      {"414", "GET /" + std::string(40'000, 'x') + " HTTP/1.0\r\n\r\n"},
       {"400", post + "Content-Length: 1\r\nContent-Length: 2\r\n\r\nab"},
       {"400", post + "Content-Length: 3\r\nTransfer-Encoding: chunked\r\n\r\n0\r\n\r\n"},
       {"400", post + "Transfer-Encoding: chunked\r\nContent-Length: 3\r\n\r\n0\r\n\r\n"},
@@ -201,10 +209,84 @@ TEST_CASE("slow clients are evicted, and only busy connections cause a refusal")
       },
       options);
   RawClient slow(*server, "GET / HT");
-  const RawClient served(*server, "GET / HTTP/1.1\r\n\r\n");
+  const RawClient served(*server, "GET / HTTP/1.0\r\n\r\n");
   REQUIRE(awaitToken(busy));
   CHECK(slow.readToEnd().empty());
   CHECK(RawClient(*server, "").readToEnd().starts_with("HTTP/1.1 503"));
+}
+
+TEST_CASE("the server dates its responses, and takes the host from an absolute target") {
+  const auto server = started([](const Request& request, const CancelToken&) {
+    return Response{200, {}, findHeader(request.headers, "host").value_or("") + request.target};
+  });
+  const std::string answer =
+      RawClient(*server,
+                "OPTIONS * HTTP/1.1\r\nHost: a\r\n\r\n"
+                "GET HTTP://Right:81?q HTTP/1.1\r\nHost: wrong\r\nConnection: close\r\n\r\n")
+          .readToEnd();
+  CHECK(answer.starts_with("HTTP/1.1 204"));
+  CHECK(answer.ends_with("\r\nright:81/?q"));
+  std::tm date{};
+  const char* rest =
+      ::strptime(answer.c_str() + answer.find("\r\n"), " Date: %a, %d %b %Y %T GMT", &date);
+  CHECK((rest != nullptr && *rest == '\r'));
+}
+
+TEST_CASE("a client that only stops sending gets its response, unless its place is needed") {
+  ServerOptions options;
+  options.limits.connections = 2;
+  CancelToken busy;
+  CancelToken released;
+  const auto server = started(
+      [&](const Request& request, const CancelToken& gone) {
+        if (request.target == "/wait") busy.cancel();
+        if (request.target == "/wait") awaitToken(released);
+        if (request.target == "/forever") awaitToken(gone);
+        return Response{200, {}, gone.cancelled() ? "false" : "true"};
+      },
+      options);
+  RawClient patient(*server, "GET /wait HTTP/1.0\r\n\r\n");
+  REQUIRE(awaitToken(busy));
+  patient.stopSending();
+  // The server takes its events in order, so it has seen the half close when it answers this.
+  CHECK(RawClient(*server, "GET / HTTP/1.0\r\n\r\n").readToEnd().ends_with("true"));
+  released.cancel();
+  CHECK(patient.readToEnd().ends_with("true"));
+
+  for (int left = 0; left < 2; ++left)
+    RawClient(*server, "GET /forever HTTP/1.0\r\n\r\n").stopSending();
+  const Deadline deadline = generous();
+  while (!RawClient(*server, "GET / HTTP/1.0\r\n\r\n").readToEnd().ends_with("true"))
+    REQUIRE_FALSE(deadline.passed());
+}
+
+TEST_CASE("a read that the server's stop interrupts is no success") {
+  CancelToken busy;
+  auto server = started([&](const Request&, const CancelToken& gone) {
+    busy.cancel();
+    awaitToken(gone);
+    return Response{};
+  });
+  RawClient client(*server, "GET / HTTP/1.0\r\n\r\n");
+  REQUIRE(awaitToken(busy));
+  server.reset();
+  CHECK(client.readToEnd().starts_with("HTTP/1.1 503"));
+}
+
+TEST_CASE("no_proxy takes domains, addresses and networks") {
+  const auto proxy_of = [](const std::string& host, const std::string& no_proxy) {
+    return proxyFor(parseUrl("http://" + host).value(), {"proxy", "", no_proxy}).value();
+  };
+  const std::string list = "Example.com, .inside,10.1.0.0/16 fd00::/8,192.0.2.1";
+  for (const char* host :
+       {"example.com", "a.example.com.", "inside", "10.1.2.3", "[fd00::1]", "192.0.2.1:81"})
+    CHECK_MESSAGE(!proxy_of(host, list), host);
+  for (const char* host : {"badexample.com", "inside.org", "10.2.0.1", "[fe00::1]", "192.0.2.11"})
+    CHECK_MESSAGE(proxy_of(host, list), host);
+  CHECK(!proxy_of("a", "*"));
+  CHECK(proxy_of("a", "").value().authority.text() == "proxy:1080");
+  const auto refused = proxyFor(parseUrl("https://a").value(), {"", "socks5://u:secret@proxy"});
+  CHECK(refused.error().message == "https_proxy: only a proxy with an http:// URL is supported");
 }
 
 TEST_CASE("a handler that throws causes a 500") {

@@ -47,6 +47,7 @@ TEST_CASE("control plane: a wrong value is one error at its line and column") {
       {alert + "exec: ^[page]}]", "alerts.exec: the program is not an absolute path"},
       {alert + "webhook: ^example.com/hook}]", "is not an http:// or https:// URL"},
       {alert + "webhook: ^'https://a:b/'}]", "is not an http:// or https:// URL"},
+      {alert + "webhook: ^'https://[a]/'}]", "is not an http:// or https:// URL"},
       {alert + "webhook: ^'{{secret.hook}}'}]", "hook"},
       {alert + "webhook: ^{ca: a}}]", "alerts.webhook.url is missing"},
       {alert + "webhook: {url: ^'http://a', ca: a}}]", "the URL does not use TLS"},

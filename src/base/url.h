@@ -1,16 +1,14 @@
-// URLs, request targets and HOST:PORT pairs (RFC 3986).
+// URLs and HOST:PORT pairs (RFC 3986).
 #pragma once
 
 #include <cstdint>
 #include <optional>
 #include <string>
 #include <string_view>
-#include <utility>
-#include <vector>
 
 #include "base/result.h"
 
-namespace cctl::http {
+namespace cctl {
 
 struct Authority {
   std::string host;  // in lower case; an IPv6 address has no brackets
@@ -32,12 +30,7 @@ struct Url {
 // a webhook is often a secret.
 [[nodiscard]] Result<Url> parseUrl(std::string_view text);
 
-struct RequestTarget {
-  std::vector<std::string> path;  // decoded segments; empty for "/"
-  std::vector<std::pair<std::string, std::string>> query;
-};
-// Refuses (kBadInput) empty and dot segments, encoded slashes and control characters, so that a
-// path has only one meaning.
-[[nodiscard]] Result<RequestTarget> parseRequestTarget(std::string_view text);
+// `plus` is the meaning of '+'. kBadInput for an invalid escape or a control character.
+[[nodiscard]] Result<std::string> percentDecoded(std::string_view text, char plus = '+');
 
-}  // namespace cctl::http
+}  // namespace cctl
