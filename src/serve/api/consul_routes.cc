@@ -2,50 +2,14 @@
 // node, an endpoint is a service instance with one check, and the cluster is the only datacenter.
 #include <algorithm>
 #include <nlohmann/json.hpp>
-#include <set>
 
-#include "http/request.h"
+#include "serve/api/consul_query.h"
 #include "serve/api/handlers.h"
 
 namespace cctl::serve {
 namespace {
 
-constexpr Millis kDefaultConsulWait = std::chrono::minutes(5);
-constexpr Millis kLongestConsulWait = std::chrono::minutes(10);
 constexpr Millis kConsulGap{20};  // the least time between two evaluations of a blocking query
-
-struct ConsulQuery {
-  std::string index;  // empty: do not block
-  Millis wait = kDefaultConsulWait;
-  std::string datacenter;
-  bool passing = false;
-  std::set<std::string> tags;
-  std::map<std::string, std::string> node_meta;
-};
-
-// Other parameters, such as the consistency modes, make no difference here.
-Result<ConsulQuery> consulQueryOf(const Call& call) {
-  CCTL_TRY(const http::RequestTarget target, http::parseRequestTarget(call.request.target));
-  ConsulQuery query;
-  for (const auto& [name, value] : target.query) {
-    if (name == "index") query.index = value;
-    if (name == "dc") query.datacenter = value;
-    if (name == "passing") query.passing = value != "false" && value != "0";
-    if (name == "tag") query.tags.insert(value);
-    if (name == "node-meta") {
-      const size_t colon = std::min(value.find(':'), value.size());
-      query.node_meta[value.substr(0, colon)] = value.substr(std::min(colon + 1, value.size()));
-    }
-    if (name == "filter" && !value.empty())
-      return fail(Code::kUsage, "filter expressions are not supported; use tag or node-meta");
-    if (name != "wait") continue;
-    CCTL_TRY(const Millis wait, parseDuration(value).map_error([](const Error& error) {
-      return Error{Code::kUsage, "wait: " + error.message};
-    }));
-    if (wait > Millis(0)) query.wait = std::min(wait, kLongestConsulWait);
-  }
-  return query;
-}
 
 // The cluster as one query sees it.
 class Catalog {
@@ -138,7 +102,8 @@ class Catalog {
   std::vector<const Endpoint*> selectedEndpoints(const ServiceName& name) const {
     const auto found = snapshot_.services.find(name);
     if (found == snapshot_.services.end()) return {};
-    const std::vector<std::string> tags = tagsOf(name);
+    std::vector<std::string> tags = tagsOf(name);
+    for (std::string& tag : tags) tag = http::lowerCase(tag);
     for (const std::string& tag : query_.tags)
       if (std::find(tags.begin(), tags.end(), tag) == tags.end()) return {};
     std::vector<const Endpoint*> selected;
@@ -185,6 +150,11 @@ class Catalog {
   const ConsulQuery& query_;
 };
 
+// Consul compares names without regard to case, and those of services are in lower case.
+ServiceName requestedService(const Call& call) {
+  return ServiceName(http::lowerCase(call.captures[0]));
+}
+
 // Waits until the feed has an entry after `position`. False if the request ends first.
 bool awaitFeedEntry(const Call& call, uint64_t position, Deadline deadline) {
   while (pauseFor(kConsulGap, call.gone) && !deadline.passed()) {
@@ -196,9 +166,9 @@ bool awaitFeedEntry(const Call& call, uint64_t position, Deadline deadline) {
 }
 
 // Blocks while the client's index is the current one. Any other index, such as that of another
-// master, gets an answer at once.
+// master, gets an answer at once. The registry's quorum stands for Consul's leader.
 Answer blockingQuery(const Call& call, const std::function<Json(const Catalog&)>& select) {
-  CCTL_TRY(const ConsulQuery query, consulQueryOf(call));
+  CCTL_TRY(const ConsulQuery query, parseConsulQuery(call.request.target));
   const ClusterModel& model = call.api.cluster.model();
   CCTL_CHECK(requireLoaded(*model.snapshot()));
   if (const std::string cluster = model.inventory()->cluster;
@@ -211,18 +181,25 @@ Answer blockingQuery(const Call& call, const std::function<Json(const Catalog&)>
   const Deadline deadline = Deadline::in(query.wait);
   for (;;) {
     const uint64_t position = call.api.feed.end();
+    const std::optional<Millis> outage = call.api.quorum_outage.age();
+    // Clients recognize Consul's status and its first words.
+    if (outage && !(query.max_stale && *outage <= *query.max_stale))
+      return errorResponse(500,
+                           "No cluster leader: the registry has no quorum; the parameter stale "
+                           "allows the last known answer");
     auto [index, body] = call.api.consul_index.answer(
         key, [&] { return dumpJson(select(Catalog(*model.snapshot(), query))); });
     const bool again =
         query.index == std::to_string(index) && awaitFeedEntry(call, position, deadline);
     if (!call.isStillAuthorized()) return errorResponse(401, "the token was revoked");
     if (again) continue;
-    return http::Response{200,
-                          {{"Content-Type", "application/json"},
-                           {"X-Consul-Index", std::to_string(index)},
-                           {"X-Consul-KnownLeader", "true"},
-                           {"X-Consul-LastContact", "0"}},
-                          std::move(body)};
+    return http::Response{
+        200,
+        {{"Content-Type", "application/json"},
+         {"X-Consul-Index", std::to_string(index)},
+         {"X-Consul-KnownLeader", outage ? "false" : "true"},
+         {"X-Consul-LastContact", std::to_string(outage.value_or(Millis(0)).count())}},
+        std::move(body)};
   }
 }
 
@@ -239,7 +216,8 @@ Answer getConsulAgent(const Call& call) {
 }
 
 Answer getConsulLeader(const Call& call) {
-  return jsonResponse(call.api.cluster.model().master().leader);
+  const MasterView master = call.api.cluster.model().master();
+  return jsonResponse(master.has_quorum ? master.leader : "");
 }
 
 Answer getConsulDatacenters(const Call& call) {
@@ -252,12 +230,12 @@ Answer getConsulServices(const Call& call) { return blockingQuery(call, &Catalog
 
 Answer getConsulService(const Call& call) {
   return blockingQuery(
-      call, [&](const Catalog& catalog) { return catalog.service(ServiceName(call.captures[0])); });
+      call, [&](const Catalog& catalog) { return catalog.service(requestedService(call)); });
 }
 
 Answer getConsulServiceHealth(const Call& call) {
   return blockingQuery(
-      call, [&](const Catalog& catalog) { return catalog.health(ServiceName(call.captures[0])); });
+      call, [&](const Catalog& catalog) { return catalog.health(requestedService(call)); });
 }
 
 Answer getConsulChecks(const Call& call) {

@@ -12,6 +12,7 @@
 #include "serve/api/consul_index.h"
 #include "serve/api/operations.h"
 #include "serve/api/parameters.h"
+#include "serve/api/quorum_outage.h"
 #include "serve/core/cluster_access.h"
 #include "serve/core/cluster_summary.h"
 
@@ -28,6 +29,7 @@ struct ApiState {
   Authenticator authenticator{cluster.registers(), clock};
   ChangeFeed feed{cluster.model()};
   ConsulIndex consul_index;
+  QuorumOutage quorum_outage{cluster.model(), clock};
   Operations operations{cluster, runner, feed};
 };
 

@@ -9,6 +9,7 @@
 #include "http/client.h"
 #include "serve/api/authenticator.h"
 #include "serve/api/change_feed.h"
+#include "serve/api/consul_query.h"
 #include "serve/api/rate_limiter.h"
 #include "serve/api/routes.h"
 #include "unit/serve/fake_cluster.h"
@@ -277,6 +278,63 @@ TEST_CASE_FIXTURE(RunningApi, "a Consul query blocks until its own answer change
   CHECK(query("").first > second.first);
   cluster.model().updateMaster([](MasterView& master) { master.loaded = false; });
   CHECK(statusOf("GET", "/v1/catalog/services") == 503);
+}
+
+TEST_CASE_FIXTURE(RunningApi, "without a quorum, Consul's API answers only stale reads") {
+  const auto ask = [&](const std::string& query) {
+    return sendAs(read, "GET", "/v1/health/service/web" + query);
+  };
+  const auto header = [&](const std::string& name) {
+    return http::findHeader(ask("?stale").headers, name).value();
+  };
+  auto blocked = std::async(std::launch::async, ask, "?index=" + header("x-consul-index"));
+  cluster.model().updateMaster(
+      [](MasterView& master) { master.leader = "old", master.has_quorum = false; });
+  CHECK(blocked.get().status == 500);
+  CHECK(ask("?consistent").status == 500);
+  CHECK(ask("?consistent&stale").status == 400);
+  CHECK(Json::parse(ask("?max_stale=1h").body).size() == 3);
+  CHECK(header("x-consul-knownleader") == "false");
+  CHECK(becomesTrue([&] { return std::stoi(header("x-consul-lastcontact")) > 1; }));
+  CHECK(ask("?max_stale=1ms&stale").status == 500);
+  CHECK(get("/v1/status/leader") == "");
+  cluster.model().updateMaster([](MasterView& master) { master.has_quorum = true; });
+  CHECK(ask("?consistent").status == 200);
+  CHECK(header("x-consul-knownleader") + header("x-consul-lastcontact") == "true0");
+}
+
+TEST_CASE_FIXTURE(RunningApi, "Consul's API ignores case, and only it takes a token in the query") {
+  auto inventory = std::make_shared<Inventory>(*cluster.model().inventory());
+  inventory->services[ServiceName("web")].tags = {"Public"};
+  cluster.model().setInventory(inventory);
+  CHECK(get("/v1/health/service/WEB?tag=pUBLIC").size() == 3);
+  CHECK(sendAs("wrong", "GET", "/v1/catalog/nodes?token=" + read).status == 200);
+  CHECK(sendAs("", "GET", "/api/v1/hosts?token=" + read).status == 401);
+  for (const char* path : {"/v1/none?token=", "/v1/catalog/nodes?wait=x&token=", "/v1//?token="})
+    CHECK(sendAs("", "GET", path + read).body.find(read) == std::string::npos);
+}
+
+TEST_CASE("Consul's wait is a Go duration") {
+  const auto wait = [](const std::string& text) {
+    return parseConsulQuery("/?wait=" + text)
+        .map([](const auto& query) { return query.wait.count(); })
+        .value_or(-1);
+  };
+  CHECK(wait("1m30s") == 90'000);
+  CHECK(wait("1.5s") == 1'500);
+  CHECK(wait(".5s2000%C2%B5s") == 502);
+  CHECK(wait("1ns") == 1);
+  CHECK(wait("2h") == 600'000);
+  for (const char* unset : {"", "0", "-1s"}) CHECK(wait(unset) == 300'000);
+  for (const char* bad : {"5", "s", "1.2.3s", "1m-1s", "1e3s", "9999999999h"})
+    CHECK(wait(bad) == -1);
+}
+
+TEST_CASE_FIXTURE(RunningApi, "reads from memory do not use up a token's rate") {
+  REQUIRE(statusOf("GET", "/api/v1/session") == 200);
+  int refused = 0;
+  for (int i = 0; i < 1'500; ++i) refused += statusOf("GET", "/v1/status/leader") != 200 ? 1 : 0;
+  CHECK(refused == 0);
 }
 
 }  // namespace
