@@ -164,9 +164,10 @@ std::vector<protocol::InstanceUsage> UsageSampler::instanceUsage(const Reading& 
     protocol::InstanceUsage& sum = sums[tree.instance];
     sum.instance = tree.instance;
     sum.processes += tree.processes;
-    sum.cpu_total += ticksToMillis(tree.ticks);
-    sum.read_total += tree.read;
-    sum.write_total += tree.written;
+    const Totals& totals = now.totals.at(tree.instance);
+    sum.cpu_total = ticksToMillis(totals.ticks);
+    sum.read_total = totals.read;
+    sum.write_total = totals.written;
     sum.points.resize(1);
     protocol::UsagePoint& point = sum.points.front();
     point.at = at;
@@ -182,12 +183,32 @@ std::vector<protocol::InstanceUsage> UsageSampler::instanceUsage(const Reading& 
   return usage;
 }
 
+void UsageSampler::addTotals(Reading& reading) {
+  struct ByTree {
+    std::map<int, uint64_t> ticks, read, written;
+  };
+  std::map<protocol::InstanceRef, ByTree> instances;
+  for (const auto& [pid, tree] : reading.trees) {
+    ByTree& counters = instances[tree.instance];
+    counters.ticks[pid] = tree.ticks;
+    counters.read[pid] = tree.read;
+    counters.written[pid] = tree.written;
+  }
+  std::erase_if(sums_, [&](const auto& one) { return !instances.contains(one.first); });
+  for (const auto& [instance, counters] : instances) {
+    InstanceSums& sums = sums_[instance];
+    reading.totals[instance] = {sums.ticks.update(counters.ticks), sums.read.update(counters.read),
+                                sums.written.update(counters.written)};
+  }
+}
+
 void UsageSampler::finishReading() {
   const HostFigures figures = hostFigures(root_);
   reading_.at = loop_.now();
   reading_.cpu = readCpuTicks();
-  reading_.net_received = figures.net_received;
-  reading_.net_sent = figures.net_sent;
+  reading_.net_received = net_received_.update(figures.received_by_interface);
+  reading_.net_sent = net_sent_.update(figures.sent_by_interface);
+  addTotals(reading_);
   const std::optional<Reading> before = std::exchange(previous_, std::exchange(reading_, {}));
   const Reading& now = *previous_;
   if (!before || now.at - before->at > kLongestSpan) {

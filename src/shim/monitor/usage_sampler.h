@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "protocol/watch.h"
+#include "shim/monitor/rising_sum.h"
 #include "shim/os/event_loop.h"
 
 namespace cctl::shim {
@@ -55,12 +56,22 @@ class UsageSampler {
     uint64_t read = 0;
     uint64_t written = 0;
   };
+  struct Totals {
+    uint64_t ticks = 0;
+    uint64_t read = 0;
+    uint64_t written = 0;
+  };
+  // Over the trees of one instance. A tree's counters fall when a child ends that nobody waits for.
+  struct InstanceSums {
+    RisingSum<int> ticks, read, written;
+  };
   struct Reading {
     SteadyTime at{};
     CpuTicks cpu;
     uint64_t net_received = 0;
     uint64_t net_sent = 0;
     std::map<int, Tree> trees;  // by main process
+    std::map<protocol::InstanceRef, Totals> totals;
   };
   // A UsagePoint in half the space.
   struct StoredPoint {
@@ -77,6 +88,7 @@ class UsageSampler {
   void tick();
   void measure();
   void readSomeTrees();
+  void addTotals(Reading& reading);
   void finishReading();
   void record();
   std::vector<protocol::UsagePoint> historyOf(const protocol::InstanceRef& instance) const;
@@ -94,7 +106,9 @@ class UsageSampler {
   std::vector<MainProcess> unread_;
   Reading reading_;
   std::optional<Reading> previous_;
-  protocol::UsageReply latest_;  // with one point each
+  RisingSum<std::string> net_received_, net_sent_;
+  std::map<protocol::InstanceRef, InstanceSums> sums_;  // of the instances that run
+  protocol::UsageReply latest_;                         // with one point each
   SteadyTime latest_at_{};
 
   std::deque<protocol::HostUsage> host_history_;

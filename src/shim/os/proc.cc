@@ -306,8 +306,9 @@ static void addNetwork(std::string_view text, HostFigures& figures) {
     const auto name = words(line.substr(0, colon));
     const auto fields = words(line.substr(colon + 1));
     if (name.size() != 1 || name[0] == "lo" || fields.size() < 9) continue;
-    figures.net_received += number<uint64_t>(fields[0]);
-    figures.net_sent += number<uint64_t>(fields[8]);
+    const std::string interface(name[0]);
+    figures.net_received += figures.received_by_interface[interface] = number<uint64_t>(fields[0]);
+    figures.net_sent += figures.sent_by_interface[interface] = number<uint64_t>(fields[8]);
   }
 }
 

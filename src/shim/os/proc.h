@@ -5,6 +5,7 @@
 
 #include <cstdint>
 #include <functional>
+#include <map>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -117,8 +118,10 @@ struct HostFigures {
   uint64_t memory_available = 0;
   uint64_t disk_total = 0;
   uint64_t disk_free = 0;
-  uint64_t net_received = 0;  // bytes since boot, without lo
+  uint64_t net_received = 0;  // bytes of the present interfaces, without lo
   uint64_t net_sent = 0;
+  std::map<std::string, uint64_t> received_by_interface;
+  std::map<std::string, uint64_t> sent_by_interface;
 };
 // `root`: whose file system is meant. What cannot be read stays 0.
 HostFigures hostFigures(const std::string& root);

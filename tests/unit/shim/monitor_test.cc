@@ -82,6 +82,35 @@ TEST_CASE("monitor: the sampler keeps one hour, and samples only while it record
   CHECK(sampler.report({"a", 0, true}).host.size() == 1);
 }
 
+TEST_CASE("monitor: a sum keeps what a vanished or recreated counter contributed") {
+  RisingSum<std::string> sum;
+  CHECK(sum.update({{"eth0", 10}, {"veth", 500}}) == 510);
+  CHECK(sum.update({{"eth0", 15}}) == 515);
+  CHECK(sum.update({{"eth0", 2}, {"veth", 7}}) == 522);
+  CHECK(sum.update({{"eth0", 3}, {"veth", 7}}) == 523);
+}
+
+TEST_CASE("monitor: an instance's counters do not fall when one of its processes goes") {
+  ManualClock clock;
+  EventLoop loop(clock);
+  while (std::clock() < CLOCKS_PER_SEC / 10) continue;
+  constexpr int kNoProcess = 1 << 30;
+  std::vector<UsageSampler::MainProcess> running{{{"a", 0}, ::getpid()}, {{"a", 0}, kNoProcess}};
+  UsageSampler sampler(
+      loop, "/", [&] { return running; }, [](const protocol::HostSample&) {});
+  sampler.setRecording(true);
+  loop.turn(Millis(0));
+  const auto sample = [&] {
+    clock.advance(UsageSampler::kInterval);
+    loop.turn(Millis(0));
+    return sampler.report({"a", 0, false}).instances.at(0).cpu_total;
+  };
+  const Millis before = sample();
+  CHECK(before > Millis(0));
+  running.erase(running.begin());
+  CHECK(sample() == before);
+}
+
 TEST_CASE("monitor: an instance that no longer runs keeps its usage history") {
   ManualClock clock;
   EventLoop loop(clock);
