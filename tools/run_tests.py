@@ -14,11 +14,12 @@ from pathlib import Path
 sys.dont_write_bytecode = True
 
 import lint  # noqa: E402
-from testrun import catalog, pool, schedule  # noqa: E402
+from testrun import catalog, load, pool, schedule  # noqa: E402
 from testrun.model import FAILED, PASSED, TOP, Job, Result, Test, UsageError  # noqa: E402
 from testrun.report import Report  # noqa: E402
 
 CPUS = len(os.sched_getaffinity(0))
+STRESS_ROUNDS = 20
 STOP_SIGNALS = (signal.SIGINT, signal.SIGTERM, signal.SIGHUP)
 
 
@@ -47,6 +48,8 @@ def parse_arguments() -> argparse.Namespace:
     add("-j", "--jobs", type=positive, default=3 * CPUS, metavar="N",
         help="jobs at once (default: 3 per CPU, because end-to-end tests often wait)")
     add("--timeout", type=positive, default=900, metavar="SECONDS", help="limit for one test (default: 900)")
+    add("--stress", action="store_true",
+        help=f"repeat the tests under CPU load until one fails, at most {STRESS_ROUNDS} times")
     add("--list", action="store_true", help="print the names of the selected tests and exit")
     add("--update-costs", action="store_true", help="copy the last run's times into tests/costs.tsv and exit")
     add("--tests-dir", type=directory, default=str(TOP / "tests"), help=argparse.SUPPRESS)
@@ -114,6 +117,16 @@ def stop(number: int, _frame: object) -> None:
     raise KeyboardInterrupt(number)
 
 
+def stress(jobs: Sequence[Job], options: argparse.Namespace, report: Report) -> None:
+    with load.busy_processes(2 * CPUS):
+        for number in range(1, STRESS_ROUNDS + 1):
+            print(f"\n== round {number} of {STRESS_ROUNDS}, under CPU load", flush=True)
+            report.jobs_left = len(jobs)
+            pool.run_jobs(jobs, options.jobs, options.timeout, report.job_ended)
+            if any(result.outcome == FAILED for result in report.results):
+                return
+
+
 def run(tests: Sequence[Test], costs: schedule.Costs, times_file: Path, options: argparse.Namespace) -> int:
     report = Report()
     jobs = schedule.make_jobs(tests, costs)
@@ -123,17 +136,23 @@ def run(tests: Sequence[Test], costs: schedule.Costs, times_file: Path, options:
     try:
         if all(build_now(step, report) for step in builds):
             print(f"\n== {len(tests)} tests in {len(jobs)} jobs, {options.jobs} at once", flush=True)
-            pool.run_jobs(jobs, options.jobs, options.timeout, report.job_ended)
+            if options.stress:
+                stress(jobs, options, report)
+            else:
+                pool.run_jobs(jobs, options.jobs, options.timeout, report.job_ended)
     except KeyboardInterrupt as interruption:
         status = 128 + interruption.args[0]
         report.results.append(Result("the run", FAILED, detail=f"interrupted with {report.jobs_left} jobs left"))
-    schedule.write_costs(times_file, schedule.measured(report.results))
+    if not options.stress:  # times under load would spoil the schedule
+        schedule.write_costs(times_file, schedule.measured(report.results))
     failures = report.summarize()
     return status or int(failures > 0)
 
 
 def main() -> int:
     options = parse_arguments()
+    if options.stress and not options.patterns:
+        raise UsageError("--stress needs a pattern that selects the tests to repeat")
     costs_file, times_file = options.tests_dir / "costs.tsv", options.build / "test-times.tsv"
     everything = find_tests(options)
     tests = catalog.select(everything, options.patterns)

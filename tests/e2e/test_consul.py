@@ -8,12 +8,12 @@ import http.client
 import json
 import os
 import shutil
-import socket
 import subprocess
 import unittest
 from contextlib import closing
 
 from harness import SharedCluster, wait_for
+from reserved_port import reserved_port
 from serve_harness import Master
 
 TAGS = 'tags: [traefik.enable=true, "traefik.http.routers.web.rule=PathPrefix(`/`)"]\n'
@@ -24,11 +24,6 @@ def prometheus_knows_consul():
         return False
     with open(shutil.which("prometheus"), "rb") as file:
         return b"__meta_consul_" in file.read()
-
-
-def free_port():
-    with socket.create_server(("127.0.0.1", 0)) as probe:
-        return probe.getsockname()[1]
 
 
 def fetch(port, path="/"):
@@ -64,7 +59,7 @@ class ConsulClients(SharedCluster):
 
     @unittest.skipUnless(shutil.which("traefik"), "traefik is not on the PATH")
     def test_traefik_routes_through_a_rolling_upgrade(self):
-        port = free_port()
+        port = reserved_port()
         provider = "--providers.consulCatalog"
         self.start("traefik", "--global.checkNewVersion=false", "--global.sendAnonymousUsage=false",
                    f"--entryPoints.web.address=127.0.0.1:{port}", f"{provider}.watch=true",
@@ -81,7 +76,7 @@ class ConsulClients(SharedCluster):
     def test_prometheus_follows_the_endpoints(self):
         if not prometheus_knows_consul():
             self.skipTest("no Prometheus with Consul discovery is on the PATH")
-        port = free_port()
+        port = reserved_port()
         discovery = {"server": f"127.0.0.1:{self.master.port}", "token": self.master.token("read"),
                      "refresh_interval": "1s"}
         with open(os.path.join(self.c.directory, "prometheus.yml"), "w") as file:

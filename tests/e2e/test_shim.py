@@ -27,6 +27,8 @@ import textwrap
 import time
 import unittest
 
+from reserved_port import reserved_port
+
 HERE = os.path.dirname(os.path.abspath(__file__))
 BUILD_DIR = os.environ.get("BUILD_DIR") or os.path.join(HERE, "..", "..", "build", "release")
 SHIM = os.path.abspath(os.path.join(BUILD_DIR, "clusterctl-shim"))
@@ -1075,9 +1077,9 @@ class Processes(ShimTest):
 
     def test_fixed_ports(self):
         with socket.socket() as holder:
-            holder.bind(("0.0.0.0", 0))
+            port = reserved_port()
+            holder.bind(("0.0.0.0", port))
             holder.listen()
-            port = holder.getsockname()[1]
             with self.assertRaises(ShimError) as caught:
                 self.client.ask("allocate", instance={"service": "svc", "index": 0}, caller=CALLER,
                                 ports=[{"name": "main", "fixed": port}], pool_low=21000,

@@ -11,6 +11,7 @@ import stat
 import subprocess
 import unittest
 
+from reserved_port import reserved_port
 from test_shim import CALLER, ShimError, ShimTest, alive, forget_new_calls, sha256, wait_until
 
 INSTANCE = {"service": "svc", "index": 0}
@@ -211,8 +212,8 @@ class Environment(ProgramTest):
 
     def test_auto_ports_skip_ports_that_are_bound_for_udp(self):
         with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as udp:
-            udp.bind(("127.0.0.1", 0))
-            port = udp.getsockname()[1]
+            port = reserved_port()
+            udp.bind(("127.0.0.1", port))
             request = {"instance": INSTANCE, "caller": CALLER, "pool_low": port, "pool_high": port}
             with self.assertRaisesRegex(ShimError, "no port of the pool"):
                 self.client.ask("allocate", ports=[{"name": "main"}], **request)

@@ -11,6 +11,7 @@ import threading
 import time
 import unittest
 
+from reserved_port import reserved_port
 from test_shim import CALLER, SHIM, ShimError, ShimTest, alive, read, wait_until
 
 NOTIFY = """
@@ -140,8 +141,7 @@ class Services(ShimTest):
             other.bind(("0.0.0.0", port))
 
     def test_a_stopped_service_whose_port_was_changed_starts_under_another_supervisor(self):
-        with socket.socket() as one, socket.socket() as two:
-            ports = [s.bind(("0.0.0.0", 0)) or s.getsockname()[1] for s in (one, two)]
+        ports = [reserved_port(), reserved_port()]
         old, _ = self.deploy_server(port=ports[0])
         self.deploy_server("2.0", port=ports[1])
         self.order("stop", generation=old["generation"], hold=False)

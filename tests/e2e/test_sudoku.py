@@ -18,6 +18,8 @@ import unittest
 import urllib.error
 import urllib.request
 
+from reserved_port import reserved_port
+
 BUILD_DIR = os.environ.get(
     "BUILD_DIR", os.path.join(os.path.dirname(__file__), "..", "..", "build", "release"))
 PUZZLE = "000000010400000000020000000000050407008000300001090000300400200050100000000806000"
@@ -602,8 +604,7 @@ class Load(ServiceTest):
             self.assertLessEqual(summary["latency_ms"]["p99"], summary["latency_ms"]["max"])
 
     def test_failures_are_counted_by_kind(self):
-        with socket.create_server(("127.0.0.1", 0)) as unused:
-            port = unused.getsockname()[1]
+        port = reserved_port()
         summary = self.summary(self.load("--target", f"http://127.0.0.1:{port}", "--rate", "50",
                                          "--duration", "500ms"))
         self.assertEqual((summary["failed"], summary["failures"]["refused"]), (25, 25))

@@ -17,17 +17,13 @@ import threading
 import time
 import unittest
 
+from reserved_port import reserved_port
+
 BUILD = pathlib.Path(os.environ.get("BUILD_DIR", "build/release"))
 CLUSTERCTL = BUILD / "clusterctl"
 DRIVER = pathlib.Path(os.environ.get("TRANSPORT_DRIVER", BUILD / "tests/drivers/transport_driver"))
 IS_ROOT = os.geteuid() == 0
 LOGIN = subprocess.run(["id", "-un"], capture_output=True, text=True, check=True).stdout.strip()
-
-
-def free_port():
-    with socket.socket() as s:
-        s.bind(("127.0.0.1", 0))
-        return s.getsockname()[1]
 
 
 def keygen(path, kind="ed25519", passphrase=""):
@@ -71,7 +67,7 @@ class Sshd:
     def __init__(self, directory, port=None, host_keys=("ed25519",), config="", shell="/bin/sh", env=None):
         self.dir = pathlib.Path(directory)
         self.dir.mkdir(parents=True, exist_ok=True)
-        self.port = port or free_port()
+        self.port = port or reserved_port()
         self.home = self.dir / "home"
         self.home.mkdir(exist_ok=True)
         self.keys = []
@@ -783,7 +779,7 @@ class Network(Case):
         return s
 
     def test_refused_connection(self):
-        self.assertIn(self.by_engine("nothing listens there", "Connection refused"), self.refused("connect", port=free_port())["message"])
+        self.assertIn(self.by_engine("nothing listens there", "Connection refused"), self.refused("connect", port=reserved_port())["message"])
 
     def test_unknown_name(self):
         name = "x" * 64 + ".invalid"  # too long a label for any name server to be asked
@@ -949,7 +945,7 @@ class Jump(Case):
         self.assertIn("not known", self.refused("connect", jump=self.spec)["message"])
 
     def test_target_unreachable_from_there(self):
-        result = self.refused("connect", jump=self.spec, port=free_port())
+        result = self.refused("connect", jump=self.spec, port=reserved_port())
         self.assertIn("cannot reach", result["message"])
 
     def test_jump_host_down_is_found_once_for_all(self):

@@ -9,7 +9,8 @@ import subprocess
 import unittest
 
 import test_transport as shared
-from test_transport import LOGIN, descendants, free_port, is_running, keygen, wait_for
+from reserved_port import reserved_port
+from test_transport import LOGIN, descendants, is_running, keygen, wait_for
 
 ALL_VARIANTS = os.environ.get("TEST_VARIANTS") == "all"
 
@@ -156,7 +157,7 @@ class Auto(shared.Case):
 
     def kerberos_realm(self):
         """Starts a KDC and gets a ticket for the login. Returns the environment of its clients."""
-        port = free_port()
+        port = reserved_port()
         env = {"KRB5_CONFIG": f"{self.dir}/krb5.conf", "KRB5_KDC_PROFILE": f"{self.dir}/krb5.conf",
                "KRB5CCNAME": f"{self.dir}/tickets", "KRB5_KTNAME": f"{self.dir}/keytab", "KRB5RCACHETYPE": "none",
                "PATH": os.environ["PATH"] + ":/usr/sbin"}

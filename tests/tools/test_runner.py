@@ -65,6 +65,18 @@ class RunnerTest(unittest.TestCase):
                      "1  not today", "1  needs root", "== phases", "== slowest tests"):
             self.assertIn(text, output)
 
+    def test_stress_repeats_a_test_until_it_fails(self):
+        self.script(f"""
+            class A(unittest.TestCase):
+                def test_flaky(self):
+                    with open("{self.dir}/runs", "a") as runs:
+                        runs.write("x")
+                        self.assertLess(runs.tell(), 2)
+            """)
+        self.assertIn("needs a pattern", self.run_tests("--stress", status=64))
+        self.assertIn("round 2 of", self.run_tests("--stress", "flaky", status=1, last_line="1 passed, 1 failed"))
+        self.assertFalse((self.dir / "main/test-times.tsv").exists())
+
     def test_patterns_select_tests_and_their_times_become_costs(self):
         self.script("""
             class A(unittest.TestCase):

@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include "support.h"
+#include "unit/reserved_port.h"
 
 namespace cctl::shim {
 namespace {
@@ -40,14 +41,6 @@ Fd connectTo(int port) {
   return client;
 }
 
-int freePort() {
-  const Fd server = serve(0);
-  sockaddr_in name{};
-  socklen_t length = sizeof name;
-  REQUIRE(::getsockname(server.get(), reinterpret_cast<sockaddr*>(&name), &length) == 0);
-  return ntohs(name.sin_port);
-}
-
 // A connection that the server's side ends first: the port remembers it for a minute (TIME_WAIT).
 void serveOne(int listener, int port) {
   const Fd client = connectTo(port);
@@ -61,7 +54,7 @@ TEST_CASE(
     "sockets: nobody else gets a port that is kept for a service, whether it listens or not") {
   FdStore fds{Fd(), Fd()};
   Sockets sockets(fds);
-  const int port = freePort();
+  const int port = cctl::test::reservedPort();
   REQUIRE(sockets.bind(kKey, port));
   CHECK_FALSE(serve(port));
   CHECK_FALSE(connectTo(port));
@@ -89,7 +82,7 @@ TEST_CASE(
 TEST_CASE("sockets: one that a newer generation binds itself makes way, but not while it listens") {
   FdStore fds{Fd(), Fd()};
   Sockets sockets(fds);
-  const int port = freePort();
+  const int port = cctl::test::reservedPort();
   REQUIRE(sockets.listen(kKey, port));
   sockets.makeWay(kKey.first, port);
   CHECK(connectTo(port));
@@ -107,7 +100,7 @@ TEST_CASE("sockets: one that a newer generation binds itself makes way, but not 
 TEST_CASE("sockets: a port that somebody serves is refused") {
   FdStore fds{Fd(), Fd()};
   Sockets sockets(fds);
-  const int port = freePort();
+  const int port = cctl::test::reservedPort();
   const Fd server = serve(port);
   REQUIRE(server);
   CHECK_FALSE(sockets.bind(kKey, port));

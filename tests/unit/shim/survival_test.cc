@@ -13,12 +13,13 @@
 #include <nlohmann/json.hpp>
 
 #include "shim/handover/fd_store.h"
+#include "shim/handover/survivors.h"
 #include "shim/logs/log_capture.h"
 #include "shim/logs/log_mover.h"
 #include "shim/os/sealed_file.h"
 #include "shim/persist/state.h"
-#include "shim/handover/survivors.h"
 #include "support.h"
+#include "unit/reserved_port.h"
 
 namespace cctl::shim {
 namespace {
@@ -99,7 +100,8 @@ TEST_CASE("fd store: a socket that nobody takes holds its port no longer") {
   sockaddr_in address{};
   address.sin_family = AF_INET;
   address.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
-  socklen_t size = sizeof address;
+  address.sin_port = htons(cctl::test::reservedPort());
+  const socklen_t size = sizeof address;
   const auto bound = [&] {
     Fd fd(::socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0));
     return ::bind(fd.get(), reinterpret_cast<sockaddr*>(&address), size) == 0 ? std::move(fd)
@@ -108,7 +110,7 @@ TEST_CASE("fd store: a socket that nobody takes holds its port no longer") {
   {
     FdStore store(copy(ends->first), copy(ends->second));
     const Fd socket = bound();
-    REQUIRE(::getsockname(socket.get(), reinterpret_cast<sockaddr*>(&address), &size) == 0);
+    REQUIRE(socket);
     REQUIRE(store.park("web/main", {socket.get()}));
   }
   CHECK_FALSE(bound());
