@@ -20,17 +20,17 @@ PASSWORD = "open sesame"
 
 
 class Etcd:
-    """One member on a random loopback address. The user `deploy` may use only /clusterctl/demo/."""
+    """One member, by default on a random loopback address. The user `deploy` may use only /clusterctl/demo/."""
 
-    def __init__(self, directory):
-        address = "127." + ".".join(str(random.randint(1, 250)) for _ in range(3))
-        self.url = f"https://{address}:12370"
+    def __init__(self, directory, address=None, port=12370, peer_port=12380):
+        address = address or "127." + ".".join(str(random.randint(1, 250)) for _ in range(3))
+        self.url = f"https://{address}:{port}"
         self.certificate, self.key = (os.path.join(directory, name) for name in ("etcd.pem", "etcd.key"))
         # The gateway presents the server's certificate as a client, from 127.0.0.1.
         subprocess.run(["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes",
                         "-subj", "/O=test", "-addext", f"subjectAltName=IP:{address},IP:127.0.0.1",
                         "-keyout", self.key, "-out", self.certificate], check=True, capture_output=True)
-        peer = f"http://{address}:12380"
+        peer = f"http://{address}:{peer_port}"
         self.data = f"{directory}/etcd"
         self.command = [
             "etcd", f"--data-dir={self.data}", f"--listen-client-urls={self.url}",

@@ -26,12 +26,13 @@ std::string etcdStatusText(Context& context, const ops::EtcdReport& report) {
   Table table({"ENDPOINT", "STATE", "ROLE", "VERSION", "SIZE"});
   std::string problems;
   for (const ops::EtcdEndpointReport& one : report.endpoints) {
-    if (one.answers)
-      table.add({one.endpoint, etcdEndpointState(one), one.leads ? "leader" : "follower",
-                 one.version, humanSize(one.db_bytes)},
-                one.problem.empty() ? Style::kPlain : Style::kBad);
+    const Style style = one.problem.empty() ? Style::kPlain : Style::kBad;
+    if (const auto& status = one.status)
+      table.add({one.endpoint, etcdEndpointState(one), status->leads ? "leader" : "follower",
+                 status->version, humanSize(status->db_bytes)},
+                style);
     else
-      table.add({one.endpoint, etcdEndpointState(one), "-", "-", "-"}, Style::kBad);
+      table.add({one.endpoint, etcdEndpointState(one), "-", "-", "-"}, style);
     if (!one.problem.empty()) problems += printable(one.problem) + "\n";
   }
   if (report.problem && report.problem->code != Code::kNoQuorum)

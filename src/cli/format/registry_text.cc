@@ -73,8 +73,10 @@ Json registryJson(const ops::EtcdReport& report) {
   Json endpoints = Json::array();
   for (const ops::EtcdEndpointReport& one : report.endpoints) {
     Json json = {{"endpoint", one.endpoint}, {"state", etcdEndpointState(one)}};
-    if (one.answers)
-      json.update({{"leader", one.leads}, {"version", one.version}, {"db_bytes", one.db_bytes}});
+    if (const auto& status = one.status)
+      json.update({{"leader", status->leads},
+                   {"version", status->version},
+                   {"db_bytes", status->db_bytes}});
     if (!one.problem.empty()) json["problem"] = one.problem;
     endpoints.push_back(json);
   }

@@ -7,13 +7,14 @@
 #include <thread>
 
 #include "base/base64.h"
+#include "base/file.h"
 
 namespace cctl::ops {
 namespace {
 
 constexpr Millis kPauseBetweenRounds{100};
 
-// The gRPC status codes that repeating a request does not cure.
+// The gRPC status codes of requests that have taken no effect.
 enum GrpcCode {
   kGrpcInvalidArgument = 3,
   kGrpcPermissionDenied = 7,
@@ -23,15 +24,28 @@ enum GrpcCode {
   kGrpcUnauthenticated = 16,
 };
 
+// etcd's own client tells errors of one code apart by their messages too.
+constexpr std::string_view kEtcdIsBusy = "etcdserver: too many requests";
+constexpr std::string_view kEtcdIsFull = "etcdserver: mvcc: database space exceeded";
+constexpr std::string_view kEtcdNeedsNoLogin = "etcdserver: authentication is not enabled";
+
+Error noGatewayReply(const std::string& endpoint, const http::Response& response) {
+  const Code code = response.status >= 500   ? Code::kUnknownOutcome
+                    : response.status == 429 ? Code::kLocked
+                                             : Code::kRefused;
+  return {code,
+          fmt::format("{}: HTTP status {} without a reply from etcd's v3 JSON gateway ({:?}); {}",
+                      endpoint, response.status, response.body.substr(0, 120),
+                      response.status == 404 ? "set enable-grpc-gateway: true in etcd's "
+                                               "configuration, and check registry.endpoints"
+                                             : "check registry.endpoints and registry.tls")};
+}
+
 Result<Json> decodeGatewayReply(const std::string& endpoint, const http::Response& response) {
   const Json body = parseJson(response.body).value_or(Json());
   if (response.status == 200 && etcdField(body, "header").is_object()) return body;
   const Json& code = etcdField(body, "code");
-  if (!code.is_number_integer())
-    return fail(response.status >= 500 ? Code::kUnknownOutcome : Code::kRefused,
-                "{}: HTTP status {} without a reply from etcd's v3 JSON gateway ({:?}); check "
-                "registry.endpoints and registry.tls",
-                endpoint, response.status, response.body.substr(0, 120));
+  if (!code.is_number_integer()) return fail(noGatewayReply(endpoint, response));
   const std::string message = etcdText(body, "message");
   switch (code.get<int>()) {
     case kGrpcInvalidArgument:
@@ -42,7 +56,10 @@ Result<Json> decodeGatewayReply(const std::string& endpoint, const http::Respons
                   "{}: {}; check registry.user, registry.password and the user's permissions",
                   endpoint, message);
     case kGrpcResourceExhausted:
-      return fail(Code::kNoSpace, "{}: {}; see 'etcdctl alarm list'", endpoint, message);
+      if (message == kEtcdIsFull)
+        return fail(Code::kNoSpace, "{}: {}; see 'etcdctl alarm list'", endpoint, message);
+      return fail(message == kEtcdIsBusy ? Code::kLocked : Code::kRefused, "{}: {}", endpoint,
+                  message);
     case kGrpcOutOfRange:
       return fail(Code::kNotFound, "{}: {}", endpoint, message);
     default:
@@ -106,7 +123,8 @@ EtcdClient::EtcdClient(EtcdOptions options)
           {options_.settings.cert_file, options_.settings.key_file, options_.settings.ca_file}}) {}
 
 Result<Json> EtcdClient::call(const std::string& path, const Json& request, bool* in_doubt) {
-  if (!options_.settings.user.empty()) CCTL_CHECK(password());  // it may prompt, so before timing
+  // The source may prompt, so it is read before the time runs.
+  if (!options_.settings.user.empty() && options_.password_file.empty()) CCTL_CHECK(password());
   const std::vector<std::string>& endpoints = options_.settings.endpoints;
   const Deadline deadline = Deadline::in(options_.operation);
   std::map<std::string, Error> failures;
@@ -123,10 +141,12 @@ Result<Json> EtcdClient::call(const std::string& path, const Json& request, bool
       }
       const Error& error = reply.error();
       const bool is_doubtful = mayHaveTakenEffect(error);
-      if (!is_doubtful && error.code != Code::kUnreachable && error.code != Code::kRefused)
+      const bool is_busy = error.code == Code::kLocked;
+      if (!is_doubtful && !is_busy && error.code != Code::kUnreachable &&
+          error.code != Code::kRefused)
         return reply;
       if (is_doubtful && in_doubt != nullptr) *in_doubt = true;
-      may_recover = may_recover || is_doubtful || limit.passed();
+      may_recover = may_recover || is_doubtful || is_busy || limit.passed();
       failures.insert_or_assign(endpoints[index], error);
     }
     if (!may_recover || deadline.passed()) return fail(noEndpointServes(failures));
@@ -143,7 +163,7 @@ Result<Json> EtcdClient::callAt(const std::string& endpoint, const std::string& 
         "POST", endpoint + path, {{"Grpc-Metadata-Hasleader", "true"}}, dumpJson(request)};
     if (!options_.settings.user.empty()) {
       CCTL_TRY(std::string bearer, token(endpoint, deadline, cancel));
-      post.headers.emplace_back("Authorization", std::move(bearer));
+      if (!bearer.empty()) post.headers.emplace_back("Authorization", std::move(bearer));
     }
     CCTL_TRY(const http::Response response, http_.send(post, deadline, cancel, on_body));
     if (on_body && response.status == 200) return Json();
@@ -159,10 +179,11 @@ Result<Json> EtcdClient::callAt(const std::string& endpoint, const std::string& 
 
 void EtcdClient::forgetToken() {
   const std::lock_guard lock(mutex_);
-  token_.clear();
+  token_.reset();
 }
 
 Result<std::string> EtcdClient::password() {
+  if (!options_.password_file.empty()) return readFile(options_.password_file);
   const std::lock_guard lock(mutex_);
   if (!password_) password_ = options_.password();
   return *password_;
@@ -170,16 +191,20 @@ Result<std::string> EtcdClient::password() {
 
 Result<std::string> EtcdClient::token(const std::string& endpoint, Deadline deadline,
                                       const CancelToken* cancel) {
-  if (const std::lock_guard lock(mutex_); !token_.empty()) return token_;
+  if (const std::lock_guard lock(mutex_); token_) return *token_;
   CCTL_TRY(const std::string secret, password());
   const Json login = {{"name", options_.settings.user}, {"password", secret}};
   CCTL_TRY(const http::Response response,
            http_.send({"POST", endpoint + "/v3/auth/authenticate", {}, dumpJson(login)}, deadline,
                       cancel));
-  CCTL_TRY(const Json reply, decodeGatewayReply(endpoint, response));
+  // Once authentication is enabled, etcd refuses a request without a token, and callAt() logs in.
+  const bool needs_none =
+      etcdText(parseJson(response.body).value_or(Json()), "message") == kEtcdNeedsNoLogin;
+  CCTL_TRY(const Json reply,
+           needs_none ? Result<Json>(Json()) : decodeGatewayReply(endpoint, response));
   const std::lock_guard lock(mutex_);
   token_ = etcdText(reply, "token");
-  return token_;
+  return *token_;
 }
 
 }  // namespace cctl::ops

@@ -17,8 +17,9 @@ struct EtcdOptions {
   EtcdSettings settings{};
   // Called at most once, at the first login.
   std::function<Result<std::string>()> password{};
-  Millis attempt{2'000};     // for one endpoint; it doubles after each round over all of them
-  Millis operation{15'000};  // for one call
+  Millis attempt{2'000};        // for one endpoint; it doubles after each round over all of them
+  Millis operation{15'000};     // for one call
+  std::string password_file{};  // if set, each login reads it instead of calling `password`
 };
 
 // Thread-safe.
@@ -35,7 +36,8 @@ class EtcdClient {
                                   bool* in_doubt = nullptr);
 
   // One attempt at one endpoint. With `on_body`, the reply is streamed and the result is null.
-  // kUnreachable: the request was not sent. kUnknownOutcome, kTimeout: it may have taken effect.
+  // kUnreachable: the request was not sent. kLocked: the member is too busy to take it.
+  // kUnknownOutcome, kTimeout: it may have taken effect.
   [[nodiscard]] Result<Json> callAt(const std::string& endpoint, const std::string& path,
                                     const Json& request, Deadline deadline,
                                     const CancelToken* cancel = nullptr,
@@ -54,7 +56,7 @@ class EtcdClient {
   std::atomic<size_t> preferred_{0};
   std::mutex mutex_;  // guards what follows
   std::optional<Result<std::string>> password_;
-  std::string token_;
+  std::optional<std::string> token_;  // empty while etcd's authentication is off
 };
 
 // The gateway omits fields that have their default value, and sends 64-bit numbers as strings.

@@ -1,8 +1,11 @@
 #include "ops/etcd/etcd_cluster.h"
 
 #include <algorithm>
+#include <map>
+#include <mutex>
 #include <nlohmann/json.hpp>
 
+#include "base/base64.h"
 #include "base/text.h"
 #include "ops/core/secret_reader.h"
 #include "ops/fleet/fleet.h"
@@ -12,6 +15,8 @@
 
 namespace cctl::ops {
 namespace {
+
+constexpr char kBundleLocation[] = "(inventory bundle)";  // of a source that no file declares
 
 Result<uint64_t> firstEtcdIncarnation(const registry::Identities& answers,
                                       const registry::QuorumOptions& hosts, bool to_write) {
@@ -41,26 +46,58 @@ Result<uint64_t> firstEtcdIncarnation(const registry::Identities& answers,
   return past + 1;
 }
 
+constexpr Millis kExaminePatience{5'000};
+
+// Some releases of etcd show their status only to root. A read proves that the member has a leader.
+EtcdEndpointReport examineWithoutStatus(EtcdClient& client, const std::string& endpoint) {
+  const Deadline deadline = Deadline::in(kExaminePatience);
+  const Json range = {{"key", base64Encode(etcdKeyOf(client.options().settings, ""))}};
+  const auto read = client.callAt(endpoint, "/v3/kv/range", range, deadline);
+  if (!read) return {.endpoint = endpoint, .problem = read.error().message};
+  EtcdEndpointReport report{.endpoint = endpoint, .answers = true};
+  // Those releases may refuse this too.
+  const auto list = client.callAt(endpoint, "/v3/maintenance/alarm", {{"action", "GET"}}, deadline);
+  if (list && !etcdField(*list, "alarms").empty())
+    report.problem =
+        fmt::format("{}: etcd reports {}", endpoint, dumpJson(etcdField(*list, "alarms")));
+  return report;
+}
+
 EtcdEndpointReport examineEndpoint(EtcdClient& client, const std::string& endpoint) {
-  constexpr Millis kPatience{5'000};
-  const auto status =
-      client.callAt(endpoint, "/v3/maintenance/status", Json::object(), Deadline::in(kPatience));
-  EtcdEndpointReport report{endpoint};
-  if (!status) {
-    report.problem = status.error().message;
-    return report;
-  }
-  report.answers = true;
-  report.leads =
-      etcdNumber(*status, "leader") == etcdNumber(etcdField(*status, "header"), "member_id");
-  report.version = etcdText(*status, "version");
-  report.db_bytes = etcdNumber(*status, "dbSize");
+  const auto status = client.callAt(endpoint, "/v3/maintenance/status", Json::object(),
+                                    Deadline::in(kExaminePatience));
+  if (!status && status.error().code == Code::kRefused)
+    return examineWithoutStatus(client, endpoint);
+  if (!status) return {.endpoint = endpoint, .problem = status.error().message};
+  EtcdEndpointReport report{.endpoint = endpoint, .answers = true};
+  report.status = EtcdMemberStatus{
+      etcdNumber(*status, "leader") == etcdNumber(etcdField(*status, "header"), "member_id"),
+      etcdText(*status, "version"), etcdNumber(*status, "dbSize")};
   if (const Json& errors = etcdField(*status, "errors"); !errors.empty())
     report.problem = fmt::format("{}: etcd reports {}", endpoint, dumpJson(errors));
   return report;
 }
 
+// A command may prompt, and both the registry's client and the masters' bundle need the password.
+Result<std::string> readEtcdPassword(const SecretSource& source, const std::string& directory,
+                                     const CancelToken* cancel) {
+  const auto read = [&] { return readSecret("registry.password", source, directory, cancel); };
+  if (source.kind != SecretSource::Kind::kCommand) return read();
+  static std::mutex mutex;
+  static std::map<std::pair<std::string, std::vector<std::string>>, std::string> answers;
+  const std::lock_guard lock(mutex);
+  std::string& answer = answers[{directory, source.command}];
+  if (answer.empty()) {
+    CCTL_TRY(answer, read());
+  }
+  return answer;
+}
+
 }  // namespace
+
+SecretSource bundledEtcdPassword(const std::string& path) {
+  return {.kind = SecretSource::Kind::kFile, .name = path, .where = {kBundleLocation}};
+}
 
 EtcdOptions etcdOptionsOf(const Inventory& inventory, const CancelToken* cancel) {
   EtcdOptions options{*inventory.etcd};
@@ -69,8 +106,10 @@ EtcdOptions etcdOptionsOf(const Inventory& inventory, const CancelToken* cancel)
     *path = ssh::expandTilde(*path, ssh::homeDirectory());
   if (settings.password)
     options.password = [source = *settings.password, directory = inventory.directory, cancel] {
-      return readSecret("registry.password", source, directory, cancel);
+      return readEtcdPassword(source, directory, cancel);
     };
+  if (settings.password && settings.password->where.file == kBundleLocation)
+    options.password_file = settings.password->name;
   return options;
 }
 
@@ -118,7 +157,7 @@ Result<EtcdConfig> planEtcdRecovery(EtcdRegisters& registers, const registry::Id
   CCTL_CHECK(refuseClosed(config));
   if (config.state == EtcdConfig::State::kAbsent)
     return fail(Code::kNotFound,
-                "etcd holds no registry under {}; restore it with 'etcdctl snapshot restore' first",
+                "etcd holds no registry under {}; restore it with 'etcdutl snapshot restore' first",
                 registers.client().options().settings.prefix);
   config.incarnation = std::max(config.incarnation, highestIncarnation(hosts)) + 1;
   return config;

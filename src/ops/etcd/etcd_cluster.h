@@ -13,6 +13,8 @@ namespace cctl::ops {
 
 // For a command: the password comes from its secret source. `inventory.etcd` must be set.
 EtcdOptions etcdOptionsOf(const Inventory& inventory, const CancelToken* cancel);
+// Replaces the password's source for an installed master, which runs no source of the inventory.
+SecretSource bundledEtcdPassword(const std::string& path);
 
 // Before it treats an empty prefix as a new cluster, it asks the hosts whether they hold a built-in
 // registry or remember an earlier one. `links` must outlive the result.
@@ -26,13 +28,17 @@ registry::Identities identifyHosts(registry::AcceptorLinks& links,
 // The highest incarnation that one of them has seen, or 0.
 uint64_t highestIncarnation(const registry::Identities& answers);
 
-struct EtcdEndpointReport {
-  std::string endpoint{};
-  bool answers = false;
+struct EtcdMemberStatus {
   bool leads = false;
   std::string version{};
   uint64_t db_bytes = 0;
-  std::string problem{};  // empty if it is healthy
+};
+
+struct EtcdEndpointReport {
+  std::string endpoint{};
+  bool answers = false;
+  std::optional<EtcdMemberStatus> status{};  // nullopt also if only root may see it
+  std::string problem{};                     // empty if it is healthy
 };
 
 struct EtcdReport {

@@ -8,6 +8,7 @@
 #include "model/core/host_paths.h"
 #include "model/parse/flatten.h"
 #include "model/parse/load.h"
+#include "ops/etcd/etcd_cluster.h"
 #include "protocol/frame.h"
 #include "transport/known_hosts.h"
 #include "transport/ssh_config.h"
@@ -16,6 +17,7 @@ namespace cctl::ops {
 namespace {
 
 constexpr char kBundleFormat[] = "1";
+constexpr char kBundledEtcdPassword[] = "etcd-password";
 // The rest of the request that carries it must fit into the frame too.
 constexpr size_t kLargestBundle = protocol::kMaxJsonPayload - (64u << 10);
 
@@ -77,9 +79,22 @@ void applyRoutes(Inventory& inventory, const MasterRoutes& routes, const std::st
   }
 }
 
+// A bundle from version 0.2.0 has no password, and the master then keeps the one that it has.
+Result<void> unpackEtcdPassword(const Bundle& bundle, const std::string& directory,
+                                Inventory& inventory) {
+  const std::string path = paths::join(directory, kBundledEtcdPassword);
+  if (!inventory.etcd || !inventory.etcd->password) return removeTree(path);
+  if (const auto password = bundleEntry(bundle, kBundledEtcdPassword);
+      password && readFile(path) != *password)
+    CCTL_CHECK(replaceFile(path, *password, 0600));
+  if (exists(path)) inventory.etcd->password = bundledEtcdPassword(path);
+  return {};
+}
+
 }  // namespace
 
-Result<Bundle> makeBundle(const Inventory& inventory, const MasterRoutes& routes) {
+Result<Bundle> makeBundle(const Inventory& inventory, const MasterRoutes& routes,
+                          const CancelToken* cancel) {
   Bundle bundle{{"format", kBundleFormat}, {"routes", encodeRoutes(routes)}};
   for (auto& [path, text] : flattenInventory(inventory))
     bundle["inventory/" + path] = std::move(text);
@@ -89,6 +104,9 @@ Result<Bundle> makeBundle(const Inventory& inventory, const MasterRoutes& routes
       return fail(Code::kBadInput, "the masters need a file that cluster.yaml names: {}",
                   text.error().message);
     bundle["files/" + name] = std::move(*text);
+  }
+  if (inventory.registry_engine == RegistryEngine::kEtcd && inventory.etcd->password) {
+    CCTL_TRY(bundle[kBundledEtcdPassword], etcdOptionsOf(inventory, cancel).password());
   }
   if (const size_t size = dumpJson(Json(bundle)).size(); size > kLargestBundle)
     return fail(Code::kBadInput,
@@ -127,6 +145,7 @@ Result<Inventory> unpackBundle(const Bundle& bundle, const std::string& director
     *path = paths::join(directory, name);
     if (readFile(*path) != text) CCTL_CHECK(replaceFile(*path, text, 0600));
   }
+  CCTL_CHECK(unpackEtcdPassword(bundle, directory, inventory));
   std::string lines;
   for (const auto& [host, route] : routes)
     lines += fmt::format("{} {}\n", ssh::knownHostsName(route.address, route.port), route.host_key);

@@ -1,10 +1,11 @@
 // The inventory bundle: all that an installed master needs besides its own key. It holds the names
-// of secret sources, but none of their values.
+// of secret sources, but the only value among them is the password for etcd.
 #pragma once
 
 #include <map>
 #include <string>
 
+#include "base/cancel.h"
 #include "model/config/inventory.h"
 
 namespace cctl::ops {
@@ -21,15 +22,17 @@ struct MasterRoute {
 };
 using MasterRoutes = std::map<HostName, MasterRoute>;
 
-// Content by name: "format", "routes", "inventory/PATH", and "files/NAME" for each local file that
-// cluster.yaml names.
+// Content by name: "format", "routes", "inventory/PATH", "etcd-password", and "files/NAME" for
+// each local file that cluster.yaml names.
 using Bundle = std::map<std::string, std::string>;
 
 inline constexpr char kBundledTlsCert[] = "tls-cert";
 inline constexpr char kBundledTlsKey[] = "tls-key";
 
-// Reads the local files. kBadInput if one is unreadable, or if the bundle would be too large.
-[[nodiscard]] Result<Bundle> makeBundle(const Inventory& inventory, const MasterRoutes& routes);
+// Reads the local files and the password. kBadInput if one is unreadable, or if the bundle would be
+// too large.
+[[nodiscard]] Result<Bundle> makeBundle(const Inventory& inventory, const MasterRoutes& routes,
+                                        const CancelToken* cancel = nullptr);
 std::string bundleDigest(const Bundle& bundle);
 [[nodiscard]] Result<MasterRoutes> routesOf(const Bundle& bundle);
 

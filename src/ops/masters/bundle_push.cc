@@ -27,7 +27,7 @@ Result<void> pushInventory(Operation& operation, const MasterRecord& record) {
     operation.events.warning(
         host.str(), "the masters were not authorized: " + withoutHost(host, error.message));
 
-  CCTL_TRY(const Bundle bundle, makeBundle(inventory, routes));
+  CCTL_TRY(const Bundle bundle, makeBundle(inventory, routes, operation.cancel));
   const std::string digest = bundleDigest(bundle);
   if (digest == record.bundle) return {};
   // A master whose host misses the bundle fetches it from the others.

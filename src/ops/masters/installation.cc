@@ -129,7 +129,7 @@ Result<std::string> supplyMasters(Operation& operation, const Connections& hosts
                                   MasterRoutes& routes) {
   if (const HostErrors errors = authorizeOn(operation, hosts, keys, routes); !errors.empty())
     return fail(describeHostErrors(errors));
-  CCTL_TRY(const Bundle bundle, makeBundle(operation.inventory(), routes));
+  CCTL_TRY(const Bundle bundle, makeBundle(operation.inventory(), routes, operation.cancel));
   CCTL_CHECK(
       checkAllSucceeded(masters, doForEach(operation.fleet, masters, [&](HostConnection* host) {
                           return storeBundle(*host, bundle, operation.caller(0));
@@ -216,7 +216,7 @@ std::string certificateDigest(const Bundle& bundle) {
 Result<MastersOutcome> installMasters(Operation& operation, const MastersRequest& request) {
   const Inventory& inventory = operation.inventory();
   CCTL_CHECK(checkMasterNameIsFree(inventory));
-  CCTL_TRY(const Bundle without_routes, makeBundle(inventory, {}));
+  CCTL_TRY(const Bundle without_routes, makeBundle(inventory, {}, operation.cancel));
   claimMastersUpdate(operation);
   operation.events.phase("connecting to " + counted(inventory.hosts.size(), "host"));
   operation.fleet.begin(inventory.registry_hosts, Need::kPlaced);

@@ -205,7 +205,9 @@ size_t leaderOf(const ops::EtcdOptions& options) {
   size_t leader = 0;
   waitUntil([&] {
     const auto endpoints = ops::examineEtcd(registers).endpoints;
-    for (leader = 0; leader < endpoints.size() && !endpoints[leader].leads;) ++leader;
+    for (leader = 0; leader < endpoints.size() &&
+                     !endpoints[leader].status.value_or(ops::EtcdMemberStatus()).leads;)
+      ++leader;
     return leader < endpoints.size();
   });
   return leader;
