@@ -4,9 +4,12 @@
 #include <array>
 #include <cctype>
 #include <charconv>
+#include <limits>
 #include <string>
 #include <utility>
 #include <vector>
+
+#include "base/split.h"
 
 namespace cctl {
 namespace {
@@ -44,22 +47,11 @@ constexpr std::chrono::hours kZoneStep{24};             // no zone changes twice
 
 bool hasBit(uint64_t bits, int64_t bit) { return ((bits >> bit) & 1) != 0; }
 
-// Keeps empty parts.
-std::vector<std::string_view> splitCron(std::string_view text, std::string_view separators) {
-  std::vector<std::string_view> parts;
-  for (size_t begin = 0; begin <= text.size();) {
-    const size_t end = std::min(text.find_first_of(separators, begin), text.size());
-    parts.push_back(text.substr(begin, end - begin));
-    begin = end + 1;
-  }
-  return parts;
-}
-
 std::optional<unsigned> cronNumber(std::string_view text) {
   unsigned number = 0;
   const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), number);
-  if (error != std::errc() || end != text.data() + text.size()) return std::nullopt;
-  return number;
+  if (text.empty() || end != text.data() + text.size()) return std::nullopt;
+  return error == std::errc() ? number : std::numeric_limits<unsigned>::max();
 }
 
 Result<unsigned> parseCronValue(const CronField& field, std::string_view text) {
@@ -74,13 +66,14 @@ Result<unsigned> parseCronValue(const CronField& field, std::string_view text) {
 }
 
 // "*", "5", "1-5", "*/10", "0-30/10" or "5/10", which runs to the end of the field's range.
-Result<uint64_t> parseCronRange(const CronField& field, std::string_view text) {
+Result<uint64_t> parseCronRange(const CronField& field, std::string_view text,
+                                std::vector<std::string>& doubts) {
   const size_t slash = text.find('/');
   const bool has_step = slash != std::string_view::npos;
   const auto step = has_step ? cronNumber(text.substr(slash + 1)) : 1;
-  if (!step || *step == 0 || *step > field.high)
-    return fail(Code::kBadInput, "the step of the {} must be between 1 and {}, not \"{}\"",
-                field.name, field.high, text.substr(slash + 1));
+  if (!step || *step == 0)
+    return fail(Code::kBadInput, "the step of the {} must be a number from 1, not \"{}\"",
+                field.name, text.substr(slash + 1));
   const std::string_view range = text.substr(0, slash);
   unsigned first = field.low;
   unsigned last = field.high;
@@ -95,9 +88,48 @@ Result<uint64_t> parseCronRange(const CronField& field, std::string_view text) {
   }
   if (field.bits == &CronSchedule::weekdays && first > 0 && last == 0) last = 7;  // "sat-sun"
   if (first > last)
-    return fail(Code::kBadInput, "the range \"{}\" of the {} runs backward", range, field.name);
+    doubts.push_back(fmt::format("the range \"{}\" of the {} runs backward, so it matches nothing",
+                                 range, field.name));
+  else if (*step > field.high + 1)
+    doubts.push_back(fmt::format("the step of the {} exceeds the field, so \"{}\" matches only {}",
+                                 field.name, text, first));
   uint64_t bits = 0;
-  for (unsigned value = first; value <= last; value += *step) bits |= uint64_t{1} << value;
+  for (uint64_t value = first; value <= last; value += *step) bits |= uint64_t{1} << value;
+  return bits;
+}
+
+// Debian's cron reads a field up to the first character that cannot continue it, such as the # of
+// "5#2", and ignores the rest.
+size_t readableCronLength(std::string_view word) {
+  size_t at = 0;
+  const auto skip = [&](char c) {
+    const bool found = at < word.size() && word[at] == c;
+    at += found ? 1 : 0;
+    return found;
+  };
+  const auto skip_value = [&] {
+    const size_t from = at;
+    while (at < word.size() && std::isalnum(static_cast<unsigned char>(word[at])) != 0) ++at;
+    return at > from;
+  };
+  do {
+    const bool has_range = skip('*') || (skip_value() && (!skip('-') || skip_value()));
+    if (!has_range || (skip('/') && !skip_value())) return word.size();  // for the error's text
+  } while (skip(','));
+  return at;
+}
+
+Result<uint64_t> parseCronField(const CronField& field, std::string_view word,
+                                std::vector<std::string>& doubts) {
+  const size_t length = readableCronLength(word);
+  uint64_t bits = 0;
+  for (const std::string_view range : splitAt(word.substr(0, length), ",")) {
+    CCTL_TRY(const uint64_t more, parseCronRange(field, range, doubts));
+    bits |= more;
+  }
+  if (length < word.size())
+    doubts.push_back(
+        fmt::format("the {} \"{}\" is read as \"{}\"", field.name, word, word.substr(0, length)));
   return bits;
 }
 
@@ -113,6 +145,7 @@ bool cronMatchesDay(const CronSchedule& schedule, std::chrono::sys_days day) {
 std::optional<std::chrono::sys_seconds> firstCronMatch(const CronSchedule& schedule,
                                                        std::chrono::sys_seconds time) {
   namespace chrono = std::chrono;
+  if (schedule.seconds == 0 || schedule.minutes == 0 || schedule.hours == 0) return std::nullopt;
   for (const auto limit = time + kLongestCronGap; time < limit;) {
     const auto day = chrono::floor<chrono::days>(time);
     const chrono::hh_mm_ss clock(time - day);
@@ -150,13 +183,11 @@ std::optional<std::chrono::sys_seconds> firstOffsetChange(const UtcOffsetAt& off
   return std::nullopt;
 }
 
-}  // namespace
-
-Result<CronSchedule> parseCron(std::string_view text) {
-  for (const auto& [shorthand, meaning] : kCronShorthands)
-    if (text == shorthand) text = meaning;
-  std::vector<std::string_view> words = splitCron(text, " \t");
+Result<CronSchedule> readCron(std::string_view text, std::vector<std::string>& doubts) {
+  std::vector<std::string_view> words = splitAt(text, " \t");
   std::erase(words, "");
+  for (const auto& [shorthand, meaning] : kCronShorthands)
+    if (words.size() == 1 && words.front() == shorthand) words = splitAt(meaning, " ");
   if (words.size() + 1 == kCronFields.size()) words.insert(words.begin(), "0");
   if (words.size() != kCronFields.size())
     return fail(Code::kBadInput,
@@ -165,18 +196,26 @@ Result<CronSchedule> parseCron(std::string_view text) {
                 text);
   CronSchedule schedule;
   for (size_t i = 0; i < words.size(); ++i) {
-    uint64_t bits = 0;
-    for (const std::string_view range : splitCron(words[i], ",")) {
-      CCTL_TRY(const uint64_t more, parseCronRange(kCronFields.at(i), range));
-      bits |= more;
-    }
-    schedule.*kCronFields.at(i).bits = bits;
+    const CronField& field = kCronFields.at(i);
+    CCTL_TRY(schedule.*field.bits, parseCronField(field, words[i], doubts));
   }
   schedule.weekdays = (schedule.weekdays | schedule.weekdays >> 7) & 0x7f;  // 7 is Sunday too
   schedule.either_day = !words[3].starts_with('*') && !words[5].starts_with('*');
-  if (!firstCronMatch(schedule, {}))
-    return fail(Code::kBadInput, "\"{}\" never runs: none of its months has such a day", text);
   return schedule;
+}
+
+}  // namespace
+
+Result<CronSchedule> parseCron(std::string_view text) {
+  std::vector<std::string> doubts;
+  return readCron(text, doubts);
+}
+
+std::vector<std::string> cronDoubts(std::string_view text) {
+  std::vector<std::string> doubts;
+  if (const auto schedule = readCron(text, doubts); schedule && !firstCronMatch(*schedule, {}))
+    doubts.push_back(fmt::format("\"{}\" never runs", text));
+  return doubts;
 }
 
 Result<void> checkTimeZoneName(std::string_view name) {

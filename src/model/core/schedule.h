@@ -5,7 +5,9 @@
 #include <cstdint>
 #include <functional>
 #include <optional>
+#include <string>
 #include <string_view>
+#include <vector>
 
 #include "base/clock.h"
 #include "base/result.h"
@@ -25,8 +27,10 @@ struct CronSchedule {
 };
 
 // "MINUTE HOUR DAY MONTH WEEKDAY" as in crontab(5), optionally after a field for the second, or a
-// shorthand such as "@daily". kBadInput also for a date that never comes, such as February 30.
+// shorthand such as "@daily". It accepts what Debian's crontab accepts, except "@reboot".
 [[nodiscard]] Result<CronSchedule> parseCron(std::string_view text);
+// What a valid expression says, but probably does not mean, such as February 30.
+std::vector<std::string> cronDoubts(std::string_view text);
 
 // Checks the form of an IANA name such as "Europe/Berlin". Only the host knows whether it exists.
 [[nodiscard]] Result<void> checkTimeZoneName(std::string_view name);

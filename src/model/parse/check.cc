@@ -8,6 +8,7 @@
 #include "model/config/dependency_graph.h"
 #include "model/config/limits.h"
 #include "model/core/node_set.h"
+#include "model/core/schedule.h"
 #include "model/core/secrets.h"
 #include "model/core/utf8.h"
 #include "model/parse/read_views.h"
@@ -140,6 +141,7 @@ class ServiceChecker {
     checkGroup();
     checkHosts();
     checkSpread();
+    checkSchedule();
     checkDependencies();
     checkConfigTemplates();
     checkPorts();
@@ -204,6 +206,12 @@ class ServiceChecker {
           fmt::format("depends_on: there is no service \"{}\"", printable(item.text())),
           spellingHint(item.text(), keysOf(inventory_.services), "add its manifest to services/"));
     }
+  }
+
+  void checkSchedule() {
+    if (!manifest_.schedule) return;
+    for (const std::string& doubt : cronDoubts(manifest_.schedule->cron))
+      warnings_.add(placeOf(manifest_, {"schedule"}), "schedule: " + doubt, "see crontab(5)");
   }
 
   void checkEnvironment() {

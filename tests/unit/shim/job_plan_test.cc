@@ -36,15 +36,21 @@ TEST_CASE("schedule: lists, ranges, steps, names and shorthands") {
   CHECK(parseCron("0 0 * * sat-sun").value() == parseCron("0 0 * * 0,6").value());
 }
 
+TEST_CASE("schedule: the odd expressions of Debian's crontab mean what they mean there") {
+  CHECK(parseCron("*/60 */24 * * *").value() == parseCron("@daily").value());
+  CHECK(parseCron("5-9/99999999999 22-2,3 * * 5#2").value() == parseCron("5 3 * * 5").value());
+  for (const char* never : {"5-1 * * * *", "0 0 30 2 *"}) CHECK_FALSE(nextJobRun({never}, {}));
+}
+
 TEST_CASE("schedule: if both day fields are restricted, either may match") {
   CHECK(runsAfter({"0 0 7 * mon"}, "2026-01-02T10:00:00Z", 3) ==
         RunTimes{"2026-01-05T00:00:00Z", "2026-01-07T00:00:00Z", "2026-01-12T00:00:00Z"});
 }
 
 TEST_CASE("schedule: wrong expressions and zones are rejected") {
-  for (const char* cron : {"", "* * * *", "* * * * * * *", "60 * * * *", "* 24 * * *", "* * 0 * *",
-                           "* * * 13 *", "* * * * 8", "*/0 * * * *", "5-1 * * * *", "1, * * * *",
-                           "-1 * * * *", "* * * * monday", "0 0 30 2 *", "@reboot"}) {
+  for (const char* cron :
+       {"", "* * * *", "* * * * * * *", "60 * * * *", "* 24 * * *", "* * 0 * *", "* * * 13 *",
+        "* * * * 8", "*/0 * * * *", "1, * * * *", "-1 * * * *", "* * * * monday", "@reboot"}) {
     CAPTURE(cron);
     CHECK_FALSE(checkSchedule({cron}));
   }
