@@ -33,6 +33,7 @@ TITLES = {"cluster": "clusterctl cluster.yaml", "service": "clusterctl service m
 
 # The validator reads every scalar as text, so it accepts 8080 and "8080" alike. The schemas must do so too.
 TEXT = ["string", "number", "boolean"]
+OCTAL = "octal number, such as `0640` or `0o640`"
 SCALARS: dict[str, tuple[str, Schema]] = {
     "any": ("any value", {}),
     "null": ("empty", {"type": "null"}),
@@ -41,13 +42,16 @@ SCALARS: dict[str, tuple[str, Schema]] = {
     "hosts": ("node set", {"type": TEXT}),
     "name": ("name (a-z, 0-9, `_` and `-`)", {"type": TEXT, "pattern": "^[a-z0-9][a-z0-9_-]{0,62}$"}),
     "bool": ("`true` or `false`", {"type": ["boolean", "string"], "pattern": "^(true|True|TRUE|false|False|FALSE)$"}),
-    "number": ("number", {"type": ["number", "string"], "pattern": r"^[0-9]+(\.[0-9]+)?$"}),
-    "duration": ("duration", {"type": "string", "pattern": "^[0-9.]+(ms|s|m|h|d)$"}),
-    "size": ("size", {"type": ["integer", "string"], "pattern": "^[0-9.]+[A-Za-z]*$"}),
-    "mode": ("octal number, such as `0640` or `0o640`", {"type": ["integer", "string"], "pattern": "^(0o)?[0-7]+$"}),
-    "batch": ("number or percentage", {"type": ["integer", "string"], "pattern": "^[0-9]+%?$"}),
-    "percent": ("percentage", {"type": "string", "pattern": "^[0-9]+%$"}),
-    "range": ("`FIRST-LAST`", {"type": "string", "pattern": "^[0-9]+-[0-9]+$"}),
+    "number": ("number", {"type": ["number", "string"], "exclusiveMinimum": 0,
+                          "pattern": r"^(0|[1-9][0-9]*)(\.[0-9]{1,3})?$"}),
+    "duration": ("duration", {"type": "string", "pattern": "^[0-9]+(ms|s|m|h|d)$"}),
+    "size": ("size", {"type": ["integer", "string"], "minimum": 0, "pattern": "^[0-9]+[KMG]?$"}),
+    "mode": (OCTAL, {"type": ["integer", "string"], "minimum": 0, "maximum": 777, "pattern": "^(0o)?0?[0-7]{3}$"}),
+    "mask": (OCTAL, {"type": ["integer", "string"], "minimum": 0, "maximum": 777, "pattern": "^(0o)?0*[0-7]{1,3}$"}),
+    "batch": ("number or percentage", {"type": ["integer", "string"], "minimum": 1, "maximum": 10000,
+                                       "pattern": "^([1-9][0-9]{0,3}|10000|[1-9][0-9]?%|100%)$"}),
+    "percent": ("percentage", {"type": "string", "pattern": "^[1-9][0-9]?%$"}),
+    "range": ("`FIRST-LAST`", {"type": "string", "pattern": "^[1-9][0-9]{0,4}-[1-9][0-9]{0,4}$"}),
 }
 NEEDS = {
     "required": "Required.",
@@ -137,7 +141,7 @@ def syntax(type_name: str) -> str:
 def scalar_schema(type_name: str) -> Schema:
     if type_name.startswith("int("):
         least, most = map(int, arguments(type_name))
-        return {"type": ["integer", "string"], "minimum": least, "maximum": most, "pattern": "^[0-9]+$"}
+        return {"type": ["integer", "string"], "minimum": least, "maximum": most, "pattern": "^(0|[1-9][0-9]*)$"}
     if type_name.startswith("enum("):
         return {"enum": arguments(type_name)}
     return SCALARS[type_name][1]

@@ -68,7 +68,7 @@ R"json({
      ],
      "minimum": 1,
      "maximum": 65535,
-     "pattern": "^[0-9]+$"
+     "pattern": "^(0|[1-9][0-9]*)$"
     },
     "identity_file": {
      "description": "The private key file. Default: the keys that ssh would use.",
@@ -105,7 +105,7 @@ R"json({
     "connect_timeout": {
      "description": "The time allowed for connecting and authenticating, from 100ms to 1h. Default: from ssh_config, else `5s`.",
      "type": "string",
-     "pattern": "^[0-9.]+(ms|s|m|h|d)$"
+     "pattern": "^[0-9]+(ms|s|m|h|d)$"
     },
     "become": {
      "description": "Selects the shim's user. With `none`, everything runs as the login. With `sudo`, the shim runs as root. Default: `none`.",
@@ -407,7 +407,7 @@ R"json({
     "down_after": {
      "description": "The time without an answer after which a host is declared down, from 1s to 1h. Default: `3s`.",
      "type": "string",
-     "pattern": "^[0-9.]+(ms|s|m|h|d)$"
+     "pattern": "^[0-9]+(ms|s|m|h|d)$"
     },
     "listen": {
      "description": "The IP address and port of the API and the dashboard. Put an IPv6 address in brackets. Default: `127.0.0.1:8470`.",
@@ -479,7 +479,7 @@ R"json({
   "ports": {
    "description": "The pool from which `auto` ports are chosen. Default: `21000-29999`.",
    "type": "string",
-   "pattern": "^[0-9]+-[0-9]+$"
+   "pattern": "^[1-9][0-9]{0,4}-[1-9][0-9]{0,4}$"
   },
   "vars": {
    "description": "Template variables for all services, used as `{{vars.NAME}}`. Values can be scalars, lists or maps.",
@@ -621,7 +621,7 @@ R"json({
      ],
      "minimum": 1,
      "maximum": 16,
-     "pattern": "^[0-9]+$"
+     "pattern": "^(0|[1-9][0-9]*)$"
     }
    }
   },
@@ -686,7 +686,7 @@ R"json({
         "anyOf": [
          {
           "type": "string",
-          "pattern": "^[0-9]+%$"
+          "pattern": "^[1-9][0-9]?%$"
          },
          {
           "type": "object",
@@ -695,12 +695,12 @@ R"json({
            "above": {
             "description": "The usage above which the alert fires, from 1% to 99%. Default: `90%`.",
             "type": "string",
-            "pattern": "^[0-9]+%$"
+            "pattern": "^[1-9][0-9]?%$"
            },
            "for": {
             "description": "The time that the usage must stay above the threshold, at most 1d. Default: `5m`.",
             "type": "string",
-            "pattern": "^[0-9.]+(ms|s|m|h|d)$"
+            "pattern": "^[0-9]+(ms|s|m|h|d)$"
            }
           }
          }
@@ -711,7 +711,7 @@ R"json({
         "anyOf": [
          {
           "type": "string",
-          "pattern": "^[0-9]+%$"
+          "pattern": "^[1-9][0-9]?%$"
          },
          {
           "type": "object",
@@ -720,12 +720,12 @@ R"json({
            "above": {
             "description": "The usage above which the alert fires, from 1% to 99%. Default: `90%`.",
             "type": "string",
-            "pattern": "^[0-9]+%$"
+            "pattern": "^[1-9][0-9]?%$"
            },
            "for": {
             "description": "The time that the usage must stay above the threshold, at most 1d. Default: `5m`.",
             "type": "string",
-            "pattern": "^[0-9.]+(ms|s|m|h|d)$"
+            "pattern": "^[0-9]+(ms|s|m|h|d)$"
            }
           }
          }
@@ -736,7 +736,7 @@ R"json({
         "anyOf": [
          {
           "type": "string",
-          "pattern": "^[0-9]+%$"
+          "pattern": "^[1-9][0-9]?%$"
          },
          {
           "type": "object",
@@ -745,12 +745,12 @@ R"json({
            "above": {
             "description": "The usage above which the alert fires, from 1% to 99%. Default: `90%`.",
             "type": "string",
-            "pattern": "^[0-9]+%$"
+            "pattern": "^[1-9][0-9]?%$"
            },
            "for": {
             "description": "The time that the usage must stay above the threshold, at most 1d. Default: `5m`.",
             "type": "string",
-            "pattern": "^[0-9.]+(ms|s|m|h|d)$"
+            "pattern": "^[0-9]+(ms|s|m|h|d)$"
            }
           }
          }

@@ -978,7 +978,7 @@ R"json({
           ],
           "minimum": 100,
           "maximum": 599,
-          "pattern": "^[0-9]+$"
+          "pattern": "^(0|[1-9][0-9]*)$"
          },
          {
           "type": "string",
@@ -1050,7 +1050,7 @@ R"json({
         "anyOf": [
          {
           "type": "string",
-          "pattern": "^[0-9.]+(ms|s|m|h|d)$"
+          "pattern": "^[0-9]+(ms|s|m|h|d)$"
          },
          {
           "type": "string",
@@ -1063,7 +1063,7 @@ R"json({
         "anyOf": [
          {
           "type": "string",
-          "pattern": "^[0-9.]+(ms|s|m|h|d)$"
+          "pattern": "^[0-9]+(ms|s|m|h|d)$"
          },
          {
           "type": "string",
@@ -1238,7 +1238,7 @@ R"json({
           ],
           "minimum": 100,
           "maximum": 599,
-          "pattern": "^[0-9]+$"
+          "pattern": "^(0|[1-9][0-9]*)$"
          },
          {
           "type": "string",

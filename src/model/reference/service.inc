@@ -63,7 +63,7 @@ R"json({
      ],
      "minimum": 1,
      "maximum": 10000,
-     "pattern": "^[0-9]+$"
+     "pattern": "^(0|[1-9][0-9]*)$"
     },
     "per_host": {
      "description": "The number of instances on each host of the group or list. Default: `1` with `hosts`.",
@@ -73,7 +73,7 @@ R"json({
      ],
      "minimum": 1,
      "maximum": 1000,
-     "pattern": "^[0-9]+$"
+     "pattern": "^(0|[1-9][0-9]*)$"
     },
     "spread": {
      "description": "A host label. Instances are spread evenly over its values. It requires `group`.",
@@ -148,7 +148,7 @@ R"json({
       "after": {
        "description": "The time from the host's last heartbeat until its instances are replaced, at most 1d. Default: `10s`.",
        "type": "string",
-       "pattern": "^[0-9.]+(ms|s|m|h|d)$"
+       "pattern": "^[0-9]+(ms|s|m|h|d)$"
       }
      }
     }
@@ -190,7 +190,7 @@ R"json({
       "timeout": {
        "description": "The time after which a run is stopped and counts as failed, from 100ms to 30d. Default: no limit.",
        "type": "string",
-       "pattern": "^[0-9.]+(ms|s|m|h|d)$"
+       "pattern": "^[0-9]+(ms|s|m|h|d)$"
       }
      }
     }
@@ -237,7 +237,7 @@ R"json({
         "timeout": {
          "description": "The time limit of the hook, from 100ms to 1d. Default: `10m`, or `30s` for `pre_start`.",
          "type": "string",
-         "pattern": "^[0-9.]+(ms|s|m|h|d)$"
+         "pattern": "^[0-9]+(ms|s|m|h|d)$"
         }
        }
       }
@@ -279,7 +279,7 @@ R"json({
         "timeout": {
          "description": "The time limit of the hook, from 100ms to 1d. Default: `10m`, or `30s` for `pre_start`.",
          "type": "string",
-         "pattern": "^[0-9.]+(ms|s|m|h|d)$"
+         "pattern": "^[0-9]+(ms|s|m|h|d)$"
         }
        }
       }
@@ -321,7 +321,7 @@ R"json({
         "timeout": {
          "description": "The time limit of the hook, from 100ms to 1d. Default: `10m`, or `30s` for `pre_start`.",
          "type": "string",
-         "pattern": "^[0-9.]+(ms|s|m|h|d)$"
+         "pattern": "^[0-9]+(ms|s|m|h|d)$"
         }
        }
       }
@@ -365,7 +365,7 @@ R"json({
       "timeout": {
        "description": "The time limit of the check, from 100ms to 1d. Default: `30s`.",
        "type": "string",
-       "pattern": "^[0-9.]+(ms|s|m|h|d)$"
+       "pattern": "^[0-9]+(ms|s|m|h|d)$"
       }
      }
     }
@@ -399,7 +399,7 @@ R"json({
     "timeout": {
      "description": "The time limit of `reload.run`, from 100ms to 1d. Default: `30s`.",
      "type": "string",
-     "pattern": "^[0-9.]+(ms|s|m|h|d)$"
+     "pattern": "^[0-9]+(ms|s|m|h|d)$"
     }
    }
   },
@@ -432,7 +432,7 @@ R"json({
       ],
       "minimum": 1,
       "maximum": 65535,
-      "pattern": "^[0-9]+$"
+      "pattern": "^(0|[1-9][0-9]*)$"
      },
      {
       "type": "object",
@@ -453,7 +453,7 @@ R"json({
           ],
           "minimum": 1,
           "maximum": 65535,
-          "pattern": "^[0-9]+$"
+          "pattern": "^(0|[1-9][0-9]*)$"
          }
         ]
        },
@@ -525,7 +525,9 @@ R"json({
        "integer",
        "string"
       ],
-      "pattern": "^(0o)?[0-7]+$"
+      "minimum": 0,
+      "maximum": 777,
+      "pattern": "^(0o)?0?[0-7]{3}$"
      }
     }
    }
@@ -590,7 +592,9 @@ R"json({
     "integer",
     "string"
    ],
-   "pattern": "^(0o)?[0-7]+$"
+   "minimum": 0,
+   "maximum": 777,
+   "pattern": "^(0o)?0*[0-7]{1,3}$"
   },
   "boot": {
    "description": "Decides whether instances start when their host boots. Default: `start`.",
@@ -610,7 +614,8 @@ R"json({
       "integer",
       "string"
      ],
-     "pattern": "^[0-9.]+[A-Za-z]*$"
+     "minimum": 0,
+     "pattern": "^[0-9]+[KMG]?$"
     },
     "cpu": {
      "description": "The number of CPUs for all processes of the instance together, from 0.01 to 4096. Default: no limit.",
@@ -618,7 +623,8 @@ R"json({
       "number",
       "string"
      ],
-     "pattern": "^[0-9]+(\\.[0-9]+)?$"
+     "exclusiveMinimum": 0,
+     "pattern": "^(0|[1-9][0-9]*)(\\.[0-9]{1,3})?$"
     },
     "nofile": {
      "description": "The number of open files per process. Default: inherited from the shim.",
@@ -628,7 +634,7 @@ R"json({
      ],
      "minimum": 16,
      "maximum": 1073741824,
-     "pattern": "^[0-9]+$"
+     "pattern": "^(0|[1-9][0-9]*)$"
     },
     "nproc": {
      "description": "The number of processes of the service's user. Default: inherited from the shim.",
@@ -638,7 +644,7 @@ R"json({
      ],
      "minimum": 1,
      "maximum": 1073741824,
-     "pattern": "^[0-9]+$"
+     "pattern": "^(0|[1-9][0-9]*)$"
     },
     "core": {
      "description": "The size of a core dump. Default: inherited from the shim.",
@@ -648,7 +654,8 @@ R"json({
         "integer",
         "string"
        ],
-       "pattern": "^[0-9.]+[A-Za-z]*$"
+       "minimum": 0,
+       "pattern": "^[0-9]+[KMG]?$"
       },
       {
        "enum": [
@@ -665,7 +672,8 @@ R"json({
         "integer",
         "string"
        ],
-       "pattern": "^[0-9.]+[A-Za-z]*$"
+       "minimum": 0,
+       "pattern": "^[0-9]+[KMG]?$"
       },
       {
        "enum": [
@@ -682,7 +690,8 @@ R"json({
         "integer",
         "string"
        ],
-       "pattern": "^[0-9.]+[A-Za-z]*$"
+       "minimum": 0,
+       "pattern": "^[0-9]+[KMG]?$"
       },
       {
        "enum": [
@@ -701,7 +710,7 @@ R"json({
     "start_timeout": {
      "description": "The time that an instance has to become ready, from 100ms to 1d. Default: `30s`.",
      "type": "string",
-     "pattern": "^[0-9.]+(ms|s|m|h|d)$"
+     "pattern": "^[0-9]+(ms|s|m|h|d)$"
     },
     "ready": {
      "description": "The probe that decides when an instance has started. Default: the instance is ready once it has run briefly.",
@@ -742,7 +751,7 @@ R"json({
          ],
          "minimum": 200,
          "maximum": 599,
-         "pattern": "^[0-9]+$"
+         "pattern": "^(0|[1-9][0-9]*)$"
         },
         {
          "type": "array",
@@ -753,7 +762,7 @@ R"json({
           ],
           "minimum": 200,
           "maximum": 599,
-          "pattern": "^[0-9]+$"
+          "pattern": "^(0|[1-9][0-9]*)$"
          }
         }
        ]
@@ -781,7 +790,7 @@ R"json({
       "timeout": {
        "description": "The time limit for one readiness attempt, from 10ms to 1h. It is not allowed with `notify`. Default: `2s`.",
        "type": "string",
-       "pattern": "^[0-9.]+(ms|s|m|h|d)$"
+       "pattern": "^[0-9]+(ms|s|m|h|d)$"
       }
      }
     },
@@ -824,7 +833,7 @@ R"json({
          ],
          "minimum": 200,
          "maximum": 599,
-         "pattern": "^[0-9]+$"
+         "pattern": "^(0|[1-9][0-9]*)$"
         },
         {
          "type": "array",
@@ -835,7 +844,7 @@ R"json({
           ],
           "minimum": 200,
           "maximum": 599,
-          "pattern": "^[0-9]+$"
+          "pattern": "^(0|[1-9][0-9]*)$"
          }
         }
        ]
@@ -863,12 +872,12 @@ R"json({
       "timeout": {
        "description": "The time limit for one liveness attempt, from 10ms to 1h. It is not allowed with `notify`. Default: `500ms`.",
        "type": "string",
-       "pattern": "^[0-9.]+(ms|s|m|h|d)$"
+       "pattern": "^[0-9]+(ms|s|m|h|d)$"
       },
       "interval": {
        "description": "The time between liveness attempts, from 50ms to 1d. Default: `1s`.",
        "type": "string",
-       "pattern": "^[0-9.]+(ms|s|m|h|d)$"
+       "pattern": "^[0-9]+(ms|s|m|h|d)$"
       },
       "failures": {
        "description": "The number of consecutive failures that causes a restart. Default: `3`.",
@@ -878,7 +887,7 @@ R"json({
        ],
        "minimum": 1,
        "maximum": 1000,
-       "pattern": "^[0-9]+$"
+       "pattern": "^(0|[1-9][0-9]*)$"
       }
      }
     }
@@ -921,7 +930,8 @@ R"json({
         "integer",
         "string"
        ],
-       "pattern": "^[0-9.]+[A-Za-z]*$"
+       "minimum": 0,
+       "pattern": "^[0-9]+[KMG]?$"
       },
       {
        "type": "object",
@@ -936,12 +946,13 @@ R"json({
           "integer",
           "string"
          ],
-         "pattern": "^[0-9.]+[A-Za-z]*$"
+         "minimum": 0,
+         "pattern": "^[0-9]+[KMG]?$"
         },
         "for": {
          "description": "The time that the memory use must stay above the threshold, at most 1d. Default: `30s`.",
          "type": "string",
-         "pattern": "^[0-9.]+(ms|s|m|h|d)$"
+         "pattern": "^[0-9]+(ms|s|m|h|d)$"
         }
        }
       }
@@ -972,7 +983,7 @@ R"json({
     "grace": {
      "description": "The time until the shim sends KILL to the whole process group, at most 1d. Default: `10s`.",
      "type": "string",
-     "pattern": "^[0-9.]+(ms|s|m|h|d)$"
+     "pattern": "^[0-9]+(ms|s|m|h|d)$"
     }
    }
   },
@@ -987,7 +998,9 @@ R"json({
       "integer",
       "string"
      ],
-     "pattern": "^[0-9]+%?$"
+     "minimum": 1,
+     "maximum": 10000,
+     "pattern": "^([1-9][0-9]{0,3}|10000|[1-9][0-9]?%|100%)$"
     },
     "batch": {
      "description": "The instances that are replaced at a time. A percentage is rounded down, to at least one instance. Default: `1`.",
@@ -995,7 +1008,9 @@ R"json({
       "integer",
       "string"
      ],
-     "pattern": "^[0-9]+%?$"
+     "minimum": 1,
+     "maximum": 10000,
+     "pattern": "^([1-9][0-9]{0,3}|10000|[1-9][0-9]?%|100%)$"
     },
     "order": {
      "description": "Decides whether the new process starts before or after the old one stops. Default: `start-first` if every port is `auto` or a passed socket and the service is not stateful, else `stop-first`.",
@@ -1007,12 +1022,12 @@ R"json({
     "observe": {
      "description": "The time that a new instance must stay ready, without a restart, before it is published. At most 1d. Default: `0s`.",
      "type": "string",
-     "pattern": "^[0-9.]+(ms|s|m|h|d)$"
+     "pattern": "^[0-9]+(ms|s|m|h|d)$"
     },
     "drain": {
      "description": "The longest wait for clients to leave an old instance, at most 1d. Default: `5s`.",
      "type": "string",
-     "pattern": "^[0-9.]+(ms|s|m|h|d)$"
+     "pattern": "^[0-9]+(ms|s|m|h|d)$"
     },
     "max_failures": {
      "description": "The number of instances that may fail. Each failed instance is rolled back alone, and the rollout continues. Default: `0`.",
@@ -1022,7 +1037,7 @@ R"json({
      ],
      "minimum": 0,
      "maximum": 10000,
-     "pattern": "^[0-9]+$"
+     "pattern": "^(0|[1-9][0-9]*)$"
     },
     "max_unreachable": {
      "description": "The number of hosts that may be unreachable. If there are more, the whole rollout is rolled back. Default: `0`.",
@@ -1032,7 +1047,7 @@ R"json({
      ],
      "minimum": 0,
      "maximum": 10000,
-     "pattern": "^[0-9]+$"
+     "pattern": "^(0|[1-9][0-9]*)$"
     }
    }
   },
@@ -1047,7 +1062,8 @@ R"json({
       "integer",
       "string"
      ],
-     "pattern": "^[0-9.]+[A-Za-z]*$"
+     "minimum": 0,
+     "pattern": "^[0-9]+[KMG]?$"
     },
     "keep": {
      "description": "The number of rotated files to keep. Default: `5`.",
@@ -1057,7 +1073,7 @@ R"json({
      ],
      "minimum": 0,
      "maximum": 1000,
-     "pattern": "^[0-9]+$"
+     "pattern": "^(0|[1-9][0-9]*)$"
     },
     "mode": {
      "description": "The permissions of the current and the rotated log files, including existing ones. Default: `\"0644\"` for new files.",
@@ -1065,7 +1081,9 @@ R"json({
       "integer",
       "string"
      ],
-     "pattern": "^(0o)?[0-7]+$"
+     "minimum": 0,
+     "maximum": 777,
+     "pattern": "^(0o)?0?[0-7]{3}$"
     }
    }
   },
