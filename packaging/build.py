@@ -5,7 +5,6 @@ import argparse
 import gzip
 import hashlib
 import os
-import re
 import shutil
 import sys
 import tempfile
@@ -14,6 +13,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 import cross_shim
+import notices
 from commands import TOP, PackagingError, output_of, run
 
 DOC_DIR = "share/doc/clusterctl"
@@ -47,9 +47,9 @@ class Release:
         return f"clusterctl_{self.version}_{self.architecture}{suffix}"
 
 
-def linked_packages() -> list[str]:
-    """The Debian packages in the last column of the third-party list."""
-    return re.findall(r"(?m)^\|.*\| `([^`]+)` \|$", (TOP / "docs/third-party.md").read_text("utf-8"))
+def maintainer() -> str:
+    name = os.environ.get("DEBFULLNAME", "clusterctl maintainers")
+    return f"{name} <{os.environ.get('DEBEMAIL', 'maintainers@clusterctl.invalid')}>"
 
 
 def source_timestamp() -> int:
@@ -65,16 +65,19 @@ def compile_target(build: Path, target: str) -> None:
     run("cmake", "--build", build, "--target", target, "-j", str(os.cpu_count() or 1))
 
 
-def stage(build: Path, program: Path, prefix: Path) -> None:
+def stage(build: Path, program: Path, prefix: Path, release: Release) -> None:
     """Creates the tree that both archives contain: bin/ and share/."""
     output_of("cmake", "--install", build, "--component", "clusterctl", "--prefix", prefix)
     run("strip", "-o", prefix / "bin/clusterctl", program)
     for page in list(prefix.glob("share/man/man*/*")):
         page.with_name(page.name + ".gz").write_bytes(gzip.compress(page.read_bytes(), mtime=0))
         page.unlink()
+    (prefix / DOC_DIR / "copyright").write_text(notices.copyright_text(release.timestamp), "utf-8")
+    changelog = notices.changelog_text(release.version, maintainer(), release.timestamp)
+    (prefix / DOC_DIR / "changelog.gz").write_bytes(gzip.compress(changelog.encode(), mtime=0))
     licenses = prefix / DOC_DIR / "licenses"
     licenses.mkdir()
-    for package in linked_packages():
+    for package in notices.linked_packages():
         shutil.copyfile(f"/usr/share/doc/{package}/copyright", licenses / package)
 
 
@@ -88,11 +91,9 @@ def write_tarball(prefix: Path, release: Release, out: Path) -> Path:
 
 def control_file(root: Path, release: Release) -> str:
     sources = output_of("dpkg-query", "--show", "--showformat=${source:Package} (= ${source:Version})\n",
-                        *linked_packages())
-    name = os.environ.get("DEBFULLNAME", "clusterctl maintainers")
+                        *notices.linked_packages())
     return CONTROL.format(
-        version=release.version, architecture=release.architecture,
-        maintainer=f"{name} <{os.environ.get('DEBEMAIL', 'root@localhost')}>",
+        version=release.version, architecture=release.architecture, maintainer=maintainer(),
         kibibytes=sum(path.stat().st_size // 1024 + 1 for path in root.rglob("*") if path.is_file()),
         libraries=", ".join(sorted(set(sources.splitlines()))))
 
@@ -102,6 +103,8 @@ def write_deb(prefix: Path, release: Release, out: Path) -> Path:
     shutil.copytree(prefix, root / "usr")
     # Debian's zsh does not search /usr/share/zsh/site-functions.
     (root / "usr/share/zsh/site-functions").rename(root / "usr/share/zsh/vendor-completions")
+    (root / "usr/share/lintian/overrides").mkdir(parents=True)
+    shutil.copyfile(TOP / "packaging/lintian-overrides", root / "usr/share/lintian/overrides/clusterctl")
     control = control_file(root, release)
     (root / "DEBIAN").mkdir()
     (root / "DEBIAN/control").write_text(control, "utf-8")
@@ -151,7 +154,7 @@ def make_packages(options: argparse.Namespace) -> list[Path]:
     out.mkdir(parents=True, exist_ok=True)
     with tempfile.TemporaryDirectory(prefix="clusterctl-package-") as work:
         prefix = Path(work, release.file_name(""))
-        stage(build, program, prefix)
+        stage(build, program, prefix, release)
         archives = [write_deb(prefix, release, out), write_tarball(prefix, release, out)]
     return [*archives, write_checksums(archives, out)]
 

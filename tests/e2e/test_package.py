@@ -69,12 +69,25 @@ class PackageTest(Packaged):
                             ("fish", "fish/vendor_completions.d/clusterctl.fish")):
             self.assertEqual((self.usr / "share" / path).read_text(), output_of(self.program, "completion", shell))
 
+    def test_the_copyright_file_and_the_changelog(self):
+        doc = self.usr / "share/doc/clusterctl"
+        text = (doc / "copyright").read_text()
+        for expected in ("has not chosen a licence", "libssh (licenses/libssh-dev)\n    LGPL-2.1", "preact\n    MIT",
+                         *(f"(licenses/{name})" for name in files_below(doc / "licenses"))):
+            self.assertIn(expected, text)
+        version = output_of("dpkg-deb", "--field", self.deb, "Version").strip()
+        self.assertIn(f"clusterctl ({version}) ", gzip.decompress((doc / "changelog.gz").read_bytes()).decode())
+
+    @unittest.skipUnless(FULL and shutil.which("lintian"), "runs lintian: ./dev test --full")
+    def test_lintian_reports_no_error(self):
+        output_of("lintian", "--allow-root", "--fail-on", "error", self.deb)
+
     def test_the_tarball_has_the_same_files(self):
         prefix = self.work / "prefix"
         prefix.mkdir()
         output_of("tar", "-xzf", *self.dist.glob("*.tar.gz"), "--strip-components=1", "-C", prefix)
         self.assertEqual({name.replace("site-functions", "vendor-completions") for name in files_below(prefix)},
-                         files_below(self.usr))
+                         files_below(self.usr) - {"share/lintian/overrides/clusterctl"})
         self.assertEqual((prefix / "bin/clusterctl").read_bytes(), self.program.read_bytes())
 
     def test_glibc_2_34_is_enough(self):
