@@ -65,16 +65,20 @@ inline int runTarget(const std::string& name, const Target& target, double secon
   return 0;
 }
 
+inline int reportUsage(const Targets& targets, const char* program, const char* options) {
+  std::fprintf(stderr, "usage: %s TARGET %s; targets:", program, options);
+  for (const auto& [name, make] : targets) std::fprintf(stderr, " %s", name.c_str());
+  std::fprintf(stderr, "\n");
+  return 64;
+}
+
 // PROGRAM TARGET [SECONDS [SEED]]; 64 and the list of targets for anything else.
 inline int runFuzzer(const Targets& targets, int argc, char** argv) {
   const auto found = argc < 2 ? targets.end() : targets.find(argv[1]);
   if (found != targets.end())
     return runTarget(found->first, found->second(), argc > 2 ? std::atof(argv[2]) : 2.0,
                      argc > 3 ? std::strtoull(argv[3], nullptr, 10) : 1);
-  std::fprintf(stderr, "usage: %s TARGET [SECONDS [SEED]]; targets:", argv[0]);
-  for (const auto& [name, make] : targets) std::fprintf(stderr, " %s", name.c_str());
-  std::fprintf(stderr, "\n");
-  return 64;
+  return reportUsage(targets, argv[0], "[SECONDS [SEED]]");
 }
 
 }  // namespace cctl::fuzz
