@@ -27,6 +27,8 @@ class BeastParser final : public Parser, private beast::http::basic_parser<kIsRe
       if (input == "\r") return std::nullopt;
       if (input.starts_with("\r\n")) header_bytes_ = used = 2;
     }
+    // Beast 1.81 asserts that it has all of "0\r\n\r\n" when it resumes within the last chunk.
+    if (waits_ && hasHeader() && input.size() < 5) return std::nullopt;
     Status status;
     while (!status && used < input.size() && !isDone()) {
       const bool in_header = !hasHeader();
@@ -37,14 +39,14 @@ class BeastParser final : public Parser, private beast::http::basic_parser<kIsRe
     }
     input.erase(0, used);
     // Beast limits only the header bytes of one call, and not the chunk headers and trailers.
-    const bool waits = status == beast::http::error::need_more;
-    const size_t pending = (waits ? input.size() : 0) + (hasHeader() ? 0 : header_bytes_);
+    waits_ = status == beast::http::error::need_more;
+    const size_t pending = (waits_ ? input.size() : 0) + (hasHeader() ? 0 : header_bytes_);
     if (status == beast::http::error::header_limit ||
         std::max(header_bytes_, pending) > most_header_)
       return headerTooLong(input);
     if (status == beast::http::error::body_limit)
       return ParseFailure{413, "the body exceeds " + std::to_string(most_body_) + " bytes"};
-    if (status && !waits) return ParseFailure{400, "invalid HTTP: " + status.message()};
+    if (status && !waits_) return ParseFailure{400, "invalid HTTP: " + status.message()};
     return std::nullopt;
   }
 
@@ -99,6 +101,7 @@ class BeastParser final : public Parser, private beast::http::basic_parser<kIsRe
   const uint64_t most_body_;
   size_t header_bytes_ = 0;
   bool has_header_ = false;
+  bool waits_ = false;  // for the rest of a line
   ParsedMessage message_;
 };
 

@@ -79,8 +79,8 @@ Target httpRequest() {
            "\r\nHEAD http://example.com:80/healthz HTTP/1.0\r\nConnection: keep-alive\r\n\r\n",
            "OPTIONS * HTTP/1.1\r\nHost: a\r\nX-Folded: one\r\n two\r\n\r\n",
            "POST /a HTTP/1.1\r\nHost: a\r\nExpect: 100-continue\r\nContent-Length: 2\r\n\r\n{}",
-           "POST /a HTTP/1.1\r\nHost: a\r\nTransfer-Encoding: chunked\r\n\r\n"
-           "2;x=\"y\"\r\nhi\r\n0\r\nTrailer: z\r\n\r\n"},
+           ("POST /a HTTP/1.1\r\nHost: a\r\nTransfer-Encoding: chunked\r\n\r\n"
+            "2;x=\"y\"\r\nhi\r\n0\r\nTrailer: z\r\n\r\n")},
           [](const std::string& input, Mutator& random) {
             const auto message = checkMessage(http::Parser::Kind::kRequest, input, random);
             if (!message) return;

@@ -154,6 +154,17 @@ TEST_CASE("the server answers pipelined and chunked requests") {
   CHECK(answer.ends_with("<GET /c >"));
 }
 
+TEST_CASE("a last chunk that arrives byte by byte does not abort the process") {
+  for (const std::string chunks : {"", "1\r\nx\r\n"}) {
+    const auto parser = Parser::create(Parser::Kind::kRequest, 1'000, 1'000);
+    std::string input;
+    for (const char byte :
+         "POST / HTTP/1.1\r\nTransfer-Encoding: chunked\r\n\r\n" + chunks + "0\r\n\r\n")
+      REQUIRE(!parser->parse(input += byte));
+    CHECK(parser->isDone());
+  }
+}
+
 TEST_CASE("the server refuses ambiguous and oversized requests, and closes the connection") {
   const auto server = started(echo);
   const std::string post = "POST / HTTP/1.1\r\nHost: a\r\n";
