@@ -168,6 +168,19 @@ class Api(SharedCluster):
         self.m.act("failover/resume")
         wait_for(lambda: not self.m.get("overview")["master"]["failover_paused_by"], what="the end of the pause")
 
+    def test_the_health_checks_of_haproxy_need_no_host_header(self):
+        for method in "GET", "OPTIONS":
+            with socket.create_connection(("127.0.0.1", self.m.port)) as client, client.makefile("rb") as answer:
+                client.sendall(f"{method} /healthz HTTP/1.0\r\n\r\n".encode())
+                self.assertEqual(answer.readline(), b"HTTP/1.1 200 OK\r\n")
+
+    def test_a_token_in_a_consul_query_is_not_logged(self):
+        token = self.m.token("read")
+        for path, status in ("catalog/services", 200), ("none", 404):
+            # The OpenAPI document, against which self.m checks, omits Consul's paths.
+            Master.request(self.m, "GET", f"/v1/{path}?token={token}", token="", check=status)
+        self.assertNotIn(token, self.m.log())
+
     def test_a_token_is_stored_hashed_and_can_be_revoked(self):
         token = self.c.run("token", "add", "viewer", "--role", "read").stdout.strip()
         self.assertEqual(self.m.request("GET", "/api/v1/session", token=token, check=200).json["name"], "viewer")
