@@ -556,6 +556,7 @@ Json topJson(const WatchedView& view, const std::optional<Target>& target) {
   Json instances = Json::array(), hosts = Json::array();
   for (const Usage& usage : usagesOf(view, target)) {
     Json json = protocol::encode(usage.instance.status);
+    json.erase("stopped_by");
     json["instance"] =
         fmt::format("{}/{}", usage.instance.status.service, usage.instance.status.index);
     json["host"] = usage.instance.host.str();

@@ -116,6 +116,23 @@ Result<HostErrors> pushNames(Operation& operation, const ServiceName& service,
                     [&](HostConnection& host) { return sendPatch(host, request, whole); });
 }
 
+Result<void> checkRegistryIsCurrent(Operation& operation, const Snapshot& snapshot,
+                                    const HostName& witness) {
+  const auto host = operation.fleet.await(witness);
+  if (!host) return {};
+  const auto has = (*host)->shim->call<protocol::NamesReply>(protocol::NamesRequest{"", true, true},
+                                                             Deadline::in(kRequestTimeout));
+  if (!has) return {};
+  const std::string& service = snapshot.service.str();
+  NamedRevisions on_host;
+  for (const protocol::NamedService& one : has->services)
+    if (one.service == service) on_host[service] = one.revision;
+  protocol::NamedService stored;
+  stored.service = service;
+  stored.revision = snapshot.endpoints_revision;
+  return refuseRestoredRegistry(operation.registers, {stored}, on_host);
+}
+
 Result<HostErrors> pushMissingNames(Operation& operation, const std::vector<HostName>& hosts) {
   CCTL_TRY(const auto all, readAllEndpoints(operation.registers));
   NamedServices services;

@@ -2,6 +2,7 @@
 #pragma once
 
 #include "ops/core/operation.h"
+#include "ops/plan/snapshot.h"
 
 namespace cctl::ops {
 
@@ -16,5 +17,10 @@ namespace cctl::ops {
 // ahead of the registry.
 [[nodiscard]] Result<HostErrors> pushMissingNames(Operation& operation,
                                                   const std::vector<HostName>& hosts);
+
+// kRefused if the host has newer endpoints of the service than the registry, which was then
+// restored from a backup. A host that does not answer proves nothing.
+[[nodiscard]] Result<void> checkRegistryIsCurrent(Operation& operation, const Snapshot& snapshot,
+                                                  const HostName& witness);
 
 }  // namespace cctl::ops

@@ -8,6 +8,7 @@
 #include "ops/artifacts/release_source.h"
 #include "ops/artifacts/specs.h"
 #include "ops/artifacts/stage.h"
+#include "ops/core/name_push.h"
 #include "ops/core/probe.h"
 #include "ops/core/render_context.h"
 #include "ops/core/secret_values.h"
@@ -242,6 +243,8 @@ Result<void> failOver(Operation& operation, Lease& lease, const Snapshot& snapsh
                                                   lost, closed, setting.load);
   outcome.stuck = std::move(targets.stuck);
   if (setting.on_planned) setting.on_planned(targets.moves);
+  if (!targets.moves.empty())
+    CCTL_CHECK(checkRegistryIsCurrent(operation, snapshot, targets.moves.front().to));
   std::map<LostVersion, std::vector<Move>> by_version;
   for (const Move& move : targets.moves) {
     by_version[versionToStart(snapshot, move.id.index, setting.seen_specs)].push_back(move);

@@ -58,6 +58,10 @@ constexpr Regression kRegressions[] = {
     {"secrets return to a host that an outdated inventory lacks",
      "wait 12000; $ deploy web 1 --outdated; wait 15000; power-off host4; wait 6000", "web",
      "host3 1, host5 1"},
+    {"a failover starts no old version from a restored registry",
+     "back-up-registry; $ deploy web 2; wait 10000; $ restart web; wait 10000; restore-registry; "
+     "power-off host4; wait 20000",
+     "web", "host3 2"},
     {"a restored registry rolls nothing back",
      "back-up-registry; $ deploy db 2; wait 10000; restore-registry; wait 60000", "db", "host5 2"},
 };
