@@ -3,11 +3,19 @@
 #include <algorithm>
 
 #include "model/config/master_service.h"
+#include "model/core/schedule.h"
 #include "ops/masters/authorized_keys.h"
 #include "protocol/stored_secrets.h"
 
 namespace cctl::ops {
 namespace {
+
+// What a master of release 0.2.0 would reject, or "".
+std::string_view firstKeyAfter020(const Manifest& manifest) {
+  const auto* upgrade = manifest.source.find("upgrade");
+  if (upgrade != nullptr && upgrade->find("min_drain") != nullptr) return "upgrade.min_drain";
+  return manifest.isJob() && isCronNewerThan020(manifest.schedule->cron) ? "schedule" : "";
+}
 
 // The masters must keep watching a host that has instances.
 Result<void> checkNoHostIsDropped(Operation& operation, const MasterRoutes& routes) {
@@ -95,14 +103,14 @@ Result<MasterRoutes> knownRoutes(Operation& operation, const MasterRecord& recor
 }
 
 Result<void> checkMastersUnderstand(Operation& operation, const Manifest& manifest) {
-  const auto* upgrade = manifest.source.find("upgrade");
-  if (upgrade == nullptr || upgrade->find("min_drain") == nullptr) return {};
+  const std::string_view newer = firstKeyAfter020(manifest);
+  if (newer.empty()) return {};
   CCTL_TRY(const Desired masters, readDesired(operation.registers, ServiceName(kMasterService)));
   if (!masters.version.starts_with("0.2.")) return {};
-  return fail(Code::kRefused,
-              "{}: the installed masters ({}) do not know upgrade.min_drain; run 'clusterctl serve "
-              "--install' first",
-              manifest.service, masters.version);
+  return fail(
+      Code::kRefused,
+      "{}: the installed masters ({}) would reject its {}; run 'clusterctl serve --install' first",
+      manifest.service, masters.version, newer);
 }
 
 Result<void> storeBundle(HostConnection& host, const Bundle& bundle,
