@@ -16,6 +16,12 @@ if(CLUSTERCTL_UNIT)
   set_tests_properties(check_layers check_layers_self PROPERTIES LABELS unit)
 endif()
 
+if(CLUSTERCTL_SANITIZE STREQUAL "thread")
+  add_test(NAME master_races COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/e2e/master_races.py
+           $<TARGET_FILE:clusterctl>)
+  set_tests_properties(master_races PROPERTIES LABELS unit TIMEOUT 900)
+endif()
+
 if(NOT CLUSTERCTL_UNIT_ONLY)
   add_test(NAME check_binaries COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/check_binaries.py
            $<TARGET_FILE:clusterctl> ${PROJECT_BINARY_DIR}/clusterctl-shim)

@@ -14,7 +14,7 @@ target_sources(layer_cli PRIVATE ${CMAKE_CURRENT_BINARY_DIR}/reference_text.cc)
 set_source_files_properties(${CMAKE_CURRENT_BINARY_DIR}/reference_text.cc PROPERTIES
                             COMPILE_OPTIONS -Wno-overlength-strings)
 
-if(NOT CLUSTERCTL_UNIT_ONLY)
+if(NOT CLUSTERCTL_UNIT_ONLY OR CLUSTERCTL_SANITIZE STREQUAL "thread")
   add_executable(clusterctl main.cc)
   target_link_libraries(clusterctl PRIVATE layer_cli shim_embedded)
   if(NOT CLUSTERCTL_SANITIZE)

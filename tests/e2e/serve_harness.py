@@ -69,13 +69,14 @@ class EventStream:
 class Master:
     """Starts a master, and waits until it has read the registry unless wait=False. Call close(), or use `with`."""
 
-    def __init__(self, cluster, *options, wait=True, ca_file=None):
+    def __init__(self, cluster, *options, wait=True, ca_file=None, program=None):
         self.cluster = cluster
         self.ca_file = ca_file
         self._tokens = {}
         self._log = tempfile.NamedTemporaryFile("a", dir=cluster.directory, prefix="serve-", suffix=".log")
         listen = [] if "--listen" in options else ["--listen", "127.0.0.1:0"]
-        self.process = subprocess.Popen(cluster.command("serve", *listen, *options), env=cluster.environment(),
+        self.process = subprocess.Popen(cluster.command("serve", *listen, *options), executable=program,
+                                        env=cluster.environment(),
                                         stdin=subprocess.DEVNULL, stdout=self._log, stderr=self._log)
         try:
             self.url = self.await_log(r"listening on (\S+)").group(1)
