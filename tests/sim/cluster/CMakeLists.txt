@@ -7,3 +7,8 @@ clusterctl_unity(cluster_sim)
 add_test(NAME cluster_schedules COMMAND cluster_sim run --seed 1 --schedules 500)
 add_test(NAME cluster_regressions COMMAND cluster_sim regressions)
 set_tests_properties(cluster_schedules cluster_regressions PROPERTIES LABELS unit TIMEOUT 900)
+# Only `./dev test --full` builds this folder with clang.
+if(CMAKE_CXX_COMPILER_ID STREQUAL "Clang")
+  add_test(NAME cluster_mutants COMMAND cluster_sim mutants)
+  set_tests_properties(cluster_mutants PROPERTIES LABELS unit TIMEOUT 900)
+endif()
