@@ -911,8 +911,7 @@ class AfterAKillTest(Scenarios):
         self.assertIn("a move does not resume it", done.stderr)
         self.assertEqual(self.c.json("status", "half")["services"]["half"]["rolling_to"], "2.0.0")
         entries = self.c.json("history", "half")["entries"]
-        self.assertEqual([one["outcome"] for one in entries[:4]], ["done", "done", "interrupted", "done"])
-        self.assertEqual([one["detail"] for one in entries[4:]], ["looked after what had not ended"])
+        self.assertEqual([one["outcome"] for one in entries], ["done", "done", "interrupted", "done"])
         done = self.c.run("deploy", "half", "3.0.0", check=3)
         self.assertIn("all is as before: 1.0.0, but half/0 at 2.0.0", done.stdout)
         self.assertEqual(self.c.json("status", "half")["services"]["half"]["rolling_to"], "2.0.0")
