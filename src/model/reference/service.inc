@@ -1029,6 +1029,11 @@ R"json({
      "type": "string",
      "pattern": "^[0-9]+(ms|s|m|h|d)$"
     },
+    "min_drain": {
+     "description": "The shortest wait for clients to leave an old instance, at most 1d. Make it longer than the interval at which clients poll for endpoints. Default: `drain` for a service with `tags`, and otherwise `1s`.",
+     "type": "string",
+     "pattern": "^[0-9]+(ms|s|m|h|d)$"
+    },
     "max_failures": {
      "description": "The number of instances that may fail. Each failed instance is rolled back alone, and the rollout continues. Default: `0`.",
      "type": [
