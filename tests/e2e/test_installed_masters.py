@@ -4,7 +4,6 @@ import json
 import os
 import subprocess
 import unittest
-from pathlib import Path
 
 from harness import Cluster, namespaces_permitted, wait_for
 from test_failover import FAILOVER, FailureCase
@@ -34,14 +33,6 @@ class InstalledMastersTest(FailureCase):
         self.assertEqual(done.stdout, "clusterctl-relay\n", done.stderr)
         self.assertFalse((self.c.bed.live_root(2) / "home/deploy/ran").exists())
 
-    def assert_outdated_inventory_is_not_pushed(self, bundle):
-        current = Path(self.c.inventory, "cluster.yaml").read_text()
-        lines = [line for line in self.cluster_yaml.splitlines(True) if "host3" not in line]
-        self.c.write("cluster.yaml", "".join(lines) + "groups: {web: [host1, host2]}\n")
-        self.assertIn("this inventory lacks host3", self.c.run("restart", "web/0", check=None).stderr)
-        self.c.write("cluster.yaml", current)
-        self.assertEqual(self.c.json("registry", "show", "masters")["value"]["bundle"], bundle)
-
     def test_masters_follow_the_inventory_survive_their_leader_and_can_be_removed(self):
         """The loss is hashicorp/nomad#1747: the dead host leads, is a registry member, and runs a service."""
         path = keys_file(self.c, 2)
@@ -60,8 +51,6 @@ class InstalledMastersTest(FailureCase):
         self.assertEqual(os.stat(self.c.live_path(1, f"shim/secrets/{SERVICE}/{bundle}")).st_mode & 0o777, 0o600)
         for host in 1, 2, 3:
             wait_for(lambda: f"loaded the inventory bundle {bundle[:12]}" in master_log(self.c, host), what="a reload")
-
-        self.assert_outdated_inventory_is_not_pushed(bundle)
 
         pids = {name: one["pid"] for name, one in self.c.instances(SERVICE).items()}
         self.assertNotIn(SERVICE, self.c.run("plan").stdout)

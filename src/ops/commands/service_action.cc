@@ -240,7 +240,14 @@ Result<void> finishAction(const Execution& run, Action action, const Placement& 
   if (action == Action::kStop) CCTL_CHECK(finishStop(run, done, outcome.skipped));
   // An orphan may be all that serves in place of an instance that did not start.
   if ((action != Action::kStop && !done.failures.empty()) || run.operation.isCancelled()) return {};
-  return removeOrphans(run, action, reachable, true);
+  CCTL_CHECK(removeOrphans(run, action, reachable, true));
+  // That has asked each host once more.
+  for (const auto& [id, running] : done.results.started) {
+    const auto host = run.operation.fleet.await(running.host);
+    if (const std::optional<Error> lost = host ? (*host)->linkFailure() : host.error())
+      done.failures.push_back(failureOf(id, running.host, {Code::kUnreachable, lost->message}));
+  }
+  return {};
 }
 
 }  // namespace

@@ -19,10 +19,6 @@ constexpr Millis kAccepted{10'000};
 constexpr Millis kAcceptedEvery{500};
 constexpr Millis kBusy{30'000};  // from the start of the operation that holds the lock
 
-bool isAway(const Error& error) {
-  return error.code == Code::kUnreachable || error.code == Code::kTimeout;
-}
-
 }  // namespace
 
 bool waitsForNext(Code code) {
@@ -116,7 +112,7 @@ Result<void> Refresher::underLock(std::vector<Stale>& stale, const Lease& lease)
     return !one.ready || hadRefused(one);
   });
   Result<void> done = inBatches({stale.begin(), rest}, &lease);
-  if (done || isAway(done.error()))
+  if (done || sparesOthers(done.error()))
     if (auto others = inBatches({rest, stale.end()}, &lease); done || !others) done = others;
   if (done || waitsForNext(done.error().code)) return done;
   std::erase_if(stale,
@@ -125,6 +121,12 @@ Result<void> Refresher::underLock(std::vector<Stale>& stale, const Lease& lease)
   CCTL_CHECK(inBatches(stale, &lease));
   CCTL_CHECK(refuseEndpoints());
   return done;
+}
+
+// The instances on other hosts still follow, unless the change is about to be rolled back.
+bool Refresher::sparesOthers(const Error& error) const {
+  return error.code == Code::kUnreachable || error.code == Code::kTimeout ||
+         (error.code == Code::kNoSpace && why_ != Why::kProposed);
 }
 
 bool Refresher::isLostOne(const Stale& one) { return one.is_lost; }
@@ -195,7 +197,7 @@ Result<void> Refresher::inBatches(const std::vector<Stale>& stale, const Lease* 
     if (why_ != Why::kRestored) CCTL_CHECK(checkOthersServe(batch));
     Result<void> done =
         action_ == OnChange::kRestart ? restartBatch(batch, *lease) : reloadBatch(batch, lease);
-    if (!done && !isAway(done.error())) return done;
+    if (!done && !sparesOthers(done.error())) return done;
     if (!done) away = done;
   }
   return away;

@@ -27,6 +27,7 @@ class Refresher : private DependentView {
   Millis patience() const;
   Result<void> afterLocking(std::vector<Stale>& stale, const Lease& lease);
   Result<void> underLock(std::vector<Stale>& stale, const Lease& lease);
+  bool sparesOthers(const Error& error) const;
   static bool isLostOne(const Stale& one);
   // Where one that had served does not become ready with these endpoints, the rest goes on with the
   // old ones until it does.

@@ -24,16 +24,22 @@ Result<std::shared_ptr<const Manifest>> DeployedManifests::load(const ServiceNam
 }
 
 std::shared_ptr<const ServiceMap> DeployedManifests::all() {
+  std::shared_ptr<const ServiceMap> manifests = loaded();
+  for (const auto snapshot = context_.model.snapshot();
+       const auto& [name, service] : snapshot->services)
+    if (!service->desired.spec_digest.empty() && !manifests->contains(name)) return nullptr;
+  return manifests;
+}
+
+std::shared_ptr<const ServiceMap> DeployedManifests::loaded() {
   const auto snapshot = context_.model.snapshot();
+  const auto is_outdated = [&](const auto& one) {
+    const auto service = snapshot->services.find(one.first);
+    return service == snapshot->services.end() ||
+           service->second->desired.spec_digest != one.second.digest;
+  };
   const std::lock_guard lock(mutex_);
-  if (std::erase_if(entries_,
-                    [&](const auto& one) { return !snapshot->services.contains(one.first); }) != 0)
-    all_.reset();
-  for (const auto& [name, service] : snapshot->services) {
-    const auto entry = entries_.find(name);
-    if (entry == entries_.end() || entry->second.digest != service->desired.spec_digest)
-      return nullptr;
-  }
+  if (std::erase_if(entries_, is_outdated) != 0) all_.reset();
   if (all_) return all_;
   ServiceMap services;
   for (const auto& [name, entry] : entries_) services.emplace(name, *entry.manifest);

@@ -13,6 +13,8 @@ class DeployedManifests {
   // May fetch the spec from a host. `desired` must have a spec.
   [[nodiscard]] Result<std::shared_ptr<const Manifest>> load(const ServiceName& service,
                                                              const ops::Desired& desired);
+  // Those of the services that have a spec, as far as they are loaded.
+  std::shared_ptr<const ServiceMap> loaded();
   // For Operation::deployed. Null while the manifest of some service is not loaded.
   std::shared_ptr<const ServiceMap> all();
 

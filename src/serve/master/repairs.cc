@@ -364,7 +364,7 @@ void Repairs::checkDeeply(const std::shared_ptr<Term>& term, const ServiceName& 
 // A check is due once its inputs have been at rest for two sweeps. A command that changes a
 // dependency reconfigures the service by itself, and may be vetoed by it.
 void Repairs::findDueChecks() {
-  const std::shared_ptr<const ServiceMap> manifests = manifests_.all();
+  const std::shared_ptr<const ServiceMap> manifests = manifests_.loaded();
   const auto cluster = context_.model.snapshot();
   const auto locks = ops::readAllLocks(context_.registers);
   if (!locks) return;
@@ -379,7 +379,6 @@ void Repairs::findDueChecks() {
     due_[service].has_stale_lock = true;
     consider(service);
   }
-  if (!manifests) return;
   size_t hosts = us.term;
   for (const auto& [name, host] : cluster->hosts)
     hosts = hosts * 31 + static_cast<size_t>(host->since.time_since_epoch().count());

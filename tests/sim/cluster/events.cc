@@ -111,6 +111,9 @@ void Stage::play(const std::string& event) {
     backup_ = cluster_.world.registers;
   else if (verb == "restore-registry")
     restoreRegistry();
+  else if (verb == "rewind-service")  // a restored backup, before `registry recover`
+    for (const char* prefix : {"desired/", "endpoints/"})
+      cluster_.world.registers[prefix + words.at(1)] = backup_.at(prefix + words.at(1));
   else if (verb == "kill-command" || verb == "interrupt-command")
     next_effect_ = [kills = verb == "kill-command"](Process& process) {
       kills ? process.kill(false) : process.interrupt();
@@ -123,6 +126,7 @@ bool Stage::playOnHost(const Words& words) {
   const std::string& verb = words[0];
   World& world = cluster_.world;
   FakeHost& host = world.hosts.at(words[1]);
+  host.was_cut_off |= verb.starts_with("cut") || verb == "freeze";
   if (verb == "power-off") {
     host.powerOff();
   } else if (verb == "shutdown") {

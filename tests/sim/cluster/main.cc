@@ -11,7 +11,6 @@
 #include <ctime>
 #include <iostream>
 #include <map>
-#include <sstream>
 
 #include "sim/cluster/regressions.h"
 #include "sim/cluster/schedule.h"
@@ -78,10 +77,7 @@ int catchMutants() {
 }
 
 int playEvents(const std::string& text) {
-  Schedule schedule;
-  std::istringstream stream(text);
-  for (std::string event; std::getline(stream >> std::ws, event, ';');) schedule.push_back(event);
-  const Played played = playSchedule(schedule);
+  const Played played = playSchedule(parseSchedule(text));
   std::cout << fmt::format("{}\n{}\n", fmt::join(played.trace, "\n"),
                            fmt::join(played.violations, "\n"));
   return played.violations.empty() ? 0 : 1;

@@ -145,12 +145,7 @@ class MasterLink final : public ssh::Stream {
     if (request["caller"].value("token", uint64_t{0}) == 0 &&
         op != opOf<protocol::ReconfigureRequest>())
       cluster_.report(master_, {op + " has no fencing token"});
-    // The last instance that serves restarts in place, and a master that is cut off sees fewer.
-    const bool sees_all = std::all_of(
-        cluster_.world.hosts.begin(), cluster_.world.hosts.end(),
-        [&](const auto& one) { return cluster_.cut(master_, one.second) == Cut::kNone; });
-    if (sees_all || op != opOf<protocol::RestartRequest>())
-      cluster_.report(master_, checkEnded(cluster_.world, host_.name, op, answer));
+    cluster_.report(master_, checkEnded(cluster_.world, host_.name, op, answer));
     return answer;
   }
 

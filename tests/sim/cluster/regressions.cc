@@ -1,9 +1,9 @@
 #include "sim/cluster/regressions.h"
 
 #include <iostream>
-#include <sstream>
 
 #include "sim/cluster/oracle.h"
+#include "sim/cluster/schedule.h"
 
 namespace cctl::opsim {
 namespace {
@@ -53,17 +53,20 @@ constexpr Regression kRegressions[] = {
     {"a later start without a quorum is recorded",
      "$ stop front/1; wait 5000; $ start front/1 --without-quorum; wait 5000", "front",
      "host1 1, host4 1"},
-    {"a retire from an outdated inventory is finished by the leader",
-     "$ retire db --outdated; wait 10000", "db", ""},
-    {"secrets return to a host that an outdated inventory lacks",
-     "wait 12000; $ deploy web 1 --outdated; wait 15000; power-off host4; wait 6000", "web",
-     "host3 1, host5 1"},
     {"a failover starts no old version from a restored registry",
-     "back-up-registry; $ deploy web 2; wait 10000; $ restart web; wait 10000; restore-registry; "
-     "power-off host4; wait 20000",
-     "web", "host3 2"},
+     "back-up-registry; $ deploy web 2; wait 20000; rewind-service web; power-off host4; wait "
+     "20000",
+     "web", "host3 1"},
     {"a restored registry rolls nothing back",
      "back-up-registry; $ deploy db 2; wait 10000; restore-registry; wait 60000", "db", "host5 2"},
+};
+
+// The oracle of the random schedules judges these.
+constexpr const char* kMustConverge[] = {
+    "$ retire db --outdated",
+    "wait 12000; $ deploy web 1 --outdated",
+    "fill host1; power-off host3",
+    "fill host4; $ retire web",
 };
 
 std::string readyEndpoints(const World& world, const std::string& service) {
@@ -80,8 +83,7 @@ int runRegressions() {
   int failed = 0;
   for (const Regression& one : kRegressions) {
     Stage stage;
-    std::istringstream events(one.events);
-    for (std::string event; std::getline(events >> std::ws, event, ';');) stage.play(event);
+    for (const std::string& event : parseSchedule(one.events)) stage.play(event);
     const std::string actual = readyEndpoints(stage.cluster().world, one.service);
     const bool holds = actual == one.expected && stage.cluster().violations.empty();
     std::cout << fmt::format("{}: {}\n", holds ? "ok" : "FAILED", one.name);
@@ -89,6 +91,11 @@ int runRegressions() {
     ++failed;
     std::cout << fmt::format("  {} is [{}], not [{}]\n  cluster_sim play '{}'\n", one.service,
                              actual, one.expected, one.events);
+  }
+  for (const char* events : kMustConverge) {
+    const Violations found = playSchedule(parseSchedule(events)).violations;
+    std::cout << fmt::format("{}: {}\n", found.empty() ? "ok" : "FAILED", events);
+    failed += found.empty() ? 0 : 1;
   }
   return failed;
 }

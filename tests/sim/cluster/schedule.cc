@@ -2,6 +2,7 @@
 
 #include <random>
 
+#include <sstream>
 #include "sim/cluster/oracle.h"
 
 namespace cctl::opsim {
@@ -102,6 +103,13 @@ Schedule randomSchedule(uint64_t seed) {
   return schedule;
 }
 
+Schedule parseSchedule(const std::string& text) {
+  Schedule schedule;
+  std::istringstream stream(text);
+  for (std::string event; std::getline(stream >> std::ws, event, ';');) schedule.push_back(event);
+  return schedule;
+}
+
 Played playSchedule(const Schedule& schedule, const Mutant& mutant) {
   Stage stage(mutant);
   Cluster& cluster = stage.cluster();
@@ -109,6 +117,9 @@ Played playSchedule(const Schedule& schedule, const Mutant& mutant) {
   stage.stabilize();
   cluster.log("stable from now on");
   cluster.fibers.wait(kStableFor);
+  // A shim may have given up on a crashing program just now, so a repair may be in progress.
+  for (int waits = 0; waits < 100 && !cluster.world.keysBelow("lock/").empty(); ++waits)
+    cluster.fibers.wait(Millis(100));
   Violations found = checkConvergedOrReported(stage);
   for (const std::string& one : cluster.violations) found.push_back("invariant: " + one);
   return {std::move(found), cluster.trace};

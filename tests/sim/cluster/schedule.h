@@ -11,6 +11,8 @@ namespace cctl::opsim {
 using Schedule = std::vector<std::string>;  // see events.h
 
 Schedule randomSchedule(uint64_t seed);
+// Semicolons separate the events.
+Schedule parseSchedule(const std::string& text);
 
 struct Played {
   Violations violations;

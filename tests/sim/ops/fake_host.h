@@ -134,8 +134,9 @@ struct FakeHost {
   bool shim_can_start = true;
   bool proxy_stuck = false;  // its views keep showing the previous endpoints
   Millis latency{0};
-  int sessions = 0;     // raising it ends every SSH session
-  int connections = 0;  // raising it ends every connection to the shim
+  bool was_cut_off = false;  // from some client, which may still take it for unreachable
+  int sessions = 0;          // raising it ends every SSH session
+  int connections = 0;       // raising it ends every connection to the shim
 
   // The shim's state.
   std::map<protocol::InstanceRef, FakeInstance> instances;

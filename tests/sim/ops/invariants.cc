@@ -46,7 +46,7 @@ Violations checkNotPublished(const World& world, const std::string& host, const 
     if (one.instance.index == ended.ref.index && one.host.str() == host)
       published = std::map<std::string, int>(one.ports.begin(), one.ports.end()) == ended.ports;
     else if (one.state == EndpointState::kReady && there.reachable() && there.shim_runs &&
-             there.sessions == 0 && world.answering(one))
+             there.sessions == 0 && !there.was_cut_off && world.answering(one))
       others_serve = true;
   }
   if (!published || (restarted && !others_serve)) return {};
