@@ -87,7 +87,8 @@ class UnprivilegedMasterTest(unittest.TestCase):
         c = self.enterContext(Cluster(2, user="plain"))
         with open(os.path.join(c.inventory, "cluster.yaml")) as file:
             both = file.read() + "registry: {hosts: [host1]}\n"
-        c.write("cluster.yaml", "".join(line for line in both.splitlines(True) if "host2" not in line))
+        first_only = "".join(line for line in both.splitlines(True) if "host2" not in line)
+        c.write("cluster.yaml", first_only)
         c.bed.ssh(1, "mv .ssh/authorized_keys .ssh/managed && ln -s managed .ssh/authorized_keys && "
                      "echo 'echo welcome' > .bashrc", user="plain")
 
@@ -113,6 +114,16 @@ class UnprivilegedMasterTest(unittest.TestCase):
             return done.returncode == 0 and [host["state"] for host in json.loads(done.stdout)["hosts"]]
 
         wait_for(lambda: states() == ["up", "up"], what="the master's session to the new host")
+
+        # An outdated checkout must not take a host with instances away from the master.
+        c.web("web", place="{hosts: [host2]}")
+        c.release("web", "1.0.0")
+        c.run("deploy", "web", "1.0.0")
+        bundle = c.json("registry", "show", "masters")["value"]["bundle"]
+        c.web("web", place="{hosts: [host1]}")
+        c.write("cluster.yaml", first_only)
+        self.assertIn("this inventory lacks host2", c.run("sync", check=None).stderr)
+        self.assertEqual(c.json("registry", "show", "masters")["value"]["bundle"], bundle)
 
 
 if __name__ == "__main__":

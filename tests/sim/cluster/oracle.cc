@@ -96,6 +96,13 @@ class ServiceCheck {
     return now != nullptr && now->ready();
   }
 
+  // Then the last instance that serves is not restarted.
+  bool isAnyBroken() const {
+    return std::any_of(desired_.placement.begin(), desired_.placement.end(), [&](const auto& one) {
+      return see_.cluster.broken.contains({one.second, service_});
+    });
+  }
+
   bool hasSpareHost(const std::string& but) const {
     const auto is_spare = [&](const std::string& host) {
       return host != but && see_.canRun(host, service_) && !see_.isDrained(host);
@@ -174,7 +181,7 @@ class ServiceCheck {
     if (service_ == "front" &&
         now->spec->needs != ops::needsOf({{ServiceName("web"), world_.endpoints("web")}}))
       differs("stale-rendering", index, host, "it has old endpoints of web",
-              can_run && desired_.refused_by.empty());
+              can_run && desired_.refused_by.empty() && !isAnyBroken());
   }
 
   void checkProcesses(const std::string& host, int index, const FakeInstance& instance) {
