@@ -211,6 +211,14 @@ Result<void> finishStart(const Execution& run, PlanOutcome& done) {
   CCTL_CHECK(startOnOtherPorts(run, Version(desired.version), done));
   for (const auto& [id, running] : done.results.started)
     warnOfOldVersion(run.operation, id, running.version, desired);
+  // Reconfiguring dependent services may have taken long enough to lose a host.
+  std::set<HostName> hosts;
+  for (const auto& [id, running] : done.results.started) hosts.insert(running.host);
+  const auto reports = probeHosts(run.operation.fleet, hosts, run.service().str(), nullptr);
+  for (const auto& [id, running] : done.results.started)
+    if (const auto& report = reports.at(running.host); !report && !done.lost.contains(running.host))
+      done.failures.push_back(
+          failureOf(id, running.host, {Code::kUnreachable, report.error().message}));
   // An interrupt ends the reconfiguring of dependent services without an error.
   if (run.operation.isCancelled()) return fail(Code::kCancelled, "interrupted");
   return {};
@@ -240,14 +248,7 @@ Result<void> finishAction(const Execution& run, Action action, const Placement& 
   if (action == Action::kStop) CCTL_CHECK(finishStop(run, done, outcome.skipped));
   // An orphan may be all that serves in place of an instance that did not start.
   if ((action != Action::kStop && !done.failures.empty()) || run.operation.isCancelled()) return {};
-  CCTL_CHECK(removeOrphans(run, action, reachable, true));
-  // That has asked each host once more.
-  for (const auto& [id, running] : done.results.started) {
-    const auto host = run.operation.fleet.await(running.host);
-    if (const std::optional<Error> lost = host ? (*host)->linkFailure() : host.error())
-      done.failures.push_back(failureOf(id, running.host, {Code::kUnreachable, lost->message}));
-  }
-  return {};
+  return removeOrphans(run, action, reachable, true);
 }
 
 }  // namespace
