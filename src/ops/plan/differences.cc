@@ -188,11 +188,25 @@ void checkGivenUp(const Facts& facts, const Placed& placed, const InstanceStatus
   if (works_elsewhere) found.push_back(about(Wrong::kGivenUp, placed));
 }
 
+// A move that lost its destination for a moment leaves clients there, and the old place on record.
+void checkSilent(const Facts& facts, const Placed& placed, Differences& found) {
+  const Endpoint* published = facts.endpointOf(placed.instance.index);
+  if (facts.isRolling() || published == nullptr || !facts.snapshot.hosts.contains(published->host))
+    return;
+  StateDifference& one = found.emplace_back(about(Wrong::kUnpublished, placed));
+  one.is_repairable = false;
+  one.problem = fmt::format(
+      "is published on {0}, but placed on {1}, which does not answer; run 'clusterctl migrate {2} "
+      "--to {0} --skip-unreachable'",
+      published->host, placed.host, placed.instance);
+}
+
 void checkPlaced(const Facts& facts, const Placed& placed, Differences& found) {
   const InstanceStatus* status = facts.snapshot.current(placed.host, placed.instance.index);
   if (facts.desired.held.contains(placed.instance.index))
     return checkStopped(facts, placed, status, found);
-  if (!facts.snapshot.hosts.contains(placed.host) || facts.desired.spec_digest.empty()) return;
+  if (facts.desired.spec_digest.empty()) return;
+  if (!facts.snapshot.hosts.contains(placed.host)) return checkSilent(facts, placed, found);
   if (status == nullptr) return checkMissing(facts, placed, found);
   if (const std::optional<Held> held = heldBy(*status)) {
     StateDifference& stop = found.emplace_back(about(Wrong::kUnrecordedStop, placed));

@@ -192,8 +192,10 @@ void Stage::startCommand(const Words& words) {
   options.before_effect = [this](Process& process, const Effect& effect) {
     if (effect.changes && next_effect_) std::exchange(next_effect_, nullptr)(process);
   };
-  if (std::count(words.begin(), words.end(), "--outdated") > 0)
+  if (std::count(words.begin(), words.end(), "--outdated") > 0) {
     options.inventory = outdatedInventory();
+    cluster_.world.hosts.at("host5").was_cut_off = true;
+  }
   ++commands_;
   next_effect_ = nullptr;
   cluster_.fibers.spawn(nullptr, [this, options, command = commandOf(words)] {

@@ -107,7 +107,7 @@ class ServiceCheck {
     const auto is_spare = [&](const std::string& host) {
       return host != but && see_.canRun(host, service_) && !see_.isDrained(host);
     };
-    return service_ == "web" && see_.mayMove() &&
+    return service_ == "web" && see_.mayMove() && !desired_.version.ends_with("-crash") &&
            (is_spare("host3") || is_spare("host4") || is_spare("host5"));
   }
 

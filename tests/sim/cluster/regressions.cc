@@ -67,6 +67,8 @@ constexpr const char* kMustConverge[] = {
     "wait 12000; $ deploy web 1 --outdated",
     "fill host1; power-off host3",
     "fill host4; $ retire web",
+    "freeze host3; $ migrate web/0 host5 --skip-unreachable; wait 6000; power-off host5; boot "
+    "host5",
 };
 
 std::string readyEndpoints(const World& world, const std::string& service) {

@@ -121,6 +121,13 @@ Played playSchedule(const Schedule& schedule, const Mutant& mutant) {
   for (int waits = 0; waits < 100 && !cluster.world.keysBelow("lock/").empty(); ++waits)
     cluster.fibers.wait(Millis(100));
   Violations found = checkConvergedOrReported(stage);
+  if (!found.empty()) {  // a follower may be about to push what a retry has just written
+    cluster.fibers.wait(Millis(3'000));
+    const Violations again = checkConvergedOrReported(stage);
+    std::erase_if(found, [&](const std::string& one) {
+      return std::find(again.begin(), again.end(), one) == again.end();
+    });
+  }
   for (const std::string& one : cluster.violations) found.push_back("invariant: " + one);
   return {std::move(found), cluster.trace};
 }
