@@ -193,6 +193,11 @@ Result<void> replaceAll(Operation& operation, Lease& lease, const Snapshot& snap
   });
   if (committer.error) return fail(*committer.error);
   if (operation.isCancelled()) return fail(Code::kCancelled, "interrupted");
+  // A target that was lost may have started its replacement.
+  std::set<HostName> lost;
+  for (const InstanceFailure& one : outcome.failures)
+    if (one.unreachable) lost.insert(one.host);
+  if (!lost.empty()) CCTL_CHECK(recordEdit(operation, snapshot.service, recordSkips(lost)));
   for (const Move& move : outcome.moved)
     if (outcome.given_up.contains(move.id)) removeFrom(run, move.id, move.from);
   return {};
