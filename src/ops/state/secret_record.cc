@@ -39,6 +39,12 @@ Result<SecretHosts> readSecretHosts(registry::Registers& registers, const Servic
   return decodeSecretHosts(stored.value, key);
 }
 
+Result<uint64_t> readSecretHostsRevision(registry::Registers& registers,
+                                         const ServiceName& service) {
+  CCTL_TRY(const protocol::RegisterValue stored, registers.read(secretRecordKey(service)));
+  return stored.revision;
+}
+
 Result<void> writeSecretHosts(registry::Registers& registers, const ServiceName& service,
                               const SecretHosts& hosts) {
   const std::string key = secretRecordKey(service);

@@ -14,6 +14,9 @@ namespace cctl::ops {
 [[nodiscard]] Result<std::optional<std::set<HostName>>> readSecretHosts(
     registry::Registers& registers, const ServiceName& service);
 
+[[nodiscard]] Result<uint64_t> readSecretHostsRevision(registry::Registers& registers,
+                                                       const ServiceName& service);
+
 // nullopt deletes the register.
 [[nodiscard]] Result<void> writeSecretHosts(registry::Registers& registers,
                                             const ServiceName& service,

@@ -25,6 +25,7 @@ constexpr Millis kProblemAfter{5'000};
 constexpr Millis kDependantsAfter{2'000};
 constexpr int kFailoverCost = 25;  // in ordinary jobs
 constexpr size_t kStagingChecksPerSweep = 64;
+constexpr size_t kSweepsPerSecretsCheck = 8;
 
 Repairs::Again earlierOf(Repairs::Again a, Repairs::Again b) {
   return a && b ? std::min(a, b) : a ? a : b;
@@ -361,6 +362,16 @@ void Repairs::checkDeeply(const std::shared_ptr<Term>& term, const ServiceName& 
   if (!is_clean) due_[name].not_before = context_.runtime.now() + kLongestBackoff / 2;
 }
 
+// A command may strike a host off a service's secrets and change nothing else.
+void Repairs::watchSecretKeepers(const ServiceMap& manifests) {
+  for (const auto& [name, manifest] : manifests) {
+    if (!manifest.failover) continue;
+    const Result<uint64_t> revision = ops::readSecretHostsRevision(context_.registers, name);
+    const std::lock_guard lock(mutex_);
+    if (revision) due_[name].secrets_revision = *revision;
+  }
+}
+
 // A check is due once its inputs have been at rest for two sweeps. A command that changes a
 // dependency reconfigures the service by itself, and may be vetoed by it.
 void Repairs::findDueChecks() {
@@ -368,6 +379,7 @@ void Repairs::findDueChecks() {
   const auto cluster = context_.model.snapshot();
   const auto locks = ops::readAllLocks(context_.registers);
   if (!locks) return;
+  if (sweeps_++ % kSweepsPerSecretsCheck == 0) watchSecretKeepers(*manifests);
   const ops::Identity us = masterIdentity(context_.campaign.term().get());
   std::set<ServiceName> locked;
   const std::lock_guard guard(mutex_);
@@ -386,7 +398,8 @@ void Repairs::findDueChecks() {
     const auto service = cluster->services.find(name);
     if (service == cluster->services.end() || (manifest.depends_on.empty() && !manifest.failover))
       continue;
-    size_t inputs = hosts * 31 + service->second->desired.revision;
+    Due& due = due_[name];
+    size_t inputs = (hosts * 31 + service->second->desired.revision) * 31 + due.secrets_revision;
     bool is_busy = locked.contains(name);
     for (const ServiceName& needed : manifest.depends_on) {
       const auto dependency = cluster->services.find(needed);
@@ -394,7 +407,6 @@ void Repairs::findDueChecks() {
                (dependency == cluster->services.end() ? 0 : dependency->second->endpoints.revision);
       is_busy |= locked.contains(needed);
     }
-    Due& due = due_[name];
     due.unchanged_sweeps =
         std::exchange(due.inputs, inputs) == inputs && !is_busy ? due.unchanged_sweeps + 1 : 0;
     if (due.unchanged_sweeps < 2 || due.checked == inputs ||

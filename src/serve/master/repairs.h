@@ -54,6 +54,7 @@ class Repairs {
   };
   // What the sweep has found due, for the service's own job.
   struct Due {
+    uint64_t secrets_revision = 0;
     bool has_stale_lock = false;
     size_t inputs = 0;  // a digest of what its instances are rendered from
     int unchanged_sweeps = 0;
@@ -78,6 +79,7 @@ class Repairs {
                const std::vector<ops::StateDifference>& found, Attempts& attempts);
   void checkDeeply(const std::shared_ptr<Term>& term, const ServiceName& name, size_t inputs,
                    Attempts& attempts);
+  void watchSecretKeepers(const ServiceMap& manifests);
   void findDueChecks();
   void reconfigureDependants(const ServiceName& service, Millis delay);
 
@@ -86,6 +88,7 @@ class Repairs {
   InstanceReports& reports_;
   DeployedManifests manifests_;
 
+  size_t sweeps_ = 0;  // only the sweep uses it
   std::mutex mutex_;
   std::map<ServiceName, Attempts> attempts_;
   std::map<ServiceName, Due> due_;

@@ -156,7 +156,7 @@ bool Stage::playOnHost(const Words& words) {
   } else if (verb == "fill") {
     host.disk_full = true;
   } else if (verb == "freeze") {
-    host.frozen = true;
+    host.frozen = host.shim_runs;
   } else if (verb == "kill-shim") {
     ++host.connections;
   } else if (verb == "crash" || verb == "break" || verb == "hang") {

@@ -31,7 +31,8 @@ struct Observer {
 
   bool mayMove() const {
     int lost = 0;
-    for (const auto& [name, host] : world.hosts) lost += isLost(name) && !isDrained(name) ? 1 : 0;
+    for (const auto& [name, host] : world.hosts)
+      lost += (isLost(name) || cluster.cut(leader, host) != Cut::kNone) && !isDrained(name) ? 1 : 0;
     return lost < 3 && !has("failover", "\"paused_by\":\"operator\"");
   }
   bool isReported(const std::string& service, const std::string& host) const {
@@ -61,7 +62,8 @@ class ServiceCheck {
         if (ref.service == service_ && see_.isUsable(name))
           checkProcesses(name, ref.index, instance);
     if (service_ == "web") checkCandidates();
-    if (!desired_.rolling_to.empty())
+    const bool is_retired = desired_.spec_digest.empty() && !desired_.version.empty();
+    if (!desired_.rolling_to.empty() && !is_retired)
       differs("interrupted", 0, "", "the rollout is incomplete", false);
   }
 
@@ -169,6 +171,7 @@ class ServiceCheck {
     if (now == nullptr || !now->ready())
       return differs("missing", index, host, "it does not run",
                      can_run && (now == nullptr || !now->up) &&
+                         !desired_.version.ends_with("-crash") &&
                          (service_ != "db" || there.data.contains({service_, index})));
     if (now->spec->version != desired_.version)
       return differs(
