@@ -89,6 +89,13 @@ std::vector<StateDifference> dueRepairs(const std::vector<StateDifference>& diff
         !attempted.contains(one.key()))
       due.push_back(one);
   }
+  // The health of an entry that is about to be replaced says nothing about its successor.
+  std::set<InstanceId> replaced;
+  for (const StateDifference& one : due)
+    if (one.kind == Wrong::kUnpublished) replaced.insert(one.id);
+  std::erase_if(due, [&](const StateDifference& one) {
+    return one.kind == Wrong::kHealth && replaced.contains(one.id);
+  });
   return due;
 }
 
