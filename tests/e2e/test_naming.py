@@ -283,7 +283,7 @@ class NamingTest(unittest.TestCase):
         self.c.run("sync")
         spoil = self.c.testbed_command("exec", 1, "sh", "-c", "echo 'oops;' > /etc/nginx-t.conf") + "; kill -9 $PPID"
         self.c.run_faulty(1, "exec", "deploy", "web-server", "1.0.0", name="names", command=spoil)
-        self.assertIn("keeps running, though it is left over", self.c.run("sync", check=2).stderr)
+        self.assertIn("until its proxies can be notified", self.c.run("sync", check=2).stderr)
         self.assertTrue(front.answers(front.nginx))
         front.write_nginx()
         self.assertIn("stopping generation", self.c.run("sync").stderr)
