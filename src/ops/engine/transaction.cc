@@ -11,8 +11,8 @@ namespace cctl::ops {
 namespace {
 
 // So that the work does not undo what an operator did without a quorum. The work itself decides
-// what starts and what is removed.
-Result<void> recordAndPublish(Operation& operation, Lease& lease,
+// what starts and what is removed. Returns whether anything was repaired.
+Result<bool> recordAndPublish(Operation& operation, Lease& lease,
                               const std::vector<HostName>& hosts) {
   RepairPolicy policy{{{Wrong::kUnrecordedStop, Wrong::kUnrecordedStart, Wrong::kRunsStopped,
                         Wrong::kUnpublished}}};
@@ -25,11 +25,11 @@ Result<void> recordAndPublish(Operation& operation, Lease& lease,
                  newRecord(operation, "take-over", randomHex(8)),
                  {Ending::kDone, fmt::format("{}", fmt::join(lines, ", "))});
   for (const std::string& line : lines) operation.events.warning("", "taken over: " + line);
-  return {};
+  return !done.repaired.empty();
 }
 
 // While the work withdraws others, an instance that has recovered may be all that clients have.
-Result<void> publishRecovered(Operation& operation) {
+Result<bool> publishRecovered(Operation& operation) {
   CCTL_TRY(const auto all, readAllEndpoints(operation.registers));
   std::set<HostName> names;
   for (const auto& [service, endpoints] : all)
@@ -37,7 +37,7 @@ Result<void> publishRecovered(Operation& operation) {
       if (endpoint.state == EndpointState::kUnhealthy &&
           operation.inventory().findHost(endpoint.host) != nullptr)
         names.insert(endpoint.host);
-  if (names.empty()) return {};
+  if (names.empty()) return false;
   const std::vector<HostName> hosts(names.begin(), names.end());
   operation.fleet.begin(hosts, Need::kShim);
   HostErrors unreachable;
@@ -45,7 +45,7 @@ Result<void> publishRecovered(Operation& operation) {
            observeCluster(operation, connectedOf(operation.fleet, hosts, unreachable)));
   for (const auto& [service, snapshot] : snapshots)
     CCTL_CHECK(reconcile(operation, snapshot, {{{Wrong::kHealth}}}));
-  return {};
+  return true;
 }
 
 Result<ChangeEnd> prepareAndWork(Operation& operation, Change& change, const ChangeRequest& request,
@@ -54,11 +54,16 @@ Result<ChangeEnd> prepareAndWork(Operation& operation, Change& change, const Cha
   hosts.reserve(request.hosts.size());
   for (const HostConnection* host : request.hosts) hosts.push_back(host->name);
   if (hosts.empty()) return work(change);
-  for (const ServiceName& service : request.services)
-    CCTL_CHECK(recordAndPublish(operation, change.lease(service), hosts));
-  CCTL_CHECK(publishRecovered(operation));
-  // An instance that starts on a host looks up the services that it needs.
+  // An instance that starts on a host looks up the services that it needs. The push also refuses a
+  // restored registry, which any write of endpoints could hide.
   CCTL_CHECK(pushMissingNames(operation, hosts));
+  bool has_written = false;
+  for (const ServiceName& service : request.services) {
+    CCTL_TRY(const bool recorded, recordAndPublish(operation, change.lease(service), hosts));
+    has_written |= recorded;
+  }
+  CCTL_TRY(const bool published, publishRecovered(operation));
+  if (has_written || published) CCTL_CHECK(pushMissingNames(operation, hosts));
   return work(change);
 }
 
