@@ -285,7 +285,7 @@ Result<void> actOnService(Operation& operation, const LifecycleRequest& request,
   if (action != Action::kRestart && !lease.held()) return fail(lease.lost());
 
   PlanOutcome done = carryOut(run, plan);
-  const Result<void> finished = finishAction(run, action, reachable, done, outcome);
+  Result<void> finished = finishAction(run, action, reachable, done, outcome);
 
   std::set<InstanceId> failed;
   for (const InstanceFailure& one : done.failures) failed.insert(one.id);

@@ -69,8 +69,8 @@ constexpr const char* kMustConverge[] = {
     "fill host4; $ retire web",
     "fill host3; $ stop web; wait 12000; $ deploy web 1; wait 6000; heal host3",
     "shutdown host4; wait 3300; cut host5; $ stop web/1 --without-quorum; wait 12000; heal host5",
-    "freeze host3; $ migrate web/0 host5 --skip-unreachable; wait 6000; power-off host5; boot "
-    "host5",
+    ("freeze host3; $ migrate web/0 host5 --skip-unreachable; wait 6000; power-off host5; "
+     "boot host5"),
 };
 
 std::string readyEndpoints(const World& world, const std::string& service) {
