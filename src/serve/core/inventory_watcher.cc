@@ -9,7 +9,7 @@ namespace cctl::serve {
 namespace {
 
 // Covers the files that were read, and those beside them that a next load may read.
-std::string stampOf(const Inventory& inventory) {
+std::string inventoryStamp(const Inventory& inventory) {
   std::set<std::string> paths(inventory.files.begin(), inventory.files.end());
   for (const std::string& directory : inventory.directories) {
     paths.insert(directory + "/cluster.yaml");
@@ -33,11 +33,11 @@ std::string stampOf(const Inventory& inventory) {
 InventoryWatcher::InventoryWatcher(std::shared_ptr<const Inventory> inventory, Load load)
     : inventory_(std::move(inventory)),
       load_(std::move(load)),
-      loaded_stamp_(stampOf(*inventory_)),
+      loaded_stamp_(inventoryStamp(*inventory_)),
       seen_stamp_(loaded_stamp_) {}
 
 std::optional<Result<std::shared_ptr<const Inventory>>> InventoryWatcher::poll() {
-  const std::string stamp = stampOf(*inventory_);
+  const std::string stamp = inventoryStamp(*inventory_);
   if (std::exchange(seen_stamp_, stamp) != stamp || stamp == loaded_stamp_) return std::nullopt;
   loaded_stamp_ = stamp;
   auto loaded = load_();
