@@ -42,6 +42,10 @@ int runSchedules(const Options& options) {
 
 int catchMutants() {
   constexpr uint64_t kMostSchedules = 3'000;
+  // Random schedules hardly ever leave an instance missing. This one stands in for seed 0.
+  constexpr const char* kRareSchedule =
+      "$ retire front; wait 5000; power-off host4; wait 4000; $ deploy front 1 --skip-unreachable; "
+      "wait 20000; boot host4";
   using ops::Wrong;
   const std::map<std::string, Mutant> rows = {
       {"remove orphans", {{Wrong::kOrphan}}},
@@ -63,13 +67,16 @@ int catchMutants() {
   for (const auto& [row, mutant] : rows) {
     Violations found;
     uint64_t seed = 0;
-    while (found.empty() && seed < kMostSchedules)
-      found = playSchedule(randomSchedule(++seed), mutant).violations;
+    Schedule schedule;
+    for (; found.empty() && seed <= kMostSchedules; ++seed) {
+      schedule = seed == 0 ? parseSchedule(kRareSchedule) : randomSchedule(seed);
+      found = playSchedule(schedule, mutant).violations;
+    }
     // The same schedule must pass with the row.
-    const bool is_caught = !found.empty() && playSchedule(randomSchedule(seed)).violations.empty();
-    std::cout << fmt::format(
-                     "{}: {}\n", row,
-                     is_caught ? fmt::format("{} (--seed {})", found.front(), seed) : "NOT CAUGHT")
+    const bool is_caught = !found.empty() && playSchedule(schedule).violations.empty();
+    std::cout << fmt::format("{}: {}\n", row,
+                             is_caught ? fmt::format("{} (--seed {})", found.front(), seed - 1)
+                                       : "NOT CAUGHT")
               << std::flush;
     missed += is_caught ? 0 : 1;
   }
