@@ -12,12 +12,13 @@ EFFECTS = re.compile(r"\b((Allocate|Prepare|Start|Stop|Restart|Reconfigure|Signa
                      r"|updateEndpoints|replaceEndpoints|deleteService)\b")
 MAY_HAVE_EFFECTS = {"ops/engine/effects", "ops/state/records"}  # the latter defines the register writes
 
-# What the key matches may appear only in the modules that its value matches. Dependent services are reconfigured inside
-# a publish step.
+# What the key matches may appear only in the modules that its value matches.
 RESERVED = {
-    r"(effects_?|Effects\(.*\))\s*\.(allocate|prepare|start|restart|stop|stopAndReport|hold|remove|signal|reload"
-    r"|reconfigure)\(": r"ops/engine/(steps_\w+|refresher)",
-    r"\.(changeEndpoints|swapEndpoints)\(": r"ops/engine/(publisher|steps_clients)",
+    r"(effects_?|Effects\(.*\))\s*\.(allocate|prepare|start|restart|stop|hold|remove|signal|reload"
+    r"|reconfigure|changeEndpoints|swapEndpoints)\(": r"ops/engine/steps_\w+",
+    r"\.fence\(\)": r"ops/engine/change",  # part of taking a lock over
+    r"\.deleteRecords\(\)": r"ops/engine/intents",  # the commit of a removal
+    r"\bplanRollout\(|\bplanRestart\(": r"ops/plan/intent",
     r'"ops/engine/steps\.h"': r"ops/engine/(steps_\w+|executor)",
     r"\bupdateDesired\(": r"ops/(engine/effects|state/records)",
     r"\bDesiredEdit\s*\{|DesiredEdit \w+\s*[={]": r"ops/plan/desired_edits",

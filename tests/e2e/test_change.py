@@ -723,7 +723,8 @@ class ChangeTest(Scenarios):
         self.c.run("apply", "-y", store)
         first, second = (f"store = {one['address']}:{one['ports']['main']}\n" for one in self.c.endpoints(store))
         self.assertEqual(set(self.confs(user).values()), {first + second})
-        _, done = self.c.run_faulty(1, "kill", "restart", f"{store}/0", f"{user}/0", name="drain")
+        # The two instances of the dependent service drain first.
+        _, done = self.c.run_faulty(3, "kill", "restart", f"{store}/0", f"{user}/0", name="drain")
         self.assertEqual(done.returncode, -9, done.stderr)
         self.assertEqual(set(self.confs(user).values()), {second})
         self.c.run("restart", f"{store}/0", f"{user}/0")

@@ -14,7 +14,6 @@
 #include "ops/commands/deploy.h"
 #include "ops/commands/lifecycle.h"
 #include "ops/commands/rollback.h"
-#include "ops/commands/without_quorum.h"
 #include "ops/engine/change.h"
 
 namespace cctl::cli {

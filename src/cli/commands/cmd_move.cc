@@ -164,20 +164,20 @@ Json drainJson(const ops::DrainRequest& request, const ops::DrainOutcome& outcom
           {"host", request.host.str()},
           {"dry_run", request.dry_run},
           {"drained", outcome.marked},
-          {"draining", outcome.marked && outcome.moved.error},
-          {"services", movesJson(outcome.moved)},
+          {"draining", outcome.marked && outcome.error},
+          {"services", movesJson(outcome)},
           {"stuck", stuck},
           {"stopped", idsJson(outcome.stopped)},
           {"dependants", dependantsJson(outcome.dependants)},
           {"held", idsJson(outcome.held)},
           {"failures", failures},
-          {"error", outcome.moved.error ? Json(outcome.moved.error->message) : Json()},
+          {"error", outcome.error ? Json(outcome.error->message) : Json()},
           {"exit", exit_code},
-          {"milliseconds", outcome.moved.took.count()}};
+          {"milliseconds", outcome.took.count()}};
 }
 
 int drainExitCode(const ops::DrainOutcome& outcome) {
-  const int code = movesExitCode(outcome.moved);
+  const int code = movesExitCode(outcome);
   return code == kExitOk ? failuresExitCode(outcome.failures, {}) : code;
 }
 
@@ -198,19 +198,19 @@ std::string stuckText(const ops::DrainRequest& request, const ops::DrainOutcome&
 
 std::string drainResult(const ops::DrainRequest& request, const ops::DrainOutcome& outcome) {
   if (request.dry_run) return fmt::format("{}: dry run, nothing was changed\n", request.host);
-  if (outcome.moved.error && !outcome.marked)
+  if (outcome.error && !outcome.marked)
     return fmt::format("{}: not drained; all is as before\n", request.host);
   const std::string_view option = request.on_stuck == ops::OnStuck::kStop    ? " --stop"
                                   : request.on_stuck == ops::OnStuck::kLeave ? " --leave"
                                                                              : "";
-  if (outcome.moved.error)
+  if (outcome.error)
     return fmt::format(
         "{0}: drained in part; run 'clusterctl drain {0}{1}' again to go on, or 'clusterctl "
         "undrain {0}'\n",
         request.host, option);
   return fmt::format(
       "{}: drained, {} moved in {}{}; 'clusterctl undrain {}' opens it again\n", request.host,
-      counted(movedCount(outcome.moved), "instance"), humanDuration(outcome.moved.took),
+      counted(movedCount(outcome), "instance"), humanDuration(outcome.took),
       outcome.stopped.empty() ? "" : fmt::format(", {} stopped", outcome.stopped.size()),
       request.host);
 }
@@ -231,16 +231,15 @@ Result<int> runDrain(Context& context, const DrainOptions& options) {
                                            options.stop ? ", and stop what cannot be moved" : "")));
   CCTL_TRY(ops::Operation * operation, context.operation());
   CCTL_TRY(const ops::DrainOutcome outcome, ops::drain(*operation, request));
-  const int exit_code = withPropagation(outcome.moved.propagation, drainExitCode(outcome));
-  warnMissed(context, outcome.moved.propagation.missed);
+  const int exit_code = withPropagation(outcome.propagation, drainExitCode(outcome));
+  warnMissed(context, outcome.propagation.missed);
   if (context.json()) {
-    context.printJson(
-        withPropagation(outcome.moved.propagation, drainJson(request, outcome, exit_code)));
+    context.printJson(withPropagation(outcome.propagation, drainJson(request, outcome, exit_code)));
     return exit_code;
   }
-  std::string text = movesText(outcome.moved, request.dry_run, context.painter());
+  std::string text = movesText(outcome, request.dry_run, context.painter());
   text += stuckText(request, outcome);
-  if (outcome.moved.error) text += outcome.moved.error->message + "\n";
+  if (outcome.error) text += outcome.error->message + "\n";
   context.print(text + drainResult(request, outcome));
   return exit_code;
 }

@@ -241,8 +241,8 @@ Result<int> runRetire(Context& context, const RetireOptions& options) {
     return refused;
   }
   CCTL_CHECK(allowed);
-  ops::RetireRequest request{service, Millis(0), options.skip_unreachable,
-                             context.globals().dry_run};
+  ops::RetireRequest request{{Millis(0), options.skip_unreachable, context.globals().dry_run},
+                             service};
   CCTL_TRY(request.lock_wait, context.lockWait());
   CCTL_TRY(const ops::RetireOutcome outcome, ops::retire(*operation, request));
   const int exit_code = withPropagation(outcome.propagation, retireExitCode(outcome));

@@ -50,6 +50,7 @@ struct StepWords {
   }
   std::string operator()(const StopStep&) const { return "stop the old"; }
   std::string operator()(const ForgetStep&) const { return "remove from the host"; }
+  std::string operator()(const MarkStep&) const { return "record"; }
   std::string operator()(const ReloadStep&) const { return "reload"; }
   std::string operator()(const CopyDataStep&) const { return "copy and verify the data"; }
   std::string operator()(const CommitMoveStep&) const { return "switch to the new host"; }

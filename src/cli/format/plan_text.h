@@ -6,7 +6,7 @@
 #include "base/json.h"
 #include "cli/terminal/terminal.h"
 #include "model/plan/planned_change.h"
-#include "ops/engine/dependants.h"
+#include "ops/plan/dependent_plan.h"
 
 namespace cctl::cli {
 

@@ -266,11 +266,6 @@ class Planner {
     for (const Change& change : changes) targets.push_back(change.target);
     return targets;
   }
-  static std::vector<InstanceId> idsOf(const std::vector<Change>& changes) {
-    std::vector<InstanceId> ids;
-    for (const Change& change : changes) ids.push_back(change.target.instance);
-    return ids;
-  }
   static std::vector<OldGeneration> oldOfAll(const std::vector<Change>& changes) {
     std::vector<OldGeneration> all;
     for (const Change& change : changes)
@@ -279,8 +274,8 @@ class Planner {
   }
 
   void addCreate(Wave& wave, const std::vector<Change>& changes) {
-    wave.steps = {StartStep{targetsOf(changes)}, observe(idsOf(changes)),
-                  PublishStep{idsOf(changes)}};
+    const StartStep start{targetsOf(changes)};
+    wave.steps = {start, observe(instancesOf(start.items)), PublishStep{instancesOf(start.items)}};
     if (input_.manifest->isJob()) wave.steps.pop_back();
   }
 
@@ -289,7 +284,7 @@ class Planner {
     constexpr Millis kLeastWatch{500};
     ReloadStep reload;
     for (const Change& change : changes) reload.items.push_back(*change.reloads);
-    wave.steps = {reload, ObserveStep{idsOf(changes),
+    wave.steps = {reload, ObserveStep{instancesOf(reload.items),
                                       std::max(kLeastWatch, input_.manifest->upgrade.observe)}};
   }
 
@@ -306,7 +301,7 @@ class Planner {
 
   // Before an old one goes, the new one must also have kept up with its clients.
   void addReplacement(Wave& wave, const std::vector<Change>& changes) {
-    const std::vector<InstanceId> ids = idsOf(changes);
+    const std::vector<InstanceId> ids = instancesOf(targetsOf(changes));
     const DrainStep drain{oldOfAll(changes), drainTime(*input_.manifest)};
     const StartStep start{targetsOf(changes)};
     const PublishStep publish{ids};
@@ -375,12 +370,6 @@ class Planner {
   Plan plan_;
 };
 
-const InstanceId& idOf(const Placed& item) { return item.instance; }
-const InstanceId& idOf(const OldGeneration& item) { return item.id; }
-const InstanceId& idOf(const ObservedInstance& item) { return item.id; }
-const InstanceId& idOf(const Move& item) { return item.id; }
-const InstanceId& idOf(const InstanceId& item) { return item; }
-
 Step filtered(Step step, const std::set<InstanceId>& ids, bool keep) {
   std::visit(
       [&](auto& one) {
@@ -393,12 +382,11 @@ Step filtered(Step step, const std::set<InstanceId>& ids, bool keep) {
 
 Wave restartWave(const RestartInput& input, const std::vector<ObservedInstance>& part) {
   Wave wave;
-  std::vector<InstanceId> ids;
+  const std::vector<InstanceId> ids = instancesOf(part);
   std::vector<OldGeneration> old;
   Title title;
   for (const ObservedInstance& instance : part) {
     title.add(instance.id, instance.host, "restart");
-    ids.push_back(instance.id);
     old.push_back(oldOf(instance));
   }
   wave.title = title.text();
@@ -428,15 +416,16 @@ Plan planOf(std::vector<Step> steps, std::string title) {
 Plan planRollout(const PlanInput& input) { return Planner(input).plan(); }
 
 Placement renewedBy(const Plan& plan) {
-  Placement renewed;
-  for (const Wave& wave : plan.waves)
-    for (const Step& step : wave.steps) {
-      if (const auto* start = std::get_if<StartStep>(&step))
-        renewed.insert(renewed.end(), start->items.begin(), start->items.end());
-      if (const auto* reload = std::get_if<ReloadStep>(&step))
-        for (const ObservedInstance& one : reload->items) renewed.push_back({one.id, one.host});
-    }
+  Placement renewed = itemsOf<StartStep>(plan);
+  for (const ObservedInstance& one : itemsOf<ReloadStep>(plan))
+    renewed.push_back({one.id, one.host});
   return renewed;
+}
+
+std::vector<HostName> hostsOf(const Placement& placement) {
+  std::set<HostName> hosts;
+  for (const Placed& one : placement) hosts.insert(one.host);
+  return {hosts.begin(), hosts.end()};
 }
 
 Plan planRestart(const RestartInput& input) {
@@ -456,9 +445,9 @@ Plan planRestart(const RestartInput& input) {
   return plan;
 }
 
-std::vector<std::vector<Endpoint>> endpointStages(const Plan& plan, std::vector<Endpoint> before,
-                                                  const std::map<InstanceId, Endpoint>& fresh) {
-  std::vector<std::vector<Endpoint>> stages;
+EndpointStages endpointStages(const Plan& plan, std::vector<Endpoint> before,
+                              const std::map<InstanceId, Endpoint>& fresh) {
+  EndpointStages stages;
   const auto change = [&](const std::vector<InstanceId>& ids, bool publish) {
     std::vector<Endpoint> after = stages.empty() ? before : stages.back();
     for (const InstanceId& id : ids) {
@@ -482,9 +471,10 @@ std::vector<std::vector<Endpoint>> endpointStages(const Plan& plan, std::vector<
 
 std::string_view stepName(const Step& step) {
   constexpr std::string_view kNames[] = {
-      "start",  "observe", "publish",   "withdraw",    "drain", "stop",  "restart",
-      "forget", "reload",  "copy data", "commit move", "mark",  "start", "stop",
-      "signal", "discard", "restore",   "resume",      "revert"};
+      "start",  "observe",     "publish",          "withdraw",      "drain",   "stop",    "restart",
+      "forget", "reload",      "copy data",        "commit move",   "mark",    "start",   "stop",
+      "signal", "reconfigure", "record endpoints", "record health", "discard", "restore", "resume",
+      "revert"};
   static_assert(std::size(kNames) == std::variant_size_v<Step>);
   if (const auto* mark = std::get_if<MarkStep>(&step); mark && mark->as != MarkStep::As::kRetired)
     return mark->as == MarkStep::As::kStopped ? "hold" : "let go";

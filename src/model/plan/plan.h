@@ -24,8 +24,16 @@ struct OldGeneration {
   HostName host;
   int generation = 0;
   bool ready = false;  // when it was looked at: put back, it must be so again
+  Placed place() const { return {id, host}; }
   friend auto operator<=>(const OldGeneration&, const OldGeneration&) = default;
 };
+
+inline const InstanceId& idOf(const InstanceId& id) { return id; }
+inline const InstanceId& idOf(const Placed& item) { return item.instance; }
+template <typename Item>
+const InstanceId& idOf(const Item& item) {
+  return item.id;
+}
 
 // Steps. All items of one step are done at the same time; undone means: put back as before.
 struct StartStep {  // new generations: allocate ports, render, start, await readiness. Undo: stop
@@ -39,6 +47,7 @@ struct ObserveStep {
 };
 struct PublishStep {  // enter the new ones in the registry. Undo: the entries as before
   std::vector<InstanceId> items;
+  bool is_return = false;  // the same entries as before a WithdrawStep, which nothing can veto
 };
 struct WithdrawStep {  // take entries out of the registry. Undo: the entries as before
   std::vector<InstanceId> items;
@@ -99,6 +108,24 @@ struct SignalStep {
   std::vector<Placed> items;
   int number = 0;
 };
+// Render generations again with today's endpoints of their dependencies, and apply `action`. One
+// that was not ready before may stay down. Undo: nothing
+struct ReconfigureStep {
+  std::vector<OldGeneration> items;
+  OnChange action = OnChange::kNone;
+  std::set<int> must_serve{};  // they are down because of earlier endpoints
+  bool is_rollback = false;    // the earlier endpoints are back, so any instance may stay down
+};
+// Replace the entries of these instances, and notify nobody. Undo: nothing
+struct RecordStep {
+  std::vector<InstanceId> items;
+  std::vector<Endpoint> entries{};
+};
+// The same without a lock: write the whole list, unless it has changed since it was read
+struct SwapStep {
+  std::vector<InstanceId> items;
+  ServiceEndpoints list{};
+};
 
 // The steps that undo others.
 // Stop the generations that a StartStep has started, and remove these instances from their hosts
@@ -123,8 +150,18 @@ struct RevertStep {
 };
 using Step = std::variant<StartStep, ObserveStep, PublishStep, WithdrawStep, DrainStep, StopStep,
                           RestartStep, ForgetStep, ReloadStep, CopyDataStep, CommitMoveStep,
-                          MarkStep, StartExistingStep, HoldStep, SignalStep, DiscardStep,
-                          RestoreStep, ResumeStep, RevertStep>;
+                          MarkStep, StartExistingStep, HoldStep, SignalStep, ReconfigureStep,
+                          RecordStep, SwapStep, DiscardStep, RestoreStep, ResumeStep, RevertStep>;
+
+std::vector<HostName> hostsOf(const Placement& placement);  // sorted, each once
+// Of placements, generations or moves.
+template <typename Item>
+std::vector<InstanceId> instancesOf(const std::vector<Item>& items) {
+  std::vector<InstanceId> ids;
+  ids.reserve(items.size());
+  for (const Item& one : items) ids.push_back(idOf(one));
+  return ids;
+}
 
 // Shortest drain after a withdrawal: what readers need to hear of it.
 constexpr Millis kLeastDrain{1'000};
@@ -188,6 +225,16 @@ struct PlanInput {
 // config is a reload instead of a replacement. Jobs are never published.
 Plan planRollout(const PlanInput& input);
 
+// The items of all steps of one kind.
+template <typename Kind>
+auto itemsOf(const Plan& plan) {
+  decltype(Kind::items) items;
+  for (const Wave& wave : plan.waves)
+    for (const Step& step : wave.steps)
+      if (const auto* one = std::get_if<Kind>(&step))
+        items.insert(items.end(), one->items.begin(), one->items.end());
+  return items;
+}
 // The instances that the plan starts anew or reloads.
 Placement renewedBy(const Plan& plan);
 
@@ -208,7 +255,8 @@ Plan planRestart(const RestartInput& input);
 
 // What is published after each step of the plan that changes it, in their order; `before` is not
 // among them. `fresh`: the entries that its PublishSteps make.
-std::vector<std::vector<Endpoint>> endpointStages(const Plan& plan, std::vector<Endpoint> before,
-                                                  const std::map<InstanceId, Endpoint>& fresh);
+using EndpointStages = std::vector<std::vector<Endpoint>>;
+EndpointStages endpointStages(const Plan& plan, std::vector<Endpoint> before,
+                              const std::map<InstanceId, Endpoint>& fresh);
 
 }  // namespace cctl

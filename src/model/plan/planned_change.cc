@@ -179,21 +179,9 @@ bool isSame(const PlannedChange& a, const PlannedChange& b) {
 }  // namespace
 
 std::string_view changeName(ChangeKind kind) {
-  switch (kind) {
-    case ChangeKind::kStart:
-      return "start";
-    case ChangeKind::kReplace:
-      return "replace";
-    case ChangeKind::kReload:
-      return "reload";
-    case ChangeKind::kMove:
-      return "move";
-    case ChangeKind::kRemove:
-      return "remove";
-    case ChangeKind::kStray:
-      break;
-  }
-  return "stop-stray";
+  constexpr std::string_view kNames[] = {"start", "replace", "reload",
+                                         "move",  "remove",  "stop-stray"};
+  return kNames[static_cast<size_t>(kind)];
 }
 
 std::vector<PlannedChange> changesOf(const PlanInput& input, const Wave& wave) {

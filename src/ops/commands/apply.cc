@@ -2,21 +2,14 @@
 
 #include <algorithm>
 
-#include "base/text.h"
-#include "model/config/dependency_graph.h"
 #include "model/config/master_service.h"
-#include "model/config/spec.h"
 #include "ops/artifacts/preflight.h"
-#include "ops/artifacts/release_source.h"
+#include "ops/commands/retire.h"
 #include "ops/core/host_settings.h"
-#include "ops/core/probe.h"
-#include "ops/engine/change.h"
-#include "ops/engine/deploy_hooks.h"
-#include "ops/engine/executor.h"
+#include "ops/core/observe.h"
+#include "ops/engine/intents.h"
 #include "ops/engine/port_holders.h"
-#include "ops/engine/reconcile.h"
 #include "ops/engine/sync.h"
-#include "ops/plan/removal.h"
 #include "release/release_store.h"
 
 namespace cctl::ops {
@@ -31,22 +24,26 @@ ReleaseSource onlyDigest(const ServicePlan& plan) {
   return release;
 }
 
-DeployRequest deployRequest(const ServicePlan& plan, const ApplyRequest& request) {
-  DeployRequest deploy;
-  deploy.service = plan.service;
-  deploy.version = plan.version;
-  deploy.action = "apply";
-  deploy.lock_wait = request.lock_wait;
-  deploy.skip_unreachable = request.skip_unreachable;
+DeployRequest deployRequest(const ServicePlan& plan, const ApplyRequest& request, bool dry_run) {
+  DeployRequest deploy{request, "apply", plan.service, plan.version};
+  deploy.dry_run = dry_run;
   deploy.ports_checked = true;
-  deploy.evidence = request.evidence;
-  deploy.without_data = request.without_data;
+  deploy.needs_come_first = dry_run && !request.service;
   deploy.load = plan.load;
   return deploy;
 }
 
-Result<void> approveWithin(const ServicePlan& approved, const PlanInput& input, const Plan& plan) {
-  const std::vector<std::string> more = beyond(input, plan, approved.planned, approved.plan);
+// Under the lock: the plan stays within the one that was approved.
+Result<void> approveWithin(const ServicePlan& approved, const Planned& now) {
+  const Desired& desired = now.snapshot.desired;
+  if (!approved.gone &&
+      (desired.version != approved.version.str() || desired.spec_digest != approved.spec_digest))
+    return fail(Code::kStalePlan,
+                "{}: nothing was changed: {} since the plan was made; make the plan again",
+                approved.service,
+                desired.version.empty() ? "it was retired" : desired.version + " was deployed");
+  const auto more =
+      beyond(planInputOf(now.snapshot, now.intent), now.plan, approved.planned, approved.plan);
   if (more.empty()) return {};
   return fail(Code::kStalePlan,
               "{}: things changed since the plan was made, and it would now also {}; make the plan "
@@ -56,53 +53,22 @@ Result<void> approveWithin(const ServicePlan& approved, const PlanInput& input, 
 
 // ---- services that left the inventory ----------------------------------------------------------
 
-Result<void> planGone(Operation& operation, const ApplyRequest& request, ServicePlan& plan) {
-  CCTL_TRY(const Desired desired, readDesired(operation.registers, plan.service));
-  CCTL_TRY(const ServiceEndpoints endpoints, readEndpoints(operation.registers, plan.service));
-  plan.version = Version(desired.version);
-  plan.desired_revision = desired.revision;
-  plan.endpoints_revision = endpoints.revision;
-  Snapshot snapshot{plan.service, desired, endpoints.endpoints, {}, {}};
-  const std::vector<HostName> hosts = hostsWithInstances(operation.inventory(), snapshot);
-  operation.fleet.begin(hosts, Need::kShim);
-  CCTL_TRY(ConcernedHosts usable,
-           awaitConcerned(operation, hosts, request.skip_unreachable ? kAnyNumber : 0));
-  plan.skipped = std::move(usable.skipped);
-  plan.planned.version = plan.version;
-  for (auto& [host, report] : probeAll(operation, usable.connected, plan.service.str())) {
-    if (!report) return fail(report.error());
-    snapshot.hosts[host].instances = std::move(report->instances);
-  }
-  plan.planned.observed = snapshot.generations();
-  plan.plan = planRemoval(snapshot, kLeastDrain);
-  return {};
+// Unlike `retire`, it is rolled back if a host or a dependent service fails.
+Result<Planned> planRemovalOf(Operation& operation, const ApplyRequest& request,
+                              const ServiceName& service) {
+  CCTL_TRY(Intent intent, removalOf(operation, {request, service}));
+  intent.limits = {intent.limits.skipped, intent.limits.skipped.size()};
+  return planIntent(operation, std::move(intent));
 }
 
-Result<void> removeUnderLock(Operation& operation, const ApplyRequest& request,
-                             const ServicePlan& approved, Change& change, DeployOutcome& outcome) {
-  ServicePlan now;
-  now.service = approved.service;
-  now.gone = true;
-  CCTL_CHECK(planGone(operation, request, now));
-  CCTL_CHECK(approveWithin(approved, now.planned, now.plan));
-  change.note(now.service, {now.version.str(), "", {}});
-  const Manifest manifest = manifestOrStandIn(operation.inventory(), now.service);
-  const Limits limits{now.skipped, now.skipped.size()};
-  const PlanOutcome done =
-      carryOut({operation, change.lease(now.service), {&operation.inventory(), &manifest}, limits},
-               now.plan);
-  outcome.plan = now.plan;
-  outcome.failures = done.failures;
-  outcome.skipped = now.skipped;
-  outcome.skipped.insert(outcome.skipped.end(), done.lost.begin(), done.lost.end());
-  outcome.error = done.error;
-  if (done.error || !outcome.skipped.empty() || !outcome.failures.empty()) return {};
-  operation.reached("forget");
-  const auto forgotten = [&]() -> Result<Desired> {
-    CCTL_CHECK(removeHooksAndSecrets(Effects(operation, change.lease(now.service))));
-    return recordEdit(operation, now.service, forgetEverything());
-  }();
-  if (!forgotten) outcome.error = forgotten.error();
+Result<void> planGone(Operation& operation, const ApplyRequest& request, ServicePlan& plan) {
+  CCTL_TRY(const Planned planned, planRemovalOf(operation, request, plan.service));
+  plan.version = Version(planned.snapshot.desired.version);
+  plan.desired_revision = planned.snapshot.desired.revision;
+  plan.endpoints_revision = planned.snapshot.endpoints_revision;
+  plan.skipped = planned.intent.limits.skipped;
+  plan.planned = planInputOf(planned.snapshot, planned.intent);
+  plan.plan = planned.plan;
   return {};
 }
 
@@ -110,8 +76,13 @@ Result<DeployOutcome> removeGone(Operation& operation, const ApplyRequest& reque
                                  const ServicePlan& approved) {
   DeployOutcome outcome;
   const auto work = [&](Change& change) -> Result<ChangeEnd> {
-    CCTL_CHECK(removeUnderLock(operation, request, approved, change, outcome));
-    return endOf(outcome);
+    CCTL_TRY(const Planned planned, planRemovalOf(operation, request, approved.service));
+    CCTL_CHECK(approveWithin(approved, planned));
+    change.note(approved.service, {planned.snapshot.desired.version, "", {}});
+    outcome.takePlan(planned);
+    CCTL_TRY(const PlanOutcome done, carryOutIntent(operation, change, planned));
+    outcome.takeResult(planned, done);
+    return outcome.end();
   };
   CCTL_TRY(outcome.propagation,
            runChange(operation, {"apply", {approved.service}, request.lock_wait, ""}, work));
@@ -119,14 +90,6 @@ Result<DeployOutcome> removeGone(Operation& operation, const ApplyRequest& reque
 }
 
 // ---- services of the inventory -----------------------------------------------------------------
-
-bool isPlacedSo(const Placement& placement, const Desired& desired) {
-  return placement.size() == desired.placement.size() &&
-         std::all_of(placement.begin(), placement.end(), [&](const Placed& one) {
-           const auto known = desired.placement.find(one.instance.index);
-           return known != desired.placement.end() && known->second == one.host.str();
-         });
-}
 
 bool hasOldAddress(Operation& operation, const ServiceEndpoints& published) {
   return std::any_of(published.endpoints.begin(), published.endpoints.end(),
@@ -159,10 +122,8 @@ Result<void> planPresent(Operation& operation, const ApplyRequest& request, Serv
   plan.release_digest = digest.value_or("");
   CCTL_TRY(const ServiceEndpoints endpoints, readEndpoints(operation.registers, plan.service));
   plan.endpoints_revision = endpoints.revision;
-  DeployRequest dry = deployRequest(plan, request);
-  dry.dry_run = true;
-  dry.needs_come_first = !request.service;
-  CCTL_TRY(DeployOutcome outcome, deploy(operation, dry, onlyDigest(plan)));
+  CCTL_TRY(DeployOutcome outcome,
+           deploy(operation, deployRequest(plan, request, true), onlyDigest(plan)));
   plan.planned = std::move(outcome.planned);
   plan.plan = std::move(outcome.plan);
   plan.dependants = std::move(outcome.dependants);
@@ -171,11 +132,11 @@ Result<void> planPresent(Operation& operation, const ApplyRequest& request, Serv
   const Manifest& manifest = *plan.planned.manifest;
   // What runs may be right, and the registry not know it: an instance was left running on a host
   // that was away, and belongs there again.
-  plan.edited =
-      plan.plan.empty() && plan.skipped.empty() && plan.unfinished.empty() &&
-      !desired.spec_digest.empty() &&
-      (specDigest(operation.inventory(), manifest, plan.version) != desired.spec_digest ||
-       !isPlacedSo(plan.planned.placement, desired) || hasOldAddress(operation, endpoints));
+  plan.edited = plan.plan.empty() && plan.skipped.empty() && plan.unfinished.empty() &&
+                !desired.spec_digest.empty() &&
+                (specDigest(operation.inventory(), manifest, plan.version) != desired.spec_digest ||
+                 plan.planned.placement != placementOf(plan.service, desired) ||
+                 hasOldAddress(operation, endpoints));
   for (const ServiceName& needed : manifest.depends_on) {
     CCTL_TRY(const ServiceEndpoints known, readEndpoints(operation.registers, needed));
     plan.needs[needed] = known.revision;
@@ -318,19 +279,15 @@ Result<DeployOutcome> applyOne(Operation& operation, const ApplyRequest& request
                                const ServicePlan& plan, const Releases& releases) {
   if (plan.gone) return removeGone(operation, request, plan);
   if (plan.version.empty()) return settleFirst(operation, request, plan);
-  DeployRequest deploy_request = deployRequest(plan, request);
-  deploy_request.planned_from = plan.spec_digest;
-  deploy_request.approve = [&plan](const PlanInput& input, const Plan& now) {
-    return approveWithin(plan, input, now);
-  };
+  DeployRequest deploy_request = deployRequest(plan, request, false);
+  deploy_request.approve = std::bind_front(approveWithin, std::cref(plan));
   return deploy(operation, deploy_request, releases.at(plan.service));
 }
 
 // What it needs may have been renamed: its configs would come without addresses, and what it uses
 // until now would be taken away.
 Result<void> checkDependencies(Operation& operation, const ClusterPlan& approved) {
-  const bool takes_away = std::any_of(approved.services.begin(), approved.services.end(),
-                                      [](const ServicePlan& plan) { return plan.gone; });
+  const bool takes_away = std::ranges::any_of(approved.services, &ServicePlan::gone);
   for (const ServicePlan& plan : approved.services) {
     if (plan.gone || plan.version.empty() || (plan.plan.waves.empty() && !takes_away)) continue;
     for (const ServiceName& needed : plan.planned.manifest->depends_on) {
@@ -359,11 +316,7 @@ Result<void> checkPlan(Operation& operation, const ClusterPlan& plan) {
 }
 
 bool ServicePlan::hasRemovals() const {
-  if (gone) return true;
-  const std::vector<PlannedChange> all = changes();
-  return std::any_of(all.begin(), all.end(), [](const PlannedChange& change) {
-    return change.kind == ChangeKind::kRemove;
-  });
+  return gone || std::ranges::count(changes(), ChangeKind::kRemove, &PlannedChange::kind) > 0;
 }
 
 // A first deploy that did not end leaves nothing to go on with but its lock.
@@ -377,13 +330,11 @@ bool ClusterPlan::empty() const {
 }
 
 bool ClusterPlan::hasRemovals() const {
-  return std::any_of(services.begin(), services.end(),
-                     [](const ServicePlan& plan) { return plan.hasRemovals(); });
+  return std::ranges::any_of(services, &ServicePlan::hasRemovals);
 }
 
 bool ClusterPlan::hasLeftovers() const {
-  return std::any_of(services.begin(), services.end(),
-                     [](const ServicePlan& plan) { return plan.hasLeftover(); });
+  return std::ranges::any_of(services, &ServicePlan::hasLeftover);
 }
 
 // Of the hosts that are to write some.
@@ -391,8 +342,7 @@ static std::map<HostName, std::vector<std::string>> settingsOfViews(Operation& o
   const std::set<HostName> writers = operation.inventory().hostsWithViews();
   const std::vector<HostName> hosts(writers.begin(), writers.end());
   operation.fleet.begin(hosts, Need::kShim);
-  HostErrors unreachable;
-  return settingsBehind(operation, connectedOf(operation.fleet, hosts, unreachable));
+  return settingsBehind(operation, connectedOf(operation.fleet, hosts));
 }
 
 Result<ClusterPlan> planCluster(Operation& operation, const ApplyRequest& request) {
@@ -422,17 +372,14 @@ Result<void> checkApply(Operation& operation, const ApplyRequest& request,
     if (isPassedOver(plan)) continue;
     CCTL_CHECK(checkUnlocked(operation, {plan.service}, request.lock_wait));
     if (plan.gone || plan.version.empty()) continue;
-    DeployRequest dry = deployRequest(plan, request);
-    dry.dry_run = true;
-    dry.needs_come_first = !request.service;
-    CCTL_CHECK(deploy(operation, dry, releases.at(plan.service)));
+    CCTL_CHECK(deploy(operation, deployRequest(plan, request, true), releases.at(plan.service)));
   }
   return {};
 }
 
 Result<ApplyOutcome> applyPlan(Operation& operation, const ApplyRequest& request,
                                const ClusterPlan& approved) {
-  const auto before = operation.runtime().steady();
+  const Timer timer(operation.runtime());
   CCTL_CHECK(checkDependencies(operation, approved));
   CCTL_TRY(const Releases releases, bringReleases(operation, approved, false));
   ApplyOutcome outcome;
@@ -452,7 +399,7 @@ Result<ApplyOutcome> applyPlan(Operation& operation, const ApplyRequest& request
         !outcome.services.back().outcome.plan.empty())
       outcome.any_applied = true;
   }
-  outcome.took = std::chrono::duration_cast<Millis>(operation.runtime().steady() - before);
+  outcome.took = timer.elapsed();
   return outcome;
 }
 

@@ -1,21 +1,13 @@
 // `plan` and `apply`: what should run against what runs, for one service or all.
 #pragma once
 
-#include <optional>
-#include <set>
-#include <vector>
-
 #include "model/plan/planned_change.h"
 #include "ops/commands/deploy.h"
 
 namespace cctl::ops {
 
-struct ApplyRequest {
+struct ApplyRequest : ChangeOptions {
   std::optional<ServiceName> service;  // nullopt: all of the inventory, and what left it
-  Millis lock_wait{0};
-  bool skip_unreachable = false;
-  std::string evidence;  // as DeployRequest::evidence
-  bool without_data = false;
 };
 
 // What one service comes to.
@@ -74,12 +66,9 @@ struct AppliedService {
   DeployOutcome outcome;
 };
 
-struct ApplyOutcome {
+struct ApplyOutcome : ChangeOutcome {
   std::vector<AppliedService> services;  // those that were begun; the last one may have failed
-  Propagation propagation;
-  std::optional<Error> error;  // why it ended early
-  bool any_applied = false;    // a service was changed and came to its end, not merely looked after
-  Millis took{0};
+  bool any_applied = false;  // a service was changed and came to its end, not merely looked after
 };
 
 // For plans, which fetch nothing: kBadInput when a service needs one that is not deployed, or its

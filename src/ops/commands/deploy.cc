@@ -1,17 +1,16 @@
 #include "ops/commands/deploy.h"
 
 #include <algorithm>
-#include <deque>
 
+#include "base/text.h"
+#include "ops/artifacts/stage.h"
 #include "ops/commands/deploy_checks.h"
-#include "ops/commands/deploy_plan.h"
 #include "ops/core/host_settings.h"
 #include "ops/core/secret_values.h"
 #include "ops/engine/deploy_hooks.h"
 #include "ops/engine/evidence.h"
-#include "ops/engine/executor.h"
-#include "ops/engine/port_holders.h"
-#include "ops/engine/reconcile.h"
+#include "ops/engine/intents.h"
+#include "ops/engine/predictions.h"
 #include "ops/engine/sync.h"
 #include "ops/engine/view_checks.h"
 
@@ -21,31 +20,50 @@ namespace {
 // One service's part of the command.
 struct DeployPart {
   Deployment deployment;
-  Scope scope{};
+  std::vector<HostConnection*> pushed{};  // the hosts that have been given the release
   DeployOutcome outcome{};
-  RolloutIntent intent{};
-  std::optional<Execution> run{};
 };
 
+// A host that is lost meanwhile is skipped if the limits allow that, which changes the intent.
+Result<void> pushRelease(DeployPart& part, Intent& intent) {
+  const Deployment& d = part.deployment;
+  const std::string spec = intent.setting.spec();
+  for (;;) {
+    const std::vector<HostConnection*> hosts = connectedOf(d.operation.fleet, intent.hosts);
+    const std::vector<HostConnection*> targets = d.targets(intent);
+    const bool again = std::exchange(part.pushed, targets) == targets;
+    if (!again)
+      d.operation.events.phase(fmt::format("pushing {} {} to {}", d.request.service,
+                                           d.request.version, counted(targets.size(), "host")));
+    d.operation.reached("push");
+    Result<void> pushed = stageRelease(d.operation, {d.release, d.manifest, spec, again}, targets);
+    if (pushed && !again && !d.isMove())
+      stageOnStandbys(d.operation, {d.release, d.manifest, spec}, targets);
+    const bool may_skip = d.request.skip_unreachable || intent.limits.most_unreachable > 0;
+    if (pushed || !may_skip || !d.operation.fleet.noteLost(hosts)) return pushed;
+    CCTL_TRY(intent, findIntent(d));
+  }
+}
+
 // What is refused before the lock leaves nothing in the history.
-Result<Scope> pushBeforeLock(const Deployment& d, Scope scope) {
-  CCTL_CHECK(checkFeaturesFor(d, scope));
+Result<void> prepareBeforeLock(DeployPart& part, Intent& intent) {
+  const Deployment& d = part.deployment;
+  CCTL_CHECK(checkFeaturesFor(d, intent));
   d.operation.reached("fix digest");
   CCTL_CHECK(fixReleaseDigest(d.operation.registers, d.request.service, d.request.version,
                               d.release.info.digest));
   if (!d.request.skip_unreachable && !unreachableViews(d.operation, d.request.service).empty()) {
-    CCTL_TRY(const DeployOutcome planned, planDeploy(d, scope));
-    CCTL_CHECK(checkViewsFor(d.operation, d.request.service, limitsOf(d, scope), planned.plan));
+    CCTL_TRY(const Planned planned, planIntent(d.operation, intent));
+    CCTL_CHECK(checkViewsFor(d.operation, planned));
   }
-  return pushRelease(d, std::move(scope));
+  return pushRelease(part, intent);
 }
 
 // A rollout continues an interrupted one. A move first recovers from any other interrupted move,
 // and from an interrupted handover, which starts over.
-Result<void> recoverMoves(const Deployment& d, const Scope& scope, Lease& lease) {
-  CCTL_TRY(const Desired desired, readDesired(d.operation.registers, d.request.service));
+Result<void> recoverMoves(const Deployment& d, const Desired& desired, Lease& lease) {
   const auto is_other = [&](const auto& one) {
-    return !d.concerns(one.first) || !scope.handovers.empty();
+    return !d.request.moves.contains(one.first) || d.isStateful() || d.manifest.isJob();
   };
   if (!d.isMove() && !desired.rolling_to.empty())
     CCTL_CHECK(reconcileLocked(d.operation, lease, {{{Wrong::kUnrecordedMove}, true}}));
@@ -54,226 +72,151 @@ Result<void> recoverMoves(const Deployment& d, const Scope& scope, Lease& lease)
   return {};
 }
 
-Result<RolloutIntent> intentOf(const Deployment& d, const Scope& scope, const PlanInput& planned) {
-  const DeployRequest& request = d.request;
-  RolloutIntent intent{scope.desired,
-                       request.version.str(),
-                       specDigest(d.inventory, d.manifest, request.version),
-                       d.operation.identity.text(),
-                       request.action == "rollback",
-                       d.isMove(),
-                       scope.placement,
-                       scope.released};
-  for (const auto& [id, handover] : scope.handovers) intent.handovers.insert(id);
-  intent.skipped.insert(scope.skipped.begin(), scope.skipped.end());
-  intent.observed = scope.observed;
-  for (const ObservedInstance& one : planned.observed)
-    intent.was_mixed |= !scope.desired.rolling_to.empty() && one.current && one.running &&
-                        one.version.str() != scope.desired.version;
-  CCTL_TRY(const ServiceEndpoints published, readEndpoints(d.operation.registers, request.service));
-  intent.was_silent = published.endpoints.empty();
-  return intent;
-}
-
 // Places and pushes again, because a move or a prune may have come before the lock.
-Result<void> planUnderLock(DeployPart& part, Change& change) {
+Result<Planned> planUnderLock(DeployPart& part, Change& change) {
   const Deployment& d = part.deployment;
-  Lease& lease = change.lease(d.request.service);
-  CCTL_CHECK(recoverMoves(d, part.scope, lease));
-  CCTL_TRY(Scope scope, findScope(d));
-  scope.pushed = part.scope.pushed;
-  change.note(d.request.service,
-              {scope.desired.version, d.request.version.str(), d.release.signers});
-  CCTL_CHECK(checkOtherChanges(d, scope));
-  CCTL_TRY(part.scope, pushRelease(d, std::move(scope)));
+  const ServiceName& service = d.request.service;
+  CCTL_TRY(const Desired desired, readDesired(d.operation.registers, service));
+  change.note(service, {desired.version, d.request.version.str(), d.release.signers});
+  CCTL_CHECK(recoverMoves(d, desired, change.lease(service)));
+  CCTL_TRY(Intent intent, findIntent(d));
+  CCTL_CHECK(checkOtherChanges(d, intent));
+  CCTL_CHECK(pushRelease(part, intent));
   d.operation.reached("plan");
-  CCTL_TRY(part.outcome, planDeploy(d, part.scope));
-  CCTL_CHECK(checkPortsFree(d.operation, d.manifest, part.outcome.plan));
-  CCTL_CHECK(checkApproved(d, part.scope, part.outcome));
+  CCTL_TRY(Planned planned, planIntent(d.operation, intent));
+  CCTL_CHECK(checkPlanned(d, planned));
+  if (d.request.approve) CCTL_CHECK(d.request.approve(planned));
   // Otherwise views would use the previous ports, and crashes the previous alerts.
   std::set<HostName> hosts = d.operation.inventory().hostsWithViews();
-  for (const HostConnection* host : part.scope.hosts) hosts.insert(host->name);
-  if (!part.outcome.plan.empty()) pushHostSettings(d.operation, {hosts.begin(), hosts.end()});
-  part.run.emplace(d.operation, lease, settingOf(d, part.scope), limitsOf(d, part.scope));
-  CCTL_TRY(part.intent, intentOf(d, part.scope, part.outcome.planned));
-  return checkViewsFor(d.operation, d.request.service, part.run->limits, part.outcome.plan);
+  hosts.insert(intent.hosts.begin(), intent.hosts.end());
+  if (!planned.plan.empty()) pushHostSettings(d.operation, {hosts.begin(), hosts.end()});
+  CCTL_CHECK(checkViewsFor(d.operation, planned));
+  part.outcome.takePlan(planned);
+  return planned;
 }
 
 // Runs `check` on each new rendering, and then pre_deploy. Returns their failures.
-Result<std::vector<InstanceFailure>> runCommandsBefore(const DeployPart& part) {
-  const Execution& run = *part.run;
-  const PlanInput& planned = part.outcome.planned;
+Result<std::vector<InstanceFailure>> runCommandsBefore(const Deployment& d, const Planned& planned,
+                                                       const Effects& effects) {
+  const Intent& intent = planned.intent;
   std::vector<InstanceFailure> failures;
   // If nothing runs, the shim's own check before each start comes early enough.
-  if (std::any_of(planned.observed.begin(), planned.observed.end(),
-                  [](const auto& one) { return one.running; })) {
-    CCTL_TRY(failures, checkRenderings(run.effects, run.setting, renewedBy(part.outcome.plan)));
+  if (std::ranges::any_of(planned.snapshot.compared, &ObservedInstance::running)) {
+    CCTL_TRY(failures, checkRenderings(effects, intent.setting, renewedBy(planned.plan)));
   }
-  if (!failures.empty() || !part.deployment.hasHooks() || part.scope.placement.empty())
-    return failures;
-  if (planned.placement.empty())
+  if (!failures.empty() || !d.hasHooks() || intent.instances.empty()) return failures;
+  if (intent.reachable().empty())
     return fail(Code::kUnreachable,
                 "{}: nothing was changed: no host of it can be reached to run its hooks",
-                run.service());
-  CCTL_TRY(const auto failure, runPreDeploy(run.effects, run.setting, planned.placement.front()));
+                intent.service());
+  CCTL_TRY(const auto failure, runPreDeploy(effects, intent.setting, intent.reachable().front()));
   if (failure) failures.push_back(*failure);
   return failures;
 }
 
-Result<void> markBegun(const DeployPart& part) {
-  const Deployment& d = part.deployment;
-  const DeployOutcome& outcome = part.outcome;
-  if (part.intent.leavesRolloutOpen())
-    d.operation.events.warning(d.request.service.str(),
-                               fmt::format("a roll-out of {} is incomplete, and a move does not "
-                                           "resume it; see 'clusterctl plan {}'",
-                                           outcome.unfinished, d.request.service));
-  else if (!outcome.unfinished.empty())
-    d.operation.events.warning(
-        d.request.service.str(),
-        fmt::format("a roll-out of {} is incomplete, and this command completes it{}",
-                    outcome.unfinished, outcome.plan.empty() ? ": all runs as it should" : ""));
-  if (!outcome.plan.empty()) {
-    d.operation.reached("mark begun");
-    CCTL_CHECK(recordEdit(d.operation, d.request.service, beginRollout(part.intent)));
-  }
-  return checkNotDrained(d, part.scope);
-}
-
-void keepEvidence(DeployPart& part, const Timeline& timeline, WallTime begun,
-                  const Progress& progress, const Error& cause) {
-  const Deployment& d = part.deployment;
-  if (d.request.evidence.empty()) return;
-  EvidenceInput input{d.request.service,
-                      d.request.version,
-                      part.outcome.previous_version,
-                      begun,
-                      cause,
-                      &timeline,
-                      progress.results.failures,
-                      {},
-                      {}};
-  for (const auto& [id, running] : progress.results.started) input.fresh[id] = running.generation;
-  for (const Wave& wave : part.outcome.plan.waves)
-    for (const Step& step : wave.steps)
-      if (const auto* stop = std::get_if<StopStep>(&step))
-        for (const OldGeneration& old : stop->items) input.old[old.id] = old.generation;
-  for (const auto& [name, value] : part.scope.context.secrets) input.secrets.push_back(value);
-  if (const auto written = writeEvidence(d.operation, input, d.request.evidence))
-    part.outcome.evidence.push_back(*written);
-  else
-    d.operation.events.warning("", "no evidence was kept: " + written.error().message);
-}
-
-int countReady(const DeployOutcome& outcome, const PlanOutcome& done) {
-  std::set<InstanceId> ready(outcome.plan.kept.begin(), outcome.plan.kept.end());
-  for (const auto& [id, running] : done.results.started) ready.insert(id);
-  std::set<Placed> failed;
-  for (const InstanceFailure& one : done.failures) failed.insert({one.id, one.host});
-  const Placement& placement = outcome.planned.placement;
-  return static_cast<int>(std::count_if(placement.begin(), placement.end(), [&](const Placed& one) {
-    return done.went_through && ready.contains(one.instance) && !failed.contains(one);
-  }));
-}
-
-// What an earlier run of the same rollout had done is not undone, so not all is as before it.
-std::optional<Error> errorOf(const DeployRequest& request, const DeployOutcome& outcome,
-                             const PlanOutcome& done) {
-  const std::vector<InstanceId>& kept = outcome.plan.kept;
-  const std::string& before = outcome.previous_version;
-  if (!done.error || done.error->code != Code::kRolledBack || outcome.unfinished.empty() ||
-      kept.empty() || before == request.version.str())
-    return done.error;
-  return Error{
-      Code::kPartial,
-      fmt::format("the changes of this run were undone, but {} {} at {} since the incomplete "
-                  "roll-out of {}; {}",
-                  fmt::join(kept, ", "), kept.size() == 1 ? "stays" : "stay", request.version,
-                  outcome.unfinished,
-                  before.empty() ? std::string("deploy another version")
-                                 : fmt::format("'clusterctl deploy {} {}' rolls everything back",
-                                               request.service, before))};
-}
-
-void commit(DeployPart& part, PlanOutcome done) {
-  const Deployment& d = part.deployment;
+void runCommandsAfter(DeployPart& part, const Planned& planned, const Effects& effects) {
   DeployOutcome& outcome = part.outcome;
-  outcome.error = done.error = errorOf(d.request, outcome, done);
-  outcome.failures = done.failures;
-  outcome.interrupted_as_before = done.ended_as_before && outcome.unfinished.empty();
-  outcome.ready = countReady(outcome, done);
-  outcome.skipped.insert(outcome.skipped.end(), done.lost.begin(), done.lost.end());
-  // Only values that a rollout has proven replace those that a failover would use.
-  if (done.went_through)
-    if (const auto stored = storeSecrets(
-            d.operation,
-            {d.inventory, d.manifest, part.scope.wholePlacement(d), part.scope.context.secrets},
-            part.intent.spec_digest, part.run->effects.caller());
-        !stored)
-      d.operation.events.warning(
-          d.request.service.str(),
-          "its secrets were not stored on the hosts: " + stored.error().message);
-  d.operation.reached("record");
-  const auto recorded =
-      recordEdit(d.operation, d.request.service,
-                 commitRollout(part.intent, done, outcome.ready, d.operation.runtime().wall()));
-  if (!recorded && !outcome.error) {
-    outcome.unrecorded = true;
-    outcome.error =
-        Error{Code::kPartial, "the registry was not updated: " + recorded.error().message};
-  }
-  if (done.went_through) warnAfterRollout(d, part.scope, outcome.plan);
-  if (!d.hasHooks() || outcome.error || !outcome.failures.empty() ||
+  if (!part.deployment.hasHooks() || outcome.error || !outcome.failures.empty() ||
       outcome.planned.placement.empty())
     return;
   const Placed& where = outcome.planned.placement.front();
-  const HookResult result = runPostDeploy(part.run->effects, part.run->setting, where);
+  const HookResult result = runPostDeploy(effects, planned.intent.setting, where);
   outcome.post_deploy = result ? *result : failureOf(where.instance, where.host, result.error());
 }
 
-PlanOutcome notBegun(const std::string& why) { return {Error{Code::kRolledBack, why}, {}, {}, {}}; }
-
-Result<void> rollOut(std::deque<DeployPart>& parts, Change& change, const Timeline& timeline,
-                     WallTime begun) {
-  for (DeployPart& part : parts) CCTL_CHECK(planUnderLock(part, change));
+Result<void> rollOut(Operation& operation, std::vector<DeployPart>& parts, Change& change,
+                     const Timeline& timeline) {
+  std::vector<Planned> plans;
   for (DeployPart& part : parts) {
-    CCTL_TRY(part.outcome.failures, runCommandsBefore(part));
-    if (part.outcome.failures.empty()) continue;
-    const InstanceFailure& first = part.outcome.failures.front();
+    CCTL_TRY(plans.emplace_back(), planUnderLock(part, change));
+  }
+  const auto effects_of = [&](size_t i) {
+    return Effects(operation, change.lease(plans[i].intent.service()));
+  };
+  for (size_t i = 0; i < parts.size(); ++i) {
+    CCTL_TRY(parts[i].outcome.failures,
+             runCommandsBefore(parts[i].deployment, plans[i], effects_of(i)));
+    if (parts[i].outcome.failures.empty()) continue;
+    const InstanceFailure& first = parts[i].outcome.failures.front();
     for (DeployPart& any : parts) {
-      any.outcome.error =
-          notBegun(fmt::format("{} on {}: {}", first.id, first.host, first.problem)).error;
+      any.outcome.error = {Code::kRolledBack,
+                           fmt::format("{} on {}: {}", first.id, first.host, first.problem)};
       any.outcome.not_begun = true;
     }
     return {};
   }
-  std::vector<std::pair<const Execution*, const Plan*>> plans;
-  for (DeployPart& part : parts) {
-    Result<void> marked = markBegun(part);
-    for (size_t i = 0; !marked && marked.error().code == Code::kConflict && i <= plans.size(); ++i)
-      commit(parts[i], notBegun(""));
-    if (!marked) return marked;
-    part.run->before_undo = [&](const Progress& progress, const Error& cause) {
-      keepEvidence(part, timeline, begun, progress, cause);
-    };
-    plans.emplace_back(&*part.run, &part.outcome.plan);
+  const auto keep_evidence = [&](size_t i, const Progress& progress, const Error& cause) {
+    const std::string& parent = parts[i].deployment.request.evidence;
+    if (parent.empty()) return;
+    if (const auto written =
+            writeEvidence(operation, plans[i], progress.results, cause, timeline, parent))
+      parts[i].outcome.evidence.push_back(*written);
+    else
+      operation.events.warning("", "no evidence was kept: " + written.error().message);
+  };
+  CCTL_TRY(const auto done, carryOutIntents(operation, change, plans, keep_evidence));
+  for (size_t i = 0; i < parts.size(); ++i) {
+    parts[i].outcome.takeResult(plans[i], done[i]);
+    if (done[i].went_through) warnAfterRollout(parts[i].deployment, plans[i]);
+    runCommandsAfter(parts[i], plans[i], effects_of(i));
   }
-  const std::vector<PlanOutcome> done = carryOutTogether(plans);
-  for (size_t i = 0; i < parts.size(); ++i)
-    commit(parts[i],
-           i < done.size() ? done[i] : notBegun("not begun, because a service before it failed"));
   return {};
+}
+
+// A dry run: the plan, why a real run would refuse it, and what dependent services would do.
+Result<void> predict(const Deployment& d, const Intent& intent, DeployOutcome& outcome) {
+  const bool only_plans = d.release.isDigestOnly();
+  if (!only_plans) {
+    CCTL_CHECK(checkReleaseDigest(d.operation.registers, d.request.service, d.request.version,
+                                  d.release.info.digest));
+    CCTL_CHECK(checkHostsFit(d.operation, d.release.info, d.manifest, d.targets(intent)));
+  }
+  CCTL_CHECK(checkOtherChanges(d, intent));
+  CCTL_TRY(const Planned planned, planIntent(d.operation, intent));
+  CCTL_CHECK(checkPlanned(d, planned));
+  outcome.takePlan(planned);
+  outcome.ready = static_cast<int>(planned.plan.kept.size());
+  if (d.hasHooks()) CCTL_CHECK(predictHooks(d.operation, planned));
+  if (d.request.action == "apply" && planned.plan.empty()) {
+    CCTL_TRY(outcome.secrets_behind,
+             areStoredSecretsBehind(d.operation, {d.inventory, d.manifest, intent.instances,
+                                                  intent.setting.context->secrets}));
+  }
+  const Result<void> views = checkViewsFor(d.operation, planned);
+  if (!views && !only_plans) return fail(views.error());
+  if (!views)
+    d.operation.events.warning("",
+                               "'clusterctl apply' would refuse this: " + views.error().message);
+  return predictDependents(d.operation, planned, outcome.dependants);
 }
 
 }  // namespace
 
-ChangeEnd endOf(const DeployOutcome& outcome) {
-  if (outcome.error) return ChangeEnd::of(outcome.error);
+void DeployOutcome::takePlan(const Planned& of) {
+  planned = planInputOf(of.snapshot, of.intent);
+  plan = of.plan;
+  previous_version = of.snapshot.desired.version;
+  unfinished = of.snapshot.desired.unfinished();
+  instances = static_cast<int>(of.intent.instances.size());
+  skipped = of.intent.limits.skipped;
+}
+
+void DeployOutcome::takeResult(const Planned& of, const PlanOutcome& done) {
+  error = done.error;
+  failures = done.failures;
+  unrecorded = done.unrecorded;
+  interrupted_as_before = done.ended_as_before && unfinished.empty();
+  ready = countReady(of, done);
+  skipped.insert(skipped.end(), done.lost.begin(), done.lost.end());
+}
+
+ChangeEnd DeployOutcome::end() const {
+  if (error) return ChangeEnd::of(error);
   std::vector<std::string> parts;
-  for (const InstanceFailure& one : outcome.failures)
+  for (const InstanceFailure& one : failures)
     parts.push_back(fmt::format("{} on {}: {}", one.id, one.host, one.problem));
-  if (outcome.post_deploy) parts.push_back(outcome.post_deploy->problem);
-  for (const HostName& host : outcome.skipped) parts.push_back(fmt::format("left out: {}", host));
+  if (post_deploy) parts.push_back(post_deploy->problem);
+  for (const HostName& host : skipped) parts.push_back(fmt::format("left out: {}", host));
   return parts.empty() ? ChangeEnd()
                        : ChangeEnd{Ending::kPartial, fmt::format("{}", fmt::join(parts, "; "))};
 }
@@ -281,12 +224,11 @@ ChangeEnd endOf(const DeployOutcome& outcome) {
 Result<std::vector<DeployOutcome>> deployTogether(Operation& caller,
                                                   const std::vector<ServiceRelease>& services) {
   const Timer timer(caller.runtime());
-  const WallTime begun = caller.runtime().wall();
   const DeployRequest& first = *services.front().request;
-  Timeline timeline(caller.events);
+  Timeline timeline(caller.events, caller.runtime().wall());
   Operation operation = caller.with(timeline, signedOffText(*services.front().release));
   ChangeRequest request{first.action, {}, first.lock_wait, first.version.str()};
-  std::deque<DeployPart> parts;
+  std::vector<DeployPart> parts;
   for (const auto& [wanted, release] : services) {
     const Inventory& inventory =
         wanted->inventory != nullptr ? *wanted->inventory : operation.inventory();
@@ -294,26 +236,20 @@ Result<std::vector<DeployOutcome>> deployTogether(Operation& caller,
     DeployPart& part =
         parts.emplace_back(DeployPart{{operation, *wanted, *release, inventory, *manifest}});
     CCTL_CHECK(connectForDeploy(part.deployment));
-    CCTL_TRY(part.scope, findScope(part.deployment));
-    if (!release->isDigestOnly()) warnOfHosts(part.deployment, part.scope);
-    if (first.dry_run) {
-      CCTL_TRY(part.outcome, predictDeploy(part.deployment, part.scope));
-      continue;
-    }
-    CCTL_TRY(part.scope, pushBeforeLock(part.deployment, std::move(part.scope)));
+    CCTL_TRY(Intent intent, findIntent(part.deployment));
+    CCTL_CHECK(first.dry_run ? predict(part.deployment, intent, part.outcome)
+                             : prepareBeforeLock(part, intent));
     request.services.insert(wanted->service);
-    request.hosts.insert(request.hosts.end(), part.scope.hosts.begin(), part.scope.hosts.end());
+    request.hosts.insert(request.hosts.end(), intent.hosts.begin(), intent.hosts.end());
   }
-  Propagation propagation;
-  if (!first.dry_run) {
-    operation.reached("lock");
-    CCTL_TRY(propagation, runChange(operation, request, [&](Change& change) -> Result<ChangeEnd> {
-               CCTL_CHECK(rollOut(parts, change, timeline, begun));
-               for (const DeployPart& part : parts)
-                 change.finish(part.deployment.request.service, endOf(part.outcome));
-               return ChangeEnd();
-             }));
-  }
+  const auto work = [&](Change& change) -> Result<ChangeEnd> {
+    CCTL_CHECK(rollOut(operation, parts, change, timeline));
+    for (const DeployPart& part : parts)
+      change.finish(part.deployment.request.service, part.outcome.end());
+    return ChangeEnd();
+  };
+  CCTL_TRY(const Propagation propagation,
+           first.dry_run ? Propagation() : runChange(operation, request, work));
   std::vector<DeployOutcome> outcomes;
   for (DeployPart& part : parts) {
     part.outcome.propagation = propagation;

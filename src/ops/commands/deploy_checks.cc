@@ -1,9 +1,12 @@
 #include "ops/commands/deploy_checks.h"
 
 #include <algorithm>
+#include <nlohmann/json.hpp>
 
-#include "ops/commands/other_changes.h"
-#include "ops/core/probe.h"
+#include "ops/artifacts/specs.h"
+#include "ops/core/observe.h"
+#include "ops/engine/port_holders.h"
+#include "ops/engine/predictions.h"
 #include "ops/masters/bundle_push.h"
 #include "ops/plan/handovers.h"
 #include "protocol/data_copy.h"
@@ -12,116 +15,132 @@
 namespace cctl::ops {
 namespace {
 
+using Texts = std::vector<std::string>;
+
+// It shows no value except `place`, because values can be secrets.
+Texts changedKeys(const Spec& before, const Inventory& inventory, const Manifest& after) {
+  const Json old_keys = Json::parse(before.manifest.source.canonical(), nullptr, false);
+  const Json new_keys = Json::parse(after.source.canonical(), nullptr, false);
+  Texts changes;
+  for (const auto& [key, value] : old_keys.items()) {
+    if (!new_keys.contains(key))
+      changes.push_back(fmt::format("`{}` is removed", key));
+    else if (new_keys[key] != value)
+      changes.push_back(key == "place" ? fmt::format("`place` was {}", dumpJson(value))
+                                       : fmt::format("`{}` differs", key));
+  }
+  for (const auto& [key, value] : new_keys.items())
+    if (!old_keys.contains(key)) changes.push_back(fmt::format("`{}` is added", key));
+  for (const auto& [name, old] : before.templates)
+    if (inventory.templates.contains(name) && inventory.templates.at(name).text != old.text)
+      changes.push_back(fmt::format("template {} differs", name));
+  return changes;
+}
+
+Result<Texts> changesBesideVersion(const Deployment& d, const Intent& intent) {
+  const ServiceName& service = intent.service();
+  const Inventory& inventory = d.operation.inventory();
+  CCTL_TRY(const Desired desired, readDesired(d.operation.registers, service));
+  if (desired.spec_digest.empty()) return Texts();
+  RunSetting setting{&inventory, &d.manifest, Version(desired.version), "", intent.setting.context};
+  if (setting.digest() != desired.spec_digest)
+    return fetchSpec(d.operation, service, desired.spec_digest, hostsToAsk(inventory, desired))
+        .map([&](const Spec& deployed) { return changedKeys(deployed, inventory, d.manifest); });
+  // The same spec can still render differently: variables and hosts are not part of it.
+  CCTL_TRY(const auto digest, readReleaseDigest(d.operation.registers, service, setting.version));
+  setting.release_digest = digest.value_or("");
+  CCTL_TRY(const EndpointsByService endpoints, endpointsFor(d.operation.registers, d.manifest));
+  CCTL_TRY(const Snapshot snapshot, observeService(d.operation, service, intent.hosts));
+  std::vector<ObservedInstance> observed = snapshot.generations();
+  std::erase_if(observed, [&](const auto& one) { return one.version != setting.version; });
+  CCTL_CHECK(compareWithToday(d.operation, setting, endpoints, observed));
+  std::set<std::string> reasons;
+  for (const ObservedInstance& one : observed)
+    reasons.insert(one.difference.reasons.begin(), one.difference.reasons.end());
+  Texts changes(reasons.begin(), reasons.end());
+  if (intent.instances.size() < desired.placement.size())
+    changes.push_back(fmt::format("{} instances instead of {}", intent.instances.size(),
+                                  desired.placement.size()));
+  return changes;
+}
+
 // `apply` plans each service more than once.
 void warnOncePerCommand(const Deployment& d, const std::vector<DataWarning>& warnings) {
   for (const DataWarning& one : warnings) d.operation.warnOnce(one.id.text(), one.text);
 }
 
-// Some programs, such as Redis, write their first file only when they stop.
-void warnOfDataWrittenAtStop(const Deployment& d, const Scope& scope,
-                             const Placement& overlapping) {
-  if (overlapping.empty() || d.manifest.source.find("stateful") != nullptr) return;
-  std::vector<HostConnection*> hosts = scope.targets();
-  // A shim without features does not report data.
-  std::erase_if(hosts, [](const HostConnection* host) { return host->hello.features.empty(); });
-  std::vector<ObservedInstance> observed;
-  for (const auto& [host, report] : probeAll(d.operation, hosts, d.request.service.str()))
-    if (report)
-      for (const protocol::InstanceStatus& status : report->instances)
-        observed.push_back(observedFrom(host, status));
-  warnOncePerCommand(d, overlapWarnings(d.manifest, overlapping, observed));
-}
-
-}  // namespace
-
-Result<void> checkFeaturesFor(const Deployment& deployment, const Scope& scope) {
-  const Deployment& d = deployment;
-  CCTL_CHECK(checkMastersUnderstand(d.operation, d.manifest));
-  std::vector<std::string> required = featuresOf(d.inventory, d.manifest);
-  if (d.hasHooks() || d.manifest.check) required.emplace_back(protocol::kRunFeature);
-  for (const HostConnection* host : scope.targets()) CCTL_CHECK(checkFeatures(*host, required));
-  if (d.isStateful() && !scope.handovers.empty())
-    for (const HostConnection* host : scope.hosts)
-      CCTL_CHECK(checkFeatures(*host, {protocol::kDataCopyFeature}));
-  return {};
-}
-
-Result<void> checkOtherChanges(const Deployment& deployment, const Scope& scope) {
-  const DeployRequest& request = deployment.request;
-  if (request.action != "deploy" || scope.desired.spec_digest.empty()) return {};
-  const auto changes =
-      changesBesideVersion(deployment.operation, deployment.manifest, scope.hosts, scope.context);
-  if (!changes) return request.version_only ? Result<void>(fail(changes.error())) : Result<void>();
-  if (changes->empty()) return {};
-  const std::string text =
-      fmt::format("besides the version, this inventory changes: {}", fmt::join(*changes, "; "));
-  if (request.version_only)
-    return fail(
-        Code::kStalePlan,
-        "{}: nothing was changed: {}; update your checkout, or deploy without --version-only",
-        request.service, text);
-  deployment.operation.events.warning(request.service.str(), text);
-  return {};
-}
-
-Result<void> checkApproved(const Deployment& deployment, const Scope& scope,
-                           const DeployOutcome& planned) {
-  const DeployRequest& request = deployment.request;
-  const std::string& now = scope.desired.version;
-  if (request.planned_from &&
-      (now != request.version.str() || scope.desired.spec_digest != *request.planned_from))
-    return fail(Code::kStalePlan,
-                "{}: nothing was changed: {} since the plan was made; make the plan again",
-                request.service, now.empty() ? "it was retired" : now + " was deployed");
-  return request.approve ? request.approve(planned.planned, planned.plan) : Result<void>();
-}
-
-Result<void> checkNotDrained(const Deployment& deployment, const Scope& scope) {
-  CCTL_TRY(const std::set<HostName> drained, readDrained(deployment.operation.registers));
-  for (const Placed& placed : scope.placement)
-    if (drained.contains(placed.host) &&
-        std::count(scope.before.begin(), scope.before.end(), placed) == 0)
-      return fail(Code::kConflict,
-                  "{}: nothing was changed: {} was drained meanwhile; run the same command again",
-                  deployment.request.service, placed.host);
-  return {};
-}
-
-void warnOfHosts(const Deployment& deployment, const Scope& scope) {
-  bool has_root_shim = false;
-  for (const HostConnection* host : scope.targets()) {
-    has_root_shim |= host->hello.uid == 0;
+void warnOfHosts(const Deployment& d, const Planned& planned) {
+  for (const HostConnection* host : d.targets(planned.intent)) {
     if (!host->placed && !host->hello.boot_hook_problem.empty())
-      deployment.operation.warnOnce(host->name.str(), "services will not start after a reboot: " +
-                                                          host->hello.boot_hook_problem);
+      d.operation.warnOnce(host->name.str(), "services will not start after a reboot: " +
+                                                 host->hello.boot_hook_problem);
+    if (host->hello.uid == 0 && d.manifest.user.empty() && planned.snapshot.desired.version.empty())
+      d.operation.warnOnce(
+          d.request.service.str(),
+          "runs as root because its manifest has no `user`; set `user: root` if that is intended");
   }
-  if (has_root_shim && deployment.manifest.user.empty() && scope.desired.version.empty())
-    deployment.operation.events.warning(
-        deployment.request.service.str(),
-        "runs as root because its manifest has no `user`; set `user: root` if that is intended");
 }
 
-void warnOfData(const Deployment& deployment, const Scope& scope, const DeployOutcome& planned) {
-  const Deployment& d = deployment;
-  const std::vector<ObservedInstance>& observed = planned.planned.observed;
-  if (!d.isStateful()) {
+void warnOfData(const Deployment& d, const Planned& planned) {
+  const std::vector<ObservedInstance>& observed = planned.snapshot.compared;
+  if (!planned.intent.stateful) {
     warnOncePerCommand(d, overlapWarnings(d.manifest, overlappingIn(planned.plan), observed));
-    return warnOncePerCommand(
-        d, leftDataWarnings(d.manifest, movesBetween(scope.before, scope.placement), observed));
+    return warnOncePerCommand(d, leftDataWarnings(d.manifest, planned.moves(), observed));
   }
-  for (const auto& [id, handover] : scope.handovers)
+  for (const auto& [id, handover] : planned.intent.handovers)
     if (!handover.copies_data)
       d.operation.warnOnce(id.text(), fmt::format("moves without its data on {}, and starts with "
                                                   "the data directory of its new host as it is",
                                                   handover.from));
 }
 
-void warnAfterRollout(const Deployment& deployment, const Scope& scope, const Plan& plan) {
-  warnOfDataWrittenAtStop(deployment, scope, overlappingIn(plan));
-  const ServiceName& service = deployment.request.service;
-  if (scope.context.peers.size() > scope.placement.size() &&
-      !movesBetween(scope.before, scope.placement).empty())
-    deployment.operation.events.warning(
+}  // namespace
+
+Result<void> checkFeaturesFor(const Deployment& d, const Intent& intent) {
+  CCTL_CHECK(checkMastersUnderstand(d.operation, d.manifest));
+  Texts required = featuresOf(d.inventory, d.manifest);
+  if (d.hasHooks() || d.manifest.check) required.emplace_back(protocol::kRunFeature);
+  for (const HostConnection* host : d.targets(intent)) CCTL_CHECK(checkFeatures(*host, required));
+  if (intent.stateful && !intent.handovers.empty())
+    for (const HostConnection* host : connectedOf(d.operation.fleet, intent.hosts))
+      CCTL_CHECK(checkFeatures(*host, {protocol::kDataCopyFeature}));
+  return {};
+}
+
+Result<void> checkOtherChanges(const Deployment& d, const Intent& intent) {
+  if (d.request.action != "deploy") return {};
+  const Result<Texts> changes = changesBesideVersion(d, intent);
+  if (!changes && d.request.version_only) return fail(changes.error());
+  if (!changes || changes->empty()) return {};
+  const std::string text =
+      fmt::format("besides the version, this inventory changes: {}", fmt::join(*changes, "; "));
+  if (d.request.version_only)
+    return fail(
+        Code::kStalePlan,
+        "{}: nothing was changed: {}; update your checkout, or deploy without --version-only",
+        d.request.service, text);
+  d.operation.events.warning(d.request.service.str(), text);
+  return {};
+}
+
+Result<void> checkPlanned(const Deployment& d, const Planned& planned) {
+  if (!d.release.isDigestOnly()) warnOfHosts(d, planned);
+  warnOfData(d, planned);
+  if (!d.isMove() && !planned.plan.waves.empty()) CCTL_CHECK(checkPortsKept(d.operation, planned));
+  if (d.request.dry_run && d.request.ports_checked) return {};
+  return checkPortsFree(d.operation, d.manifest, planned.plan);
+}
+
+void warnAfterRollout(const Deployment& d, const Planned& planned) {
+  const ServiceName& service = d.request.service;
+  // Some programs, such as Redis, write their first file only when they stop.
+  const Placement overlapping = overlappingIn(planned.plan);
+  if (!overlapping.empty() && d.manifest.source.find("stateful") == nullptr)
+    if (const auto now = observeService(d.operation, service, hostsOf(overlapping)))
+      warnOncePerCommand(d, overlapWarnings(d.manifest, overlapping, now->generations()));
+  if (planned.intent.setting.context->peers.size() > planned.intent.instances.size() &&
+      !planned.moves().empty())
+    d.operation.events.warning(
         service.str(), fmt::format("its other instances still list the old host in `peers`; "
                                    "'clusterctl apply {}' updates them",
                                    service));

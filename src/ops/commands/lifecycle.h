@@ -1,27 +1,35 @@
-// `start`, `stop`, `restart`, `reload` and `signal`: what runs, by order and on the record.
+// `start`, `stop`, `restart`, `reload` and `signal`.
 #pragma once
 
-#include <optional>
-#include <set>
-
 #include "ops/commands/service_action.h"
+#include "ops/plan/selection.h"
 
 namespace cctl::ops {
 
-std::string_view actionName(Action action);  // "start"
+struct LifecycleRequest : ChangeOptions {
+  Action action = Action::kRestart;
+  std::vector<Target> targets{};   // with `host`: may be empty for all that is placed there
+  std::optional<HostName> host{};  // only instances on this host
+  int signal = 0;                  // for kSignal
+  bool until_undrain = false;      // a stop that is not an operator's
+
+  Selector selector() const { return {targets, host, action == Action::kRestart}; }
+};
 
 // A restart is rolling, as each service's `upgrade` says, and stops where its budgets are spent;
 // all else is done at once. After a failure no other service is begun, except that a start goes on
-// with those that need nothing of what failed. Instances leave the registry before they are stopped
-// and enter it again when ready. What was stopped while another version was deployed starts as it
-// was, with a warning.
+// with those that need nothing of what failed.
 [[nodiscard]] Result<LifecycleOutcome> lifecycle(Operation& operation,
                                                  const LifecycleRequest& request);
 
-// A failure for each of `placed` where something that the service needs is among what failed to
-// start, and nothing of that serves elsewhere: it is left stopped. Empty: it may start.
-[[nodiscard]] Result<std::vector<InstanceFailure>> keptDown(
-    Operation& operation, const ServiceName& service, const std::vector<Placed>& placed,
-    const std::vector<InstanceFailure>& failures);
+// The same when the registry cannot decide: nothing is locked and no endpoint changes. Each host
+// journals its request, and the reconciler records it later. Unreachable hosts are skipped.
+[[nodiscard]] Result<LifecycleOutcome> lifecycleWithoutQuorum(Operation& operation,
+                                                              const LifecycleRequest& request);
+
+// Adds a failure for each of `placed`, and returns true, if a dependency of the service is among
+// the failures and none of its instances serves.
+[[nodiscard]] Result<bool> keepDown(Operation& operation, const Placement& placed,
+                                    ChangeOutcome& outcome);
 
 }  // namespace cctl::ops

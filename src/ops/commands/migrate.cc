@@ -1,8 +1,5 @@
 #include "ops/commands/migrate.h"
 
-#include <algorithm>
-
-#include "ops/engine/reconcile.h"
 #include "ops/engine/sync.h"
 
 namespace cctl::ops {
@@ -41,23 +38,12 @@ Result<std::vector<Placed>> chooseInstances(Operation& operation, const MigrateR
   return chosen;
 }
 
-Result<Move> planMove(MoveInput& input, const Placed& placed, const std::optional<HostName>& to) {
-  Move move{placed.instance, placed.host, to.value_or(HostName())};
-  if (to) {
-    CCTL_CHECK(checkNewHost(input, placed, *to));
-  } else {
-    CCTL_TRY(move.to, findNewHost(input, placed));
-  }
-  noteMove(input, move);
-  return move;
-}
-
 }  // namespace
 
 Result<MigrateOutcome> migrate(Operation& operation, const MigrateRequest& request) {
   const Inventory& inventory = operation.inventory();
   CCTL_TRY(const Manifest* manifest, inventory.service(request.target.service.str()));
-  connectToAll(operation);
+  operation.fleet.begin(allHosts(inventory), Need::kPlaced);
   CCTL_TRY(Desired desired, readDesired(operation.registers, manifest->service));
   // Where a move that was killed leaves them is known once it is ended.
   if (!desired.moving.empty() && !request.dry_run) {
@@ -73,8 +59,7 @@ Result<MigrateOutcome> migrate(Operation& operation, const MigrateRequest& reque
                 request.target.service);
   CCTL_TRY(const std::vector<Placed> chosen, chooseInstances(operation, request, desired));
   MoveInput input = moveInput(inventory, *manifest, all, closed);
-  ServiceMoves moves{
-      manifest->service, Version(desired.version), desired.spec_digest, {}, std::nullopt};
+  ServiceMoves moves(manifest->service, desired);
   for (const Placed& placed : chosen) {
     if (placed.host == request.to) {  // a move that was killed late may have brought it there
       operation.events.step(placed.instance.text(), fmt::format("is on {} already", placed.host));
@@ -83,17 +68,17 @@ Result<MigrateOutcome> migrate(Operation& operation, const MigrateRequest& reque
     CCTL_TRY(const Move move, planMove(input, placed, request.to));
     moves.moves.push_back(move);
   }
-  MoveSettings settings{"migrate", request.lock_wait, request.skip_unreachable, request.dry_run};
-  settings.without_data = request.without_data;
+  const MoveSettings settings{request, "migrate"};
+  MigrateOutcome outcome;
   if (moves.moves.empty()) {
     for (const std::string& host : desired.left_on)
       if (inventory.findHost(HostName(host)))
-        CCTL_CHECK(takeOffStrays(operation, settings, HostName(host), manifest->service.str()));
-    MigrateOutcome as_it_is;
-    if (!request.dry_run) as_it_is.propagation = syncAfterChange(operation);
-    return as_it_is;
+        CCTL_CHECK(removeOrphansOn(operation, settings, HostName(host), manifest->service.str()));
+    if (!request.dry_run) outcome.propagation = syncAfterChange(operation);
+    return outcome;
   }
-  CCTL_TRY(MigrateOutcome outcome, carryOutAll(operation, settings, {moves}));
+  outcome.services = {moves};
+  CCTL_CHECK(carryOutMoves(operation, settings, outcome));
   if (outcome.error && !outcome.services.front().outcome) return fail(*outcome.error);
   return outcome;
 }

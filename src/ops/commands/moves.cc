@@ -3,45 +3,23 @@
 #include <algorithm>
 
 #include "base/digest.h"
-#include "ops/artifacts/release_source.h"
-#include "ops/artifacts/specs.h"
 #include "ops/core/observe.h"
+#include "ops/engine/deployed.h"
 #include "ops/engine/reconcile.h"
+#include "ops/plan/handovers.h"
 
 namespace cctl::ops {
 namespace {
 
-// The inventory with the service as it is deployed; nullopt: it says so itself. Its manifest may
-// have been edited since, which is for a deploy or apply to bring.
-Result<std::optional<Inventory>> asDeployed(Operation& operation, const ServiceMoves& moves) {
-  const Inventory& inventory = operation.inventory();
-  CCTL_CHECK(inventory.service(moves.service.str()));
-  if (moves.spec.empty()) return std::nullopt;
-  auto spec = fetchSpecIfEdited(operation, moves.service, moves.version, moves.spec);
-  if (!spec)
-    return fail(spec.error().context(
-        fmt::format("{}: nothing was moved: its manifest was changed since {} was deployed, and "
-                    "the deployed manifest is not available; 'clusterctl apply {}' first",
-                    moves.service, moves.version, moves.service)));
-  if (!*spec) return std::nullopt;
-  return withSpec(inventory, std::move(**spec));
-}
-
-// One service's moves, as a roll-out of what is deployed to other places.
-Result<DeployOutcome> moveOne(Operation& operation, const MoveSettings& settings,
-                              const ServiceMoves& moves, const ReleaseSource& release,
-                              const std::optional<Inventory>& as_deployed) {
-  DeployRequest request;
-  request.action = settings.action;
-  request.service = moves.service;
-  request.version = moves.version;
-  request.lock_wait = settings.lock_wait;
-  request.skip_unreachable = settings.skip_unreachable;
-  request.dry_run = settings.dry_run;
-  request.without_data = settings.without_data;
-  if (as_deployed) request.inventory = &*as_deployed;
-  for (const Move& move : moves.moves) request.moves[move.id.index] = move.to;
-  return deploy(operation, request, release);
+Result<RunSetting> asDeployed(Operation& operation, const ServiceMoves& moves) {
+  CCTL_CHECK(operation.inventory().service(moves.service.str()));
+  if (moves.spec.empty()) return plainSetting(operation, moves.service);
+  auto setting = deployedSetting(operation, moves.service, moves.version, moves.spec);
+  if (setting || setting.error().code == Code::kNoQuorum) return setting;
+  return fail(setting.error().context(
+      fmt::format("{}: nothing was moved: its manifest was changed since {} was deployed, and "
+                  "the deployed manifest is not available; 'clusterctl apply {}' first",
+                  moves.service, moves.version, moves.service)));
 }
 
 // Other hosts for what was to go to one that was drained since; false: there was none such.
@@ -52,13 +30,27 @@ Result<bool> redirect(Operation& operation, ServiceMoves& moves) {
   MoveInput input = moveInput(operation.inventory(), *manifest, all, closed);
   bool any = false;
   for (Move& move : moves.moves) {
-    if (closed.contains(move.to)) {
-      CCTL_TRY(move.to, findNewHost(input, {move.id, move.from}));
-      any = true;
-    }
-    noteMove(input, move);
+    const bool is_closed = closed.contains(move.to);
+    CCTL_TRY(move, planMove(input, {move.id, move.from},
+                            is_closed ? std::nullopt : std::optional(move.to)));
+    any |= is_closed;
   }
   return any;
+}
+
+// One service's moves, as a rollout of what is deployed to other places.
+Result<DeployOutcome> moveOne(Operation& operation, const MoveSettings& settings,
+                              ServiceMoves& moves, const ReleaseSource& release,
+                              const RunSetting& deployed) {
+  DeployRequest request{settings, settings.action, moves.service, moves.version};
+  request.inventory = deployed.inventory;
+  for (;;) {
+    for (const Move& move : moves.moves) request.moves[move.id.index] = move.to;
+    Result<DeployOutcome> moved = deploy(operation, request, release);
+    if (moved || moved.error().code != Code::kConflict || settings.only_there) return moved;
+    CCTL_TRY(const bool is_redirected, redirect(operation, moves));
+    if (!is_redirected) return moved;
+  }
 }
 
 }  // namespace
@@ -79,24 +71,11 @@ MoveInput moveInput(const Inventory& inventory, const Manifest& manifest, const 
   return input;
 }
 
-void noteMove(MoveInput& input, const Move& move) {
-  for (Placed& placed : input.placement)
-    if (placed.instance == move.id) placed.host = move.to;
-}
-
-std::vector<InstanceId> instancesOf(const Placement& placement) {
-  std::vector<InstanceId> ids;
-  for (const Placed& placed : placement) ids.push_back(placed.instance);
-  return ids;
-}
-
-bool isPlacedOn(const HostName& host, const Desired& desired, const InstanceId& id) {
-  const auto placed = desired.placement.find(id.index);
-  return placed != desired.placement.end() && placed->second == host.str();
-}
-
-void connectToAll(Operation& operation) {
-  operation.fleet.begin(allHosts(operation.inventory()), Need::kPlaced);
+Result<Move> planMove(MoveInput& input, const Placed& placed, const std::optional<HostName>& to) {
+  if (to) CCTL_CHECK(checkNewHost(input, placed, *to));
+  CCTL_TRY(const HostName host, to ? *to : findNewHost(input, placed));
+  input.placement = withMoved(input.placement, {{placed.instance, host}});
+  return Move{placed.instance, placed.host, host};
 }
 
 Result<std::set<HostName>> closedHosts(Operation& operation) {
@@ -108,85 +87,72 @@ Result<std::set<HostName>> closedHosts(Operation& operation) {
 }
 
 Result<std::unique_ptr<Lease>> lockHost(Operation& operation, const HostName& host,
-                                        const std::string& action, Millis wait, bool dry_run) {
+                                        const MoveSettings& settings) {
   const std::string name = fmt::format("host {}", host);
-  if (dry_run) {
-    CCTL_CHECK(checkUnlocked(operation, {ServiceName(name)}, wait));
+  if (settings.dry_run) {
+    CCTL_CHECK(checkUnlocked(operation, {ServiceName(name)}, settings.lock_wait));
     return nullptr;
   }
   operation.reached("lock host");
   CCTL_TRY(auto lease, Lease::acquire(operation.registers,
-                                      {name, newRecord(operation, action, randomHex(8)), wait,
-                                       false, &operation.runtime()},
+                                      {name, newRecord(operation, settings.action, randomHex(8)),
+                                       settings.lock_wait, false, &operation.runtime()},
                                       operation.events, operation.cancel));
   CCTL_CHECK(lease->recordedLeftBehind());  // the host's mark tells
   return lease;
 }
 
-Result<MigrateOutcome> carryOutAll(Operation& operation, const MoveSettings& settings,
-                                   std::vector<ServiceMoves> services) {
-  const auto begun = operation.runtime().steady();
+Result<void> carryOutMoves(Operation& operation, const MoveSettings& settings,
+                           MigrateOutcome& outcome) {
+  const Timer timer(operation.runtime());
   std::vector<ReleaseSource> releases;
-  std::vector<std::optional<Inventory>> as_deployed;
-  for (const ServiceMoves& moves : services) {
-    CCTL_TRY(as_deployed.emplace_back(), asDeployed(operation, moves));
+  std::vector<RunSetting> deployed;
+  for (const ServiceMoves& moves : outcome.services) {
+    CCTL_TRY(deployed.emplace_back(), asDeployed(operation, moves));
     CCTL_TRY(releases.emplace_back(),
              bringRelease(operation, moves.service, moves.version, settings.dry_run));
-  }
-  for (const ServiceMoves& moves : services)
     if (settings.dry_run) CCTL_CHECK(checkUnlocked(operation, {moves.service}, settings.lock_wait));
-  MigrateOutcome outcome;
-  outcome.services = std::move(services);
+  }
   for (size_t i = 0; i < outcome.services.size() && !outcome.error; ++i) {
     ServiceMoves& moves = outcome.services[i];
     if (settings.only_from) {
       CCTL_TRY(const Desired now, readDesired(operation.registers, moves.service));
       std::erase_if(moves.moves,
-                    [&](const Move& move) { return !isPlacedOn(move.from, now, move.id); });
+                    [&](const Move& move) { return !isPlacedOn(now, move.id.index, move.from); });
       if (moves.moves.empty()) continue;
     }
-    auto moved = moveOne(operation, settings, moves, releases[i], as_deployed[i]);
-    while (!moved && moved.error().code == Code::kConflict && !settings.only_there) {
-      const Result<bool> again = redirect(operation, moves);
-      if (!again) moved = fail(again.error());  // services before it have moved
-      if (!again || !*again) break;
-      moved = moveOne(operation, settings, moves, releases[i], as_deployed[i]);
-    }
-    if (!moved) {
-      outcome.error = moved.error();
-    } else {
-      outcome.error = moved->error;
-      outcome.propagation.add(moved->propagation);
-      moves.outcome = std::move(*moved);
-    }
+    const Result<DeployOutcome> moved =
+        moveOne(operation, settings, moves, releases[i], deployed[i]);
+    outcome.error = moved ? moved->error : moved.error();
+    if (!moved) break;
+    outcome.propagation.add(moved->propagation);
+    moves.outcome = *moved;
   }
   std::erase_if(outcome.services, [](const ServiceMoves& one) { return one.moves.empty(); });
-  outcome.took = std::chrono::duration_cast<Millis>(operation.runtime().steady() - begun);
-  return outcome;
+  outcome.took = timer.elapsed();
+  return {};
 }
 
-Result<void> takeOffStrays(Operation& operation, const MoveSettings& settings, const HostName& name,
-                           const std::string& only) {
-  const auto host = operation.fleet.await(name);
-  if (!host) return {};
-  const auto report = probeHostStatus(**host, only, operation.cancel);
+Result<void> removeOrphansOn(Operation& operation, const MoveSettings& settings,
+                             const HostName& host, const std::string& only) {
+  const auto report = probeHosts(operation.fleet, {host}, only, operation.cancel).at(host);
   if (!report) return {};
   CCTL_TRY(const AllDesired all, readAllDesired(operation.registers));
-  RepairPolicy policy{{{}, false, {}, name}, settings.action, settings.lock_wait, settings.dry_run};
-  policy.hosts = {name};
+  RepairPolicy policy{{{}, false, {}, host}, settings.action, settings.lock_wait, settings.dry_run};
+  policy.hosts = {host};
   for (const auto& [service, desired] : all) {
     if (ofService(report->instances, service).empty()) continue;
-    CCTL_TRY(const Snapshot snapshot, observeService(operation, service, {name}));
+    CCTL_TRY(const Snapshot snapshot, observeService(operation, service, policy.hosts));
     // If the service is locked, whoever is at work there removes them.
     CCTL_TRY(const Reconciled done, reconcile(operation, snapshot, policy));
     if (!done.failures.empty())
-      return fail(Code::kFailed, "{}: {}", name, done.failures.front().problem);
-    for (const StateDifference& one :
-         settings.dry_run ? done.repaired : std::vector<StateDifference>())
-      operation.events.warning(
-          one.subject(),
-          fmt::format("generation {} on {} would be stopped, as it does not belong there",
-                      one.generation, name));
+      return fail(Code::kFailed, "{}: {}", host, done.failures.front().problem);
+    for (const StateDifference& one : done.repaired)
+      if (settings.dry_run)
+        operation.events.warning(
+            one.subject(),
+            fmt::format("generation {} on {} would be stopped, as it does not belong there",
+                        one.generation, host));
   }
   return {};
 }

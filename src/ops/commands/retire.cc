@@ -1,44 +1,14 @@
 #include "ops/commands/retire.h"
 
-#include <algorithm>
-#include <set>
-
-#include "model/config/dependency_graph.h"
-#include "model/plan/plan.h"
 #include "ops/core/observe.h"
-#include "ops/core/probe.h"
-#include "ops/engine/deploy_hooks.h"
-#include "ops/engine/executor.h"
+#include "ops/engine/deployed.h"
+#include "ops/engine/intents.h"
+#include "ops/engine/predictions.h"
 #include "ops/engine/sync.h"
-#include "ops/plan/removal.h"
 #include "ops/state/supervision.h"
 
 namespace cctl::ops {
 namespace {
-
-Result<std::vector<HostName>> connectForRetire(Operation& operation, const RetireRequest& request) {
-  operation.fleet.begin(allHosts(operation.inventory()), Need::kStarted);
-  CCTL_TRY(const Desired desired, readDesired(operation.registers, request.service));
-  const auto concerned =
-      hostsWithInstances(operation.inventory(), {request.service, desired, {}, {}, {}});
-  CCTL_TRY(ConcernedHosts usable,
-           awaitConcerned(operation, concerned, request.skip_unreachable ? kAnyNumber : 0));
-  return std::move(usable.skipped);
-}
-
-// It removes instances from every host, also where the registry does not place them.
-Plan planRetirement(const Snapshot& snapshot, const Manifest& manifest) {
-  Plan plan = planRemoval(snapshot, manifest.upgrade.drain);
-  for (Wave& wave : plan.waves) {
-    wave.title = fmt::format("removing {}", snapshot.service);
-    const auto* forget = std::get_if<ForgetStep>(&wave.steps.back());
-    if (forget == nullptr) continue;
-    MarkStep mark{{}, MarkStep::As::kRetired};
-    for (const OldGeneration& one : forget->items) mark.items.push_back(one.id);
-    wave.steps.insert(wave.steps.end() - 1, std::move(mark));
-  }
-  return plan;
-}
 
 // A host that this inventory lacks counts as gone, unless the leader still sees it up.
 HostErrors unknownButUp(Operation& operation, const Desired& desired) {
@@ -56,51 +26,25 @@ HostErrors unknownButUp(Operation& operation, const Desired& desired) {
   return unknown;
 }
 
-// What stays in the registry is what could not be removed.
-Result<void> deleteRecordsOf(const Execution& run, const RetireOutcome& outcome) {
-  run.operation.reached("delete keys");
-  CCTL_CHECK(removeHooksAndSecrets(run.effects));
-  std::set<HostName> uncleared(outcome.skipped.begin(), outcome.skipped.end());
-  for (const auto& [host, error] : outcome.failed) uncleared.insert(host);
-  CCTL_TRY(const Desired left, recordEdit(run.operation, run.service(), keepOnly(uncleared)));
-  return left.placement.empty() && left.left_on.empty() ? publisherOf(run.effects).deleteRecords()
-                                                        : Result<void>();
-}
-
-Result<void> removeEverywhere(Operation& operation, Lease& lease, const Snapshot& snapshot,
-                              RetireOutcome& outcome) {
-  const Manifest manifest = manifestOrStandIn(operation.inventory(), snapshot.service);
-  const Execution run(operation, lease, {&operation.inventory(), &manifest}, bestEffort());
-  const PlanOutcome done = carryOut(run, planRetirement(snapshot, manifest));
+Result<ChangeEnd> retireLocked(Operation& operation, Change& change, const Intent& intent,
+                               RetireOutcome& outcome) {
+  const ServiceName& service = intent.service();
+  CCTL_TRY(Planned planned, planIntent(operation, intent));
+  change.note(service, {planned.snapshot.desired.version, "", {}});
+  planned.snapshot.failed.merge(unknownButUp(operation, planned.snapshot.desired));
+  CCTL_TRY(const PlanOutcome done, carryOutIntent(operation, change, planned));
   outcome.removed = done.results.removed;
-  outcome.failed = snapshot.failed;
-  outcome.failed.merge(unknownButUp(operation, snapshot.desired));
+  outcome.failed = planned.snapshot.failed;
   for (const InstanceFailure& one : done.failures)
     outcome.failed.emplace(one.host, Error{one.unreachable ? Code::kUnreachable : Code::kFailed,
                                            fmt::format("{}: {}", one.host, one.problem)});
-  if (done.error && done.error->code == Code::kCancelled)
-    return fail(Code::kCancelled, "interrupted: {} goes on as before", snapshot.service);
-  if (done.error) return fail(*done.error);
-  if (!lease.held()) return fail(lease.lost());
-  return deleteRecordsOf(run, outcome);
-}
-
-Result<ChangeEnd> retireLocked(Operation& operation, Change& change, const ServiceName& service,
-                               RetireOutcome& outcome) {
-  CCTL_TRY(const Snapshot snapshot,
-           observeService(operation, service, allHosts(operation.inventory())));
-  change.note(service, {snapshot.desired.version, "", {}});
-  // The mark makes later pushes reach the hosts that miss this one.
-  operation.reached("mark retired");
-  CCTL_CHECK(markRetired(operation.registers, service));
-  const Result<void> removed =
-      removeEverywhere(operation, change.lease(service), snapshot, outcome);
   const std::string failed =
       outcome.failed.empty() ? "" : describeHostErrors(outcome.failed).message;
-  if (!removed && removed.error().code == Code::kCancelled) return fail(removed.error());
-  if (!removed)
+  if (done.error && done.error->code == Code::kCancelled)
+    return fail(Code::kCancelled, "interrupted: {} goes on as before", service);
+  if (done.error)
     return fail(Code::kPartial, "{} is retired in part; run the same command again: {}{}", service,
-                removed.error().message, failed.empty() ? "" : "\n" + failed);
+                done.error->message, failed.empty() ? "" : "\n" + failed);
   if (!failed.empty()) return ChangeEnd{Ending::kPartial, failed};
   if (outcome.skipped.empty()) return ChangeEnd();
   return ChangeEnd{Ending::kPartial, fmt::format("left out: {}", fmt::join(outcome.skipped, ", "))};
@@ -110,36 +54,48 @@ Result<ChangeEnd> retireLocked(Operation& operation, Change& change, const Servi
 
 Result<RetireView> examineRetire(Operation& operation, const ServiceName& service) {
   operation.fleet.begin(allHosts(operation.inventory()), Need::kStarted);
-  CCTL_TRY(const Desired desired, readDesired(operation.registers, service));
-  CCTL_TRY(const ServiceEndpoints endpoints, readEndpoints(operation.registers, service));
+  CCTL_TRY(const Snapshot known, readService(operation, service));
   CCTL_TRY(const bool retired, isRetired(operation.registers, service));
-  RetireView view;
-  view.version = desired.version;
-  view.placement = placementOf(service, desired);
-  view.endpoints = endpoints.endpoints.size();
-  view.retired = retired;
-  view.dependants = directDependants(operation.inventory().services, service);
-  CCTL_TRY(view.clients, findClients(operation, {service, Millis(0)}));
-  return view;
+  CCTL_TRY(ClientsOutcome clients, findClients(operation, {service, Millis(0)}));
+  return RetireView{known.desired.version,
+                    placementOf(service, known.desired),
+                    known.published.size(),
+                    retired,
+                    directDependants(operation.inventory().services, service),
+                    std::move(clients)};
+}
+
+Result<Intent> removalOf(Operation& operation, const RetireRequest& request) {
+  CCTL_TRY(const Snapshot known, readService(operation, request.service));
+  const std::vector<HostName> hosts = hostsWithInstances(operation.inventory(), known);
+  operation.fleet.begin(hosts, Need::kShim);
+  CCTL_TRY(const ConcernedHosts usable, awaitConcerned(operation, hosts, request.mayMiss()));
+  Intent intent{Action::kRemove, plainSetting(operation, request.service)};
+  intent.hosts = namesOf(usable.connected);
+  intent.limits.skipped = usable.skipped;
+  return intent;
 }
 
 Result<RetireOutcome> retire(Operation& operation, const RetireRequest& request) {
   const Timer timer(operation.runtime());
-  const ServiceName& service = request.service;
+  operation.fleet.begin(allHosts(operation.inventory()), Need::kStarted);
+  CCTL_TRY(Intent intent, removalOf(operation, request));
+  // It goes as far as it can, on every host.
+  intent.hosts.clear();
+  intent.other_hosts = allHosts(operation.inventory());
   RetireOutcome outcome;
-  CCTL_TRY(outcome.skipped, connectForRetire(operation, request));
+  outcome.skipped = intent.limits.skipped;
   if (request.dry_run) {
-    CCTL_CHECK(checkUnlocked(operation, {service}, request.lock_wait));
-    CCTL_TRY(const ServiceEndpoints now, readEndpoints(operation.registers, service));
-    if (!now.endpoints.empty())
-      CCTL_CHECK(foreseeDependants(operation, service, {{}}, outcome.dependants));
+    CCTL_CHECK(checkUnlocked(operation, {request.service}, request.lock_wait));
+    CCTL_TRY(const Planned planned, planIntent(operation, intent));
+    CCTL_CHECK(predictDependents(operation, planned, outcome.dependants));
     return outcome;
   }
-  operation.reached("lock");
+  const auto work = [&](Change& change) {
+    return retireLocked(operation, change, intent, outcome);
+  };
   CCTL_TRY(outcome.propagation,
-           runChange(operation, {"retire", {service}, request.lock_wait, ""}, [&](Change& change) {
-             return retireLocked(operation, change, service, outcome);
-           }));
+           runChange(operation, {"retire", {request.service}, request.lock_wait, ""}, work));
   outcome.took = timer.elapsed();
   return outcome;
 }

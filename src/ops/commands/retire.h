@@ -1,9 +1,8 @@
 // `retire SERVICE`: takes a service off every host and out of the registry; its history stays.
 #pragma once
 
-#include "model/plan/placement.h"
-#include "ops/engine/dependants.h"
-#include "ops/plan/snapshot.h"
+#include "ops/commands/request.h"
+#include "ops/plan/intent.h"
 #include "ops/queries/clients.h"
 
 namespace cctl::ops {
@@ -18,27 +17,22 @@ struct RetireView {
   ClientsOutcome clients;
 
   bool exists() const { return !placement.empty() || endpoints != 0 || !version.empty(); }
-  bool wanted() const { return !dependants.empty() || !clients.clients.empty(); }
 };
 
 // Changes nothing. The service may be gone from the inventory already.
 [[nodiscard]] Result<RetireView> examineRetire(Operation& operation, const ServiceName& service);
 
-struct RetireRequest {
-  ServiceName service;
-  Millis lock_wait{0};
-  bool skip_unreachable = false;
-  bool dry_run = false;  // ends where the first change would be: removes and locks nothing
+struct RetireRequest : ChangeOptions {
+  ServiceName service{};
 };
 
-struct RetireOutcome {
-  std::vector<Placed> removed;    // by this run
-  std::vector<HostName> skipped;  // unreachable and left out: what runs there goes on
-  HostErrors failed;              // hosts that did not do it
-  Propagation propagation;
-  std::vector<DependantChange> dependants;  // of a dry run: those that would follow
-  Millis took{0};
+struct RetireOutcome : ChangeOutcome {
+  std::vector<Placed> removed;  // by this run
+  HostErrors failed;            // hosts that did not do it
 };
+
+// Connects to the hosts that have instances of the service, for `retire` and `apply`.
+[[nodiscard]] Result<Intent> removalOf(Operation& operation, const RetireRequest& request);
 
 // Withdraws the endpoints and reconfigures dependent services; drains; removes the instances from
 // every host; deletes `desired/S` and `endpoints/S`. Each step can be done again: after a kill at

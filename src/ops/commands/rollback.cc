@@ -166,8 +166,8 @@ Result<RollbackOutcome> rollback(Operation& operation, const DeployRequest& requ
            bringRelease(operation, request.service, then.version, request.dry_run));
   // While this waited for the lock, say, another version may have come to a good end.
   if (!version)
-    then.approve = [&](const PlanInput&, const Plan&) -> Result<void> {
-      CCTL_TRY(Desired stands, readDesired(operation.registers, request.service));
+    then.approve = [&](const Planned& planned) -> Result<void> {
+      Desired stands = planned.snapshot.desired;
       if (now) findRolledBackTo(specs, *now, stands);
       // Somebody else has gone back to it, or did not come past it.
       if (stands.rolling_to.empty() && stands.spec_digest == target) return {};

@@ -3,13 +3,12 @@
 #include <algorithm>
 
 #include "base/digest.h"
-#include "model/config/spec.h"
 #include "ops/artifacts/release_source.h"
-#include "ops/artifacts/specs.h"
 #include "ops/artifacts/stage.h"
 #include "ops/core/output_mask.h"
 #include "ops/core/render_context.h"
 #include "ops/engine/change.h"
+#include "ops/engine/deployed.h"
 
 namespace cctl::ops {
 namespace {
@@ -18,14 +17,12 @@ namespace {
 // rendered like one and needs none of their secrets.
 Result<Inventory> inventoryForRun(Operation& operation, const RunCommandRequest& request,
                                   const Desired& desired) {
-  Inventory inventory = operation.inventory();
-  CCTL_TRY(const Manifest* today, inventory.service(request.service.str()));
-  if (!request.version &&
-      specDigest(inventory, *today, Version(desired.version)) != desired.spec_digest) {
-    CCTL_TRY(Spec spec, fetchSpec(operation, request.service, desired.spec_digest,
-                                  hostsToAsk(inventory, desired)));
-    inventory = withSpec(inventory, std::move(spec));
-  }
+  CCTL_CHECK(operation.inventory().service(request.service.str()));
+  CCTL_TRY(const RunSetting setting,
+           request.version ? plainSetting(operation, request.service)
+                           : deployedSetting(operation, request.service, Version(desired.version),
+                                             desired.spec_digest));
+  Inventory inventory = *setting.inventory;
   HookCommand command;
   for (const std::string& word : request.command) command.run.push_back({word, {"COMMAND", 0, 0}});
   ServiceHooks& hooks = inventory.services.at(request.service).hooks;
@@ -91,17 +88,17 @@ Result<RunCommandOutcome> runCommand(Operation& operation, const RunCommandReque
   Placement placement = placementOf(request.service, desired);
   if (placement.empty()) placement = placeInstances(inventory, manifest).value_or(Placement());
 
-  RenderContext context;
-  CCTL_TRY(context.secrets,
+  const auto context = std::make_shared<RenderContext>();
+  CCTL_TRY(context->secrets,
            secretsFor(operation, inventory, manifest, SecretsFrom::kHosts, DeployHooks::kInclude));
   CCTL_TRY(const Placed where, chooseRunHost(operation, request, placement));
-  CCTL_TRY(context.peers, peersFor(operation, inventory, manifest, placement));
+  CCTL_TRY(context->peers, peersFor(operation, inventory, manifest, placement));
   CCTL_TRY(const ReleaseSource release,
            findRelease(operation, request.service, version, request.dry_run));
   CCTL_CHECK(
       checkReleaseDigest(operation.registers, request.service, version, release.info.digest));
   CCTL_TRY(const OneOffRendering rendering,
-           renderForRun(operation, {&inventory, &manifest, version, release.info.digest, &context},
+           renderForRun(operation, {&inventory, &manifest, version, release.info.digest, context},
                         where, DeployHooks::kInclude));
   RunCommandOutcome outcome{where.host, version, std::nullopt};
   if (request.dry_run) return outcome;

@@ -1,118 +1,81 @@
-#include "ops/commands/without_quorum.h"
-
-#include <algorithm>
-
+// `start`, `stop` and `restart` with `--without-quorum`.
+#include "ops/commands/lifecycle.h"
 #include "ops/core/probe.h"
-#include "ops/engine/effects.h"
+#include "ops/engine/deployed.h"
 #include "ops/engine/executor.h"
 
 namespace cctl::ops {
 namespace {
 
-class WithoutQuorum {
- public:
-  WithoutQuorum(Operation& operation, const LifecycleRequest& request)
-      : operation_(operation), request_(request) {}
-
-  Result<LifecycleOutcome> run() {
-    const auto before = operation_.runtime().steady();
-    CCTL_CHECK(find());
-    if (!request_.dry_run)
-      if (auto done = actOnAll(); !done) outcome_.error = done.error();
-    outcome_.took = std::chrono::duration_cast<Millis>(operation_.runtime().steady() - before);
-    return std::move(outcome_);
-  }
-
- private:
-  Result<void> find() {
-    const std::vector<HostName> hosts =
-        request_.host ? std::vector{*request_.host} : allHosts(operation_.inventory());
-    operation_.fleet.begin(hosts, Need::kShim);
-    CCTL_TRY(const ConcernedHosts usable, awaitConcerned(operation_, hosts, kAnyNumber));
-    outcome_.skipped = usable.skipped;
-    Statuses reports;
-    for (const auto& [host, report] : probeAll(operation_, usable.connected, "")) {
-      if (report) {
-        reports[host] = report->instances;
-        continue;
-      }
-      if (report.error().code == Code::kCancelled) return fail(report.error());
-      operation_.events.warning(host.str(), "left out: " + report.error().message);
-      outcome_.skipped.push_back(host);
+Result<LifecycleOutcome> selectOnHosts(Operation& operation, const LifecycleRequest& request) {
+  const std::vector<HostName> hosts =
+      request.host ? std::vector{*request.host} : allHosts(operation.inventory());
+  operation.fleet.begin(hosts, Need::kShim);
+  CCTL_TRY(const ConcernedHosts usable, awaitConcerned(operation, hosts, kAnyNumber));
+  LifecycleOutcome outcome;
+  outcome.skipped = usable.skipped;
+  Statuses reports;
+  for (const auto& [host, report] : probeAll(operation, usable.connected, "")) {
+    if (report) {
+      reports[host] = report->instances;
+      continue;
     }
-    const Selection selection = selectReported(request_.selector(), reports);
-    if (request_.action != Action::kStop && !selection.ambiguous.empty())
-      return fail(Code::kRefused,
-                  "{} is on several hosts after an interrupted move, and only one may run it; name "
-                  "that one with --host",
-                  *selection.ambiguous.begin());
-    outcome_.selected = selection.placed;
-    outcome_.held = selection.held;
-    if (!selection.empty()) return {};
-    return fail(outcome_.skipped.empty() ? Code::kUsage : Code::kUnreachable,
+    if (report.error().code == Code::kCancelled) return fail(report.error());
+    operation.events.warning(host.str(), "left out: " + report.error().message);
+    outcome.skipped.push_back(host);
+  }
+  const Selection selection = selectReported(request.selector(), reports);
+  if (request.action != Action::kStop && !selection.ambiguous.empty())
+    return fail(Code::kRefused,
+                "{} is on several hosts after an interrupted move, and only one may run it; name "
+                "that one with --host",
+                *selection.ambiguous.begin());
+  if (selection.empty())
+    return fail(outcome.skipped.empty() ? Code::kUsage : Code::kUnreachable,
                 "no host that answers has anything of that");
-  }
+  outcome.selected = selection.placed;
+  outcome.held = selection.held;
+  return outcome;
+}
 
-  Result<void> actOnAll() {
-    for (const Placed& placed : outcome_.selected) {
-      if (operation_.isCancelled()) return fail(Code::kCancelled, "interrupted");
-      auto failure = act(placed);
-      if (!failure && failure.error().code == Code::kCancelled)
-        return fail(Code::kCancelled, "interrupted: {} may still {} {}", placed.host,
-                    actionName(request_.action), placed.instance);
-      if (!failure)
-        outcome_.failures.push_back(failureOf(placed.instance, placed.host, failure.error()));
-      else if (*failure)
-        outcome_.failures.push_back(std::move(**failure));
-      else
-        noteDone(placed);
-      if (isBudgetSpent(placed.instance.service)) break;
-    }
-    return {};
-  }
-
-  // As with the registry, a restart that fails is not carried to those that serve.
-  bool isBudgetSpent(const ServiceName& service) const {
-    if (request_.action != Action::kRestart) return false;
-    const ServiceMap& services = operation_.inventory().services;
-    const auto manifest = services.find(service);
-    const int most = manifest == services.end() ? 0 : manifest->second.upgrade.max_failures;
-    return std::count_if(outcome_.failures.begin(), outcome_.failures.end(),
-                         [&](const InstanceFailure& failure) {
-                           return failure.id.service == service && !failure.unreachable;
-                         }) > most;
-  }
-
-  void noteDone(const Placed& placed) {
-    outcome_.done.push_back(placed.instance);
-    operation_.events.step(
-        placed.instance.text(),
-        fmt::format("{} on {}, without the registry", actionName(request_.action), placed.host));
-  }
-
-  Result<std::optional<InstanceFailure>> act(const Placed& placed) {
-    const Manifest manifest = manifestOrStandIn(operation_.inventory(), placed.instance.service);
-    const OldGeneration current{placed.instance, placed.host};
-    const Step step = request_.action == Action::kStop    ? Step(HoldStep{{placed}})
-                      : request_.action == Action::kStart ? Step(StartExistingStep{{current}})
-                                                          : Step(RestartStep{{current}});
+// One instance after the other. As with the registry, a restart ends where its budget is spent.
+Result<void> actOnEach(Operation& operation, Action action, LifecycleOutcome& outcome) {
+  std::map<ServiceName, int> failed;
+  for (const auto& [id, host] : outcome.selected) {
+    if (operation.isCancelled()) return fail(Code::kCancelled, "interrupted");
+    const Intent intent{.action = action,
+                        .setting = plainSetting(operation, id.service),
+                        .instances = {{id, host}},
+                        .without_quorum = true};
     const Progress progress =
-        execute({operation_, {&operation_.inventory(), &manifest}}, planOf({step}));
-    if (progress.error) return fail(*progress.error);
-    if (progress.results.failures.empty()) return std::nullopt;
-    return progress.results.failures.front();
+        execute({operation, Unfenced::kWithoutQuorum, intent.setting}, planChange({}, intent));
+    if (progress.error)
+      return fail(progress.error->code, "{}: {} may still {} {}", progress.error->message, host,
+                  actionName(action), id);
+    outcome.addFailures(progress.results.failures);
+    if (progress.results.failures.empty()) {
+      outcome.done.push_back(id);
+      operation.events.step(
+          id.text(), fmt::format("{} on {}, without the registry", actionName(action), host));
+    } else if (action == Action::kRestart && !outcome.failures.back().unreachable &&
+               ++failed[id.service] > intent.manifest().upgrade.max_failures) {
+      break;
+    }
   }
-
-  Operation& operation_;
-  const LifecycleRequest& request_;
-  LifecycleOutcome outcome_;
-};
+  return {};
+}
 
 }  // namespace
 
 Result<LifecycleOutcome> lifecycleWithoutQuorum(Operation& operation,
                                                 const LifecycleRequest& request) {
-  return WithoutQuorum(operation, request).run();
+  const Timer timer(operation.runtime());
+  CCTL_TRY(LifecycleOutcome outcome, selectOnHosts(operation, request));
+  if (!request.dry_run)
+    if (auto done = actOnEach(operation, request.action, outcome); !done)
+      outcome.error = done.error();
+  outcome.took = timer.elapsed();
+  return outcome;
 }
 
 }  // namespace cctl::ops

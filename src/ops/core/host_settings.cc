@@ -78,8 +78,7 @@ std::vector<Result<protocol::SettingsReply>> settingsOf(Operation& operation,
 }  // namespace
 
 void pushHostSettings(Operation& operation, const std::vector<HostName>& hosts) {
-  HostErrors unreachable;  // told by whoever pushed the names
-  const std::vector<HostConnection*> connections = connectedOf(operation.fleet, hosts, unreachable);
+  const std::vector<HostConnection*> connections = connectedOf(operation.fleet, hosts);
   const Inventory& inventory = operation.inventory();
   protocol::HooksRequest hooks = encodeHooks(inventory.alerts);
   hooks.by = operation.identity.text();
@@ -122,9 +121,8 @@ static std::map<HostName, std::string> viewsThatAre(
   for (const HostName& host : operation.deaf) showing.erase(host);
   std::map<HostName, std::string> found;
   if (showing.empty()) return found;
-  HostErrors unreachable;
   const std::vector<HostConnection*> hosts =
-      connectedOf(operation.fleet, {showing.begin(), showing.end()}, unreachable);
+      connectedOf(operation.fleet, {showing.begin(), showing.end()});
   const auto ask = [&] {
     return callEach<protocol::StaleViewsReply>(
         operation, hosts,
@@ -153,13 +151,6 @@ std::map<HostName, std::string> staleViews(Operation& operation, const ServiceNa
 std::map<HostName, std::string> brokenViews(Operation& operation, const ServiceName& service,
                                             const CancelToken* cancel) {
   return viewsThatAre(&protocol::StaleViewsReply::broken, operation, service, cancel, kViewTries);
-}
-
-void awaitViews(Operation& operation, const ServiceName& service) {
-  for (const auto& [host, why] : staleViews(operation, service, operation.cancel)) {
-    operation.reported->isNew(host.str() + why);
-    operation.events.warning(host.str(), why + "; its readers may still be sent to what stops now");
-  }
 }
 
 std::map<HostName, std::vector<std::string>> failingViews(

@@ -24,8 +24,6 @@ std::map<HostName, std::string> staleViews(Operation& operation, const ServiceNa
 // The same of those whose readers could not be told of the next change.
 std::map<HostName, std::string> brokenViews(Operation& operation, const ServiceName& service,
                                             const CancelToken* cancel);
-// For what stops in any case: waits for them in the same way, and warns of those that are stale.
-void awaitViews(Operation& operation, const ServiceName& service);
 
 // The views that these hosts cannot write, and why. Those being written are waited for a while.
 std::map<HostName, std::vector<std::string>> failingViews(

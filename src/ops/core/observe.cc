@@ -63,7 +63,7 @@ Result<void> addLocks(Operation& operation, std::map<ServiceName, Snapshot>& all
 }  // namespace
 
 Result<Snapshot> observeService(Operation& operation, const ServiceName& service,
-                                const std::vector<HostName>& hosts) {
+                                const std::optional<std::vector<HostName>>& hosts) {
   Snapshot snapshot;
   snapshot.service = service;
   CCTL_TRY(snapshot.desired, readDesired(operation.registers, service));
@@ -71,8 +71,8 @@ Result<Snapshot> observeService(Operation& operation, const ServiceName& service
   snapshot.published = std::move(published.endpoints);
   snapshot.endpoints_revision = published.revision;
   CCTL_CHECK(addDrained(operation, snapshot));
-  HostErrors unreachable;
-  const std::vector<HostConnection*> connected = connectedOf(operation.fleet, hosts, unreachable);
+  const std::vector<HostConnection*> connected = connectedOf(
+      operation.fleet, hosts ? *hosts : hostsOf(placementOf(service, snapshot.desired)));
   auto reports = probeAll(operation, connected, service.str());
   for (const HostConnection* host : connected) {
     if (Result<HostReport>& report = reports.at(host->name))
@@ -81,6 +81,13 @@ Result<Snapshot> observeService(Operation& operation, const ServiceName& service
       snapshot.failed.emplace(host->name, report.error());
   }
   return snapshot;
+}
+
+Result<void> checkAnswered(Operation& operation, const Snapshot& snapshot, const HostName& host) {
+  if (snapshot.hosts.contains(host)) return {};
+  if (snapshot.failed.contains(host)) return fail(snapshot.failed.at(host));
+  CCTL_CHECK(operation.fleet.await(host));
+  return fail(Code::kUnreachable, "{}: did not answer", host);
 }
 
 // The endpoints are read first: a command that starts or stops something afterwards raises their

@@ -10,9 +10,19 @@
 
 namespace cctl::ops {
 
-// Reads the registers and asks those of `hosts` that can be reached. The lock is not read.
-[[nodiscard]] Result<Snapshot> observeService(Operation& operation, const ServiceName& service,
-                                              const std::vector<HostName>& hosts);
+// Reads the registers and asks those of `hosts` that can be reached, or by default the hosts of the
+// placed instances. The lock is not read.
+[[nodiscard]] Result<Snapshot> observeService(
+    Operation& operation, const ServiceName& service,
+    const std::optional<std::vector<HostName>>& hosts = std::nullopt);
+// The registers alone.
+[[nodiscard]] inline Result<Snapshot> readService(Operation& operation,
+                                                  const ServiceName& service) {
+  return observeService(operation, service, std::vector<HostName>());
+}
+// Fails with the reason if the host is not part of the snapshot.
+[[nodiscard]] Result<void> checkAnswered(Operation& operation, const Snapshot& snapshot,
+                                         const HostName& host);
 
 // Every service that the registry knows, with its lock. Each host is asked once. Instances that
 // are restarting get a few seconds to become ready, because their state stands until the next

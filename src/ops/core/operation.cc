@@ -27,6 +27,17 @@ std::vector<HostConnection*> connectedOf(HostPool& fleet, const std::vector<Host
   return connections;
 }
 
+std::vector<HostConnection*> connectedOf(HostPool& fleet, const std::vector<HostName>& hosts) {
+  HostErrors unreachable;
+  return connectedOf(fleet, hosts, unreachable);
+}
+
+std::vector<HostName> namesOf(const std::vector<HostConnection*>& hosts) {
+  std::vector<HostName> names;
+  for (const HostConnection* host : hosts) names.push_back(host->name);
+  return names;
+}
+
 Error describeHostErrors(const HostErrors& errors) {
   std::vector<std::string> names;
   std::string reasons;

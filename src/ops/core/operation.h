@@ -57,10 +57,11 @@ struct Operation {
   // Hosts that once did not take names: told at the end, and not waited for again until then.
   std::set<HostName> deaf = {};
   std::string remark = {};  // behind the command, in the journals of hosts
-  // Manifests as they were deployed, once somebody asked for them: see dependants.cc.
+  // Manifests as they were deployed, once somebody asked for them: see engine/deployed.h.
   std::shared_ptr<const ServiceMap> deployed = {};
   // Dependent services that this command starts later. Their running instances wait for that.
   std::set<ServiceName> starting = {};
+  std::set<ServiceName> failed_dependents = {};  // whose reload or restart by this command failed
   SecretAccess secrets = {};
   std::shared_ptr<ReportedOnce> reported = std::make_shared<ReportedOnce>();
 
@@ -79,8 +80,8 @@ struct Operation {
   protocol::InstanceRef ref(const InstanceId& id) const { return {id.service.str(), id.index}; }
   // The same, told to others and with a remark.
   Operation with(EventSink& listener, std::string text) const {
-    return {fleet, registers,       listener, cancel,   identity, command, on_step,
-            deaf,  std::move(text), deployed, starting, secrets,  reported};
+    return {fleet, registers,       listener, cancel,   identity,          command, on_step,
+            deaf,  std::move(text), deployed, starting, failed_dependents, secrets, reported};
   }
 };
 
@@ -104,6 +105,8 @@ std::vector<HostName> allHosts(const Inventory& inventory);
 // other.
 std::vector<HostConnection*> connectedOf(HostPool& fleet, const std::vector<HostName>& hosts,
                                          HostErrors& errors);
+std::vector<HostConnection*> connectedOf(HostPool& fleet, const std::vector<HostName>& hosts);
+std::vector<HostName> namesOf(const std::vector<HostConnection*>& hosts);
 using HostsByName = std::map<HostName, HostConnection*>;
 HostsByName byName(const std::vector<HostConnection*>& hosts);
 

@@ -10,16 +10,6 @@ constexpr Millis kFileCheck{60'000};
 
 }  // namespace
 
-Endpoint readyEndpoint(const InstanceId& id, const HostConnection& host, const Version& version,
-                       const std::map<std::string, int>& ports) {
-  return readyEndpoint({id, host.name}, host.published_address, version, ports);
-}
-
-Endpoint readyEndpoint(const HostConnection& host, const protocol::InstanceStatus& status) {
-  return readyEndpoint({ServiceName(status.service), status.index}, host, Version(status.version),
-                       status.ports);
-}
-
 Result<HostReport> probeHostStatus(HostConnection& host, const std::string& service,
                                    const CancelToken* cancel) {
   HostReport report;
@@ -61,25 +51,23 @@ Result<Deadline> deadlineFor(HostConnection& host, const protocol::InstanceRef& 
   return Deadline::in(longest + kFileCheck + kRequestTimeout);
 }
 
-std::map<HostName, Result<HostReport>> probeHosts(HostPool& fleet, const std::set<HostName>& hosts,
+std::map<HostName, Result<HostReport>> probeHosts(HostPool& fleet,
+                                                  const std::vector<HostName>& hosts,
                                                   const std::string& service,
                                                   const CancelToken* cancel) {
-  const std::vector<HostName> names(hosts.begin(), hosts.end());
-  auto results = forEachOf<HostReport>(fleet, names, [&](const HostName& name) {
+  auto results = forEachOf<HostReport>(fleet, hosts, [&](const HostName& name) {
     return atHost<HostReport>(
         fleet, name, [&](HostConnection& host) { return probeHostStatus(host, service, cancel); });
   });
   std::map<HostName, Result<HostReport>> reports;
-  for (size_t i = 0; i < names.size(); ++i) reports.emplace(names[i], std::move(results[i]));
+  for (size_t i = 0; i < hosts.size(); ++i) reports.emplace(hosts[i], std::move(results[i]));
   return reports;
 }
 
 std::map<HostName, Result<HostReport>> probeAll(Operation& operation,
                                                 const std::vector<HostConnection*>& hosts,
                                                 const std::string& service) {
-  std::set<HostName> names;
-  for (const HostConnection* host : hosts) names.insert(host->name);
-  return probeHosts(operation.fleet, names, service, operation.cancel);
+  return probeHosts(operation.fleet, namesOf(hosts), service, operation.cancel);
 }
 
 Statuses statusesOf(Operation& operation, const std::vector<HostConnection*>& hosts) {
@@ -97,46 +85,34 @@ std::vector<protocol::InstanceStatus> ofService(const std::vector<protocol::Inst
   return ours;
 }
 
-Result<std::vector<ObservedInstance>> observe(
-    Operation& operation, const std::vector<HostConnection*>& hosts, const Inventory& inventory,
-    const Manifest& manifest, const Version& version, const std::string& release_digest,
-    const EndpointsByService& endpoints, const RenderContext* context) {
-  const auto reports = probeAll(operation, hosts, manifest.service.str());
-  const auto observeOn = [&](const HostConnection* host) -> Result<std::vector<ObservedInstance>> {
-    const Result<HostReport>& report = reports.at(host->name);
-    if (!report) return fail(report.error());
-    std::vector<ObservedInstance> found;
-    for (const protocol::InstanceStatus& status : report->instances) {
-      ObservedInstance& observed = found.emplace_back(observedFrom(host->name, status));
-      if (!observed.current) continue;
-      const protocol::InstanceRef ref{status.service, status.index};
-      CCTL_TRY(const auto spec, host->shim->call<protocol::GenerationSpec>(
-                                    protocol::GenerationRequest{ref, status.generation},
-                                    Deadline::in(kRequestTimeout)));
-      CCTL_TRY(observed.difference, compareWithToday(*host,
-                                                     {&inventory,
-                                                      &manifest,
-                                                      observed.id,
-                                                      version,
-                                                      release_digest,
-                                                      0,
-                                                      {},
-                                                      &endpoints,
-                                                      "",
-                                                      context},
-                                                     spec));
-      observed.up_to_date = observed.difference.empty();
-      observed.sockets = spec.sockets;
-      observed.user = spec.user;
-    }
-    return found;
-  };
-  std::vector<ObservedInstance> all;
-  for (auto& found : forEachOf<std::vector<ObservedInstance>>(operation.fleet, hosts, observeOn)) {
-    if (!found) return fail(found.error());
-    std::move(found->begin(), found->end(), std::back_inserter(all));
+std::optional<Millis> readyFor(HostPool& fleet, const Placed& where, int generation) {
+  const auto report =
+      probeHosts(fleet, {where.host}, where.instance.service.str(), nullptr).at(where.host);
+  const auto* status =
+      report ? findGeneration(report->instances, where.instance.index, generation) : nullptr;
+  if (status == nullptr || status->state != protocol::InstanceState::kReady) return std::nullopt;
+  return std::max(Millis(0), report->status.now - status->since);  // its clock may have been set
+}
+
+Result<void> compareWithToday(Operation& operation, const RunSetting& setting,
+                              const EndpointsByService& endpoints,
+                              std::vector<ObservedInstance>& generations) {
+  auto compared = forEachOf<ObservedInstance>(
+      operation.fleet, generations, [&](ObservedInstance one) -> Result<ObservedInstance> {
+        if (!one.current) return one;
+        CCTL_TRY(const auto spec, generationOn(operation, {one.id, one.host}, one.generation));
+        CCTL_TRY(const HostConnection* host, operation.fleet.await(one.host));
+        CCTL_TRY(one.difference,
+                 compareWithToday(*host, setting.inputFor(one.id, endpoints), spec));
+        one.up_to_date = one.difference.empty();
+        one.sockets = spec.sockets;
+        one.user = spec.user;
+        return one;
+      });
+  for (size_t i = 0; i < compared.size(); ++i) {
+    CCTL_TRY(generations[i], std::move(compared[i]));
   }
-  return all;
+  return {};
 }
 
 }  // namespace cctl::ops

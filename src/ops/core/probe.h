@@ -29,6 +29,10 @@ template <typename T, typename Ask>
                                                  const CancelToken* cancel);
 
 // The same of many hosts at once.
+std::map<HostName, Result<HostReport>> probeHosts(HostPool& fleet,
+                                                  const std::vector<HostName>& hosts,
+                                                  const std::string& service,
+                                                  const CancelToken* cancel);
 std::map<HostName, Result<HostReport>> probeAll(Operation& operation,
                                                 const std::vector<HostConnection*>& hosts,
                                                 const std::string& service);
@@ -48,20 +52,14 @@ std::vector<protocol::InstanceStatus> ofService(const std::vector<protocol::Inst
 [[nodiscard]] Result<protocol::GenerationSpec> generationOn(Operation& operation,
                                                             const Placed& where, int generation);
 
-// The entry of an instance that is ready there.
-Endpoint readyEndpoint(const InstanceId& id, const HostConnection& host, const Version& version,
-                       const std::map<std::string, int>& ports);
-Endpoint readyEndpoint(const HostConnection& host, const protocol::InstanceStatus& status);
+// For how long the generation has been ready, by its host's clock; nullopt if it is not, or if the
+// host does not answer. A shim that reports an error, such as a full disk, may still have started
+// it.
+std::optional<Millis> readyFor(HostPool& fleet, const Placed& where, int generation = 0);
 
-// For planning: each generation, and whether it is what would be rendered from `inventory` today.
-[[nodiscard]] Result<std::vector<ObservedInstance>> observe(
-    Operation& operation, const std::vector<HostConnection*>& hosts, const Inventory& inventory,
-    const Manifest& manifest, const Version& version, const std::string& release_digest,
-    const EndpointsByService& endpoints, const RenderContext* context = nullptr);
-
-// Asks each host once, however many instances it has.
-std::map<HostName, Result<HostReport>> probeHosts(HostPool& fleet, const std::set<HostName>& hosts,
-                                                  const std::string& service,
-                                                  const CancelToken* cancel);
+// Adds to each current generation how it differs from a rendering of `setting`.
+[[nodiscard]] Result<void> compareWithToday(Operation& operation, const RunSetting& setting,
+                                            const EndpointsByService& endpoints,
+                                            std::vector<ObservedInstance>& generations);
 
 }  // namespace cctl::ops

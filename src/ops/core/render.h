@@ -1,6 +1,7 @@
 // A generation as a shim needs it, rendered from the inventory against today's endpoints.
 #pragma once
 
+#include "model/config/spec.h"
 #include "model/plan/plan.h"
 #include "model/render/render.h"
 #include "ops/core/operation.h"
@@ -37,6 +38,25 @@ struct GenerationRequestInput {
   const EndpointsByService* endpoints = nullptr;
   std::string facts = {};                  // GenerationSpec::facts of what runs, to go on with them
   const RenderContext* context = nullptr;  // may be null if the templates or `facts` need none
+};
+
+// What the new generations and the commands of one service are rendered from.
+struct RunSetting {
+  const Inventory* inventory = nullptr;
+  const Manifest* manifest = nullptr;
+  Version version{};
+  std::string release_digest{};
+  std::shared_ptr<const RenderContext> context{};
+  std::shared_ptr<const void> owner{};  // of the two pointers, unless they are the caller's
+
+  std::string spec() const { return canonicalSpec(*inventory, *manifest, version); }
+  std::string digest() const { return specDigest(*inventory, *manifest, version); }
+  GenerationRequestInput inputFor(const InstanceId& id, const EndpointsByService& endpoints,
+                                  int generation = 0,
+                                  const std::map<std::string, int>& ports = {}) const {
+    return {inventory,  manifest, id,         version, release_digest,
+            generation, ports,    &endpoints, "",      context.get()};
+  }
 };
 
 [[nodiscard]] Result<protocol::GenerationSpec> renderGeneration(

@@ -1,6 +1,6 @@
 #include "ops/core/render_context.h"
 
-#include <algorithm>
+#include "ops/plan/handovers.h"
 
 namespace cctl::ops {
 namespace {
@@ -38,43 +38,20 @@ Result<std::vector<PeerInstance>> peersFor(Operation& operation, const Inventory
   return peers;
 }
 
-Placement withMoved(Placement placement, const Placement& moved) {
-  for (const Placed& one : moved) {
-    std::erase_if(placement, [&](const Placed& old) { return old.instance == one.instance; });
-    placement.push_back(one);
-  }
-  std::sort(placement.begin(), placement.end());
-  return placement;
-}
-
-Result<RenderContext> deployedContext(Operation& operation, const Inventory& inventory,
-                                      const Manifest& manifest, const Placed& where) {
-  RenderContext context;
-  CCTL_TRY(context.secrets,
+Result<RunSetting> withDeployedContext(Operation& operation, RunSetting setting,
+                                       const Placed& where) {
+  if (setting.context) return setting;
+  const Inventory& inventory = *setting.inventory;
+  const Manifest& manifest = *setting.manifest;
+  const auto context = std::make_shared<RenderContext>();
+  setting.context = context;
+  CCTL_TRY(context->secrets,
            secretsFor(operation, inventory, manifest, SecretsFrom::kHosts, DeployHooks::kSkip));
-  if (!usesPeers(manifest, inventory.templates)) return context;
+  if (!usesPeers(manifest, inventory.templates)) return setting;
   CCTL_TRY(const Desired desired, readDesired(operation.registers, manifest.service));
-  CCTL_TRY(context.peers, peersFor(operation, inventory, manifest,
-                                   withMoved(placementOf(manifest.service, desired), {where})));
-  return context;
-}
-
-Result<protocol::GenerationSpec> renderGeneration(Operation& operation, const HostConnection& host,
-                                                  GenerationRequestInput input) {
-  if (input.context != nullptr) return renderGeneration(host, input);
-  CCTL_TRY(const RenderContext context,
-           deployedContext(operation, *input.inventory, *input.manifest, {input.id, host.name}));
-  input.context = &context;
-  return renderGeneration(host, input);
-}
-
-Result<protocol::GenerationSpec> renderFirst(Operation& operation, const HostConnection& host,
-                                             GenerationRequestInput input) {
-  if (input.context != nullptr) return renderFirst(host, std::move(input));
-  CCTL_TRY(const RenderContext context,
-           deployedContext(operation, *input.inventory, *input.manifest, {input.id, host.name}));
-  input.context = &context;
-  return renderFirst(host, std::move(input));
+  CCTL_TRY(context->peers, peersFor(operation, inventory, manifest,
+                                    withMoved(placementOf(manifest.service, desired), {where})));
+  return setting;
 }
 
 }  // namespace cctl::ops

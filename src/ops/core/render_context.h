@@ -13,22 +13,10 @@ namespace cctl::ops {
                                                          const Manifest& manifest,
                                                          const Placement& placement);
 
-// `placement` with these instances on their new hosts.
-Placement withMoved(Placement placement, const Placement& moved);
-
-// For one instance of a deployed service on `host`, which may be new to it: the secrets that hosts
-// keep, and the registry's placement with this instance there. It asks nothing for a service that
-// uses neither.
-[[nodiscard]] Result<RenderContext> deployedContext(Operation& operation,
-                                                    const Inventory& inventory,
-                                                    const Manifest& manifest, const Placed& where);
-
-// The functions of render.h. Without `input.context`, these use deployedContext().
-[[nodiscard]] Result<protocol::GenerationSpec> renderGeneration(Operation& operation,
-                                                                const HostConnection& host,
-                                                                GenerationRequestInput input);
-[[nodiscard]] Result<protocol::GenerationSpec> renderFirst(Operation& operation,
-                                                           const HostConnection& host,
-                                                           GenerationRequestInput input);
+// Gives `setting` the context of one deployed instance, whose host may be new to it: the secrets
+// that hosts keep, and the registry's placement with this instance there. It asks nothing for a
+// service that uses neither, or if `setting` has a context.
+[[nodiscard]] Result<RunSetting> withDeployedContext(Operation& operation, RunSetting setting,
+                                                     const Placed& where);
 
 }  // namespace cctl::ops

@@ -78,12 +78,6 @@ protocol::Caller Change::caller(const ServiceName& service) const {
   return operation_.caller(lease(service).token());
 }
 
-Result<void> Change::held() const {
-  for (const auto& [service, lease] : leases_)
-    if (!lease->held()) return fail(lease->lost());
-  return {};
-}
-
 void Change::note(const ServiceName& service, const VersionChange& versions) {
   Lease& lease = *leases_.at(service);
   ChangeRecord record = lease.holder();

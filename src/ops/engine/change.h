@@ -29,7 +29,7 @@ struct ChangeRequest {
   bool force = false;  // takes locks from whoever holds them: `lock break`
   // Connected: where people may have stopped and started its instances without a quorum, which is
   // taken over before the work begins.
-  std::vector<HostConnection*> hosts = {};
+  std::vector<HostName> hosts = {};
 };
 
 // What is known of the versions once the lock is held.
@@ -44,7 +44,7 @@ struct VersionChange {
 [[nodiscard]] Result<void> checkUnlocked(Operation& operation,
                                          const std::set<ServiceName>& services, Millis lock_wait);
 
-// Under way: the locks of its services. Not thread-safe but for held() and caller().
+// Under way: the locks of its services. Not thread-safe but for caller().
 class Change {
  public:
   // Blocks as Lease::acquire does. kLocked: nothing is locked and nothing was changed.
@@ -57,8 +57,6 @@ class Change {
 
   Lease& lease(const ServiceName& service) const { return *leases_.at(service); }
   protocol::Caller caller(const ServiceName& service) const;
-  // kLocked with the new owner when one of the locks was lost.
-  [[nodiscard]] Result<void> held() const;
   // What somebody began and did not end, so that this one found its lock left behind.
   const std::optional<LockState>& leftBehind(const ServiceName& service) const {
     return lease(service).leftBehind();

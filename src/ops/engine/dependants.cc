@@ -1,210 +1,334 @@
 #include "ops/engine/dependants.h"
 
 #include <algorithm>
+#include <nlohmann/json.hpp>
 
-#include "model/config/dependency_graph.h"
-#include "ops/artifacts/specs.h"
-#include "ops/engine/refresher.h"
+#include "base/digest.h"
+#include "ops/core/name_push.h"
+#include "ops/engine/deployed.h"
+#include "ops/engine/executor.h"
+#include "ops/engine/renderings.h"
+#include "ops/engine/transaction.h"
 
 namespace cctl::ops {
 namespace {
 
-constexpr int kMostTurns = 5;
+struct Dependent {
+  Operation& operation;
+  const Manifest& manifest;
+  OnChange action;
+  Why why;
+};
 
-OnChange actionFor(const Manifest& manifest, const ServiceName& service) {
-  const auto found = manifest.on_change.find(service);
-  // A job reads its config anew in each run.
-  return found == manifest.on_change.end() || manifest.isJob() ? OnChange::kNone : found->second;
+// What is stale of one service, and how far its reconfiguring has come.
+struct Staleness {
+  Snapshot snapshot;
+  std::string digest;  // of today's endpoints
+  std::vector<StaleInstance> pending;
+  bool is_unrenderable = false;
+  std::set<InstanceId> behind;  // still have their old files
+  std::set<InstanceId> down;
+  std::set<int> cleared;  // no longer refuse any endpoints
+  std::set<int> refusing;
+};
+
+// Whether it knows no endpoint that serves, of a dependency that has some.
+bool knowsNoneThatServes(const std::vector<std::string>& known, EndpointsByService endpoints) {
+  for (auto& [service, list] : endpoints) {
+    std::erase_if(list, [](const Endpoint& one) { return one.state != EndpointState::kReady; });
+    const std::vector<std::string> serving = needsOf({{service, list}});
+    if (!known.empty() && !list.empty() &&
+        std::ranges::find_first_of(known, serving) == known.end())
+      return true;
+  }
+  return false;
 }
 
-Result<void> refreshAll(Operation& operation, const ServiceName& service, Why why,
-                        const CancelToken* cancel);
+// During a rollout, the generation before the current one may still serve.
+Result<std::vector<StaleInstance>> findStaleOf(const Dependent& d, const Snapshot& snapshot,
+                                               const Placed& placed,
+                                               const EndpointsByService& endpoints) {
+  CCTL_CHECK(checkAnswered(d.operation, snapshot, placed.host));
+  std::vector<StaleInstance> stale;
+  const bool with_older = !snapshot.desired.rolling_to.empty() && d.action != OnChange::kRestart;
+  for (const protocol::InstanceStatus& status : snapshot.hosts.at(placed.host).instances) {
+    if (status.index != placed.instance.index ||
+        !(status.current || (with_older && status.pid != 0)))
+      continue;
+    const auto running = generationOn(d.operation, placed, status.generation);
+    if (!running && running.error().code == Code::kNotFound) continue;
+    if (!running) return fail(running.error());
+    CCTL_TRY(const auto fresh,
+             renderAgain(d.operation, d.manifest, placed.host, *running, endpoints));
+    // An edit of the manifest that waits for its own deploy is no stale endpoint.
+    if (seesTheSame(fresh, *running) ||
+        (d.why == Why::kLookedFor && fresh.spec_digest != running->spec_digest))
+      continue;
+    StaleInstance& one =
+        stale.emplace_back(StaleInstance{{placed.instance, placed.host, status.generation,
+                                          status.state == protocol::InstanceState::kReady}});
+    one.is_lost = d.why != Why::kProposed && knowsNoneThatServes(running->needs, endpoints);
+    for (const auto& [service, list] : endpoints)
+      if (list.empty() && std::ranges::count(running->needs, service.str()) == 0)
+        one.emptied.push_back(service);
+  }
+  return stale;
+}
+
+Result<Staleness> findStale(const Dependent& d, bool warns_of_hosts) {
+  const ServiceName& service = d.manifest.service;
+  Staleness found;
+  CCTL_TRY(found.snapshot, observeService(d.operation, service));
+  CCTL_TRY(const EndpointsByService endpoints, endpointsFor(d.operation.registers, d.manifest));
+  Json json = Json::object();
+  for (const auto& [needed, list] : endpoints)
+    for (const Endpoint& one : list) json[needed.str()].push_back(toJson(one));
+  found.digest = sha256Hex(dumpJson(json));
+  const Placement placement = placementOf(service, found.snapshot.desired);
+  const auto stale = forEachOf<std::vector<StaleInstance>>(
+      d.operation.fleet, placement,
+      [&](const Placed& one) { return findStaleOf(d, found.snapshot, one, endpoints); });
+  for (size_t i = 0; i < stale.size(); ++i) {
+    const std::string subject = placement[i].instance.text();
+    if (stale[i]) {
+      found.pending.insert(found.pending.end(), stale[i]->begin(), stale[i]->end());
+    } else if (const Error& error = stale[i].error(); error.code == Code::kBadInput) {
+      found.is_unrenderable = true;
+      if (d.operation.reported->isNew("cannot render " + service.str()))
+        d.operation.events.warning(
+            subject,
+            fmt::format("still has the old endpoints, since its config cannot be made with "
+                        "the new ones: {}; fix that, then run 'clusterctl apply {}'",
+                        error.message, service));
+    } else if (error.code == Code::kCancelled) {
+      found.behind.insert(placement[i].instance);
+    } else if (warns_of_hosts) {
+      d.operation.events.warning(
+          subject,
+          "still has the old endpoints, the next command that reaches it brings it up to date: " +
+              error.message);
+    }
+  }
+  for (const StaleInstance& one : found.pending) found.behind.insert(one.id);
+  return found;
+}
+
+// The first failure is the batch's.
+Result<void> runBatch(const Dependent& d, Lease* lease, OnChange action,
+                      const std::vector<StaleInstance>& batch, Staleness& found) {
+  if (batch.empty()) return {};
+  const RunSetting setting{&d.operation.inventory(), &d.manifest};
+  const Execution run = lease != nullptr ? Execution(d.operation, *lease, setting, bestEffort())
+                                         : Execution(d.operation, Unfenced::kConfigOnly, setting);
+  const ReconfigureStep step{{batch.begin(), batch.end()},
+                             action,
+                             found.snapshot.desired.refused_by,
+                             d.why == Why::kRestored};
+  Progress progress = execute(run, planReconfigure(found.snapshot, d.manifest.upgrade, step));
+  if (progress.error) executeUndo(run, planUndo(progress, 0), progress);
+  const Results& results = progress.results;
+  for (const InstanceId& id : results.signalled) found.behind.erase(id);
+  found.down.insert(results.down.begin(), results.down.end());
+  for (const InstanceFailure& one : results.failures)
+    if (one.cause.code == Code::kFailed) found.refusing.insert(one.id.index);
+  if (progress.error) return fail(*progress.error);
+  if (!results.failures.empty()) return fail(results.failures.front().cause);
+  return {};
+}
+
+// Those that stay stopped only get their files.
+Result<void> rewriteStopped(const Dependent& d, Lease* lease, Staleness& found) {
+  const auto is_stopped = [&](const StaleInstance& one) {
+    return staysStopped(found.snapshot, one.place());
+  };
+  std::vector<StaleInstance> stopped;
+  std::ranges::copy_if(found.pending, std::back_inserter(stopped), is_stopped);
+  std::erase_if(found.pending, is_stopped);
+  return runBatch(d, lease, OnChange::kNone, stopped, found);
+}
+
+// An instance that other endpoints have ended, or these, may run with them for some seconds.
+Result<bool> staysReady(const Dependent& d, const Placement& placement) {
+  constexpr Millis kAccepted{10'000};
+  constexpr Millis kAskEvery{500};
+  const Millis enough = std::max(kAccepted, d.manifest.upgrade.observe);
+  const Timer end(d.operation.runtime(), kAccepted);
+  for (Millis least = enough - kAccepted;;) {
+    std::optional<Millis> ready = Millis::max();
+    for (const Placed& one : placement) ready = std::min(ready, readyFor(d.operation.fleet, one));
+    if (!ready || *ready < least) return false;
+    if (*ready >= enough || end.passed()) return true;
+    least = *ready;
+    CCTL_CHECK(d.operation.runtime().sleep(kAskEvery, d.operation.cancel));
+  }
+}
+
+// If an instance did not stay ready with these endpoints, the rest keeps the old ones until it
+// does.
+Result<void> checkAccepted(const Dependent& d, Staleness& found) {
+  const Snapshot& snapshot = found.snapshot;
+  if (snapshot.desired.refused_endpoints != found.digest ||
+      std::ranges::any_of(found.pending, &StaleInstance::is_lost))
+    return {};
+  Placement doubtful = placementOf(snapshot.service, snapshot.desired);
+  std::erase_if(doubtful, [&](const Placed& one) {
+    return !snapshot.desired.refused_by.contains(one.instance.index) ||
+           staysStopped(snapshot, one) || !snapshot.hosts.contains(one.host) ||
+           found.behind.contains(one.instance);
+  });
+  CCTL_TRY(const bool is_accepted, staysReady(d, doubtful));
+  if (!is_accepted)
+    return fail(
+        Code::kFailed,
+        "{0} did not stay ready with them, so the others keep the old ones until it does; "
+        "'clusterctl restart {0}' once it is fixed, or 'clusterctl stop {0}' to go on without it",
+        foldInstances(instancesOf(doubtful)));
+  for (const Placed& one : doubtful) found.cleared.insert(one.instance.index);
+  return {};
+}
+
+// After a failure that speaks against the endpoints, only instances with nothing to keep go on.
+Result<void> runBatches(const Dependent& d, Lease* lease, Staleness& found) {
+  const auto spares_others = [&](const Error& error) {
+    return error.code == Code::kUnreachable || error.code == Code::kTimeout ||
+           (error.code == Code::kNoSpace && d.why != Why::kProposed);
+  };
+  Result<void> result;
+  while (!found.pending.empty()) {
+    if (d.action == OnChange::kRestart || !found.down.empty()) {  // a host may have been lost
+      CCTL_TRY(found.snapshot, observeService(d.operation, d.manifest.service));
+    }
+    const auto batch = takeBatch(found.pending, found.snapshot.desired,
+                                 batchSize(found.snapshot, d.manifest, d.action));
+    Result<void> done = d.why == Why::kRestored
+                            ? Result<void>()
+                            : checkOthersServe(found.snapshot, d.action, batch, found.down);
+    if (done) done = runBatch(d, lease, d.action, batch, found);
+    for (const StaleInstance& one : batch)
+      if (done && lease != nullptr) found.cleared.insert(one.id.index);
+    if (!done && (result || spares_others(result.error()))) result = done;
+    if (done || spares_others(done.error())) continue;
+    if (waitsForNext(done.error().code)) break;
+    std::erase_if(found.pending, [](const StaleInstance& one) { return !one.is_lost; });
+  }
+  // A refusal counts only while others wait.
+  if (found.behind.empty()) found.cleared.merge(std::exchange(found.refusing, {}));
+  if (!found.refusing.empty() || !found.snapshot.desired.refused_by.empty())
+    CCTL_CHECK(recordEdit(d.operation, d.manifest.service,
+                          recordRefusals(found.cleared, found.refusing, found.digest)));
+  if (!result && result.error().code != Code::kCancelled)
+    d.operation.failed_dependents.insert(d.manifest.service);
+  return result;
+}
+
+// How long to wait for another operation's lock, counted from the start of that operation.
+Millis patience(const Dependent& d) {
+  constexpr Millis kBusy{30'000};
+  if (d.action != OnChange::kRestart || d.why == Why::kLookedFor) return Millis(0);
+  const auto lock =
+      readLock(d.operation.registers, d.manifest.service.str()).value_or(std::nullopt);
+  if (!lock) return kBusy;
+  const auto held = d.operation.runtime().wall() - lock->holder.began;
+  return std::clamp(kBusy - std::chrono::duration_cast<Millis>(held), Millis(0), kBusy);
+}
+
+// What was stopped without a quorum, or tried by another command, is known only now.
+Result<void> followAfterLocking(const Dependent& d, Lease& lease, Staleness& found) {
+  if (d.action == OnChange::kRestart) {
+    const auto hosts = hostsOf(placementOf(d.manifest.service, found.snapshot.desired));
+    CCTL_CHECK(recordAndPublish(d.operation, lease, hosts));
+    CCTL_CHECK(pushMissingNames(d.operation, hosts));
+  }
+  CCTL_TRY(found, findStale(d, false));
+  CCTL_CHECK(rewriteStopped(d, &lease, found));
+  CCTL_CHECK(checkAccepted(d, found));
+  return runBatches(d, &lease, found);
+}
+
+Result<void> followEndpoints(const Dependent& d, Staleness& found) {
+  const ServiceName& service = d.manifest.service;
+  if (d.operation.isCancelled() && !found.behind.empty())
+    return fail(Code::kCancelled, "interrupted");
+  Lease* const ours = d.operation.registers.leaseOn(service);
+  CCTL_CHECK(rewriteStopped(d, ours, found));
+  if (found.pending.empty() || d.operation.starting.contains(service)) return {};
+  if (d.action == OnChange::kNone) return runBatch(d, ours, d.action, found.pending, found);
+  const bool restarts = d.action == OnChange::kRestart;
+  for (const StaleInstance& one : found.pending)
+    for (const ServiceName& needed : one.emptied)
+      if (!restarts && !d.manifest.check)  // a failed restart or check is noticed
+        d.operation.warnOnce(service.str(),
+                             fmt::format("its config now lists no endpoint of {}, and a "
+                                         "program that rejects such a config keeps its "
+                                         "old one unnoticed; add `check` to its manifest",
+                                         needed));
+  CCTL_CHECK(checkAccepted(d, found));
+  const std::string action = restarts ? "on-change restart" : "on-change reload";
+  if (ours != nullptr)
+    return runWithin(d.operation, *ours, action, [&] { return runBatches(d, ours, found); });
+  const auto change = Change::begin(d.operation, {action, {service}, patience(d), ""});
+  // The instances that serve during another operation must still know where to go.
+  if (!change && change.error().code == Code::kLocked && !restarts && d.why != Why::kLookedFor)
+    return runBatches(d, nullptr, found);
+  if (!change) return fail(change.error());
+  Result<void> done = followAfterLocking(d, (*change)->lease(service), found);
+  (*change)->finish(done ? ChangeEnd() : ChangeEnd::of(done.error()));
+  return done;
+}
 
 // It fails only to veto a proposed change.
-Result<Reconfigured> refresh(Operation& operation, const Manifest& dependant, OnChange action,
-                             Why why, const CancelToken* cancel, bool dry_run) {
-  std::vector<InstanceId> found;
-  Refresher refresher({operation, dependant, action, why, cancel}, refreshAll);
-  const Result<void> refreshed = refresher.run(found, dry_run);
-  if (refreshed) return Reconfigured{{found.begin(), found.end()}, refresher.isUnrenderable()};
-  const Error& error = refreshed.error();
+Result<Reconfigured> reconfigureOne(const Dependent& d, bool dry_run) {
+  Result<Staleness> found = findStale(d, d.why != Why::kLookedFor);
+  const std::set<InstanceId> stale = found ? found->behind : std::set<InstanceId>();
+  const Result<void> done = found.and_then(
+      [&](Staleness& it) { return dry_run ? Result<void>() : followEndpoints(d, it); });
+  if (done) return Reconfigured{stale, found->is_unrenderable};
+  const Error& error = done.error();
   // The holder of the lock reconfigures it when its command ends.
-  if (error.code == Code::kLocked && why == Why::kLookedFor) return Reconfigured();
-  if (why == Why::kProposed && !waitsForNext(error.code))
-    return fail(Code::kFailed,
-                "{} does not run with the new endpoints: {}\n  Mend that, or stop it to go on "
-                "without it",
-                dependant.service, error.message);
-  operation.events.warning(dependant.service.str(), refresher.describe(error));
+  if (error.code == Code::kLocked && d.why == Why::kLookedFor) return Reconfigured();
+  if (d.why == Why::kProposed && !waitsForNext(error.code))
+    return fail(
+        Code::kFailed,
+        "{} does not run with the new endpoints: {}\n  Mend that, or stop it to go on without it",
+        d.manifest.service, error.message);
+  d.operation.events.warning(
+      d.manifest.service.str(),
+      found && found->behind.empty()
+          ? "has the new endpoints, and was not seen ready with them: " + error.message
+          : fmt::format(
+                "was not brought up to date with new endpoints, the next command tries again{}: {}",
+                found ? " with " + foldInstances(found->behind) : "", error.message));
   return Reconfigured{{}, !waitsForNext(error.code)};
-}
-
-// What an unknown change asks for: the strongest that any of its dependencies would.
-OnChange strongestAction(const Manifest& manifest) {
-  OnChange strongest = OnChange::kNone;
-  for (const auto& [service, action] : manifest.on_change)
-    strongest = std::max(strongest, actionFor(manifest, service));
-  return strongest;
-}
-
-// What others see of a restart: each batch leaves the registry and comes back.
-Stages stagesOfRestart(const DependantChange& change, const std::vector<Endpoint>& published) {
-  Stages stages;
-  size_t most = 0;
-  for (const auto& [id, count] : change.instances) most = std::max(most, count);
-  for (size_t turn = 0; turn < most; ++turn) {
-    std::set<InstanceId> batch;
-    const auto leave = [&] {
-      std::vector<Endpoint> rest = published;
-      std::erase_if(rest, [&](const Endpoint& one) { return batch.count(one.instance) != 0; });
-      const bool others_serve = std::any_of(rest.begin(), rest.end(), [](const Endpoint& one) {
-        return one.state == EndpointState::kReady;
-      });
-      if (others_serve && rest != published)
-        stages.insert(stages.end(), {std::move(rest), published});
-      batch.clear();
-    };
-    for (const auto& [id, count] : change.instances) {
-      if (count > turn) batch.insert(id);
-      if (batch.size() == change.batch) leave();
-    }
-    leave();
-  }
-  return stages;
-}
-
-void add(const DependantChange& change, std::vector<DependantChange>& all) {
-  const auto same = std::find_if(all.begin(), all.end(), [&](const DependantChange& known) {
-    return known.service == change.service && known.action == change.action;
-  });
-  if (same == all.end()) {
-    all.push_back(change);
-    return;
-  }
-  for (const auto& [id, count] : change.instances) {
-    same->instances[id] += count;
-  }
-}
-
-Result<Manifest> manifestAsDeployed(Operation& operation, const ServiceName& service,
-                                    const Desired& desired) {
-  if (!desired.spec_digest.empty()) {
-    auto spec =
-        fetchSpecIfEdited(operation, service, Version(desired.version), desired.spec_digest);
-    if (spec && *spec) return std::move((*spec)->manifest);
-  }
-  const Manifest* today = operation.inventory().findService(service);
-  if (!today) return fail(Code::kNotFound, "{}: nobody has its manifest any more", service);
-  return *today;
-}
-
-Result<void> refreshAll(Operation& operation, const ServiceName& service, Why why,
-                        const CancelToken* cancel) {
-  const ServiceMap& services = servicesAsDeployed(operation);
-  // Who restarts comes last: it is a change itself, and would have those who depend on both do for
-  // this one what they are to do for that.
-  std::vector<ServiceName> names = directDependants(services, service);
-  std::stable_sort(names.begin(), names.end(), [&](const ServiceName& a, const ServiceName& b) {
-    return actionFor(services.at(a), service) < actionFor(services.at(b), service);
-  });
-  for (const ServiceName& name : names) {
-    const Manifest& dependant = services.at(name);
-    CCTL_CHECK(refresh(operation, dependant, actionFor(dependant, service), why, cancel, false));
-  }
-  return {};
 }
 
 }  // namespace
 
-const ServiceMap& servicesAsDeployed(Operation& operation) {
-  if (operation.deployed) return *operation.deployed;
-  const auto all = readAllDesired(operation.registers);
-  if (!all) return operation.inventory().services;
-  ServiceMap services;
-  for (const auto& [service, desired] : *all)
-    if (auto manifest = manifestAsDeployed(operation, service, desired))
-      services.emplace(service, std::move(*manifest));
-  operation.deployed = std::make_shared<const ServiceMap>(std::move(services));
-  return *operation.deployed;
+Result<void> reconfigureDependents(Operation& operation, const ServiceName& service, Why why) {
+  const ServiceMap& services = servicesAsDeployed(operation);
+  // Restarts come last: they are changes themselves, and a service that depends on both would
+  // follow this change as its `on_change` says for the other.
+  for (const OnChange action : {OnChange::kNone, OnChange::kReload, OnChange::kRestart})
+    for (const ServiceName& name : directDependants(services, service))
+      if (actionFor(services.at(name), service) == action)
+        CCTL_CHECK(reconfigureOne({operation, services.at(name), action, why}, false));
+  return {};
 }
-
-void addForeseen(const std::vector<DependantChange>& more, std::vector<DependantChange>& all) {
-  for (const DependantChange& change : more) add(change, all);
-}
-
-void refreshDependants(Operation& operation, const ServiceName& service) {
-  (void)refreshAll(operation, service, Why::kChanged, interruptFromNow(operation));  // no veto
-}
-
-Publisher publisherOf(const Effects& effects) { return {effects, refreshAll}; }
 
 Reconfigured reconfigureDependent(Operation& operation, const Manifest& manifest, bool dry_run) {
+  constexpr int kMostTurns = 5;
+  // It is not known which dependency has changed.
+  Dependent d{operation, manifest, OnChange::kNone, Why::kLookedFor};
+  for (const ServiceName& needed : manifest.depends_on)
+    d.action = std::max(d.action, actionFor(manifest, needed));
   Reconfigured all;
   // A command that changed a dependency while this one was locked has left that to us.
   for (int turn = 0; turn < kMostTurns; ++turn) {
-    const Result<Reconfigured> more = refresh(operation, manifest, strongestAction(manifest),
-                                              Why::kLookedFor, operation.cancel, dry_run);
+    const Result<Reconfigured> more = reconfigureOne(d, dry_run);
     all.instances.insert(more->instances.begin(), more->instances.end());
     all.is_unfit = more->is_unfit;
     if (more->instances.empty() || dry_run) break;
   }
   return all;
-}
-
-Result<void> checkPortsKept(Operation& operation, const Manifest& next, const Version& version) {
-  CCTL_TRY(ServiceEndpoints now, readEndpoints(operation.registers, next.service));
-  std::set<std::string> lost;
-  for (Endpoint& endpoint : now.endpoints)
-    std::erase_if(endpoint.ports, [&](const auto& port) {
-      const bool stays = std::any_of(next.ports.begin(), next.ports.end(),
-                                     [&](const Port& one) { return one.name == port.first; });
-      if (!stays) lost.insert(port.first);
-      return !stays;
-    });
-  if (lost.empty()) return {};
-  for (Endpoint& endpoint : now.endpoints)
-    for (const Port& port : next.ports)
-      endpoint.ports.try_emplace(port.name, port.fixed.value_or(0));
-  const ServiceMap& services = servicesAsDeployed(operation);
-  for (const ServiceName& name : directDependants(services, next.service)) {
-    const Manifest& dependant = services.at(name);
-    const auto renders =
-        DependentView(operation, dependant, OnChange::kNone, Why::kChanged, nullptr)
-            .checkRenders(next.service, now.endpoints);
-    if (renders) continue;
-    return fail(Error{
-        Code::kBadInput,
-        fmt::format(
-            "nothing was changed: {0} {1} has no port {2}, and {3} uses it as it is deployed "
-            "({4})\n  Keep that port beside the new one, bring {3} to the new one, and remove "
-            "it then; to go back, roll {3} back first",
-            next.service, version, fmt::join(lost, ", "), name, renders.error().message),
-        Cause::kPortInUse});
-  }
-  return {};
-}
-
-// The graph has no cycles.
-Result<void> foreseeDependants(Operation& operation, const ServiceName& service,
-                               const Stages& stages, std::vector<DependantChange>& all,
-                               const std::set<InstanceId>& stopped_before) {
-  if (stages.empty()) return {};
-  const ServiceMap& services = servicesAsDeployed(operation);
-  for (const ServiceName& name : directDependants(services, service)) {
-    const Manifest& manifest = services.at(name);
-    const OnChange action = actionFor(manifest, service);
-    CCTL_TRY(std::vector<DependantChange> changes,
-             DependentView(operation, manifest, action, Why::kChanged, operation.cancel)
-                 .foresee(service, stages, stopped_before));
-    for (const DependantChange& change : changes) {
-      add(change, all);
-      if (change.action != OnChange::kRestart) continue;
-      CCTL_TRY(const ServiceEndpoints published, readEndpoints(operation.registers, name));
-      CCTL_CHECK(foreseeDependants(operation, name, stagesOfRestart(change, published.endpoints),
-                                   all, stopped_before));
-    }
-  }
-  return {};
 }
 
 }  // namespace cctl::ops

@@ -132,6 +132,21 @@ HookResult runPostDeploy(const Effects& effects, const RunSetting& setting, cons
   return runHook(effects, setting, where, DeployHook::kPostDeploy);
 }
 
+Result<void> predictHooks(Operation& operation, const Planned& planned) {
+  const Intent& intent = planned.intent;
+  if (intent.reachable().empty()) return {};
+  CCTL_TRY(const HookRecord record, readHookRecord(operation.registers, intent.service()));
+  if (const auto& run = record.running)
+    operation.events.warning(
+        intent.service().str(),
+        fmt::format("would wait for {} of {} on {}", hookName(run->hook), run->version, run->host));
+  for (const DeployHook hook : dueHooks(intent.manifest().hooks, planned.snapshot.desired, record,
+                                        intent.setting.version.str()))
+    operation.events.phase(
+        fmt::format("would run {} on {}", hookName(hook), intent.reachable().front().host));
+  return {};
+}
+
 Result<void> removeHooksAndSecrets(const Effects& effects) {
   Operation& operation = effects.operation();
   CCTL_CHECK(removeSecrets(operation, effects.service(), effects.caller()));

@@ -81,13 +81,7 @@ Result<protocol::StartReply> Effects::restart(const Placed& where,
   return sendSlow<protocol::StartReply>(operation_.fleet, where.host, request, 0, cancel);
 }
 
-Result<void> Effects::stop(const Placed& where, int generation, int back_to) const {
-  CCTL_CHECK(stopAndReport(where, generation, back_to));
-  return {};
-}
-
-Result<protocol::StopReply> Effects::stopAndReport(const Placed& where, int generation,
-                                                   int back_to) const {
+Result<protocol::StopReply> Effects::stop(const Placed& where, int generation, int back_to) const {
   const protocol::StopRequest request{operation_.ref(where.instance), generation, false, caller(),
                                       back_to};
   return sendSlow<protocol::StopReply>(operation_.fleet, where.host, request, generation, nullptr);
@@ -168,8 +162,7 @@ Result<void> Effects::fence() const {
   // A rollout may be starting instances on hosts that no register names yet, so all are fenced.
   const std::vector<HostName> hosts = allHosts(operation_.inventory());
   operation_.fleet.begin(hosts, Need::kShim);
-  HostErrors unreachable;
-  const std::vector<HostConnection*> connected = connectedOf(operation_.fleet, hosts, unreachable);
+  const std::vector<HostConnection*> connected = connectedOf(operation_.fleet, hosts);
   const auto replies = callEach(operation_, connected, [this](const HostConnection&) {
     return protocol::FenceRequest{service_.str(), caller()};
   });
@@ -179,9 +172,16 @@ Result<void> Effects::fence() const {
   return {};
 }
 
-Result<ServiceEndpoints> Effects::changeEndpoints(
-    const std::function<void(std::vector<Endpoint>&)>& change) const {
-  return updateEndpoints(operation_.registers, service_, change);
+Result<ServiceEndpoints> Effects::changeEndpoints(const std::vector<InstanceId>& ids,
+                                                  const std::vector<Endpoint>& entries) const {
+  const std::set<InstanceId> removed(ids.begin(), ids.end());
+  ServiceEndpoints before;
+  CCTL_CHECK(updateEndpoints(operation_.registers, service_, [&](std::vector<Endpoint>& all) {
+    before.endpoints = all;
+    std::erase_if(all, [&](const Endpoint& one) { return removed.contains(one.instance); });
+    putEndpoints(entries, all);
+  }));
+  return before;
 }
 
 Result<bool> Effects::swapEndpoints(const ServiceEndpoints& changed) const {

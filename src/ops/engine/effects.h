@@ -2,8 +2,6 @@
 // that. Every request carries the token of the lease that this was built from.
 #pragma once
 
-#include <functional>
-
 #include "ops/core/operation.h"
 #include "ops/plan/desired_edits.h"
 
@@ -45,10 +43,8 @@ class Effects {
       const Placed& where, const protocol::GenerationSpec* files = nullptr,
       const CancelToken* cancel = nullptr) const;
   // Stops one generation. A boot then starts `back_to`, if no other generation runs.
-  [[nodiscard]] Result<void> stop(const Placed& where, int generation, int back_to = 0) const;
-  // The same, for callers that need to know whether the process had to be killed.
-  [[nodiscard]] Result<protocol::StopReply> stopAndReport(const Placed& where, int generation,
-                                                          int back_to = 0) const;
+  [[nodiscard]] Result<protocol::StopReply> stop(const Placed& where, int generation,
+                                                 int back_to = 0) const;
   // Stops all generations until the next start, also across boots. `by` names another operator
   // whose stop this repeats.
   [[nodiscard]] Result<protocol::StopReply> hold(const Placed& where,
@@ -67,8 +63,9 @@ class Effects {
   // Makes the registers and the service's hosts refuse the previous holder of the lock.
   [[nodiscard]] Result<void> fence() const;
 
+  // Removes the entries of `ids`, and puts in `entries`. Returns the previous endpoints.
   [[nodiscard]] Result<ServiceEndpoints> changeEndpoints(
-      const std::function<void(std::vector<Endpoint>&)>& change) const;
+      const std::vector<InstanceId>& ids, const std::vector<Endpoint>& entries) const;
   // Writes only over `changed.revision`. False if another writer was faster.
   [[nodiscard]] Result<bool> swapEndpoints(const ServiceEndpoints& changed) const;
   // Deletes the endpoints and the desired state.

@@ -48,10 +48,10 @@ void removeOldEvidence(const std::string& parent) {
       const auto removed = removeTree(path);
 }
 
-Result<std::string> makeDirectory(const EvidenceInput& input, const std::string& parent) {
+Result<std::string> makeDirectory(const Intent& intent, const std::string& parent) {
   CCTL_CHECK(makeDirs(parent, 0700));
-  const std::string base =
-      fmt::format("{}/{}-{}-{}", parent, input.service, input.version, stamp(SystemClock().wall()));
+  const std::string base = fmt::format("{}/{}-{}-{}", parent, intent.service(),
+                                       intent.setting.version, stamp(SystemClock().wall()));
   for (int turn = 1; turn < 100; ++turn) {
     const std::string path = turn == 1 ? base : fmt::format("{}-{}", base, turn);
     if (::mkdir(path.c_str(), 0700) != 0) {
@@ -64,15 +64,17 @@ Result<std::string> makeDirectory(const EvidenceInput& input, const std::string&
   return fail(Code::kError, "{}: there are too many of that name", base);
 }
 
-std::string summary(const Operation& operation, const EvidenceInput& input) {
+std::string summary(const Operation& operation, const Planned& planned, WallTime begun,
+                    const Error& cause, const std::vector<InstanceFailure>& failures) {
+  const std::string& previous = planned.snapshot.desired.version;
   std::string text =
       fmt::format("{} {}, before it {}\ncommand  {}\nby       {}\nbegun    {}\nfailed   {}\n\n{}\n",
-                  input.service, input.version,
-                  input.previous_version.empty() ? std::string("nothing") : input.previous_version,
-                  operation.command + operation.remark, operation.identity.text(),
-                  formatTime(input.begun), formatTime(SystemClock().wall()), input.cause.message);
-  for (const InstanceFailure& failure : input.failures)
-    if (input.cause.message.find(failure.problem) == std::string::npos)  // a lone one is the cause
+                  planned.intent.service(), planned.intent.setting.version,
+                  previous.empty() ? "nothing" : previous, operation.command + operation.remark,
+                  operation.identity.text(), formatTime(begun), formatTime(SystemClock().wall()),
+                  cause.message);
+  for (const InstanceFailure& failure : failures)
+    if (cause.message.find(failure.problem) == std::string::npos)  // a lone one is the cause
       text += fmt::format("{} on {}: {}\n", failure.id, failure.host, failure.problem);
   return text;
 }
@@ -89,109 +91,79 @@ std::string failuresText(const std::vector<InstanceFailure>& failures) {
   return dumpJsonPretty({{"format", 1}, {"failures", list}}) + "\n";
 }
 
-// One instance: what its host can tell.
-class Witness {
- public:
-  Witness(const Operation& operation, HostConnection& host, const EvidenceInput& input,
-          const InstanceId& id)
-      : host_(host), input_(input), id_(id), ref_(operation.ref(id)) {}
-
-  Result<std::string> status() {
-    Json list = Json::array();
-    const auto on_item = [&](const protocol::Frame& frame, ShimClient::Upload&) -> Result<void> {
-      CCTL_TRY(Json json, parseJson(frame.payload));
-      if (isOfIt(json)) list.push_back(std::move(json));
-      return {};
-    };
-    CCTL_CHECK(host_.shim->call<protocol::HostStatus>(
-        protocol::StatusRequest{ref_.service}, Deadline::in(kRequestTimeout), nullptr, on_item));
-    return dumpJsonPretty(list) + "\n";
-  }
-
-  Result<std::string> output() {
-    std::string text;
-    const auto on_item = [&](const protocol::Frame& frame, ShimClient::Upload&) -> Result<void> {
-      if (frame.kind == protocol::FrameKind::kData) text += frame.payload;
-      return {};
-    };
-    protocol::LogsRequest request;
-    request.instance = ref_;
-    request.lines = kOutputLines;
-    CCTL_CHECK(host_.shim->call<protocol::Empty>(request, Deadline::in(kRequestTimeout), nullptr,
-                                                 on_item));
-    return text;
-  }
-
-  // Since the roll-out began, by the host's own clock.
-  Result<std::string> events() {
-    std::string text;
-    const auto on_item = [&](const protocol::Frame& frame, ShimClient::Upload&) -> Result<void> {
-      CCTL_TRY(const Json json, parseJson(frame.payload));
-      if (isOfIt(json)) text += dumpJson(json) + "\n";
-      return {};
-    };
-    CCTL_CHECK(host_.shim->call<protocol::Empty>(
-        protocol::EventsRequest{0, input_.begun + host_.ahead, false},
-        Deadline::in(kRequestTimeout), nullptr, on_item));
-    return text;
-  }
-
-  Result<std::string> configDiff() {
-    const auto fresh = input_.fresh.find(id_), old = input_.old.find(id_);
-    if (fresh == input_.fresh.end() || old == input_.old.end())
-      return std::string("there are no two generations to compare\n");
-    CCTL_TRY(const auto after, generation(fresh->second));
-    CCTL_TRY(const auto before, generation(old->second));
-    const std::string text = diffOf(before, after);
-    return text.empty() ? std::string("no difference\n") : text;
-  }
-
-  // The log also has the output of the old generation, which may have had other values.
-  std::vector<std::string> secrets() {
-    std::vector<std::string> values = input_.secrets;
-    if (const auto old = input_.old.find(id_); !values.empty() && old != input_.old.end())
-      if (const auto spec = generation(old->second))
-        values.insert(values.end(), spec->secrets.begin(), spec->secrets.end());
-    return values;
-  }
-
- private:
-  // Whatever a host sends: this is asked while a roll-out is put back.
-  bool isOfIt(const Json& json) const {
-    return json.is_object() && json.value("service", Json()) == ref_.service &&
-           json.value("index", Json()) == id_.index;
-  }
-
-  Result<protocol::GenerationSpec> generation(int number) {
-    return host_.shim->call<protocol::GenerationSpec>(protocol::GenerationRequest{ref_, number},
-                                                      Deadline::in(kRequestTimeout));
-  }
-
-  HostConnection& host_;
-  const EvidenceInput& input_;
-  const InstanceId id_;
-  const protocol::InstanceRef ref_;
-};
-
 Result<void> put(const std::string& path, const Result<std::string>& text, const OutputMask& mask) {
   return replaceFile(path,
                      mask.apply(text ? *text : "cannot be had: " + text.error().message + "\n"),
                      0600, Sync::kNo);
 }
 
-Result<void> describeInstance(Operation& operation, const EvidenceInput& input,
-                              const InstanceFailure& failure, const std::string& directory) {
-  auto host = operation.fleet.await(failure.host);
-  if (!host || failure.unreachable) return {};  // failures.json says why
-  const std::string own =
-      fmt::format("{}/{}-{}-{}", directory, failure.host, failure.id.service, failure.id.index);
+// The payloads of the items of a reply.
+template <typename Reply, typename Request>
+Result<std::vector<std::string>> itemsFrom(const HostConnection& host, const Request& request) {
+  std::vector<std::string> items;
+  const auto on_item = [&](const protocol::Frame& frame, ShimClient::Upload&) -> Result<void> {
+    if (frame.kind == protocol::FrameKind::kData || !std::is_same_v<Request, protocol::LogsRequest>)
+      items.push_back(frame.payload);
+    return {};
+  };
+  CCTL_CHECK(host.shim->call<Reply>(request, Deadline::in(kRequestTimeout), nullptr, on_item));
+  return items;
+}
+
+// A host may send anything, and that must not end a rollback.
+Json itemsAbout(const InstanceId& id, const std::vector<std::string>& items) {
+  Json list = Json::array();
+  for (const std::string& item : items)
+    if (const Json json = parseJson(item).value_or(Json());
+        json.is_object() && json.value("service", Json()) == id.service.str() &&
+        json.value("index", Json()) == id.index)
+      list.push_back(json);
+  return list;
+}
+
+// `old` and `fresh` are the generations before and in the rollout; 0: there is none.
+Result<void> describeInstance(Operation& operation, const Placed& where, int old, int fresh,
+                              WallTime begun, std::vector<std::string> secrets,
+                              const std::string& directory) {
+  const InstanceId& id = where.instance;
+  const auto host = operation.fleet.await(where.host);
+  if (!host) return {};  // failures.json says why
+  const std::string own = fmt::format("{}/{}-{}-{}", directory, where.host, id.service, id.index);
   CCTL_CHECK(makeDirs(own, 0700));
-  Witness witness(operation, **host, input, failure.id);
-  const OutputMask mask(witness.secrets());
-  CCTL_CHECK(put(own + "/status.json", witness.status(), mask));
-  CCTL_CHECK(put(own + "/output.log", witness.output(), mask));
-  CCTL_CHECK(put(own + "/events.jsonl", witness.events(), mask));
-  return put(own + "/config.diff", witness.configDiff(), mask);
+  // The log also has the output of the old generation, which may have had other values.
+  const auto before = old == 0 ? protocol::GenerationSpec() : generationOn(operation, where, old);
+  if (before && !secrets.empty())
+    secrets.insert(secrets.end(), before->secrets.begin(), before->secrets.end());
+  const OutputMask mask(secrets);
+  const auto status =
+      itemsFrom<protocol::HostStatus>(**host, protocol::StatusRequest{id.service.str()});
+  CCTL_CHECK(put(own + "/status.json", status.map([&](const auto& all) {
+    return dumpJsonPretty(itemsAbout(id, all)) + "\n";
+  }),
+                 mask));
+  protocol::LogsRequest logs;
+  logs.instance = operation.ref(id);
+  logs.lines = kOutputLines;
+  CCTL_CHECK(put(own + "/output.log",
+                 itemsFrom<protocol::Empty>(**host, logs).map([](const auto& all) {
+                   return fmt::format("{}", fmt::join(all, ""));
+                 }),
+                 mask));
+  const auto events =
+      itemsFrom<protocol::Empty>(**host, protocol::EventsRequest{0, begun + (*host)->ahead, false});
+  CCTL_CHECK(put(own + "/events.jsonl", events.map([&](const auto& all) {
+    std::string text;
+    for (const Json& event : itemsAbout(id, all)) text += dumpJson(event) + "\n";
+    return text;
+  }),
+                 mask));
+  return put(own + "/config.diff", before.and_then([&](const auto& then) -> Result<std::string> {
+    if (old == 0 || fresh == 0) return "there are no two generations to compare\n";
+    CCTL_TRY(const auto after, generationOn(operation, where, fresh));
+    const std::string text = diffOf(then, after);
+    return text.empty() ? "no difference\n" : text;
+  }),
+             mask);
 }
 
 }  // namespace
@@ -216,16 +188,25 @@ std::string Timeline::jsonLines() const {
   return text;
 }
 
-Result<std::string> writeEvidence(Operation& operation, const EvidenceInput& input,
-                                  const std::string& parent) {
-  CCTL_TRY(const std::string directory, makeDirectory(input, parent));
-  const OutputMask mask(input.secrets);
-  CCTL_CHECK(put(directory + "/summary.txt", summary(operation, input), mask));
-  CCTL_CHECK(put(directory + "/failures.json", failuresText(input.failures), mask));
-  if (input.timeline)
-    CCTL_CHECK(put(directory + "/timeline.jsonl", input.timeline->jsonLines(), mask));
-  for (size_t i = 0; i < std::min(kMostInstances, input.failures.size()); ++i)
-    CCTL_CHECK(describeInstance(operation, input, input.failures[i], directory));
+Result<std::string> writeEvidence(Operation& operation, const Planned& planned,
+                                  const Results& results, const Error& cause,
+                                  const Timeline& timeline, const std::string& parent) {
+  CCTL_TRY(const std::string directory, makeDirectory(planned.intent, parent));
+  std::vector<std::string> secrets;
+  for (const auto& [name, value] : planned.intent.setting.context->secrets)
+    secrets.push_back(value);
+  const OutputMask mask(secrets);
+  CCTL_CHECK(put(directory + "/summary.txt",
+                 summary(operation, planned, timeline.begun, cause, results.failures), mask));
+  CCTL_CHECK(put(directory + "/failures.json", failuresText(results.failures), mask));
+  CCTL_CHECK(put(directory + "/timeline.jsonl", timeline.jsonLines(), mask));
+  std::map<InstanceId, int> old, fresh;
+  for (const OldGeneration& one : itemsOf<StopStep>(planned.plan)) old[one.id] = one.generation;
+  for (const auto& [id, running] : results.started) fresh[id] = running.generation;
+  for (size_t i = 0; i < std::min(kMostInstances, results.failures.size()); ++i)
+    if (const InstanceFailure& one = results.failures[i]; !one.unreachable)
+      CCTL_CHECK(describeInstance(operation, {one.id, one.host}, old[one.id], fresh[one.id],
+                                  timeline.begun, secrets, directory));
   removeOldEvidence(parent);
   return directory;
 }

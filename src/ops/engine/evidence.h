@@ -15,19 +15,21 @@
 #include <vector>
 
 #include "ops/core/operation.h"
-#include "ops/plan/progress.h"
+#include "ops/plan/intent.h"
 
 namespace cctl::ops {
 
 // Passes everything on and remembers when it was.
 class Timeline : public EventSink {
  public:
-  explicit Timeline(EventSink& next) : next_(next) {}
+  Timeline(EventSink& next, WallTime start) : begun(start), next_(next) {}
   void onEvent(const OpEvent& event) override;
   void onTransfer(const std::string& host, uint64_t sent, uint64_t total) override {
     next_.onTransfer(host, sent, total);
   }
   std::string jsonLines() const;
+
+  const WallTime begun;
 
  private:
   EventSink& next_;
@@ -35,23 +37,11 @@ class Timeline : public EventSink {
   std::vector<std::pair<WallTime, OpEvent>> events_;
 };
 
-struct EvidenceInput {
-  ServiceName service;
-  Version version;
-  std::string previous_version;
-  WallTime begun{};
-  Error cause;
-  const Timeline* timeline = nullptr;
-  std::vector<InstanceFailure> failures;
-  // Of each instance that failed: the generation that was started, and the one that ran before.
-  std::map<InstanceId, int> fresh;
-  std::map<InstanceId, int> old;
-  std::vector<std::string> secrets{};  // masked in every file
-};
-
-// Asks the hosts of the instances that failed; what cannot be had is said in its file. The
-// directory that was made, absolute.
-[[nodiscard]] Result<std::string> writeEvidence(Operation& operation, const EvidenceInput& input,
+// Asks the hosts of the instances that failed; what cannot be had is said in its file. Returns the
+// absolute path of the new directory.
+[[nodiscard]] Result<std::string> writeEvidence(Operation& operation, const Planned& planned,
+                                                const Results& results, const Error& cause,
+                                                const Timeline& timeline,
                                                 const std::string& parent);
 
 }  // namespace cctl::ops

@@ -4,7 +4,6 @@
 #include <functional>
 
 #include "ops/engine/effects.h"
-#include "ops/engine/one_off.h"
 #include "ops/plan/progress.h"
 
 namespace cctl::ops {
@@ -16,10 +15,9 @@ struct Execution {
         lease(&held),
         setting(std::move(what)),
         limits(std::move(tolerated)) {}
-  // For `--without-quorum`: no lock, and no access to the registry.
-  Execution(Operation& op, RunSetting what)
+  Execution(Operation& op, Unfenced reason, RunSetting what)
       : operation(op),
-        effects(op, what.manifest->service, Unfenced::kWithoutQuorum),
+        effects(op, what.manifest->service, reason),
         setting(std::move(what)),
         limits(bestEffort()) {}
 
@@ -36,14 +34,5 @@ struct Execution {
   // If set, a moved instance is only written to the registry, and this pushes it.
   std::function<void()> push_moved{};
 };
-
-// For steps that render nothing: a service may have left the inventory.
-inline Manifest manifestOrStandIn(const Inventory& inventory, const ServiceName& service) {
-  if (const Manifest* manifest = inventory.findService(service)) return *manifest;
-  Manifest stand_in;
-  stand_in.service = service;
-  stand_in.upgrade.drain = kLeastDrain;
-  return stand_in;
-}
 
 }  // namespace cctl::ops

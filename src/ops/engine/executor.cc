@@ -59,7 +59,9 @@ Result<void> performAndAdvance(const Execution& run, const Step& first, Progress
 // Clients are sent only to instances that were seen ready just now.
 ObserveStep checkBefore(const Step& step, const Progress& progress) {
   ObserveStep check;
-  if (const auto* publish = std::get_if<PublishStep>(&step)) check.items = publish->items;
+  if (const auto* publish = std::get_if<PublishStep>(&step);
+      publish != nullptr && !publish->is_return)
+    check.items = publish->items;
   if (const auto* commit = std::get_if<CommitMoveStep>(&step))
     for (const Move& move : commit->items)
       if (progress.results.started.contains(move.id)) check.items.push_back(move.id);
@@ -148,25 +150,9 @@ void undo(const Execution& run, Progress& progress) {
 }
 
 PlanOutcome carryOut(const Execution& run, const Plan& plan) {
-  return carryOutTogether({{&run, &plan}}).front();
-}
-
-std::vector<PlanOutcome> carryOutTogether(
-    const std::vector<std::pair<const Execution*, const Plan*>>& plans) {
-  std::vector<Progress> begun;
-  std::optional<Error> cause;
-  for (const auto& [run, plan] : plans) {
-    const Progress& progress = begun.emplace_back(execute(*run, *plan));
-    if (progress.error && undoesEverything(progress, run->limits)) cause = progress.error;
-    if (progress.error || progress.spent) break;
-  }
-  std::vector<PlanOutcome> outcomes(begun.size());
-  for (size_t i = begun.size(); i-- > 0;) {
-    if (!begun[i].error) begun[i].error = cause;
-    undo(*plans[i].first, begun[i]);
-    outcomes[i] = outcomeOf(begun[i], plans[i].first->limits);
-  }
-  return outcomes;
+  Progress progress = execute(run, plan);
+  undo(run, progress);
+  return outcomeOf(progress, run.limits);
 }
 
 }  // namespace cctl::ops

@@ -1,9 +1,6 @@
 // Carries out plans. Commands and the reconciler both use it.
 #pragma once
 
-#include <utility>
-#include <vector>
-
 #include "ops/engine/execution.h"
 
 namespace cctl::ops {
@@ -18,9 +15,5 @@ void executeUndo(const Execution& run, const Plan& plan, Progress& progress);
 
 // execute(), undo() and outcomeOf().
 PlanOutcome carryOut(const Execution& run, const Plan& plan);
-// Several services in order. If one is rolled back, so are those before it, and the later ones do
-// not begin.
-std::vector<PlanOutcome> carryOutTogether(
-    const std::vector<std::pair<const Execution*, const Plan*>>& plans);
 
 }  // namespace cctl::ops

@@ -46,17 +46,8 @@ Result<OneOffRendering> renderForRun(Operation& operation, const RunSetting& set
            endpointsFor(operation.registers, *setting.manifest));
   CCTL_TRY(const HostReport report,
            probeHostStatus(*host, where.instance.service.str(), operation.cancel));
-  GenerationRequestInput input{setting.inventory,
-                               setting.manifest,
-                               where.instance,
-                               setting.version,
-                               setting.release_digest,
-                               0,
-                               {},
-                               &endpoints,
-                               "",
-                               setting.context};
-  if (const auto* status = currentOf(report.instances, where.instance.index))
+  GenerationRequestInput input = setting.inputFor(where.instance, endpoints);
+  if (const auto* status = findGeneration(report.instances, where.instance.index))
     input.ports = status->ports;
   return renderOneOff(*host, std::move(input), hooks);
 }

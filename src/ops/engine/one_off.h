@@ -12,15 +12,6 @@
 
 namespace cctl::ops {
 
-// The service as a command sees it. The pointers must outlive the calls.
-struct RunSetting {
-  const Inventory* inventory = nullptr;
-  const Manifest* manifest = nullptr;
-  Version version{};
-  std::string release_digest{};
-  const RenderContext* context = nullptr;
-};
-
 // With today's endpoints, and the ports that the instance has on that host.
 [[nodiscard]] Result<OneOffRendering> renderForRun(Operation& operation, const RunSetting& setting,
                                                    const Placed& where, DeployHooks hooks);

@@ -76,10 +76,7 @@ Result<void> checkNoStranger(HostConnection& host, const InstanceId& id,
 Result<void> checkPortsFree(Operation& operation, const Manifest& manifest, const Plan& plan,
                             const PortsOnHosts& given_up) {
   std::map<HostName, InstanceId> starts;  // the first on each host speaks for all
-  for (const Wave& wave : plan.waves)
-    for (const Step& step : wave.steps)
-      if (const auto* start = std::get_if<StartStep>(&step))
-        for (const Placed& one : start->items) starts.emplace(one.host, one.instance);
+  for (const Placed& one : itemsOf<StartStep>(plan)) starts.emplace(one.host, one.instance);
   std::vector<Port> ports = manifest.ports;
   std::erase_if(ports, [](const Port& port) { return port.isAuto(); });
   if (ports.empty()) return {};

@@ -3,20 +3,12 @@
 #include <algorithm>
 
 #include "ops/core/observe.h"
-#include "ops/engine/dependants.h"
+#include "ops/engine/deployed.h"
 #include "ops/engine/executor.h"
-#include "ops/engine/recording.h"
 #include "ops/engine/view_checks.h"
 
 namespace cctl::ops {
 namespace {
-
-Manifest manifestOf(Operation& operation, const ServiceName& service) {
-  const ServiceMap& services = servicesAsDeployed(operation);
-  const auto found = services.find(service);
-  return found != services.end() ? found->second
-                                 : manifestOrStandIn(operation.inventory(), service);
-}
 
 // Most snapshots show nothing that depends on the manifest, which may have to be fetched.
 std::vector<StateDifference> differencesOf(Operation& operation, const Snapshot& snapshot) {
@@ -38,44 +30,42 @@ void noteRepaired(Operation& operation, const StateDifference& one, Reconciled& 
   if (one.isWarning()) operation.events.warning(one.subject(), one.repaired);
 }
 
-// By compare-and-set on what the snapshot saw: whoever was faster has made it obsolete.
-Result<void> repairHealth(const Effects& effects, const Snapshot& snapshot,
-                          const std::vector<StateDifference>& due, Reconciled& result) {
-  std::vector<StateDifference> entries;
+Result<void> repairHealth(const Execution& run, const Snapshot& snapshot, const RepairRound& round,
+                          Reconciled& result) {
   std::set<HostName> caught_up;
-  for (const StateDifference& one : due) {
+  for (const StateDifference& one : round.differences)
     if (one.kind == Wrong::kObsoleteSkip) caught_up.insert(one.host);
-    if (one.endpoint) entries.push_back(one);
-  }
   if (!caught_up.empty())
-    CCTL_CHECK(recordEdit(effects.operation(), snapshot.service,
+    CCTL_CHECK(recordEdit(run.operation, snapshot.service,
                           forgetSkips(caught_up, snapshot.desired.revision)));
-  if (entries.empty()) return {};
-  ServiceEndpoints changed{snapshot.endpoints_revision, snapshot.published};
-  repairEndpoints(entries, changed.endpoints);
-  CCTL_TRY(const bool written, publisherOf(effects).swap(changed));
-  if (written) result.repaired.insert(result.repaired.end(), entries.begin(), entries.end());
+  const Progress progress = execute(run, round.plan);
+  if (progress.error) return fail(*progress.error);
+  for (const StateDifference& one : round.differences)
+    if (one.endpoint && progress.results.has_swapped) result.repaired.push_back(one);
   return {};
 }
 
-void reconfigure(Operation& operation, const std::vector<StateDifference>& due,
-                 Reconciled& result) {
-  const ServiceName& service = due.front().id.service;
-  const Reconfigured done = reconfigureDependent(operation, manifestOf(operation, service), false);
-  for (const InstanceId& id : done.instances)
-    result.repaired.push_back({Wrong::kStaleRendering, id});
-  result.is_unfit = done.is_unfit;
+// Endpoints first: once the desired state is written, the difference is no longer visible.
+Result<void> recordRepairs(const Execution& run, const Snapshot& snapshot, const RepairRound& round,
+                           Reconciled& result) {
+  if (const Progress progress = execute(run, round.plan); progress.error)
+    return fail(*progress.error);
+  if (std::any_of(round.differences.begin(), round.differences.end(), [](const auto& one) {
+        return one.kind != Wrong::kUnpublished && one.kind != Wrong::kStaleLock;
+      }))
+    CCTL_CHECK(recordEdit(run.operation, snapshot.service,
+                          recordDifferences(round.differences, snapshot)));
+  for (const StateDifference& one : round.differences) noteRepaired(run.operation, one, result);
+  return {};
 }
 
 // Only the views of reachable hosts keep an orphan running.
-Result<void> runRepairPlan(Operation& operation, Lease& lease, const RepairRound& round,
-                           Reconciled& result) {
-  const Manifest manifest = manifestOf(operation, ServiceName(lease.service()));
+Result<void> runRepairPlan(Operation& operation, Lease& lease, const RunSetting& setting,
+                           const RepairRound& round, Reconciled& result) {
   Limits limits = bestEffort();
   limits.tolerates_stale_views = false;
-  limits.most_unreachable = unreachableViews(operation, manifest.service).size();
-  const Progress progress =
-      execute({operation, lease, {&operation.inventory(), &manifest}, limits}, round.plan);
+  limits.most_unreachable = unreachableViews(operation, setting.manifest->service).size();
+  const Progress progress = execute({operation, lease, setting, limits}, round.plan);
   if (progress.error && progress.error->code != Code::kFailed) return fail(*progress.error);
   const std::vector<InstanceFailure> failures = outcomeOf(progress, limits).failures;
   result.failures.insert(result.failures.end(), failures.begin(), failures.end());
@@ -117,30 +107,29 @@ Result<void> noteEach(Operation& operation, const RepairRound& round,
   return {};
 }
 
-Result<void> repair(Operation& operation, Lease& lease, const Snapshot& snapshot,
-                    const RepairRound& round, const RepairPolicy& policy, Reconciled& result) {
-  const Effects effects(operation, lease);
+Result<void> repair(const Execution& run, const Snapshot& snapshot, const RepairRound& round,
+                    const RepairPolicy& policy, Reconciled& result) {
+  Operation& operation = run.operation;
   switch (round.stage) {
     case Stage::kRecord:
     case Stage::kClose:
-      CCTL_CHECK(recordRepairs(operation, publisherOf(effects), snapshot, round.differences));
-      for (const StateDifference& one : round.differences) noteRepaired(operation, one, result);
-      break;
+      return recordRepairs(run, snapshot, round, result);
     case Stage::kStop:
     case Stage::kResume:
-      return runRepairPlan(operation, lease, round, result);
+      return runRepairPlan(operation, *run.lease, run.setting, round, result);
     case Stage::kMove:
-      return failOver(operation, lease, snapshot, round.differences, policy.failover,
+      return failOver(operation, *run.lease, snapshot, round.differences, policy.failover,
                       result.failover);
     case Stage::kRoll:
-      return noteEach(operation, round, rollEach(operation, lease, snapshot, round.differences),
-                      result);
+      return noteEach(operation, round,
+                      rollEach(operation, *run.lease, snapshot, round.differences), result);
     case Stage::kStage:
-      return noteEach(operation, round, stageEach(effects, snapshot, round.differences), result);
+      return noteEach(operation, round, stageEach(run.effects, snapshot, round.differences),
+                      result);
     case Stage::kHealth:
-      return repairHealth(effects, snapshot, round.differences, result);
-    case Stage::kReconfigure:
-      reconfigure(operation, round.differences, result);
+      return repairHealth(run, snapshot, round, result);
+    case Stage::kReconfigure:  // see reconcileDeeply()
+      break;
   }
   return {};
 }
@@ -193,9 +182,12 @@ Result<Reconciled> reconcileLocked(Operation& operation, Lease& lease, const Rep
     std::vector<StateDifference> due = dueRepairs(result.remaining, policy.scope, attempted);
     if (due.empty()) break;
     if (operation.isCancelled()) return fail(Code::kCancelled, "interrupted");
-    const RepairRound round = planRepair(std::move(due), manifestOf(operation, service).upgrade);
+    const Execution run(operation, lease,
+                        plainSetting(operation, servicesAsDeployed(operation), service),
+                        bestEffort());
+    const RepairRound round = planRepair(std::move(due), snapshot, run.manifest().upgrade);
     for (const StateDifference& one : round.differences) attempted.insert(one.key());
-    CCTL_CHECK(repair(operation, lease, snapshot, round, policy, result));
+    CCTL_CHECK(repair(run, snapshot, round, policy, result));
   }
   for (const StateDifference& one : result.remaining)
     if (one.kind == Wrong::kInterrupted && policy.scope.kinds.contains(one.kind))
@@ -237,37 +229,8 @@ Result<Reconciled> reconcile(Operation& operation, const Snapshot& snapshot,
   std::erase_if(due, [&](const StateDifference& one) {
     return needsLock(one.kind) && (one.kind != Wrong::kUnpublished || result.was_locked);
   });
-  CCTL_CHECK(repairHealth(Effects(operation, snapshot.service, Unfenced::kHealthOnly), snapshot,
-                          due, result));
-  std::erase_if(due, [](const StateDifference& one) { return one.kind != Wrong::kStaleRendering; });
-  if (!due.empty()) reconfigure(operation, due, result);
-  return result;
-}
-
-Result<Reconciled> reconcileDeeply(Operation& operation, const ServiceName& service,
-                                   const std::vector<HostName>& candidates, RepairPolicy policy) {
-  const Manifest manifest = manifestOf(operation, service);
-  Snapshot snapshot;
-  snapshot.service = service;
-  if (manifest.failover && !candidates.empty()) {
-    CCTL_TRY(snapshot, observeService(operation, service, {}));
-    CCTL_TRY(snapshot.unstaged, findUnstaged(operation, snapshot, manifest, candidates));
-  }
-  policy.hosts.emplace();
-  policy.complete = [&](Snapshot& again) { again.unstaged = snapshot.unstaged; };
-  CCTL_TRY(Reconciled result, reconcile(operation, snapshot, policy));
-  result.remaining.clear();
-  if (manifest.depends_on.empty()) return result;
-
-  snapshot = {};
-  snapshot.service = service;
-  Reconfigured stale = reconfigureDependent(operation, manifest, true);
-  snapshot.stale_renderings = std::move(stale.instances);
-  CCTL_TRY(const Reconciled reconfigured, reconcile(operation, snapshot, policy));
-  result.repaired.insert(result.repaired.end(), reconfigured.repaired.begin(),
-                         reconfigured.repaired.end());
-  result.is_unfit = stale.is_unfit || reconfigured.is_unfit;
-  if (reconfigured.repaired.empty()) result.remaining = reconfigured.remaining;
+  const Execution run(operation, Unfenced::kHealthOnly, plainSetting(operation, snapshot.service));
+  CCTL_CHECK(repairHealth(run, snapshot, {Stage::kHealth, due, planHealth(due, snapshot)}, result));
   return result;
 }
 

@@ -31,7 +31,6 @@ struct Reconciled {
   std::vector<StateDifference> remaining;
   std::vector<InstanceFailure> failures;
   FailoverOutcome failover;
-  bool is_unfit = false;    // it cannot be rendered, or fails, with its dependencies' endpoints
   bool was_locked = false;  // by another operation, so that some repairs had to wait
 };
 
@@ -46,12 +45,6 @@ struct Reconciled {
 // Takes the lock in any case. kLocked if another operation holds it.
 [[nodiscard]] Result<Reconciled> lockAndReconcile(Operation& operation, const ServiceName& service,
                                                   const RepairPolicy& policy);
-
-// The two differences that take further requests to observe: stale renderings, and those of
-// `candidates` that lack something for a failover.
-[[nodiscard]] Result<Reconciled> reconcileDeeply(Operation& operation, const ServiceName& service,
-                                                 const std::vector<HostName>& candidates,
-                                                 RepairPolicy policy);
 
 // The lines that report these repairs, except those that were already shown as warnings.
 std::vector<std::string> repairLines(const std::vector<StateDifference>& repaired);

@@ -3,17 +3,16 @@
 #include <algorithm>
 #include <mutex>
 
-#include "base/digest.h"
 #include "model/render/secret_uses.h"
 #include "ops/artifacts/release_source.h"
-#include "ops/artifacts/specs.h"
 #include "ops/artifacts/stage.h"
 #include "ops/core/name_push.h"
 #include "ops/core/probe.h"
 #include "ops/core/render_context.h"
 #include "ops/core/secret_values.h"
-#include "ops/engine/dependants.h"
+#include "ops/engine/deployed.h"
 #include "ops/engine/executor.h"
+#include "ops/engine/intents.h"
 #include "ops/engine/port_holders.h"
 #include "ops/plan/failover_plan.h"
 #include "ops/state/secret_record.h"
@@ -23,67 +22,41 @@
 namespace cctl::ops {
 namespace {
 
-// A service as it was deployed, in today's inventory. A repair never applies an edit of a manifest.
-struct Deployed {
-  std::shared_ptr<const Inventory> edited;  // null: the inventory still matches
-  RunSetting setting;
-  std::string spec;
-};
-
-Result<Deployed> loadDeployed(Operation& operation, const ServiceName& service,
-                              const LostVersion& version) {
-  Deployed deployed;
-  CCTL_TRY(std::optional<Spec> spec,
-           fetchSpecIfEdited(operation, service, version.version, version.spec_digest));
-  if (spec)
-    deployed.edited =
-        std::make_shared<const Inventory>(withSpec(operation.inventory(), std::move(*spec)));
-  const Inventory& inventory = spec ? *deployed.edited : operation.inventory();
-  CCTL_TRY(const auto digest, readReleaseDigest(operation.registers, service, version.version));
-  deployed.setting = {&inventory, inventory.findService(service), version.version,
-                      digest.value_or("")};
-  deployed.spec = canonicalSpec(inventory, *deployed.setting.manifest, version.version);
-  return deployed;
-}
-
-Result<Deployed> loadDeployed(Operation& operation, const Snapshot& snapshot) {
-  return loadDeployed(operation, snapshot.service,
-                      {Version(snapshot.desired.version), snapshot.desired.spec_digest});
+// A repair never applies an edit of a manifest.
+Result<RunSetting> settingOf(Operation& operation, const Snapshot& snapshot) {
+  return deployedSetting(operation, snapshot.service, Version(snapshot.desired.version),
+                         snapshot.desired.spec_digest);
 }
 
 // The shim verifies the program when it starts it.
-Result<bool> hasRelease(Operation& operation, const HostName& name, const Deployed& deployed) {
-  const RunSetting& setting = deployed.setting;
-  CCTL_TRY(const HostConnection* host, operation.fleet.await(name));
+std::vector<Result<bool>> haveRelease(Operation& operation, const RunSetting& setting,
+                                      const std::vector<HostName>& hosts) {
   const protocol::OfferRequest offer{setting.manifest->service.str(), setting.version.str(),
                                      setting.manifest->has_release ? setting.release_digest : "",
-                                     sha256Hex(deployed.spec)};
-  const auto has = host->shim->call<protocol::OfferReply>(offer, Deadline::in(kRequestTimeout),
-                                                          operation.cancel);
-  if (!has && has.error().code == Code::kUnreachable) return fail(has.error());
-  return has && has->has_spec && (has->has_release || offer.digest.empty());
+                                     setting.digest()};
+  return forEachOf<bool>(operation.fleet, hosts, [&](const HostName& name) -> Result<bool> {
+    CCTL_TRY(const HostConnection* host, operation.fleet.await(name));
+    const auto has = host->shim->call<protocol::OfferReply>(offer, Deadline::in(kRequestTimeout),
+                                                            operation.cancel);
+    if (!has && has.error().code == Code::kUnreachable) return fail(has.error());
+    return has && has->has_spec && (has->has_release || offer.digest.empty());
+  });
 }
 
 // Deploys put the release on every candidate, but this one may have been unreachable or new.
-std::vector<Result<void>> stageOn(Operation& operation, const Deployed& deployed,
+std::vector<Result<void>> stageOn(Operation& operation, const RunSetting& setting,
                                   const std::vector<HostName>& hosts) {
-  const Manifest& manifest = *deployed.setting.manifest;
-  const auto has = forEachOf<bool>(operation.fleet, hosts, [&](const HostName& host) {
-    return hasRelease(operation, host, deployed);
-  });
-  std::vector<Result<void>> results(hosts.size());
   std::optional<Result<ReleaseSource>> release;
-  for (size_t i = 0; i < hosts.size(); ++i) {
-    if (!has[i]) results[i] = fail(has[i].error());
-    if (has[i].value_or(true)) continue;
-    if (!release)
-      release = bringRelease(operation, manifest.service, deployed.setting.version, false);
-    results[i] = [&]() -> Result<void> {
+  std::vector<Result<void>> results;
+  for (const Result<bool>& has : haveRelease(operation, setting, hosts))
+    results.push_back(has.and_then([&](bool is_there) -> Result<void> {
+      if (is_there) return {};
+      if (!release)
+        release = bringRelease(operation, setting.manifest->service, setting.version, false);
       if (!*release) return fail(release->error());
-      CCTL_TRY(HostConnection * host, operation.fleet.await(hosts[i]));
-      return stageRelease(operation, {**release, manifest, deployed.spec}, {host});
-    }();
-  }
+      CCTL_TRY(HostConnection * host, operation.fleet.await(hosts[results.size()]));
+      return stageRelease(operation, {**release, *setting.manifest, setting.spec()}, {host});
+    }));
   return results;
 }
 
@@ -169,9 +142,9 @@ void removeFrom(const Execution& run, const InstanceId& id, const HostName& host
 }
 
 Result<void> replaceAll(Operation& operation, Lease& lease, const Snapshot& snapshot,
-                        const Deployed& deployed, const std::vector<Move>& moves,
+                        const RunSetting& deployed, const std::vector<Move>& moves,
                         const FailoverSetting& setting, FailoverOutcome& outcome) {
-  Execution run(operation, lease, deployed.setting, bestEffort());
+  Execution run(operation, lease, deployed, bestEffort());
   run.push_moved = setting.on_published;
   std::set<HostName> distinct;
   for (const Move& move : moves) distinct.insert(move.to);
@@ -205,25 +178,18 @@ Result<void> replaceAll(Operation& operation, Lease& lease, const Snapshot& snap
 
 // ---- on the same host ----
 
-Result<void> rollOne(Operation& operation, Lease& lease, const Deployed& deployed,
-                     const StateDifference& one) {
-  const Placed where{one.id, one.host};
-  RunSetting setting = deployed.setting;
-  const Manifest& manifest = *setting.manifest;
-  CCTL_CHECK(stageOn(operation, deployed, {one.host}).front());
-  CCTL_TRY(HostConnection * host, operation.fleet.await(one.host));
-  CCTL_TRY(const RenderContext context,
-           deployedContext(operation, *setting.inventory, manifest, where));
-  setting.context = &context;
-  CCTL_TRY(const EndpointsByService endpoints, endpointsFor(operation.registers, manifest));
-  PlanInput input{&manifest, setting.version, {where}, {}, {}, false};
-  input.stateful = manifest.stateful;
-  CCTL_TRY(input.observed, observe(operation, {host}, *setting.inventory, manifest, setting.version,
-                                   setting.release_digest, endpoints, &context));
-  std::erase_if(input.observed, [&](const ObservedInstance& other) { return other.id != one.id; });
-  const PlanOutcome outcome =
-      carryOut({operation, lease, setting, {.tolerates_stale_views = true, .budgeted = false}},
-               planRollout(input));
+Result<void> rollOne(Operation& operation, Lease& lease, const RunSetting& deployed,
+                     const Placed& where) {
+  CCTL_CHECK(stageOn(operation, deployed, {where.host}).front());
+  CCTL_TRY(const RunSetting setting, withDeployedContext(operation, deployed, where));
+  Intent intent{Action::kMove,
+                setting,
+                {where},
+                {.tolerates_stale_views = true, .budgeted = false},
+                {where.host}};
+  intent.stateful = setting.manifest->stateful;
+  CCTL_TRY(const Planned planned, planIntent(operation, intent));
+  const PlanOutcome outcome = carryOut({operation, lease, setting, intent.limits}, planned.plan);
   if (outcome.error) return fail(*outcome.error);
   return {};
 }
@@ -236,14 +202,14 @@ Result<void> failOver(Operation& operation, Lease& lease, const Snapshot& snapsh
   CCTL_TRY(std::set<HostName> closed, readDrained(operation.registers));
   CCTL_TRY(const Placement lost, confirmedLosses(operation, differences, setting, closed));
   if (lost.empty()) return {};
-  CCTL_TRY(const Deployed current, loadDeployed(operation, snapshot));
-  const Manifest& manifest = *current.setting.manifest;
+  CCTL_TRY(const RunSetting current, settingOf(operation, snapshot));
+  const Manifest& manifest = *current.manifest;
   CCTL_TRY(std::set<HostName> clashing,
            hostsUsingFixedPorts(operation.registers, servicesAsDeployed(operation), manifest));
   closed.merge(clashing);
   closed.insert(setting.closed.begin(), setting.closed.end());
   for (const Placed& one : lost) closed.insert(one.host);
-  FailoverTargets targets = chooseFailoverTargets(*current.setting.inventory, manifest,
+  FailoverTargets targets = chooseFailoverTargets(*current.inventory, manifest,
                                                   placementOf(snapshot.service, snapshot.desired),
                                                   lost, closed, setting.load);
   outcome.stuck = std::move(targets.stuck);
@@ -256,24 +222,26 @@ Result<void> failOver(Operation& operation, Lease& lease, const Snapshot& snapsh
     if (!snapshot.lost.contains(move.from)) outcome.given_up.insert(move.id);
   }
   for (const auto& [version, moves] : by_version) {
-    CCTL_TRY(const Deployed deployed, version.spec_digest == snapshot.desired.spec_digest
-                                          ? current
-                                          : loadDeployed(operation, snapshot.service, version));
+    CCTL_TRY(
+        const RunSetting deployed,
+        version.spec_digest == snapshot.desired.spec_digest
+            ? current
+            : deployedSetting(operation, snapshot.service, version.version, version.spec_digest));
     CCTL_CHECK(replaceAll(operation, lease, snapshot, deployed, moves, setting, outcome));
   }
-  if (!outcome.moved.empty()) refreshDependants(operation, snapshot.service);
   return {};
 }
 
 std::vector<Result<void>> rollEach(Operation& operation, Lease& lease, const Snapshot& snapshot,
                                    const std::vector<StateDifference>& differences) {
-  const Result<Deployed> deployed = loadDeployed(operation, snapshot);
+  const Result<RunSetting> deployed = settingOf(operation, snapshot);
   std::vector<Result<void>> results;
   std::set<HostName> tried;
   std::set<HostName> untried;
   for (const StateDifference& one : differences) {
-    const Result<void>& done = results.emplace_back(
-        deployed.and_then([&](const Deployed& it) { return rollOne(operation, lease, it, one); }));
+    const Result<void>& done = results.emplace_back(deployed.and_then([&](const RunSetting& it) {
+      return rollOne(operation, lease, it, {one.id, one.host});
+    }));
     const bool had_its_try = done || done.error().code == Code::kRolledBack;
     if (one.kind == Wrong::kOutdated) (had_its_try ? tried : untried).insert(one.host);
   }
@@ -297,13 +265,11 @@ Result<std::set<HostName>> findUnstaged(Operation& operation, const Snapshot& sn
   const std::set<HostName> is_eligible(eligible.begin(), eligible.end());
   std::erase_if(candidates, [&](const HostName& host) { return !is_eligible.contains(host); });
   if (candidates.empty()) return unstaged;
-  CCTL_TRY(const Deployed deployed, loadDeployed(operation, snapshot));
+  CCTL_TRY(const RunSetting deployed, settingOf(operation, snapshot));
   CCTL_TRY(const auto keepers, readSecretHosts(operation.registers, snapshot.service));
   const bool has_secrets =
-      keepers && !neededSecrets(*deployed.setting.inventory, *deployed.setting.manifest).empty();
-  const auto has = forEachOf<bool>(operation.fleet, candidates, [&](const HostName& host) {
-    return hasRelease(operation, host, deployed);
-  });
+      keepers && !neededSecrets(*deployed.inventory, *deployed.manifest).empty();
+  const auto has = haveRelease(operation, deployed, candidates);
   for (size_t i = 0; i < candidates.size(); ++i)
     if (has[i] && (!*has[i] || (has_secrets && !keepers->contains(candidates[i]))))
       unstaged.insert(candidates[i]);
@@ -316,13 +282,13 @@ std::vector<Result<void>> stageEach(const Effects& effects, const Snapshot& snap
   std::vector<HostName> hosts;
   hosts.reserve(differences.size());
   for (const StateDifference& one : differences) hosts.push_back(one.host);
-  const Result<Deployed> deployed = loadDeployed(operation, snapshot);
-  std::vector<Result<void>> results(hosts.size(), deployed.map([](const Deployed&) {}));
+  const Result<RunSetting> deployed = settingOf(operation, snapshot);
+  std::vector<Result<void>> results(hosts.size(), deployed.map([](const RunSetting&) {}));
   if (!deployed) return results;
   results = stageOn(operation, *deployed, hosts);
-  const auto errors = copyStoredSecrets(operation, *deployed->setting.inventory,
-                                        *deployed->setting.manifest, {hosts.begin(), hosts.end()},
-                                        snapshot.desired.spec_digest, effects.caller());
+  const auto errors = copyStoredSecrets(operation, *deployed->inventory, *deployed->manifest,
+                                        {hosts.begin(), hosts.end()}, snapshot.desired.spec_digest,
+                                        effects.caller());
   for (size_t i = 0; i < hosts.size(); ++i)
     if (results[i] && (!errors || errors->contains(hosts[i])))
       results[i] = fail(errors ? errors->at(hosts[i]) : errors.error());

@@ -29,7 +29,8 @@ struct FailoverOutcome {
 
 // Starts replacements on other hosts, and records and publishes each as soon as it is ready. It
 // moves nothing while failover is paused or the brake is on. An interruption leaves an orphan
-// before the record, and a ready but unpublished instance after it.
+// before the record, and a ready but unpublished instance after it. The caller reconfigures
+// dependent services.
 [[nodiscard]] Result<void> failOver(Operation& operation, Lease& lease, const Snapshot& snapshot,
                                     const std::vector<StateDifference>& differences,
                                     const FailoverSetting& setting, FailoverOutcome& outcome);

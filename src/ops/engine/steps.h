@@ -17,6 +17,9 @@ StepResult perform(const Execution& run, const RevertStep& step, const Progress&
 [[nodiscard]] Result<void> observeBefore(const Execution& run, const Plan& plan,
                                          Progress& progress);
 
+// steps_reconfigure.cc
+StepResult perform(const Execution& run, const ReconfigureStep& step, const Progress& progress);
+
 // steps_observe.cc
 StepResult perform(const Execution& run, const ObserveStep& step, const Progress& progress);
 // The started instances whose hosts were lost during later waves.
@@ -28,6 +31,8 @@ StepResult perform(const Execution& run, const WithdrawStep& step, const Progres
 StepResult perform(const Execution& run, const DrainStep& step, const Progress& progress);
 StepResult perform(const Execution& run, const RestoreStep& step, const Progress& progress);
 StepResult perform(const Execution& run, const CommitMoveStep& step, const Progress& progress);
+StepResult perform(const Execution& run, const RecordStep& step, const Progress& progress);
+StepResult perform(const Execution& run, const SwapStep& step, const Progress& progress);
 // Publishes what the plan keeps, and stops the orphans beside it.
 StepResult adoptKept(const Execution& run, const Plan& plan, const Progress& progress);
 
@@ -40,7 +45,13 @@ StepResult perform(const Execution& run, const ForgetStep& step, const Progress&
 StepResult perform(const Execution& run, const DiscardStep& step, const Progress& progress);
 StepResult perform(const Execution& run, const CopyDataStep& step, const Progress& progress);
 
-inline std::optional<Error> errorOf(const Result<void>& result) {
+// With a lock, an interrupt must not end a wait for an instance, which would stay withdrawn.
+inline const CancelToken* cancelWithoutLock(const Execution& run) {
+  return run.lease == nullptr ? run.operation.cancel : nullptr;
+}
+
+template <typename T>
+std::optional<Error> errorOf(const Result<T>& result) {
   return result ? std::nullopt : std::optional(result.error());
 }
 

@@ -14,9 +14,36 @@ namespace {
 
 Why reasonOf(const Execution& run) { return run.limits.vetoable ? Why::kProposed : Why::kChanged; }
 
+// Pushes the endpoints to the hosts, and has dependent services reconfigured. Hosts that have the
+// list `before` get only the difference.
+Result<void> announce(const Execution& run, Why why, const ServiceEndpoints* before = nullptr) {
+  Operation& operation = run.operation;
+  const bool was_interrupted = operation.isCancelled();
+  operation.reached("names");
+  std::vector<HostName> hosts = allHosts(operation.inventory());
+  std::erase_if(hosts, [&](const HostName& host) { return operation.deaf.contains(host); });
+  CCTL_TRY(const HostErrors missed, pushNames(operation, run.service(), hosts, before));
+  // A host that reports an error, such as a full disk, has still notified its clients.
+  for (const auto& [host, error] : missed)
+    if (error.code == Code::kUnreachable || error.code == Code::kTimeout)
+      operation.deaf.insert(host);
+  operation.reached("dependants");
+  if (!was_interrupted) return reconfigureDependents(operation, run.service(), why);
+  Operation rollback = operation;  // it serves the interrupt, and must include the dependents
+  rollback.cancel = nullptr;
+  return reconfigureDependents(rollback, run.service(), why);
+}
+
+Result<void> publishEntries(const Execution& run, const std::vector<Endpoint>& entries, Why why,
+                            const std::vector<InstanceId>& withdrawn = {}) {
+  if (entries.empty() && withdrawn.empty()) return {};
+  CCTL_TRY(const ServiceEndpoints before, run.effects.changeEndpoints(withdrawn, entries));
+  return announce(run, why, &before);
+}
+
 Result<Endpoint> endpointOf(const Execution& run, const InstanceId& id, const Running& running) {
   CCTL_TRY(const HostConnection* host, run.operation.fleet.await(running.host));
-  return readyEndpoint(id, *host, running.version, running.ports);
+  return readyEndpoint({id, running.host}, host->published_address, running.version, running.ports);
 }
 
 // Of those that were started. A job has none.
@@ -62,15 +89,14 @@ Result<void> commitMoves(const Execution& run, const CommitMoveStep& step, const
   for (const Move& move : step.items)
     if (step.source_is_stopped) CCTL_CHECK(checkSourceStayedDown(run.operation, move));
   result.results.handed_over = step.items;
-  for (const Move& move : step.items) result.committed.push_back(move.id);
+  result.committed = instancesOf(step.items);
   CCTL_CHECK(
       recordEdit(run.operation, run.service(), recordMoves(run.operation.inventory(), step.items)));
   CCTL_TRY(const std::vector<Endpoint> endpoints, endpointsOf(run, result.committed, progress));
   if (endpoints.empty()) return {};
   run.operation.reached("publish");
-  if (!run.push_moved) return publisherOf(run.effects).publish(endpoints, Why::kChanged);
-  CCTL_CHECK(run.effects.changeEndpoints(
-      [&](std::vector<Endpoint>& all) { putEndpoints(endpoints, all); }));
+  if (!run.push_moved) return publishEntries(run, endpoints, Why::kChanged);
+  CCTL_CHECK(run.effects.changeEndpoints({}, endpoints));
   run.push_moved();
   return {};
 }
@@ -108,7 +134,7 @@ Result<void> adopt(const Execution& run, const Plan& plan, const Progress& progr
   Operation& operation = run.operation;
   std::vector<OldGeneration> orphans = plan.strays;
   CCTL_TRY(result.adopted, endpointsToKeep(run, plan, progress, orphans));
-  CCTL_CHECK(publisherOf(run.effects).publish(result.adopted, Why::kChanged));
+  CCTL_CHECK(publishEntries(run, result.adopted, Why::kChanged));
   if (orphans.empty()) return {};
   if (const StepResult drained =
           perform(run, DrainStep{orphans, run.manifest().upgrade.drain, true}, progress);
@@ -119,7 +145,7 @@ Result<void> adopt(const Execution& run, const Plan& plan, const Progress& progr
         one.id.text(),
         fmt::format("stopping generation {} on {}, left over from a roll-out that was not finished",
                     one.generation, one.host));
-    CCTL_CHECK(run.effects.stop({one.id, one.host}, one.generation));
+    CCTL_CHECK(run.effects.stop(one.place(), one.generation));
   }
   return {};
 }
@@ -127,19 +153,12 @@ Result<void> adopt(const Execution& run, const Plan& plan, const Progress& progr
 // The new generations lose their clients as gently as the old ones would have.
 Result<void> restore(const Execution& run, const RestoreStep& step, const Progress& progress) {
   const std::set<InstanceId> ids(step.items.begin(), step.items.end());
-  CCTL_CHECK(publisherOf(run.effects)
-                 .change(
-                     [&](std::vector<Endpoint>& endpoints) {
-                       std::erase_if(endpoints, [&](const Endpoint& now) {
-                         return ids.contains(now.instance);
-                       });
-                       for (const Endpoint& one : progress.published)
-                         if (ids.contains(one.instance) &&
-                             !progress.results.down.contains(one.instance) &&
-                             !step.withheld.contains(one.instance))
-                           endpoints.push_back(one);
-                     },
-                     Why::kRestored));
+  std::vector<Endpoint> entries = progress.published;
+  std::erase_if(entries, [&](const Endpoint& one) {
+    return !ids.contains(one.instance) || progress.results.down.contains(one.instance) ||
+           step.withheld.contains(one.instance);
+  });
+  CCTL_CHECK(publishEntries(run, entries, Why::kRestored, step.items));
   if (!step.drains_new) return {};
   // Unreachable hosts never got the new endpoints.
   CCTL_CHECK(awaitViewsOf(run, {}, progress, nullptr));
@@ -153,17 +172,13 @@ Result<void> restore(const Execution& run, const RestoreStep& step, const Progre
 
 StepResult perform(const Execution& run, const PublishStep& step, const Progress& progress) {
   return {.error = errorOf(endpointsOf(run, step.items, progress).and_then([&](const auto& fresh) {
-            return publisherOf(run.effects).publish(fresh, reasonOf(run));
+            return publishEntries(run, fresh, step.is_return ? Why::kRestored : reasonOf(run));
           }))};
 }
 
 StepResult perform(const Execution& run, const WithdrawStep& step, const Progress& /*progress*/) {
-  const std::set<InstanceId> ids(step.items.begin(), step.items.end());
-  const auto leaves = [&](const Endpoint& one) { return ids.contains(one.instance); };
-  Publisher publisher = publisherOf(run.effects);
-  const auto before =
-      publisher.write([&](std::vector<Endpoint>& all) { std::erase_if(all, leaves); });
-  if (before) return {.error = errorOf(publisher.announce(reasonOf(run), &*before))};
+  const auto before = run.effects.changeEndpoints(step.items, {});
+  if (before) return {.error = errorOf(announce(run, reasonOf(run), &*before))};
   StepResult result{.error = before.error()};
   // Without a quorum nothing was written, so there is nothing to undo.
   if (before.error().code == Code::kNoQuorum && !run.limits.vetoable) result.committed = step.items;
@@ -172,7 +187,7 @@ StepResult perform(const Execution& run, const WithdrawStep& step, const Progres
 
 StepResult perform(const Execution& run, const DrainStep& step, const Progress& progress) {
   if (step.announces)
-    if (const Result<void> announced = publisherOf(run.effects).announce(Why::kChanged); !announced)
+    if (const Result<void> announced = announce(run, Why::kChanged); !announced)
       return {.error = announced.error()};
   const StaleViews unreachable = unreachableViews(run.operation, run.service());
   StepResult result;
@@ -199,6 +214,15 @@ StepResult perform(const Execution& run, const CommitMoveStep& step, const Progr
   StepResult result;
   result.error = errorOf(commitMoves(run, step, progress, result));
   return result;
+}
+
+StepResult perform(const Execution& run, const RecordStep& step, const Progress& /*progress*/) {
+  return {.error = errorOf(run.effects.changeEndpoints(step.items, step.entries))};
+}
+
+StepResult perform(const Execution& run, const SwapStep& step, const Progress& /*progress*/) {
+  const Result<bool> swapped = run.effects.swapEndpoints(step.list);
+  return {.results = {.has_swapped = swapped.value_or(false)}, .error = errorOf(swapped)};
 }
 
 StepResult adoptKept(const Execution& run, const Plan& plan, const Progress& progress) {

@@ -14,13 +14,10 @@ constexpr Millis kObserveEvery{250};
 std::optional<InstanceFailure> verifyRunning(const InstanceId& id, const Running& running,
                                              const Result<HostReport>& report) {
   if (!report) return failureOf(id, running.host, report.error());
-  const auto found =
-      std::find_if(report->instances.begin(), report->instances.end(), [&](const auto& status) {
-        return status.index == id.index && status.generation == running.generation;
-      });
-  if (found == report->instances.end())
+  const auto* found = findGeneration(report->instances, id.index, running.generation);
+  if (found == nullptr)
     return InstanceFailure{id, running.host, "was ready, and is not there any more"};
-  const int restarts = found->restarts - running.restarts;
+  const int restarts = found->restarts - running.restarts.value_or(found->restarts);
   if (found->state == protocol::InstanceState::kReady && restarts <= 0) return std::nullopt;
   const auto state = protocol::stateName(found->state);
   return InstanceFailure{id, running.host,
@@ -36,8 +33,9 @@ std::vector<InstanceFailure> verifyAll(const Execution& run, const std::vector<I
   const std::map<InstanceId, Running>& started = progress.results.started;
   std::set<HostName> hosts;
   for (const InstanceId& id : ids) hosts.insert(started.at(id).host);
-  const auto reports = probeHosts(run.operation.fleet, hosts, run.service().str(),
-                                  progress.results.is_marked ? nullptr : run.operation.cancel);
+  const auto reports =
+      probeHosts(run.operation.fleet, {hosts.begin(), hosts.end()}, run.service().str(),
+                 progress.results.is_marked ? nullptr : run.operation.cancel);
   std::vector<InstanceFailure> failures;
   for (const InstanceId& id : ids)
     if (auto failure = verifyRunning(id, started.at(id), reports.at(started.at(id).host)))
@@ -67,11 +65,14 @@ StepResult perform(const Execution& run, const ObserveStep& step, const Progress
   return result;
 }
 
+// A start has no later wave that would notice a loss, so it asks all of its hosts.
 StepResult findLostSince(const Execution& run, const Progress& progress) {
   const std::set<InstanceId> failed = progress.failed();
   std::vector<InstanceId> doubtful;
   for (const auto& [id, running] : progress.results.started)
-    if (run.operation.deaf.contains(running.host) && !failed.contains(id)) doubtful.push_back(id);
+    if ((progress.results.is_marked || run.operation.deaf.contains(running.host)) &&
+        !failed.contains(id))
+      doubtful.push_back(id);
   StepResult result;
   for (InstanceFailure& failure : verifyAll(run, doubtful, progress))
     if (failure.unreachable) result.results.late_failures.push_back(std::move(failure));

@@ -1,11 +1,9 @@
 // The steps that start, restart and reload instances.
 #include <algorithm>
-#include <climits>
 #include <csignal>
 
-#include "ops/core/probe.h"
+#include "ops/core/observe.h"
 #include "ops/core/render_context.h"
-#include "ops/core/serving.h"
 #include "ops/engine/reachability.h"
 #include "ops/engine/steps.h"
 
@@ -37,12 +35,9 @@ void addAttempt(const InstanceId& id, Attempt attempt, Results& results) {
 Result<protocol::GenerationSpec> renderFor(const Execution& run, const Placed& where,
                                            int generation, const std::map<std::string, int>& ports,
                                            const EndpointsByService& endpoints) {
-  const RunSetting& setting = run.setting;
+  CCTL_TRY(const RunSetting setting, withDeployedContext(run.operation, run.setting, where));
   CCTL_TRY(const HostConnection* host, run.operation.fleet.await(where.host));
-  return renderGeneration(
-      run.operation, *host,
-      {setting.inventory, setting.manifest, where.instance, setting.version, setting.release_digest,
-       generation, ports, &endpoints, "", setting.context});
+  return renderGeneration(*host, setting.inputFor(where.instance, endpoints, generation, ports));
 }
 
 Result<protocol::StartReply> startNew(const Execution& run, const Placed& where,
@@ -72,10 +67,10 @@ Attempt startOnFreePorts(const Execution& run, const Placed& where,
     if (taken.empty() || std::any_of(taken.begin(), taken.end(), is_fixed)) break;
     for (const std::string& name : taken) avoid.push_back(attempt.running->ports[name]);
     run.operation.events.step(where.instance.text(), "port was taken meanwhile, trying another");
-    reply =
-        run.effects.stop(where, attempt.running->generation, attempt.running->before).and_then([&] {
-          return startNew(run, where, avoid, endpoints, attempt);
-        });
+    reply = run.effects.stop(where, attempt.running->generation, attempt.running->before)
+                .and_then([&](const auto& /*stopped*/) {
+                  return startNew(run, where, avoid, endpoints, attempt);
+                });
   }
   if (reply) attempt.not_limited = reply->not_limited;
   if (!reply || reply->state != protocol::InstanceState::kReady) {
@@ -121,13 +116,8 @@ Attempt attemptFrom(const Execution& run, const Placed& where,
                   spec->schedule.has_value()}};
 }
 
-// With a lock, an interrupt must not end the wait: the instance would stay withdrawn.
-const CancelToken* cancelWithoutLock(const Execution& run) {
-  return run.lease == nullptr ? run.operation.cancel : nullptr;
-}
-
 Result<void> startOld(const Execution& run, const OldGeneration& old) {
-  CCTL_TRY(const auto reply, run.effects.start({old.id, old.host}, old.generation));
+  CCTL_TRY(const auto reply, run.effects.start(old.place(), old.generation));
   const bool ready = reply.state == protocol::InstanceState::kReady;
   if (old.ready && !ready)
     return fail(Code::kPartial, "{} on {}: the old generation {} is not ready again: {}", old.id,
@@ -136,10 +126,6 @@ Result<void> startOld(const Execution& run, const OldGeneration& old) {
                             fmt::format("old generation {} {} on {}", old.generation,
                                         ready ? "runs again" : "is tried again", old.host));
   return {};
-}
-
-bool stillServes(const Execution& run, const OldGeneration& old) {
-  return serves(run.operation.fleet, old.id, old.host, old.generation);
 }
 
 }  // namespace
@@ -166,8 +152,8 @@ StepResult perform(const Execution& run, const StartStep& step, const Progress& 
     const auto& [id, host] = step.items[i];
     for (const std::string& limit : attempts[i].not_limited) hosts_by_limit[limit].insert(host);
     if (const auto connection = run.operation.fleet.await(host); connection && !attempts[i].failure)
-      fresh.push_back(
-          readyEndpoint(id, **connection, run.setting.version, attempts[i].running->ports));
+      fresh.push_back(readyEndpoint({id, host}, (*connection)->published_address,
+                                    run.setting.version, attempts[i].running->ports));
     addAttempt(id, std::move(attempts[i]), result.results);
   }
   warnOfLimits(run, hosts_by_limit);
@@ -182,11 +168,11 @@ StepResult perform(const Execution& run, const StartExistingStep& step,
                    const Progress& /*progress*/) {
   std::vector<Attempt> attempts =
       attemptEach(run, step.items, run.operation.fleet.forks(), [&](const OldGeneration& old) {
-        const Placed where{old.id, old.host};
-        Attempt attempt = attemptFrom(
-            run, where, run.effects.start(where, old.generation, cancelWithoutLock(run)));
+        Attempt attempt =
+            attemptFrom(run, old.place(),
+                        run.effects.start(old.place(), old.generation, cancelWithoutLock(run)));
         if (attempt.running)
-          attempt.running->restarts = INT_MAX;  // it may have run, and restarted, before
+          attempt.running->restarts.reset();  // it may have run, and restarted, before
         return attempt;
       });
   StepResult result;
@@ -195,22 +181,23 @@ StepResult perform(const Execution& run, const StartExistingStep& step,
   return result;
 }
 
-StepResult perform(const Execution& run, const RestartStep& step, const Progress& progress) {
-  std::set<InstanceId> ids;
-  for (const OldGeneration& old : step.items) ids.insert(old.id);
+StepResult perform(const Execution& run, const RestartStep& step, const Progress& /*progress*/) {
   // If the instances that were to serve meanwhile are lost, these take turns.
-  const bool others_serve = countServing(run.operation.fleet, progress.published, ids) > 0;
+  const bool others_serve =
+      step.items.size() > 1 && observeService(run.operation, run.service())
+                                       .value_or(Snapshot())
+                                       .countServing(instancesOf(step.items)) > 0;
   std::vector<Attempt> attempts = attemptEach(
       run, step.items, others_serve ? run.operation.fleet.forks() : 1,
       [&](const OldGeneration& old) {
-        const Placed where{old.id, old.host};
-        return attemptFrom(run, where, run.effects.restart(where, nullptr, cancelWithoutLock(run)));
+        return attemptFrom(run, old.place(),
+                           run.effects.restart(old.place(), nullptr, cancelWithoutLock(run)));
       });
   StepResult result;
   for (size_t i = 0; i < attempts.size(); ++i) {
     const OldGeneration& old = step.items[i];
     std::optional<InstanceFailure>& failure = attempts[i].failure;
-    if (failure && run.lease != nullptr && !serves(run.operation.fleet, old.id, old.host, 0)) {
+    if (failure && run.lease != nullptr && !readyFor(run.operation.fleet, old.place())) {
       result.results.down.insert(old.id);
       if (failure->unreachable)
         failure->problem +=
@@ -256,7 +243,7 @@ StepResult perform(const Execution& run, const RevertStep& step, const Progress&
         const auto previous = progress.results.previous_configs.find(one.id);
         if (previous == progress.results.previous_configs.end()) return {};
         const Placed where{one.id, one.host};
-        if (serves(run.operation.fleet, one.id, one.host, 0))
+        if (readyFor(run.operation.fleet, where))
           return run.effects.reconfigure(where, previous->second, SIGHUP);
         CCTL_TRY(const auto reply, run.effects.restart(where, &previous->second));
         if (reply.state == protocol::InstanceState::kReady) return {};
@@ -273,7 +260,9 @@ StepResult perform(const Execution& run, const ResumeStep& step, const Progress&
   const auto started =
       doForEach(run.operation.fleet, step.items, [&](const OldGeneration& old) -> Result<void> {
         if (step.were_stopped) return startOld(run, old);
-        if (progress.results.down.contains(old.id) || stillServes(run, old)) return {};
+        if (progress.results.down.contains(old.id) ||
+            readyFor(run.operation.fleet, old.place(), old.generation))
+          return {};
         const Result<void> again = startOld(run, old);
         // On a lost host it still runs, as far as anybody knows.
         return !again && again.error().code == Code::kUnreachable ? Result<void>() : again;
@@ -281,7 +270,7 @@ StepResult perform(const Execution& run, const ResumeStep& step, const Progress&
   StepResult result{.error = joinErrors(started)};
   for (size_t i = 0; i < started.size() && step.were_stopped; ++i) {
     const OldGeneration& old = step.items[i];
-    if (started[i] || stillServes(run, old)) continue;
+    if (started[i] || readyFor(run.operation.fleet, old.place(), old.generation)) continue;
     const auto successor = progress.results.started.find(old.id);
     if (successor == progress.results.started.end()) {
       result.results.down.insert(old.id);
@@ -290,7 +279,7 @@ StepResult perform(const Execution& run, const ResumeStep& step, const Progress&
     result.results.pinned.insert(old.id);
     result.results.undo_errors.push_back(
         {Code::kPartial, fmt::format("{} stays at {}", old.id, successor->second.version)});
-    (void)run.effects.stop({old.id, old.host}, old.generation);  // or it is an orphan
+    (void)run.effects.stop(old.place(), old.generation);  // or it is an orphan
   }
   return result;
 }

@@ -40,7 +40,7 @@ StepResult perform(const Execution& run, const MarkStep& step, const Progress& /
 StepResult perform(const Execution& run, const StopStep& step, const Progress& /*progress*/) {
   auto stopped =
       doForEach(run.operation.fleet, step.items, [&](const OldGeneration& old) -> Result<void> {
-        CCTL_TRY(const auto reply, run.effects.stopAndReport({old.id, old.host}, old.generation));
+        CCTL_TRY(const auto reply, run.effects.stop(old.place(), old.generation));
         if (reply.killed && run.manifest().stateful)
           run.operation.events.warning(
               old.id.text(), fmt::format("was killed on {} at the end of `stop.grace`, so it may "
@@ -62,8 +62,7 @@ StepResult perform(const Execution& run, const StopStep& step, const Progress& /
 StepResult perform(const Execution& run, const HoldStep& step, const Progress& /*progress*/) {
   return signalEach(run, step.items, [&](const Placed& one) -> Result<std::string> {
     const Timer timer(run.operation.runtime());
-    CCTL_TRY(const auto reply,
-             run.effects.hold(one, run.lease == nullptr ? run.operation.cancel : nullptr, step.by));
+    CCTL_TRY(const auto reply, run.effects.hold(one, cancelWithoutLock(run), step.by));
     return fmt::format("stopped on {}{}", one.host,
                        reply.killed ? ", killed after " + humanDuration(timer.elapsed()) : "");
   });
@@ -94,9 +93,8 @@ StepResult perform(const Execution& run, const ForgetStep& step, const Progress&
       return result;
     }
   const auto removed = forEachOf<protocol::StopReply>(
-      run.operation.fleet, step.items, [&](const OldGeneration& old) {
-        return run.effects.remove({old.id, old.host});
-      });
+      run.operation.fleet, step.items,
+      [&](const OldGeneration& old) { return run.effects.remove(old.place()); });
   for (size_t i = 0; i < removed.size(); ++i) {
     const OldGeneration& old = step.items[i];
     if (removed[i]) {

@@ -6,8 +6,7 @@
 #include "ops/core/host_settings.h"
 #include "ops/core/name_push.h"
 #include "ops/core/observe.h"
-#include "ops/core/serving.h"
-#include "ops/engine/dependants.h"
+#include "ops/engine/deployed.h"
 #include "ops/fleet/fleet_acceptors.h"
 #include "ops/masters/bundle_push.h"
 #include "ops/state/registry_care.h"
@@ -15,34 +14,26 @@
 namespace cctl::ops {
 namespace {
 
-using AllEndpoints = std::map<ServiceName, ServiceEndpoints>;
-
-// How many services a host has older names of than the registry.
-size_t countBehind(const protocol::NamesReply& has, const AllEndpoints& all) {
-  std::map<std::string, uint64_t> revisions;
-  for (const protocol::NamedService& one : has.services) revisions[one.service] = one.revision;
-  return static_cast<size_t>(std::count_if(all.begin(), all.end(), [&](const auto& entry) {
-    return revisions[entry.first.str()] < entry.second.revision;
-  }));
-}
-
-void findBehind(Operation& operation, const std::vector<HostConnection*>& hosts,
-                const AllEndpoints& all, SyncOutcome& outcome) {
+// Counts the services of which each host has older endpoints than the registry.
+Result<void> findBehind(Operation& operation, const std::vector<HostConnection*>& hosts,
+                        SyncOutcome& outcome) {
+  CCTL_TRY(const auto all, readAllEndpoints(operation.registers));
+  const protocol::NamesRequest request{"", true};
   const auto replies = callEach<protocol::NamesReply>(
-      operation, hosts,
-      [](const HostConnection&) {
-        return protocol::NamesRequest{"", true};
-      },
-      operation.cancel);
-  for (size_t i = 0; i < hosts.size(); ++i)
-    if (const size_t count = replies[i] ? countBehind(*replies[i], all) : 0; count > 0)
-      outcome.behind[hosts[i]->name] = count;
+      operation, hosts, [&](const HostConnection&) { return request; }, operation.cancel);
+  for (size_t i = 0; i < hosts.size(); ++i) {
+    if (!replies[i]) continue;
+    std::map<std::string, uint64_t> has;
+    for (const protocol::NamedService& one : replies[i]->services) has[one.service] = one.revision;
+    for (const auto& [service, endpoints] : all)
+      if (has[service.str()] < endpoints.revision) ++outcome.behind[hosts[i]->name];
+  }
+  return {};
 }
 
 // Who says what the registry is: any other may hold what was left of one that is no more.
 std::vector<HostConnection*> keepersOf(Operation& operation) {
-  HostErrors unreachable;
-  return connectedOf(operation.fleet, operation.inventory().registry_hosts, unreachable);
+  return connectedOf(operation.fleet, operation.inventory().registry_hosts);
 }
 
 // The quorum went on without them, and the next member that fails may end it.
@@ -93,13 +84,12 @@ void endOlderRegistry(Operation& operation, const std::vector<HostConnection*>& 
 
 // But for what a person stopped.
 bool allServe(Operation& operation, const ServiceName& service) {
-  const auto desired = readDesired(operation.registers, service);
-  if (!desired) return false;
-  const Placement placement = placementOf(service, *desired);
-  return std::all_of(placement.begin(), placement.end(), [&](const Placed& placed) {
-    return desired->held.contains(placed.instance.index) ||
-           serves(operation.fleet, placed.instance, placed.host, 0);
-  });
+  const Result<Snapshot> snapshot = observeService(operation, service);
+  const auto is_well = [&](const auto& one) {
+    return snapshot->desired.held.contains(one.first) ||
+           snapshot->isReady(HostName(one.second), one.first);
+  };
+  return snapshot && std::ranges::all_of(snapshot->desired.placement, is_well);
 }
 
 // A view of a changed service that still sends clients to the previous endpoints, or "".
@@ -115,18 +105,6 @@ std::string checkViews(Operation& operation, const std::vector<HostConnection*>&
   return stale;
 }
 
-// Whether the history has a reload or restart of it by this command that failed.
-bool failedToFollow(Operation& operation, const ServiceName& service, WallTime since) {
-  constexpr uint64_t kRecentEntries = 8;
-  const auto history = readHistory(operation.registers, service, kRecentEntries);
-  return history &&
-         std::any_of(history->entries.begin(), history->entries.end(), [&](const auto& entry) {
-           return entry.change.identity == operation.identity && entry.change.began >= since &&
-                  entry.change.action.starts_with("on-change") &&
-                  entry.end.ending == Ending::kFailed;
-         });
-}
-
 // A service counts against the command only if it depends on what changed, and still fails.
 std::set<ServiceName> findUnfit(Operation& operation, const Changed& changed,
                                 const std::set<ServiceName>& still_behind) {
@@ -134,7 +112,7 @@ std::set<ServiceName> findUnfit(Operation& operation, const Changed& changed,
   for (const ServiceName& service : changed.services)
     for (const ServiceName& dependant : allDependants(servicesAsDeployed(operation), service))
       if (still_behind.contains(dependant) ||
-          (!allServe(operation, dependant) && failedToFollow(operation, dependant, changed.began)))
+          (operation.failed_dependents.contains(dependant) && !allServe(operation, dependant)))
         unfit.insert(dependant);
   return unfit;
 }
@@ -148,10 +126,10 @@ Propagation warnUnpushed(Operation& operation, const Error& error) {
 }  // namespace
 
 Propagation syncAfterChange(Operation& operation, const Changed& changed) {
+  operation.reached("tell hosts");
   std::vector<HostName> hosts = allHosts(operation.inventory());
   operation.fleet.begin(hosts, Need::kShim);
-  HostErrors unreachable;
-  const auto connections = connectedOf(operation.fleet, hosts, unreachable);
+  const auto connections = connectedOf(operation.fleet, hosts);
   warnOfMembers(operation);
   warnOfMemberChange(operation);
   endOlderRegistry(operation, connections);
@@ -176,7 +154,7 @@ Propagation syncAfterChange(Operation& operation, const Changed& changed) {
   pushHostSettings(operation, hosts);
   updateMasters(operation);
   propagation.stale_view = checkViews(operation, connections, changed.services);
-  reconcileDependents(operation, connections, Extent::kCommand, synced);
+  reconcileAllDeeply(operation, connections, Extent::kCommand, synced);
   propagation.unfit = findUnfit(operation, changed, synced.propagation.unfit);
   return propagation;
 }
@@ -184,7 +162,6 @@ Propagation syncAfterChange(Operation& operation, const Changed& changed) {
 Result<Propagation> runChange(Operation& operation, const ChangeRequest& request,
                               const Work& work) {
   CCTL_TRY(const Changed changed, runTransaction(operation, request, work));
-  operation.reached("tell hosts");
   return syncAfterChange(operation, changed);
 }
 
@@ -236,8 +213,7 @@ Result<SyncOutcome> syncServices(Operation& operation, bool dry_run, SyncOutcome
   const Extent extent = dry_run ? Extent::kDrySync : Extent::kSync;
   operation.reached("reconcile");
   CCTL_CHECK(reconcileServices(operation, connections, extent, outcome));
-  CCTL_TRY(const AllEndpoints all, readAllEndpoints(operation.registers));
-  findBehind(operation, connections, all, outcome);
+  CCTL_CHECK(findBehind(operation, connections, outcome));
   outcome.settings = settingsBehind(operation, connections);
   if (dry_run) {
     outcome.propagation.missed = std::move(unreachable);
@@ -245,10 +221,10 @@ Result<SyncOutcome> syncServices(Operation& operation, bool dry_run, SyncOutcome
     CCTL_TRY(outcome.propagation.missed, pushMissingNames(operation, hosts));
     pushHostSettings(operation, hosts);
   }
-  reconcileDependents(operation, connections, extent, outcome);
+  reconcileAllDeeply(operation, connections, extent, outcome);
   outcome.views = failingViews(operation, connections);
   // What was not asked any more looks like nothing to do.
-  if (operation.cancel && operation.cancel->cancelled())
+  if (operation.isCancelled())
     return fail(Code::kCancelled, "interrupted: not everything was looked at; run it again");
   return outcome;
 }

@@ -4,7 +4,7 @@
 
 #include "ops/core/observe.h"
 #include "ops/engine/dependants.h"
-#include "ops/engine/reconcile.h"
+#include "ops/engine/deployed.h"
 #include "ops/state/supervision.h"
 
 namespace cctl::ops {
@@ -104,11 +104,37 @@ Result<void> reconcileServices(Operation& operation, const std::vector<HostConne
   return {};
 }
 
-void reconcileDependents(Operation& operation, const std::vector<HostConnection*>& hosts,
-                         Extent extent, ServicesSynced& synced) {
-  std::vector<HostName> candidates;
-  for (const HostConnection* host : hosts)
-    if (extent != Extent::kCommand) candidates.push_back(host->name);
+Result<Reconciled> reconcileDeeply(Operation& operation, const ServiceName& service,
+                                   const std::vector<HostName>& candidates, RepairPolicy policy,
+                                   std::set<ServiceName>* unfit) {
+  const RunSetting setting = plainSetting(operation, servicesAsDeployed(operation), service);
+  const Manifest& manifest = *setting.manifest;
+  Reconciled result;
+  if (manifest.failover && !candidates.empty()) {
+    CCTL_TRY(Snapshot snapshot, readService(operation, service));
+    CCTL_TRY(snapshot.unstaged, findUnstaged(operation, snapshot, manifest, candidates));
+    policy.hosts.emplace();
+    policy.complete = [&](Snapshot& again) { again.unstaged = snapshot.unstaged; };
+    CCTL_TRY(result, reconcile(operation, snapshot, policy));
+    result.remaining.clear();
+  }
+  if (manifest.depends_on.empty()) return result;
+  Reconfigured done = reconfigureDependent(operation, manifest, true);
+  Snapshot snapshot;
+  snapshot.stale_renderings = done.instances;
+  const std::vector<StateDifference> stale = findDifferences(snapshot, &manifest);
+  const bool is_due = !dueRepairs(stale, policy.scope).empty();
+  if (is_due && !policy.dry_run) done = reconfigureDependent(operation, manifest, false);
+  if (done.is_unfit && unfit != nullptr) unfit->insert(service);
+  if (!is_due || done.instances.empty()) result.remaining = stale;
+  for (const InstanceId& id : done.instances)
+    if (is_due) result.repaired.push_back({Wrong::kStaleRendering, id});
+  return result;
+}
+
+void reconcileAllDeeply(Operation& operation, const std::vector<HostConnection*>& hosts,
+                        Extent extent, ServicesSynced& synced) {
+  const auto candidates = extent == Extent::kCommand ? std::vector<HostName>() : namesOf(hosts);
   RepairPolicy policy{{{Wrong::kUnstaged, Wrong::kStaleRendering}}};
   policy.dry_run = extent == Extent::kDrySync;
   const ServiceMap& services = servicesAsDeployed(operation);
@@ -116,12 +142,12 @@ void reconcileDependents(Operation& operation, const std::vector<HostConnection*
     const Manifest& manifest = services.at(service);
     if (operation.isCancelled()) break;
     if (manifest.depends_on.empty() && (!manifest.failover || candidates.empty())) continue;
-    const auto done = reconcileDeeply(operation, service, candidates, policy);
+    const auto done =
+        reconcileDeeply(operation, service, candidates, policy, &synced.propagation.unfit);
     if (!done)
       operation.events.warning(service.str(),
                                "was not brought up to date: " + done.error().message);
     if (!done) continue;
-    if (done->is_unfit) synced.propagation.unfit.insert(service);
     for (std::string& line : repairLines(done->repaired))
       synced.reconciled.push_back(std::move(line));
     for (const StateDifference& one : done->repaired)

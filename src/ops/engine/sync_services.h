@@ -1,6 +1,7 @@
 // Reconciles all services, for `sync` and for the end of every changing command.
 #pragma once
 
+#include "ops/engine/reconcile.h"
 #include "ops/engine/transaction.h"
 
 namespace cctl::ops {
@@ -27,9 +28,17 @@ enum class Extent {
                                              const std::vector<HostConnection*>& hosts,
                                              Extent extent, ServicesSynced& synced,
                                              const Changed& changed = {});
+
+// The two differences that take further requests to observe: stale renderings, and those of
+// `candidates` that lack something for a failover. `unfit` gets the service if it cannot be
+// rendered, or fails, with the endpoints of its dependencies.
+[[nodiscard]] Result<Reconciled> reconcileDeeply(Operation& operation, const ServiceName& service,
+                                                 const std::vector<HostName>& candidates,
+                                                 RepairPolicy policy,
+                                                 std::set<ServiceName>* unfit = nullptr);
 // Reconfigures dependent services. `sync` also stages releases for failover. Call it once the hosts
 // have the endpoints.
-void reconcileDependents(Operation& operation, const std::vector<HostConnection*>& hosts,
-                         Extent extent, ServicesSynced& synced);
+void reconcileAllDeeply(Operation& operation, const std::vector<HostConnection*>& hosts,
+                        Extent extent, ServicesSynced& synced);
 
 }  // namespace cctl::ops

@@ -10,24 +10,6 @@
 namespace cctl::ops {
 namespace {
 
-// So that the work does not undo what an operator did without a quorum. The work itself decides
-// what starts and what is removed. Returns whether anything was repaired.
-Result<bool> recordAndPublish(Operation& operation, Lease& lease,
-                              const std::vector<HostName>& hosts) {
-  RepairPolicy policy{{{Wrong::kUnrecordedStop, Wrong::kUnrecordedStart, Wrong::kRunsStopped,
-                        Wrong::kUnpublished}}};
-  policy.hosts = hosts;
-  CCTL_TRY(const Reconciled done, reconcileLocked(operation, lease, policy));
-  const std::vector<std::string> lines = repairLines(done.repaired);
-  if (std::any_of(done.repaired.begin(), done.repaired.end(),
-                  [](const auto& one) { return one.kind != Wrong::kUnpublished; }))
-    addToHistory(operation, ServiceName(lease.service()),
-                 newRecord(operation, "take-over", randomHex(8)),
-                 {Ending::kDone, fmt::format("{}", fmt::join(lines, ", "))});
-  for (const std::string& line : lines) operation.events.warning("", "taken over: " + line);
-  return !done.repaired.empty();
-}
-
 // While the work withdraws others, an instance that has recovered may be all that clients have.
 Result<bool> publishRecovered(Operation& operation) {
   CCTL_TRY(const auto all, readAllEndpoints(operation.registers));
@@ -40,19 +22,18 @@ Result<bool> publishRecovered(Operation& operation) {
   if (names.empty()) return false;
   const std::vector<HostName> hosts(names.begin(), names.end());
   operation.fleet.begin(hosts, Need::kShim);
-  HostErrors unreachable;
-  CCTL_TRY(const auto snapshots,
-           observeCluster(operation, connectedOf(operation.fleet, hosts, unreachable)));
-  for (const auto& [service, snapshot] : snapshots)
-    CCTL_CHECK(reconcile(operation, snapshot, {{{Wrong::kHealth}}}));
-  return true;
+  CCTL_TRY(const auto snapshots, observeCluster(operation, connectedOf(operation.fleet, hosts)));
+  bool has_written = false;
+  for (const auto& [service, snapshot] : snapshots) {
+    CCTL_TRY(const Reconciled done, reconcile(operation, snapshot, {{{Wrong::kHealth}}}));
+    has_written |= !done.repaired.empty();
+  }
+  return has_written;
 }
 
 Result<ChangeEnd> prepareAndWork(Operation& operation, Change& change, const ChangeRequest& request,
                                  const Work& work) {
-  std::vector<HostName> hosts;
-  hosts.reserve(request.hosts.size());
-  for (const HostConnection* host : request.hosts) hosts.push_back(host->name);
+  const std::vector<HostName>& hosts = request.hosts;
   if (hosts.empty()) return work(change);
   // An instance that starts on a host looks up the services that it needs. The push also refuses a
   // restored registry, which any write of endpoints could hide.
@@ -69,9 +50,26 @@ Result<ChangeEnd> prepareAndWork(Operation& operation, Change& change, const Cha
 
 }  // namespace
 
+Result<bool> recordAndPublish(Operation& operation, Lease& lease,
+                              const std::vector<HostName>& hosts) {
+  RepairPolicy policy{{{Wrong::kUnrecordedStop, Wrong::kUnrecordedStart, Wrong::kRunsStopped,
+                        Wrong::kUnpublished}}};
+  policy.hosts = hosts;
+  CCTL_TRY(const Reconciled done, reconcileLocked(operation, lease, policy));
+  const std::vector<std::string> lines = repairLines(done.repaired);
+  if (std::any_of(done.repaired.begin(), done.repaired.end(),
+                  [](const auto& one) { return one.kind != Wrong::kUnpublished; }))
+    addToHistory(operation, ServiceName(lease.service()),
+                 newRecord(operation, "take-over", randomHex(8)),
+                 {Ending::kDone, fmt::format("{}", fmt::join(lines, ", "))});
+  for (const std::string& line : lines) operation.events.warning("", "taken over: " + line);
+  return !done.repaired.empty();
+}
+
 Result<Changed> runTransaction(Operation& operation, const ChangeRequest& request,
                                const Work& work) {
-  Changed changed{request.services, {}, operation.runtime().wall()};
+  Changed changed{request.services};
+  operation.reached("lock");
   CCTL_TRY(const auto change, Change::begin(operation, request));
   const Result<ChangeEnd> end = prepareAndWork(operation, *change, request, work);
   change->finish(end ? *end : ChangeEnd::of(end.error()));

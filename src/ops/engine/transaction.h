@@ -1,7 +1,7 @@
 // The path of every change to a service:
 //
 //   lock, and record and fence an interrupted predecessor (change.h)
-//   -> reconcile -> WORK: plan, execute, undo, commit -> write the history -> unlock
+//   -> reconcile -> WORK: plan, execute, undo, commit (intents.h) -> write the history -> unlock
 //
 // Commands then bring the whole fleet up to date (sync.h). A transaction never does that.
 #pragma once
@@ -18,8 +18,12 @@ using Work = std::function<Result<ChangeEnd>(Change&)>;
 struct Changed {
   std::set<ServiceName> services{};
   std::set<ServiceName> taken_over{};  // from an interrupted operation
-  WallTime began{};
 };
+
+// So that the work does not undo what an operator did without a quorum. The work itself decides
+// what starts and what is removed. Returns whether anything was repaired.
+[[nodiscard]] Result<bool> recordAndPublish(Operation& operation, Lease& lease,
+                                            const std::vector<HostName>& hosts);
 
 // Returns the work's error, which the history records as ChangeEnd::of says.
 [[nodiscard]] Result<Changed> runTransaction(Operation& operation, const ChangeRequest& request,

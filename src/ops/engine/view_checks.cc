@@ -1,7 +1,5 @@
 #include "ops/engine/view_checks.h"
 
-#include <algorithm>
-
 #include "ops/core/host_settings.h"
 
 namespace cctl::ops {
@@ -37,14 +35,15 @@ Result<void> tolerateStaleViews(Operation& operation, const Limits& limits, std:
       host, why);
 }
 
-Result<void> checkViewsFor(Operation& operation, const ServiceName& service, const Limits& limits,
-                           const Plan& plan) {
-  const auto drains = [](const Wave& wave) { return !drainedBy(wave).empty(); };
-  if (plan.strays.empty() && std::none_of(plan.waves.begin(), plan.waves.end(), drains)) return {};
+Result<void> checkViewsFor(Operation& operation, const Planned& planned) {
+  const ServiceName& service = planned.intent.service();
+  if (planned.plan.strays.empty() && itemsOf<DrainStep>(planned.plan).empty()) return {};
   StaleViews stale = brokenViews(operation, service, operation.cancel);
   const Code code = stale.empty() ? Code::kUnreachable : Code::kFailed;
   stale.merge(unreachableViews(operation, service));
-  if (const Result<void> tolerated = tolerateStaleViews(operation, limits, {}, stale); !tolerated)
+  if (const Result<void> tolerated =
+          tolerateStaleViews(operation, planned.intent.limits, {}, stale);
+      !tolerated)
     return fail(code, "{}: nothing was changed: {}", service, tolerated.error().message);
   return {};
 }

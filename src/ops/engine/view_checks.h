@@ -6,7 +6,7 @@
 #include <string>
 
 #include "ops/core/operation.h"
-#include "ops/plan/progress.h"
+#include "ops/plan/intent.h"
 
 namespace cctl::ops {
 
@@ -21,7 +21,6 @@ StaleViews unreachableViews(Operation& operation, const ServiceName& service);
 
 // The same before anything is changed, for the views that would be stale during the plan. The
 // error is kUnreachable if only unreachable hosts cause it.
-[[nodiscard]] Result<void> checkViewsFor(Operation& operation, const ServiceName& service,
-                                         const Limits& limits, const Plan& plan);
+[[nodiscard]] Result<void> checkViewsFor(Operation& operation, const Planned& planned);
 
 }  // namespace cctl::ops

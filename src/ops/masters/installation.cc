@@ -288,7 +288,7 @@ Result<MastersOutcome> uninstallMasters(Operation& operation, const MastersReque
   CCTL_TRY(const Desired desired, readDesired(operation.registers, service));
   if (!desired.placement.empty() || !desired.version.empty()) {
     CCTL_TRY(const RetireOutcome retired,
-             retire(operation, {service, request.lock_wait, request.skip_unreachable}));
+             retire(operation, {{request.lock_wait, request.skip_unreachable}, service}));
     if (!retired.failed.empty()) return fail(describeHostErrors(retired.failed));
     for (const Placed& one : retired.removed) outcome.masters.push_back(one.host);
   }

@@ -4,7 +4,7 @@
 #include <string>
 #include <vector>
 
-#include "ops/commands/deploy_request.h"
+#include "ops/commands/deploy.h"
 
 namespace cctl::ops {
 

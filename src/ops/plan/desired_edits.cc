@@ -5,72 +5,91 @@
 namespace cctl::ops {
 namespace {
 
-bool failedAt(const PlanOutcome& outcome, const Placed& place) {
-  return std::any_of(outcome.failures.begin(), outcome.failures.end(), [&](const auto& one) {
-    return one.id == place.instance && one.host == place.host;
-  });
-}
-
 // Of an interrupted rollout, the earlier waves stay; of a move, nothing does.
-bool isUndone(const RolloutIntent& intent, const PlanOutcome& outcome) {
+bool isUndone(const Planned& planned, const PlanOutcome& outcome) {
   const Code code = outcome.error->code;
+  const bool was_first = outcome.ended_as_before && planned.snapshot.desired.rolling_to.empty();
   return code == Code::kRolledBack ||
-         (code == Code::kCancelled &&
-          (intent.is_move || (outcome.ended_as_before && intent.before.rolling_to.empty())));
+         (code == Code::kCancelled && (planned.intent.isMove() || was_first));
 }
 
-void closeMarks(const RolloutIntent& intent, bool has_failed, Desired& desired) {
-  const bool as_before = intent.leavesRolloutOpen() || (has_failed && intent.was_mixed);
-  desired.rolling_to = as_before ? intent.before.rolling_to : "";
-  desired.rolling_by = as_before ? intent.before.rolling_by : "";
-  desired.rolling_back_to = as_before ? intent.before.rolling_back_to : "";
+// An interrupted rollout that had replaced some instances is still open after a failure.
+void closeMarks(const Planned& planned, bool has_failed, Desired& desired) {
+  const Desired& before = planned.snapshot.desired;
+  const auto& observed = planned.snapshot.compared;
+  const bool was_mixed = std::any_of(observed.begin(), observed.end(), [&](const auto& one) {
+    return one.current && one.running && one.version.str() != before.version;
+  });
+  const bool as_before = planned.leavesRolloutOpen() || (has_failed && was_mixed);
+  desired.rolling_to = as_before ? before.rolling_to : "";
+  desired.rolling_by = as_before ? before.rolling_by : "";
+  desired.rolling_back_to = as_before ? before.rolling_back_to : "";
 }
 
 // A new place may have been written although the write reported an error.
-void restorePlaces(const RolloutIntent& intent, const PlanOutcome& outcome, Desired& desired) {
-  const std::map<int, std::string>& before = intent.before.placement;
+void restorePlaces(const Planned& planned, const PlanOutcome& outcome, Desired& desired) {
+  const std::map<int, std::string>& before = planned.snapshot.desired.placement;
   for (const Placed& one : outcome.results.relocated)
     if (before.contains(one.instance.index))
       desired.placement[one.instance.index] = before.at(one.instance.index);
-  for (const Placed& one : intent.placement)
+  for (const Placed& one : planned.intent.instances)
     if (!before.contains(one.instance.index)) desired.placement.erase(one.instance.index);
 }
 
-void commitPlaces(const RolloutIntent& intent, const PlanOutcome& outcome, Desired& desired) {
+void commitPlaces(const Intent& intent, const PlanOutcome& outcome, Desired& desired) {
   std::set<int> placed;
-  for (const Placed& one : intent.placement) {
+  for (const Placed& one : intent.instances) {
     const int index = one.instance.index;
     placed.insert(index);
     // A handover records itself.
-    const bool has_arrived = !intent.skipped.contains(one.host) && !failedAt(outcome, one) &&
+    const bool has_arrived = !intent.skips(one.host) && !outcome.failedAt(one) &&
                              !intent.handovers.contains(one.instance);
     if (has_arrived || !desired.placement.contains(index))
       desired.placement[index] = one.host.str();
   }
   for (const int index : intent.released) desired.held.erase(index);
-  if (intent.is_move) return;
+  if (intent.isMove()) return;
   std::erase_if(desired.placement, [&](const auto& one) { return !placed.contains(one.first); });
   std::erase_if(desired.held, [&](const auto& one) { return !placed.contains(one.first); });
+  desired.version = intent.setting.version.str();
+  desired.spec_digest = intent.setting.digest();
 }
 
 // An instance that failed where it belongs has had its try, so its host is not recorded.
-void commitSkips(const RolloutIntent& intent, const PlanOutcome& outcome, Desired& desired) {
-  if (!intent.is_move && intent.skipped.empty() && outcome.lost.empty())
-    for (const HostName& host : intent.observed) desired.left_on.erase(host.str());
-  for (const auto* hosts : {&intent.skipped, &outcome.lost})
-    for (const HostName& host : *hosts) desired.left_on.insert(host.str());
+void commitSkips(const Planned& planned, const PlanOutcome& outcome, Desired& desired) {
+  std::set<HostName> missed = outcome.lost;
+  missed.insert(planned.intent.limits.skipped.begin(), planned.intent.limits.skipped.end());
+  if (!planned.intent.isMove() && missed.empty())
+    for (const auto& [host, state] : planned.snapshot.hosts) desired.left_on.erase(host.str());
   for (const InstanceFailure& one : outcome.failures)
-    if (const auto placed = desired.placement.find(one.id.index);
-        placed == desired.placement.end() || placed->second != one.host.str())
-      desired.left_on.insert(one.host.str());
+    if (!isPlacedOn(desired, one.id.index, one.host)) missed.insert(one.host);
+  recordSkips(missed).apply(desired);
 }
 
 // A move proves a spec only if all of the service was stopped before.
-bool provesSpec(const RolloutIntent& intent, const PlanOutcome& outcome, int ready) {
-  return !outcome.error && (ready > 0 || intent.placement.empty()) &&
-         (!intent.is_move || intent.was_silent) &&
+bool provesSpec(const Planned& planned, const PlanOutcome& outcome) {
+  return !outcome.error && (countReady(planned, outcome) > 0 || planned.intent.instances.empty()) &&
+         (!planned.intent.isMove() || planned.snapshot.published.empty()) &&
          std::all_of(outcome.failures.begin(), outcome.failures.end(),
                      [](const auto& one) { return one.unreachable; });
+}
+
+void commitRollout(const Planned& planned, const PlanOutcome& outcome, WallTime now,
+                   Desired& desired) {
+  const bool has_ended = !outcome.error || isUndone(planned, outcome);
+  if (has_ended) closeMarks(planned, outcome.error.has_value(), desired);
+  if (outcome.went_through) {
+    commitPlaces(planned.intent, outcome, desired);
+    commitSkips(planned, outcome, desired);
+    if (provesSpec(planned, outcome))
+      recordGood(desired, {desired.version, desired.spec_digest, now});
+  } else if (has_ended) {
+    restorePlaces(planned, outcome, desired);
+  }
+  endMoves(desired, [&](const HostName& host) {
+    return planned.snapshot.hosts.contains(host) && !outcome.lost.contains(host);
+  });
+  if (desired.version.empty() && desired.rolling_to.empty()) desired.placement.clear();
 }
 
 void moveTo(int index, const std::string& host, Desired& desired) {
@@ -81,39 +100,33 @@ void moveTo(int index, const std::string& host, Desired& desired) {
 
 }  // namespace
 
-DesiredEdit beginRollout(RolloutIntent intent) {
-  return {[intent = std::move(intent)](Desired& desired) {
-    if (!intent.leavesRolloutOpen()) {
-      desired.rolling_to = intent.version;
-      desired.rolling_by = intent.by;
-      desired.rolling_back_to = intent.is_rollback ? intent.spec_digest : "";
+DesiredEdit beginRollout(const Planned& planned, std::string by) {
+  return {[&planned, by = std::move(by)](Desired& desired) {
+    const Intent& intent = planned.intent;
+    if (!planned.leavesRolloutOpen()) {
+      desired.rolling_to = intent.setting.version.str();
+      desired.rolling_by = by;
+      desired.rolling_back_to = intent.is_rollback ? intent.setting.digest() : "";
     }
-    for (const Placed& one : intent.placement) {
-      if (intent.is_move) desired.moving[one.instance.index] = one.host.str();
+    for (const Placed& one : intent.instances) {
+      if (intent.isMove()) desired.moving[one.instance.index] = one.host.str();
       desired.placement.try_emplace(one.instance.index, one.host.str());
     }
   }};
 }
 
-DesiredEdit commitRollout(RolloutIntent intent, PlanOutcome outcome, int ready, WallTime now) {
-  return {[intent = std::move(intent), outcome = std::move(outcome), ready, now](Desired& desired) {
-    const bool has_ended = !outcome.error || isUndone(intent, outcome);
-    if (has_ended) closeMarks(intent, outcome.error.has_value(), desired);
-    if (outcome.went_through) {
-      commitPlaces(intent, outcome, desired);
-      commitSkips(intent, outcome, desired);
-      if (!intent.is_move) desired.version = intent.version;
-      if (!intent.is_move) desired.spec_digest = intent.spec_digest;
-      if (provesSpec(intent, outcome, ready))
-        recordGood(desired, {desired.version, desired.spec_digest, now});
-    } else if (has_ended) {
-      restorePlaces(intent, outcome, desired);
-    }
-    endMoves(desired, [&](const HostName& host) {
-      return intent.observed.contains(host) && !outcome.lost.contains(host);
-    });
-    if (desired.version.empty() && desired.rolling_to.empty()) desired.placement.clear();
-  }};
+std::optional<DesiredEdit> commitChange(const Planned& planned, const PlanOutcome& outcome,
+                                        WallTime now) {
+  const Intent& intent = planned.intent;
+  if (intent.isRollout())
+    return DesiredEdit{
+        [&, now](Desired& desired) { commitRollout(planned, outcome, now, desired); }};
+  if (intent.action == Action::kStop && !outcome.lost.empty()) return recordSkips(outcome.lost);
+  if (intent.action != Action::kRemove || outcome.error) return std::nullopt;
+  std::set<HostName> uncleared(intent.limits.skipped.begin(), intent.limits.skipped.end());
+  for (const auto& [host, error] : planned.snapshot.failed) uncleared.insert(host);
+  for (const InstanceFailure& one : outcome.failures) uncleared.insert(one.host);
+  return keepOnly(std::move(uncleared));
 }
 
 DesiredEdit recordPlaces(Placement places) {
@@ -133,7 +146,7 @@ DesiredEdit recordMoves(const Inventory& inventory, std::vector<Move> moves) {
 
 DesiredEdit recordRequest(MarkStep mark, Held held) {
   return {[mark = std::move(mark), held = std::move(held)](Desired& desired) {
-    for (const HostName& host : mark.unreached) desired.left_on.insert(host.str());
+    recordSkips(mark.unreached).apply(desired);
     // Without a spec, what is left of the service is to be removed, and never started.
     if (mark.as == MarkStep::As::kRetired) return desired.spec_digest.clear();
     for (const InstanceId& id : mark.items) {
@@ -144,7 +157,9 @@ DesiredEdit recordRequest(MarkStep mark, Held held) {
 }
 
 DesiredEdit recordSkips(std::set<HostName> hosts) {
-  return recordRequest({{}, MarkStep::As::kStopped, std::move(hosts)}, {});
+  return {[hosts = std::move(hosts)](Desired& desired) {
+    for (const HostName& host : hosts) desired.left_on.insert(host.str());
+  }};
 }
 
 DesiredEdit forgetSkips(std::set<HostName> hosts, uint64_t revision) {
@@ -154,9 +169,8 @@ DesiredEdit forgetSkips(std::set<HostName> hosts, uint64_t revision) {
   }};
 }
 
-DesiredEdit recordDifferences(std::vector<StateDifference> differences,
-                              std::set<HostName> answered) {
-  return {[differences = std::move(differences), answered = std::move(answered)](Desired& desired) {
+DesiredEdit recordDifferences(std::vector<StateDifference> differences, const Snapshot& snapshot) {
+  return {[differences = std::move(differences), &snapshot](Desired& desired) {
     for (const StateDifference& one : differences) {
       if (one.kind == Wrong::kUnrecordedStop) desired.held[one.id.index] = one.held;
       if (one.kind == Wrong::kUnrecordedStart) desired.held.erase(one.id.index);
@@ -164,19 +178,19 @@ DesiredEdit recordDifferences(std::vector<StateDifference> differences,
       if (one.kind != Wrong::kInterrupted) continue;
       desired.rolling_to.clear();
       desired.rolling_by.clear();
-      endMoves(desired, [&](const HostName& host) { return answered.contains(host); });
+      endMoves(desired, [&](const HostName& host) { return snapshot.hosts.contains(host); });
       if (desired.version.empty()) desired.placement.clear();
     }
   }};
 }
 
-DesiredEdit recordArrivals(std::vector<Endpoint> published, std::set<HostName> reachable) {
-  return {[published = std::move(published), reachable = std::move(reachable)](Desired& desired) {
-    for (const Endpoint& one : published)
+DesiredEdit recordArrivals(const Snapshot& snapshot) {
+  return {[&snapshot](Desired& desired) {
+    for (const Endpoint& one : snapshot.published)
       if (const auto to = desired.moving.find(one.instance.index);
           to != desired.moving.end() && to->second == one.host.str())
         moveTo(to->first, to->second, desired);
-    endMoves(desired, [&](const HostName& host) { return reachable.contains(host); });
+    endMoves(desired, [&](const HostName& host) { return snapshot.hosts.contains(host); });
   }};
 }
 
@@ -191,10 +205,6 @@ DesiredEdit keepOnly(std::set<HostName> uncleared) {
   }};
 }
 
-DesiredEdit forgetEverything() {
-  return {[](Desired& desired) { desired = {}; }};
-}
-
 DesiredEdit forgetGoodExcept(std::set<std::string> versions) {
   return {[versions = std::move(versions)](Desired& desired) {
     std::erase_if(desired.good,
@@ -202,20 +212,16 @@ DesiredEdit forgetGoodExcept(std::set<std::string> versions) {
   }};
 }
 
-DesiredEdit refuseEndpointsEdit(std::set<int> indices, bool others_wait, std::string digest) {
-  return {
-      [indices = std::move(indices), others_wait, digest = std::move(digest)](Desired& desired) {
-        for (const int index : indices) desired.refused_by.erase(index);
-        if (others_wait) desired.refused_by.insert(indices.begin(), indices.end());
-        if (others_wait) desired.refused_endpoints = digest;
-        if (desired.refused_by.empty()) desired.refused_endpoints.clear();
-      }};
-}
-
-DesiredEdit setRefusals(std::set<int> indices, std::string digest) {
-  return {[indices = std::move(indices), digest = std::move(digest)](Desired& desired) {
-    desired.refused_endpoints = digest;
-    desired.refused_by = indices;
+DesiredEdit recordRefusals(std::set<int> cleared, std::set<int> refusing, std::string digest) {
+  return {[cleared = std::move(cleared), refusing = std::move(refusing),
+           digest = std::move(digest)](Desired& desired) {
+    std::erase_if(desired.refused_by, [&](int index) {
+      return cleared.contains(index) || desired.held.contains(index) ||
+             !desired.placement.contains(index);
+    });
+    desired.refused_by.insert(refusing.begin(), refusing.end());
+    if (!refusing.empty()) desired.refused_endpoints = digest;
+    if (desired.refused_by.empty()) desired.refused_endpoints.clear();
   }};
 }
 

@@ -86,7 +86,7 @@ void checkStopped(const Facts& facts, const Placed& placed, const InstanceStatus
 bool existsElsewhere(const Facts& facts, const Placed& placed) {
   return std::any_of(
       facts.snapshot.hosts.begin(), facts.snapshot.hosts.end(), [&](const auto& host) {
-        const InstanceStatus* status = currentOf(host.second.instances, placed.instance.index);
+        const InstanceStatus* status = findGeneration(host.second.instances, placed.instance.index);
         return status != nullptr && status->wanted &&
                (status->job || !facts.wasSkipped(host.first));
       });
@@ -296,9 +296,7 @@ void checkRetired(const Facts& facts, Differences& found) {
       StateDifference& one =
           found.emplace_back(about(Wrong::kOrphan, {{facts.snapshot.service, status.index}, host}));
       // A backup from before a later deploy would have the same record.
-      const auto placed = facts.desired.placement.find(status.index);
-      one.is_repairable = facts.wasSkipped(host) ||
-                          (placed != facts.desired.placement.end() && placed->second == host.str());
+      one.is_repairable = facts.wasSkipped(host) || isPlacedOn(facts.desired, status.index, host);
       one.removes = true;
       one.withdraws = facts.endpointOf(status.index) != nullptr;
       one.problem =

@@ -14,10 +14,8 @@ Sight sightIn(const Snapshot& snapshot, const Endpoint& endpoint) {
 // It was stopped, or replaced by a failover that has not published the replacement yet.
 bool mustNotReturn(const Desired& desired, const Endpoint& endpoint) {
   const int index = endpoint.instance.index;
-  const auto placed = desired.placement.find(index);
   return desired.left_on.contains(endpoint.host.str()) &&
-         (placed == desired.placement.end() || placed->second != endpoint.host.str() ||
-          desired.held.contains(index));
+         (!isPlacedOn(desired, index, endpoint.host) || desired.held.contains(index));
 }
 
 StateDifference switched(Endpoint endpoint, Sight because, Millis due_in = Millis(0)) {

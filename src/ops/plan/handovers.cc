@@ -28,6 +28,13 @@ std::vector<Move> movesBetween(const Placement& before, const Placement& after) 
   return moves;
 }
 
+Placement withMoved(const Placement& placement, const Placement& moved) {
+  Placement all;
+  std::ranges::set_union(moved, placement, std::back_inserter(all), {}, &Placed::instance,
+                         &Placed::instance);
+  return all;
+}
+
 Result<std::map<InstanceId, Handover>> findHandovers(const std::vector<Move>& moves,
                                                      const HandoverRules& rules,
                                                      const std::set<HostName>& unreachable) {

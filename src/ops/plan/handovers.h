@@ -12,6 +12,8 @@ namespace cctl::ops {
 
 // The instances of `after` that `before` has on another host.
 std::vector<Move> movesBetween(const Placement& before, const Placement& after);
+// `placement` with these instances on their new hosts.
+Placement withMoved(const Placement& placement, const Placement& moved);
 
 struct HandoverRules {
   bool stateful = false;

@@ -81,7 +81,8 @@ Error errorAfterUndo(const Progress& progress, const Limits& limits) {
 }  // namespace
 
 InstanceFailure failureOf(const InstanceId& id, const HostName& host, const Error& error) {
-  return {id, host, withoutHost(host, error.message), "", {}, error.code == Code::kUnreachable};
+  return {id, host, withoutHost(host, error.message), "", {}, error.code == Code::kUnreachable,
+          {}, error};
 }
 
 InstanceFailure failureOf(const Placed& where, const protocol::StartReply& reply) {
@@ -111,17 +112,9 @@ std::set<HostName> Progress::lostHosts() const {
   return hosts;
 }
 
-std::vector<OldGeneration> drainedBy(const Wave& wave) {
-  std::vector<OldGeneration> drained;
-  for (const Step& step : wave.steps)
-    if (const auto* drain = std::get_if<DrainStep>(&step))
-      drained.insert(drained.end(), drain->items.begin(), drain->items.end());
-  return drained;
-}
-
 void beginWave(Progress& progress, const Wave& wave) {
   progress.wave_start = progress.done.size();
-  progress.replaced[progress.wave_start] = drainedBy(wave);
+  progress.replaced[progress.wave_start] = itemsOf<DrainStep>(planOf(wave.steps));
 }
 
 void advance(Progress& progress, StepResult step) {
@@ -141,6 +134,7 @@ void advance(Progress& progress, StepResult step) {
   appendAll(all.undo_errors, std::move(more.undo_errors));
   all.is_marked |= more.is_marked;
   all.views_unreachable |= more.views_unreachable;
+  all.has_swapped |= more.has_swapped;
   if (!step.adopted.empty()) putEndpoints(step.adopted, progress.published);
   if (step.committed.empty()) return;
   const std::set<InstanceId> committed(step.committed.begin(), step.committed.end());
@@ -221,6 +215,12 @@ Plan planUndoAlone(Progress& progress, const std::set<InstanceId>& ids) {
     discard->removed.clear();
   }
   return plan;
+}
+
+bool PlanOutcome::failedAt(const Placed& place) const {
+  return std::any_of(failures.begin(), failures.end(), [&](const InstanceFailure& one) {
+    return one.id == place.instance && one.host == place.host;
+  });
 }
 
 PlanOutcome outcomeOf(const Progress& progress, const Limits& limits) {

@@ -20,6 +20,7 @@ struct InstanceFailure {
   std::optional<protocol::ExitReport> exit{};
   bool unreachable = false;                // its host did not answer; counts for max_unreachable
   std::vector<std::string> ports_taken{};  // by another process
+  Error cause{};                           // if a request has failed
 };
 // For a request to its host that ended in `error`, or a start that did not make it ready.
 InstanceFailure failureOf(const InstanceId& id, const HostName& host, const Error& error);
@@ -31,8 +32,8 @@ struct Running {
   int generation = 0;
   Version version;
   std::map<std::string, int> ports;
-  int restarts = 0;  // when it was first observed
-  int before = 0;    // the generation that a boot would have started
+  std::optional<int> restarts = 0;  // when it was first observed; nullopt: not known
+  int before = 0;                   // the generation that a boot would have started
   bool is_job = false;
 };
 
@@ -54,7 +55,7 @@ Limits bestEffort();
 struct Results {
   std::map<InstanceId, Running> started{};
   std::map<InstanceId, protocol::GenerationSpec> previous_configs{};
-  std::vector<InstanceId> signalled{};           // or stopped on request
+  std::vector<InstanceId> signalled{};           // or reconfigured, or stopped on request
   std::vector<InstanceFailure> failures{};       // later steps skip these instances
   std::vector<InstanceFailure> late_failures{};  // nothing is undone for their sake
   Placement removed{};
@@ -65,6 +66,7 @@ struct Results {
   std::vector<Error> undo_errors{};
   bool is_marked = false;  // a MarkStep may have been recorded
   bool views_unreachable = false;
+  bool has_swapped = false;
 };
 
 struct StepResult {
@@ -102,8 +104,6 @@ void advance(Progress& progress, StepResult step);
 // The error, if more instances or hosts have failed than the limits allow.
 std::optional<Error> spentBudget(const Progress& progress, const Limits& limits,
                                  const Upgrade& upgrade);
-// The generations that lose their clients in this wave.
-std::vector<OldGeneration> drainedBy(const Wave& wave);
 
 // After an error: the index in `done` from which steps are undone.
 size_t undoFrom(const Progress& progress, const Limits& limits);
@@ -122,6 +122,9 @@ struct PlanOutcome {
   Results results;
   bool went_through = false;     // every wave ran, whatever `error` says
   bool ended_as_before = false;  // interrupted in its first wave, which was undone
+  bool unrecorded = false;       // it went through, but `error` kept it from being committed
+
+  bool failedAt(const Placed& place) const;
 };
 PlanOutcome outcomeOf(const Progress& progress, const Limits& limits);
 

@@ -67,7 +67,7 @@ FinishedMoves findFinishedMoves(const Snapshot& snapshot) {
 
 bool runsAsDesired(const InstanceId& id, const Desired& desired,
                    const std::vector<protocol::InstanceStatus>& instances) {
-  const protocol::InstanceStatus* current = currentOf(instances, id.index);
+  const protocol::InstanceStatus* current = findGeneration(instances, id.index);
   if (current == nullptr) return desired.version.empty();
   return current->version == desired.version && !wasReachedWith(current->spec_digest, desired) &&
          (current->wanted || desired.held.count(id.index) != 0);

@@ -56,12 +56,17 @@ Plan planStops(const std::vector<StateDifference>& differences, const Upgrade& u
 
 Plan planResumes(const std::vector<StateDifference>& differences) {
   StartExistingStep start;
-  PublishStep publish;
-  for (const StateDifference& one : differences) {
+  for (const StateDifference& one : differences)
     start.items.push_back({one.id, one.host, one.generation});
-    publish.items.push_back(one.id);
-  }
-  return planOf({start, publish});
+  return planOf({start, PublishStep{instancesOf(start.items)}});
+}
+
+Plan planRecords(const std::vector<StateDifference>& differences) {
+  RecordStep record;
+  for (const StateDifference& one : differences)
+    if (one.withdraws || one.endpoint) record.items.push_back(one.id);
+  repairEndpoints(differences, record.entries);
+  return planOf({record});
 }
 
 }  // namespace
@@ -99,11 +104,22 @@ std::vector<StateDifference> dueRepairs(const std::vector<StateDifference>& diff
   return due;
 }
 
-RepairRound planRepair(std::vector<StateDifference> due, const Upgrade& upgrade) {
+Plan planHealth(const std::vector<StateDifference>& differences, const Snapshot& snapshot) {
+  SwapStep swap{{}, {snapshot.endpoints_revision, snapshot.published}};
+  for (const StateDifference& one : differences)
+    if (one.endpoint) swap.items.push_back(one.id);
+  repairEndpoints(differences, swap.list.endpoints);
+  return planOf({std::move(swap)});
+}
+
+RepairRound planRepair(std::vector<StateDifference> due, const Snapshot& snapshot,
+                       const Upgrade& upgrade) {
   RepairRound round{Stage::kReconfigure, {}, {}};
   for (const StateDifference& one : due) round.stage = std::min(round.stage, stages().at(one.kind));
   std::erase_if(due,
                 [&](const StateDifference& one) { return stages().at(one.kind) != round.stage; });
+  if (round.stage == Stage::kRecord) round.plan = planRecords(due);
+  if (round.stage == Stage::kHealth) round.plan = planHealth(due, snapshot);
   if (round.stage == Stage::kStop) round.plan = planStops(due, upgrade);
   if (round.stage == Stage::kResume) round.plan = planResumes(due);
   round.differences = std::move(due);

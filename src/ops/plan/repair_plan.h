@@ -35,9 +35,12 @@ enum class Stage { kRecord, kStop, kMove, kResume, kRoll, kClose, kHealth, kStag
 struct RepairRound {
   Stage stage = Stage::kRecord;
   std::vector<StateDifference> differences;  // empty: nothing is left to do
-  Plan plan;                                 // of kStop and kResume
+  Plan plan;                                 // of the stages that the executor runs
 };
-RepairRound planRepair(std::vector<StateDifference> due, const Upgrade& upgrade);
+RepairRound planRepair(std::vector<StateDifference> due, const Snapshot& snapshot,
+                       const Upgrade& upgrade);
+// By compare-and-set on what the snapshot saw: whoever was faster has made it obsolete.
+Plan planHealth(const std::vector<StateDifference>& differences, const Snapshot& snapshot);
 
 void repairEndpoints(const std::vector<StateDifference>& differences,
                      std::vector<Endpoint>& endpoints);

@@ -14,16 +14,23 @@ bool isRunning(protocol::InstanceState state) {
 
 }  // namespace
 
-const protocol::InstanceStatus* currentOf(const std::vector<protocol::InstanceStatus>& statuses,
-                                          int index) {
+bool isPlacedOn(const Desired& desired, int index, const HostName& host) {
+  const auto placed = desired.placement.find(index);
+  return placed != desired.placement.end() && placed->second == host.str();
+}
+
+const protocol::InstanceStatus* findGeneration(
+    const std::vector<protocol::InstanceStatus>& statuses, int index, int generation) {
   for (const protocol::InstanceStatus& status : statuses)
-    if (status.index == index && status.current) return &status;
+    if (status.index == index &&
+        (generation == 0 ? status.current : status.generation == generation))
+      return &status;
   return nullptr;
 }
 
 const protocol::InstanceStatus* Snapshot::current(const HostName& host, int index) const {
   const auto found = hosts.find(host);
-  return found == hosts.end() ? nullptr : currentOf(found->second.instances, index);
+  return found == hosts.end() ? nullptr : findGeneration(found->second.instances, index);
 }
 
 bool Snapshot::isReady(const HostName& host, int index) const {
@@ -48,6 +55,16 @@ std::vector<ObservedInstance> Snapshot::generations() const {
     for (const protocol::InstanceStatus& status : state.instances)
       all.push_back(observedFrom(host, status));
   return all;
+}
+
+size_t Snapshot::countServing(const std::vector<InstanceId>& except) const {
+  const std::set<InstanceId> excluded(except.begin(), except.end());
+  return static_cast<size_t>(
+      std::count_if(published.begin(), published.end(), [&](const auto& one) {
+        const protocol::InstanceStatus* status = current(one.host, one.instance.index);
+        return one.state == EndpointState::kReady && !excluded.contains(one.instance) &&
+               status != nullptr && status->state == protocol::InstanceState::kReady;
+      }));
 }
 
 Endpoint Snapshot::endpointFor(const HostName& host, const protocol::InstanceStatus& status) const {

@@ -42,19 +42,26 @@ struct Snapshot {
   // Observing these two takes requests of their own, so only some callers do.
   std::set<InstanceId> stale_renderings{};
   std::set<HostName> unstaged{};  // failover candidates that lack the release, spec or secrets
+  // For a deploy or a move: the generations against its rendering, and the files of new instances.
+  std::vector<ObservedInstance> compared{};
+  std::map<InstanceId, std::vector<FileDifference>> new_files{};
 
   // The generation that a boot would start; null if there is none or the host did not answer.
   const protocol::InstanceStatus* current(const HostName& host, int index) const;
   bool isReady(const HostName& host, int index) const;  // any generation
   const Endpoint* endpointOf(int index) const;          // null: not published
   std::vector<ObservedInstance> generations() const;    // on all hosts that answered
+  // The instances that are published as ready, and that their hosts report so.
+  size_t countServing(const std::vector<InstanceId>& except = {}) const;
   // The endpoint to publish for a generation on a host that answered.
   Endpoint endpointFor(const HostName& host, const protocol::InstanceStatus& status) const;
 };
 
-// The current generation of an instance in one service's statuses on a host; null if it has none.
-const protocol::InstanceStatus* currentOf(const std::vector<protocol::InstanceStatus>& statuses,
-                                          int index);
+// In one service's statuses on a host; null if it is not there. Generation 0 is the current one.
+const protocol::InstanceStatus* findGeneration(
+    const std::vector<protocol::InstanceStatus>& statuses, int index, int generation = 0);
+
+bool isPlacedOn(const Desired& desired, int index, const HostName& host);
 
 // The entry that publishes a ready instance.
 Endpoint readyEndpoint(const Placed& where, const std::string& address, const Version& version,

@@ -25,7 +25,7 @@ Result<protocol::RegisterWriteReply> FencedRegisters::write(const std::string& k
   return behind_.write(key, expected, std::move(value));
 }
 
-void FencedRegisters::guard(const Lease& lease) {
+void FencedRegisters::guard(Lease& lease) {
   const std::lock_guard lock(mutex_);
   leases_[lease.service()] = &lease;
 }
@@ -36,7 +36,7 @@ void FencedRegisters::release(const Lease& lease) {
   if (found != leases_.end() && found->second == &lease) leases_.erase(found);
 }
 
-const Lease* FencedRegisters::leaseOn(const ServiceName& service) {
+Lease* FencedRegisters::leaseOn(const ServiceName& service) {
   const std::lock_guard lock(mutex_);
   const auto found = leases_.find(service.str());
   return found == leases_.end() ? nullptr : found->second;

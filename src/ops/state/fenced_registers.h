@@ -31,15 +31,15 @@ class FencedRegisters final : public registry::Registers {
   size_t concurrency() const override { return behind_.concurrency(); }
 
   // Until release(), which must come before the lease ends.
-  void guard(const Lease& lease);
+  void guard(Lease& lease);
   void release(const Lease& lease);
   // The lease that this process has on the service; null: none.
-  const Lease* leaseOn(const ServiceName& service);
+  Lease* leaseOn(const ServiceName& service);
 
  private:
   registry::Registers& behind_;
   std::mutex mutex_;
-  std::map<std::string, const Lease*> leases_;  // by service; guarded by mutex_
+  std::map<std::string, Lease*> leases_;  // by service; guarded by mutex_
 };
 
 }  // namespace cctl::ops

@@ -4,6 +4,7 @@
 
 #include "base/digest.h"
 #include "ops/engine/dependants.h"
+#include "ops/engine/sync_services.h"
 #include "ops/state/secret_record.h"
 
 namespace cctl::serve {
@@ -242,6 +243,7 @@ Repairs::Again Repairs::failOver(const std::shared_ptr<Term>& term, const ops::S
   reserve(planned, -1);
   if (!done && done.error().code == Code::kLocked) return kRetryLocked;
   if (!term->cancel.cancelled()) report(due.front().id, done, attempts);
+  if (done && !done->failover.moved.empty()) reconfigureDependants(snapshot.service, Millis(0));
   attempts.failover.fail(context_.runtime.now());  // in case the differences last
   context_.revisit(snapshot.service, Millis(0));
   return later;
@@ -430,7 +432,7 @@ void Repairs::reconfigureDependants(const ServiceName& service, Millis delay) {
     if (!term) return;
     MasterOperation operation(context_, term, "clusterctl serve");
     operation->deployed = manifests_.all();
-    ops::refreshDependants(*operation, service);
+    (void)ops::reconfigureDependents(*operation, service, ops::Why::kChanged);  // no veto
   });
 }
 

@@ -4,7 +4,6 @@
 #include "ops/commands/retire.h"
 #include "ops/commands/rollback.h"
 #include "ops/commands/withdraw.h"
-#include "ops/commands/without_quorum.h"
 #include "ops/engine/sync.h"
 #include "sim/ops/world.h"
 
@@ -133,16 +132,17 @@ Command migrate(const std::string& instance, const std::string& to,
 Command drain(const std::string& host, ops::OnStuck on_stuck, bool skip_unreachable) {
   return {"drain " + host, [=](ops::Operation& operation) {
             const auto outcome =
-                ops::drain(operation, {HostName(host), on_stuck, Millis(0), skip_unreachable});
+                ops::drain(operation, {{Millis(0), skip_unreachable}, HostName(host), on_stuck});
             if (!outcome) return refused(outcome.error());
-            return ended(outcome->moved.propagation, outcome->moved.error,
-                         outcome->failures.empty() && isComplete(outcome->moved));
+            return ended(outcome->propagation, outcome->error,
+                         outcome->failures.empty() &&
+                             isComplete(static_cast<const ops::MigrateOutcome&>(*outcome)));
           }};
 }
 
 Command undrain(const std::string& host) {
   return {"undrain " + host, [=](ops::Operation& operation) {
-            const auto outcome = ops::undrain(operation, {HostName(host)});
+            const auto outcome = ops::undrain(operation, {{}, HostName(host)});
             if (!outcome) return refused(outcome.error());
             return ended(outcome->propagation, outcome->error, outcome->failures.empty());
           }};

@@ -3,7 +3,6 @@
 #include <doctest/doctest.h>
 
 #include "ops/plan/desired_edits.h"
-#include "ops/plan/removal.h"
 
 namespace cctl::ops {
 namespace {

@@ -1,0 +1,38 @@
+// What the requests and the outcomes of all changing commands have in common.
+#pragma once
+
+#include "ops/core/operation.h"
+#include "ops/plan/dependent_plan.h"
+
+namespace cctl::ops {
+
+struct ChangeOptions {
+  Millis lock_wait{0};
+  bool skip_unreachable = false;
+  bool dry_run = false;       // ends after the plan: installs, pushes and locks nothing
+  bool without_data = false;  // a stateful instance may leave a host that is unreachable
+  std::string evidence{};     // the directory for the evidence of a failure; empty: none is kept
+
+  size_t mayMiss() const { return skip_unreachable ? kAnyNumber : 0; }  // hosts
+};
+
+struct ChangeOutcome {
+  std::vector<InstanceFailure> failures{};
+  std::vector<HostName> skipped{};            // unreachable from the start, or lost on the way
+  std::vector<DependantChange> dependants{};  // of a dry run: those that would follow
+  Propagation propagation{};
+  std::optional<Error> error{};  // why it ended early
+  Millis took{0};
+
+  void addFailures(const std::vector<InstanceFailure>& more) {
+    failures.insert(failures.end(), more.begin(), more.end());
+  }
+  // For a command that runs others.
+  void add(const ChangeOutcome& later) {
+    addFailures(later.failures);
+    addForeseen(later.dependants, dependants);
+    propagation.add(later.propagation);
+  }
+};
+
+}  // namespace cctl::ops

@@ -1,0 +1,47 @@
+#include "ops/engine/deployed.h"
+
+#include "ops/artifacts/specs.h"
+
+namespace cctl::ops {
+
+Result<RunSetting> deployedSetting(Operation& operation, const ServiceName& service,
+                                   const Version& version, const std::string& spec_digest) {
+  CCTL_TRY(std::optional<Spec> spec, fetchSpecIfEdited(operation, service, version, spec_digest));
+  CCTL_TRY(const auto release, readReleaseDigest(operation.registers, service, version));
+  const auto edited =
+      spec ? std::make_shared<const Inventory>(withSpec(operation.inventory(), std::move(*spec)))
+           : nullptr;
+  const Inventory& inventory = edited ? *edited : operation.inventory();
+  return RunSetting{
+      &inventory, inventory.findService(service), version, release.value_or(""), nullptr, edited};
+}
+
+const ServiceMap& servicesAsDeployed(Operation& operation) {
+  if (operation.deployed) return *operation.deployed;
+  const auto all = readAllDesired(operation.registers);
+  if (!all) return operation.inventory().services;
+  ServiceMap services;
+  for (const auto& [service, desired] : *all) {
+    if (!desired.spec_digest.empty())
+      if (auto spec =
+              fetchSpecIfEdited(operation, service, Version(desired.version), desired.spec_digest);
+          spec && *spec)
+        services.emplace(service, std::move((*spec)->manifest));
+    if (const Manifest* today = operation.inventory().findService(service))
+      services.try_emplace(service, *today);
+  }
+  operation.deployed = std::make_shared<const ServiceMap>(std::move(services));
+  return *operation.deployed;
+}
+
+RunSetting plainSetting(const Operation& operation, const ServiceMap& services,
+                        const ServiceName& service) {
+  if (const auto found = services.find(service); found != services.end())
+    return {&operation.inventory(), &found->second};
+  const auto stand_in = std::make_shared<Manifest>();
+  stand_in->service = service;
+  stand_in->upgrade.drain = kLeastDrain;
+  return {.inventory = &operation.inventory(), .manifest = stand_in.get(), .owner = stand_in};
+}
+
+}  // namespace cctl::ops

@@ -1,0 +1,193 @@
+#include "ops/engine/intents.h"
+
+#include <algorithm>
+#include <deque>
+
+#include "ops/core/difference.h"
+#include "ops/core/observe.h"
+#include "ops/core/secret_values.h"
+#include "ops/engine/deploy_hooks.h"
+#include "ops/engine/executor.h"
+
+namespace cctl::ops {
+namespace {
+
+// Renders the config of new instances too, for the plan's diff. Nothing is known of an instance
+// whose own host is skipped, so it stays as it is everywhere.
+Result<void> compareWith(Operation& operation, const Intent& intent,
+                         const EndpointsByService& endpoints, Snapshot& snapshot) {
+  std::map<InstanceId, bool> is_reachable;
+  for (const Placed& one : intent.instances) is_reachable[one.instance] = !intent.skips(one.host);
+  snapshot.compared = snapshot.generations();
+  std::erase_if(snapshot.compared, [&](const ObservedInstance& one) {
+    return is_reachable.contains(one.id) ? !is_reachable.at(one.id) : intent.isMove();
+  });
+  CCTL_CHECK(compareWithToday(operation, intent.setting, endpoints, snapshot.compared));
+  for (const auto& [id, name] : intent.reachable()) {
+    if (snapshot.current(name, id.index) != nullptr) continue;
+    CCTL_TRY(const HostConnection* host, operation.fleet.await(name));
+    CCTL_TRY(const auto fresh, renderFirst(*host, intent.setting.inputFor(id, endpoints)));
+    snapshot.new_files[id] = newFilesOf(fresh);
+  }
+  return {};
+}
+
+Result<void> compareInstances(Operation& operation, const Intent& intent, Snapshot& snapshot) {
+  CCTL_TRY(const EndpointsByService now, endpointsFor(operation.registers, intent.manifest()));
+  EndpointsByService soon = now;
+  const std::vector<ServiceName> coming = addComingPorts(operation.inventory(), soon);
+  if (intent.needs_come_first) return compareWith(operation, intent, soon, snapshot);
+  for (const auto& [needed, list] : now)
+    if (list.empty() && !intent.isMove())
+      operation.events.warning(
+          intent.service().str(),
+          fmt::format("depends on {0}, of which nothing serves: see 'clusterctl status {0}'",
+                      needed));
+  Result<void> compared = compareWith(operation, intent, now, snapshot);
+  if (compared || compared.error().code != Code::kBadInput || coming.empty()) return compared;
+  return fail(Code::kBadInput,
+              "{0}\n  {1} has ports in the inventory that it does not run with yet: 'clusterctl "
+              "apply {1}' first",
+              compared.error().message, coming.front());
+}
+
+// `drain` marks the host before it reads placements, and a rollout writes its placement before it
+// reads the marks. At least one sees the other.
+Result<void> checkNotDrained(Operation& operation, const Planned& part) {
+  CCTL_TRY(const std::set<HostName> drained, readDrained(operation.registers));
+  for (const auto& [id, host] : part.intent.instances)
+    if (drained.contains(host) && !isPlacedOn(part.snapshot.desired, id.index, host))
+      return fail(Code::kConflict,
+                  "{}: nothing was changed: {} was drained meanwhile; run the same command again",
+                  id.service, host);
+  return {};
+}
+
+// Leaves a mark from which an interrupted command can be recovered.
+Result<void> markBegun(Operation& operation, const Planned& part) {
+  const ServiceName& service = part.intent.service();
+  if (part.intent.action == Action::kRemove) {
+    operation.reached("mark retired");
+    return markRetired(operation.registers, service);
+  }
+  if (!part.intent.isRollout()) return {};
+  if (const std::string unfinished = part.snapshot.desired.unfinished(); !unfinished.empty())
+    operation.events.warning(
+        service.str(),
+        fmt::format(
+            "a roll-out of {} is incomplete, and {}", unfinished,
+            part.leavesRolloutOpen()
+                ? fmt::format("a move does not resume it; see 'clusterctl plan {}'", service)
+            : part.plan.empty() ? "this command completes it: all runs as it should"
+                                : "this command completes it"));
+  if (!part.plan.empty()) {
+    operation.reached("mark begun");
+    CCTL_CHECK(recordEdit(operation, service, beginRollout(part, operation.identity.text())));
+  }
+  return checkNotDrained(operation, part);
+}
+
+// What an earlier run of the same rollout had done is not undone, so not all is as before it.
+void noteEarlierRun(const Planned& part, std::optional<Error>& error) {
+  const std::vector<InstanceId>& kept = part.plan.kept;
+  const Desired& before = part.snapshot.desired;
+  const Version& version = part.intent.setting.version;
+  if (!error || error->code != Code::kRolledBack || before.rolling_to.empty() || kept.empty() ||
+      before.version == version.str())
+    return;
+  error = {Code::kPartial,
+           fmt::format("the changes of this run were undone, but {} {} at {} since the incomplete "
+                       "roll-out of {}; {}",
+                       fmt::join(kept, ", "), kept.size() == 1 ? "stays" : "stay", version,
+                       before.unfinished(),
+                       before.version.empty()
+                           ? std::string("deploy another version")
+                           : fmt::format("'clusterctl deploy {} {}' rolls everything back",
+                                         part.intent.service(), before.version))};
+}
+
+// Only values that a rollout has proven replace those that a failover would use.
+void keepSecrets(const Execution& run, const Planned& part) {
+  const RunSetting& setting = run.setting;
+  const DeployedSecrets secrets{*setting.inventory, run.manifest(), part.wholePlacement(),
+                                setting.context->secrets};
+  if (const auto stored =
+          storeSecrets(run.operation, secrets, setting.digest(), run.effects.caller());
+      !stored)
+    run.operation.events.warning(
+        run.service().str(), "its secrets were not stored on the hosts: " + stored.error().message);
+}
+
+// Of a removal, the registry keeps only what could not be removed.
+Result<void> recordOutcome(const Execution& run, const Planned& part, const DesiredEdit& edit) {
+  const bool removes = part.intent.action == Action::kRemove;
+  run.operation.reached(removes ? "delete keys" : "record");
+  if (removes) CCTL_CHECK(removeHooksAndSecrets(run.effects));
+  CCTL_TRY(const Desired left, recordEdit(run.operation, run.service(), edit));
+  return removes && left.placement.empty() && left.left_on.empty() ? run.effects.deleteRecords()
+                                                                   : Result<void>();
+}
+
+PlanOutcome commit(const Execution& run, const Planned& part, PlanOutcome outcome) {
+  noteEarlierRun(part, outcome.error);
+  if (part.intent.isRollout() && outcome.went_through) keepSecrets(run, part);
+  const auto edit = commitChange(part, outcome, run.operation.runtime().wall());
+  const Result<void> recorded = edit ? recordOutcome(run, part, *edit) : Result<void>();
+  outcome.unrecorded = !recorded && !outcome.error;
+  if (outcome.unrecorded)
+    outcome.error = {Code::kPartial, "the registry was not updated: " + recorded.error().message};
+  return outcome;
+}
+
+PlanOutcome notBegun() {
+  return {Error{Code::kRolledBack, "not begun, because a service before it failed"}, {}, {}, {}};
+}
+
+}  // namespace
+
+Result<Planned> planIntent(Operation& operation, Intent intent) {
+  std::set<HostName> hosts(intent.hosts.begin(), intent.hosts.end());
+  for (const HostName& host : intent.other_hosts)
+    if (!intent.skips(host)) hosts.insert(host);
+  CCTL_TRY(Snapshot snapshot,
+           observeService(operation, intent.service(), std::vector(hosts.begin(), hosts.end())));
+  for (const HostName& host : intent.hosts) CCTL_CHECK(checkAnswered(operation, snapshot, host));
+  if (intent.isRollout()) CCTL_CHECK(compareInstances(operation, intent, snapshot));
+  Plan plan = planChange(snapshot, intent);
+  return Planned{std::move(intent), std::move(snapshot), std::move(plan)};
+}
+
+Result<std::vector<PlanOutcome>> carryOutIntents(Operation& operation, const Change& change,
+                                                 std::span<const Planned> parts,
+                                                 const BeforeUndo& before_undo) {
+  std::deque<Execution> runs;
+  for (const Planned& part : parts) {
+    const size_t index = runs.size();
+    runs.emplace_back(operation, change.lease(part.intent.service()), part.intent.setting,
+                      part.intent.limits);
+    if (before_undo) runs.back().before_undo = std::bind_front(before_undo, index);
+    const Result<void> marked = markBegun(operation, part);
+    if (marked) continue;
+    const size_t with_marks = marked.error().code == Code::kConflict ? index + 1 : index;
+    for (size_t i = 0; i < with_marks; ++i) commit(runs[i], parts[i], notBegun());
+    return fail(marked.error());
+  }
+  std::vector<Progress> begun;
+  std::optional<Error> cause;
+  for (size_t i = 0; i < parts.size(); ++i) {
+    const Progress& progress = begun.emplace_back(execute(runs[i], parts[i].plan));
+    if (progress.error && undoesEverything(progress, runs[i].limits)) cause = progress.error;
+    if (progress.error || progress.spent) break;
+  }
+  for (size_t i = begun.size(); i-- > 0;) {
+    if (!begun[i].error) begun[i].error = cause;
+    undo(runs[i], begun[i]);
+  }
+  std::vector<PlanOutcome> outcomes;
+  for (size_t i = 0; i < parts.size(); ++i)
+    outcomes.push_back(commit(runs[i], parts[i],
+                              i < begun.size() ? outcomeOf(begun[i], runs[i].limits) : notBegun()));
+  return outcomes;
+}
+
+}  // namespace cctl::ops

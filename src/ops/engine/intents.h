@@ -1,0 +1,32 @@
+// Carries out intents: observe and plan; then mark, execute, undo and commit. Every changing
+// command takes this path, inside a transaction. A dry run ends after the plan.
+#pragma once
+
+#include <span>
+
+#include "ops/engine/change.h"
+#include "ops/plan/intent.h"
+
+namespace cctl::ops {
+
+// Changes nothing.
+[[nodiscard]] Result<Planned> planIntent(Operation& operation, Intent intent);
+
+// Called with the index of a part before anything of it is undone.
+using BeforeUndo = std::function<void(size_t, const Progress&, const Error&)>;
+
+// The parts run in order. If one is rolled back, so are those before it, and the later ones do not
+// begin. An error means that no instance was changed.
+[[nodiscard]] Result<std::vector<PlanOutcome>> carryOutIntents(Operation& operation,
+                                                               const Change& change,
+                                                               std::span<const Planned> parts,
+                                                               const BeforeUndo& before_undo = {});
+
+[[nodiscard]] inline Result<PlanOutcome> carryOutIntent(Operation& operation, const Change& change,
+                                                        const Planned& planned) {
+  return carryOutIntents(operation, change, {&planned, 1}).map([](auto all) {
+    return all.front();
+  });
+}
+
+}  // namespace cctl::ops

@@ -1,0 +1,109 @@
+#include "ops/engine/predictions.h"
+
+#include <algorithm>
+
+#include "ops/engine/deployed.h"
+#include "ops/engine/renderings.h"
+
+namespace cctl::ops {
+namespace {
+
+// How often the rendering of each placed instance changes if `of` has these endpoints in turn.
+Result<std::vector<Result<size_t>>> countChanges(Operation& operation, const Manifest& manifest,
+                                                 const Placement& placement, const ServiceName& of,
+                                                 const EndpointStages& stages) {
+  CCTL_TRY(const EndpointsByService now, endpointsFor(operation.registers, manifest));
+  return forEachOf<size_t>(operation.fleet, placement, [&](const Placed& one) -> Result<size_t> {
+    Result<protocol::GenerationSpec> spec = generationOn(operation, one, 0);
+    if (!spec && spec.error().code == Code::kNotFound) return 0;
+    if (!spec) return fail(spec.error());
+    EndpointsByService endpoints = now;
+    size_t count = 0;
+    for (const std::vector<Endpoint>& stage : stages) {
+      endpoints[of] = stage;
+      CCTL_TRY(auto next, renderAgain(operation, manifest, one.host, *spec, endpoints));
+      if (!seesTheSame(next, *spec)) ++count;
+      *spec = std::move(next);
+    }
+    return count;
+  });
+}
+
+// The graph of dependencies has no cycles.
+Result<void> predictFor(Operation& operation, const ServiceName& service,
+                        const EndpointStages& stages, std::vector<DependantChange>& all,
+                        const std::set<InstanceId>& stopped_first) {
+  if (stages.empty()) return {};
+  const ServiceMap& services = servicesAsDeployed(operation);
+  for (const ServiceName& name : directDependants(services, service)) {
+    const Manifest& manifest = services.at(name);
+    const OnChange action = actionFor(manifest, service);
+    CCTL_TRY(const Snapshot snapshot, observeService(operation, name));
+    const Placement placement = placementOf(name, snapshot.desired);
+    CCTL_TRY(const auto counts, countChanges(operation, manifest, placement, service, stages));
+    DependantChange running{name, action, batchSize(snapshot, manifest, action), {}};
+    DependantChange stopped{name, OnChange::kNone, running.batch, {}};
+    for (size_t i = 0; i < counts.size(); ++i) {
+      const InstanceId& id = placement[i].instance;
+      const bool is_stopped = stopped_first.contains(id) || staysStopped(snapshot, placement[i]);
+      if (!counts[i])
+        operation.events.warning(
+            id.text(), fmt::format("depends on {}, and what follows for it cannot be seen now: {}",
+                                   service, counts[i].error().message));
+      else if (*counts[i] > 0)
+        (is_stopped ? stopped : running).instances[id] = *counts[i];
+    }
+    if (!running.instances.empty()) addForeseen({running}, all);
+    if (action == OnChange::kRestart)
+      CCTL_CHECK(
+          predictFor(operation, name, stagesOfRestart(snapshot, running), all, stopped_first));
+    if (!stopped.instances.empty()) addForeseen({stopped}, all);
+  }
+  return {};
+}
+
+}  // namespace
+
+Result<void> predictDependents(Operation& operation, const Planned& planned,
+                               std::vector<DependantChange>& all,
+                               const std::set<InstanceId>& stopped_first) {
+  return predictFor(operation, planned.intent.service(), predictEndpoints(planned), all,
+                    stopped_first);
+}
+
+Result<void> checkPortsKept(Operation& operation, const Planned& planned) {
+  const Manifest& next = planned.intent.manifest();
+  std::vector<Endpoint> then = planned.snapshot.published;
+  std::set<std::string> lost;
+  for (Endpoint& endpoint : then) {
+    for (const auto& [name, number] : endpoint.ports)
+      if (next.findPort(name) == nullptr) lost.insert(name);
+    for (const std::string& name : lost) endpoint.ports.erase(name);
+    for (const Port& port : next.ports)
+      endpoint.ports.try_emplace(port.name, port.fixed.value_or(0));
+  }
+  if (lost.empty()) return {};
+  const ServiceMap& services = servicesAsDeployed(operation);
+  for (const ServiceName& name : directDependants(services, next.service)) {
+    CCTL_TRY(const Desired desired, readDesired(operation.registers, name));
+    const Placement placement = placementOf(name, desired);
+    CCTL_TRY(const auto today, countChanges(operation, services.at(name), placement, next.service,
+                                            {planned.snapshot.published}));
+    CCTL_TRY(const auto after,
+             countChanges(operation, services.at(name), placement, next.service, {then}));
+    for (size_t i = 0; i < placement.size(); ++i)
+      if (today[i] && !after[i] && after[i].error().code == Code::kBadInput)
+        return fail(Error{
+            Code::kBadInput,
+            fmt::format(
+                "nothing was changed: {0} {1} has no port {2}, and {3} uses it as it is deployed "
+                "({4})\n  Keep that port beside the new one, bring {3} to the new one, and remove "
+                "it then; to go back, roll {3} back first",
+                next.service, planned.intent.setting.version, fmt::join(lost, ", "), name,
+                after[i].error().message),
+            Cause::kPortInUse});
+  }
+  return {};
+}
+
+}  // namespace cctl::ops

@@ -1,0 +1,110 @@
+#include "ops/plan/dependent_plan.h"
+
+#include <algorithm>
+
+namespace cctl::ops {
+
+void addForeseen(const std::vector<DependantChange>& more, std::vector<DependantChange>& all) {
+  for (const DependantChange& change : more) {
+    auto same = std::find_if(all.begin(), all.end(), [&](const DependantChange& known) {
+      return known.service == change.service && known.action == change.action;
+    });
+    if (same == all.end())
+      same = all.insert(same, {change.service, change.action, change.batch, {}});
+    for (const auto& [id, count] : change.instances) same->instances[id] += count;
+  }
+}
+
+OnChange actionFor(const Manifest& manifest, const ServiceName& dependency) {
+  const auto found = manifest.on_change.find(dependency);
+  // A job reads its config anew in each run.
+  return found == manifest.on_change.end() || manifest.isJob() ? OnChange::kNone : found->second;
+}
+
+bool waitsForNext(Code code) {
+  return code == Code::kUnreachable || code == Code::kTimeout || code == Code::kUnknownOutcome ||
+         code == Code::kLocked || code == Code::kNoQuorum || code == Code::kCancelled;
+}
+
+bool staysStopped(const Snapshot& snapshot, const Placed& placed) {
+  const protocol::InstanceStatus* status = snapshot.current(placed.host, placed.instance.index);
+  if (status != nullptr && status->waits) return true;
+  return snapshot.desired.held.contains(placed.instance.index) &&
+         (status == nullptr || !isStartedByHand(*status));
+}
+
+size_t batchSize(const Snapshot& snapshot, const Manifest& manifest, OnChange action) {
+  const size_t placed = snapshot.desired.placement.size();
+  const auto wanted =
+      static_cast<size_t>(std::max(1, manifest.upgrade.batch.of(static_cast<int>(placed))));
+  if (action == OnChange::kNone) return wanted;
+  const size_t all = action == OnChange::kRestart ? snapshot.countServing() : placed;
+  return std::min(wanted, std::max(all, size_t{2}) - 1);
+}
+
+std::vector<StaleInstance> takeBatch(std::vector<StaleInstance>& pending, const Desired& desired,
+                                     size_t size) {
+  auto end = std::stable_partition(pending.begin(), pending.end(), [&](const StaleInstance& one) {
+    return !one.ready || desired.refused_by.contains(one.id.index);
+  });
+  if (end == pending.begin()) end = pending.end();
+  end = pending.begin() + std::min(end - pending.begin(), static_cast<std::ptrdiff_t>(size));
+  std::vector<StaleInstance> batch(pending.begin(), end);
+  pending.erase(pending.begin(), end);
+  return batch;
+}
+
+Result<void> checkOthersServe(const Snapshot& snapshot, OnChange action,
+                              const std::vector<StaleInstance>& batch, std::set<InstanceId> down) {
+  const std::vector<InstanceId> ids = instancesOf(batch);
+  if (action == OnChange::kRestart) {
+    down.clear();
+    for (const Placed& one : placementOf(snapshot.service, snapshot.desired))
+      if (snapshot.hosts.contains(one.host) && !staysStopped(snapshot, one))
+        down.insert(one.instance);
+    for (const InstanceId& id : ids) down.erase(id);
+  }
+  if (down.empty() || std::ranges::none_of(batch, &StaleInstance::ready) ||
+      std::ranges::any_of(batch, &StaleInstance::is_lost) || snapshot.countServing(ids) > 0)
+    return {};
+  return fail(
+      Code::kFailed,
+      "{0} does not start, and {1} is the last that serves, so it is left as it is; 'clusterctl "
+      "restart {0}' once that is fixed, or 'clusterctl stop {0}' to go on without it",
+      foldInstances(down), foldInstances(ids));
+}
+
+Plan planReconfigure(const Snapshot& snapshot, const Upgrade& upgrade,
+                     const ReconfigureStep& step) {
+  if (step.action != OnChange::kRestart) return planOf({step});
+  const std::vector<InstanceId> ids = instancesOf(step.items);
+  DrainStep drain{{}, upgrade.drain};
+  if (snapshot.countServing(ids) > 0)
+    for (const InstanceId& id : ids)
+      if (const Endpoint* published = snapshot.endpointOf(id.index))
+        drain.items.push_back({id, published->host});
+  return planOf({WithdrawStep{instancesOf(drain.items)}, drain, step, PublishStep{ids, true}});
+}
+
+EndpointStages stagesOfRestart(const Snapshot& snapshot, const DependantChange& change) {
+  EndpointStages stages;
+  for (std::map<InstanceId, size_t> due = change.instances; !due.empty();) {
+    for (auto next = due.begin(); next != due.end();) {
+      std::vector<InstanceId> batch;
+      for (; next != due.end() && batch.size() < change.batch; ++next) {
+        batch.push_back(next->first);
+        --next->second;
+      }
+      std::vector<Endpoint> rest = snapshot.published;
+      const auto leaves = [&](const Endpoint& one) {
+        return std::ranges::count(batch, one.instance) > 0;
+      };
+      if (std::erase_if(rest, leaves) > 0 && snapshot.countServing(batch) > 0)
+        stages.insert(stages.end(), {std::move(rest), snapshot.published});
+    }
+    std::erase_if(due, [](const auto& one) { return one.second == 0; });
+  }
+  return stages;
+}
+
+}  // namespace cctl::ops

@@ -1,0 +1,190 @@
+#include "ops/plan/intent.h"
+
+#include <algorithm>
+
+#include "ops/plan/handovers.h"
+
+namespace cctl::ops {
+namespace {
+
+// Instances that are no longer wanted, on hosts that are unreachable or have left the inventory.
+Placement findUnseen(const Snapshot& snapshot, const Intent& intent) {
+  std::map<InstanceId, HostName> known;
+  for (const Endpoint& one : snapshot.published) known.insert_or_assign(one.instance, one.host);
+  for (const Placed& one : placementOf(snapshot.service, snapshot.desired))
+    known.insert_or_assign(one.instance, one.host);
+  for (const ObservedInstance& one : snapshot.compared) known.erase(one.id);
+  for (const Placed& one : intent.instances) known.erase(one.instance);
+  Placement unseen;
+  for (const auto& [id, host] : known) unseen.push_back({id, host});
+  return unseen;
+}
+
+std::vector<OldGeneration> currentGenerations(const Placement& placement) {
+  std::vector<OldGeneration> generations;
+  for (const Placed& one : placement) generations.push_back({one.instance, one.host});
+  return generations;
+}
+
+// An instance on a skipped host is withdrawn now, and stopped when its host returns.
+Plan planStop(const Snapshot& snapshot, const Intent& intent) {
+  MarkStep mark{instancesOf(intent.instances), MarkStep::As::kStopped};
+  for (const Placed& one : intent.instances)
+    if (intent.skips(one.host)) mark.unreached.insert(one.host);
+  const std::set<InstanceId> ids(mark.items.begin(), mark.items.end());
+  WithdrawStep withdraw;
+  DrainStep drain{{}, intent.manifest().upgrade.drain};
+  for (const Endpoint& one : snapshot.published) {
+    if (!ids.contains(one.instance)) continue;
+    withdraw.items.push_back(one.instance);
+    if (!mark.unreached.contains(one.host)) drain.items.push_back({one.instance, one.host});
+  }
+  return planOf({withdraw, drain, mark, HoldStep{intent.reachable()}});
+}
+
+Plan planRestartOf(const Snapshot& snapshot, const Manifest& manifest, const Placement& selected) {
+  RestartInput input{&manifest,
+                     {},
+                     static_cast<int>(snapshot.desired.placement.size()),
+                     static_cast<int>(snapshot.countServing(instancesOf(selected)))};
+  for (const auto& [id, host] : selected) {
+    const protocol::InstanceStatus* status = snapshot.current(host, id.index);
+    ObservedInstance& one =
+        input.instances.emplace_back(status ? observedFrom(host, *status) : ObservedInstance());
+    one.id = id;
+    one.host = host;
+  }
+  return planRestart(input);
+}
+
+// It removes instances from every host that has them, also where the registry does not place them.
+Plan planRemoval(const Snapshot& snapshot, Millis drain) {
+  WithdrawStep withdraw;
+  ForgetStep forget;
+  std::set<Placed> seen;
+  for (const Endpoint& endpoint : snapshot.published) withdraw.items.push_back(endpoint.instance);
+  for (const ObservedInstance& one : snapshot.generations())
+    if (seen.insert({one.id, one.host}).second)
+      forget.items.push_back({one.id, one.host, one.generation, one.running});
+  std::vector<Step> steps = {MarkStep{instancesOf(forget.items), MarkStep::As::kRetired}, forget};
+  if (!withdraw.items.empty())
+    steps.insert(steps.begin(), {withdraw, DrainStep{forget.items, drain}});
+  std::erase_if(steps, isEmpty);
+  return steps.empty() ? Plan() : planOf(steps, fmt::format("remove all of {}", snapshot.service));
+}
+
+}  // namespace
+
+std::string_view actionName(Action action) {
+  constexpr std::string_view kNames[] = {"deploy", "move",   "start",    "stop",  "restart",
+                                         "reload", "signal", "withdraw", "remove"};
+  return kNames[static_cast<size_t>(action)];
+}
+
+bool Intent::skips(const HostName& host) const {
+  return std::find(limits.skipped.begin(), limits.skipped.end(), host) != limits.skipped.end();
+}
+
+Placement Intent::reachable() const {
+  Placement rest = instances;
+  std::erase_if(rest, [this](const Placed& one) { return skips(one.host); });
+  return rest;
+}
+
+PlanInput planInputOf(const Snapshot& snapshot, const Intent& intent) {
+  if (!intent.isRollout())
+    return {nullptr, Version(snapshot.desired.version), {}, snapshot.generations(), {}};
+  PlanInput input{&intent.manifest(),
+                  intent.setting.version,
+                  intent.reachable(),
+                  snapshot.compared,
+                  {},
+                  intent.force,
+                  snapshot.new_files,
+                  {},
+                  intent.stateful,
+                  intent.handovers};
+  for (const auto& [index, held] : snapshot.desired.held)
+    if (!intent.released.contains(index)) input.held.push_back(index);
+  if (!intent.isMove()) input.unseen = findUnseen(snapshot, intent);
+  return input;
+}
+
+Plan planChange(const Snapshot& snapshot, const Intent& intent) {
+  const Placement reachable = intent.reachable();
+  const std::vector<InstanceId> ids = instancesOf(reachable);
+  const std::vector<OldGeneration> current = currentGenerations(reachable);
+  const Millis drain = intent.manifest().upgrade.drain;
+  switch (intent.action) {
+    case Action::kStart:
+      if (intent.without_quorum) return planOf({StartExistingStep{current}});
+      return planOf(
+          {MarkStep{ids, MarkStep::As::kStarted}, StartExistingStep{current}, PublishStep{ids}});
+    case Action::kStop:
+      return intent.without_quorum ? planOf({HoldStep{reachable}}) : planStop(snapshot, intent);
+    case Action::kRestart:
+      if (intent.without_quorum) return planOf({RestartStep{current}});
+      return planRestartOf(snapshot, intent.manifest(), reachable);
+    case Action::kReload:
+    case Action::kSignal:
+      return planOf({SignalStep{reachable, intent.signal}});
+    case Action::kWithdraw:
+      return planOf({WithdrawStep{ids}, DrainStep{current, drain}});
+    case Action::kRemove:
+      return planRemoval(snapshot, drain);
+    case Action::kDeploy:
+    case Action::kMove:
+      break;
+  }
+  return planRollout(planInputOf(snapshot, intent));
+}
+
+std::vector<Move> Planned::moves() const {
+  return movesBetween(placementOf(snapshot.service, snapshot.desired), intent.instances);
+}
+
+Placement Planned::wholePlacement() const {
+  return withMoved(intent.isMove() ? placementOf(snapshot.service, snapshot.desired) : Placement(),
+                   intent.instances);
+}
+
+EndpointStages predictEndpoints(const Planned& planned) {
+  const auto& [intent, snapshot, plan] = planned;
+  if (intent.isRollout() && intent.manifest().isJob()) return {};
+  std::map<InstanceId, Endpoint> fresh;
+  for (const auto& [id, host] : intent.instances)
+    if (const protocol::InstanceStatus* status = snapshot.current(host, id.index))
+      fresh[id] = snapshot.endpointFor(host, *status);
+  // A new generation has its fixed ports, and the sockets that it takes over.
+  for (const Placed& one : itemsOf<StartStep>(plan)) {
+    const auto old = std::move(fresh[one.instance].ports);
+    std::map<std::string, int> ports;
+    for (const Port& port : intent.manifest().ports)
+      ports[port.name] =
+          port.fixed.value_or(port.socket && old.contains(port.name) ? old.at(port.name) : 0);
+    fresh[one.instance] =
+        readyEndpoint(one, snapshot.hosts.at(one.host).address, intent.setting.version, ports);
+  }
+  Plan whole = planOf({PublishStep{instancesOf(plan.kept_running)}});
+  whole.waves.insert(whole.waves.end(), plan.waves.begin(), plan.waves.end());
+  return endpointStages(whole, snapshot.published, fresh);
+}
+
+int countReady(const Planned& planned, const PlanOutcome& outcome) {
+  const std::set<InstanceId> kept(planned.plan.kept.begin(), planned.plan.kept.end());
+  const Placement reachable = planned.intent.reachable();
+  return static_cast<int>(std::count_if(reachable.begin(), reachable.end(), [&](const Placed& one) {
+    return outcome.went_through && !outcome.failedAt(one) &&
+           (kept.contains(one.instance) || outcome.results.started.contains(one.instance));
+  }));
+}
+
+std::vector<HostName> hostsWithInstances(const Inventory& inventory, const Snapshot& snapshot) {
+  std::set<HostName> hosts(snapshot.desired.left_on.begin(), snapshot.desired.left_on.end());
+  for (const auto& [index, host] : snapshot.desired.placement) hosts.emplace(host);
+  for (const Endpoint& endpoint : snapshot.published) hosts.insert(endpoint.host);
+  std::erase_if(hosts, [&](const HostName& host) { return inventory.findHost(host) == nullptr; });
+  return {hosts.begin(), hosts.end()};
+}
+
+}  // namespace cctl::ops

@@ -1,0 +1,66 @@
+// What a command wants of one service, and the plan that follows from it. Pure.
+#pragma once
+
+#include "ops/core/render.h"
+#include "ops/plan/progress.h"
+#include "ops/plan/snapshot.h"
+
+namespace cctl::ops {
+
+enum class Action { kDeploy, kMove, kStart, kStop, kRestart, kReload, kSignal, kWithdraw, kRemove };
+std::string_view actionName(Action action);  // "start"
+
+struct Intent {
+  Action action = Action::kDeploy;
+  RunSetting setting{};
+  // Of a deploy, all instances. Of a move, the new places. Otherwise, the instances to act on.
+  Placement instances{};
+  Limits limits = bestEffort();
+  std::vector<HostName> hosts{};        // are observed, and must answer
+  std::vector<HostName> other_hosts{};  // are observed if they answer
+  int signal = 0;
+  bool without_quorum = false;
+
+  // For deploys and moves.
+  bool force = false;  // replace also what is up to date
+  bool is_rollback = false;
+  bool stateful = false;
+  bool needs_come_first = false;  // the same command changes its dependencies before
+  std::set<int> released{};       // were stopped for a drained host, which they now leave
+  std::map<InstanceId, Handover> handovers{};
+
+  const Manifest& manifest() const { return *setting.manifest; }
+  const ServiceName& service() const { return setting.manifest->service; }
+  bool isMove() const { return action == Action::kMove; }
+  bool isRollout() const { return action == Action::kDeploy || isMove(); }
+  bool skips(const HostName& host) const;
+  Placement reachable() const;  // `instances`, except those on skipped hosts
+};
+
+// What a deploy, a move or a removal is planned from. Its changes are explained from the same.
+PlanInput planInputOf(const Snapshot& snapshot, const Intent& intent);
+Plan planChange(const Snapshot& snapshot, const Intent& intent);
+
+struct Planned {
+  Intent intent;
+  Snapshot snapshot;
+  Plan plan;
+
+  // A move does not end the rollout of another version.
+  bool leavesRolloutOpen() const {
+    const std::string& rolling_to = snapshot.desired.rolling_to;
+    return intent.isMove() && !rolling_to.empty() && rolling_to != intent.setting.version.str();
+  }
+  std::vector<Move> moves() const;
+  Placement wholePlacement() const;  // of a move: with the instances that stay
+};
+
+// What would be published after each step. Ports that a host has yet to choose are 0.
+EndpointStages predictEndpoints(const Planned& planned);
+// The instances of a deploy or a move that run the wanted version.
+int countReady(const Planned& planned, const PlanOutcome& outcome);
+
+// The hosts of the inventory on which the registry places, publishes or suspects an instance.
+std::vector<HostName> hostsWithInstances(const Inventory& inventory, const Snapshot& snapshot);
+
+}  // namespace cctl::ops
