@@ -9,123 +9,64 @@
 namespace cctl::ops {
 namespace {
 
-class Prune {
- public:
-  Prune(Operation& operation, const PruneRequest& request)
-      : operation_(operation),
-        request_(request),
-        caller_(operation.caller(0)),
-        store_(operation.inventory().releases) {}
-
-  Result<PruneOutcome> run() {
-    const std::vector<HostName> hosts = allHosts(operation_.inventory());
-    operation_.fleet.begin(hosts, Need::kPlaced);
-    CCTL_TRY(desired_, readDesired(operation_.registers, request_.service));
-    CCTL_CHECK(readStore());
-    const std::vector<HostConnection*> connected =
-        connectedOf(operation_.fleet, hosts, outcome_.missed);
-    if (request_.dry_run)
-      CCTL_CHECK(checkUnlocked(operation_, {request_.service}, request_.lock_wait));
-    CCTL_CHECK(request_.dry_run ? work(connected) : underLock(connected));
-    return std::move(outcome_);
-  }
-
- private:
-  // There nobody begins to need what is about to go.
-  Result<void> underLock(const std::vector<HostConnection*>& hosts) {
-    const auto begun = [&](Change& change) -> Result<ChangeEnd> {
-      caller_ = change.caller(request_.service);
-      CCTL_TRY(desired_, readDesired(operation_.registers, request_.service));
-      CCTL_CHECK(work(hosts));
-      return ChangeEnd::of(std::nullopt);
-    };
-    const ChangeRequest change{"prune", {request_.service}, request_.lock_wait, ""};
-    CCTL_CHECK(runTransaction(operation_, change, begun));
-    return {};
-  }
-
-  Result<void> work(const std::vector<HostConnection*>& hosts) {
-    keep_ = versionsToKeep(desired_, local_, request_.keep);
-    if (!request_.dry_run) CCTL_CHECK(forgetGood());
-    pruneHosts(hosts);
-    return outcome_.missed.empty() ? pruneStore() : Result<void>();
-  }
-
-  // Before it goes: a roll-back offers only what is there.
-  Result<void> forgetGood() {
-    const auto goes = [this](const GoodSpec& good) { return keep_.count(good.version) == 0; };
-    if (std::none_of(desired_.good.begin(), desired_.good.end(), goes)) return {};
-    operation_.reached("forget good specs");
-    CCTL_TRY(desired_, recordEdit(operation_, request_.service,
-                                  forgetGoodExcept({keep_.begin(), keep_.end()})));
-    return {};
-  }
-
-  Result<void> readStore() {
-    CCTL_TRY(release::StoreListing listing, store_.list(request_.service));
-    std::sort(listing.releases.begin(), listing.releases.end(),
-              [](const ReleaseInfo& a, const ReleaseInfo& b) { return a.added < b.added; });
-    for (const ReleaseInfo& info : listing.releases) {
-      local_.push_back(info.version.str());
-      for (const FileEntry& file : info.files) local_size_[info.version.str()] += file.size;
+// Returns the versions that a host still needs, with the reason.
+std::map<std::string, std::string> pruneHosts(Operation& operation,
+                                              const protocol::PruneRequest& request,
+                                              PruneOutcome& outcome) {
+  const auto hosts = connectedOf(operation.fleet, allHosts(operation.inventory()), outcome.missed);
+  const auto replies = callEach<protocol::PruneReply>(
+      operation, hosts, [&](const HostConnection&) -> const auto& { return request; },
+      operation.cancel);
+  std::map<std::string, std::string> needed;
+  for (size_t i = 0; i < hosts.size(); ++i) {
+    if (!replies[i]) {
+      outcome.missed.emplace(hosts[i]->name, replies[i].error());
+      continue;
     }
-    return {};
-  }
-
-  protocol::PruneRequest hostRequest() const {
-    protocol::PruneRequest request;
-    request.service = request_.service.str();
-    request.keep.assign(keep_.begin(), keep_.end());
-    request.keep_specs.push_back(desired_.spec_digest);
-    for (const GoodSpec& good : desired_.good)
-      if (keep_.count(good.version) != 0) request.keep_specs.push_back(good.spec);
-    request.dry_run = request_.dry_run;
-    request.caller = caller_;
-    return request;
-  }
-
-  void pruneHosts(const std::vector<HostConnection*>& hosts) {
-    const protocol::PruneRequest request = hostRequest();
-    const auto replies = callEach<protocol::PruneReply>(
-        operation_, hosts, [&](const HostConnection&) -> const auto& { return request; },
-        operation_.cancel);
-    for (size_t i = 0; i < hosts.size(); ++i) {
-      if (!replies[i]) {
-        outcome_.missed.emplace(hosts[i]->name, replies[i].error());
-        continue;
-      }
-      outcome_.specs += replies[i]->specs;
-      for (const protocol::PrunedRelease& one : replies[i]->releases) {
-        outcome_.items.push_back({hosts[i]->name.str(), one.version, one.size, one.kept_by});
-        if (!one.kept_by.empty()) needed_.emplace(one.version, "needed on " + hosts[i]->name.str());
-      }
+    outcome.specs += replies[i]->specs;
+    for (const protocol::PrunedRelease& one : replies[i]->releases) {
+      outcome.items.push_back({hosts[i]->name.str(), one.version, one.size, one.kept_by});
+      if (!one.kept_by.empty()) needed.emplace(one.version, "needed on " + hosts[i]->name.str());
     }
   }
+  return needed;
+}
 
+Result<void> pruneAll(Operation& operation, const PruneRequest& request,
+                      const protocol::Caller& caller, PruneOutcome& outcome) {
+  const release::ReleaseStore store(operation.inventory().releases);
+  CCTL_TRY(release::StoreListing listing, store.list(request.service));
+  std::ranges::sort(listing.releases, {}, &ReleaseInfo::added);
+  std::vector<std::string> local;
+  for (const ReleaseInfo& info : listing.releases) local.push_back(info.version.str());
+  CCTL_TRY(Desired desired, readDesired(operation.registers, request.service));
+  const std::set<std::string> keep = versionsToKeep(desired, local, request.keep);
+  // First, because a rollback must offer only what is there.
+  if (std::erase_if(desired.good,
+                    [&](const GoodSpec& good) { return !keep.contains(good.version); }) > 0 &&
+      !request.dry_run) {
+    operation.reached("forget good specs");
+    CCTL_CHECK(recordEdit(operation, request.service, forgetGoodExcept(keep)));
+  }
+  protocol::PruneRequest on_hosts;
+  on_hosts.service = request.service.str();
+  on_hosts.keep.assign(keep.begin(), keep.end());
+  on_hosts.keep_specs.push_back(desired.spec_digest);
+  for (const GoodSpec& good : desired.good) on_hosts.keep_specs.push_back(good.spec);
+  on_hosts.dry_run = request.dry_run;
+  on_hosts.caller = caller;
+  std::map<std::string, std::string> needed = pruneHosts(operation, on_hosts, outcome);
   // What a host needs, the store keeps: it may have to be brought there again.
-  Result<void> pruneStore() {
-    for (const std::string& version : local_) {
-      if (keep_.count(version) != 0) continue;
-      const auto why = needed_.find(version);
-      outcome_.items.push_back({"local store", version, local_size_[version],
-                                why == needed_.end() ? std::string() : why->second});
-      if (why == needed_.end() && !request_.dry_run)
-        CCTL_CHECK(store_.remove(request_.service, Version(version)));
-    }
-    return {};
+  for (const ReleaseInfo& info : listing.releases) {
+    const std::string& version = info.version.str();
+    if (keep.contains(version) || !outcome.missed.empty()) continue;
+    outcome.items.push_back({"local store", version, 0, needed[version]});
+    for (const FileEntry& file : info.files) outcome.items.back().size += file.size;
+    if (needed[version].empty() && !request.dry_run)
+      CCTL_CHECK(store.remove(request.service, info.version));
   }
-
-  Operation& operation_;
-  const PruneRequest& request_;
-  protocol::Caller caller_;  // with the lock's token, once it is held
-  const release::ReleaseStore store_;
-  Desired desired_;
-  std::vector<std::string> local_;  // oldest first
-  std::map<std::string, uint64_t> local_size_;
-  std::set<std::string> keep_;
-  std::map<std::string, std::string> needed_;  // by a host: version → why
-  PruneOutcome outcome_;
-};
+  return {};
+}
 
 }  // namespace
 
@@ -146,7 +87,22 @@ std::set<std::string> versionsToKeep(const Desired& desired, const std::vector<s
 }
 
 Result<PruneOutcome> prune(Operation& operation, const PruneRequest& request) {
-  return Prune(operation, request).run();
+  operation.fleet.begin(allHosts(operation.inventory()), Need::kPlaced);
+  operation.fleet.awaitAll(allHosts(operation.inventory()));
+  PruneOutcome outcome;
+  if (request.dry_run) {
+    CCTL_CHECK(checkUnlocked(operation, {request.service}, request.lock_wait));
+    CCTL_CHECK(pruneAll(operation, request, operation.caller(0), outcome));
+    return outcome;
+  }
+  // Under the lock, nobody begins to need what is about to go.
+  const auto work = [&](Change& change) {
+    return pruneAll(operation, request, change.caller(request.service), outcome).map([] {
+      return ChangeEnd();
+    });
+  };
+  CCTL_CHECK(runTransaction(operation, {"prune", {request.service}, request.lock_wait, ""}, work));
+  return outcome;
 }
 
 }  // namespace cctl::ops
