@@ -13,6 +13,7 @@
 #include "cli/format/registry_text.h"
 #include "cli/format/report.h"
 #include "ops/core/host_settings.h"
+#include "ops/queries/difference_findings.h"
 #include "transport/shell_quote.h"
 
 namespace cctl::cli {
@@ -242,6 +243,11 @@ Result<int> runDoctor(Context& context) {
   if (is_initialized) {
     CCTL_TRY(std::vector<ops::Finding> others, findOtherSettings(context, hosts));
     std::move(others.begin(), others.end(), std::back_inserter(examination.findings));
+    CCTL_TRY(ops::Operation * operation, context.operation());
+    if (std::ranges::count(examination.findings, ops::Trouble::kNoQuorum, &ops::Finding::trouble) ==
+        0)
+      std::ranges::move(ops::findDifferenceTroubles(*operation, hosts),
+                        std::back_inserter(examination.findings));
     examination.outages = examineOutages(*inventory, *registers, examination.exams);
   }
   if (isUntouched(examination, *inventory))

@@ -11,7 +11,7 @@
 #include "cli/format/strict_status.h"
 #include "cli/terminal/live.h"
 #include "cli/terminal/output.h"
-#include "ops/commands/retire.h"
+#include "ops/core/probe.h"
 #include "ops/etcd/etcd_cluster.h"
 #include "ops/queries/status_feed.h"
 

@@ -4,6 +4,7 @@
 
 #include "base/build.h"
 #include "ops/core/host_errors.h"
+#include "protocol/boot_hook.h"
 
 namespace cctl::cli {
 namespace {
@@ -104,11 +105,11 @@ FindingText bootHook(const Finding& finding) {
   const std::string mend = fmt::format("clusterctl bootstrap {} --force", finding.host);
   if (finding.trouble == Trouble::kNoBootHook)
     return {"boot", fmt::format("nothing starts the shim at boot: {}", finding.detail), mend};
-  const bool cron = finding.detail.find("does not run") != std::string::npos;
   return {
       "boot",
       fmt::format("{} would not start the shim at boot: {}", joined(finding.names), finding.detail),
-      cron ? "start cron there, and have it started at boot" : mend};
+      finding.detail == protocol::kCronDoesNotRun ? "start cron there, and have it started at boot"
+                                                  : mend};
 }
 
 FindingText shim(const Finding& finding) {
@@ -195,7 +196,6 @@ FindingText findingText(const Inventory& inventory, const Finding& finding) {
     case Trouble::kGivenUp: {
       const std::string problem =
           fmt::format("{} is not started any more: {}", joined(finding.names), finding.detail);
-      if (problem.ends_with("installs it anew")) return inItsWords("service", problem, "");
       return {
           "service", problem,
           fmt::format("see `clusterctl logs {0}`, fix the cause, then run: clusterctl start {0}",
@@ -204,7 +204,6 @@ FindingText findingText(const Inventory& inventory, const Finding& finding) {
     case Trouble::kKeepsEnding: {
       const std::string problem = fmt::format("{} does not run, and is tried again and again: {}",
                                               joined(finding.names), finding.detail);
-      if (problem.ends_with("installs it anew")) return inItsWords("service", problem, "");
       return {"service", problem,
               fmt::format("see `clusterctl logs {}`; `clusterctl apply` starts it again, on "
                           "another port if its port is taken",
@@ -265,6 +264,9 @@ FindingText findingText(const Inventory& inventory, const Finding& finding) {
     case Trouble::kNoUser:
     case Trouble::kNotRoot:
       return user(finding);
+    case Trouble::kDifference:
+      return {"service", fmt::format("{} {}", joined(finding.names), finding.detail),
+              "the message names the command; `clusterctl plan` shows what differs"};
     case Trouble::kDamaged:
       break;
   }

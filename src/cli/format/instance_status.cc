@@ -4,7 +4,7 @@
 #include <nlohmann/json.hpp>
 
 #include "cli/format/report.h"
-#include "ops/commands/retire.h"
+#include "ops/plan/differences.h"
 
 namespace cctl::cli {
 namespace {
@@ -17,29 +17,28 @@ std::string notLimitedText(const std::vector<std::string>& reasons) {
   return "not applied: " + names;
 }
 
-bool isPlacedOn(const ops::Desired& desired, int index, const HostName& host) {
-  const auto placed = desired.placement.find(index);
-  return placed != desired.placement.end() && placed->second == host.str();
-}
-
-// The version that was deployed, where an instance runs another: it was left out, or the registry
-// was recovered without the newest deploy.
-std::string otherDeployed(const ops::Desired& desired, const HostName& host,
-                          const protocol::InstanceStatus& status) {
-  const bool is_due = status.current && status.wanted && desired.rolling_to.empty() &&
-                      isPlacedOn(desired, status.index, host);
-  return is_due && status.version != desired.version ? desired.version : "";
-}
-
-// It is ready, but has no endpoint: a command is changing it, or was killed while it did.
-bool isUnpublished(const ServiceRecords& records, const protocol::InstanceStatus& status) {
-  const ServiceEndpoints* known = records.endpoints;
-  return status.state == protocol::InstanceState::kReady && status.current &&
-         !status.ports.empty() &&
-         ops::retiredInPart(ServiceName(status.service), *records.desired).empty() &&
-         (known == nullptr ||
-          std::none_of(known->endpoints.begin(), known->endpoints.end(),
-                       [&](const Endpoint& one) { return one.instance.index == status.index; }));
+// Those that this generation shows by itself. The registers are cut down to its instance, so that
+// the work does not grow with the service.
+std::set<ops::Wrong> differencesOf(const protocol::InstanceStatus& status, const HostName& host,
+                                   const ServiceRecords& records) {
+  const ops::Desired& desired = *records.desired;
+  ops::Snapshot snapshot;
+  snapshot.service = ServiceName(status.service);
+  snapshot.desired.version = desired.version;
+  snapshot.desired.spec_digest = desired.spec_digest;
+  snapshot.desired.rolling_to = desired.rolling_to;
+  if (const auto placed = desired.placement.find(status.index); placed != desired.placement.end())
+    snapshot.desired.placement.insert(*placed);
+  if (const auto held = desired.held.find(status.index); held != desired.held.end())
+    snapshot.desired.held.insert(*held);
+  if (records.endpoints != nullptr)
+    std::ranges::copy_if(records.endpoints->endpoints, std::back_inserter(snapshot.published),
+                         [&](const Endpoint& one) { return one.instance.index == status.index; });
+  snapshot.hosts[host].instances = {status};
+  std::set<ops::Wrong> kinds;
+  for (const ops::StateDifference& one : ops::findDifferences(snapshot, nullptr))
+    if (one.host == host) kinds.insert(one.kind);
+  return kinds;
 }
 
 std::string jobText(const protocol::JobStatus& job) {
@@ -63,16 +62,18 @@ std::string instanceNote(const protocol::InstanceStatus& status, const HostName&
   std::vector<std::string> notes;
   std::string deployed;
   if (const ops::Desired* desired = records.desired) {
-    deployed = otherDeployed(*desired, host, status);
-    const bool placed_here = isPlacedOn(*desired, status.index, host);
-    if (!placed_here || (!status.current && status.wanted))
+    const std::set<ops::Wrong> wrong = differencesOf(status, host, records);
+    if (wrong.contains(ops::Wrong::kOutdated)) deployed = desired->version;
+    const bool placed_here = ops::isPlacedOn(*desired, status.index, host);
+    const bool is_replaced = !desired->rolling_to.empty() && !status.current && status.wanted;
+    if (!placed_here || is_replaced || wrong.contains(ops::Wrong::kOrphan))
       notes.push_back(desired->rolling_to.empty()             ? "stray"
                       : desired->rolling_to == status.version ? "of the roll-out"
                                                               : "until the roll-out ends");
     const auto held = desired->held.find(status.index);
     if (placed_here && held != desired->held.end())
       notes.push_back("stopped by " + held->second.by);
-    if (placed_here && isUnpublished(records, status))
+    if (wrong.contains(ops::Wrong::kUnpublished))
       notes.push_back(deployed.empty() ? "not published to clients: unless a command is in "
                                          "progress there, 'clusterctl sync' publishes it"
                                        : "not published to clients");

@@ -8,6 +8,7 @@
 #include "base/file.h"
 #include "base/subprocess.h"
 #include "model/core/host_paths.h"
+#include "protocol/boot_hook.h"
 #include "shim/handover/anchor.h"
 
 namespace cctl::shim {
@@ -123,7 +124,7 @@ bool isReadByCron(const std::string& path) {
 }
 
 BootHook byCron(BootHook::Kind kind, const std::string& proc) {
-  return {kind, cronRuns(proc) ? "" : "cron does not run on this host"};
+  return {kind, cronRuns(proc) ? "" : protocol::kCronDoesNotRun};
 }
 
 BootHook findUnit(const std::string& root, const std::string& cluster) {
