@@ -137,7 +137,6 @@ class Handler {
 
   Result<AllocateReply> serve(const AllocateRequest& request) {
     CCTL_CHECK(fence(request.instance.service, request.caller));
-    CCTL_CHECK(needRoom());
     FakeInstance& instance = host_.instances[request.instance];
     FakeGeneration generation;
     for (const PortWish& wish : request.ports) {
@@ -148,7 +147,7 @@ class Handler {
       if (port == 0) port = request.pool_low + host_.next_port++;
     }
     instance.generations[instance.next] = generation;
-    return AllocateReply{instance.next++, generation.ports, instance.current};
+    return saved(AllocateReply{instance.next++, generation.ports, instance.current});
   }
 
   Result<Empty> serve(const PrepareRequest& request) {
