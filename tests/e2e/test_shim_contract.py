@@ -2,6 +2,7 @@
 
 import json
 import os
+import signal
 import subprocess
 import unittest
 
@@ -64,6 +65,62 @@ class Contract:
             self.client.ask("names-push", services=[{"service": "svc", "revision": revision, "endpoints": []}])
         known = self.client.ask("names", revisions=True, intact=True)["services"]
         self.assertEqual([(one["service"], one["revision"]) for one in known], [("svc", 2)])
+        patch = {"service": "svc", "revision": 9, "checksum": sha256(b"another list")[:16], "patches": []}
+        self.assertEqual(self.client.ask("names-patch", services=[patch])["mismatched"], ["svc"])
+
+    def test_a_reconfiguration_keeps_the_process_and_a_signal_needs_one(self):
+        pid = self.generation()["pid"]
+        spec = self.client.ask("generation", instance=SVC, generation=0)
+        config = [{"path": "peers", "mode": "0640", "content": "new"}]
+        self.client.ask("reconfigure", instance=SVC, generation=1, argv=spec["argv"], env=spec.get("env", {}), config=config,
+                        caller=CALLER)
+        self.assertEqual(self.client.ask("generation", instance=SVC, generation=1)["config"], config)
+        self.client.ask("signal", instance=SVC, signal=signal.SIGCONT, caller=CALLER)
+        self.assertEqual(self.client.items("status")[0]["pid"], pid)
+        self.assertEqual(self.client.ask("connections", service="svc", index=0, most=0).get("total", 0), 0)
+        self.client.ask("stop", instance=SVC, generation=0, hold=True, caller=CALLER)
+        self.assertEqual(self.refusal("signal", instance=SVC, signal=signal.SIGCONT, caller=CALLER), "failed")
+
+    def test_an_offer_tells_which_of_release_and_spec_the_host_has(self):
+        text = '{"format":1}'
+        digest = sha256(text.encode())
+        release = self.client.push("svc", "7", {"bin/run": (PROGRAM, True)}, None)["digest"]
+
+        def has():
+            reply = self.client.ask("offer", service="svc", version="7", digest=release, spec_digest=digest)
+            return reply.get("has_release", False), reply.get("has_spec", False)
+
+        self.assertEqual(has(), (True, False))
+        self.assertEqual(self.refusal("spec-get", service="svc", digest=digest), "not-found")
+        self.client.ask("spec-put", service="svc", digest=digest, text=text)
+        self.assertEqual(has(), (True, True))
+        self.assertEqual(self.client.ask("spec-get", service="svc", digest=digest)["text"], text)
+
+    def test_secrets_are_returned_only_for_their_spec_and_until_they_are_removed(self):
+        digest = sha256(b"spec")
+        self.client.ask("secrets-put", service="svc", spec_digest=digest, values={"key": "value"}, caller=CALLER)
+        self.assertEqual(self.client.ask("secrets-get", service="svc", spec_digest=digest)["values"], {"key": "value"})
+        self.assertEqual(self.refusal("secrets-get", service="svc", spec_digest=sha256(b"other")), "not-found")
+        self.client.ask("secrets-remove", service="svc", caller=CALLER)
+        self.assertEqual(self.refusal("secrets-get", service="svc", spec_digest=digest), "not-found")
+
+    def test_an_instance_without_data_has_none_to_read_and_copies_are_fenced(self):
+        self.assertTrue(self.client.ask("data-info", instance=SVC).get("empty", True))
+        self.assertEqual(self.refusal("data-read", instance=SVC, caller=CALLER), "not-found")
+        self.client.ask("fence", service="svc", caller={**CALLER, "token": 7})
+        for op in ("data-read", "data-write", "data-commit"):
+            self.assertEqual(self.refusal(op, instance=SVC, digest=sha256(b""), caller={**CALLER, "token": 6}), "locked")
+
+    def test_settings_are_kept_and_a_port_without_a_listener_is_free_and_silent(self):
+        hooks = [{"on": ["crash"], "argv": ["/bin/true"]}]
+        self.client.ask("hooks", hooks=hooks)
+        self.client.ask("views", views=[])
+        self.assertEqual(self.client.ask("settings")["hooks"], hooks)
+        self.assertEqual(self.client.ask("stale-views", service="svc").get("stale", []), [])
+        ports = list(self.client.ask("allocate", instance=SVC, ports=[{"name": "main"}], pool_low=21000,
+                                     pool_high=29999, caller=CALLER)["ports"].values())
+        self.assertEqual(self.client.ask("ports", ports=ports).get("taken", []), [])
+        self.assertEqual(self.client.ask("reach", address="127.0.0.1", ports=ports).get("answering", []), [])
 
 
 class Real(Contract, ShimTest):
