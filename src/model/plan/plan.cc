@@ -212,7 +212,7 @@ class Planner {
     Wave wave;
     wave.title = fmt::format("{}: move from {} to {}", id, move.from, move.to);
     if (!input_.manifest->isJob())
-      wave.steps = {WithdrawStep{{id}}, DrainStep{old, drainTime(*input_.manifest)}};
+      wave.steps = {WithdrawStep{{id}, !isHeld(id)}, DrainStep{old, drainTime(*input_.manifest)}};
     wave.steps.emplace_back(StopStep{old});
     if (handover.copies_data) wave.steps.emplace_back(CopyDataStep{{move}});
     if (isHeld(id))
@@ -315,7 +315,7 @@ class Planner {
     else if (input_.manifest->upgrade.order == UpgradeOrder::kStartFirst && !must_stop)
       wave.steps = {start, observe(ids), publish, drain, ObserveStep{ids, Millis(0)}, stop};
     else
-      wave.steps = {WithdrawStep{ids}, drain, stop, start, observe(ids), publish};
+      wave.steps = {WithdrawStep{ids, true}, drain, stop, start, observe(ids), publish};
   }
 
   // Whatever is on a host where it does not belong (any more): fewer instances, or moved ones.
@@ -400,8 +400,8 @@ Wave restartWave(const RestartInput& input, const std::vector<ObservedInstance>&
   else if (beside == 0)
     wave.steps = {RestartStep{old}, observe, PublishStep{ids}};
   else
-    wave.steps = {WithdrawStep{ids}, DrainStep{old, drainTime(manifest)}, RestartStep{old}, observe,
-                  PublishStep{ids}};
+    wave.steps = {WithdrawStep{ids, true}, DrainStep{old, drainTime(manifest)}, RestartStep{old},
+                  observe, PublishStep{ids}};
   return wave;
 }
 
@@ -448,7 +448,8 @@ Plan planRestart(const RestartInput& input) {
 EndpointStages endpointStages(const Plan& plan, std::vector<Endpoint> before,
                               const std::map<InstanceId, Endpoint>& fresh) {
   EndpointStages stages;
-  const auto change = [&](const std::vector<InstanceId>& ids, bool publish) {
+  const auto change = [&](const std::vector<InstanceId>& ids, bool publish,
+                          bool is_temporary = false) {
     std::vector<Endpoint> after = stages.empty() ? before : stages.back();
     for (const InstanceId& id : ids) {
       std::erase_if(after, [&](const Endpoint& old) { return old.instance == id; });
@@ -457,12 +458,14 @@ EndpointStages endpointStages(const Plan& plan, std::vector<Endpoint> before,
     }
     std::sort(after.begin(), after.end(),
               [](const Endpoint& a, const Endpoint& b) { return a.instance < b.instance; });
+    if (is_temporary && after.empty()) return;
     if (after != (stages.empty() ? before : stages.back())) stages.push_back(std::move(after));
   };
   for (const Wave& wave : plan.waves)
     for (const Step& step : wave.steps) {
       if (const auto* publish = std::get_if<PublishStep>(&step)) change(publish->items, true);
-      if (const auto* withdraw = std::get_if<WithdrawStep>(&step)) change(withdraw->items, false);
+      if (const auto* withdraw = std::get_if<WithdrawStep>(&step))
+        change(withdraw->items, false, withdraw->is_temporary);
       if (const auto* commit = std::get_if<CommitMoveStep>(&step))
         for (const Move& move : commit->items) change({move.id}, true);
     }

@@ -51,6 +51,9 @@ struct PublishStep {  // enter the new ones in the registry. Undo: the entries a
 };
 struct WithdrawStep {  // take entries out of the registry. Undo: the entries as before
   std::vector<InstanceId> items;
+  // The plan publishes them again. If no endpoint is left meanwhile, dependent services keep
+  // theirs.
+  bool is_temporary = false;
 };
 // Let clients move on: at least kLeastDrain, then until nobody is connected to these for a while,
 // or `most` is up. Undo: nothing

@@ -80,6 +80,13 @@ Result<Staleness> findStale(const Dependent& d, bool warns_of_hosts) {
   Staleness found;
   CCTL_TRY(found.snapshot, observeService(d.operation, service));
   CCTL_TRY(const EndpointsByService endpoints, endpointsFor(d.operation.registers, d.manifest));
+  // Another operation that has withdrawn all of a dependency reconfigures this service by itself,
+  // once the dependency is back or stays away.
+  for (const auto& [needed, list] : endpoints) {
+    if (!list.empty() || d.operation.registers.leaseOn(needed) != nullptr) continue;
+    CCTL_TRY(const auto lock, readLock(d.operation.registers, needed.str()));
+    if (lock && !isLeftBehind(*lock, d.operation.identity)) return found;
+  }
   Json json = Json::object();
   for (const auto& [needed, list] : endpoints)
     for (const Endpoint& one : list) json[needed.str()].push_back(toJson(one));

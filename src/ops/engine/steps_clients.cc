@@ -15,8 +15,10 @@ namespace {
 Why reasonOf(const Execution& run) { return run.limits.vetoable ? Why::kProposed : Why::kChanged; }
 
 // Pushes the endpoints to the hosts, and has dependent services reconfigured. Hosts that have the
-// list `before` get only the difference.
-Result<void> announce(const Execution& run, Why why, const ServiceEndpoints* before = nullptr) {
+// list `before` get only the difference. An empty list that `is_temporary` is of no use to a
+// dependent service, which would have to follow twice.
+Result<void> announce(const Execution& run, Why why, const ServiceEndpoints* before = nullptr,
+                      bool is_temporary = false) {
   Operation& operation = run.operation;
   const bool was_interrupted = operation.isCancelled();
   operation.reached("names");
@@ -27,6 +29,10 @@ Result<void> announce(const Execution& run, Why why, const ServiceEndpoints* bef
   for (const auto& [host, error] : missed)
     if (error.code == Code::kUnreachable || error.code == Code::kTimeout)
       operation.deaf.insert(host);
+  if (is_temporary) {
+    CCTL_TRY(const ServiceEndpoints now, readEndpoints(operation.registers, run.service()));
+    if (now.endpoints.empty()) return {};
+  }
   operation.reached("dependants");
   if (!was_interrupted) return reconfigureDependents(operation, run.service(), why);
   Operation rollback = operation;  // it serves the interrupt, and must include the dependents
@@ -35,10 +41,11 @@ Result<void> announce(const Execution& run, Why why, const ServiceEndpoints* bef
 }
 
 Result<void> publishEntries(const Execution& run, const std::vector<Endpoint>& entries, Why why,
-                            const std::vector<InstanceId>& withdrawn = {}) {
+                            const std::vector<InstanceId>& withdrawn = {},
+                            bool is_temporary = false) {
   if (entries.empty() && withdrawn.empty()) return {};
   CCTL_TRY(const ServiceEndpoints before, run.effects.changeEndpoints(withdrawn, entries));
-  return announce(run, why, &before);
+  return announce(run, why, &before, is_temporary);
 }
 
 Result<Endpoint> endpointOf(const Execution& run, const InstanceId& id, const Running& running) {
@@ -158,7 +165,7 @@ Result<void> restore(const Execution& run, const RestoreStep& step, const Progre
     return !ids.contains(one.instance) || progress.results.down.contains(one.instance) ||
            step.withheld.contains(one.instance);
   });
-  CCTL_CHECK(publishEntries(run, entries, Why::kRestored, step.items));
+  CCTL_CHECK(publishEntries(run, entries, Why::kRestored, step.items, !step.withheld.empty()));
   if (!step.drains_new) return {};
   // Unreachable hosts never got the new endpoints.
   CCTL_CHECK(awaitViewsOf(run, {}, progress, nullptr));
@@ -178,7 +185,7 @@ StepResult perform(const Execution& run, const PublishStep& step, const Progress
 
 StepResult perform(const Execution& run, const WithdrawStep& step, const Progress& /*progress*/) {
   const auto before = run.effects.changeEndpoints(step.items, {});
-  if (before) return {.error = errorOf(announce(run, reasonOf(run), &*before))};
+  if (before) return {.error = errorOf(announce(run, reasonOf(run), &*before, step.is_temporary))};
   StepResult result{.error = before.error()};
   // Without a quorum nothing was written, so there is nothing to undo.
   if (before.error().code == Code::kNoQuorum && !run.limits.vetoable) result.committed = step.items;

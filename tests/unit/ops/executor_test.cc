@@ -62,6 +62,30 @@ TEST_CASE("executor: retire reconfigures dependent services before it drains") {
   CHECK(order == Processes{"reconfigure", "connections", "forget"});
 }
 
+TEST_CASE("executor: dependent services keep their rendering while the only instance is replaced") {
+  World world;
+  world.putService("db", "{hosts: [host1]}");
+  world.editFile("services/db.yaml", "main: auto}", "main: 7000}");
+  world.editFile("services/db.yaml", "start-first", "stop-first");
+  mustRun(world, deploy("db", "1"));
+  putDependent(world, "front", "{hosts: [host3]}", "db", "restart");
+  mustRun(world, deploy("front", "1"));
+  const auto restarts = [&](const Command& command) {
+    int count = 0;
+    RunOptions options;
+    options.before_effect = [&](Process&, const Effect& effect) {
+      count += effect.op == "restart" ? 1 : 0;
+    };
+    CHECK(run(world, command, options).violations == Processes{});
+    return count;
+  };
+  CHECK(restarts(deploy("db", "2")) == 0);
+  CHECK(restarts(deploy("db", "3-crash")) == 0);
+  CHECK(restarts(stop("db")) == 1);
+  CHECK(restarts(start("db")) == 1);
+  CHECK(checkConverged(world) == Processes{});
+}
+
 TEST_CASE("executor: a drain lasts min_drain, which tags raise to drain") {
   const auto deploy_time = [](const std::string& upgrade) {
     World world = worldOfTwoServices();
