@@ -30,6 +30,7 @@ struct Staleness {
   std::set<InstanceId> down;
   std::set<int> cleared;  // no longer refuse any endpoints
   std::set<int> refusing;
+  Result<void> result;  // the failure to report, once the others have followed
 };
 
 // Whether it knows no endpoint that serves, of a dependency that has some.
@@ -143,6 +144,12 @@ Result<void> runBatch(const Dependent& d, Lease* lease, OnChange action,
   return {};
 }
 
+// A fault of one host says nothing against the endpoints, unless the change can be rolled back.
+bool sparesOthers(const Dependent& d, const Result<void>& done) {
+  return done || done.error().code == Code::kUnreachable || done.error().code == Code::kTimeout ||
+         (done.error().code == Code::kNoSpace && d.why != Why::kProposed);
+}
+
 // Those that stay stopped only get their files.
 Result<void> rewriteStopped(const Dependent& d, Lease* lease, Staleness& found) {
   const auto is_stopped = [&](const StaleInstance& one) {
@@ -151,7 +158,8 @@ Result<void> rewriteStopped(const Dependent& d, Lease* lease, Staleness& found) 
   std::vector<StaleInstance> stopped;
   std::ranges::copy_if(found.pending, std::back_inserter(stopped), is_stopped);
   std::erase_if(found.pending, is_stopped);
-  return runBatch(d, lease, OnChange::kNone, stopped, found);
+  found.result = runBatch(d, lease, OnChange::kNone, stopped, found);
+  return sparesOthers(d, found.result) ? Result<void>() : found.result;
 }
 
 // An instance that other endpoints have ended, or these, may run with them for some seconds.
@@ -196,11 +204,7 @@ Result<void> checkAccepted(const Dependent& d, Staleness& found) {
 
 // After a failure that speaks against the endpoints, only instances with nothing to keep go on.
 Result<void> runBatches(const Dependent& d, Lease* lease, Staleness& found) {
-  const auto spares_others = [&](const Error& error) {
-    return error.code == Code::kUnreachable || error.code == Code::kTimeout ||
-           (error.code == Code::kNoSpace && d.why != Why::kProposed);
-  };
-  Result<void> result;
+  Result<void> result = found.result;
   while (!found.pending.empty()) {
     if (d.action == OnChange::kRestart || !found.down.empty()) {  // a host may have been lost
       CCTL_TRY(found.snapshot, observeService(d.operation, d.manifest.service));
@@ -213,8 +217,8 @@ Result<void> runBatches(const Dependent& d, Lease* lease, Staleness& found) {
     if (done) done = runBatch(d, lease, d.action, batch, found);
     for (const StaleInstance& one : batch)
       if (done && lease != nullptr) found.cleared.insert(one.id.index);
-    if (!done && (result || spares_others(result.error()))) result = done;
-    if (done || spares_others(done.error())) continue;
+    if (!done && sparesOthers(d, result)) result = done;
+    if (sparesOthers(d, done)) continue;
     if (waitsForNext(done.error().code)) break;
     std::erase_if(found.pending, [](const StaleInstance& one) { return !one.is_lost; });
   }
@@ -258,8 +262,9 @@ Result<void> followEndpoints(const Dependent& d, Staleness& found) {
     return fail(Code::kCancelled, "interrupted");
   Lease* const ours = d.operation.registers.leaseOn(service);
   CCTL_CHECK(rewriteStopped(d, ours, found));
-  if (found.pending.empty() || d.operation.starting.contains(service)) return {};
-  if (d.action == OnChange::kNone) return runBatch(d, ours, d.action, found.pending, found);
+  if (found.pending.empty() || d.operation.starting.contains(service)) return found.result;
+  if (d.action == OnChange::kNone)
+    return runBatch(d, ours, d.action, found.pending, found).and_then([&] { return found.result; });
   const bool restarts = d.action == OnChange::kRestart;
   for (const StaleInstance& one : found.pending)
     for (const ServiceName& needed : one.emptied)

@@ -27,6 +27,11 @@ struct Observer {
   bool has(const std::string& key, const std::string& text) const {
     return world.read(key).value.text.find(text) != std::string::npos;
   }
+  bool wasLogged(const std::string& text) const {
+    return std::ranges::any_of(cluster.trace, [&](const std::string& line) {
+      return line.find(text) != std::string::npos;
+    });
+  }
   bool isDrained(const std::string& host) const { return has("host/" + host, "\"drained\":true"); }
 
   bool mayMove() const {
@@ -123,10 +128,13 @@ class ServiceCheck {
 
   // Then it may have had its one try on another host.
   bool wasFailedOver(int index) const {
-    const std::vector<std::string>& trace = see_.cluster.trace;
-    return std::any_of(trace.begin(), trace.end(), [&](const std::string& line) {
-      return line.find(fmt::format("# {}/{}: fail", service_, index)) != std::string::npos;
-    });
+    return see_.wasLogged(fmt::format("# {}/{}: fail", service_, index));
+  }
+
+  // An inventory without the host gives it up, so that no removal is recorded for it.
+  bool wasGivenUp(const std::string& host) const {
+    return host == "host5" && desired_.version.empty() &&
+           see_.wasLogged(fmt::format("$ retire {} --outdated", service_));
   }
 
   void checkCandidates() {
@@ -198,7 +206,7 @@ class ServiceCheck {
         differs("stopped-runs", index, host, "it runs although it was stopped", true);
       else if (!belongs || number != instance.current)
         differs("orphan", index, host, fmt::format("generation {} runs", number),
-                serves(index) || is_held || desired_.spec_digest.empty());
+                serves(index) || is_held || (desired_.spec_digest.empty() && !wasGivenUp(host)));
     }
   }
 

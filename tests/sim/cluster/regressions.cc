@@ -67,6 +67,9 @@ constexpr const char* kMustConverge[] = {
     "wait 12000; $ deploy web 1 --outdated",
     "fill host1; power-off host3",
     "fill host4; $ retire web",
+    "fill host5; power-off host3",
+    "$ stop front/1; wait 5000; fill host4; power-off host3",
+    "power-off host5; wait 6000; $ retire db --outdated; wait 6000; boot host5",
     "fill host3; $ stop web; wait 12000; $ deploy web 1; wait 6000; heal host3",
     "shutdown host4; wait 3300; cut host5; $ stop web/1 --without-quorum; wait 12000; heal host5",
     ("freeze host3; $ migrate web/0 host5 --skip-unreachable; wait 6000; power-off host5; "

@@ -120,6 +120,8 @@ Played playSchedule(const Schedule& schedule, const Mutant& mutant) {
   // A shim may have given up on a crashing program just now, so a repair may be in progress.
   for (int waits = 0; waits < 100 && !cluster.world.keysBelow("lock/").empty(); ++waits)
     cluster.fibers.wait(Millis(100));
+  // The leader checks dependent services only once the new endpoints have been at rest.
+  if (cluster.world.read("endpoints/web").age < Millis(10'000)) cluster.fibers.wait(Millis(10'000));
   Violations found = checkConvergedOrReported(stage);
   if (!found.empty()) {  // a follower may be about to push what a retry has just written
     cluster.fibers.wait(Millis(3'000));
