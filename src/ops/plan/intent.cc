@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "ops/plan/differences.h"
 #include "ops/plan/handovers.h"
 
 namespace cctl::ops {
@@ -104,8 +105,11 @@ PlanInput planInputOf(const Snapshot& snapshot, const Intent& intent) {
                   {},
                   intent.stateful,
                   intent.handovers};
-  for (const auto& [index, held] : snapshot.desired.held)
-    if (!intent.released.contains(index)) input.held.push_back(index);
+  for (const auto& [index, held] : snapshot.desired.held) input.held.push_back(index);
+  // A stop without a quorum needs no lock, so it may have come since the transaction began.
+  for (const StateDifference& one : findDifferences(snapshot, nullptr))
+    if (one.kind == Wrong::kUnrecordedStop) input.held.push_back(one.id.index);
+  std::erase_if(input.held, [&](int index) { return intent.released.contains(index); });
   if (!intent.isMove()) input.unseen = findUnseen(snapshot, intent);
   return input;
 }

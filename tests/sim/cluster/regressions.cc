@@ -67,6 +67,7 @@ constexpr const char* kMustConverge[] = {
     "wait 12000; $ deploy web 1 --outdated",
     "fill host1; power-off host3",
     "fill host4; $ retire web",
+    "$ deploy web 3-crash --outdated; wait 30; $ stop web --without-quorum",
     "fill host5; power-off host3",
     "$ stop front/1; wait 5000; fill host4; power-off host3",
     "power-off host5; wait 6000; $ retire db --outdated; wait 6000; boot host5",
