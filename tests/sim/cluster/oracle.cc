@@ -14,11 +14,12 @@ struct Observer {
   bool isUsable(const std::string& host) const {
     return cluster.talks(leader, world.hosts.at(host));
   }
-  bool runsNothing(const std::string& host) const {
-    return !world.hosts.at(host).powered || cluster.booted_without_shim.contains(host);
-  }
+  // Witnesses only tell the leader that sshd answers, so it must reach a host to find it without
+  // shim.
   bool isLost(const std::string& host) const {
-    return runsNothing(host) || world.hosts.at(host).cut;
+    const FakeHost& one = world.hosts.at(host);
+    return !one.powered || one.cut ||
+           (cluster.booted_without_shim.contains(host) && cluster.cut(leader, one) == Cut::kNone);
   }
   bool canRun(const std::string& host, const std::string& service) const {
     return isUsable(host) && !world.hosts.at(host).disk_full &&
