@@ -1,11 +1,11 @@
 #include "shim/monitor/witness.h"
 
-#include <arpa/inet.h>
-#include <netinet/in.h>
 #include <sys/socket.h>
 
 #include <array>
 #include <cerrno>
+
+#include "shim/os/socket_address.h"
 
 namespace cctl::shim {
 namespace {
@@ -15,29 +15,6 @@ using protocol::WitnessResult;
 constexpr Millis kMaxWitnessTimeout{60'000};
 constexpr size_t kMaxGreeting = 4096;
 
-union SocketAddress {
-  sockaddr_in6 v6;
-  sockaddr_in v4;
-  sockaddr any;
-};
-
-Result<SocketAddress> witnessAddress(const protocol::WitnessRequest& request) {
-  if (request.port < 1 || request.port > 65535)
-    return fail(Code::kBadInput, "{} is not a TCP port", request.port);
-  const uint16_t port = htons(static_cast<uint16_t>(request.port));
-  SocketAddress address{};
-  if (::inet_pton(AF_INET, request.address.c_str(), &address.v4.sin_addr) == 1) {
-    address.v4.sin_family = AF_INET;
-    address.v4.sin_port = port;
-  } else if (::inet_pton(AF_INET6, request.address.c_str(), &address.v6.sin6_addr) == 1) {
-    address.v6.sin6_family = AF_INET6;
-    address.v6.sin6_port = port;
-  } else {
-    return fail(Code::kBadInput, "\"{}\" is not an IP address", request.address);
-  }
-  return address;
-}
-
 WitnessResult resultOfErrno(int error) {
   return error == ECONNREFUSED || error == ECONNRESET ? WitnessResult::kRefused
                                                       : WitnessResult::kSilent;
@@ -46,7 +23,7 @@ WitnessResult resultOfErrno(int error) {
 }  // namespace
 
 Result<void> Witness::begin(const protocol::WitnessRequest& request) {
-  CCTL_TRY(const SocketAddress address, witnessAddress(request));
+  CCTL_TRY(const SocketAddress address, socketAddress(request.address, request.port));
   if (request.timeout < Millis(1) || request.timeout > kMaxWitnessTimeout)
     return fail(Code::kBadInput, "the timeout must be between 1 ms and 60 s");
   socket_.reset(::socket(address.any.sa_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0));
