@@ -11,6 +11,7 @@
 namespace cctl {
 
 inline constexpr size_t kMaxPassedSockets = 16;
+inline constexpr size_t kMaxLinks = 64;
 // A spec or a generation travels in one 4 MiB message. The rest is left for the request around it.
 inline constexpr size_t kMaxPayloadBytes = (4U << 20) - (4U << 10);
 // The endpoints of a service travel in one message, and are one compressed value in the registry.

@@ -47,6 +47,16 @@ struct Port {
   bool isShareable() const { return socket || isAuto(); }
 };
 
+// One entry of `connect`: a loopback port on the instance's host that leads to another service.
+struct ServiceLink {
+  std::string name;
+  ServiceName target;
+  std::string port{};             // of the target; empty: its only TCP port
+  std::optional<int> instance{};  // nullopt: any
+  Millis wait{30'000};            // how long a new connection waits for an endpoint
+  Location where{};
+};
+
 struct ConfigFile {
   std::string template_name;  // in inventory/templates/
   std::string path;           // below conf_dir; relative, without ".."
@@ -190,7 +200,8 @@ struct Manifest {
   std::vector<TemplateText> run;  // never empty
   std::vector<Port> ports;        // in the order of the file
   std::vector<ConfigFile> config;
-  std::vector<ServiceName> depends_on;
+  std::vector<ServiceName> depends_on;  // includes the targets of `links`
+  std::vector<ServiceLink> links;       // sorted by name
   std::map<std::string, TemplateText> env;
   std::string user;          // empty: whoever the shim runs as
   std::optional<int> umask;  // nullopt: 022

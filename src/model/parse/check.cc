@@ -11,6 +11,7 @@
 #include "model/core/schedule.h"
 #include "model/core/secrets.h"
 #include "model/core/utf8.h"
+#include "model/parse/read_links.h"
 #include "model/parse/read_views.h"
 #include "model/parse/reader.h"
 #include "model/plan/placement.h"
@@ -143,6 +144,7 @@ class ServiceChecker {
     checkSpread();
     checkSchedule();
     checkDependencies();
+    checkLinkTargets(inventory_, manifest_, problems_, warnings_);
     checkConfigTemplates();
     checkPorts();
     checkSecrets();
@@ -335,8 +337,12 @@ void checkCycles(const Inventory& inventory, Problems& problems) {
   for (const auto& cycle : findCycles(inventory.services)) {
     std::string path;
     for (const ServiceName& name : cycle) path += (path.empty() ? "" : " → ") + name.str();
-    problems.add(placeOf(inventory.services.at(cycle[0]), {"depends_on"}),
-                 fmt::format("depends_on goes round: {}", path), "remove one of these");
+    const Manifest& first = inventory.services.at(cycle[0]);
+    const bool by_link = std::any_of(first.links.begin(), first.links.end(),
+                                     [&](const auto& link) { return link.target == cycle[1]; });
+    const char* key = by_link ? "connect" : "depends_on";
+    problems.add(placeOf(first, {key}), fmt::format("{} goes round: {}", key, path),
+                 "remove one of these");
   }
 }
 

@@ -3,6 +3,7 @@
 #include <set>
 
 #include "model/core/signals.h"
+#include "model/parse/read_links.h"
 #include "model/parse/read_secrets.h"
 #include "model/parse/read_workload.h"
 #include "model/parse/reader.h"
@@ -185,6 +186,7 @@ class ManifestReader {
     readPorts();
     readConfig();
     readDependsOn();
+    readConnect();
     readEnvironment();
     if (const Node* user = map_.find("user"))
       manifest_.user = readParsed(*user, "user", parseUser, problems_).value_or("");
@@ -430,6 +432,12 @@ class ManifestReader {
       else if (name)
         manifest_.depends_on.push_back(*name);
     }
+  }
+
+  void readConnect() {
+    if (const Node* node = map_.find("connect")) manifest_.links = readLinks(*node, problems_);
+    for (const ServiceLink& link : manifest_.links)
+      if (dependencies_.insert(link.target).second) manifest_.depends_on.push_back(link.target);
   }
 
   void readEnvironment() {

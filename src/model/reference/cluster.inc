@@ -477,7 +477,7 @@ R"json({
    }
   },
   "ports": {
-   "description": "The pool from which `auto` ports are chosen. Default: `21000-29999`.",
+   "description": "The pool from which `auto` ports and the ports of links are chosen. Default: `21000-29999`.",
    "type": "string",
    "pattern": "^[1-9][0-9]{0,4}-[1-9][0-9]{0,4}$"
   },

@@ -544,6 +544,64 @@ R"json({
     "pattern": "^[a-z0-9][a-z0-9_-]{0,62}$"
    }
   },
+  "connect": {
+   "description": "Links to other services, by name. A link is a loopback port on the instance's host that forwards TCP connections to the ready endpoints of a service. Templates have its address as `connect.NAME.host` and `connect.NAME.port`.",
+   "type": "object",
+   "additionalProperties": {
+    "description": "One link. A name alone is short for `{service: NAME}`.",
+    "anyOf": [
+     {
+      "type": [
+       "string",
+       "number",
+       "boolean"
+      ],
+      "pattern": "^[a-z0-9][a-z0-9_-]{0,62}$"
+     },
+     {
+      "type": "object",
+      "additionalProperties": false,
+      "required": [
+       "service"
+      ],
+      "properties": {
+       "service": {
+        "description": "The service that the link leads to.",
+        "type": [
+         "string",
+         "number",
+         "boolean"
+        ],
+        "pattern": "^[a-z0-9][a-z0-9_-]{0,62}$"
+       },
+       "port": {
+        "description": "The name of a TCP port of that service. It cannot be a `local` port. Default: the service's only TCP port.",
+        "type": [
+         "string",
+         "number",
+         "boolean"
+        ]
+       },
+       "instance": {
+        "description": "The index of the only instance to connect to. It is required for a stateful service with several instances. Default: any ready instance.",
+        "type": [
+         "integer",
+         "string"
+        ],
+        "minimum": 0,
+        "maximum": 999999,
+        "pattern": "^(0|[1-9][0-9]*)$"
+       },
+       "wait": {
+        "description": "How long a new connection waits for an endpoint to accept it, from `1s` to `1h`. After that, it is reset. Default: `30s`.",
+        "type": "string",
+        "pattern": "^[0-9]+(ms|s|m|h|d)$"
+       }
+      }
+     }
+    ]
+   }
+  },
   "on_change": {
    "description": "The action for each dependency when its endpoints change. `reload` uses the key `reload`, or sends SIGHUP without it. `none` only writes new config files. Default: `none`.",
    "type": "object",

@@ -10,6 +10,7 @@
 #include "model/core/host_paths.h"
 #include "model/core/secrets.h"
 #include "model/plan/placement.h"
+#include "model/render/links.h"
 #include "model/render/secret_uses.h"
 #include "model/render/template_tags.h"
 
@@ -132,6 +133,13 @@ Object servicesObject(const RenderInput& input) {
         endpointList(found == input.endpoints.end() ? std::vector<Endpoint>() : found->second);
   }
   return services;
+}
+
+Object linksObject(const RenderInput& input) {
+  Object links;
+  for (const auto& [name, port] : input.link_ports)
+    links[name] = Object{{"host", std::string(kLinkHost)}, {"port", portText(port)}};
+  return links;
 }
 
 // Sorted by index, so that the caller's order cannot change a rendering.
@@ -384,6 +392,7 @@ TemplateContext buildScope(const RenderInput& input) {
       {"vars", mergedVars(input)},
       {"services", servicesObject(input)}};
   addPaths(input, scope);
+  if (!input.link_ports.empty()) scope["connect"] = linksObject(input);
   const Json facts = Json::parse(input.facts, nullptr, false);
   if (facts.contains("host")) scope["host"] = restoreVariables(facts.at("host"), {});
   if (facts.contains("vars"))
@@ -475,6 +484,10 @@ RenderInput sampleInput(const Inventory& inventory, const Manifest& manifest) {
   input.deploy_hooks = DeployHooks::kInclude;
   input.peers = samplePeers(inventory, manifest);
   input.ports = samplePorts(manifest, inventory.ports);
+  for (const ServiceLink& link : manifest.links) {
+    const size_t offset = input.link_ports.size() % inventory.ports.size();
+    input.link_ports[link.name] = static_cast<uint16_t>(inventory.ports.last - offset);
+  }
   for (const ServiceName& name : manifest.depends_on)
     if (const Manifest* other = inventory.findService(name))
       input.endpoints[name] = {sampleEndpoint(inventory, *other)};

@@ -36,6 +36,7 @@ struct RenderInput {
   // Of the spec that is rendered; nullptr: those of the inventory.
   const std::map<std::string, Template>* templates = nullptr;
   std::map<std::string, uint16_t> ports;  // every port of the manifest; 0: not chosen yet, "(auto)"
+  std::map<std::string, uint16_t> link_ports;  // the loopback port of each link; 0 as in `ports`
   std::map<ServiceName, std::vector<Endpoint>> endpoints;  // of every service in depends_on
   // Of an earlier rendering of the same spec (Rendered::facts): they hold instead of what the
   // inventory says by now. Empty: today's.
@@ -54,7 +55,7 @@ struct RenderInput {
 // instance_dir, conf_dir, log_dir, data_dir, vars.* (cluster < group < host < service; of several
 // groups the last by name wins) and services.NAME, a list of {instance, index, host, address,
 // port.*, version, last}; secret.*; and peers, a list of {instance, index, host, address, port.*
-// (fixed ports only), last}.
+// (fixed ports only), last}; and connect.NAME.{host,port}.
 TemplateContext buildScope(const RenderInput& input);
 
 // Every text of the service that is rendered: `run`, `env`, `workdir`, exec probes, hooks,

@@ -83,6 +83,8 @@ void reportUnknown(const Tag& tag, const Lookup& lookup, Problems& problems) {
     hint = fmt::format("did you mean \"{}{}\"?", before, nearest);
   else if (before == "services.")
     hint = "name that service in depends_on";
+  else if (before == "connect." || (before.empty() && parts[0] == "connect"))
+    hint = "name that link in connect";
   else if (before == "port.")
     hint = "name that port in ports" +
            (lookup.known.empty()

@@ -1,0 +1,116 @@
+#include "model/parse/read_links.h"
+
+#include <algorithm>
+
+#include "model/config/limits.h"
+#include "model/parse/schema.h"
+#include "model/plan/placement.h"
+#include "model/render/links.h"
+
+namespace cctl {
+namespace {
+
+// SERVICE, or {service, port, instance, wait}.
+std::optional<ServiceLink> readServiceLink(const Node::Member& member, Problems& problems) {
+  const std::string what = "connect." + member.key;
+  ServiceLink link{member.key, {}};
+  link.where = member.value.where();
+  const Node* service = &member.value;
+  if (member.value.isMap()) {
+    MapReader map(member.value, "service:" + what, problems);
+    service = map.require("service", "`service: postgres`");
+    if (const Node* port = map.find("port"))
+      link.port = readText(*port, what + ".port", problems).value_or("");
+    if (const Node* instance = map.find("instance"))
+      if (const auto index = readInteger(*instance, what + ".instance", 0, 999'999, problems))
+        link.instance = static_cast<int>(*index);
+    if (const Node* wait = map.find("wait"))
+      link.wait =
+          readDuration(*wait, what + ".wait", Millis(1'000), std::chrono::hours(1), problems)
+              .value_or(link.wait);
+    map.finish();
+  }
+  if (service == nullptr) return std::nullopt;
+  const auto target = readParsed(*service, what, parseServiceName, problems);
+  if (!target) return std::nullopt;
+  link.target = *target;
+  return link;
+}
+
+void reportLink(const ServiceLink& link, const std::string& text, std::string hint,
+                Problems& problems) {
+  problems.add(link.where, fmt::format("connect.{}: {}", link.name, text), std::move(hint));
+}
+
+void checkTargetPort(const ServiceLink& link, const Manifest& target, Problems& problems) {
+  const std::vector<std::string> tcp = tcpPortNames(target);
+  if (tcp.empty())
+    return reportLink(link, fmt::format("{} has no TCP port", link.target),
+                      "a link carries only TCP; use depends_on instead", problems);
+  const std::string known = fmt::format("{}", fmt::join(tcp, ", "));
+  if (link.port.empty() && tcp.size() > 1)
+    return reportLink(link, fmt::format("{} has several ports: {}", link.target, known),
+                      fmt::format("name one, as in {{service: {}, port: {}}}", link.target, tcp[0]),
+                      problems);
+  const Port* port = target.findPort(link.port.empty() ? tcp[0] : link.port);
+  if (port == nullptr || port->udp)
+    reportLink(link, fmt::format("{} has no TCP port \"{}\"", link.target, printable(link.port)),
+               spellingHint(link.port, tcp, "it has " + known), problems);
+  else if (port->local)
+    reportLink(link, fmt::format("port {} of {} listens only on loopback", port->name, link.target),
+               "remove `local` from that port, or name another", problems);
+}
+
+}  // namespace
+
+std::vector<ServiceLink> readLinks(const Node& node, Problems& problems) {
+  std::vector<ServiceLink> links;
+  if (!MapReader(node, "service:connect", problems).ok()) return links;
+  if (node.members().size() > kMaxLinks) {
+    problems.add(node.where(), fmt::format("connect: more than {} links", kMaxLinks), "name fewer");
+    return links;
+  }
+  for (const Node::Member& member : node.members()) {
+    if (!isPartName(member.key) || member.key.size() > 32)
+      problems.add(member.where,
+                   fmt::format("connect: \"{}\" is not a link's name", printable(member.key)),
+                   "use letters, digits, '_' and '-', at most 32");
+    else if (auto link = readServiceLink(member, problems))
+      links.push_back(std::move(*link));
+  }
+  std::sort(links.begin(), links.end(),
+            [](const ServiceLink& a, const ServiceLink& b) { return a.name < b.name; });
+  return links;
+}
+
+void checkLinkTargets(const Inventory& inventory, const Manifest& manifest, Problems& problems,
+                      Problems& warnings) {
+  for (const ServiceLink& link : manifest.links) {
+    const Manifest* target = inventory.findService(link.target);
+    if (target == nullptr) {
+      std::vector<std::string> services;
+      for (const auto& [name, other] : inventory.services) services.push_back(name.str());
+      reportLink(link, fmt::format("there is no service \"{}\"", link.target),
+                 spellingHint(link.target.str(), services, "add its manifest to services/"),
+                 problems);
+      continue;
+    }
+    checkTargetPort(link, *target, problems);
+    const int count = instanceCount(inventory, *target);
+    if (!link.instance && target->stateful && count > 1)
+      reportLink(link,
+                 fmt::format("{} is stateful, and balancing over its {} instances would fork its "
+                             "data",
+                             link.target, count),
+                 fmt::format("name one, as in {{service: {}, instance: 0}}", link.target),
+                 problems);
+    // Only a warning, because the numbers of instances may have gaps.
+    if (link.instance && *link.instance >= count)
+      reportLink(link,
+                 fmt::format("instance {} may not exist, because the count of {} is {}",
+                             *link.instance, link.target, count),
+                 fmt::format("see 'clusterctl status {}'", link.target), warnings);
+  }
+}
+
+}  // namespace cctl

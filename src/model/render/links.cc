@@ -1,0 +1,33 @@
+#include "model/render/links.h"
+
+namespace cctl {
+
+std::vector<std::string> tcpPortNames(const Manifest& manifest) {
+  std::vector<std::string> names;
+  for (const Port& port : manifest.ports)
+    if (!port.udp) names.push_back(port.name);
+  return names;
+}
+
+// An older spec is not validated against today's inventory, so its target may have changed or gone.
+Result<ServiceLink> resolveLink(ServiceLink link, const Inventory& inventory,
+                                std::span<const Endpoint> endpoints) {
+  const Manifest* target = inventory.findService(link.target);
+  if (target == nullptr && !link.port.empty()) return link;
+  if (target == nullptr)
+    return fail(Code::kBadInput, "connect.{}: the inventory has no service {}; add its manifest",
+                link.name, link.target);
+  if (link.port.empty()) {
+    const std::vector<std::string> ports = tcpPortNames(*target);
+    if (ports.size() != 1)
+      return fail(Code::kBadInput,
+                  "connect.{} names no port, and {} now has {} TCP ports; name one and apply it",
+                  link.name, link.target, ports.size());
+    link.port = ports[0];
+  }
+  if (target->stateful && !link.instance)
+    link.instance = endpoints.size() == 1 ? endpoints[0].instance.index : 0;
+  return link;
+}
+
+}  // namespace cctl
