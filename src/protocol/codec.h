@@ -38,7 +38,8 @@ concept HasText = requires(const T& value, std::string_view text) {
 // Values that messages.cc describes and that messages of other files contain.
 template <typename T>
 concept SharedValue = std::same_as<T, Caller> || std::same_as<T, InstanceRef> ||
-    std::same_as<T, GenerationSpec> || std::same_as<T, InstanceStatus> || std::same_as<T, Event>;
+    std::same_as<T, GenerationSpec> || std::same_as<T, InstanceStatus> || std::same_as<T, Event> ||
+    std::same_as<T, Link> || std::same_as<T, LinkStatus>;
 
 // Writes the text itself: a tree of values in between would cost a push ten times as much.
 class FieldWriter {

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <array>
 
+#include "protocol/links.h"
+
 namespace cctl::protocol {
 namespace {
 
@@ -16,6 +18,7 @@ constexpr auto kFeatures = std::to_array<Feature>({
     {"capabilities", [](const auto& spec) { return !spec.capabilities.empty(); }},
     {"check", [](const auto& spec) { return spec.check.has_value(); },
      [](const auto& request) { return request.check.has_value(); }},
+    {kConnectFeature, [](const auto& spec) { return !spec.links.empty(); }},
     {"hooks.pre_start", [](const auto& spec) { return spec.pre_start.has_value(); },
      [](const auto& request) { return request.pre_start.has_value(); }},
     {"ports.udp", [](const auto& spec) { return !spec.udp_ports.empty(); }},

@@ -149,6 +149,10 @@ CCTL_FIELDS(JobSchedule) {
   v("cron", m.cron), v.maybe("time_zone", m.time_zone), v.maybe("timeout", m.timeout);
 }
 CCTL_FIELDS(ConfigFile) { v("path", m.path), v("mode", m.mode), v("content", m.content); }
+CCTL_FIELDS(Link) {
+  v("service", m.service), v("name", m.name), v("target", m.target), v("port", m.port);
+  v.maybe("instance", m.instance), v("wait", m.wait), v.maybe("local_port", m.local_port);
+}
 CCTL_FIELDS(GenerationSpec) {
   v("service", m.service), v("index", m.index), v("generation", m.generation);
   v("version", m.version), v("release_digest", m.release_digest), v("spec_digest", m.spec_digest);
@@ -168,7 +172,7 @@ CCTL_FIELDS(GenerationSpec) {
   v.maybe("stateful", m.stateful), v.maybe("stop_main_only", m.stop_main_only);
   v.maybe("private_files", m.private_files), v.maybe("capabilities", m.capabilities);
   v.maybe("udp_ports", m.udp_ports), v.maybe("reload", m.reload);
-  v.maybe("reload_signal", m.reload_signal);
+  v.maybe("reload_signal", m.reload_signal), v.maybe("links", m.links);
 }
 CCTL_FIELDS(PortWish) {
   v("name", m.name), v.maybe("fixed", m.fixed), v.maybe("socket", m.socket), v.maybe("udp", m.udp);
@@ -244,13 +248,18 @@ CCTL_FIELDS(InstanceStatus) {
   v.maybe("job", m.job), v.maybe("stateful", m.stateful), v.maybe("has_data", m.has_data);
   v.maybe("stopped_by", m.stopped_by);
 }
+CCTL_FIELDS(LinkStatus) {
+  v("service", m.service), v("name", m.name), v("target", m.target), v("local_port", m.local_port);
+  v("endpoints", m.endpoints), v("open", m.open), v("waiting", m.waiting), v("failed", m.failed);
+  v.maybe("problem", m.problem);
+}
 CCTL_FIELDS(StatusRequest) { v.maybe("service", m.service); }
 CCTL_FIELDS(HostStatus) {
   v("host", m.host), v("now", m.now), v("uptime", m.uptime), v("load1", m.load1), v("cpus", m.cpus);
   v("memory_total", m.memory_total), v("memory_available", m.memory_available);
   v("disk_total", m.disk_total), v("disk_free", m.disk_free), v("shim_version", m.shim_version);
   v.maybe("net_received", m.net_received), v.maybe("net_sent", m.net_sent);
-  v("shim_since", m.shim_since), v("boot_hook", m.boot_hook);
+  v("shim_since", m.shim_since), v("boot_hook", m.boot_hook), v.maybe("links", m.links);
 }
 CCTL_FIELDS(LogPosition) {
   v("inode", m.inode), v("offset", m.offset), v.maybe("stem", m.stem);
@@ -457,6 +466,8 @@ CCTL_VALUE(PruneReply)
 CCTL_VALUE(SpecText)
 CCTL_VALUE(Probe)
 CCTL_VALUE(RestartPolicy)
+CCTL_VALUE(Link)
+CCTL_VALUE(LinkStatus)
 CCTL_VALUE(GenerationSpec)
 CCTL_VALUE(AllocateReply)
 CCTL_VALUE(StartReply)

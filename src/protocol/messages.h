@@ -243,6 +243,18 @@ struct JobSchedule {
   bool operator==(const JobSchedule&) const = default;
 };
 
+// A loopback port that the host's forwarder connects to the ready endpoints of `target`.
+struct Link {
+  std::string service;  // whose manifest has it
+  std::string name;
+  std::string target;
+  std::string port;               // the name of the target's port
+  std::optional<int> instance{};  // nullopt: any
+  Millis wait{30'000};            // how long a new connection waits for an endpoint
+  int local_port = 0;             // 0: not chosen yet
+  bool operator==(const Link&) const = default;
+};
+
 // One rendering of a spec for one instance: all that a shim needs to run it, today or after a boot.
 struct GenerationSpec {
   std::string service;
@@ -303,6 +315,7 @@ struct GenerationSpec {
   bool private_files = false;               // only the service's user may read the config files
   std::vector<std::string> capabilities{};  // ambient; see model/core/capabilities.h
   std::vector<std::string> udp_ports{};     // those of the ports that are UDP
+  std::vector<Link> links{};                // sorted by name
   bool operator==(const GenerationSpec&) const = default;
 };
 
@@ -502,6 +515,20 @@ struct InstanceStatus {
   std::string stopped_by{};  // the caller whose request holds it stopped; see stoppedBy()
 };
 
+// A link on one host. The connections are those of all instances and runs of its service there.
+struct LinkStatus {
+  std::string service;
+  std::string name;
+  std::string target;
+  int local_port = 0;
+  int endpoints = 0;  // ready ones
+  int open = 0;
+  int waiting = 0;        // accepted, but not yet connected to an endpoint
+  uint64_t failed = 0;    // reset without reaching an endpoint, since the forwarder started
+  std::string problem{};  // why it does not forward
+  bool operator==(const LinkStatus&) const = default;
+};
+
 // Items InstanceStatus, reply HostStatus.
 struct StatusRequest {
   std::string service;  // empty: all
@@ -521,6 +548,7 @@ struct HostStatus {
   std::string shim_version;
   WallTime shim_since{};
   bool boot_hook = false;
+  std::vector<LinkStatus> links{};  // of the requested service
 };
 
 // ---- output and journal ------------------------------------------------------------------------

@@ -1,0 +1,32 @@
+#include "protocol/forwarder.h"
+
+#include "protocol/define.h"
+
+namespace cctl::protocol {
+
+CCTL_DESCRIBE(TcpAddress) { v("ip", m.ip), v("port", m.port); }
+CCTL_DESCRIBE(RouteMessage) { v("link", m.link), v("ready", m.ready); }
+CCTL_DESCRIBE(UnrouteMessage) { v("local_port", m.local_port); }
+CCTL_DESCRIBE(RetireMessage) {}
+CCTL_DESCRIBE(SurveyMessage) { v("id", m.id), v.maybe("to", m.to); }
+CCTL_DESCRIBE(GreetingMessage) {
+  v("format", m.format), v("digest", m.digest), v("retired", m.retired);
+}
+CCTL_DESCRIBE(LinkCounts) {
+  v("local_port", m.local_port), v("open", m.open), v("waiting", m.waiting), v("failed", m.failed);
+}
+CCTL_DESCRIBE(ForwardedConnection) {
+  v("client", m.client), v("listener", m.listener), v("local", m.local), v("peer", m.peer);
+}
+CCTL_DESCRIBE(ReportMessage) {
+  v("id", m.id), v("links", m.links), v("connections", m.connections);
+}
+
+CCTL_DEFINE_REQUEST(RouteMessage, "route")
+CCTL_DEFINE_REQUEST(UnrouteMessage, "unroute")
+CCTL_DEFINE_REQUEST(RetireMessage, "retire")
+CCTL_DEFINE_REQUEST(SurveyMessage, "survey")
+CCTL_DEFINE_REQUEST(GreetingMessage, "greeting")
+CCTL_DEFINE_REQUEST(ReportMessage, "report")
+
+}  // namespace cctl::protocol

@@ -1,0 +1,80 @@
+// The messages between a supervisor and a forwarder (PROTOCOL.md, "The forwarder"). After an
+// upgrade the two are different builds, so each side ignores messages and fields that it does not
+// know.
+#pragma once
+
+#include <cstdint>
+#include <string>
+#include <vector>
+
+#include "protocol/declare.h"
+
+namespace cctl::protocol {
+
+constexpr int kForwarderFormat = 1;
+
+struct TcpAddress {
+  std::string ip;
+  int port = 0;
+  auto operator<=>(const TcpAddress&) const = default;
+};
+
+// ---- in both directions ----
+
+// Adds or updates a link. Its listening socket is attached if the receiver may lack it.
+struct RouteMessage {
+  Link link;
+  std::vector<TcpAddress> ready{};
+  bool operator==(const RouteMessage&) const = default;
+};
+
+// ---- to a forwarder ----
+
+// Closes the listening socket of a link. Its connections continue.
+struct UnrouteMessage {
+  int local_port = 0;
+};
+// Closes all listening sockets. The forwarder exits when its last connection has ended.
+struct RetireMessage {};
+struct SurveyMessage {
+  uint64_t id = 0;
+  std::vector<std::string> to{};  // "ADDRESS:PORT": also list the connections to these
+};
+
+// ---- from a forwarder ----
+
+// Follows one RouteMessage for each link that the forwarder has, when a supervisor connects.
+struct GreetingMessage {
+  int format = kForwarderFormat;
+  std::string digest{};  // of its executable
+  bool retired = false;
+};
+
+struct LinkCounts {
+  int local_port = 0;
+  int open = 0;
+  int waiting = 0;
+  uint64_t failed = 0;
+};
+// Each end is "ADDRESS:PORT".
+struct ForwardedConnection {
+  std::string client;    // the program's socket
+  std::string listener;  // its peer
+  std::string local;     // the forwarder's socket to the endpoint
+  std::string peer;      // the endpoint
+};
+// The answer to a SurveyMessage.
+struct ReportMessage {
+  uint64_t id = 0;
+  std::vector<LinkCounts> links{};
+  std::vector<ForwardedConnection> connections{};
+};
+
+CCTL_DECLARE_REQUEST(RouteMessage);
+CCTL_DECLARE_REQUEST(UnrouteMessage);
+CCTL_DECLARE_REQUEST(RetireMessage);
+CCTL_DECLARE_REQUEST(SurveyMessage);
+CCTL_DECLARE_REQUEST(GreetingMessage);
+CCTL_DECLARE_REQUEST(ReportMessage);
+
+}  // namespace cctl::protocol

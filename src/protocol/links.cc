@@ -1,0 +1,24 @@
+#include "protocol/links.h"
+
+#include "protocol/define.h"
+
+namespace cctl::protocol {
+
+bool isSameLink(const Link& a, const Link& b) {
+  return a.service == b.service && a.name == b.name && a.target == b.target && a.port == b.port &&
+         a.instance == b.instance;
+}
+
+CCTL_DESCRIBE(LinksReserveRequest) {
+  v("links", m.links), v("pool_low", m.pool_low), v("pool_high", m.pool_high);
+}
+CCTL_DESCRIBE(ReservedLinks) { v("links", m.links); }
+CCTL_DESCRIBE(LinksRequest) {}
+CCTL_DESCRIBE(LinksReply) { v("links", m.links); }
+
+CCTL_DEFINE_REQUEST(LinksReserveRequest, "links-reserve")
+CCTL_DEFINE_REQUEST(LinksRequest, "links")
+CCTL_DEFINE_REPLY(ReservedLinks)
+CCTL_DEFINE_REPLY(LinksReply)
+
+}  // namespace cctl::protocol
