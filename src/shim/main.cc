@@ -15,6 +15,7 @@
 #include "shim/handover/anchor.h"
 #include "shim/control/control_client.h"
 #include "shim/daemon.h"
+#include "shim/forward/forwarder.h"
 #include "shim/install/identity.h"
 #include "shim/install/install.h"
 #include "shim/control/relay.h"
@@ -246,6 +247,16 @@ Result<int> runKeepRun(Arguments& arguments) {
   return runKeeper(arguments.rest()).map([] { return 0; });
 }
 
+// --root only shows in `ps` whose forwarder it is.
+Result<int> runForward(Arguments& arguments) {
+  CCTL_TRY(Fd control, takeFd(arguments, "--control-fd"));
+  CCTL_CHECK(takeRoot(arguments));
+  std::string digest = arguments.take("--digest");
+  CCTL_CHECK(nothingElse(arguments));
+  if (!control) return fail(Code::kUsage, "only the shim itself starts `forward`");
+  return runForwarder(std::move(control), std::move(digest)).map([] { return 0; });
+}
+
 Result<int> runVersion(Arguments&) {
   say(1, std::string("clusterctl-shim ") + kVersion);
   return 0;
@@ -257,6 +268,7 @@ using Command = Result<int> (*)(Arguments&);
 
 int dispatch(int argc, char** argv) {
   static const std::map<std::string_view, Command> kCommands = {{"anchor", runAnchorAgain},
+                                                                {"forward", runForward},
                                                                 {"info", runInfo},
                                                                 {"install", runInstall},
                                                                 {"keep-run", runKeepRun},

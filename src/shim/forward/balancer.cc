@@ -1,0 +1,53 @@
+#include "shim/forward/balancer.h"
+
+#include <algorithm>
+#include <tuple>
+
+namespace cctl::shim {
+
+void Balancer::setReady(const std::vector<protocol::TcpAddress>& addresses) {
+  for (const auto& backend : ready_) backend->ready = false;
+  ready_.clear();
+  for (const protocol::TcpAddress& address : addresses) {
+    std::shared_ptr<Backend>& backend = known_[address];
+    if (!backend) backend = std::make_shared<Backend>(Backend{address});
+    if (!std::exchange(backend->ready, true)) ready_.push_back(backend);
+  }
+  // An endpoint that is published again has passed a health check since it was silent.
+  for (const auto& [address, backend] : known_)
+    if (!backend->ready) backend->avoid_until.reset();
+  std::erase_if(known_,
+                [](const auto& one) { return !one.second->ready && one.second->connections == 0; });
+}
+
+std::optional<BackendUse> Balancer::pick(uint64_t since, std::span<const Backend* const> dialing,
+                                         SteadyTime now) {
+  const auto rank = [&](const Backend& backend) {
+    const bool shares_host = std::any_of(dialing.begin(), dialing.end(), [&](const Backend* other) {
+      return other->address.ip == backend.address.ip;
+    });
+    return std::tuple(backend.avoid_until > now, shares_host, backend.connections, backend.picked);
+  };
+  const std::shared_ptr<Backend>* best = nullptr;
+  for (const auto& backend : ready_) {
+    if (backend->failed > since || std::count(dialing.begin(), dialing.end(), backend.get()) > 0)
+      continue;
+    if (best == nullptr || rank(*backend) < rank(**best)) best = &backend;
+  }
+  if (best == nullptr) return std::nullopt;
+  (*best)->picked = ++mark_;
+  // Only this connection pays for finding out whether it is back.
+  if ((*best)->avoid_until) (*best)->avoid_until = now + kAvoidFor;
+  return BackendUse(*best);
+}
+
+void Balancer::record(Backend& backend, DialOutcome outcome, SteadyTime now) {
+  if (outcome == DialOutcome::kRefused || outcome == DialOutcome::kUnreachable)
+    backend.failed = ++mark_;
+  if (outcome == DialOutcome::kAccepted || outcome == DialOutcome::kRefused)
+    backend.avoid_until.reset();
+  else
+    backend.avoid_until = now + kAvoidFor;
+}
+
+}  // namespace cctl::shim

@@ -1,0 +1,73 @@
+// Chooses the endpoint for each new connection of one link. It has no clock and does no I/O.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <memory>
+#include <optional>
+#include <span>
+#include <vector>
+
+#include "base/clock.h"
+#include "protocol/forwarder.h"
+
+namespace cctl::shim {
+
+// An endpoint as one link knows it.
+struct Backend {
+  protocol::TcpAddress address;
+  bool ready = false;
+  int connections = 0;                      // including attempts
+  uint64_t picked = 0;                      // the Balancer's mark at its last use
+  uint64_t failed = 0;                      // the same at its last failed attempt
+  std::optional<SteadyTime> avoid_until{};  // set from a silent attempt until one is answered
+};
+
+// Counts as one connection of a backend for as long as it lives.
+class BackendUse {
+ public:
+  explicit BackendUse(std::shared_ptr<Backend> backend) : backend_(std::move(backend)) {
+    ++backend_->connections;
+  }
+  BackendUse(BackendUse&&) noexcept = default;
+  BackendUse& operator=(BackendUse&&) = delete;
+  ~BackendUse() {
+    if (backend_) --backend_->connections;
+  }
+  Backend& operator*() const { return *backend_; }
+  Backend* operator->() const { return backend_.get(); }
+
+ private:
+  std::shared_ptr<Backend> backend_;
+};
+
+enum class DialOutcome {
+  kAccepted,
+  kRefused,
+  kUnreachable,  // any other error
+  kSilent,       // no answer yet; the attempt continues
+};
+
+class Balancer {
+ public:
+  static constexpr Millis kAvoidFor{10'000};
+
+  void setReady(const std::vector<protocol::TcpAddress>& addresses);
+  bool hasReady() const { return !ready_.empty(); }
+
+  // A point in the order of picks and failures.
+  uint64_t mark() const { return mark_; }
+  // The ready backend with the fewest connections; of equals, the one that was not used for the
+  // longest. It skips those that have failed since `since`, and those in `dialing`. Backends that
+  // were silent come last, after those on the same host as one in `dialing`.
+  std::optional<BackendUse> pick(uint64_t since, std::span<const Backend* const> dialing,
+                                 SteadyTime now);
+  void record(Backend& backend, DialOutcome outcome, SteadyTime now);
+
+ private:
+  std::map<protocol::TcpAddress, std::shared_ptr<Backend>> known_;  // ready, or still connected
+  std::vector<std::shared_ptr<Backend>> ready_;
+  uint64_t mark_ = 0;
+};
+
+}  // namespace cctl::shim

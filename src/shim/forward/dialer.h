@@ -1,0 +1,68 @@
+// Finds an endpoint that accepts one new connection. It reads nothing from the client, so no byte
+// can reach two endpoints.
+#pragma once
+
+#include <functional>
+#include <list>
+#include <optional>
+
+#include "shim/forward/balancer.h"
+#include "shim/os/event_loop.h"
+
+namespace cctl::shim {
+
+// An established connection to an endpoint.
+struct Upstream {
+  Fd socket;
+  BackendUse backend;
+};
+
+class Dialer {
+ public:
+  static constexpr Millis kSilentAfter{200};
+  // Replaces the kernel's retries, whose pauses would grow to many seconds.
+  static constexpr Millis kAttemptLife{2'000};
+  static constexpr size_t kMostAttempts = 4;  // at once
+  static constexpr Millis kFirstPause{25};    // after all endpoints have refused
+  static constexpr Millis kLongestPause{500};
+
+  // Gets no upstream if `wait` has passed, or if the client has reset its connection. It is called
+  // once, from the loop, and may destroy the Dialer.
+  using Done = std::function<void(Fd client, std::optional<Upstream> upstream)>;
+
+  // `loop` and `balancer` must outlive it.
+  Dialer(EventLoop& loop, Balancer& balancer, Fd client, Millis wait, Done done);
+  Dialer(const Dialer&) = delete;
+  Dialer& operator=(const Dialer&) = delete;
+
+  void onEndpointsChanged();
+
+ private:
+  struct Attempt {
+    Upstream upstream;
+    SteadyTime began;
+    bool silent = false;
+    Watch watch{};
+  };
+  using Attempts = std::list<Attempt>;
+
+  void onTimer();
+  void onAnswer(Attempts::iterator attempt, uint32_t events);
+  void advance();
+  bool dialNext();
+  int dial(BackendUse& backend);
+  void finish(std::optional<Upstream> upstream);
+
+  EventLoop& loop_;
+  Balancer& balancer_;
+  Fd client_;
+  const SteadyTime deadline_;
+  Done done_;
+  uint64_t round_;  // backends that have failed since this mark wait for the next round
+  Millis pause_ = kFirstPause;
+  Attempts attempts_;  // oldest first; only the newest may not be silent
+  Watch client_watch_;
+  Timer timer_;
+};
+
+}  // namespace cctl::shim

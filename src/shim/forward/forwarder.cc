@@ -1,0 +1,168 @@
+#include "shim/forward/forwarder.h"
+
+#include <grp.h>
+#include <linux/capability.h>
+#include <malloc.h>
+#include <sys/prctl.h>
+#include <sys/resource.h>
+#include <sys/socket.h>
+#include <sys/syscall.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <array>
+#include <cerrno>
+#include <list>
+#include <memory>
+
+#include "shim/forward/message_channel.h"
+#include "shim/forward/route.h"
+#include "shim/os/spawn.h"
+
+namespace cctl::shim {
+namespace {
+
+constexpr size_t kScratchBytes = 256U << 10;
+constexpr size_t kMostForwarded = 65'536;
+constexpr size_t kMostWaitingPerLink = 4'096;
+constexpr size_t kSpareDescriptors = 128;  // for listening sockets and parallel attempts
+constexpr size_t kMostReported = 10'000;
+constexpr size_t kTrimAfterConnections = 500;
+constexpr unsigned kNobodyId = 65534;  // the kernel's overflow ID, which owns no file
+
+// Changing the user after exec also makes the process undumpable, so services that run as nobody
+// cannot trace it.
+Result<void> dropPrivileges() {
+  if (::geteuid() == 0) {
+    // A user namespace may forbid setgroups(2), and may have no other user.
+    if (::setgroups(0, nullptr) != 0 && errno != EPERM) return failErrno(errno, "setgroups");
+    if ((::setresgid(kNobodyId, kNobodyId, kNobodyId) != 0 ||
+         ::setresuid(kNobodyId, kNobodyId, kNobodyId) != 0) &&
+        errno != EINVAL)
+      return failErrno(errno, "cannot become nobody");
+  }
+  __user_cap_header_struct header{_LINUX_CAPABILITY_VERSION_3, 0};
+  std::array<__user_cap_data_struct, 2> none{};
+  if (::syscall(SYS_capset, &header, none.data()) != 0 ||
+      ::prctl(PR_SET_NO_NEW_PRIVS, 1UL, 0UL, 0UL, 0UL) != 0)
+    return failErrno(errno, "cannot drop capabilities");
+  return {};
+}
+
+// Each connection takes two descriptors.
+size_t connectionLimit() {
+  rlimit files{};
+  ::getrlimit(RLIMIT_NOFILE, &files);
+  const size_t usable = files.rlim_cur - std::min<size_t>(files.rlim_cur / 2, kSpareDescriptors);
+  return std::min(usable / 2, kMostForwarded);
+}
+
+class Forwarder {
+ public:
+  Forwarder(Fd control, std::string digest, unsigned shim_user)
+      : control_(std::move(control)),
+        digest_(std::move(digest)),
+        shim_user_(shim_user),
+        control_watch_(loop_.watch(control_.get(), EPOLLIN, [this](uint32_t) { admit(); })) {}
+
+  void run() {
+    size_t peak = 0;
+    while (!isFinished()) {
+      loop_.turn(Millis(3'600'000));
+      peak = std::max(peak, shared_.connections);
+      if (peak < kTrimAfterConnections || shared_.connections > peak / 10) continue;
+      ::malloc_trim(0);
+      peak = 0;
+    }
+  }
+
+ private:
+  bool isFinished() const {
+    return shared_.connections == 0 && (retired_ || (supervisor_left_ && routes_.empty()));
+  }
+
+  // Any process can reach an abstract socket. A new supervisor replaces the previous one.
+  void admit() {
+    Fd socket(::accept4(control_.get(), nullptr, nullptr, SOCK_NONBLOCK | SOCK_CLOEXEC));
+    if (!socket || peerUserOf(socket) != shim_user_) return;
+    supervisor_left_ = false;
+    supervisor_.emplace(
+        loop_, std::move(socket), [this](ChannelMessage message) { obey(std::move(message)); },
+        [this] {
+          supervisor_left_ = true;
+          supervisor_.reset();
+        });
+    for (const auto& [port, route] : routes_)
+      supervisor_->send(protocol::RouteMessage{route->link()}, route->listener().get());
+    supervisor_->send(protocol::GreetingMessage{.digest = digest_, .retired = retired_});
+  }
+
+  void obey(ChannelMessage message) {
+    std::erase_if(closed_, [](const auto& route) { return !route->hasConnections(); });
+    if (const auto route = message.as<protocol::RouteMessage>())
+      setRoute(*route, std::move(message.socket));
+    if (const auto unroute = message.as<protocol::UnrouteMessage>()) close(unroute->local_port);
+    if (message.as<protocol::RetireMessage>()) retire();
+    if (const auto survey = message.as<protocol::SurveyMessage>())
+      supervisor_->send(report(*survey));
+  }
+
+  void setRoute(const protocol::RouteMessage& message, Fd listener) {
+    std::unique_ptr<Route>& route = routes_[message.link.local_port];
+    if (!route) route = std::make_unique<Route>(shared_);
+    route->update(message);
+    if (listener && !retired_) route->listenOn(std::move(listener));
+  }
+
+  void close(int port) {
+    auto route = routes_.extract(port);
+    if (route.empty()) return;
+    route.mapped()->listenOn(Fd());
+    closed_.push_back(std::move(route.mapped()));
+  }
+
+  void retire() {
+    retired_ = true;
+    for (const auto& [port, route] : routes_) route->listenOn(Fd());
+  }
+
+  protocol::ReportMessage report(const protocol::SurveyMessage& survey) const {
+    protocol::ReportMessage report{survey.id};
+    const std::set<std::string> to(survey.to.begin(), survey.to.end());
+    for (const auto& [port, route] : routes_) {
+      report.links.push_back(route->counts());
+      route->listConnections(to, kMostReported, report.connections);
+    }
+    for (const auto& route : closed_) route->listConnections(to, kMostReported, report.connections);
+    return report;
+  }
+
+  SystemClock clock_;
+  EventLoop loop_{clock_};
+  const Fd control_;
+  const std::string digest_;
+  const unsigned shim_user_;
+  // Not zeroed, so that it takes no memory until large transfers use it.
+  const std::unique_ptr<char[]> scratch_{new char[kScratchBytes]};
+  RouteResources shared_{
+      loop_, {scratch_.get(), kScratchBytes}, connectionLimit(), kMostWaitingPerLink};
+  std::map<int, std::unique_ptr<Route>> routes_;  // by local port
+  std::list<std::unique_ptr<Route>> closed_;      // until their connections have ended
+  std::optional<MessageChannel> supervisor_;
+  bool supervisor_left_ = false;
+  bool retired_ = false;
+  Watch control_watch_;
+};
+
+}  // namespace
+
+Result<void> runForwarder(Fd control, std::string digest) {
+  const unsigned shim_user = ::geteuid();
+  ::prctl(PR_SET_NAME, "clusterctl-shim");  // instead of "exe"
+  raiseOwnFileLimit();
+  CCTL_CHECK(dropPrivileges());
+  Forwarder(std::move(control), std::move(digest), shim_user).run();
+  return {};
+}
+
+}  // namespace cctl::shim

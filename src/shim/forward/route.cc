@@ -1,0 +1,113 @@
+#include "shim/forward/route.h"
+
+#include <sys/socket.h>
+
+#include <cerrno>
+
+#include "shim/forward/tcp_options.h"
+
+namespace cctl::shim {
+namespace {
+
+constexpr int kAcceptsPerTurn = 16;
+constexpr Millis kAcceptPause{100};  // while the host has no descriptor or memory to spare
+
+}  // namespace
+
+void Route::update(const protocol::RouteMessage& message) {
+  link_ = message.link;
+  balancer_.setReady(message.ready);
+  for (auto& [id, dialer] : waiting_) dialer.onEndpointsChanged();
+  if (!open_.empty()) checkTunnels();
+}
+
+void Route::listenOn(Fd socket) {
+  listener_watch_.reset();
+  accept_pause_.reset();
+  listener_ = std::move(socket);
+  if (!listener_) return;
+  // Accepted sockets inherit both. Keepalive finds a client that has closed its socket while the
+  // server keeps its own direction open.
+  sendWithoutDelay(listener_);
+  keepAlive(listener_, kOrdinaryKeepalive);
+  watchListener();
+}
+
+void Route::watchListener() {
+  listener_watch_ = shared_.loop.watch(listener_.get(), EPOLLIN, [this](uint32_t) { accept(); });
+}
+
+void Route::accept() {
+  for (int i = 0; i < kAcceptsPerTurn; ++i) {
+    Fd client(::accept4(listener_.get(), nullptr, nullptr, SOCK_NONBLOCK | SOCK_CLOEXEC));
+    if (!client) {
+      if (errno == EAGAIN || errno == ECONNABORTED) return;
+      listener_watch_.reset();
+      accept_pause_ = shared_.loop.after(kAcceptPause, [this] { watchListener(); });
+      return;
+    }
+    if (shared_.connections >= shared_.most_connections ||
+        waiting_.size() >= shared_.most_waiting) {
+      turnAway(client);
+      continue;
+    }
+    ++shared_.connections;
+    const uint64_t id = next_id_++;
+    waiting_.try_emplace(id, shared_.loop, balancer_, std::move(client), link_.wait,
+                         [this, id](Fd same, std::optional<Upstream> upstream) {
+                           onDialed(id, std::move(same), std::move(upstream));
+                         });
+  }
+}
+
+void Route::onDialed(uint64_t id, Fd client, std::optional<Upstream> upstream) {
+  waiting_.erase(id);
+  if (!upstream) {
+    --shared_.connections;
+    return turnAway(client);
+  }
+  open_.try_emplace(id, shared_.loop, shared_.scratch, std::move(client), std::move(*upstream),
+                    [this, id] {
+                      --shared_.connections;
+                      open_.erase(id);
+                    });
+  checkSoon();
+}
+
+void Route::turnAway(const Fd& client) {
+  resetOnClose(client);
+  ++failed_;
+}
+
+// Most connections end before their first check, and never pay for setting up keepalive.
+void Route::checkSoon() {
+  if (!check_.pending()) check_ = shared_.loop.after(kCheckEvery, [this] { checkTunnels(); });
+}
+
+void Route::checkTunnels() {
+  for (auto tunnel = open_.begin(); tunnel != open_.end();) {
+    const Tunnel::Health health = tunnel->second.check();
+    if (health == Tunnel::Health::kSuspect) checkSoon();
+    if (health != Tunnel::Health::kDead) {
+      ++tunnel;
+      continue;
+    }
+    --shared_.connections;
+    tunnel = open_.erase(tunnel);
+  }
+}
+
+protocol::LinkCounts Route::counts() const {
+  return {link_.local_port, static_cast<int>(open_.size()), static_cast<int>(waiting_.size()),
+          failed_};
+}
+
+void Route::listConnections(const std::set<std::string>& to, size_t most,
+                            std::vector<protocol::ForwardedConnection>& found) const {
+  for (const auto& [id, tunnel] : open_) {
+    if (to.empty() || found.size() >= most) return;
+    if (auto ends = tunnel.ends(); to.contains(ends.peer)) found.push_back(std::move(ends));
+  }
+}
+
+}  // namespace cctl::shim

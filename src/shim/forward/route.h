@@ -1,0 +1,65 @@
+// One link in the forwarder: its listening socket, its endpoints and its connections.
+#pragma once
+
+#include <map>
+#include <set>
+#include <span>
+#include <string>
+
+#include "protocol/forwarder.h"
+#include "shim/forward/tunnel.h"
+
+namespace cctl::shim {
+
+// What the routes of one forwarder share.
+struct RouteResources {
+  EventLoop& loop;
+  std::span<char> scratch;
+  size_t most_connections = 0;
+  size_t most_waiting = 0;  // per route
+  size_t connections = 0;   // open and waiting
+};
+
+class Route {
+ public:
+  static constexpr Millis kCheckEvery{250};
+
+  // `shared` must outlive it.
+  explicit Route(RouteResources& shared) : shared_(shared) {}
+  Route(const Route&) = delete;
+  Route& operator=(const Route&) = delete;
+
+  void update(const protocol::RouteMessage& message);
+  // `socket` is listening and non-blocking. An invalid one ends the listening.
+  void listenOn(Fd socket);
+
+  const protocol::Link& link() const { return link_; }
+  const Fd& listener() const { return listener_; }
+  bool hasConnections() const { return !waiting_.empty() || !open_.empty(); }
+  protocol::LinkCounts counts() const;
+  // Adds its connections to these endpoints, until `found` has `most`.
+  void listConnections(const std::set<std::string>& to, size_t most,
+                       std::vector<protocol::ForwardedConnection>& found) const;
+
+ private:
+  void watchListener();
+  void accept();
+  void onDialed(uint64_t id, Fd client, std::optional<Upstream> upstream);
+  void turnAway(const Fd& client);
+  void checkSoon();
+  void checkTunnels();
+
+  RouteResources& shared_;
+  protocol::Link link_;
+  Balancer balancer_;
+  Fd listener_;
+  Watch listener_watch_;
+  Timer accept_pause_;
+  uint64_t next_id_ = 0;
+  std::map<uint64_t, Dialer> waiting_;  // in the order of arrival
+  std::map<uint64_t, Tunnel> open_;
+  uint64_t failed_ = 0;
+  Timer check_;  // only while a tunnel is new or suspect
+};
+
+}  // namespace cctl::shim

@@ -1,0 +1,65 @@
+// Copies the bytes of one established connection in both directions.
+//
+// A tunnel has no buffer. It peeks at the sender's socket, and then discards only the bytes that
+// the receiver's socket took. A slow receiver therefore holds back its sender through TCP itself.
+#pragma once
+
+#include <functional>
+#include <span>
+
+#include "protocol/forwarder.h"
+#include "shim/forward/dialer.h"
+
+namespace cctl::shim {
+
+class Tunnel {
+ public:
+  // `scratch` is shared with other tunnels, and must outlive it like `loop`. `on_end` is called
+  // from the loop, and must destroy the Tunnel.
+  Tunnel(EventLoop& loop, std::span<char> scratch, Fd client, Upstream upstream,
+         std::function<void()> on_end);
+  Tunnel(const Tunnel&) = delete;
+  Tunnel& operator=(const Tunnel&) = delete;
+
+  enum class Health {
+    kServed,   // its endpoint is ready; no check is needed until that changes
+    kSuspect,  // its endpoint is not ready, but has not been found silent; check again soon
+    kDead,     // destroy it, which resets both sides
+  };
+  // Sets the keepalive that suits the state of the endpoint. The probes are no new connections, so
+  // a draining endpoint does not notice them.
+  Health check();
+
+  protocol::ForwardedConnection ends() const;
+
+ private:
+  struct Side {
+    Fd socket;
+    Watch watch{};
+    bool readable = false;
+    bool writable = true;
+    bool has_urgent = false;  // it has sent urgent data
+    bool has_fin = false;     // its FIN has arrived
+    bool ended = false;       // its FIN was passed on
+  };
+
+  void watch(Side& side);
+  void onEvents(Side& side, uint32_t events);
+  void pump();
+  void abort();
+  bool copy(Side& from, Side& to);
+  void resetBoth() const;
+  void end();
+
+  EventLoop& loop_;
+  const std::span<char> scratch_;
+  Side client_;
+  Side server_;
+  const BackendUse backend_;
+  std::function<void()> on_end_;
+  std::optional<bool> was_ready_;  // at the last check
+  bool aborted_ = false;
+  Timer resume_;
+};
+
+}  // namespace cctl::shim

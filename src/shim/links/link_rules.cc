@@ -1,0 +1,45 @@
+#include "shim/links/link_rules.h"
+
+#include <algorithm>
+#include <nlohmann/json.hpp>
+
+#include "model/core/endpoint.h"
+
+namespace cctl::shim {
+
+Result<void> checkLink(const protocol::Link& link) {
+  CCTL_CHECK(parseServiceName(link.service));
+  CCTL_CHECK(parseServiceName(link.target));
+  if (link.name.empty() || link.port.empty() || link.instance.value_or(0) < 0 ||
+      link.wait < Millis(1) || link.wait > std::chrono::hours(24))
+    return fail(Code::kBadInput, "a link of {} to {} has an invalid name, port, instance or wait",
+                link.service, link.target);
+  return {};
+}
+
+std::map<int, protocol::Link> mergeLinks(const std::vector<protocol::Link>& links) {
+  std::map<int, protocol::Link> merged;
+  for (const protocol::Link& link : links) {
+    Millis& wait = merged.try_emplace(link.local_port, link).first->second.wait;
+    wait = std::max(wait, link.wait);
+  }
+  return merged;
+}
+
+std::vector<protocol::TcpAddress> readyAddresses(const protocol::Link& link,
+                                                 std::string_view endpoints) {
+  std::vector<protocol::TcpAddress> ready;
+  const auto list = parseJson(endpoints);
+  if (!list) return ready;
+  for (const Json& item : *list) {
+    const auto endpoint = parseEndpoint(item);
+    if (!endpoint || endpoint->state != EndpointState::kReady ||
+        (link.instance && *link.instance != endpoint->instance.index))
+      continue;
+    if (const auto port = endpoint->ports.find(link.port); port != endpoint->ports.end())
+      ready.push_back({endpoint->address, port->second});
+  }
+  return ready;
+}
+
+}  // namespace cctl::shim

@@ -1,0 +1,22 @@
+// The decisions about the links of a host. Pure.
+#pragma once
+
+#include <map>
+#include <string_view>
+#include <vector>
+
+#include "protocol/forwarder.h"
+
+namespace cctl::shim {
+
+// kBadInput for a link that no manifest could give. Its `local_port` is not checked.
+[[nodiscard]] Result<void> checkLink(const protocol::Link& link);
+
+// By local port. Generations that share a link may differ in `wait`, and the longest applies.
+std::map<int, protocol::Link> mergeLinks(const std::vector<protocol::Link>& links);
+
+// Where new connections of the link may go. `endpoints` is the target's list in JSON.
+std::vector<protocol::TcpAddress> readyAddresses(const protocol::Link& link,
+                                                 std::string_view endpoints);
+
+}  // namespace cctl::shim
