@@ -331,6 +331,7 @@ void Daemon::loadState() {
 Result<void> Daemon::start() {
   listeners_.add(paths::notifySocket(host_.root), [this] { return listenToServices(); });
   ops_.resumeAlerts();
+  ops_.links().resume();
   supervisor_.resume();
   // What it found and began is known to the next supervisor before any of it ends.
   loop_.endTurn();
@@ -426,6 +427,7 @@ void Daemon::onOrder(const protocol::ShutdownRequest& request) {
   if (!request.stop_services) return leave(status);
   leaving_ = true;
   supervisor_.stopEverything([this, status] {
+    ops_.links().close();
     status_ = status;
     loop_.stop();
   });

@@ -157,7 +157,6 @@ MonitorRequests::MonitorRequests(Router& router, const Parts& parts, Names& name
           [this](const protocol::HostSample& sample) {
             for (Stream* stream : streams_) stream->onSample(sample);
           }) {
-  parts.host.state.onTouch([this] { onStateChange(); });
   names.onChange([this](const std::string& service) {
     for (Stream* stream : streams_) stream->onNamesChange(service);
   });
@@ -181,8 +180,6 @@ MonitorRequests::MonitorRequests(Router& router, const Parts& parts, Names& name
         return KeptRequest();
       });
 }
-
-MonitorRequests::~MonitorRequests() { parts_.host.state.onTouch({}); }
 
 void MonitorRequests::onStateChange() {
   for (Stream* stream : streams_) stream->onStateChange();

@@ -16,7 +16,6 @@ class MonitorRequests {
   MonitorRequests(Router& router, const Parts& parts, Names& names);
   MonitorRequests(const MonitorRequests&) = delete;
   MonitorRequests& operator=(const MonitorRequests&) = delete;
-  ~MonitorRequests();
 
   // Reports that the status of an instance may have changed.
   void onStateChange();

@@ -14,6 +14,7 @@
 #include "shim/control/data_requests.h"
 #include "shim/control/doctor.h"
 #include "shim/control/instance_requests.h"
+#include "shim/control/link_requests.h"
 #include "shim/control/reach.h"
 #include "shim/control/release_requests.h"
 #include "shim/control/run_requests.h"
@@ -54,7 +55,9 @@ Ops::Ops(Host& host, Supervisor& supervisor, Acceptor& acceptor, Names& names, S
       views_(host.root, host.identity, host.loop, host.journal, names),
       monitor_(router_, parts_, names),
       runs_(host),
+      links_(host, supervisor, names, runs_, facts_.digest),
       workers_(host.loop) {
+  host.state.onTouch([this] { onStateChange(); });
   add(&Ops::hello);
   add(&Ops::status);
   add(&Ops::events);
@@ -74,7 +77,8 @@ Ops::Ops(Host& host, Supervisor& supervisor, Acceptor& acceptor, Names& names, S
   addRetired();
   addReleaseRequests(router_, parts_);
   addInstanceRequests(router_, parts_);
-  addRunRequests(router_, parts_, runs_);
+  addRunRequests(router_, parts_, runs_, links_);
+  addLinkRequests(router_, links_);
   addSecretRequests(router_, parts_);
   addDataRequests(router_, parts_, workers_);
 }
@@ -172,7 +176,10 @@ Kept Ops::status(const StatusRequest& request, const Responder& responder) {
   reply.shim_version = kVersion;
   reply.shim_since = facts_.since;
   reply.boot_hook = host_.identity.boot_hook;
-  responder.reply(encodeReply(reply));
+  links_.status(request.service, [reply, responder](std::vector<LinkStatus> links) mutable {
+    reply.links = std::move(links);
+    responder.reply(encodeReply(reply));
+  });
   return nullptr;
 }
 
@@ -188,18 +195,27 @@ Kept Ops::doctor(const DoctorRequest&, const Responder& responder) {
         problem + "; fix that: the shim tries again by itself, and at once at clusterctl sync");
   for (const std::string& problem : hooks_.problems())
     reply.problems.push_back(problem + "; fix it: the hook sends no notifications until then");
+  for (const std::string& problem : links_.problems()) reply.problems.push_back(problem);
   reply.registry_problem = registryProblem();
   responder.reply(encodeReply(reply));
   return nullptr;
 }
 
 Kept Ops::connections(const ConnectionsRequest& request, const Responder& responder) {
-  const std::vector<TcpConnection> found =
-      request.to.empty() ? connectionsToServices(request, supervisor_.running())
-                         : connectionsFromHere(request.to, supervisor_.running());
   const auto most = static_cast<size_t>(std::clamp(request.most, 0, kMostConnections));
-  for (size_t i = 0; i < std::min(most, found.size()); ++i) responder.item(encodeReply(found[i]));
-  responder.reply(encodeReply(ConnectionsReply{static_cast<int>(found.size())}));
+  const auto send = [most, responder](const std::vector<TcpConnection>& found) {
+    for (size_t i = 0; i < std::min(most, found.size()); ++i) responder.item(encodeReply(found[i]));
+    responder.reply(encodeReply(ConnectionsReply{static_cast<int>(found.size())}));
+  };
+  if (request.to.empty()) {
+    send(connectionsToServices(request, supervisor_.running()));
+    return nullptr;
+  }
+  links_.connectionsTo(request.to, [=, this](const ForwarderSurvey& survey) {
+    // Its connections would pass for health checks, and `retire` would see no client.
+    if (!survey.complete) return responder.error({Code::kFailed, "the forwarder does not answer"});
+    send(connectionsFromHere(request.to, supervisor_.running(), survey.connections));
+  });
   return nullptr;
 }
 

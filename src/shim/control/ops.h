@@ -17,6 +17,7 @@
 #include "shim/discovery/names.h"
 #include "shim/discovery/views.h"
 #include "shim/host.h"
+#include "shim/links/links.h"
 #include "shim/runs/runs.h"
 #include "shim/supervise/supervisor.h"
 
@@ -34,13 +35,19 @@ class Ops {
   // All must outlive it. `acceptor` may be the reason why this host cannot serve the registry.
   using Acceptor = Result<std::unique_ptr<registry::AcceptorStore>>;
   Ops(Host& host, Supervisor& supervisor, Acceptor& acceptor, Names& names, ShimFacts facts);
+  ~Ops() { host_.state.onTouch({}); }
 
   std::shared_ptr<Request> begin(std::string_view payload, const Responder& responder);
 
   // Once journal and state are there, and before the supervisor resumes: what that finds is new.
   void resumeAlerts();
 
-  void onStateChange() { monitor_.onStateChange(); }
+  Links& links() { return links_; }
+
+  void onStateChange() {
+    monitor_.onStateChange();
+    links_.updateSoon();
+  }
 
  private:
   template <typename T>
@@ -83,6 +90,7 @@ class Ops {
   Router router_;
   MonitorRequests monitor_;
   Runs runs_;
+  Links links_;
   Workers workers_;
   bool flush_due_ = false;
   bool trim_due_ = false;

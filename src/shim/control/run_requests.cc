@@ -21,9 +21,10 @@ constexpr size_t kMaxPipedAfterEnd = 2u << 20;
 // Sends a run's output and then its result.
 class RunStream final : public Request {
  public:
-  RunStream(const Parts& parts, Runs& runs, const Responder& responder)
+  RunStream(const Parts& parts, Runs& runs, Links& links, const Responder& responder)
       : parts_(parts),
         runs_(runs),
+        links_(links),
         responder_(responder),
         heartbeat_(parts.host.loop, responder),
         linker_(parts.host) {}
@@ -81,6 +82,7 @@ class RunStream final : public Request {
     const protocol::GenerationSpec& spec = request.spec;
     // Again, because the lock may have been taken over while the release was linked.
     CCTL_CHECK(parts_.supervisor.fence(spec.service, request.caller));
+    links_.openForRun(spec.links);
     CCTL_TRY(RunHandle handle, runs_.start(request, std::move(prepared_)));
     protocol::Event event;
     event.service = spec.service;
@@ -122,6 +124,7 @@ class RunStream final : public Request {
 
   const Parts& parts_;
   Runs& runs_;
+  Links& links_;
   const Responder responder_;
   Heartbeat heartbeat_;
   std::unique_ptr<Verification> verification_;
@@ -137,10 +140,10 @@ class RunStream final : public Request {
 
 }  // namespace
 
-void addRunRequests(Router& router, const Parts& parts, Runs& runs) {
+void addRunRequests(Router& router, const Parts& parts, Runs& runs, Links& links) {
   router.add<protocol::RunRequest>(
-      [&parts, &runs](const protocol::RunRequest& request, const Responder& responder) {
-        auto stream = std::make_shared<RunStream>(parts, runs, responder);
+      [&](const protocol::RunRequest& request, const Responder& responder) {
+        auto stream = std::make_shared<RunStream>(parts, runs, links, responder);
         auto existing = runs.open(request.spec.service, request.id);
         if (existing ? request.detached : existing.error().code != Code::kNotFound)
           stream->follow(std::move(existing));
@@ -149,8 +152,8 @@ void addRunRequests(Router& router, const Parts& parts, Runs& runs) {
         return stream;
       });
   router.add<protocol::RunAwaitRequest>(
-      [&parts, &runs](const protocol::RunAwaitRequest& request, const Responder& responder) {
-        auto stream = std::make_shared<RunStream>(parts, runs, responder);
+      [&](const protocol::RunAwaitRequest& request, const Responder& responder) {
+        auto stream = std::make_shared<RunStream>(parts, runs, links, responder);
         stream->follow(runs.open(request.service, request.id));
         return stream;
       });

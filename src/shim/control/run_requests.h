@@ -2,11 +2,12 @@
 #pragma once
 
 #include "shim/control/router.h"
+#include "shim/links/links.h"
 #include "shim/runs/runs.h"
 
 namespace cctl::shim {
 
-// `parts` and `runs` must outlive the router and its requests.
-void addRunRequests(Router& router, const Parts& parts, Runs& runs);
+// All must outlive the router and its requests.
+void addRunRequests(Router& router, const Parts& parts, Runs& runs, Links& links);
 
 }  // namespace cctl::shim

@@ -221,6 +221,21 @@ Owners ownersAmongAll(const std::set<uint64_t>& inodes) {
   return owners;
 }
 
+// Gives the forwarder's socket to each endpoint the inode of the client's socket to the forwarder.
+// That is 0 if the client has closed it.
+void creditClients(const std::vector<protocol::ForwardedConnection>& forwarded,
+                   std::vector<TcpSocket>& sockets) {
+  if (forwarded.empty()) return;
+  std::map<std::pair<std::string, std::string>, TcpSocket*> by_ends;
+  for (TcpSocket& socket : sockets) by_ends[{socket.local(), socket.peer()}] = &socket;
+  for (const protocol::ForwardedConnection& one : forwarded) {
+    const auto upstream = by_ends.find({one.local, one.peer});
+    const auto client = by_ends.find({one.client, one.listener});
+    if (upstream != by_ends.end())
+      upstream->second->inode = client != by_ends.end() ? client->second->inode : 0;
+  }
+}
+
 const Running* serviceOf(int pid, const std::vector<Running>& running) {
   const auto stat = pid > 0 ? readProcStat(pid) : std::nullopt;
   if (!stat) return nullptr;
@@ -274,10 +289,12 @@ std::optional<int> acceptorOf(const std::string& client_address, int client_port
   return owners.empty() ? 0 : owners.begin()->second;
 }
 
-std::vector<TcpConnection> connectionsFromHere(const std::vector<std::string>& to,
-                                               const std::vector<Running>& running) {
+std::vector<TcpConnection> connectionsFromHere(
+    const std::vector<std::string>& to, const std::vector<Running>& running,
+    const std::vector<protocol::ForwardedConnection>& forwarded) {
   const std::set<std::string> wanted(to.begin(), to.end());
   std::vector<TcpSocket> sockets = tcpSockets();
+  creditClients(forwarded, sockets);
   std::erase_if(sockets, [&](const TcpSocket& socket) {
     return !isAlive(socket) || socket.inode == 0 || wanted.count(socket.peer()) == 0;
   });

@@ -7,6 +7,7 @@
 #include <string_view>
 #include <vector>
 
+#include "protocol/forwarder.h"
 #include "protocol/messages.h"
 #include "shim/supervise/supervisor.h"
 
@@ -58,8 +59,10 @@ std::vector<protocol::TcpConnection> connectionsToServices(
 std::optional<int> acceptorOf(const std::string& client_address, int client_port, int port,
                               const std::vector<int>& pids);
 
-// From any process here to one of these "ADDRESS:PORT".
+// From any process here to one of these "ADDRESS:PORT". Each of `forwarded` has the addresses that
+// the server sees, and belongs to the process that connected to the forwarder.
 std::vector<protocol::TcpConnection> connectionsFromHere(
-    const std::vector<std::string>& to, const std::vector<Supervisor::Running>& running);
+    const std::vector<std::string>& to, const std::vector<Supervisor::Running>& running,
+    const std::vector<protocol::ForwardedConnection>& forwarded = {});
 
 }  // namespace cctl::shim

@@ -56,6 +56,7 @@ std::optional<InstanceRecord> recordOnDisk(const std::string& root,
     if (const auto spec = readGeneration(root, ref, number)) {
       generation.ports = spec->ports;
       generation.sockets = spec->sockets;
+      generation.links = spec->links;
     }
     generation.prepared = true;  // a directory is there whole or not at all
     generation.was_ready = number == current;

@@ -41,7 +41,7 @@ CCTL_FIELDS(GenerationRecord) {
   v("generation", m.generation), v("ports", m.ports);
   v.maybe("sockets", m.sockets), v("prepared", m.prepared), v("up", m.up);
   v("was_ready", m.was_ready), v("restarts", m.restarts), v.maybe("backoff", m.backoff);
-  v.maybe("failure", m.failure), v.maybe("waits", m.waits);
+  v.maybe("failure", m.failure), v.maybe("waits", m.waits), v.maybe("links", m.links);
   v("since", m.since), v.maybe("process", m.process), v("last_exit", m.last_exit);
 }
 CCTL_FIELDS(JobRecord) {

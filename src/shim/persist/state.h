@@ -39,6 +39,7 @@ struct GenerationRecord {
   int generation = 0;
   std::map<std::string, int> ports;
   std::vector<std::string> sockets;  // those of the ports that the shim binds
+  std::vector<protocol::Link> links{};
   bool prepared = false;
   bool up = false;         // should run now, on this boot
   bool was_ready = false;  // since it was prepared

@@ -16,6 +16,7 @@
 #include "base/temporary.h"
 #include "model/core/host_paths.h"
 #include "model/core/names.h"
+#include "shim/links/link_rules.h"
 #include "shim/os/spawn.h"
 #include "shim/releases/release_manifest.h"
 
@@ -142,6 +143,16 @@ Result<void> checkUdpPorts(const GenerationSpec& spec) {
     if (std::count(spec.sockets.begin(), spec.sockets.end(), name) > 0 || spec.ready.port == name ||
         (spec.live && spec.live->probe.port == name))
       return fail(Code::kBadInput, "UDP port \"{}\" cannot be probed or passed as a socket", name);
+  }
+  return {};
+}
+
+Result<void> checkLinks(const GenerationSpec& spec) {
+  for (const protocol::Link& link : spec.links) {
+    CCTL_CHECK(checkLink(link));
+    if (link.service != spec.service || link.local_port < 1 || link.local_port > 65535)
+      return fail(Code::kBadInput, "link {} belongs to another service, or has no local port",
+                  link.name);
   }
   return {};
 }
@@ -316,6 +327,7 @@ Result<void> checkSpec(const GenerationSpec& spec) {
   CCTL_CHECK(checkSockets(spec));
   CCTL_CHECK(checkUdpPorts(spec));
   CCTL_CHECK(checkHookCommands(spec));
+  CCTL_CHECK(checkLinks(spec));
   CCTL_CHECK(checkJobFields(spec));
   CCTL_CHECK(checkWorkingPaths(spec));
   return checkConfig(spec.config);

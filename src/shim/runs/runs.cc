@@ -153,6 +153,14 @@ Result<RunHandle> Runs::open(const std::string& service, const std::string& id) 
   return fail(Code::kNotFound, "{} has no run {} on this host", service, id);
 }
 
+bool Runs::hasRunInProgress(const std::string& service) const {
+  const std::string parent = paths::serviceCommandsDir(host_.root, service);
+  const auto names = listDir(parent).value_or(std::vector<std::string>());
+  return std::any_of(names.begin(), names.end(), [&](const std::string& name) {
+    return isInProgress(paths::join(parent, name));
+  });
+}
+
 Result<PreparedRun> Runs::prepare(const protocol::RunRequest& request) {
   const std::string& service = request.spec.service;
   CCTL_TRY(const std::string dir, runDirOf(host_.root, service, request.id));

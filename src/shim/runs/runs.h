@@ -43,6 +43,7 @@ class Runs {
 
   // Opens a detached run. kNotFound if it never started.
   [[nodiscard]] Result<RunHandle> open(const std::string& service, const std::string& id) const;
+  bool hasRunInProgress(const std::string& service) const;
   // Reserves the ID and writes the rendering. A run that is dropped unstarted leaves no trace.
   [[nodiscard]] Result<PreparedRun> prepare(const protocol::RunRequest& request);
   // The caller has checked the fencing token, and verified and linked the release.

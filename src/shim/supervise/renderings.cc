@@ -115,6 +115,8 @@ Result<GenerationRecord*> Supervisor::writeAllocated(const protocol::PrepareRequ
   if (spec.schedule) CCTL_CHECK(checkSchedule(*spec.schedule));
   CCTL_CHECK(capabilitiesOf(spec));
   CCTL_CHECK(writeGeneration(host_.root, spec));
+  generation->links = spec.links;
+  host_.state.touch();
   return generation;
 }
 

@@ -108,6 +108,9 @@ Result<ServiceProcess*> Supervisor::process(const InstanceRef& ref, int generati
   if (ServiceProcess* existing = findProcess(ref, generation)) return existing;
   CCTL_TRY(protocol::GenerationSpec spec, readGeneration(host_.root, ref, generation));
   [[maybe_unused]] const auto restored = restoreFiles(host_.root, spec);  // for its log
+  // An older shim drops the links when it writes the state.
+  if (InstanceRecord* record = host_.state.find(ref); record && record->find(generation))
+    record->find(generation)->links = spec.links;
   LogFile& log = openLog(ref, {spec.log_max_size, spec.log_keep, spec.log_mode});
   auto made = std::make_unique<ServiceProcess>(
       host_, std::move(spec), log, [this](ServiceProcess& which) { onReady(which); },
@@ -257,6 +260,7 @@ ReservedPorts Supervisor::reservedPorts(const protocol::AllocateRequest& request
         (in_use || comes_back ? held : reserved.spare).insert(port);
         if (!own && in_use) reserved.in_use.emplace(port, nameOf(record.ref));
       }
+      for (const protocol::Link& link : generation.links) reserved.avoid.insert(link.local_port);
     }
   }
   for (const int port : held) reserved.spare.erase(port);
@@ -286,6 +290,20 @@ Result<std::map<std::string, int>> Supervisor::choosePorts(
       CCTL_CHECK(host_.sockets.bind({request.instance, wish.name}, ports.at(wish.name)));
   ports.insert(shared.begin(), shared.end());
   return ports;
+}
+
+Result<int> Supervisor::chooseLinkPort(PortPool pool) {
+  CCTL_TRY(const auto ports, ports_.choose({{"link"}}, pool, reservedPorts({})));
+  return ports.begin()->second;
+}
+
+std::vector<protocol::Link> Supervisor::linksInUse() const {
+  std::vector<protocol::Link> links;
+  for (const InstanceRecord& record : host_.state.data().instances)
+    for (const GenerationRecord& generation : record.generations)
+      if (!generation.links.empty() && isInUse(record, generation))
+        links.insert(links.end(), generation.links.begin(), generation.links.end());
+  return links;
 }
 
 void Supervisor::allocate(const protocol::AllocateRequest& request,

@@ -52,6 +52,10 @@ class Supervisor {
   void stopEverything(std::function<void()> done);
   // Ports of sockets that nobody is given any more come free.
   void releaseSockets();
+  // A port of the pool that no generation has, for a new link.
+  [[nodiscard]] Result<int> chooseLinkPort(PortPool pool);
+  // Of the generations that run, are about to, or are what a boot starts.
+  std::vector<protocol::Link> linksInUse() const;
   // Lines that services have begun are written as they are: no other supervisor will end them.
   void endLines();
 

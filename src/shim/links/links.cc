@@ -1,0 +1,221 @@
+#include "shim/links/links.h"
+
+#include <cerrno>
+
+#include "model/render/links.h"
+#include "shim/links/link_rules.h"
+#include "shim/os/socket_address.h"
+
+namespace cctl::shim {
+namespace {
+
+constexpr Millis kLinkReservation{60'000};
+constexpr Millis kLinkRecheck{1'000};
+constexpr Millis kCountsPatience{500};  // rollouts poll `status`
+constexpr Millis kConnectionsPatience{5'000};
+constexpr int kLinkBacklog = 4'096;  // holds new connections while the forwarder restarts
+
+Result<Fd> listenOnLoopback(int port) {
+  CCTL_TRY(const SocketAddress address, socketAddress(kLinkHost, port));
+  Fd socket(::socket(AF_INET, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0));
+  const int on = 1;
+  if (!socket || ::setsockopt(socket.get(), SOL_SOCKET, SO_REUSEADDR, &on, sizeof on) != 0 ||
+      ::bind(socket.get(), &address.any, sizeof address) != 0 ||
+      ::listen(socket.get(), kLinkBacklog) != 0)
+    return failErrno(errno, fmt::format("cannot listen on {}:{}", kLinkHost, port));
+  return socket;
+}
+
+}  // namespace
+
+Links::Links(Host& host, Supervisor& supervisor, Names& names, const Runs& runs, std::string digest)
+    : host_(host),
+      supervisor_(supervisor),
+      names_(names),
+      runs_(runs),
+      forwarders_(
+          host.loop, host.root, std::move(digest),
+          {[this](const protocol::Link& link, Fd listener) { onFound(link, std::move(listener)); },
+           [this] {
+             record(protocol::EventKind::kLost, "",
+                    "the forwarder ended, and its connections with it; starting another");
+           },
+           [this] { updateSoon(); }}) {
+  names.onChange([this](const std::string& service) {
+    for (auto& [port, entry] : entries_)
+      if (entry.served.route.link.target == service) {
+        entry.has_endpoints = false;
+        updateSoon();
+      }
+  });
+}
+
+void Links::resume() {
+  forwarders_.adopt();
+  update();
+}
+
+void Links::updateSoon() {
+  if (!soon_.pending()) soon_ = host_.loop.after(Millis(0), [this] { update(); });
+}
+
+void Links::close() {
+  closed_ = true;
+  entries_.clear();
+  [[maybe_unused]] const auto retired = forwarders_.sync({});  // nobody is left to try again
+}
+
+Links::Entry& Links::entryFor(const protocol::Link& link) {
+  Entry& entry = entries_[link.local_port];
+  if (entry.served.route.link != link) {
+    entry.served.route.link = link;
+    entry.has_endpoints = false;
+  }
+  return entry;
+}
+
+Result<void> Links::bind(Entry& entry) {
+  if (entry.served.listener) return {};
+  CCTL_TRY(entry.served.listener, listenOnLoopback(entry.served.route.link.local_port));
+  entry.served.socket_serial = ++serial_;
+  return {};
+}
+
+// It counts as forwarded, so that a run in progress keeps it.
+void Links::onFound(const protocol::Link& link, Fd listener) {
+  if (!listener) return;
+  Entry& entry = entries_.contains(link.local_port) ? entries_[link.local_port] : entryFor(link);
+  entry.forwarded = true;
+  if (entry.served.listener) return;
+  entry.served.listener = std::move(listener);
+  entry.served.socket_serial = ++serial_;
+}
+
+Result<protocol::ReservedLinks> Links::reserve(protocol::LinksReserveRequest request) {
+  updateSoon();
+  for (protocol::Link& link : request.links) {
+    CCTL_CHECK(checkLink(link));
+    const auto port = reserveOne(link, {request.pool_low, request.pool_high});
+    if (!port)
+      return fail(port.error().context(fmt::format("link {}.{}", link.service, link.name)));
+    link.local_port = *port;
+    entries_.at(*port).reserved_until = host_.loop.now() + kLinkReservation;
+  }
+  return protocol::ReservedLinks{std::move(request.links)};
+}
+
+// A port that another process has taken is not given out again, so a new generation escapes it.
+Result<int> Links::reserveOne(protocol::Link link, PortPool pool) {
+  for (auto& [port, entry] : entries_)
+    if (protocol::isSameLink(entry.served.route.link, link) && pool.low <= port &&
+        port <= pool.high && bind(entry))
+      return port;
+  CCTL_TRY(link.local_port, supervisor_.chooseLinkPort(pool));
+  CCTL_CHECK(bind(entryFor(link)));
+  return link.local_port;
+}
+
+void Links::openForRun(const std::vector<protocol::Link>& links) {
+  if (links.empty()) return;
+  for (const protocol::Link& link : links) entryFor(link).forwarded = true;
+  update();
+}
+
+void Links::update() {
+  if (closed_) return;
+  bool recheck = selectForwarded();
+  std::map<int, const ServedLink*> served;
+  for (auto& [port, entry] : entries_) {
+    if (!entry.forwarded) continue;
+    refresh(entry);
+    recheck |= !entry.problem.empty();
+    served[port] = &entry.served;
+  }
+  const Result<void> synced = forwarders_.sync(served);
+  forwarder_problem_ = synced ? "" : synced.error().message;
+  recheck_.reset();
+  if (!synced || recheck) recheck_ = host_.loop.after(kLinkRecheck, [this] { update(); });
+}
+
+// Forwards the links of generations and runs, and closes those that are not even reserved. Returns
+// whether a run or a reservation keeps one open.
+bool Links::selectForwarded() {
+  const std::map<int, protocol::Link> in_use = mergeLinks(supervisor_.linksInUse());
+  for (const auto& [port, link] : in_use) {
+    Entry& entry = entryFor(link);
+    entry.forwarded = true;
+    entry.reserved_until = {};
+  }
+  for (auto& [port, entry] : entries_)
+    if (entry.forwarded && !in_use.contains(port))
+      entry.forwarded = runs_.hasRunInProgress(entry.served.route.link.service);
+  std::erase_if(entries_, [now = host_.loop.now()](const auto& one) {
+    return !one.second.forwarded && one.second.reserved_until <= now;
+  });
+  return entries_.size() > in_use.size();
+}
+
+void Links::refresh(Entry& entry) {
+  const protocol::Link& link = entry.served.route.link;
+  const Result<void> bound = bind(entry);
+  if (bound.has_value() != entry.problem.empty())
+    record(bound ? protocol::EventKind::kHealthy : protocol::EventKind::kLost, link.service,
+           fmt::format("link {}: {}", link.name, bound ? "listens now" : bound.error().message));
+  entry.problem = bound ? "" : bound.error().message;
+  if (std::exchange(entry.has_endpoints, true)) return;
+  const std::string* endpoints = names_.shown(link.target);
+  entry.served.route.ready = readyAddresses(link, endpoints != nullptr ? *endpoints : "[]");
+  entry.served.route_serial = ++serial_;
+}
+
+void Links::record(protocol::EventKind kind, const std::string& service, std::string text) {
+  protocol::Event event;
+  event.kind = kind;
+  event.service = service;
+  event.text = std::move(text);
+  host_.journal.append(std::move(event));
+}
+
+void Links::status(const std::string& service,
+                   std::function<void(std::vector<protocol::LinkStatus>)> done) {
+  std::vector<protocol::LinkStatus> links;
+  for (const auto& [port, entry] : entries_) {
+    const auto& [link, ready] = entry.served.route;
+    if (!entry.forwarded || (!service.empty() && link.service != service)) continue;
+    links.push_back({link.service, link.name, link.target, port, static_cast<int>(ready.size())});
+    links.back().problem = entry.problem.empty() ? forwarder_problem_ : entry.problem;
+  }
+  if (links.empty()) return done({});
+  forwarders_.survey(
+      {}, kCountsPatience,
+      [links = std::move(links), done = std::move(done)](ForwarderSurvey survey) mutable {
+        for (protocol::LinkStatus& link : links) {
+          const protocol::LinkCounts& counts = survey.counts[link.local_port];
+          link.open = counts.open;
+          link.waiting = counts.waiting;
+          link.failed = counts.failed;
+          if (link.problem.empty() && !survey.complete)
+            link.problem = "the forwarder does not answer";
+        }
+        done(std::move(links));
+      });
+}
+
+void Links::connectionsTo(std::vector<std::string> to, std::function<void(ForwarderSurvey)> done) {
+  forwarders_.survey(std::move(to), kConnectionsPatience, std::move(done));
+}
+
+std::vector<std::string> Links::problems() const {
+  std::vector<std::string> found;
+  for (const auto& [port, entry] : entries_)
+    if (const protocol::Link& link = entry.served.route.link; !entry.problem.empty())
+      found.push_back(fmt::format(
+          "link {0}.{1}: {2}; end the process that has the port, or get another port with "
+          "'clusterctl deploy {0} VERSION --force'",
+          link.service, link.name, entry.problem));
+  if (!forwarder_problem_.empty())
+    found.push_back(forwarder_problem_ + "; the shim tries again by itself");
+  return found;
+}
+
+}  // namespace cctl::shim

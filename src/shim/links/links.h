@@ -1,0 +1,75 @@
+// The links of this host: their loopback ports, and which of them are forwarded.
+//
+// It stores nothing. A link's port is part of each generation that has the link, and so survives
+// reboots. The supervisor and the forwarder both hold each listening socket, so that it stays open
+// while either of them is replaced.
+#pragma once
+
+#include <functional>
+#include <map>
+#include <string>
+#include <vector>
+
+#include "protocol/links.h"
+#include "shim/discovery/names.h"
+#include "shim/links/forwarders.h"
+#include "shim/runs/runs.h"
+#include "shim/supervise/supervisor.h"
+
+namespace cctl::shim {
+
+class Links {
+ public:
+  // All must outlive it. `digest` is that of this executable.
+  Links(Host& host, Supervisor& supervisor, Names& names, const Runs& runs, std::string digest);
+
+  // Call once, before services start: takes over from earlier supervisors, and binds the ports.
+  void resume();
+  // Generations may have started or ended.
+  void updateSoon();
+  // The services have stopped with the shim: closes all ports and retires the forwarders.
+  void close();
+
+  [[nodiscard]] Result<protocol::ReservedLinks> reserve(protocol::LinksReserveRequest request);
+  // Forwards these links for as long as their service has a run in progress.
+  void openForRun(const std::vector<protocol::Link>& links);
+
+  // Of one service, or of all if it is empty. `done` may be called at once.
+  void status(const std::string& service,
+              std::function<void(std::vector<protocol::LinkStatus>)> done);
+  // The forwarded connections to these "ADDRESS:PORT".
+  void connectionsTo(std::vector<std::string> to, std::function<void(ForwarderSurvey)> done);
+  std::vector<std::string> problems() const;
+
+ private:
+  struct Entry {
+    ServedLink served{};
+    bool forwarded = false;      // false: the port is only reserved
+    bool has_endpoints = false;  // `served.route.ready` is current
+    SteadyTime reserved_until{};
+    std::string problem{};  // why the port is not bound
+  };
+
+  Entry& entryFor(const protocol::Link& link);
+  [[nodiscard]] Result<void> bind(Entry& entry);
+  [[nodiscard]] Result<int> reserveOne(protocol::Link link, PortPool pool);
+  void onFound(const protocol::Link& link, Fd listener);
+  void update();
+  bool selectForwarded();
+  void refresh(Entry& entry);
+  void record(protocol::EventKind kind, const std::string& service, std::string text);
+
+  Host& host_;
+  Supervisor& supervisor_;
+  const Names& names_;
+  const Runs& runs_;
+  std::map<int, Entry> entries_;  // by local port
+  uint64_t serial_ = 0;
+  Forwarders forwarders_;
+  std::string forwarder_problem_;
+  bool closed_ = false;
+  Timer soon_;
+  Timer recheck_;  // only while something can end or be repaired without an event
+};
+
+}  // namespace cctl::shim
