@@ -136,6 +136,7 @@ void addSettings(const GenerationSpec& running, const GenerationSpec& fresh, Dif
   say(running.shared == fresh.shared, "shared paths");
   say(running.stateful == fresh.stateful, "stateful");
   say(running.udp_ports == fresh.udp_ports, "port protocols");
+  say(running.links == fresh.links, "links");
 }
 
 void addChangedSecrets(const GenerationSpec& running, const GenerationSpec& fresh,

@@ -9,8 +9,10 @@
 #include "model/core/secrets.h"
 #include "model/render/secret_uses.h"
 #include "ops/core/difference.h"
+#include "ops/core/links.h"
 #include "protocol/features.h"
 #include "protocol/frame.h"
+#include "protocol/links.h"
 #include "registry/acceptor.h"
 
 namespace cctl::ops {
@@ -180,6 +182,10 @@ static Result<OneOffRendering> renderWithHooks(const HostConnection& host,
     render.secrets = input.context->secrets;
     render.peers = input.context->peers;
   }
+  CCTL_TRY(auto links, linksFor(host, {*input.inventory, *input.manifest, *input.endpoints,
+                                       input.facts, input.known_links}));
+  for (const protocol::Link& link : links)
+    render.link_ports[link.name] = static_cast<uint16_t>(link.local_port);
   CCTL_TRY(Rendered rendered, renderInstance(render));
   protocol::GenerationSpec spec;
   spec.service = input.id.service.str();
@@ -205,6 +211,7 @@ static Result<OneOffRendering> renderWithHooks(const HostConnection& host,
   encodeCommands(*input.manifest, rendered, spec);
   spec.workdir = std::move(rendered.workdir);
   spec.private_files = !secretsInFacts(spec.facts).empty();
+  storeLinks(std::move(links), spec);
   CCTL_CHECK(checkGenerationSize(spec));
   return OneOffRendering{std::move(spec), std::move(rendered.pre_deploy),
                          std::move(rendered.post_deploy)};
@@ -226,6 +233,8 @@ Result<OneOffRendering> renderOneOff(const HostConnection& host, GenerationReque
                              : found != known.end() ? found->second
                                                     : spare--;
   }
+  if (!host.bare && !input.manifest->links.empty())
+    CCTL_CHECK(checkFeatures(host, {protocol::kConnectFeature}));
   // The shim replaces this path with the run's own.
   return renderWithHooks(host, input, hooks,
                          paths::confDir(host.root, input.id.service.str(), input.id.index,
@@ -238,6 +247,7 @@ std::vector<std::string> featuresOf(const Inventory& inventory, const Manifest& 
   encodeCommands(manifest, {}, spec);
   if (manifest.workdir) spec.workdir = manifest.workdir->text;
   spec.private_files = !neededSecrets(inventory, manifest).empty();
+  spec.links.resize(manifest.links.size());
   return protocol::requiredFeatures(spec);
 }
 
@@ -255,6 +265,7 @@ Result<protocol::GenerationSpec> renderToday(const HostConnection& host,
                                              GenerationRequestInput input,
                                              const protocol::GenerationSpec& running) {
   input.generation = running.generation;
+  input.known_links = &running.links;
   input.ports.clear();
   for (const Port& port : input.manifest->ports) {
     // One that is new, or was fixed and is of the pool now, has no number before the start: 0.

@@ -37,6 +37,7 @@ struct GenerationRequestInput {
   const EndpointsByService* endpoints = nullptr;
   std::string facts = {};                  // GenerationSpec::facts of what runs, to go on with them
   const RenderContext* context = nullptr;  // may be null if the templates or `facts` need none
+  const std::vector<protocol::Link>* known_links = nullptr;  // see LinkSources::known
 };
 
 [[nodiscard]] Result<protocol::GenerationSpec> renderGeneration(

@@ -12,6 +12,7 @@ namespace {
 
 // What a master of release 0.2.0 would reject, or "".
 std::string_view firstKeyAfter020(const Manifest& manifest) {
+  if (manifest.source.find("connect") != nullptr) return "connect";
   const auto* upgrade = manifest.source.find("upgrade");
   if (upgrade != nullptr && upgrade->find("min_drain") != nullptr) return "upgrade.min_drain";
   return manifest.isJob() && isCronNewerThan020(manifest.schedule->cron) ? "schedule" : "";
