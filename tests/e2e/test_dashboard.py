@@ -32,7 +32,7 @@ signal.pause()
 MANIFEST = """
 service: {service}
 place: {{hosts: {hosts}}}
-depends_on: {dependencies}
+{keys}
 run: [bin/program]
 health: {{ready: {{notify: true}}, start_timeout: 2m}}
 restart: {{policy: never}}
@@ -65,8 +65,8 @@ class DashboardTest(SharedCluster):
         cls.enterClassContext(private_network())
         super().setUpClass()
 
-    def deploy(self, service, versions, hosts, dependencies=()):
-        self.c.manifest(service, MANIFEST.format(service=service, hosts=hosts, dependencies=list(dependencies)))
+    def deploy(self, service, versions, hosts, keys):
+        self.c.manifest(service, MANIFEST.format(service=service, hosts=hosts, keys=keys))
         for version in versions:
             self.c.release(service, version, {"bin/program": PROGRAM.format(version=version, markup=MARKUP)})
             self.c.run("deploy", service, version)
@@ -75,8 +75,8 @@ class DashboardTest(SharedCluster):
         inventory = Path(self.c.inventory, "cluster.yaml").read_text()
         self.c.write("cluster.yaml", inventory.replace("host1: {", f"host1: {{labels: {{note: '{MARKUP}'}}, "))
         self.c.append("cluster.yaml", "serve: {down_after: 1m}\n")  # a busy machine must not look like a host failure
-        self.deploy("stock", ["1.0.0"], ["host1"])
-        self.deploy("shop", ["1.0.0", "1.1.0"], ["host1", "host2"], ["stock"])
+        self.deploy("stock", ["1.0.0"], ["host1"], "ports: {main: {socket: true}}")
+        self.deploy("shop", ["1.0.0", "1.1.0"], ["host1", "host2"], "connect: {store: stock}")
         master = self.enterContext(Master(self.c))
 
         [assets] = page.asset_size(master.url)

@@ -176,6 +176,7 @@ const STEPS = {
   async "show the graph, the timeline and the past crash"() {
     await link("Dependencies").click();
     await card("Graph").getByRole("link", { name: /^shop .*depends on stock/ }).waitFor();
+    await card("Links").getByRole("row", { name: "shop.store stock 2 0 0 0" }).waitFor();
     await checkAccessibility();
     await link("Timeline").click();
     for (const kind of ["Deploy", "Crash", "Rollback"]) await appears(kind, card("Events").getByRole("list"));

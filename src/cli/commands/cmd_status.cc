@@ -6,6 +6,7 @@
 #include "cli/command.h"
 #include "cli/exit_codes.h"
 #include "cli/format/instance_status.h"
+#include "cli/format/links_text.h"
 #include "cli/format/outage_text.h"
 #include "cli/format/report.h"
 #include "cli/format/strict_status.h"
@@ -170,6 +171,7 @@ std::string statusText(Context& context, const StatusView& view,
                "-", "-", "-", "-", "-", ""},
               Style::kBad);
   std::string text = table.empty() ? "" : table.text(painter);
+  text += linksText(view.reports, painter);
   size_t unreachable = 0;
   for (const auto& [host, report] : view.reports) {
     if (report) continue;

@@ -117,6 +117,7 @@ Answer getDependencies(const Call& call);
 // host_routes.cc: answered by requests to shims
 Answer getReleases(const Call& call);
 Answer getUsage(const Call& call);
+Answer getLinks(const Call& call);
 Answer getMetrics(const Call& call);
 
 // timeline.cc

@@ -2,8 +2,10 @@
 #include <nlohmann/json.hpp>
 
 #include "model/core/node_set.h"
+#include "protocol/links.h"
 #include "release/release_store.h"
 #include "serve/api/handlers.h"
+#include "serve/api/link_totals.h"
 #include "serve/api/metrics.h"
 
 namespace cctl::serve {
@@ -52,6 +54,22 @@ Result<InstalledReleases> askReleases(ops::ShimClient& shim, const ServiceName& 
   CCTL_CHECK(shim.call<protocol::Empty>(protocol::ReleasesRequest{service.str()}, deadline, &cancel,
                                         on_item));
   return releases;
+}
+
+using HostLinks = std::vector<protocol::LinkStatus>;
+
+// Saves a request to every host in a cluster that has none.
+bool hasLinks(const ClusterSnapshot& snapshot) {
+  const auto& services = snapshot.inventory->services;
+  return std::any_of(services.begin(), services.end(),
+                     [](const auto& one) { return !one.second.links.empty(); });
+}
+
+// An older shim answers with an error, and has no links.
+HostLinks askLinks(ops::ShimClient& shim, Deadline deadline, const CancelToken& cancel) {
+  return shim.call<protocol::LinksReply>(protocol::LinksRequest{}, deadline, &cancel)
+      .value_or(protocol::LinksReply())
+      .links;
 }
 
 struct KnownRelease {
@@ -156,16 +174,45 @@ Answer getUsage(const Call& call) {
   return jsonResponse(columns.json(name));
 }
 
+Answer getLinks(const Call& call) {
+  CCTL_CHECK(call.checkFilteredNames());
+  const auto snapshot = call.api.cluster.model().snapshot();
+  std::map<HostName, HostLinks> by_host;
+  if (hasLinks(*snapshot))
+    by_host =
+        surveyHosts<HostLinks>(call, *snapshot, [&](ops::ShimClient& shim, Deadline deadline) {
+          return askLinks(shim, deadline, call.gone);
+        });
+  Page page(call.filter);
+  for (const LinkTotal& link : totalLinks(by_host))
+    if (call.filter.covers(link.service, "") &&
+        call.filter.searchFinds({link.service, link.target}) && page.wantsNext())
+      page.add({{"service", link.service},
+                {"name", link.name},
+                {"target", link.target},
+                {"hosts", link.hosts.size()},
+                {"open", link.open},
+                {"waiting", link.waiting},
+                {"failed", link.failed},
+                {"problems", link.problems}});
+  return page.response("links");
+}
+
 Answer getMetrics(const Call& call) {
   const auto summary = call.api.summaries.current();
-  const auto usage = surveyHosts<protocol::UsageReply>(
-      call, *summary->snapshot, [&](ops::ShimClient& shim, Deadline deadline) {
-        return shim.call<protocol::UsageReply>(protocol::UsageRequest{}, deadline, &call.gone);
+  const bool has_links = hasLinks(*summary->snapshot);
+  const auto hosts = surveyHosts<HostMetrics>(
+      call, *summary->snapshot,
+      [&](ops::ShimClient& shim, Deadline deadline) -> Result<HostMetrics> {
+        CCTL_TRY(auto usage,
+                 shim.call<protocol::UsageReply>(protocol::UsageRequest{}, deadline, &call.gone));
+        return HostMetrics{std::move(usage),
+                           has_links ? askLinks(shim, deadline, call.gone) : HostLinks()};
       });
   return http::Response{
       200,
       {{"Content-Type", "text/plain; version=0.0.4; charset=utf-8"}, {"Cache-Control", "no-store"}},
-      metricsText(*summary, usage)};
+      metricsText(*summary, hosts)};
 }
 
 }  // namespace cctl::serve

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "base/version.h"
+#include "serve/api/link_totals.h"
 #include "serve/core/problems.h"
 
 namespace cctl::serve {
@@ -132,16 +133,35 @@ void addUsageMetrics(const HostName& host, const protocol::UsageReply& usage, Ex
   }
 }
 
+void addLinkMetrics(const HostName& host, const std::vector<protocol::LinkStatus>& links,
+                    Exposition& out) {
+  for (const LinkTotal& link : totalLinks({{host, links}})) {
+    const std::string labels = fmt::format(
+        "{},{},{},{}", metricLabel("service", link.service), metricLabel("link", link.name),
+        metricLabel("target", link.target), metricLabel("host", host.str()));
+    out.add("link_up", "Whether the host forwards the link.", labels, link.problems.empty());
+    if (!link.problems.empty()) continue;  // the counts are unknown, and must not seem to fall
+    out.add("link_open_connections", "Connections that reach an endpoint.", labels, link.open);
+    out.add("link_waiting_connections", "Connections that wait for an endpoint.", labels,
+            link.waiting);
+    out.add("link_failed_connections_total", "Connections that never reached an endpoint.", labels,
+            link.failed);
+  }
+}
+
 }  // namespace
 
 std::string metricsText(const ClusterSummary& summary,
-                        const std::map<HostName, protocol::UsageReply>& usage) {
+                        const std::map<HostName, HostMetrics>& hosts) {
   Exposition out;
   addMasterMetrics(summary, out);
   for (const auto& [name, host] : summary.snapshot->hosts) addHostMetrics(*host, out);
   for (const auto& [name, service] : summary.services)
     if (service.view != nullptr) addServiceMetrics(name, service, out);
-  for (const auto& [host, reply] : usage) addUsageMetrics(host, reply, out);
+  for (const auto& [host, metrics] : hosts) {
+    addUsageMetrics(host, metrics.usage, out);
+    addLinkMetrics(host, metrics.links, out);
+  }
   return out.text();
 }
 

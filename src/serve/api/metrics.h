@@ -9,8 +9,13 @@
 
 namespace cctl::serve {
 
-// `usage` has the replies of the hosts that answered.
+struct HostMetrics {
+  protocol::UsageReply usage;
+  std::vector<protocol::LinkStatus> links{};
+};
+
+// `hosts` has those that answered.
 std::string metricsText(const ClusterSummary& summary,
-                        const std::map<HostName, protocol::UsageReply>& usage);
+                        const std::map<HostName, HostMetrics>& hosts);
 
 }  // namespace cctl::serve

@@ -228,6 +228,17 @@ paths:
       responses:
         "200": {description: The samples, content: {application/json: {schema: {$ref: "#/components/schemas/Usage"}}}}
         default: {$ref: "#/components/responses/Error"}
+  /api/v1/links:
+    get:
+      summary: The connections of each link of `connect`, summed over the hosts that answer
+      parameters:
+        - $ref: "#/components/parameters/service"
+        - $ref: "#/components/parameters/q"
+        - $ref: "#/components/parameters/offset"
+        - $ref: "#/components/parameters/limit"
+      responses:
+        "200": {description: The links, content: {application/json: {schema: {$ref: "#/components/schemas/LinkPage"}}}}
+        default: {$ref: "#/components/responses/Error"}
   /api/v1/dependencies:
     get:
       summary: The output of `clusterctl deps -o json`, with the health of each service
@@ -706,6 +717,24 @@ components:
             disk_used: {$ref: "#/components/schemas/Series"}
             net_received: {$ref: "#/components/schemas/Series", description: Bytes per second}
             net_sent: {$ref: "#/components/schemas/Series", description: Bytes per second}
+    LinkPage:
+      allOf: [{$ref: "#/components/schemas/Page"}]
+      required: [links]
+      properties:
+        links:
+          type: array
+          items:
+            type: object
+            required: [service, name, target, hosts, open, waiting, failed, problems]
+            properties:
+              service: {type: string, description: The service whose manifest has the link}
+              name: {type: string}
+              target: {type: string}
+              hosts: {type: integer}
+              open: {type: integer}
+              waiting: {type: integer}
+              failed: {type: integer, description: Since each host's forwarder started}
+              problems: {type: array, items: {type: string}, description: Why a host does not forward the link}
     Dependencies:
       type: object
       required: [format, services, start_order, stop_order]

@@ -31,6 +31,7 @@ std::span<const Route> allRoutes() {
       {"GET", "/api/v1/logs", kRead, getLogs, "service index host lines since follow", true},
       {"GET", "/api/v1/timeline", kRead, getTimeline, "service host all q offset limit", true},
       {"GET", "/api/v1/usage", kRead, getUsage, "service index host", true},
+      {"GET", "/api/v1/links", kRead, getLinks, "service q offset limit", true},
       {"GET", "/api/v1/services/*/releases", kRead, getReleases, "", true},
 
       {"POST", "/api/v1/services/*/*", kOperate, postServiceAction, "*"},

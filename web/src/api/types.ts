@@ -177,6 +177,17 @@ export interface DependencyNode {
   on_change: Partial<Record<string, string>>;
 }
 
+export interface Link {
+  service: string;
+  name: string;
+  target: string;
+  hosts: number;
+  open: number;
+  waiting: number;
+  failed: number;
+  problems: string[];
+}
+
 export interface Progress {
   number: number;
   at: string;

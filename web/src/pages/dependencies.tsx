@@ -5,6 +5,7 @@ import { useResource } from "../api/resource";
 import type { DependencyNode } from "../api/types";
 import { Search } from "../components/controls";
 import { Card, Empty, Loaded, PageHeader } from "../components/layout";
+import { LinkTable } from "../components/links";
 import { Status, statusLabel, toneOf } from "../components/status";
 import { integer } from "../lib/format";
 import { drawGraph, NODE_SIZE, relatives } from "../lib/graph";
@@ -66,7 +67,7 @@ export function DependenciesPage() {
   const linked = shown.filter(isLinked);
   const alone = shown.filter((node) => !isLinked(node));
   const content = () => {
-    if (linked.length === 0) return <Empty>No {q && "matching "}service has <code>depends_on</code>.</Empty>;
+    if (linked.length === 0) return <Empty>No {q && "matching "}service has a dependency.</Empty>;
     if (linked.length <= MAX_NODES) return <GraphView nodes={linked} />;
     return <Empty>{integer(linked.length)} services are too many to draw. Search for one to see its part.</Empty>;
   };
@@ -77,6 +78,7 @@ export function DependenciesPage() {
         tools={<Search label="Search services" value={q} onInput={setQ} />}>
         <Loaded from={graph}>{content}</Loaded>
       </Card>
+      <LinkTable q={q} />
       {alone.length > 0 && (
         <Card title="Independent services"
           note={alone.length > MAX_NODES ? `${MAX_NODES} of ${integer(alone.length)}` : alone.length}>

@@ -1,0 +1,33 @@
+#include "cli/format/links_text.h"
+
+#include <algorithm>
+#include <tuple>
+
+#include "model/render/links.h"
+
+namespace cctl::cli {
+
+std::string linksText(const std::map<HostName, Result<ops::HostReport>>& reports,
+                      const Painter& painter) {
+  std::vector<std::pair<const protocol::LinkStatus*, HostName>> rows;
+  for (const auto& [host, report] : reports)
+    if (report)
+      for (const protocol::LinkStatus& link : report->status.links) rows.emplace_back(&link, host);
+  if (rows.empty()) return "";
+  std::stable_sort(rows.begin(), rows.end(), [](const auto& a, const auto& b) {
+    return std::tie(a.first->service, a.first->name) < std::tie(b.first->service, b.first->name);
+  });
+  Table table({"LINK", "HOST", "ADDRESS", "TO", "ENDPOINTS", "OPEN", "WAITING", "FAILED", "NOTE"},
+              {"ADDRESS", "ENDPOINTS"});
+  for (const auto& [link, host] : rows) {
+    const Style healthy = link->endpoints == 0 ? Style::kWarn : Style::kPlain;
+    table.add({fmt::format("{}.{}", link->service, link->name), host.str(),
+               fmt::format("{}:{}", kLinkHost, link->local_port), link->target,
+               std::to_string(link->endpoints), std::to_string(link->open),
+               std::to_string(link->waiting), std::to_string(link->failed), link->problem},
+              link->problem.empty() ? healthy : Style::kBad);
+  }
+  return "\n" + table.text(painter);
+}
+
+}  // namespace cctl::cli
