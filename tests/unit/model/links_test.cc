@@ -13,7 +13,7 @@ namespace {
 using namespace std::chrono_literals;
 
 LoadedInventory loadWith(const std::string& lines) {
-  MemoryFiles files({{"inv/cluster.yaml", fixture::kCluster}});
+  MemoryFiles files({{"inv/cluster.yaml", std::string(fixture::kCluster)}});
   const auto add = [&](const std::string& name, const std::string& keys) {
     files.put("inv/services/" + name + ".yaml", "service: " + name + "\nrun: [/bin/x]\n" + keys);
   };
