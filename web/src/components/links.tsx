@@ -11,6 +11,8 @@ import { ServiceLinks } from "./values";
 const PAGE_SIZE = 50;
 const REFRESH_MS = 3000; // counts change without a notice
 
+const keyOf = ({ service, name, target }: Link) => `${service} ${name} ${target}`;
+
 function LinkRow({ link }: { link: Link }) {
   return (
     <tr>
@@ -49,9 +51,7 @@ export function LinkTable({ q }: { q: string }) {
                     <th class="optional">Problems</th>
                   </tr>
                 </thead>
-                <tbody>
-                  {page.links.map((link) => <LinkRow key={`${link.service} ${link.name} ${link.target}`} link={link} />)}
-                </tbody>
+                <tbody>{page.links.map((link) => <LinkRow key={keyOf(link)} link={link} />)}</tbody>
               </table>
             </div>
             <Pager page={page} size={PAGE_SIZE} onOffset={setOffset} />
