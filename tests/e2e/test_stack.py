@@ -96,9 +96,10 @@ class StackTest(SharedCluster):
         self.assertEqual(self.get()[1]["version"], "1.1.0")
 
     def drain_the_host_of_redis(self):
-        visits = self.get()[1]["visits"]
         source, _ = self.redis("ping")
-        self.c.run("drain", f"host{source}", "--leave", "--yes", timeout=400)
+        with self.load() as responses:
+            self.c.run("drain", f"host{source}", "--leave", "--yes", timeout=400)
+        visits = responses[0][1]["visits"] + len(responses) - 1
         target, keys = self.redis("keys", "*")
         self.assertNotEqual(target, source)
         self.assertEqual(set(keys) - {"reports"}, {"migrations", "stats"})  # the job may have run, at 02:30

@@ -8,13 +8,13 @@ import socket
 import urllib.request
 
 
-def endpoints(service: str) -> list[str]:
-    """Reads the config file on every call, because clusterctl rewrites it when an instance moves."""
+def etcd_members() -> list[str]:
+    """Reads the config file on every call, because clusterctl rewrites it when a member moves."""
     config = configparser.ConfigParser()
     config.read(os.environ["APP_CONFIG"])
-    found = config["app"][service].split()
+    found = config["app"]["etcd"].split()
     if not found:
-        raise ConnectionError(f"{service} has no ready instance")
+        raise ConnectionError("etcd has no ready member")
     return found
 
 
@@ -25,7 +25,7 @@ def encode_command(*words: str) -> bytes:
 
 def redis(*command: str) -> str:
     """Runs a command whose reply is a single value. A missing key gives an empty string."""
-    host, port = endpoints("redis")[0].rsplit(":", 1)
+    host, port = os.environ["REDIS_ADDRESS"].rsplit(":", 1)
     with socket.create_connection((host, int(port)), timeout=30) as connection, connection.makefile("rb") as replies:
         connection.sendall(encode_command("AUTH", os.environ["REDIS_PASSWORD"]) + encode_command(*command))
         for _ in ("AUTH", command):
@@ -39,7 +39,7 @@ def etcd_get(key: str) -> str:
     """Asks each member in turn. A missing key gives an empty string."""
     query = json.dumps({"key": base64.b64encode(key.encode()).decode()}).encode()
     errors = []
-    for url in endpoints("etcd"):
+    for url in etcd_members():
         try:
             with urllib.request.urlopen(f"{url}/v3/kv/range", query, timeout=5) as response:
                 pairs = json.load(response).get("kvs", [{}])

@@ -9,8 +9,7 @@ reload: {signal: HUP}
 ports: {http: 80}
 config: [{template: nginx.conf.mustache, path: nginx.conf}]
 vars: {workers: 1}
-depends_on: [app]
-on_change: {app: reload}
+connect: {app: app}
 health:
   ready: {http: "http:/nginx-health"}
   start_timeout: 1m
