@@ -38,6 +38,7 @@ struct GenerationRequestInput {
   const EndpointsByService* endpoints = nullptr;
   std::string facts = {};                  // GenerationSpec::facts of what runs, to go on with them
   const RenderContext* context = nullptr;  // may be null if the templates or `facts` need none
+  const std::vector<protocol::Link>* known_links = nullptr;  // see LinkSources::known
 };
 
 // What the new generations and the commands of one service are rendered from.
