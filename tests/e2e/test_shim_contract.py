@@ -72,8 +72,8 @@ class Contract:
         pid = self.generation()["pid"]
         spec = self.client.ask("generation", instance=SVC, generation=0)
         config = [{"path": "peers", "mode": "0640", "content": "new"}]
-        self.client.ask("reconfigure", instance=SVC, generation=1, argv=spec["argv"], env=spec.get("env", {}), config=config,
-                        caller=CALLER)
+        self.client.ask("reconfigure", instance=SVC, generation=1, argv=spec["argv"], env=spec.get("env", {}),
+                        config=config, caller=CALLER)
         self.assertEqual(self.client.ask("generation", instance=SVC, generation=1)["config"], config)
         self.client.ask("signal", instance=SVC, signal=signal.SIGCONT, caller=CALLER)
         self.assertEqual(self.client.items("status")[0]["pid"], pid)
@@ -108,8 +108,9 @@ class Contract:
         self.assertTrue(self.client.ask("data-info", instance=SVC).get("empty", True))
         self.assertEqual(self.refusal("data-read", instance=SVC, caller=CALLER), "not-found")
         self.client.ask("fence", service="svc", caller={**CALLER, "token": 7})
+        older = {**CALLER, "token": 6}
         for op in ("data-read", "data-write", "data-commit"):
-            self.assertEqual(self.refusal(op, instance=SVC, digest=sha256(b""), caller={**CALLER, "token": 6}), "locked")
+            self.assertEqual(self.refusal(op, instance=SVC, digest=sha256(b""), caller=older), "locked")
 
     def test_settings_are_kept_and_a_port_without_a_listener_is_free_and_silent(self):
         hooks = [{"on": ["crash"], "argv": ["/bin/true"]}]

@@ -18,9 +18,12 @@ namespace {
 Result<void> findBehind(Operation& operation, const std::vector<HostConnection*>& hosts,
                         SyncOutcome& outcome) {
   CCTL_TRY(const auto all, readAllEndpoints(operation.registers));
-  const protocol::NamesRequest request{"", true};
   const auto replies = callEach<protocol::NamesReply>(
-      operation, hosts, [&](const HostConnection&) { return request; }, operation.cancel);
+      operation, hosts,
+      [&](const HostConnection&) {
+        return protocol::NamesRequest{"", true};
+      },
+      operation.cancel);
   for (size_t i = 0; i < hosts.size(); ++i) {
     if (!replies[i]) continue;
     std::map<std::string, uint64_t> has;
