@@ -65,8 +65,8 @@ TEST_CASE("executor: retire reconfigures dependent services before it drains") {
 TEST_CASE("executor: dependent services keep their rendering while the only instance is replaced") {
   World world;
   world.putService("db", "{hosts: [host1]}");
-  world.editFile("services/db.yaml", "main: auto}", "main: 7000}");
   world.editFile("services/db.yaml", "start-first", "stop-first");
+  world.editFile("services/db.yaml", "main: auto}", "main: 7000}");
   mustRun(world, deploy("db", "1"));
   putDependent(world, "front", "{hosts: [host3]}", "db", "restart");
   mustRun(world, deploy("front", "1"));
