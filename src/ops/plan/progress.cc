@@ -75,6 +75,8 @@ Error errorAfterUndo(const Progress& progress, const Limits& limits) {
   if (earlierWavesMustStay(progress, limits) && !isInterrupt(progress))
     return {Code::kPartial,
             cause.message + "\nwhat was brought before stays, for those readers may use it"};
+  if (progress.results.is_marked && undoesEverything(progress, limits))
+    return {Code::kPartial, cause.message + "\nthe request may be recorded; run it again"};
   return undoesEverything(progress, limits) ? Error{Code::kRolledBack, cause.message} : cause;
 }
 
