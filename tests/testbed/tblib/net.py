@@ -167,10 +167,19 @@ class Switch:
         self.nft("\n".join(lines) + "\n")
 
 
+def _link_exists(name):
+    """Asks the kernel's table of links. /sys/class/net still lists a link while it is being removed."""
+    try:
+        socket.if_nametoindex(name)
+    except OSError:
+        return False
+    return True
+
+
 def remove_port(port):
     """Takes the operator's end away, if it is there: the other end goes with it."""
-    path = f"/sys/class/net/{port}"
-    if os.path.exists(path):
-        done = subprocess.run(["ip", "link", "del", port], capture_output=True, text=True)
-        if done.returncode != 0 and os.path.exists(path):  # it also goes with the switch, by itself
-            raise TestbedError(f"cannot remove the link {port}: {done.stderr.strip()}")
+    if not _link_exists(port):
+        return
+    done = subprocess.run(["ip", "link", "del", port], capture_output=True, text=True)
+    if done.returncode != 0 and _link_exists(port):  # it also goes with the switch, by itself
+        raise TestbedError(f"cannot remove the link {port}: {done.stderr.strip()}")
