@@ -531,15 +531,13 @@ class InterruptionTest(SharedCluster):
         for command in (restart.command(), ["sync"]):
             self.c.bed.exec(1, fall.kill)
             self.assertIn("host1: its shim did not run, and was started", self.c.run(*command).stderr)
+        # The shim ends first: its binary may have been replaced, and then takes up space until it does.
+        self.c.bed.exec(VICTIM, fall.kill + "; while pgrep -f '^clusterctl-shim '; do :; done")
         full = DiskFull(self.c)
         subprocess.run(full.command(), shell=True, check=True)
-        self.c.bed.exec(VICTIM, fall.kill)
         self.addCleanup(full.mend)
-        done = self.c.run("sync", check=None)
+        done = self.c.run("sync", check=2)
         self.assertIn(f"host{VICTIM}: its shim did not run, and was started", done.stderr)
-        # The shim's start may free space, and sync fails only if the disk is still full.
-        free = int(self.c.bed.exec(VICTIM, "stat", "-f", "-c", "%a", "/opt/ballast").stdout)
-        self.assertEqual(done.returncode, 0 if free > 0 else 2, f"{free} blocks free: {done.stderr}")
         full.mend()
         self.c.run("sync")
         restart.check_done(self)
