@@ -64,6 +64,11 @@ void commitSkips(const Planned& planned, const PlanOutcome& outcome, Desired& de
   for (const InstanceFailure& one : outcome.failures)
     if (!isPlacedOn(desired, one.id.index, one.host)) missed.insert(one.host);
   recordSkips(missed).apply(desired);
+  std::vector<std::string>& replaced = desired.replaced;
+  if (const std::string& before = planned.snapshot.desired.spec_digest;
+      !before.empty() && before != desired.spec_digest)
+    replaced.insert(replaced.begin(), before);
+  replaced.resize(desired.left_on.empty() ? 0 : std::min(replaced.size(), kMostGood));
 }
 
 // A move proves a spec only if all of the service was stopped before.

@@ -51,8 +51,8 @@ bool missedRollout(const Facts& facts, const HostName& host, const InstanceStatu
   const Desired& desired = facts.desired;
   return facts.wasSkipped(host) && !facts.isRolling() &&
          status.spec_digest != desired.spec_digest &&
-         std::any_of(desired.good.begin(), desired.good.end(),
-                     [&](const GoodSpec& good) { return good.spec == status.spec_digest; });
+         (std::ranges::count(desired.replaced, status.spec_digest) > 0 ||
+          std::ranges::count(desired.good, status.spec_digest, &GoodSpec::spec) > 0);
 }
 
 // ---- an instance that the registry has as stopped ----

@@ -57,6 +57,7 @@ Desired desiredFrom(const Json& json) {
         held.at("by"), parseTime(held.at("at").get<std::string>()).value_or(WallTime{})};
   if (const auto left = json.find("left_on"); left != json.end())
     desired.left_on = left->get<std::set<std::string>>();
+  desired.replaced = json.value("replaced", std::vector<std::string>());
   if (const auto moving = json.find("moving"); moving != json.end())
     for (const auto& [index, host] : moving->items())
       desired.moving[indexFrom(index)] = host.get<std::string>();
@@ -164,6 +165,7 @@ JsonText encodeDesired(const Desired& desired) {
                         {"moving", encodeHosts(desired.moving)},
                         {"held", encodeHeld(desired.held)},
                         {"left_on", desired.left_on},
+                        {"replaced", desired.replaced},
                         {"refused_endpoints", desired.refused_endpoints},
                         {"refused_by", desired.refused_by},
                         {"rolling_back_to", desired.rolling_back_to},

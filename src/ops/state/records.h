@@ -9,8 +9,8 @@
 #include <vector>
 
 #include "base/clock.h"
-#include "model/core/endpoint.h"
 #include "model/config/inventory.h"
+#include "model/core/endpoint.h"
 #include "model/plan/placement.h"
 #include "registry/register.h"
 
@@ -43,6 +43,7 @@ struct Desired {
   std::map<int, std::string> moving;  // instances on their way, under a lock → to which host
   // Hosts that were out of reach, or failed, in a change: instances that left them may run there.
   std::set<std::string> left_on;
+  std::vector<std::string> replaced;  // specs that those hosts may still run, the newest first
   // Digest of endpoints of what it depends on, with which these instances, which had served, did
   // not become ready.
   std::string refused_endpoints;
