@@ -26,6 +26,7 @@ struct Staleness {
   std::string digest;  // of today's endpoints
   std::vector<StaleInstance> pending;
   bool is_unrenderable = false;
+  bool is_deferred = false;
   std::set<InstanceId> behind;  // still have their old files
   std::set<InstanceId> down;
   std::set<int> cleared;  // no longer refuse any endpoints
@@ -86,7 +87,8 @@ Result<Staleness> findStale(const Dependent& d, bool warns_of_hosts) {
   for (const auto& [needed, list] : endpoints) {
     if (!list.empty() || d.operation.registers.leaseOn(needed) != nullptr) continue;
     CCTL_TRY(const auto lock, readLock(d.operation.registers, needed.str()));
-    if (lock && !isLeftBehind(*lock, d.operation.identity)) return found;
+    found.is_deferred = lock && !isLeftBehind(*lock, d.operation.identity);
+    if (found.is_deferred) return found;
   }
   Json json = Json::object();
   for (const auto& [needed, list] : endpoints)
@@ -294,10 +296,10 @@ Result<Reconfigured> reconfigureOne(const Dependent& d, bool dry_run) {
   const std::set<InstanceId> stale = found ? found->behind : std::set<InstanceId>();
   const Result<void> done = found.and_then(
       [&](Staleness& it) { return dry_run ? Result<void>() : followEndpoints(d, it); });
-  if (done) return Reconfigured{stale, found->is_unrenderable};
+  if (done) return Reconfigured{stale, found->is_unrenderable, found->is_deferred};
   const Error& error = done.error();
   // The holder of the lock reconfigures it when its command ends.
-  if (error.code == Code::kLocked && d.why == Why::kLookedFor) return Reconfigured();
+  if (error.code == Code::kLocked && d.why == Why::kLookedFor) return Reconfigured{{}, false, true};
   if (d.why == Why::kProposed && !waitsForNext(error.code))
     return fail(
         Code::kFailed,
@@ -338,6 +340,7 @@ Reconfigured reconfigureDependent(Operation& operation, const Manifest& manifest
     const Result<Reconfigured> more = reconfigureOne(d, dry_run);
     all.instances.insert(more->instances.begin(), more->instances.end());
     all.is_unfit = more->is_unfit;
+    all.was_locked = more->was_locked;
     if (more->instances.empty() || dry_run) break;
   }
   return all;

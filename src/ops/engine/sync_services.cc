@@ -125,6 +125,7 @@ Result<Reconciled> reconcileDeeply(Operation& operation, const ServiceName& serv
   const std::vector<StateDifference> stale = findDifferences(snapshot, &manifest);
   const bool is_due = !dueRepairs(stale, policy.scope).empty();
   if (is_due && !policy.dry_run) done = reconfigureDependent(operation, manifest, false);
+  result.was_locked |= done.was_locked;
   if (done.is_unfit && unfit != nullptr) unfit->insert(service);
   if (!is_due || done.instances.empty()) result.remaining = stale;
   for (const InstanceId& id : done.instances)

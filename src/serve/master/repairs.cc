@@ -361,7 +361,9 @@ void Repairs::checkDeeply(const std::shared_ptr<Term>& term, const ServiceName& 
   }
   const std::lock_guard lock(mutex_);
   if (is_clean && !has_more) due_[name].checked = inputs;
-  if (!is_clean) due_[name].not_before = context_.runtime.now() + kLongestBackoff / 2;
+  // A backoff could keep this check in step with the one that holds the lock.
+  if (!is_clean && !(done && done->was_locked))
+    due_[name].not_before = context_.runtime.now() + kLongestBackoff / 2;
 }
 
 // A command may strike a host off a service's secrets and change nothing else.
