@@ -111,11 +111,19 @@ class ServiceCheck {
     });
   }
 
+  // A master takes them only from a host that the registry lists.
+  bool hasSecrets() const {
+    return service_ != "web" || std::ranges::any_of(world_.hosts, [&](const auto& one) {
+             return see_.isUsable(one.first) && see_.has("secrets/web", one.first);
+           });
+  }
+
   bool hasSpareHost(const std::string& but) const {
     const auto is_spare = [&](const std::string& host) {
       return host != but && see_.canRun(host, service_) && !see_.isDrained(host);
     };
-    return service_ == "web" && see_.mayMove() && !desired_.version.ends_with("-crash") &&
+    return service_ == "web" && see_.mayMove() && hasSecrets() &&
+           !desired_.version.ends_with("-crash") &&
            (is_spare("host3") || is_spare("host4") || is_spare("host5"));
   }
 
@@ -139,10 +147,7 @@ class ServiceCheck {
   }
 
   void checkCandidates() {
-    bool has_keeper = false;
-    for (const auto& [name, host] : world_.hosts)
-      has_keeper |= see_.isUsable(name) && see_.has("secrets/web", name);
-    if (!has_keeper || !desired_.rolling_to.empty() || desired_.spec_digest.empty() ||
+    if (!hasSecrets() || !desired_.rolling_to.empty() || desired_.spec_digest.empty() ||
         see_.cluster.registry_was_restored)
       return;
     for (const char* name : {"host3", "host4", "host5"})
@@ -179,13 +184,13 @@ class ServiceCheck {
                      hasSpareHost(host) && servesSameSpec(*now) && !wasFailedOver(index));
     if (now == nullptr || !now->ready())
       return differs("missing", index, host, "it does not run",
-                     can_run && (now == nullptr || !now->up) &&
+                     can_run && (now == nullptr ? hasSecrets() : !now->up) &&
                          !desired_.version.ends_with("-crash") &&
                          (service_ != "db" || there.data.contains({service_, index})));
     if (now->spec->version != desired_.version)
-      return differs(
-          "outdated", index, host, "it runs " + now->spec->version,
-          can_run && desired_.left_on.contains(host) && !desired_.version.ends_with("-crash"));
+      return differs("outdated", index, host, "it runs " + now->spec->version,
+                     can_run && hasSecrets() && desired_.left_on.contains(host) &&
+                         !desired_.version.ends_with("-crash"));
     const Endpoint* endpoint = endpointOf(index);
     if (service_ != "job" && (endpoint == nullptr || endpoint->state != EndpointState::kReady ||
                               world_.answering(*endpoint) != now))

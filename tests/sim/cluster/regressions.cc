@@ -75,6 +75,10 @@ constexpr const char* kMustConverge[] = {
     "shutdown host4; wait 3300; cut host5; $ stop web/1 --without-quorum; wait 12000; heal host5",
     ("freeze host3; $ migrate web/0 host5 --skip-unreachable; wait 6000; power-off host5; "
      "boot host5"),
+    ("freeze host4; $ deploy web 2 --skip-unreachable; wait 3000; $ deploy web 1 "
+     "--skip-unreachable; power-off host3; wait 1500; boot host3"),
+    ("shutdown host1; fill host5; wait 15000; $ deploy web 1 --skip-unreachable; wait 700; $ stop "
+     "web --skip-unreachable; wait 6700; shutdown host2; wait 700"),
 };
 
 std::string readyEndpoints(const World& world, const std::string& service) {
