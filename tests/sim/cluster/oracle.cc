@@ -107,7 +107,10 @@ class ServiceCheck {
   // Then the last instance that serves is not restarted.
   bool isAnyBroken() const {
     return std::any_of(desired_.placement.begin(), desired_.placement.end(), [&](const auto& one) {
-      return see_.cluster.broken.contains({one.second, service_});
+      const Endpoint* endpoint = endpointOf(one.first);
+      return see_.cluster.broken.contains({one.second, service_}) ||
+             (world_.hosts.at(one.second).disk_full &&
+              (endpoint == nullptr || endpoint->state != EndpointState::kReady));
     });
   }
 
