@@ -24,6 +24,9 @@ CCTL_DESCRIBE(StagedDeploy) {
 }
 CCTL_DESCRIBE(UnstagedRequest) { v("deploys", m.deploys); }
 CCTL_DESCRIBE(UnstagedReply) { v("services", m.services); }
+CCTL_DESCRIBE(ReleaseRemoveRequest) {
+  v("service", m.service), v("version", m.version), v("digest", m.digest), v("caller", m.caller);
+}
 CCTL_DESCRIBE(LinkTestRequest) {}
 CCTL_DESCRIBE(LinkTestReply) { v("bytes", m.bytes), v("micros", m.micros); }
 CCTL_DESCRIBE(PackPutRequest) { v("service", m.service), v("id", m.id), v("size", m.size); }
@@ -32,6 +35,7 @@ CCTL_DESCRIBE(PackOffset) { v("offset", m.offset); }
 CCTL_DEFINE_REQUEST(HostFactsRequest, "host-facts")
 CCTL_DEFINE_REQUEST(OfferRequest, "offer")
 CCTL_DEFINE_REQUEST(UnstagedRequest, "unstaged")
+CCTL_DEFINE_REQUEST(ReleaseRemoveRequest, "release-remove")
 CCTL_DEFINE_REQUEST(LinkTestRequest, "link-test")
 CCTL_DEFINE_REQUEST(PackPutRequest, "pack-put")
 CCTL_DEFINE_REPLY(HostFactsReply)

@@ -62,6 +62,14 @@ struct UnstagedReply {
   std::vector<std::string> services{};
 };
 
+// Removes one release if it has this digest. kRefused if the host needs it. The reply is Empty.
+struct ReleaseRemoveRequest {
+  std::string service{};
+  std::string version{};
+  std::string digest{};
+  Caller caller{};
+};
+
 // The shim sends an empty item. The client answers with any data frames and an end frame.
 struct LinkTestRequest {};
 struct LinkTestReply {
@@ -84,6 +92,7 @@ struct PackOffset {
 CCTL_DECLARE_REQUEST(HostFactsRequest);
 CCTL_DECLARE_REQUEST(OfferRequest);
 CCTL_DECLARE_REQUEST(UnstagedRequest);
+CCTL_DECLARE_REQUEST(ReleaseRemoveRequest);
 CCTL_DECLARE_REQUEST(LinkTestRequest);
 CCTL_DECLARE_REQUEST(PackPutRequest);
 CCTL_DECLARE_REPLY(HostFactsReply);

@@ -204,8 +204,7 @@ Result<void> admitUpload(Operation& operation, const ReleaseSource& checked,
   NewCopies made;
   if (const Result<void> published = publishUpload(operation, verified, made); !published) {
     for (const auto& [host, process] : made)
-      if (const auto removed = discardUploadedCopy(operation, *host, process, info.version);
-          !removed)
+      if (const auto removed = discardUploadedCopy(operation, *host, process, info); !removed)
         operation.events.warning(
             host->name.str(), fmt::format("keeps {0} {1} until 'clusterctl release prune {0}': {2}",
                                           process, info.version, removed.error().message));

@@ -2,29 +2,19 @@
 
 #include <algorithm>
 
-#include "ops/state/lock.h"
+#include "protocol/staging.h"
 #include "release/release_store.h"
 
 namespace cctl::ops {
 
-// A shim can only prune, so a dry run first lists the versions to keep.
+// Needs no lock: a command records a version's digest before it sends the release to any host.
 Result<void> discardUploadedCopy(Operation& operation, HostConnection& host,
-                                 const ServiceName& service, const Version& version) {
-  CCTL_TRY(const auto digest, readReleaseDigest(operation.registers, service, version));
-  if (digest) return {};
-  CCTL_TRY(const auto lock, readLock(operation.registers, service.str()));
-  CCTL_TRY(const Desired desired, readDesired(operation.registers, service));
-  if (lock || !desired.rolling_to.empty())
-    return fail(Code::kLocked, "{} is being changed", service);
-  protocol::PruneRequest request{service.str(), {}, desired.replaced, true, operation.caller(0)};
-  request.keep_specs.push_back(desired.spec_digest);
-  for (const GoodSpec& good : desired.good) request.keep_specs.push_back(good.spec);
-  const Deadline deadline = Deadline::in(kRequestTimeout);
-  CCTL_TRY(const auto all, host.shim->call<protocol::PruneReply>(request, deadline));
-  for (const protocol::PrunedRelease& one : all.releases)
-    if (one.version != version.str()) request.keep.push_back(one.version);
-  request.dry_run = false;
-  CCTL_CHECK(host.shim->call<protocol::PruneReply>(request, deadline));
+                                 const ServiceName& service, const ReleaseInfo& info) {
+  CCTL_TRY(const auto recorded, readReleaseDigest(operation.registers, service, info.version));
+  if (recorded == info.digest) return {};
+  const protocol::ReleaseRemoveRequest request{service.str(), info.version.str(), info.digest,
+                                               operation.caller(0)};
+  CCTL_CHECK(host.shim->call<protocol::Empty>(request, Deadline::in(kRequestTimeout)));
   return {};
 }
 

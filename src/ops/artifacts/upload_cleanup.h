@@ -6,9 +6,9 @@
 namespace cctl::ops {
 
 // Removes the copy that a failed upload has installed on a host, unless the registry has the
-// version by now. kLocked while the service is being changed.
+// release by now.
 [[nodiscard]] Result<void> discardUploadedCopy(Operation& operation, HostConnection& host,
-                                               const ServiceName& service, const Version& version);
+                                               const ServiceName& service, const ReleaseInfo& info);
 
 // For the store of an installed master, which no `release prune` reaches. It keeps the releases of
 // the application that were added last, and those in use. The hosts have the others.

@@ -172,6 +172,14 @@ KeptRequest onUnstaged(const Parts& parts, const protocol::UnstagedRequest& requ
   return nullptr;
 }
 
+KeptRequest onReleaseRemove(const Parts& parts, const protocol::ReleaseRemoveRequest& request,
+                            const Responder& responder) {
+  if (const auto removed = removeRelease(parts.host, request); !removed)
+    return reject(responder, removed.error());
+  responder.reply(protocol::encodeReply(protocol::Empty{}));
+  return nullptr;
+}
+
 KeptRequest onLinkTest(const Parts& /*parts*/, const protocol::LinkTestRequest& /*request*/,
                        const Responder& responder) {
   responder.item(protocol::encodeReply(protocol::Empty{}));
@@ -192,6 +200,7 @@ void addStagingRequests(Router& router, const Parts& parts) {
   router.add(parts, onHostFacts);
   router.add(parts, onOffer);
   router.add(parts, onUnstaged);
+  router.add(parts, onReleaseRemove);
   router.add(parts, onLinkTest);
   router.add(parts, onPackPut);
 }

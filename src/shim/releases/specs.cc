@@ -106,6 +106,17 @@ Result<void> pruneSpecs(Host& host, const protocol::PruneRequest& request, const
   return {};
 }
 
+void journalRemoval(Host& host, const std::string& service, const protocol::Caller& caller,
+                    std::string text) {
+  protocol::Event event;
+  event.kind = protocol::EventKind::kOrder;
+  event.service = service;
+  event.by = caller.by;
+  event.reason = caller.reason;
+  event.text = std::move(text);
+  host.journal.append(std::move(event));
+}
+
 }  // namespace
 
 Result<void> putSpec(const std::string& root, const protocol::SpecPutRequest& spec) {
@@ -151,16 +162,24 @@ Result<protocol::PruneReply> prune(Host& host, const protocol::PruneRequest& req
   CCTL_CHECK(pruneReleases(host, request, needed, reply));
   CCTL_CHECK(pruneSpecs(host, request, needed, reply));
   if (request.dry_run) return reply;
-  protocol::Event event;
-  event.kind = protocol::EventKind::kOrder;
-  event.service = request.service;
-  event.by = request.caller.by;
-  event.reason = request.caller.reason;
-  event.text = "prune";
+  std::string text = "prune";
   for (const protocol::PrunedRelease& release : reply.releases)
-    if (release.kept_by.empty()) event.text += " " + release.version;
-  host.journal.append(std::move(event));
+    if (release.kept_by.empty()) text += " " + release.version;
+  journalRemoval(host, request.service, request.caller, std::move(text));
   return reply;
+}
+
+Result<void> removeRelease(Host& host, const protocol::ReleaseRemoveRequest& request) {
+  CCTL_CHECK(parseServiceName(request.service));
+  const ReleaseManifest* release = host.store.find(request.service, request.version);
+  if (release == nullptr || release->digest != request.digest) return {};
+  const Needed needed = whatIsNeeded(host, request.service);
+  if (const auto why = needed.versions.find(request.version); why != needed.versions.end())
+    return fail(Code::kRefused, "{} {} is in use: {}", request.service, request.version,
+                why->second);
+  CCTL_CHECK(host.store.remove(request.service, request.version));
+  journalRemoval(host, request.service, request.caller, "prune " + request.version);
+  return {};
 }
 
 }  // namespace cctl::shim

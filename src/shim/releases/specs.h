@@ -2,6 +2,7 @@
 #pragma once
 
 #include "protocol/messages.h"
+#include "protocol/staging.h"
 #include "shim/host.h"
 
 namespace cctl::shim {
@@ -18,5 +19,6 @@ namespace cctl::shim {
 // What must stay is looked up here and now, whatever the request says. Its token is the caller's
 // matter.
 [[nodiscard]] Result<protocol::PruneReply> prune(Host& host, const protocol::PruneRequest& request);
+[[nodiscard]] Result<void> removeRelease(Host& host, const protocol::ReleaseRemoveRequest& request);
 
 }  // namespace cctl::shim
