@@ -320,7 +320,12 @@ void Repairs::checkDeeply(const std::shared_ptr<Term>& term, const ServiceName& 
                           Attempts& attempts) {
   MasterOperation operation(context_, term, "clusterctl serve");
   operation->deployed = manifests_.all();
-  const std::vector<HostName> candidates = staging_.takeSuspects(name, kStagingChecksPerSweep);
+  std::unique_lock lock(mutex_);
+  std::set<HostName>& suspects = suspects_[name];
+  std::vector<HostName> candidates;
+  while (!suspects.empty() && candidates.size() < kStagingChecksPerSweep)
+    candidates.push_back(suspects.extract(suspects.begin()).value());
+  lock.unlock();
   const Result<ops::Reconciled> done = ops::reconcileDeeply(
       *operation, name, candidates, {scopeOf({Wrong::kUnstaged, Wrong::kStaleRendering})});
   const bool is_clean =
@@ -330,13 +335,13 @@ void Repairs::checkDeeply(const std::shared_ptr<Term>& term, const ServiceName& 
     for (const StateDifference& one : done->repaired)
       if (one.kind == Wrong::kStaleRendering)
         context_.log(fmt::format("{}: reconfigured, because it had old endpoints", one.id));
-    for (const ops::InstanceFailure& failure : done->failures) staging_.suspect(name, failure.host);
     attempts.stale_renderings = done->remaining;
     consider(name);
   }
-  if (!done || done->was_locked)
-    for (const HostName& host : candidates) staging_.suspect(name, host);
-  const std::lock_guard lock(mutex_);
+  lock.lock();
+  if (!done || done->was_locked) suspects.insert(candidates.begin(), candidates.end());
+  if (done)
+    for (const ops::InstanceFailure& failure : done->failures) suspects.insert(failure.host);
   if (is_clean) due_[name].checked = inputs;
   // A backoff could keep this check in step with the one that holds the lock.
   if (!is_clean && !(done && done->was_locked))
@@ -380,7 +385,7 @@ void Repairs::findDueChecks() {
     due.unchanged_sweeps =
         std::exchange(due.inputs, inputs) == inputs && !is_busy ? due.unchanged_sweeps + 1 : 0;
     const bool has_work =
-        staging_.hasSuspects(name) || (!manifest.depends_on.empty() && due.checked != inputs);
+        !suspects_[name].empty() || (!manifest.depends_on.empty() && due.checked != inputs);
     if (due.unchanged_sweeps < 2 || !has_work || due.not_before > context_.runtime.now()) continue;
     due.checks_deeply = true;
     consider(name);
@@ -393,9 +398,11 @@ void Repairs::sweep(Millis delay) {
     const std::shared_ptr<Term> term = context_.campaign.term();
     if (!term) return;
     findDueChecks();
-    // The next sweep repeats a survey that fails.
-    context_.slow_jobs.post("survey", Millis(0),
-                            [this, term] { (void)staging_.run(term, *manifests_.loaded()); });
+    context_.slow_jobs.post("survey", Millis(0), [this, term] {
+      StagingSurvey::Suspects found = staging_.run(*term, *manifests_.loaded());
+      const std::lock_guard lock(mutex_);
+      for (auto& [service, hosts] : found) suspects_[service].merge(hosts);
+    });
   });
 }
 

@@ -83,12 +83,13 @@ class Repairs {
   HostMonitor& hosts_;
   InstanceReports& reports_;
   DeployedManifests manifests_;
-  StagingSurvey staging_{context_};
+  StagingSurvey staging_{context_};  // only the survey's job uses it
   Reservations reservations_{context_.model};
 
   std::mutex mutex_;
   std::map<ServiceName, Attempts> attempts_;
   std::map<ServiceName, Due> due_;
+  StagingSurvey::Suspects suspects_;
 };
 
 }  // namespace cctl::serve

@@ -1,7 +1,5 @@
 #include "serve/master/staging_survey.h"
 
-#include <algorithm>
-
 #include "ops/state/secret_record.h"
 
 namespace cctl::serve {
@@ -10,23 +8,47 @@ namespace {
 constexpr size_t kRunsPerSecretsCheck = 8;
 constexpr size_t kSurveyThreads = 4;
 
+// The services that the host may lack: all of them if it does not answer, as an older shim does
+// not.
+std::vector<std::string> askUnstaged(SessionPool& sessions, const HostName& host,
+                                     const std::vector<const protocol::StagedDeploy*>& deploys,
+                                     const CancelToken& cancel) {
+  protocol::UnstagedRequest request;
+  protocol::UnstagedReply all;
+  for (const protocol::StagedDeploy* one : deploys) {
+    request.deploys.push_back(*one);
+    all.services.push_back(one->service);
+  }
+  const auto reply = sessions.find(host).and_then([&](const Session& session) {
+    return session->shim->call<protocol::UnstagedReply>(request, Deadline::in(ops::kRequestTimeout),
+                                                        &cancel);
+  });
+  return reply.value_or(all).services;
+}
+
 }  // namespace
 
-Result<void> StagingSurvey::run(const std::shared_ptr<Term>& term, const ServiceMap& deployed) {
+StagingSurvey::Suspects StagingSurvey::run(const Term& term, const ServiceMap& deployed) {
   ++runs_;
-  // Another inventory may make other hosts eligible.
-  if (const auto now = context_.model.inventory(); std::exchange(inventory_, now) != now)
-    up_since_.clear();
+  // Another inventory may make other hosts eligible, and anything may have changed between terms.
+  const std::shared_ptr<const Inventory> inventory = context_.model.inventory();
+  if (inventory != inventory_ || term.number != term_) up_since_.clear();
+  inventory_ = inventory;
+  term_ = term.number;
   std::erase_if(services_, [&](const auto& one) { return !deployed.contains(one.first); });
   for (const auto& [name, manifest] : deployed)
-    CCTL_CHECK(readService(manifest, context_.model.service(name).get()));
-  const Questions questions = takeQuestions(*context_.model.snapshot(), deployed);
+    (void)readService(manifest, context_.model.service(name).get());  // a later run reads it again
+  Suspects suspects;
+  const Questions questions = takeQuestions(deployed, suspects);
   std::vector<HostName> hosts;
   for (const auto& [host, deploys] : questions) hosts.push_back(host);
+  std::vector<std::vector<std::string>> lacking(hosts.size());
   context_.runtime.clock->forEach(hosts.size(), kSurveyThreads, [&](size_t i) {
-    ask(hosts[i], questions.at(hosts[i]), term->cancel);
+    lacking[i] = askUnstaged(context_.sessions, hosts[i], questions.at(hosts[i]), term.cancel);
   });
-  return {};
+  for (size_t i = 0; i < hosts.size(); ++i)
+    for (const std::string& service : lacking[i]) suspects[ServiceName(service)].insert(hosts[i]);
+  return suspects;
 }
 
 Result<void> StagingSurvey::readService(const Manifest& manifest, const ServiceView* service) {
@@ -53,11 +75,11 @@ Result<void> StagingSurvey::readService(const Manifest& manifest, const ServiceV
   return {};
 }
 
-StagingSurvey::Questions StagingSurvey::takeQuestions(const ClusterSnapshot& cluster,
-                                                      const ServiceMap& deployed) {
+StagingSurvey::Questions StagingSurvey::takeQuestions(const ServiceMap& deployed,
+                                                      Suspects& suspects) {
   std::set<HostName> up;
   std::set<HostName> returned;
-  for (const auto& [name, host] : cluster.hosts) {
+  for (const auto cluster = context_.model.snapshot(); const auto& [name, host] : cluster->hosts) {
     if (host->state != HostState::kUp) continue;
     up.insert(up.end(), name);
     if (std::exchange(up_since_[name], host->since) != host->since) returned.insert(name);
@@ -69,46 +91,12 @@ StagingSurvey::Questions StagingSurvey::takeQuestions(const ClusterSnapshot& clu
     for (const HostName& host : eligibleHosts(*inventory_, deployed.at(name))) {
       if (!due.contains(host)) continue;
       if (service.keepers && !service.keepers->contains(host))
-        suspect(name, host);
+        suspects[name].insert(host);
       else
         questions[host].push_back(&service.deploy);
     }
   }
   return questions;
-}
-
-void StagingSurvey::ask(const HostName& host,
-                        const std::vector<const protocol::StagedDeploy*>& deploys,
-                        const CancelToken& cancel) {
-  protocol::UnstagedRequest request;
-  for (const protocol::StagedDeploy* one : deploys) request.deploys.push_back(*one);
-  const auto reply = context_.sessions.find(host).and_then([&](const Session& session) {
-    return session->shim->call<protocol::UnstagedReply>(request, Deadline::in(ops::kRequestTimeout),
-                                                        &cancel);
-  });
-  for (const protocol::StagedDeploy& one : request.deploys)
-    if (!reply || std::ranges::count(reply->services, one.service) > 0)
-      suspect(ServiceName(one.service), host);
-}
-
-bool StagingSurvey::hasSuspects(const ServiceName& service) const {
-  const std::lock_guard lock(mutex_);
-  const auto found = suspects_.find(service);
-  return found != suspects_.end() && !found->second.empty();
-}
-
-std::vector<HostName> StagingSurvey::takeSuspects(const ServiceName& service, size_t most) {
-  const std::lock_guard lock(mutex_);
-  std::set<HostName>& all = suspects_[service];
-  std::vector<HostName> taken;
-  while (!all.empty() && taken.size() < most)
-    taken.push_back(std::move(all.extract(all.begin()).value()));
-  return taken;
-}
-
-void StagingSurvey::suspect(const ServiceName& service, const HostName& host) {
-  const std::lock_guard lock(mutex_);
-  suspects_[service].insert(host);
 }
 
 }  // namespace cctl::serve

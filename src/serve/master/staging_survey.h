@@ -2,26 +2,20 @@
 // all services in one request, and again only about what has changed.
 #pragma once
 
-#include <map>
-#include <mutex>
-#include <set>
-
 #include "protocol/staging.h"
 #include "serve/master/master_context.h"
 
 namespace cctl::serve {
 
-// Thread-safe, but only one run() at a time.
+// Not thread-safe.
 class StagingSurvey {
  public:
+  using Suspects = std::map<ServiceName, std::set<HostName>>;
+
   explicit StagingSurvey(const MasterContext& context) : context_(context) {}
 
-  // Asks the hosts that are up. One that gives no answer, such as an older shim, is a suspect.
-  [[nodiscard]] Result<void> run(const std::shared_ptr<Term>& term, const ServiceMap& deployed);
-
-  bool hasSuspects(const ServiceName& service) const;
-  std::vector<HostName> takeSuspects(const ServiceName& service, size_t most);
-  void suspect(const ServiceName& service, const HostName& host);
+  // Returns the new suspects among the hosts that are up, including those that give no answer.
+  Suspects run(const Term& term, const ServiceMap& deployed);
 
  private:
   struct Surveyed {
@@ -33,19 +27,14 @@ class StagingSurvey {
   using Questions = std::map<HostName, std::vector<const protocol::StagedDeploy*>>;
 
   [[nodiscard]] Result<void> readService(const Manifest& manifest, const ServiceView* service);
-  Questions takeQuestions(const ClusterSnapshot& cluster, const ServiceMap& deployed);
-  void ask(const HostName& host, const std::vector<const protocol::StagedDeploy*>& deploys,
-           const CancelToken& cancel);
+  Questions takeQuestions(const ServiceMap& deployed, Suspects& suspects);
 
   const MasterContext& context_;
-  // Only run() uses these.
   size_t runs_ = 0;
+  uint64_t term_ = 0;
   std::shared_ptr<const Inventory> inventory_;
   std::map<ServiceName, Surveyed> services_;
   std::map<HostName, WallTime> up_since_;
-
-  mutable std::mutex mutex_;
-  std::map<ServiceName, std::set<HostName>> suspects_;
 };
 
 }  // namespace cctl::serve
