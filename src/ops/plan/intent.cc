@@ -201,9 +201,7 @@ int countReady(const Planned& planned, const PlanOutcome& outcome) {
 }
 
 std::vector<HostName> hostsWithInstances(const Inventory& inventory, const Snapshot& snapshot) {
-  std::set<HostName> hosts(snapshot.desired.left_on.begin(), snapshot.desired.left_on.end());
-  for (const auto& [index, host] : snapshot.desired.placement) hosts.emplace(host);
-  for (const Endpoint& endpoint : snapshot.published) hosts.insert(endpoint.host);
+  std::set<HostName> hosts = recordedHosts(snapshot.desired, snapshot.published);
   std::erase_if(hosts, [&](const HostName& host) { return inventory.findHost(host) == nullptr; });
   return {hosts.begin(), hosts.end()};
 }

@@ -19,6 +19,13 @@ bool isPlacedOn(const Desired& desired, int index, const HostName& host) {
   return placed != desired.placement.end() && placed->second == host.str();
 }
 
+std::set<HostName> recordedHosts(const Desired& desired, const std::vector<Endpoint>& published) {
+  std::set<HostName> hosts(desired.left_on.begin(), desired.left_on.end());
+  for (const auto& [index, host] : desired.placement) hosts.emplace(host);
+  for (const Endpoint& endpoint : published) hosts.insert(endpoint.host);
+  return hosts;
+}
+
 const protocol::InstanceStatus* findGeneration(
     const std::vector<protocol::InstanceStatus>& statuses, int index, int generation) {
   for (const protocol::InstanceStatus& status : statuses)

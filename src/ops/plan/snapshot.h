@@ -63,6 +63,9 @@ const protocol::InstanceStatus* findGeneration(
 
 bool isPlacedOn(const Desired& desired, int index, const HostName& host);
 
+// The hosts on which the registry places, publishes or suspects an instance.
+std::set<HostName> recordedHosts(const Desired& desired, const std::vector<Endpoint>& published);
+
 // The entry that publishes a ready instance.
 Endpoint readyEndpoint(const Placed& where, const std::string& address, const Version& version,
                        const std::map<std::string, int>& ports);

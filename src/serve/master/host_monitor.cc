@@ -28,18 +28,6 @@ Contact contactOf(const Error& error) {
   }
 }
 
-bool involves(const ServiceView& service, const std::set<HostName>& hosts) {
-  const auto& placement = service.desired.placement;
-  const auto& endpoints = service.endpoints.endpoints;
-  return std::any_of(placement.begin(), placement.end(),
-                     [&](const auto& one) { return hosts.contains(HostName(one.second)); }) ||
-         std::any_of(endpoints.begin(), endpoints.end(),
-                     [&](const Endpoint& one) { return hosts.contains(one.host); }) ||
-         std::any_of(hosts.begin(), hosts.end(), [&](const HostName& one) {
-           return service.desired.left_on.contains(one.str());
-         });
-}
-
 }  // namespace
 
 void HostMonitor::configure(const Inventory& inventory) {
@@ -270,7 +258,9 @@ void HostMonitor::revisitServicesOn(const std::set<HostName>& hosts) {
   if (hosts.empty()) return;
   const auto snapshot = context_.model.snapshot();
   for (const auto& [name, service] : snapshot->services)
-    if (involves(*service, hosts)) context_.revisit(name, Millis(0));
+    if (std::ranges::any_of(ops::recordedHosts(service->desired, service->endpoints.endpoints),
+                            [&](const HostName& host) { return hosts.contains(host); }))
+      context_.revisit(name, Millis(0));
 }
 
 Losses HostMonitor::losses() const {

@@ -138,10 +138,8 @@ std::set<HostName> InstanceReports::hostsWith(const ServiceName& service) const 
 
 std::set<HostName> InstanceReports::hostsOf(const ServiceName& name,
                                             const ServiceView& service) const {
-  std::set<HostName> hosts = hostsWith(name);
-  for (const std::string& host : service.desired.left_on) hosts.emplace(host);
-  for (const Endpoint& endpoint : service.endpoints.endpoints) hosts.insert(endpoint.host);
-  for (const auto& [index, host] : service.desired.placement) hosts.emplace(host);
+  std::set<HostName> hosts = ops::recordedHosts(service.desired, service.endpoints.endpoints);
+  hosts.merge(hostsWith(name));
   return hosts;
 }
 
