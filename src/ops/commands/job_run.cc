@@ -18,9 +18,7 @@ Result<protocol::JobRun> awaitJobResult(Operation& operation, const Placed& wher
   for (Millis pause{20};; pause = std::min(2 * pause, kSlowestJobPoll)) {
     CCTL_CHECK(operation.runtime().sleep(pause, operation.cancel));
     CCTL_TRY(const HostReport report,
-             atHost<HostReport>(operation.fleet, where.host, [&](HostConnection& host) {
-               return probeHostStatus(host, where.instance.service.str(), operation.cancel);
-             }));
+             reportOf(operation.fleet, where.host, where.instance.service.str(), operation.cancel));
     bool is_scheduled = false;
     for (const protocol::InstanceStatus& status : report.instances) {
       if (!status.job || status.index != where.instance.index) continue;

@@ -136,7 +136,7 @@ Result<void> carryOutMoves(Operation& operation, const MoveSettings& settings,
 
 Result<void> removeOrphansOn(Operation& operation, const MoveSettings& settings,
                              const HostName& host, const std::string& only) {
-  const auto report = probeHosts(operation.fleet, {host}, only, operation.cancel).at(host);
+  const auto report = reportOf(operation.fleet, host, only, operation.cancel);
   if (!report) return {};
   CCTL_TRY(const AllDesired all, readAllDesired(operation.registers));
   RepairPolicy policy{{{}, false, {}, host}, settings.action, settings.lock_wait, settings.dry_run};

@@ -24,6 +24,12 @@ Result<HostReport> probeHostStatus(HostConnection& host, const std::string& serv
   return report;
 }
 
+Result<HostReport> reportOf(HostPool& fleet, const HostName& name, const std::string& service,
+                            const CancelToken* cancel) {
+  return atHost<HostReport>(
+      fleet, name, [&](HostConnection& host) { return probeHostStatus(host, service, cancel); });
+}
+
 Result<protocol::GenerationSpec> generationOn(Operation& operation, const Placed& where,
                                               int generation) {
   CCTL_TRY(const HostConnection* host, operation.fleet.await(where.host));
@@ -55,10 +61,7 @@ std::map<HostName, Result<HostReport>> probeHosts(HostPool& fleet,
                                                   const std::vector<HostName>& hosts,
                                                   const std::string& service,
                                                   const CancelToken* cancel) {
-  auto results = forEachOf<HostReport>(fleet, hosts, [&](const HostName& name) {
-    return atHost<HostReport>(
-        fleet, name, [&](HostConnection& host) { return probeHostStatus(host, service, cancel); });
-  });
+  auto results = forEachOf<HostReport>(fleet, hosts, [&](const HostName& name) { return reportOf(fleet, name, service, cancel); });
   std::map<HostName, Result<HostReport>> reports;
   for (size_t i = 0; i < hosts.size(); ++i) reports.emplace(hosts[i], std::move(results[i]));
   return reports;
@@ -86,8 +89,7 @@ std::vector<protocol::InstanceStatus> ofService(const std::vector<protocol::Inst
 }
 
 std::optional<Millis> readyFor(HostPool& fleet, const Placed& where, int generation) {
-  const auto report =
-      probeHosts(fleet, {where.host}, where.instance.service.str(), nullptr).at(where.host);
+  const auto report = reportOf(fleet, where.host, where.instance.service.str(), nullptr);
   const auto* status =
       report ? findGeneration(report->instances, where.instance.index, generation) : nullptr;
   if (status == nullptr || status->state != protocol::InstanceState::kReady) return std::nullopt;

@@ -24,9 +24,20 @@ template <typename T, typename Ask>
   return again == host ? answer : ask(*again);
 }
 
+// The same for one request that the shim answers at once.
+template <typename Reply = protocol::Empty, typename Request>
+[[nodiscard]] Result<Reply> askHost(HostPool& fleet, const HostName& name, const Request& request,
+                                    const CancelToken* cancel = nullptr) {
+  return atHost<Reply>(fleet, name, [&](HostConnection& host) {
+    return host.shim->call<Reply>(request, Deadline::in(kRequestTimeout), cancel);
+  });
+}
+
 // Every instance that the shim knows; of one service, or of all when `service` is empty.
 [[nodiscard]] Result<HostReport> probeHostStatus(HostConnection& host, const std::string& service,
                                                  const CancelToken* cancel);
+[[nodiscard]] Result<HostReport> reportOf(HostPool& fleet, const HostName& name,
+                                          const std::string& service, const CancelToken* cancel);
 
 // The same of many hosts at once.
 std::map<HostName, Result<HostReport>> probeHosts(HostPool& fleet,

@@ -16,9 +16,7 @@ Result<Reply> askKeeper(Operation& operation, const HostName& name, const Reques
   if (operation.inventory().findHost(name) == nullptr)
     return fail(Code::kUnreachable, "{} is not in the inventory", name);
   operation.fleet.begin({name}, Need::kShim);
-  return atHost<Reply>(operation.fleet, name, [&](HostConnection& host) {
-    return host.shim->call<Reply>(request, Deadline::in(kRequestTimeout));
-  });
+  return askHost<Reply>(operation.fleet, name, request);
 }
 
 // Adds those of `needed` that `values` lacks from the newest values of one host. For a secret that

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "base/text.h"
+#include "ops/core/probe.h"
 
 namespace cctl::ops {
 namespace {
@@ -13,14 +14,12 @@ constexpr Millis kQuiet{500}, kEvery{50};
 std::optional<int> connectionsTo(Operation& operation, const std::vector<OldGeneration>& items) {
   const auto replies = forEachOf<protocol::ConnectionsReply>(
       operation.fleet, items, [&](const OldGeneration& item) -> Result<protocol::ConnectionsReply> {
-        CCTL_TRY(HostConnection * connection, operation.fleet.await(item.host));
         protocol::ConnectionsRequest request;
         request.service = item.id.service.str();
         request.index = item.id.index;
         request.generation = item.generation;
         request.most = 0;
-        return connection->shim->call<protocol::ConnectionsReply>(request,
-                                                                  Deadline::in(kRequestTimeout));
+        return askHost<protocol::ConnectionsReply>(operation.fleet, item.host, request);
       });
   int total = 0;
   for (const auto& reply : replies) {

@@ -7,15 +7,6 @@
 namespace cctl::ops {
 namespace {
 
-// A request that the shim answers at once.
-template <typename Reply, typename Request>
-Result<Reply> sendQuick(HostPool& hosts, const HostName& name, const Request& request,
-                        const CancelToken* cancel) {
-  return atHost<Reply>(hosts, name, [&](HostConnection& host) {
-    return host.shim->call<Reply>(request, Deadline::in(kRequestTimeout), cancel);
-  });
-}
-
 // A request that takes as long as the instance's own timeouts allow.
 template <typename Reply, typename Request>
 Result<Reply> sendSlow(HostPool& hosts, const HostName& name, const Request& request,
@@ -55,15 +46,14 @@ Result<protocol::AllocateReply> Effects::allocate(const Placed& where, const Man
       operation_.ref(where.instance), {}, pool.first, pool.last, avoid, caller()};
   for (const Port& port : manifest.ports)
     request.ports.push_back({port.name, port.fixed.value_or(0), port.socket, port.udp});
-  return sendQuick<protocol::AllocateReply>(operation_.fleet, where.host, request,
-                                            operation_.cancel);
+  return askHost<protocol::AllocateReply>(operation_.fleet, where.host, request, operation_.cancel);
 }
 
 Result<void> Effects::prepare(const HostName& host, protocol::GenerationSpec spec) const {
   CCTL_TRY(const HostConnection* connection, operation_.fleet.await(host));
   CCTL_CHECK(checkFeatures(*connection, protocol::requiredFeatures(spec)));
   const protocol::PrepareRequest request{std::move(spec), caller()};
-  CCTL_CHECK(sendQuick<protocol::Empty>(operation_.fleet, host, request, operation_.cancel));
+  CCTL_CHECK(askHost(operation_.fleet, host, request, operation_.cancel));
   return {};
 }
 

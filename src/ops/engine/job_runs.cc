@@ -11,8 +11,7 @@ std::set<InstanceId> withRunInProgress(const Execution& run,
                                        const std::vector<OldGeneration>& items) {
   std::set<InstanceId> busy;
   for (const OldGeneration& old : items) {
-    const auto report =
-        probeHosts(run.operation.fleet, {old.host}, run.service().str(), nullptr).at(old.host);
+    const auto report = reportOf(run.operation.fleet, old.host, run.service().str(), nullptr);
     if (!report) continue;
     for (const protocol::InstanceStatus& status : report->instances)
       if (status.index == old.id.index && observedFrom(old.host, status).job_runs)

@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "ops/core/probe.h"
+
 namespace cctl::ops {
 namespace {
 
@@ -15,9 +17,8 @@ Result<std::set<std::string>> silentPorts(Operation& operation, const Endpoint& 
   if (endpoint.ports.empty()) return silent;
   protocol::ReachRequest request{endpoint.address, {}};
   for (const auto& [name, port] : endpoint.ports) request.ports.push_back(port);
-  CCTL_TRY(HostConnection * host, operation.fleet.await(endpoint.host));
-  CCTL_TRY(const auto reply, host->shim->call<protocol::ReachReply>(
-                                 request, Deadline::in(kRequestTimeout), operation.cancel));
+  CCTL_TRY(const auto reply, askHost<protocol::ReachReply>(operation.fleet, endpoint.host, request,
+                                                           operation.cancel));
   for (const auto& [name, port] : endpoint.ports)
     if (std::find(reply.answering.begin(), reply.answering.end(), port) == reply.answering.end())
       silent.insert(name);

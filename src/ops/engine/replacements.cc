@@ -85,8 +85,7 @@ Result<Placement> confirmedLosses(Operation& operation,
 Plan planReplacement(Operation& operation, const Snapshot& snapshot, const Move& move) {
   StopStep earlier;
   const Endpoint* published = snapshot.endpointOf(move.id.index);
-  const auto report =
-      probeHosts(operation.fleet, {move.to}, snapshot.service.str(), operation.cancel).at(move.to);
+  const auto report = reportOf(operation.fleet, move.to, snapshot.service.str(), operation.cancel);
   if (report && (published == nullptr || published->host != move.to))
     for (const protocol::InstanceStatus& status : report->instances)
       if (status.index == move.id.index && status.wanted)

@@ -19,8 +19,7 @@ struct Following {
 // A stopped stand-in if its host no longer has the generation.
 Result<protocol::InstanceStatus> statusOf(const Execution& run, const OldGeneration& one) {
   CCTL_TRY(const HostReport report,
-           probeHosts(run.operation.fleet, {one.host}, run.service().str(), run.operation.cancel)
-               .at(one.host));
+           reportOf(run.operation.fleet, one.host, run.service().str(), run.operation.cancel));
   const auto* status = findGeneration(report.instances, one.id.index, one.generation);
   return status != nullptr ? *status : protocol::InstanceStatus();
 }
