@@ -37,13 +37,19 @@ Result<protocol::Empty> sendNames(HostConnection& host, const NamedServices& ser
   return first_error;
 }
 
-Result<protocol::Empty> sendMissing(HostConnection& host, const NamedServices& all,
-                                    const std::function<void(const NamedRevisions&)>& on_answer) {
+// Only of the lists that were pushed to this shim, and whose files are untouched.
+Result<NamedRevisions> intactRevisionsOn(HostConnection& host) {
   CCTL_TRY(const auto has,
            host.shim->call<protocol::NamesReply>(protocol::NamesRequest{"", true, true},
                                                  Deadline::in(kRequestTimeout)));
   NamedRevisions revisions;
   for (const protocol::NamedService& one : has.services) revisions[one.service] = one.revision;
+  return revisions;
+}
+
+Result<protocol::Empty> sendMissing(HostConnection& host, const NamedServices& all,
+                                    const std::function<void(const NamedRevisions&)>& on_answer) {
+  CCTL_TRY(NamedRevisions revisions, intactRevisionsOn(host));
   on_answer(revisions);
   NamedServices missing;
   for (const protocol::NamedService& one : all)
@@ -119,18 +125,11 @@ Result<HostErrors> pushNames(Operation& operation, const ServiceName& service,
 Result<void> checkRegistryIsCurrent(Operation& operation, const Snapshot& snapshot,
                                     const HostName& witness) {
   const auto host = operation.fleet.await(witness);
-  if (!host) return {};
-  const auto has = (*host)->shim->call<protocol::NamesReply>(protocol::NamesRequest{"", true, true},
-                                                             Deadline::in(kRequestTimeout));
-  if (!has) return {};
+  NamedRevisions has =
+      host ? intactRevisionsOn(**host).value_or(NamedRevisions()) : NamedRevisions();
   const std::string& service = snapshot.service.str();
-  NamedRevisions on_host;
-  for (const protocol::NamedService& one : has->services)
-    if (one.service == service) on_host[service] = one.revision;
-  protocol::NamedService stored;
-  stored.service = service;
-  stored.revision = snapshot.endpoints_revision;
-  return refuseRestoredRegistry(operation.registers, {stored}, on_host);
+  return refuseRestoredRegistry(operation.registers, {{service, snapshot.endpoints_revision, {}}},
+                                {{service, has[service]}});
 }
 
 Result<HostErrors> pushMissingNames(Operation& operation, const std::vector<HostName>& hosts) {
