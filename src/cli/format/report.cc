@@ -81,11 +81,7 @@ std::string leftAloneText(const std::vector<ops::InstanceFailure>& failures) {
   return text;
 }
 
-std::string foldHosts(const std::vector<HostName>& hosts) {
-  std::vector<std::string> names;
-  for (const HostName& host : hosts) names.push_back(host.str());
-  return foldNodeSet(names);
-}
+std::string foldHosts(const std::vector<HostName>& hosts) { return foldNames(hosts); }
 
 std::string foldHosts(const ops::HostErrors& errors) {
   std::vector<HostName> hosts;

@@ -23,6 +23,15 @@ std::vector<std::string> splitNodeSet(std::string_view text);
 // Names that differ in more than their last number stay apart.
 std::string foldNodeSet(std::vector<std::string> names);
 
+// The same for hosts or instances.
+template <typename Names>
+std::string foldNames(const Names& names) {
+  std::vector<std::string> texts;
+  texts.reserve(names.size());
+  for (const auto& name : names) texts.push_back(fmt::to_string(name));
+  return foldNodeSet(std::move(texts));
+}
+
 // "host2" before "host10".
 bool naturalLess(std::string_view a, std::string_view b);
 

@@ -24,12 +24,6 @@ std::vector<std::string> clashesOn(const MoveInput& input, const Placed& placed,
   return checkFixedPorts(*input.inventory, there);
 }
 
-std::string fold(const std::vector<HostName>& hosts) {
-  std::vector<std::string> names;
-  for (const HostName& host : hosts) names.push_back(host.str());
-  return foldNodeSet(names);
-}
-
 // Whether `apply` would take it off: enough of a lower index stay where they are.
 bool isTooMany(const MoveInput& input, const Placed& placed) {
   const std::vector<HostName> hosts = eligibleHosts(*input.inventory, *input.manifest);
@@ -49,7 +43,7 @@ Result<void> checkMovable(const MoveInput& input, const Placed& placed) {
     return fail(Code::kRefused,
                 "{} cannot leave {}: its place gives {}{} {}; change `place` in {} and run "
                 "'clusterctl apply {}'",
-                placed.instance, placed.host, hosts.size() == 1 ? "" : "each of ", fold(hosts),
+                placed.instance, placed.host, hosts.size() == 1 ? "" : "each of ", foldNames(hosts),
                 manifest.place.per_host == 1 ? "one" : std::to_string(manifest.place.per_host),
                 manifest.place.where.file, manifest.service);
   if (isTooMany(input, placed))
@@ -111,7 +105,7 @@ Result<void> checkNewHost(const MoveInput& input, const Placed& placed, const Ho
   const std::vector<HostName> hosts = eligibleHosts(*input.inventory, *input.manifest);
   if (std::find(hosts.begin(), hosts.end(), to) == hosts.end())
     return fail(Code::kRefused, "{} may not run on {}: its place is {}; change `place` in {}",
-                placed.instance, to, fold(hosts), input.manifest->place.where.file);
+                placed.instance, to, foldNames(hosts), input.manifest->place.where.file);
   CCTL_CHECK(checkMovable(input, placed));
   if (input.closed.count(to) != 0)
     return fail(Code::kRefused, "{0} is drained; 'clusterctl undrain {0}' first", to);

@@ -1,7 +1,6 @@
 #include "ops/commands/job_run.h"
 
-#include <sstream>
-
+#include "base/lines.h"
 #include "ops/core/probe.h"
 #include "ops/core/render.h"
 #include "ops/queries/inspect.h"
@@ -41,10 +40,8 @@ Result<std::vector<std::string>> outputSince(Operation& operation, const Placed&
   std::string text;
   CCTL_CHECK(streamLogs(operation.fleet, where.host, std::move(request),
                         [&](std::string_view bytes) { text += bytes; }));
-  std::vector<std::string> lines;
-  std::istringstream stream(text);
-  for (std::string line; std::getline(stream, line);)
-    lines.push_back(line.substr(std::min(line.find(' ') + 3, line.size())));
+  std::vector<std::string> lines = splitLines(text);
+  for (std::string& line : lines) line.erase(0, line.find(' ') + 3);
   return lines;
 }
 

@@ -3,9 +3,9 @@
 #include <algorithm>
 #include <nlohmann/json.hpp>
 #include <set>
-#include <sstream>
 
 #include "base/json.h"
+#include "base/lines.h"
 #include "model/core/secrets.h"
 
 namespace cctl::ops {
@@ -13,11 +13,9 @@ namespace cctl::ops {
 OutputMask::OutputMask(const std::vector<std::string>& values) {
   constexpr size_t kShortestLine = 8;  // shorter lines, such as "}", are found everywhere
   std::set<std::string> forms(values.begin(), values.end());
-  for (const std::string& value : values) {
-    std::istringstream lines(value);
-    for (std::string line; std::getline(lines, line);)
+  for (const std::string& value : values)
+    for (const std::string& line : splitLines(value))
       if (line.size() >= kShortestLine) forms.insert(line);
-  }
   forms.erase("");
   for (const std::string& form : forms) {
     forms_.push_back(form);

@@ -199,7 +199,7 @@ Result<void> checkAccepted(const Dependent& d, Staleness& found) {
         Code::kFailed,
         "{0} did not stay ready with them, so the others keep the old ones until it does; "
         "'clusterctl restart {0}' once it is fixed, or 'clusterctl stop {0}' to go on without it",
-        foldInstances(instancesOf(doubtful)));
+        foldNames(instancesOf(doubtful)));
   for (const Placed& one : doubtful) found.cleared.insert(one.instance.index);
   return {};
 }
@@ -314,7 +314,7 @@ Result<Reconfigured> reconfigureOne(const Dependent& d, bool dry_run) {
           ? "has the new endpoints, and was not seen ready with them: " + error.message
           : fmt::format(
                 "was not brought up to date with new endpoints, the next command tries again{}: {}",
-                found ? " with " + foldInstances(found->behind) : "", error.message));
+                found ? " with " + foldNames(found->behind) : "", error.message));
   return Reconfigured{{}, !waitsForNext(error.code)};
 }
 

@@ -1,8 +1,7 @@
 #include "ops/engine/one_off.h"
 
-#include <sstream>
-
 #include "base/digest.h"
+#include "base/lines.h"
 #include "base/text.h"
 #include "model/core/signals.h"
 #include "ops/core/output_mask.h"
@@ -46,9 +45,7 @@ Result<protocol::RunResult> callWithInput(const Operation& caller, HostConnectio
 
 // The first line of a tail that was cut may begin in the middle of a secret.
 std::vector<std::string> tailLines(const std::string& tail, bool was_cut) {
-  std::vector<std::string> lines;
-  std::istringstream text(tail);
-  for (std::string line; std::getline(text, line);) lines.push_back(line);
+  std::vector<std::string> lines = splitLines(tail);
   if (was_cut && !lines.empty()) lines.erase(lines.begin());
   return lines;
 }

@@ -71,7 +71,7 @@ Result<void> checkOthersServe(const Snapshot& snapshot, OnChange action,
       Code::kFailed,
       "{0} does not start, and {1} is the last that serves, so it is left as it is; 'clusterctl "
       "restart {0}' once that is fixed, or 'clusterctl stop {0}' to go on without it",
-      foldInstances(down), foldInstances(ids));
+      foldNames(down), foldNames(ids));
 }
 
 Plan planReconfigure(const Snapshot& snapshot, const Upgrade& upgrade,

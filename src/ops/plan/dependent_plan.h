@@ -51,11 +51,4 @@ Plan planReconfigure(const Snapshot& snapshot, const Upgrade& upgrade, const Rec
 // What its own dependents would see of such restarts.
 EndpointStages stagesOfRestart(const Snapshot& snapshot, const DependantChange& change);
 
-template <typename Ids>
-std::string foldInstances(const Ids& ids) {
-  std::vector<std::string> names;
-  for (const InstanceId& id : ids) names.push_back(id.text());
-  return foldNodeSet(names);
-}
-
 }  // namespace cctl::ops
