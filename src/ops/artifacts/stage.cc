@@ -147,7 +147,8 @@ void stageOnStandbys(Operation& operation, const Staging& staging,
                      const std::vector<HostConnection*>& placed) {
   if (!staging.manifest.failover) return;
   std::vector<HostName> names = eligibleHosts(operation.inventory(), staging.manifest);
-  const HostsByName skipped = byName(placed);
+  std::set<HostName> skipped;
+  for (const HostConnection* host : placed) skipped.insert(host->name);
   std::erase_if(names, [&](const HostName& name) {
     return skipped.contains(name) || operation.inventory().findHost(name) == nullptr;
   });

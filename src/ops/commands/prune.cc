@@ -128,9 +128,8 @@ Result<PruneOutcome> prune(Operation& operation, const PruneRequest& request) {
   }
   // Under the lock, nobody begins to need what is about to go.
   const auto work = [&](Change& change) {
-    return pruneAll(operation, request, change.caller(request.service), outcome).map([] {
-      return ChangeEnd();
-    });
+    const protocol::Caller caller = operation.caller(change.lease(request.service).token());
+    return pruneAll(operation, request, caller, outcome).map([] { return ChangeEnd(); });
   };
   CCTL_CHECK(runTransaction(operation, {"prune", {request.service}, request.lock_wait, ""}, work));
   return outcome;

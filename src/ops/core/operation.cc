@@ -7,12 +7,6 @@ namespace cctl::ops {
 
 std::vector<HostName> allHosts(const Inventory& inventory) { return inventory.host_order; }
 
-HostsByName byName(const std::vector<HostConnection*>& hosts) {
-  HostsByName named;
-  for (HostConnection* host : hosts) named[host->name] = host;
-  return named;
-}
-
 std::vector<HostConnection*> connectedOf(HostPool& fleet, const std::vector<HostName>& hosts,
                                          HostErrors& errors) {
   std::vector<HostConnection*> connections;

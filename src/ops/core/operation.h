@@ -109,8 +109,6 @@ std::vector<HostConnection*> connectedOf(HostPool& fleet, const std::vector<Host
                                          HostErrors& errors);
 std::vector<HostConnection*> connectedOf(HostPool& fleet, const std::vector<HostName>& hosts);
 std::vector<HostName> namesOf(const std::vector<HostConnection*>& hosts);
-using HostsByName = std::map<HostName, HostConnection*>;
-HostsByName byName(const std::vector<HostConnection*>& hosts);
 
 // By codeOf() of host_errors.h, where no answer and no shim are out of reach; names them, folded.
 Error describeHostErrors(const HostErrors& errors);

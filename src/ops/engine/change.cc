@@ -74,10 +74,6 @@ Change::~Change() {
   for (const auto& [service, lease] : leases_) operation_.registers.release(*lease);
 }
 
-protocol::Caller Change::caller(const ServiceName& service) const {
-  return operation_.caller(lease(service).token());
-}
-
 void Change::note(const ServiceName& service, const VersionChange& versions) {
   Lease& lease = *leases_.at(service);
   ChangeRecord record = lease.holder();
@@ -140,16 +136,6 @@ Result<void> checkUnlocked(Operation& operation, const std::set<ServiceName>& se
     operation.events.warning(service.str(), "would wait for " + describeLock(*lock));
   }
   return {};
-}
-
-Result<void> runWithin(Operation& operation, const Lease& lease, const std::string& action,
-                       const std::function<Result<void>()>& work) {
-  ChangeRecord part = newRecord(operation, action, randomHex(8));
-  auto done = work();
-  if (lease.held())
-    addToHistory(operation, ServiceName(lease.service()), std::move(part),
-                 done ? ChangeEnd{} : ChangeEnd::of(done.error()));
-  return done;
 }
 
 }  // namespace cctl::ops

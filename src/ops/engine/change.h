@@ -9,7 +9,6 @@
 // whose lock was lost meanwhile.
 #pragma once
 
-#include <functional>
 #include <map>
 #include <memory>
 #include <set>
@@ -44,7 +43,7 @@ struct VersionChange {
 [[nodiscard]] Result<void> checkUnlocked(Operation& operation,
                                          const std::set<ServiceName>& services, Millis lock_wait);
 
-// Under way: the locks of its services. Not thread-safe but for caller().
+// Under way: the locks of its services. Not thread-safe.
 class Change {
  public:
   // Blocks as Lease::acquire does. kLocked: nothing is locked and nothing was changed.
@@ -56,7 +55,6 @@ class Change {
   Change& operator=(const Change&) = delete;
 
   Lease& lease(const ServiceName& service) const { return *leases_.at(service); }
-  protocol::Caller caller(const ServiceName& service) const;
   // What somebody began and did not end, so that this one found its lock left behind.
   const std::optional<LockState>& leftBehind(const ServiceName& service) const {
     return lease(service).leftBehind();
@@ -88,11 +86,5 @@ ChangeRecord newRecord(const Operation& operation, std::string action, std::stri
 // A failure to write the entry is a warning.
 void addToHistory(Operation& operation, const ServiceName& service, ChangeRecord change,
                   const ChangeEnd& end);
-
-// A part of a change under way that nobody asked for by name: with an entry of its own in the
-// history. Returns what the work returned.
-[[nodiscard]] Result<void> runWithin(Operation& operation, const Lease& lease,
-                                     const std::string& action,
-                                     const std::function<Result<void>()>& work);
 
 }  // namespace cctl::ops

@@ -278,8 +278,14 @@ Result<void> followEndpoints(const Dependent& d, Staleness& found) {
                                          needed));
   CCTL_CHECK(checkAccepted(d, found));
   const std::string action = restarts ? "on-change restart" : "on-change reload";
-  if (ours != nullptr)
-    return runWithin(d.operation, *ours, action, [&] { return runBatches(d, ours, found); });
+  if (ours != nullptr) {  // a part of this command, with an entry of its own in the history
+    ChangeRecord part = newRecord(d.operation, action, randomHex(8));
+    Result<void> done = runBatches(d, ours, found);
+    if (ours->held())
+      addToHistory(d.operation, service, std::move(part),
+                   done ? ChangeEnd() : ChangeEnd::of(done.error()));
+    return done;
+  }
   const auto change = Change::begin(d.operation, {action, {service}, patience(d), ""});
   // The instances that serve during another operation must still know where to go.
   if (!change && change.error().code == Code::kLocked && !restarts && d.why != Why::kLookedFor)
