@@ -296,9 +296,13 @@ class FailingHost(ThroughMaster):
         blocked = Path(self.c.live_path(2, "services/lonely"))
         shutil.rmtree(blocked)
         blocked.touch()
+        # The registry does not know this spec yet, as during a deploy that has not taken its lock.
+        staged = Path(self.c.live_path(1, "services/lonely/specs", "0" * 64))
+        staged.mkdir()
         self.assertIn("reached only 1 of 2 hosts", ci.run("deploy", "lonely", "2", check=1).stderr)
         self.assert_nothing_left("lonely", "2")
         self.assertEqual(self.copies("lonely", "1"), 1)
+        self.assertTrue(staged.exists())
         self.c.bed.kill(2)
         wait_for(lambda: self.m.get("hosts/host2")["state"] == "down", TIMEOUT, "the loss of host2")
         self.assertIn("2 reachable hosts", ci.run("deploy", "lonely", "2", check=4).stderr)

@@ -157,6 +157,18 @@ class Real(Contract, ShimTest):
         self.install()
         self.client = self.connect()
 
+    def test_release_remove_takes_only_an_unused_release_with_that_digest(self):
+        self.generation()
+        running, = self.client.items("releases", service="svc")
+        digest = self.client.push("svc", "8", {"bin/run": (PROGRAM, True)}, None)["digest"]
+        self.client.push("svc", "9", {"bin/run": (PROGRAM, True)}, None)
+        self.assertEqual(self.refusal("release-remove", service="svc", version=running["version"],
+                                      digest=running["digest"], caller=CALLER), "refused")
+        self.client.ask("release-remove", service="svc", version="9", digest=sha256(b"other"), caller=CALLER)
+        self.client.ask("release-remove", service="svc", version="8", digest=digest, caller=CALLER)
+        self.assertEqual({one["version"] for one in self.client.items("releases", service="svc")},
+                         {running["version"], "9"})
+
 
 class FakeClient:
     def __init__(self, process):

@@ -27,6 +27,7 @@
 #include "registry/record_log.h"
 #include "runner.h"
 #include "protocol/names_patch.h"
+#include "protocol/staging.h"
 #include "shim/control/hooks.h"
 #include "shim/control/ops.h"
 #include "shim/discovery/haproxy.h"
@@ -201,6 +202,7 @@ Corpus sampleRequests() {
   add(ReleaseShowRequest{"svc", "1.0"});
   add(ReleaseReadRequest{"svc", "1.0", "bin/none"});
   add(PruneRequest{"svc", {"1.0"}, {kDigest}, true, caller});
+  add(ReleaseRemoveRequest{"svc", "2.0", kDigest, caller});
   add(SignaturesRequest{"svc", "1.0", {"-----BEGIN SSH SIGNATURE-----"}});
   add(SpecPutRequest{"svc", kDigest, "{}"});
   add(SpecGetRequest{"svc", kDigest});

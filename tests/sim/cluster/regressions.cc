@@ -110,24 +110,51 @@ int verdict(bool holds, const char* name) {
   return holds ? 0 : 1;
 }
 
+// No host reports a lost release, so only a survey finds it.
+bool isStagedAgain(Stage& stage, const std::string& events) {
+  auto& releases = stage.cluster().world.host(5).releases;
+  releases.erase({"web", "1"});
+  for (const std::string& event : parseSchedule(events + "; wait 30000")) stage.play(event);
+  return releases.contains({"web", "1"});
+}
+
 int checkStagingSurvey() {
   Stage stage;
   stage.play("wait 60000");
   auto& requests = stage.cluster().master_requests;
   const int failed = verdict(requests["unstaged"] == 3 && requests["offer"] == 0,
                              "a new leader asks each candidate once, and not once per service");
-  auto& releases = stage.cluster().world.host(5).releases;
-  releases.erase({"web", "1"});
-  for (const char* event : {"power-off host5", "wait 5000", "boot host5", "wait 30000"})
-    stage.play(event);
-  return failed + verdict(releases.contains({"web", "1"}),
+  return failed + verdict(isStagedAgain(stage, "power-off host5; wait 5000; boot host5"),
                           "a candidate that returns without a release gets it again");
+}
+
+int checkSurveyOfLaterTerm() {
+  Stage stage;
+  stage.play("wait 30000");
+  const std::string first = stage.leader()->name;
+  const std::string second = first == "master1" ? "master2" : "master1";
+  // Without the registry it loses its lease, and keeps its session to host5.
+  for (const char* member : {"host1", "host2"}) stage.play(fmt::format("cut {} {}", member, first));
+  stage.play("wait 30000");
+  const bool was_replaced = stage.leader()->name == second;
+  return verdict(was_replaced && isStagedAgain(stage, "heal host1; heal host2; freeze " + second),
+                 "a master that leads again surveys all candidates again");
+}
+
+int checkSurveyPastDamage() {
+  Stage stage;
+  World& world = stage.cluster().world;
+  world.putService("api", "{group: back, count: 1}", "failover: {after: 4s}\n");
+  for (const char* event : {"$ deploy api 1", "wait 10000"}) stage.play(event);
+  world.registers["secrets/api"] = world.registers.at("desired/api");
+  return verdict(isStagedAgain(stage, "restart-master master1; restart-master master2"),
+                 "one service's damaged register does not end the survey of the others");
 }
 
 }  // namespace
 
 int runRegressions() {
-  int failed = checkStagingSurvey();
+  int failed = checkStagingSurvey() + checkSurveyOfLaterTerm() + checkSurveyPastDamage();
   for (const auto& [rule, holds] : checkContacts()) failed += verdict(holds, rule.c_str());
   for (const Regression& one : kRegressions) {
     Stage stage;
