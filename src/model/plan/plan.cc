@@ -1,8 +1,10 @@
 #include "model/plan/plan.h"
 
 #include <algorithm>
+#include <functional>
 #include <map>
 #include <set>
+#include <utility>
 
 #include "model/core/node_set.h"
 #include "model/plan/classify.h"
@@ -30,25 +32,22 @@ const ObservedInstance* principal(const std::vector<const ObservedInstance*>& ge
   return best;
 }
 
-// How many come next: the canary once, then batch by batch.
-class Batches {
- public:
-  Batches(const Upgrade& upgrade, int total, size_t batch)
-      : canary_(upgrade.canary ? static_cast<size_t>(upgrade.canary->of(total)) : 0),
-        batch_(batch) {}
+size_t canaryOf(const Upgrade& upgrade, int total) {
+  return upgrade.canary ? static_cast<size_t>(upgrade.canary->of(total)) : 0;
+}
 
-  void setBatch(size_t batch) { batch_ = batch; }
-  bool isCanary() const { return canary_ > 0; }
-  size_t take() {
-    const size_t size = canary_ > 0 ? canary_ : batch_;
-    canary_ = 0;
-    return std::max<size_t>(size, 1);
+// Adds one wave for the first `canary` items, which uses the canary up, and one for each batch.
+template <typename Item, typename WaveOf>
+void addBatches(const std::vector<Item>& items, size_t& canary, size_t batch, const WaveOf& wave_of,
+                Plan& plan) {
+  for (auto first = items.begin(); first != items.end();) {
+    const size_t size = canary > 0 ? canary : std::max<size_t>(batch, 1);
+    const auto last = first + std::min(items.end() - first, static_cast<std::ptrdiff_t>(size));
+    plan.waves.push_back(wave_of(std::vector<Item>(first, last)));
+    plan.waves.back().canary = std::exchange(canary, 0) > 0;
+    first = last;
   }
-
- private:
-  size_t canary_;
-  size_t batch_;
-};
+}
 
 // One after the other: what is done to which instance. Those that the same is done to are folded:
 // "web/[0-1] on host[1-2]: 1.0.0 → 1.1.0; web/2 on host3: start 1.1.0".
@@ -103,7 +102,7 @@ class Planner {
   explicit Planner(const PlanInput& input)
       : input_(input),
         groups_(groupByPlace(input.observed)),
-        batches_(input.manifest->upgrade, static_cast<int>(input.placement.size()), 1) {}
+        canary_(canaryOf(input.manifest->upgrade, static_cast<int>(input.placement.size()))) {}
 
   Plan plan() {
     const std::vector<Role> roles = classify(input_.observed, input_.placement, {});
@@ -117,33 +116,14 @@ class Planner {
                                      [](const ObservedInstance& o) { return o.running; });
     const auto batch = static_cast<size_t>(
         input_.manifest->upgrade.batch.of(static_cast<int>(input_.placement.size())));
-    if (input_.canary_only) return planCanary(*input_.canary_only);
-    batches_.setBatch(serving ? batch : creates_.size());
-    addWaves(creates_, &Planner::addCreate);
-    batches_.setBatch(batch);
-    addWaves(replacements_, &Planner::addReplacement);
-    addWaves(reloads_, &Planner::addReload);
-    addRemovals();
+    addWaves(creates_, serving ? batch : creates_.size(), &Planner::addCreate);
+    addWaves(replacements_, batch, &Planner::addReplacement);
+    addWaves(reloads_, batch, &Planner::addReload);
+    if (!canaries_left_) addRemovals();
     return std::move(plan_);
   }
 
  private:
-  Plan planCanary(size_t left) {
-    const auto add = [&](std::vector<Change>& changes, auto add_steps) {
-      changes.erase(changes.begin() + static_cast<std::ptrdiff_t>(std::min(left, changes.size())),
-                    changes.end());
-      left -= changes.size();
-      if (changes.empty()) return;
-      Wave wave{titleOf(changes), {}, true};
-      (this->*add_steps)(wave, changes);
-      plan_.waves.push_back(std::move(wave));
-    };
-    add(creates_, &Planner::addCreate);
-    add(replacements_, &Planner::addReplacement);
-    add(reloads_, &Planner::addReload);
-    return std::move(plan_);
-  }
-
   bool isHeld(const InstanceId& id) const {
     return std::find(input_.held.begin(), input_.held.end(), id.index) != input_.held.end();
   }
@@ -265,26 +245,21 @@ class Planner {
     return strays;
   }
 
-  void addWaves(const std::vector<Change>& changes,
-                void (Planner::*add)(Wave&, const std::vector<Change>&)) {
-    for (auto first = changes.begin(); first != changes.end();) {
-      Wave wave;
-      wave.canary = batches_.isCanary();
-      const auto left = static_cast<size_t>(changes.end() - first);
-      const auto last = first + static_cast<std::ptrdiff_t>(std::min(left, batches_.take()));
-      const std::vector<Change> part(first, last);
-      wave.title = titleOf(part);
-      (this->*add)(wave, part);
-      plan_.waves.push_back(std::move(wave));
-      first = last;
+  void addWaves(std::vector<Change> changes, size_t batch,
+                void (Planner::*add_steps)(Wave&, const std::vector<Change>&)) {
+    if (canaries_left_) {
+      canary_ = std::min(*canaries_left_, changes.size());
+      *canaries_left_ -= canary_;
+      changes.resize(canary_);
     }
-  }
-
-  static std::string titleOf(const std::vector<Change>& changes) {
-    Title title;
-    for (const Change& change : changes)
-      title.add(change.target.instance, change.target.host, change.what);
-    return title.text();
+    const auto wave_of = [&](const std::vector<Change>& part) {
+      Title title;
+      for (const Change& one : part) title.add(one.target.instance, one.target.host, one.what);
+      Wave wave{title.text(), {}};
+      (this->*add_steps)(wave, part);
+      return wave;
+    };
+    addBatches(changes, canary_, batch, wave_of, plan_);
   }
 
   static std::vector<Placed> targetsOf(const std::vector<Change>& changes) {
@@ -384,7 +359,8 @@ class Planner {
 
   const PlanInput& input_;
   const ByPlace groups_;
-  Batches batches_;
+  size_t canary_;
+  std::optional<size_t> canaries_left_ = input_.canary_only;
   std::set<const ObservedInstance*> orphans_;  // once the plan has published what it keeps
   std::set<Placed> placed_;
   std::vector<Change> creates_;
@@ -455,17 +431,11 @@ std::vector<HostName> hostsOf(const Placement& placement) {
 Plan planRestart(const RestartInput& input) {
   Plan plan;
   const Upgrade& upgrade = input.manifest->upgrade;
-  Batches batches(upgrade, input.total, static_cast<size_t>(upgrade.batch.of(input.total)));
   const size_t all = input.instances.size();
   const size_t most = input.published_beside == 0 && all > 1 ? all - 1 : all;
-  for (auto first = input.instances.begin(); first != input.instances.end();) {
-    const bool canary = batches.isCanary();
-    const auto left = static_cast<size_t>(input.instances.end() - first);
-    const auto last = first + static_cast<std::ptrdiff_t>(std::min({left, most, batches.take()}));
-    plan.waves.push_back(restartWave(input, {first, last}));
-    plan.waves.back().canary = canary;
-    first = last;
-  }
+  size_t canary = std::min(most, canaryOf(upgrade, input.total));
+  const size_t batch = std::min(most, static_cast<size_t>(upgrade.batch.of(input.total)));
+  addBatches(input.instances, canary, batch, std::bind_front(restartWave, std::cref(input)), plan);
   return plan;
 }
 
