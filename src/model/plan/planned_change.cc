@@ -56,12 +56,13 @@ PlannedChange replaceOf(const PlanInput& input, const Placed& placed, const Obse
   return change;
 }
 
-PlannedChange moveOf(const PlanInput& input, const Placed& placed, const ObservedInstance& old) {
-  PlannedChange change = replaceOf(input, placed, old);
-  change.kind = ChangeKind::kMove;
-  change.from = old.host;
-  change.files = filesOf(input, placed);
-  change.why = {fmt::format("it belongs on {} now", placed.host)};
+PlannedChange moveOf(const PlanInput& input, const Move& move) {
+  PlannedChange change{ChangeKind::kMove, move.id, move.to, move.from, input.version, {},
+                       filesOf(input, {move.id, move.to})};
+  change.why.push_back(fmt::format("it belongs on {} now", move.to));
+  if (input.stateful && input.handovers.contains(move.id))
+    change.why.emplace_back(input.handovers.at(move.id).copies_data ? "its data is copied"
+                                                                    : "WITHOUT its data");
   return change;
 }
 
@@ -69,22 +70,8 @@ PlannedChange changeFor(const PlanInput& input, const Placed& placed) {
   if (const auto* old = runningOf(input, placed.instance, &placed.host))
     return replaceOf(input, placed, *old);
   if (const auto* old = runningOf(input, placed.instance, nullptr))
-    return moveOf(input, placed, *old);
+    return moveOf(input, {placed.instance, old->host, placed.host});
   return startOf(input, placed);
-}
-
-PlannedChange handoverOf(const PlanInput& input, const Move& move) {
-  PlannedChange change{ChangeKind::kMove,
-                       move.id,
-                       move.to,
-                       move.from,
-                       input.version,
-                       {fmt::format("it belongs on {} now", move.to)},
-                       filesOf(input, {move.id, move.to})};
-  if (input.stateful)
-    change.why.emplace_back(input.handovers.at(move.id).copies_data ? "its data is copied"
-                                                                    : "WITHOUT its data");
-  return change;
 }
 
 std::string fewerText(const PlanInput& input) {
@@ -142,7 +129,7 @@ void addChanges(const PlanInput& input, const Step& step, std::vector<PlannedCha
     for (const Placed& placed : start->items)
       if (!input.handovers.contains(placed.instance)) changes.push_back(changeFor(input, placed));
   if (const auto* commit = std::get_if<CommitMoveStep>(&step))
-    for (const Move& move : commit->items) changes.push_back(handoverOf(input, move));
+    for (const Move& move : commit->items) changes.push_back(moveOf(input, move));
   if (const auto* reload = std::get_if<ReloadStep>(&step))
     for (const ObservedInstance& one : reload->items)
       changes.push_back({ChangeKind::kReload,
