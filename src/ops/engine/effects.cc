@@ -95,16 +95,10 @@ Result<protocol::StopReply> Effects::remove(const Placed& where) const {
 }
 
 // Never repeated: the first signal may have arrived.
-Result<void> Effects::signal(const Placed& where, int number) const {
+Result<void> Effects::signal(const Placed& where, int number, Millis timeout) const {
   CCTL_TRY(HostConnection * host, operation_.fleet.await(where.host));
-  const protocol::SignalRequest request{operation_.ref(where.instance), number, caller()};
-  CCTL_CHECK(host->shim->call<protocol::Empty>(request, Deadline::in(kRequestTimeout)));
-  return {};
-}
-
-Result<void> Effects::reload(const Placed& where, Millis timeout) const {
-  CCTL_TRY(HostConnection * host, operation_.fleet.await(where.host));
-  const protocol::SignalRequest request{operation_.ref(where.instance), SIGHUP, caller(), true};
+  const protocol::SignalRequest request{operation_.ref(where.instance),
+                                        number == 0 ? SIGHUP : number, caller(), number == 0};
   CCTL_CHECK(host->shim->call<protocol::Empty>(request, Deadline::in(kRequestTimeout + timeout)));
   return {};
 }

@@ -54,9 +54,8 @@ class Effects {
                                                  const std::string& by = "") const;
   // Stops the instance and removes it from the host. It is no error if it is not there.
   [[nodiscard]] Result<protocol::StopReply> remove(const Placed& where) const;
-  [[nodiscard]] Result<void> signal(const Placed& where, int number) const;
-  // As the generation's `reload` says, or else by SIGHUP. `timeout` is that of its command.
-  [[nodiscard]] Result<void> reload(const Placed& where, Millis timeout) const;
+  // Number 0 reloads as the generation's `reload` says. `timeout` is that of its command.
+  [[nodiscard]] Result<void> signal(const Placed& where, int number, Millis timeout) const;
   // Replaces the generation's config. Unless `signal` is 0, it then reloads the process as its
   // `reload` says, or else by that signal. If `check` or `reload` fails, the old config stays.
   [[nodiscard]] Result<void> reconfigure(const Placed& where, const protocol::GenerationSpec& files,

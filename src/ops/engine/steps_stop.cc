@@ -91,10 +91,9 @@ StepResult perform(const Execution& run, const HoldStep& step, const Progress& /
 StepResult perform(const Execution& run, const SignalStep& step, const Progress& /*progress*/) {
   const auto& reload = run.manifest().reload;
   const bool runs_command = step.number == 0 && reload && reload->command;
+  const Millis timeout = runs_command ? reload->command->timeout : Millis(0);
   return signalEach(run, step.items, [&](const Placed& one) -> Result<std::string> {
-    CCTL_CHECK(step.number != 0
-                   ? run.effects.signal(one, step.number)
-                   : run.effects.reload(one, runs_command ? reload->command->timeout : Millis(0)));
+    CCTL_CHECK(run.effects.signal(one, step.number, timeout));
     return fmt::format("{} on {}", runs_command ? "reloaded" : "signalled", one.host);
   });
 }
