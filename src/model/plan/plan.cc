@@ -422,6 +422,12 @@ Placement renewedBy(const Plan& plan) {
   return renewed;
 }
 
+std::vector<OldGeneration> currentGenerations(const Placement& placement) {
+  std::vector<OldGeneration> generations;
+  for (const Placed& one : placement) generations.push_back({one.instance, one.host});
+  return generations;
+}
+
 std::vector<HostName> hostsOf(const Placement& placement) {
   std::set<HostName> hosts;
   for (const Placed& one : placement) hosts.insert(one.host);

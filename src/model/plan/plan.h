@@ -159,6 +159,7 @@ using Step = std::variant<StartStep, ObserveStep, PublishStep, WithdrawStep, Dra
                           MarkStep, StartExistingStep, HoldStep, SignalStep, ReconfigureStep,
                           RecordStep, SwapStep, DiscardStep, RestoreStep, ResumeStep, RevertStep>;
 
+std::vector<OldGeneration> currentGenerations(const Placement& placement);  // as generation 0
 std::vector<HostName> hostsOf(const Placement& placement);  // sorted, each once
 // Of placements, generations or moves.
 template <typename Item>

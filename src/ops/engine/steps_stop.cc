@@ -72,9 +72,7 @@ StepResult perform(const Execution& run, const StopStep& step, const Progress& /
 }
 
 StepResult perform(const Execution& run, const HoldStep& step, const Progress& /*progress*/) {
-  std::vector<OldGeneration> current;
-  for (const Placed& one : step.items) current.push_back({one.instance, one.host});
-  awaitJobRuns(run, current);
+  awaitJobRuns(run, currentGenerations(step.items));
   std::mutex mutex;
   Placement ended_runs;
   StepResult result = signalEach(run, step.items, [&](const Placed& one) -> Result<std::string> {

@@ -21,12 +21,6 @@ Placement findUnseen(const Snapshot& snapshot, const Intent& intent) {
   return unseen;
 }
 
-std::vector<OldGeneration> currentGenerations(const Placement& placement) {
-  std::vector<OldGeneration> generations;
-  for (const Placed& one : placement) generations.push_back({one.instance, one.host});
-  return generations;
-}
-
 // An instance on a skipped host is withdrawn now, and stopped when its host returns.
 Plan planStop(const Snapshot& snapshot, const Intent& intent) {
   MarkStep mark{instancesOf(intent.instances), MarkStep::As::kStopped};

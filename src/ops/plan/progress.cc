@@ -184,12 +184,8 @@ Plan planUndo(Progress& progress, size_t from) {
   for (; progress.done.size() > from; progress.done.pop_back())
     plan.waves.push_back(undoWave(progress, progress.done.back(), progress.done.size() - 1));
   Wave last;
-  if (from == 0) {
-    ForgetStep forget;
-    for (const Placed& one : std::exchange(progress.discarded_alone, {}))
-      forget.items.push_back({one.instance, one.host});
-    last.steps.emplace_back(std::move(forget));
-  }
+  if (from == 0)
+    last.steps = {ForgetStep{currentGenerations(std::exchange(progress.discarded_alone, {}))}};
   // A host that booted meanwhile has started only the new generation.
   ResumeStep resume{{}, false};
   for (auto wave = progress.replaced.lower_bound(from); wave != progress.replaced.end();
