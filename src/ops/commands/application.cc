@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <span>
 
+#include "base/append.h"
+
 namespace cctl::ops {
 namespace {
 
@@ -36,11 +38,6 @@ int severityOf(const std::optional<Error>& error) {
   return error->code == Code::kFailed ? 3 : 4;
 }
 
-template <typename List>
-void appendTo(List& all, const List& more) {
-  all.insert(all.end(), more.begin(), more.end());
-}
-
 }  // namespace
 
 Result<DeployOutcomes> deployProcesses(Operation& operation, const DeployRequest& request,
@@ -65,7 +62,7 @@ Result<DeployOutcomes> deployProcesses(Operation& operation, const DeployRequest
 DeployOutcome combineOutcomes(const DeployOutcomes& outcomes) {
   DeployOutcome all = outcomes.front();
   for (const DeployOutcome& one : std::span(outcomes).subspan(1)) {
-    all.addFailures(one.failures);
+    appendTo(all.failures, one.failures);
     addForeseen(one.dependants, all.dependants);
     all.downtime.insert(one.downtime.begin(), one.downtime.end());
     for (const HostName& host : one.skipped)

@@ -54,8 +54,8 @@ Result<Intents> selectInstances(Operation& operation, const LifecycleRequest& re
                           ? fmt::format("'clusterctl migrate {}' starts it elsewhere", id)
                           : fmt::format("'clusterctl apply {}' gives it up or starts it elsewhere",
                                         service)));
-    outcome.selected.insert(outcome.selected.end(), chosen.placed.begin(), chosen.placed.end());
-    outcome.held.insert(outcome.held.end(), chosen.held.begin(), chosen.held.end());
+    appendTo(outcome.selected, chosen.placed);
+    appendTo(outcome.held, chosen.held);
     Intent& intent = intents.emplace_back(
         Intent{request.action, plainSetting(operation, service), chosen.placed});
     intent.signal = request.signal;

@@ -67,7 +67,7 @@ MoveInput moveInput(Operation& operation, const Manifest& manifest, const Placem
     if (service == manifest.service)
       input.placement = placement;
     else
-      input.others.insert(input.others.end(), placement.begin(), placement.end());
+      appendTo(input.others, placement);
   }
   return input;
 }

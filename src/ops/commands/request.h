@@ -1,6 +1,7 @@
 // What the requests and the outcomes of all changing commands have in common.
 #pragma once
 
+#include "base/append.h"
 #include "ops/core/operation.h"
 #include "ops/plan/dependent_plan.h"
 #include "ops/plan/downtime.h"
@@ -27,12 +28,9 @@ struct ChangeOutcome {
   std::optional<Error> error{};  // why it ended early
   Millis took{0};
 
-  void addFailures(const std::vector<InstanceFailure>& more) {
-    failures.insert(failures.end(), more.begin(), more.end());
-  }
   // For a command that runs others.
   void add(const ChangeOutcome& later) {
-    addFailures(later.failures);
+    appendTo(failures, later.failures);
     addForeseen(later.dependants, dependants);
     downtime.insert(later.downtime.begin(), later.downtime.end());
     propagation.add(later.propagation);

@@ -97,7 +97,7 @@ Result<void> finishAction(Operation& operation, Lease& lease, const Planned& pla
     for (const InstanceFailure& failure : std::exchange(done.failures, {})) {
       CCTL_TRY(const auto rest,
                startOnOtherPorts(operation, lease, planned, failure, done.results));
-      done.failures.insert(done.failures.end(), rest.begin(), rest.end());
+      appendTo(done.failures, rest);
     }
     // An interrupt ends the reconfiguring of dependent services without an error.
     if (operation.isCancelled()) return fail(Code::kCancelled, "interrupted");
@@ -135,9 +135,8 @@ Result<void> actOnService(Operation& operation, const Change& change, const Inte
   CCTL_TRY(PlanOutcome done, carryOutIntent(operation, change, planned));
   Result<void> finished = finishAction(operation, lease, planned, done, outcome.skipped);
 
-  outcome.addFailures(done.failures);
-  outcome.done.insert(outcome.done.end(), done.results.signalled.begin(),
-                      done.results.signalled.end());
+  appendTo(outcome.failures, done.failures);
+  appendTo(outcome.done, done.results.signalled);
   for (const auto& [id, running] : done.results.started)
     if (!done.failedAt({id, running.host})) outcome.done.push_back(id);
   if (finished || !done.results.is_marked || finished.error().code == Code::kCancelled)

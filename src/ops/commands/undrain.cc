@@ -73,7 +73,7 @@ Result<void> startAsDeployed(Operation& operation, const MoveSettings& settings,
 Result<void> startReturning(Operation& operation, const MoveSettings& settings,
                             const Returning& returning, UndrainOutcome& outcome) {
   Placement all = returning.outdated;
-  all.insert(all.end(), returning.as_they_are.begin(), returning.as_they_are.end());
+  appendTo(all, returning.as_they_are);
   if (all.empty()) return {};
   operation.starting.erase(all.front().instance.service);
   CCTL_TRY(const bool stays_down, keepDown(operation, all, outcome));

@@ -52,7 +52,7 @@ Result<void> actOnEach(Operation& operation, Action action, LifecycleOutcome& ou
     if (progress.error)
       return fail(progress.error->code, "{}: {} may still {} {}", progress.error->message, host,
                   actionName(action), id);
-    outcome.addFailures(progress.results.failures);
+    appendTo(outcome.failures, progress.results.failures);
     if (progress.results.failures.empty()) {
       outcome.done.push_back(id);
       operation.events.step(

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "base/append.h"
 #include "ops/core/observe.h"
 #include "ops/engine/deployed.h"
 #include "ops/engine/executor.h"
@@ -68,7 +69,7 @@ Result<void> runRepairPlan(Operation& operation, Lease& lease, const RunSetting&
   const Progress progress = execute({operation, lease, setting, limits}, round.plan);
   if (progress.error && progress.error->code != Code::kFailed) return fail(*progress.error);
   const std::vector<InstanceFailure> failures = outcomeOf(progress, limits).failures;
-  result.failures.insert(result.failures.end(), failures.begin(), failures.end());
+  appendTo(result.failures, failures);
   for (const StateDifference& one : round.differences) {
     const auto failure = std::find_if(failures.begin(), failures.end(), [&](const auto& failed) {
       return failed.id == one.id && failed.host == one.host;

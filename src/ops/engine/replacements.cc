@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <mutex>
 
+#include "base/append.h"
 #include "model/render/secret_uses.h"
 #include "ops/artifacts/release_source.h"
 #include "ops/artifacts/stage.h"
@@ -123,11 +124,8 @@ class Committer {
       lock.lock();
       const Results& results = batch.results;
       if (batch.error) error = batch.error;
-      if (!batch.error)
-        outcome_.moved.insert(outcome_.moved.end(), results.handed_over.begin(),
-                              results.handed_over.end());
-      outcome_.failures.insert(outcome_.failures.end(), results.failures.begin(),
-                               results.failures.end());
+      if (!batch.error) appendTo(outcome_.moved, results.handed_over);
+      appendTo(outcome_.failures, results.failures);
     }
     is_busy_ = false;
   }

@@ -2,17 +2,13 @@
 
 #include <algorithm>
 
+#include "base/append.h"
 #include "base/text.h"
 #include "ops/core/host_errors.h"
 #include "ops/plan/snapshot.h"
 
 namespace cctl::ops {
 namespace {
-
-template <typename T>
-void appendAll(std::vector<T>& all, std::vector<T>&& more) {
-  all.insert(all.end(), std::make_move_iterator(more.begin()), std::make_move_iterator(more.end()));
-}
 
 std::string firstFailure(const Results& results, bool unreachable) {
   for (const InstanceFailure& one : results.failures)
@@ -127,14 +123,14 @@ void advance(Progress& progress, StepResult step) {
   all.previous_configs.merge(more.previous_configs);
   all.down.merge(more.down);
   all.pinned.merge(more.pinned);
-  appendAll(all.signalled, std::move(more.signalled));
-  appendAll(all.failures, std::move(more.failures));
-  appendAll(all.late_failures, std::move(more.late_failures));
-  appendAll(all.removed, std::move(more.removed));
-  appendAll(all.relocated, std::move(more.relocated));
-  appendAll(all.handed_over, std::move(more.handed_over));
-  appendAll(all.ended_runs, std::move(more.ended_runs));
-  appendAll(all.undo_errors, std::move(more.undo_errors));
+  appendTo(all.signalled, more.signalled);
+  appendTo(all.failures, more.failures);
+  appendTo(all.late_failures, more.late_failures);
+  appendTo(all.removed, more.removed);
+  appendTo(all.relocated, more.relocated);
+  appendTo(all.handed_over, more.handed_over);
+  appendTo(all.ended_runs, more.ended_runs);
+  appendTo(all.undo_errors, more.undo_errors);
   all.is_marked |= more.is_marked;
   all.views_unreachable |= more.views_unreachable;
   all.has_swapped |= more.has_swapped;
@@ -225,8 +221,7 @@ bool PlanOutcome::failedAt(const Placed& place) const {
 PlanOutcome outcomeOf(const Progress& progress, const Limits& limits) {
   const Results& results = progress.results;
   PlanOutcome outcome{progress.spent, results.failures, progress.lostHosts(), results};
-  outcome.failures.insert(outcome.failures.end(), results.late_failures.begin(),
-                          results.late_failures.end());
+  appendTo(outcome.failures, results.late_failures);
   if (!progress.error) {
     outcome.went_through = !progress.spent;
     if (!results.undo_errors.empty())
