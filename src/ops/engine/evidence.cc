@@ -18,11 +18,6 @@ namespace {
 constexpr int kOutputLines = 500;
 constexpr size_t kMostInstances = 20;  // that are asked about; failures.json has them all
 
-std::string kindName(OpEventKind kind) {
-  constexpr const char* kNames[] = {"phase", "step", "late", "warning", "failure"};
-  return kNames[static_cast<int>(kind)];
-}
-
 // 20261124T153012Z
 std::string stamp(WallTime at) {
   std::string text = formatTime(at);
@@ -181,7 +176,7 @@ std::string Timeline::jsonLines() const {
   std::string text;
   for (const auto& [at, event] : events_)
     text += dumpJson({{"at", formatTime(at)},
-                      {"kind", kindName(event.kind)},
+                      {"kind", kEventKindNames.at(static_cast<size_t>(event.kind))},
                       {"subject", event.subject},
                       {"text", event.text}}) +
             "\n";

@@ -1,8 +1,10 @@
 // What an operation tells while it runs. Operations print nothing; whoever runs them shows this.
 #pragma once
 
+#include <array>
 #include <cstdint>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "base/clock.h"
@@ -17,6 +19,10 @@ enum class OpEventKind {
   kWarning,  // goes on, but a person should know
   kFailure,  // a host or an instance failed
 };
+
+// Indexed by OpEventKind.
+constexpr std::array<std::string_view, 5> kEventKindNames = {"phase", "step", "late", "warning",
+                                                             "failure"};
 
 struct OpEvent {
   OpEventKind kind = OpEventKind::kStep;

@@ -9,8 +9,8 @@
 namespace cctl::serve {
 namespace {
 
-constexpr std::array<std::string_view, 5> kProgressKinds = {"phase", "step", "late", "warning",
-                                                            "failure"};
+using ops::kEventKindNames;
+
 constexpr Millis kRecordPollInterval{500};
 
 Json runningJson(const std::string& id, const ActionRequest& request, WallTime began) {
@@ -66,17 +66,17 @@ Result<Json> recordedJson(registry::Registers& registers, const std::string& id,
 }  // namespace
 
 ops::OpEvent eventOfProgress(const Json& entry) {
-  const auto* const kind = std::ranges::find(kProgressKinds, entry.value("kind", ""));
+  const auto* const kind = std::ranges::find(kEventKindNames, entry.value("kind", ""));
   return {
-      kind == kProgressKinds.end() ? ops::OpEventKind::kStep
-                                   : static_cast<ops::OpEventKind>(kind - kProgressKinds.begin()),
+      kind == kEventKindNames.end() ? ops::OpEventKind::kStep
+                                    : static_cast<ops::OpEventKind>(kind - kEventKindNames.begin()),
       entry.at("subject"), entry.at("text"), entry.at("details").get<std::vector<std::string>>()};
 }
 
 Json progressJson(const ops::OpEvent& event, uint64_t number) {
   return {{"number", number},
           {"at", formatTime(SystemClock().wall())},
-          {"kind", kProgressKinds.at(static_cast<size_t>(event.kind))},
+          {"kind", kEventKindNames.at(static_cast<size_t>(event.kind))},
           {"subject", event.subject},
           {"text", event.text},
           {"details", event.details}};
