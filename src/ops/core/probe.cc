@@ -32,10 +32,8 @@ Result<HostReport> reportOf(HostPool& fleet, const HostName& name, const std::st
 
 Result<protocol::GenerationSpec> generationOn(Operation& operation, const Placed& where,
                                               int generation) {
-  CCTL_TRY(const HostConnection* host, operation.fleet.await(where.host));
-  return host->shim->call<protocol::GenerationSpec>(
-      protocol::GenerationRequest{operation.ref(where.instance), generation},
-      Deadline::in(kRequestTimeout));
+  const protocol::GenerationRequest request{operation.ref(where.instance), generation};
+  return askHost<protocol::GenerationSpec>(operation.fleet, where.host, request);
 }
 
 Result<Deadline> deadlineFor(HostConnection& host, const protocol::InstanceRef& ref,
@@ -61,7 +59,8 @@ std::map<HostName, Result<HostReport>> probeHosts(HostPool& fleet,
                                                   const std::vector<HostName>& hosts,
                                                   const std::string& service,
                                                   const CancelToken* cancel) {
-  auto results = forEachOf<HostReport>(fleet, hosts, [&](const HostName& name) { return reportOf(fleet, name, service, cancel); });
+  auto results = forEachOf<HostReport>(
+      fleet, hosts, [&](const HostName& name) { return reportOf(fleet, name, service, cancel); });
   std::map<HostName, Result<HostReport>> reports;
   for (size_t i = 0; i < hosts.size(); ++i) reports.emplace(hosts[i], std::move(results[i]));
   return reports;

@@ -8,8 +8,7 @@ namespace {
 constexpr size_t kRunsPerSecretsCheck = 8;
 constexpr size_t kSurveyThreads = 4;
 
-// The services that the host may lack: all of them if it does not answer, as an older shim does
-// not.
+// The services that the host may lack. Without an answer, as from an older shim, that is all.
 std::vector<std::string> askUnstaged(SessionPool& sessions, const HostName& host,
                                      const std::vector<const protocol::StagedDeploy*>& deploys,
                                      const CancelToken& cancel) {
