@@ -8,11 +8,7 @@ namespace cctl::ops {
 
 void addToHistory(Operation& operation, const ServiceName& service, ChangeRecord change,
                   const ChangeEnd& end) {
-  HistoryEntry entry;
-  entry.service = service;
-  entry.change = std::move(change);
-  entry.ended = operation.runtime().wall();
-  entry.end = end;
+  HistoryEntry entry{0, service, std::move(change), operation.runtime().wall(), end};
   if (auto added = appendHistory(operation.registers, std::move(entry)); !added)
     operation.events.warning(service.str(),
                              "not recorded in the history: " + added.error().message);
@@ -97,20 +93,15 @@ void Change::finish(const ChangeEnd& end) {
 }
 
 Result<void> Change::takeOver(const ServiceName& service, Lease& lease) {
-  HistoryEntry entry;
   const LockState& left = *lease.leftBehind();
-  const bool ended = holderIsGone(left.holder.identity, operation_.identity);
-  entry.service = service;
-  entry.change = left.holder;
-  entry.ended = operation_.runtime().wall();
-  entry.end = {Ending::kInterrupted,
-               fmt::format("{}; its lock was taken by \"{}\"",
-                           ended ? "its process ended before it was done"
-                           : isLeftBehind(left, operation_.identity)
-                               ? fmt::format("not heard of for {}", humanDuration(left.age))
-                               : "was at work",
-                           operation_.command)};
-  entry.recorded_by = operation_.identity.text();
+  const Identity& us = operation_.identity;
+  const std::string why = holderIsGone(left.holder.identity, us)
+                              ? "its process ended before it was done"
+                          : isLeftBehind(left, us) ? "not heard of for " + humanDuration(left.age)
+                                                   : "was at work";
+  const ChangeEnd end{Ending::kInterrupted,
+                      fmt::format("{}; its lock was taken by \"{}\"", why, operation_.command)};
+  HistoryEntry entry{0, service, left.holder, operation_.runtime().wall(), end, us.text()};
   const auto added = appendHistory(operation_.registers, std::move(entry));
   // A history that is damaged stays so: it must not keep everybody from the service.
   if (!added && added.error().code != Code::kCorrupt) return fail(added.error());

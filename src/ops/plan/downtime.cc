@@ -23,8 +23,10 @@ bool hasDowntime(const std::vector<ObservedInstance>& observed, const Placement&
   for (const Wave& wave : plan.waves)
     for (const Step& step : wave.steps) {
       if (std::holds_alternative<StartStep>(step) && !isEmpty(step)) return false;
+      const std::vector<OldGeneration> ended = endedBy(step);
+      if (ended.empty()) continue;
       std::vector<OldGeneration> rest = running;
-      for (const OldGeneration& one : endedBy(step))
+      for (const OldGeneration& one : ended)
         std::erase_if(rest, [&](const OldGeneration& old) {
           return old.id == one.id && old.host == one.host &&
                  (one.generation == 0 || old.generation == 0 || old.generation == one.generation);

@@ -24,9 +24,9 @@ struct HistoryEntry {
   WallTime ended{};
   ChangeEnd end;
   // Who wrote it, where that is not who did it: the successor of one that was interrupted.
-  std::string recorded_by;
-  std::string previous;  // digest of the entry before; empty for the first
-  std::string digest;    // of all other members
+  std::string recorded_by{};
+  std::string previous{};  // digest of the entry before; empty for the first
+  std::string digest{};    // of all other members
   JsonText unknown_fields{};  // an object of the fields that a newer build added, or null
 };
 
