@@ -139,8 +139,8 @@ static std::map<HostName, std::string> viewsThatAre(
   const auto has_any = [&](const auto& reply) { return reply && !((*reply).*which).empty(); };
   const Timer tries(operation.runtime(), patience), reload(operation.runtime(), kReload);
   auto replies = ask();
-  while ((std::any_of(replies.begin(), replies.end(), is_busy) && !reload.passed()) ||
-         (std::any_of(replies.begin(), replies.end(), has_any) && !tries.passed())) {
+  while ((std::ranges::any_of(replies, is_busy) && !reload.passed()) ||
+         (std::ranges::any_of(replies, has_any) && !tries.passed())) {
     if (!operation.runtime().sleep(kLookEvery, cancel)) break;
     replies = ask();
   }
@@ -167,7 +167,7 @@ std::map<HostName, std::vector<std::string>> failingViews(
   const Timer end(operation.runtime(), kViews);
   auto replies = settingsOf(operation, hosts);
   const auto is_busy = [](const auto& reply) { return reply && reply->views_busy; };
-  while (std::any_of(replies.begin(), replies.end(), is_busy) && !end.passed() &&
+  while (std::ranges::any_of(replies, is_busy) && !end.passed() &&
          operation.runtime().sleep(kLookEvery, operation.cancel))
     replies = settingsOf(operation, hosts);
   for (size_t i = 0; i < hosts.size(); ++i)

@@ -68,7 +68,7 @@ Result<void> checkTargetsHavePorts(const LinkList& links, const LinkSources& fro
   for (const protocol::Link& link : links) {
     const auto endpoints = targetEndpoints(from, ServiceName(link.target));
     const auto has_port = [&](const Endpoint& one) { return one.ports.contains(link.port); };
-    if (!endpoints.empty() && std::none_of(endpoints.begin(), endpoints.end(), has_port))
+    if (!endpoints.empty() && std::ranges::none_of(endpoints, has_port))
       return fail(Code::kBadInput, "connect.{}: no endpoint of {} has the port {}", link.name,
                   link.target, link.port);
   }

@@ -50,7 +50,7 @@ std::map<Placed, std::string> checkReachable(Operation& operation, const Manifes
       if (port.local || port.socket || port.udp) one.ports.erase(port.name);
     const Timer timer(operation.runtime(), patience);
     auto names = silentPorts(operation, one);
-    while (names && std::any_of(names->begin(), names->end(), answered) && !timer.passed() &&
+    while (names && std::ranges::any_of(*names, answered) && !timer.passed() &&
            operation.runtime().sleep(kRetryEvery, operation.cancel))
       names = silentPorts(operation, one);
     return names;

@@ -18,8 +18,7 @@ std::vector<StateDifference> differencesOf(Operation& operation, const Snapshot&
   const auto needs_manifest = [](const StateDifference& one) {
     return one.kind == Wrong::kMissing || one.kind == Wrong::kOutdated;
   };
-  if (!operation.deployed && snapshot.lost.empty() &&
-      std::none_of(found.begin(), found.end(), needs_manifest))
+  if (!operation.deployed && snapshot.lost.empty() && std::ranges::none_of(found, needs_manifest))
     return found;
   const ServiceMap& services = servicesAsDeployed(operation);
   const auto manifest = services.find(snapshot.service);
@@ -51,7 +50,7 @@ Result<void> recordRepairs(const Execution& run, const Snapshot& snapshot, const
                            Reconciled& result) {
   if (const Progress progress = execute(run, round.plan); progress.error)
     return fail(*progress.error);
-  if (std::any_of(round.differences.begin(), round.differences.end(), [](const auto& one) {
+  if (std::ranges::any_of(round.differences, [](const auto& one) {
         return one.kind != Wrong::kUnpublished && one.kind != Wrong::kStaleLock;
       }))
     CCTL_CHECK(recordEdit(run.operation, snapshot.service,
@@ -71,7 +70,7 @@ Result<void> runRepairPlan(Operation& operation, Lease& lease, const RunSetting&
   const std::vector<InstanceFailure> failures = outcomeOf(progress, limits).failures;
   appendTo(result.failures, failures);
   for (const StateDifference& one : round.differences) {
-    const auto failure = std::find_if(failures.begin(), failures.end(), [&](const auto& failed) {
+    const auto failure = std::ranges::find_if(failures, [&](const auto& failed) {
       return failed.id == one.id && failed.host == one.host;
     });
     if (progress.error)
@@ -206,8 +205,8 @@ Result<Reconciled> lockAndReconcile(Operation& operation, const ServiceName& ser
     return result;
   }
   const bool was_recovery =
-      change->leftBehind(service) || std::any_of(result->repaired.begin(), result->repaired.end(),
-                                                 [](const auto& one) { return one.is_recovery; });
+      change->leftBehind(service) ||
+      std::ranges::any_of(result->repaired, [](const auto& one) { return one.is_recovery; });
   const ChangeEnd end = endOfRepairs(*result, was_recovery);
   if (end.detail.empty()) change->leaveUnrecorded(service);
   change->finish(end);
@@ -222,7 +221,7 @@ Result<Reconciled> reconcile(Operation& operation, const Snapshot& snapshot,
   if (policy.dry_run) result.repaired = due;
   if (due.empty() || policy.dry_run) return result;
   if (policy.takes_lock &&
-      std::any_of(due.begin(), due.end(), [](const auto& one) { return needsLock(one.kind); })) {
+      std::ranges::any_of(due, [](const auto& one) { return needsLock(one.kind); })) {
     Result<Reconciled> locked = lockAndReconcile(operation, snapshot.service, policy);
     if (locked || locked.error().code != Code::kLocked) return locked;
     result.was_locked = true;

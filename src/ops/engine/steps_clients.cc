@@ -86,7 +86,7 @@ Result<void> checkSourceStayedDown(Operation& operation, const Move& move) {
   const auto runs = [&](const protocol::InstanceStatus& status) {
     return status.index == move.id.index && (status.wanted || status.pid != 0);
   };
-  if (!report || std::none_of(report->instances.begin(), report->instances.end(), runs)) return {};
+  if (!report || std::ranges::none_of(report->instances, runs)) return {};
   return fail(Code::kFailed, "{} was started again on {} during its move", move.id, move.from);
 }
 
@@ -132,9 +132,9 @@ Result<std::vector<Endpoint>> endpointsToKeep(const Execution& run, const Plan& 
     if (lost.contains(one.host)) continue;
     Running running{one.host, one.generation, one.version, one.ports};
     if (failed.contains(one.id)) {
-      const auto older = std::find_if(
-          orphans.begin(), orphans.end(),
-          [&](const OldGeneration& old) { return old.id == one.id && old.host == one.host; });
+      const auto older = std::ranges::find_if(orphans, [&](const OldGeneration& old) {
+        return old.id == one.id && old.host == one.host;
+      });
       if (older == orphans.end()) continue;
       CCTL_TRY(const auto spec, generationOn(run.operation, {one.id, one.host}, older->generation));
       running = {one.host, std::exchange(older->generation, one.generation), Version(spec.version),

@@ -66,7 +66,7 @@ Attempt startOnFreePorts(const Execution& run, const Placed& where,
   for (int turn = 1;
        turn < kPortAttempts && reply && reply->state != protocol::InstanceState::kReady; ++turn) {
     const std::vector<std::string>& taken = reply->port_taken;
-    if (taken.empty() || std::any_of(taken.begin(), taken.end(), is_fixed)) break;
+    if (taken.empty() || std::ranges::any_of(taken, is_fixed)) break;
     for (const std::string& name : taken) avoid.push_back(attempt.running->ports[name]);
     run.operation.events.step(where.instance.text(), "port was taken meanwhile, trying another");
     reply = run.effects.stop(where, attempt.running->generation, attempt.running->before)

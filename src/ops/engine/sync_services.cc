@@ -72,7 +72,7 @@ void addToSynced(const Snapshot& snapshot, const Reconciled& done, Extent extent
   if (snapshot.lock != LockStatus::kFree || snapshot.desired.rolling_to.empty() ||
       snapshot.desired.waitsAfterCanary())
     return;
-  if (std::none_of(done.repaired.begin(), done.repaired.end(), is_recovery))
+  if (std::ranges::none_of(done.repaired, is_recovery))
     synced.unfinished[snapshot.service] = snapshot.desired.unfinished();
   else if (extent == Extent::kDrySync)
     synced.to_settle[snapshot.service] = snapshot.desired.unfinished();

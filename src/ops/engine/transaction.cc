@@ -57,8 +57,8 @@ Result<bool> recordAndPublish(Operation& operation, Lease& lease,
   policy.hosts = hosts;
   CCTL_TRY(const Reconciled done, reconcileLocked(operation, lease, policy));
   const std::vector<std::string> lines = repairLines(done.repaired);
-  if (std::any_of(done.repaired.begin(), done.repaired.end(),
-                  [](const auto& one) { return one.kind != Wrong::kUnpublished; }))
+  if (std::ranges::any_of(done.repaired,
+                          [](const auto& one) { return one.kind != Wrong::kUnpublished; }))
     addToHistory(operation, ServiceName(lease.service()),
                  newRecord(operation, "take-over", randomHex(8)),
                  {Ending::kDone, fmt::format("{}", fmt::join(lines, ", "))});

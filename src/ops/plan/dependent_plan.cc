@@ -6,7 +6,7 @@ namespace cctl::ops {
 
 void addForeseen(const std::vector<DependantChange>& more, std::vector<DependantChange>& all) {
   for (const DependantChange& change : more) {
-    auto same = std::find_if(all.begin(), all.end(), [&](const DependantChange& known) {
+    auto same = std::ranges::find_if(all, [&](const DependantChange& known) {
       return known.service == change.service && known.action == change.action;
     });
     if (same == all.end())

@@ -17,7 +17,7 @@ bool isUndone(const Planned& planned, const PlanOutcome& outcome) {
 void closeMarks(const Planned& planned, bool has_failed, Desired& desired) {
   const Desired& before = planned.snapshot.desired;
   const auto& observed = planned.snapshot.compared;
-  const bool was_mixed = std::any_of(observed.begin(), observed.end(), [&](const auto& one) {
+  const bool was_mixed = std::ranges::any_of(observed, [&](const auto& one) {
     return one.current && one.running && one.version.str() != before.version;
   });
   const bool as_before = planned.leavesRolloutOpen() || (has_failed && was_mixed);
@@ -76,8 +76,7 @@ void commitSkips(const Planned& planned, const PlanOutcome& outcome, Desired& de
 bool provesSpec(const Planned& planned, const PlanOutcome& outcome) {
   return !outcome.error && (countReady(planned, outcome) > 0 || planned.intent.instances.empty()) &&
          (!planned.intent.isMove() || planned.snapshot.published.empty()) &&
-         std::all_of(outcome.failures.begin(), outcome.failures.end(),
-                     [](const auto& one) { return one.unreachable; });
+         std::ranges::all_of(outcome.failures, [](const auto& one) { return one.unreachable; });
 }
 
 void commitRollout(const Planned& planned, const PlanOutcome& outcome, WallTime now,

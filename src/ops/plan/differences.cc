@@ -84,12 +84,10 @@ void checkStopped(const Facts& facts, const Placed& placed, const InstanceStatus
 // ---- an instance that should run ----
 
 bool existsElsewhere(const Facts& facts, const Placed& placed) {
-  return std::any_of(
-      facts.snapshot.hosts.begin(), facts.snapshot.hosts.end(), [&](const auto& host) {
-        const InstanceStatus* status = findGeneration(host.second.instances, placed.instance.index);
-        return status != nullptr && status->wanted &&
-               (status->job || !facts.wasSkipped(host.first));
-      });
+  return std::ranges::any_of(facts.snapshot.hosts, [&](const auto& host) {
+    const InstanceStatus* status = findGeneration(host.second.instances, placed.instance.index);
+    return status != nullptr && status->wanted && (status->job || !facts.wasSkipped(host.first));
+  });
 }
 
 void checkMissing(const Facts& facts, const Placed& placed, Differences& found) {
@@ -182,12 +180,11 @@ void checkGivenUp(const Facts& facts, const Placed& placed, const InstanceStatus
       !facts.manifest->failover || facts.isRolling())
     return;
   const auto& placement = facts.desired.placement;
-  const bool works_elsewhere =
-      std::any_of(placement.begin(), placement.end(), [&](const auto& other) {
-        const InstanceStatus* there = facts.snapshot.current(HostName(other.second), other.first);
-        return there != nullptr && there->state == InstanceState::kReady &&
-               there->spec_digest == status.spec_digest;
-      });
+  const bool works_elsewhere = std::ranges::any_of(placement, [&](const auto& other) {
+    const InstanceStatus* there = facts.snapshot.current(HostName(other.second), other.first);
+    return there != nullptr && there->state == InstanceState::kReady &&
+           there->spec_digest == status.spec_digest;
+  });
   if (works_elsewhere) found.push_back(about(Wrong::kGivenUp, placed));
 }
 

@@ -65,8 +65,7 @@ Sight sightOf(const Endpoint& endpoint, const std::vector<protocol::InstanceStat
     };
     if (status.index != endpoint.instance.index ||
         status.service != endpoint.instance.service.str() ||
-        status.version != endpoint.version.str() ||
-        !std::all_of(endpoint.ports.begin(), endpoint.ports.end(), has_port))
+        status.version != endpoint.version.str() || !std::ranges::all_of(endpoint.ports, has_port))
       continue;
     if (status.state == protocol::InstanceState::kReady) return Sight::kReady;
     if (isFailing(status)) sight = Sight::kFailing;

@@ -13,7 +13,7 @@ constexpr char kStatefulAdvice[] =
 bool hasUnguardedData(const Manifest& manifest, const Placed& where,
                       const std::vector<ObservedInstance>& observed) {
   return manifest.source.find("stateful") == nullptr &&
-         std::any_of(observed.begin(), observed.end(), [&](const ObservedInstance& one) {
+         std::ranges::any_of(observed, [&](const ObservedInstance& one) {
            return one.id == where.instance && one.host == where.host && one.has_data;
          });
 }

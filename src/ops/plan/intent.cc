@@ -188,7 +188,7 @@ EndpointStages predictEndpoints(const Planned& planned) {
 int countReady(const Planned& planned, const PlanOutcome& outcome) {
   const std::set<InstanceId> kept(planned.plan.kept.begin(), planned.plan.kept.end());
   const Placement reachable = planned.intent.reachable();
-  return static_cast<int>(std::count_if(reachable.begin(), reachable.end(), [&](const Placed& one) {
+  return static_cast<int>(std::ranges::count_if(reachable, [&](const Placed& one) {
     return outcome.went_through && !outcome.failedAt(one) &&
            (kept.contains(one.instance) || outcome.results.started.contains(one.instance));
   }));

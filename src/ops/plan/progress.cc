@@ -145,8 +145,8 @@ void advance(Progress& progress, StepResult step) {
 std::optional<Error> spentBudget(const Progress& progress, const Limits& limits,
                                  const Upgrade& upgrade) {
   const std::vector<InstanceFailure>& failures = progress.results.failures;
-  const auto unhealthy = static_cast<size_t>(std::count_if(
-      failures.begin(), failures.end(), [](const auto& one) { return !one.unreachable; }));
+  const auto unhealthy = static_cast<size_t>(
+      std::ranges::count_if(failures, [](const auto& one) { return !one.unreachable; }));
   const auto most_failures = limits.budgeted ? static_cast<size_t>(upgrade.max_failures) : 0;
   if (unhealthy > most_failures) {
     std::string text = firstFailure(progress.results, false);
@@ -186,8 +186,8 @@ Plan planUndo(Progress& progress, size_t from) {
   ResumeStep resume{{}, false};
   for (auto wave = progress.replaced.lower_bound(from); wave != progress.replaced.end();
        wave = progress.replaced.erase(wave))
-    std::copy_if(wave->second.begin(), wave->second.end(), std::back_inserter(resume.items),
-                 [](const OldGeneration& one) { return one.ready; });
+    std::ranges::copy_if(wave->second, std::back_inserter(resume.items),
+                         [](const OldGeneration& one) { return one.ready; });
   last.steps.emplace_back(std::move(resume));
   plan.waves.push_back(std::move(last));
   return plan;
@@ -213,7 +213,7 @@ Plan planUndoAlone(Progress& progress, const std::set<InstanceId>& ids) {
 }
 
 bool PlanOutcome::failedAt(const Placed& place) const {
-  return std::any_of(failures.begin(), failures.end(), [&](const InstanceFailure& one) {
+  return std::ranges::any_of(failures, [&](const InstanceFailure& one) {
     return one.id == place.instance && one.host == place.host;
   });
 }

@@ -12,8 +12,8 @@ bool wasReachedWith(const std::string& spec, const Desired& desired) {
   if (desired.rolling_to != desired.version || spec == desired.spec_digest) return false;
   if (!desired.moving.empty()) return false;
   if (!desired.rolling_back_to.empty()) return spec == desired.rolling_back_to;
-  return std::none_of(desired.good.begin(), desired.good.end(),
-                      [&](const GoodSpec& good) { return good.spec == spec; });
+  return std::ranges::none_of(desired.good,
+                              [&](const GoodSpec& good) { return good.spec == spec; });
 }
 
 // Clients are sent to where a move, or a roll-out with other places, has brought it.
@@ -31,8 +31,8 @@ bool currentIsReady(const Snapshot& snapshot, const HostName& host, int index) {
 bool isGoneFrom(const Snapshot& snapshot, int index, const HostName& host) {
   const auto found = snapshot.hosts.find(host);
   if (found == snapshot.hosts.end()) return !snapshot.failed.contains(host);
-  return std::none_of(found->second.instances.begin(), found->second.instances.end(),
-                      [&](const auto& status) { return status.index == index; });
+  return std::ranges::none_of(found->second.instances,
+                              [&](const auto& status) { return status.index == index; });
 }
 
 }  // namespace

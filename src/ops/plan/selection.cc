@@ -5,14 +5,14 @@
 namespace cctl::ops {
 
 bool Selector::mentions(const ServiceName& service) const {
-  return targets.empty() || std::any_of(targets.begin(), targets.end(), [&](const Target& target) {
+  return targets.empty() || std::ranges::any_of(targets, [&](const Target& target) {
            return target.service == service;
          });
 }
 
 bool Selector::covers(const Placed& placed) const {
   if (host && placed.host != *host) return false;
-  return targets.empty() || std::any_of(targets.begin(), targets.end(), [&](const Target& target) {
+  return targets.empty() || std::ranges::any_of(targets, [&](const Target& target) {
            return target.covers(placed.instance);
          });
 }

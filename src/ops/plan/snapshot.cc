@@ -43,16 +43,14 @@ const protocol::InstanceStatus* Snapshot::current(const HostName& host, int inde
 bool Snapshot::isReady(const HostName& host, int index) const {
   const auto found = hosts.find(host);
   return found != hosts.end() &&
-         std::any_of(found->second.instances.begin(), found->second.instances.end(),
-                     [&](const auto& status) {
-                       return status.index == index &&
-                              status.state == protocol::InstanceState::kReady;
-                     });
+         std::ranges::any_of(found->second.instances, [&](const auto& status) {
+           return status.index == index && status.state == protocol::InstanceState::kReady;
+         });
 }
 
 const Endpoint* Snapshot::endpointOf(int index) const {
-  const auto found = std::find_if(published.begin(), published.end(),
-                                  [&](const Endpoint& one) { return one.instance.index == index; });
+  const auto found = std::ranges::find_if(
+      published, [&](const Endpoint& one) { return one.instance.index == index; });
   return found == published.end() ? nullptr : &*found;
 }
 
@@ -66,12 +64,11 @@ std::vector<ObservedInstance> Snapshot::generations() const {
 
 size_t Snapshot::countServing(const std::vector<InstanceId>& except) const {
   const std::set<InstanceId> excluded(except.begin(), except.end());
-  return static_cast<size_t>(
-      std::count_if(published.begin(), published.end(), [&](const auto& one) {
-        const protocol::InstanceStatus* status = current(one.host, one.instance.index);
-        return one.state == EndpointState::kReady && !excluded.contains(one.instance) &&
-               status != nullptr && status->state == protocol::InstanceState::kReady;
-      }));
+  return static_cast<size_t>(std::ranges::count_if(published, [&](const auto& one) {
+    const protocol::InstanceStatus* status = current(one.host, one.instance.index);
+    return one.state == EndpointState::kReady && !excluded.contains(one.instance) &&
+           status != nullptr && status->state == protocol::InstanceState::kReady;
+  }));
 }
 
 Endpoint Snapshot::endpointFor(const HostName& host, const protocol::InstanceStatus& status) const {

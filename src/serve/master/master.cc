@@ -82,7 +82,7 @@ class RunningMaster final : public Master, private SessionListener {
     budget_.refill();
     if (is_loaded_ || !services_.hasReadAll()) return true;
     const auto snapshot = model_.snapshot();
-    is_loaded_ = std::none_of(snapshot->hosts.begin(), snapshot->hosts.end(), [](const auto& one) {
+    is_loaded_ = std::ranges::none_of(snapshot->hosts, [](const auto& one) {
       return one.second->state == HostState::kConnecting;
     });
     if (is_loaded_) model_.updateMaster([](MasterView& master) { master.loaded = true; });

@@ -47,12 +47,11 @@ std::string healthText(const StateDifference& change) {
 }
 
 bool isAnyAbsent(const ops::Snapshot& snapshot) {
-  return std::any_of(snapshot.published.begin(), snapshot.published.end(),
-                     [&](const Endpoint& one) {
-                       const auto host = snapshot.hosts.find(one.host);
-                       return one.state == EndpointState::kReady && host != snapshot.hosts.end() &&
-                              ops::sightOf(one, host->second.instances) == ops::Sight::kAbsent;
-                     });
+  return std::ranges::any_of(snapshot.published, [&](const Endpoint& one) {
+    const auto host = snapshot.hosts.find(one.host);
+    return one.state == EndpointState::kReady && host != snapshot.hosts.end() &&
+           ops::sightOf(one, host->second.instances) == ops::Sight::kAbsent;
+  });
 }
 
 std::vector<HostName> hostsOf(const ops::Snapshot& snapshot) {
@@ -165,8 +164,7 @@ void Repairs::maintain(const ServiceName& name) {
   const auto is_health = [](const StateDifference& one) {
     return one.kind == Wrong::kHealth || one.kind == Wrong::kAddress;
   };
-  if (due.has_stale_lock || due.checks_deeply ||
-      !std::all_of(found.begin(), found.end(), is_health)) {
+  if (due.has_stale_lock || due.checks_deeply || !std::ranges::all_of(found, is_health)) {
     if (!readLockInto(snapshot)) snapshot.lock = ops::LockStatus::kLive;
     if (snapshot.lock != ops::LockStatus::kFree)
       found = ops::findDifferences(snapshot, manifest.get());
@@ -229,7 +227,7 @@ Repairs::Again Repairs::failOver(const std::shared_ptr<Term>& term, const ops::S
   const bool is_plain =
       snapshot.lock == ops::LockStatus::kFree && snapshot.desired.rolling_to.empty();
   const bool only_losses =
-      std::all_of(due.begin(), due.end(), [](const auto& one) { return one.kind == Wrong::kLost; });
+      std::ranges::all_of(due, [](const auto& one) { return one.kind == Wrong::kLost; });
   if (!is_plain)
     policy.scope.kinds.merge(scopeOf({Wrong::kUnrecordedMove, Wrong::kUnpublished, Wrong::kOrphan,
                                       Wrong::kNotStarted, Wrong::kInterrupted})
