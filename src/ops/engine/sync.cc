@@ -20,12 +20,9 @@ namespace {
 Result<void> findBehind(Operation& operation, const std::vector<HostConnection*>& hosts,
                         SyncOutcome& outcome) {
   CCTL_TRY(const auto all, readAllEndpoints(operation.registers));
+  const protocol::NamesRequest request{"", true};
   const auto replies = callEach<protocol::NamesReply>(
-      operation, hosts,
-      [&](const HostConnection&) {
-        return protocol::NamesRequest{"", true};
-      },
-      operation.cancel);
+      operation, hosts, [&](const HostConnection&) { return request; }, operation.cancel);
   for (size_t i = 0; i < hosts.size(); ++i) {
     if (!replies[i]) continue;
     std::map<std::string, uint64_t> has;
@@ -122,6 +119,15 @@ std::set<ServiceName> findUnfit(Operation& operation, const Changed& changed,
   return unfit;
 }
 
+// Returns who keeps the registry now; nobody where there was no change to finish.
+Result<std::vector<std::string>> finishMemberChange(registry::QuorumRegisters& registers) {
+  CCTL_TRY(const auto before, registers.membership());
+  CCTL_CHECK(registers.changeMembers({}));
+  CCTL_TRY(const auto now, registers.membership());
+  const bool changed = before->old || before->now.members != now->now.members;
+  return changed ? registry::hostsOf(now->now.members) : std::vector<std::string>();
+}
+
 Propagation warnUnpushed(Operation& operation, const Error& error) {
   Propagation propagation{.unpushed = "the endpoints were not pushed: " + error.message};
   operation.events.warning("", propagation.unpushed);
@@ -171,19 +177,6 @@ Result<Propagation> runChange(Operation& operation, const ChangeRequest& request
   CCTL_TRY(const Changed changed, runTransaction(operation, request, work));
   return syncAfterChange(operation, changed);
 }
-
-namespace {
-
-// Returns who keeps the registry now; nobody where there was no change to finish.
-Result<std::vector<std::string>> finishMemberChange(registry::QuorumRegisters& registers) {
-  CCTL_TRY(const auto before, registers.membership());
-  CCTL_CHECK(registers.changeMembers({}));
-  CCTL_TRY(const auto now, registers.membership());
-  const bool changed = before->old || before->now.members != now->now.members;
-  return changed ? registry::hostsOf(now->now.members) : std::vector<std::string>();
-}
-
-}  // namespace
 
 Result<SyncOutcome> syncAll(Operation& operation, registry::QuorumRegisters& registers,
                             bool dry_run) {
