@@ -37,6 +37,12 @@ void restorePlaces(const Planned& planned, const PlanOutcome& outcome, Desired& 
     if (!before.contains(one.instance.index)) desired.placement.erase(one.instance.index);
 }
 
+// Until its handover is recorded, an instance belongs where its data is.
+const std::string& firstPlaceOf(const Intent& intent, const Placed& one) {
+  const auto handover = intent.handovers.find(one.instance);
+  return (handover == intent.handovers.end() ? one.host : handover->second.from).str();
+}
+
 void commitPlaces(const Intent& intent, const PlanOutcome& outcome, Desired& desired) {
   std::set<int> placed;
   for (const Placed& one : intent.instances) {
@@ -46,7 +52,7 @@ void commitPlaces(const Intent& intent, const PlanOutcome& outcome, Desired& des
     const bool has_arrived = !intent.skips(one.host) && !outcome.failedAt(one) &&
                              !intent.handovers.contains(one.instance);
     if (has_arrived || !desired.placement.contains(index))
-      desired.placement[index] = one.host.str();
+      desired.placement[index] = firstPlaceOf(intent, one);
   }
   for (const int index : intent.released) desired.held.erase(index);
   if (intent.isMove()) return;
@@ -120,11 +126,7 @@ DesiredEdit beginRollout(const Planned& planned, std::string by) {
     }
     for (const Placed& one : intent.instances) {
       if (intent.isMove()) desired.moving[one.instance.index] = one.host.str();
-      // Until its handover is recorded, an instance belongs where its data is.
-      const auto handover = intent.handovers.find(one.instance);
-      desired.placement.try_emplace(
-          one.instance.index,
-          (handover == intent.handovers.end() ? one.host : handover->second.from).str());
+      desired.placement.try_emplace(one.instance.index, firstPlaceOf(intent, one));
     }
   }};
 }

@@ -95,6 +95,8 @@ constexpr const char* kMustConverge[] = {
      "--skip-unreachable; power-off host3; wait 1500; boot host3"),
     ("shutdown host1; fill host5; wait 15000; $ deploy web 1 --skip-unreachable; wait 700; $ stop "
      "web --skip-unreachable; wait 6700; shutdown host2; wait 700"),
+    ("$ retire db; wait 6000; power-off host3; $ drain host5 --outdated; $ deploy db 2 "
+     "--skip-unreachable --without-data; wait 700; $ migrate db/0 host4 --without-data"),
 };
 
 std::string readyEndpoints(const World& world, const std::string& service) {
