@@ -14,7 +14,7 @@ MAY_HAVE_EFFECTS = {"ops/engine/effects", "ops/state/records"}  # the latter def
 
 # What the key matches may appear only in the modules that its value matches.
 RESERVED = {
-    r"(effects_?|Effects\(.*\))\s*\.(allocate|prepare|start|restart|stop|hold|remove|signal"
+    r"(effects_?|Effects\(.*\))\s*\.(allocate|prepare|start|restart|stop|hold|remove|signal|reload"
     r"|reconfigure|changeEndpoints|swapEndpoints)\(": r"ops/engine/steps_\w+",
     r"\.fence\(\)": r"ops/engine/change",  # part of taking a lock over
     r"\.deleteRecords\(\)": r"ops/engine/intents",  # the commit of a removal
