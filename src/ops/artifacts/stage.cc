@@ -116,6 +116,26 @@ Result<void> requireEveryHost(const std::vector<HostConnection*>& hosts,
   return fail(codeOf(errors), "{}", text);
 }
 
+// Returns how many of the hosts have it.
+size_t stageOrWarn(Operation& operation, const Staging& staging, const std::vector<HostName>& names,
+                   std::string_view purpose) {
+  if (names.empty()) return 0;
+  operation.fleet.begin(names, Need::kPlaced);
+  HostErrors errors;
+  const std::vector<HostConnection*> hosts = connectedOf(operation.fleet, names, errors);
+  const auto results = stageOnEach(operation, staging, hosts);
+  for (size_t i = 0; i < hosts.size(); ++i)
+    if (!results[i]) errors.emplace(hosts[i]->name, results[i].error());
+  const ReleaseInfo& info = staging.release.info;
+  for (const auto& [name, error] : errors)
+    if (error.code != Code::kCancelled)
+      operation.events.warning(
+          name.str(),
+          fmt::format("{} {} was not staged here for {}; deploy it again to retry: {}",
+                      info.service, info.version, purpose, withoutHost(name, error.message)));
+  return names.size() - errors.size();
+}
+
 }  // namespace
 
 std::vector<Result<PushOutcome>> stageOnEach(Operation& operation, const Staging& staging,
@@ -145,26 +165,17 @@ Result<void> stageRelease(Operation& operation, const Staging& staging,
 
 void stageOnStandbys(Operation& operation, const Staging& staging,
                      const std::vector<HostConnection*>& placed) {
-  if (!staging.manifest.failover) return;
-  std::vector<HostName> names = eligibleHosts(operation.inventory(), staging.manifest);
+  std::vector<HostName> names;
+  if (staging.manifest.failover) names = eligibleHosts(operation.inventory(), staging.manifest);
   std::set<HostName> skipped;
   for (const HostConnection* host : placed) skipped.insert(host->name);
   std::erase_if(names, [&](const HostName& name) {
     return skipped.contains(name) || operation.inventory().findHost(name) == nullptr;
   });
-  operation.fleet.begin(names, Need::kPlaced);
-  HostErrors errors;
-  const std::vector<HostConnection*> standbys = connectedOf(operation.fleet, names, errors);
-  const auto results = stageOnEach(operation, staging, standbys);
-  for (size_t i = 0; i < standbys.size(); ++i)
-    if (!results[i]) errors.emplace(standbys[i]->name, results[i].error());
-  const ReleaseInfo& info = staging.release.info;
-  for (const auto& [name, error] : errors)
-    if (error.code != Code::kCancelled)
-      operation.events.warning(
-          name.str(),
-          fmt::format("{} {} was not staged here for failover; deploy it again to retry: {}",
-                      info.service, info.version, withoutHost(name, error.message)));
+  if (stageOrWarn(operation, staging, names, "failover") > 0 || !placed.empty()) return;
+  Staging stored = staging;
+  stored.only_stores = true;
+  stageOrWarn(operation, stored, operation.inventory().registry_hosts, "the skipped hosts");
 }
 
 Result<void> checkHostsFit(Operation& operation, const ReleaseInfo& info, const Manifest& manifest,

@@ -27,7 +27,8 @@ std::vector<Result<PushOutcome>> stageOnEach(Operation& operation, const Staging
                                         const std::vector<HostConnection*>& hosts);
 
 // For a service with `failover`: stages it on the other hosts that `place` allows, so that it
-// survives the loss of the `placed` ones. A host that fails causes only a warning.
+// survives the loss of the `placed` ones. If no host has it then, the registry's hosts store it for
+// the skipped ones. A host that fails causes only a warning.
 void stageOnStandbys(Operation& operation, const Staging& staging,
                      const std::vector<HostConnection*>& placed);
 

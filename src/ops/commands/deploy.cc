@@ -23,7 +23,7 @@ namespace {
 // One service's part of the command.
 struct DeployPart {
   Deployment deployment;
-  std::vector<HostConnection*> pushed{};  // the hosts that have been given the release
+  std::optional<std::vector<HostConnection*>> pushed{};  // the hosts that were given the release
   DeployOutcome outcome{};
 };
 
@@ -35,12 +35,12 @@ Result<void> pushRelease(DeployPart& part, Intent& intent) {
     const std::vector<HostConnection*> hosts = connectedOf(d.operation.fleet, intent.hosts);
     const std::vector<HostConnection*> targets = d.targets(intent);
     const bool again = std::exchange(part.pushed, targets) == targets;
-    if (!again)
+    if (!again && !targets.empty())
       d.operation.events.phase(fmt::format("pushing {} {} to {}", d.request.service,
                                            d.request.version, counted(targets.size(), "host")));
     d.operation.reached("push");
     Result<void> pushed = stageRelease(d.operation, {d.release, d.manifest, spec, again}, targets);
-    if (pushed && !again && !d.isMove())
+    if (pushed && !again && !d.isMove() && !intent.instances.empty())
       stageOnStandbys(d.operation, {d.release, d.manifest, spec}, targets);
     const bool may_skip = d.request.skip_unreachable || intent.limits.most_unreachable > 0;
     if (pushed || !may_skip || !d.operation.fleet.noteLost(hosts)) return pushed;
