@@ -13,14 +13,10 @@ bool isUndone(const Planned& planned, const PlanOutcome& outcome) {
          (code == Code::kCancelled && (planned.intent.isMove() || was_first));
 }
 
-// An interrupted rollout that had replaced some instances is still open after a failure.
+// A failure leaves an earlier, interrupted rollout open. Recovery decides whether that has ended.
 void closeMarks(const Planned& planned, bool has_failed, Desired& desired) {
   const Desired& before = planned.snapshot.desired;
-  const auto& observed = planned.snapshot.compared;
-  const bool was_mixed = std::ranges::any_of(observed, [&](const auto& one) {
-    return one.current && one.running && one.version.str() != before.version;
-  });
-  const bool as_before = planned.leavesRolloutOpen() || (has_failed && was_mixed);
+  const bool as_before = planned.leavesRolloutOpen() || has_failed;
   desired.rolling_to = as_before ? before.rolling_to : "";
   desired.rolling_by = as_before ? before.rolling_by : "";
   desired.rolling_back_to = as_before ? before.rolling_back_to : "";

@@ -1,5 +1,7 @@
 #include "sim/cluster/oracle.h"
 
+#include <regex>
+
 #include "serve/core/problems.h"
 
 namespace cctl::opsim {
@@ -146,10 +148,13 @@ class ServiceCheck {
     return see_.wasLogged(fmt::format("# {}/{}: fail", service_, index));
   }
 
-  // An inventory without the host gives it up, so that no removal is recorded for it.
+  // A command whose inventory lacks the host gives it up, and records no removal for it.
   bool wasGivenUp(const std::string& host) const {
+    const std::regex command(fmt::format(R"(EVENT \$ (retire|deploy) {} .*--outdated)", service_));
     return host == "host5" && desired_.version.empty() &&
-           see_.wasLogged(fmt::format("$ retire {} --outdated", service_));
+           std::ranges::any_of(see_.cluster.trace, [&](const std::string& line) {
+             return line.find(" EVENT ") != std::string::npos && std::regex_search(line, command);
+           });
   }
 
   void checkCandidates() {

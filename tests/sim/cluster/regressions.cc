@@ -97,6 +97,18 @@ constexpr const char* kMustConverge[] = {
      "web --skip-unreachable; wait 6700; shutdown host2; wait 700"),
     ("$ retire db; wait 6000; power-off host3; $ drain host5 --outdated; $ deploy db 2 "
      "--skip-unreachable --without-data; wait 700; $ migrate db/0 host4 --without-data"),
+    ("power-off host5; power-off host4; wait 1500; $ deploy db 2 --skip-unreachable --scaled; wait "
+     "1500; boot host5"),
+    ("$ deploy db 2 --skip-unreachable --scaled; wait 3000; shutdown host5; $ deploy db 1 "
+     "--outdated; $ retire db; wait 12000; boot host5"),
+    ("$ deploy web 2 --outdated; wait 6000; wait 3000; fill host1; $ deploy web 1 --outdated; wait "
+     "1500; freeze host3; wait 3000; $ deploy web 3-crash --skip-unreachable; wait 300; heal "
+     "host3"),
+    ("$ migrate db/0 host3; wait 12000; $ deploy db 2 --without-data; wait 1500; $ deploy db 1 "
+     "--scaled; wait 300; power-off host3; wait 3000; $ deploy db 3-crash --skip-unreachable "
+     "--scaled"),
+    ("$ deploy db 2 --scaled; wait 300; power-off host5; wait 12000; fill host5; shutdown host2; $ "
+     "apply; wait 3000; boot host5"),
 };
 
 std::string readyEndpoints(const World& world, const std::string& service) {
