@@ -66,6 +66,9 @@ void commitSkips(const Planned& planned, const PlanOutcome& outcome, Desired& de
     for (const auto& [host, state] : planned.snapshot.hosts) desired.left_on.erase(host.str());
   for (const InstanceFailure& one : outcome.failures)
     if (!isPlacedOn(desired, one.id.index, one.host)) missed.insert(one.host);
+  for (const auto& [id, host] : placementOf(planned.intent.service(), planned.snapshot.desired))
+    if (!planned.snapshot.hosts.contains(host) && !isPlacedOn(desired, id.index, host))
+      missed.insert(host);  // this inventory lacks it
   recordSkips(missed).apply(desired);
   std::vector<std::string>& replaced = desired.replaced;
   if (const std::string& before = planned.snapshot.desired.spec_digest;
