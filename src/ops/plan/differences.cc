@@ -266,11 +266,12 @@ void checkOrphans(const Facts& facts, Differences& found) {
     one.is_repairable = one.is_recovery || mayRemove(facts, orphan);
     one.generation = orphan.generation;
     one.removes = orphan.elsewhere;
-    one.problem =
-        fmt::format("{} still runs on {}, {}: {}", which, orphan.host, orphan.why(),
-                    facts.desired.placement.empty()
-                        ? fmt::format("'clusterctl retire {}' removes it", snapshot.service)
-                        : "'clusterctl sync' removes it once the instance serves where it belongs");
+    one.problem = fmt::format(
+        "{} still runs on {}, {}: {}", which, orphan.host, orphan.why(),
+        home == facts.desired.placement.end()
+            ? fmt::format("'clusterctl {} {}' removes it",
+                          facts.desired.placement.empty() ? "retire" : "apply", snapshot.service)
+            : "'clusterctl sync' removes it once the instance serves where it belongs");
     if (one.is_recovery || !one.is_repairable)
       one.repaired = fmt::format("stopping {} on {}, {}", which, orphan.host, orphan.why());
     else if (home == facts.desired.placement.end())
