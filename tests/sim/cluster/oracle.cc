@@ -1,7 +1,5 @@
 #include "sim/cluster/oracle.h"
 
-#include <regex>
-
 #include "serve/core/problems.h"
 
 namespace cctl::opsim {
@@ -148,13 +146,10 @@ class ServiceCheck {
     return see_.wasLogged(fmt::format("# {}/{}: fail", service_, index));
   }
 
-  // A command whose inventory lacks the host gives it up, and records no removal for it.
+  // An inventory without the host gives it up, so that no removal is recorded for it.
   bool wasGivenUp(const std::string& host) const {
-    const std::regex command(fmt::format(R"(EVENT \$ (retire|deploy) {} .*--outdated)", service_));
     return host == "host5" && desired_.version.empty() &&
-           std::ranges::any_of(see_.cluster.trace, [&](const std::string& line) {
-             return line.find(" EVENT ") != std::string::npos && std::regex_search(line, command);
-           });
+           see_.wasLogged(fmt::format("$ retire {} --outdated", service_));
   }
 
   void checkCandidates() {
@@ -193,9 +188,10 @@ class ServiceCheck {
     if (now != nullptr && now->state == protocol::InstanceState::kFailed)
       return differs("given-up", index, host, "its shim gave up",
                      hasSpareHost(host) && servesSameSpec(*now) && !wasFailedOver(index));
+    // Without an instance, data on the host may be the outdated copy that a move has left.
     if (now == nullptr || !now->ready())
       return differs("missing", index, host, "it does not run",
-                     can_run && (now == nullptr ? hasSecrets() : !now->up) &&
+                     can_run && (now == nullptr ? hasSecrets() && service_ != "db" : !now->up) &&
                          !desired_.version.ends_with("-crash") &&
                          (service_ != "db" || there.data.contains({service_, index})));
     if (now->spec->version != desired_.version)

@@ -74,6 +74,10 @@ constexpr Regression kRegressions[] = {
      "$ migrate db/0 host4; wait 5000; $ retire db; wait 5000; power-off host4; $ deploy db 1 "
      "--skip-unreachable; wait 20000",
      "db", ""},
+    {"a restored registry starts no instance on the copy that a move has left",
+     "back-up-registry; $ migrate db/0 host4; wait 5000; power-off host4; restore-registry; wait "
+     "60000",
+     "db", ""},
 };
 
 // The oracle of the random schedules judges these.
@@ -109,6 +113,9 @@ constexpr const char* kMustConverge[] = {
      "--scaled"),
     ("$ deploy db 2 --scaled; wait 300; power-off host5; wait 12000; fill host5; shutdown host2; $ "
      "apply; wait 3000; boot host5"),
+    "$ deploy db 1 --scaled; wait 1500; $ deploy db 2 --outdated; $ stop db --without-quorum",
+    ("power-off host4; $ retire db; wait 6000; $ drain host5 --skip-unreachable; $ deploy db 2 "
+     "--skip-unreachable"),
 };
 
 std::string readyEndpoints(const World& world, const std::string& service) {
