@@ -305,6 +305,8 @@ Result<Reconfigured> reconfigureOne(const Dependent& d, bool dry_run) {
       if (found->behind.contains(one.instance)) stale.insert(one);
   const Result<void> done = found.and_then(
       [&](Staleness& it) { return dry_run ? Result<void>() : followEndpoints(d, it); });
+  if (done && !dry_run)  // an instance that is down may fail to follow without an error
+    std::erase_if(stale, [&](const Placed& one) { return found->behind.contains(one.instance); });
   if (done) return Reconfigured{stale, found->is_unrenderable, found->is_deferred};
   const Error& error = done.error();
   // The holder of the lock reconfigures it when its command ends.

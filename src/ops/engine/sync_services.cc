@@ -131,7 +131,8 @@ Result<Reconciled> reconcileDeeply(Operation& operation, const ServiceName& serv
   if (is_due && !policy.dry_run) done = reconfigureDependent(operation, manifest, false);
   result.was_locked |= done.was_locked;
   if (done.is_unfit && unfit != nullptr) unfit->insert(service);
-  if (!is_due || done.instances.empty()) result.remaining = stale;
+  for (const StateDifference& one : stale)
+    if (!is_due || !done.instances.contains({one.id, one.host})) result.remaining.push_back(one);
   for (const Placed& one : done.instances)
     if (is_due) result.repaired.push_back({Wrong::kStaleRendering, one.instance});
   return result;

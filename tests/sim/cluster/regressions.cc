@@ -116,6 +116,8 @@ constexpr const char* kMustConverge[] = {
     "$ deploy db 1 --scaled; wait 1500; $ deploy db 2 --outdated; $ stop db --without-quorum",
     ("power-off host4; $ retire db; wait 6000; $ drain host5 --skip-unreachable; $ deploy db 2 "
      "--skip-unreachable"),
+    "power-off host1; fill host4; hang host4 front; wait 3000; $ stop web/1; wait 12000; heal "
+    "host4",
 };
 
 std::string readyEndpoints(const World& world, const std::string& service) {
