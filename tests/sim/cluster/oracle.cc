@@ -1,5 +1,6 @@
 #include "sim/cluster/oracle.h"
 
+#include "model/config/spec.h"
 #include "serve/core/problems.h"
 
 namespace cctl::opsim {
@@ -124,6 +125,16 @@ class ServiceCheck {
            });
   }
 
+  // A master has the manifests of its own inventory, and fetches an edited one from a host.
+  bool hasSpec() const {
+    const Inventory& inventory = *world_.inventory();
+    return specDigest(inventory, *inventory.findService(ServiceName(service_)),
+                      Version(desired_.version)) == desired_.spec_digest ||
+           std::ranges::any_of(world_.hosts, [&](const auto& one) {
+             return see_.isUsable(one.first) && one.second.specs.contains(desired_.spec_digest);
+           });
+  }
+
   bool hasSpareHost(const std::string& but) const {
     const auto is_spare = [&](const std::string& host) {
       return host != but && see_.canRun(host, service_) && !see_.isDrained(host);
@@ -196,7 +207,7 @@ class ServiceCheck {
                          (service_ != "db" || there.data.contains({service_, index})));
     if (now->spec->version != desired_.version)
       return differs("outdated", index, host, "it runs " + now->spec->version,
-                     can_run && hasSecrets() && desired_.left_on.contains(host) &&
+                     can_run && hasSecrets() && hasSpec() && desired_.left_on.contains(host) &&
                          !desired_.version.ends_with("-crash"));
     const Endpoint* endpoint = endpointOf(index);
     if (service_ != "job" && (endpoint == nullptr || endpoint->state != EndpointState::kReady ||
