@@ -14,10 +14,13 @@ LIMIT = 1.2
 
 
 def await_leader(hosts: Cluster) -> None:
-    """Until a status of the service no longer asks every host."""
+    """Until a status of the service no longer asks every host. It may fail while the masters log in to them."""
     deadline = time.monotonic() + 120
-    while f"of {len(hosts.hosts)} hosts" in subprocess.check_output(hosts.clusterctl("status", "app"),
-                                                                    env=hosts.environment, text=True):
+    while True:
+        status = subprocess.run(hosts.clusterctl("status", "app"), env=hosts.environment, text=True,
+                                capture_output=True)
+        if status.returncode == 0 and f"of {len(hosts.hosts)} hosts" not in status.stdout:
+            return
         if time.monotonic() > deadline:
             raise TimeoutError("no leader has answered within 2 minutes")
         time.sleep(0.2)
@@ -26,8 +29,8 @@ def await_leader(hosts: Cluster) -> None:
 def measure(hosts: Cluster, rounds: int) -> dict[str, float]:
     for version in range(rounds + 1):
         hosts.add_release("app", str(version), place=PLACE)
-    hosts.measure(hosts.clusterctl("serve", "--install"))
     hosts.measure(hosts.clusterctl("deploy", "app", "0"))
+    hosts.measure(hosts.clusterctl("serve", "--install"))
     await_leader(hosts)
     samples = collections.defaultdict(list)
     for version in range(1, rounds + 1):
