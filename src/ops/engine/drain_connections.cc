@@ -46,7 +46,8 @@ Result<void> drainConnections(Operation& operation, const std::vector<OldGenerat
     if (open != 0) busy = operation.runtime().steady();
     if (since(begun) >= least && since(busy) >= kQuiet) return {};
     if (since(begun) >= std::max(least, time.most)) break;
-    CCTL_CHECK(operation.runtime().sleep(kEvery, cancel));
+    const Millis left = std::max(least - since(begun), kQuiet - since(busy));
+    CCTL_CHECK(operation.runtime().sleep(std::min(kEvery, left), cancel));
   }
   if (open.value_or(0) > 0)
     operation.events.step("", fmt::format("{} open after {}; going on",

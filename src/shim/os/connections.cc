@@ -268,6 +268,10 @@ std::vector<TcpSocket> parseTcpTable(std::string_view text) {
 
 std::vector<TcpConnection> connectionsToServices(const protocol::ConnectionsRequest& request,
                                                  const std::vector<Running>& running) {
+  // The kernel walks its whole hash table to list the sockets, and a drain asks every 50 ms.
+  if (std::ranges::none_of(
+          running, [&](const Running& one) { return isAsked(request, one) && !one.ports.empty(); }))
+    return {};
   std::vector<TcpSocket> sockets = tcpSockets();
   std::erase_if(sockets, [](const TcpSocket& socket) { return !isAlive(socket); });
   std::vector<TcpConnection> found;
