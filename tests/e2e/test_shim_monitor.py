@@ -66,6 +66,8 @@ class Watch(MonitorTest):
         self.assertEqual(item["removed"], [dict(INSTANCE, generation=1)])
         numbers = [event["seq"] for i in self.seen[1:] for event in i["events"]]
         self.assertEqual(numbers, list(range(first["journal_seq"] + 1, self.seen[-1]["journal_seq"] + 1)))
+        self.assertEqual([i for i in self.seen if [e["kind"] for e in i["events"]] == ["names"]
+                          and not {"names", "removed", "sample"} & set(i) and not i["instances"]], [])
 
         self.watcher.send(CANCEL, self.watch)
         wait_until(lambda: "watched" not in self.client.ask("hello", protocol=2, client="test"))
