@@ -55,8 +55,13 @@ Result<void> addMoves(const Deployment& d, const Desired& desired, const std::ve
       lost.insert(move.from);
     } else if (const auto host = d.operation.fleet.await(move.from); !host) {
       if (host.error().code == Code::kCancelled) return fail(host.error());
-      if (lost.insert(move.from).second && !d.request.skip_unreachable)
-        ++intent.limits.most_unreachable;
+      if (!lost.insert(move.from).second) continue;
+      if (!d.request.skip_unreachable) ++intent.limits.most_unreachable;
+      // It may have taken new writes while the command waited for the lock.
+      if (d.request.without_data && d.operation.registers.leaseOn(move.id.service) != nullptr &&
+          d.operation.fleet.connectAgain(move.from, d.operation.cancel, Need::kPlaced))
+        return fail(Code::kRefused, "{} was not moved: {} is back; run the same command again",
+                    move.id, move.from);
     }
   }
   CCTL_TRY(

@@ -30,20 +30,22 @@ void DataChecks::check(const std::string& leader) {
 
 void DataChecks::noteGivenUp(const std::string& leader) {
   const World& world = cluster_.world;
+  const auto is_locked = [&](const char* key) { return !world.read(key).value.isNull(); };
   for (const auto& [name, host] : world.hosts) {
     const bool is_reached = host.reachable() && host.shim_runs;
-    for (const Waiver& waiver : commands) {
+    for (Waiver& waiver : commands) {
       const bool is_unknown = waiver.host5 && name == "host5";
       if (is_unknown || (waiver.hosts && !is_reached)) exempt_[name] = world.now;
+      if (waiver.data && !is_reached && is_locked("lock/db")) waiver.lost.insert(name);
       for (auto& [index, last] : written_)
-        last.is_given_up |= waiver.data && last.host == name && (is_unknown || !is_reached);
+        last.is_given_up |= waiver.data && last.host == name &&
+                            (is_unknown || !is_reached || waiver.lost.contains(name));
     }
     // A move that loses its target cannot stop the process there. No client is sent to it.
     const bool is_led = !leader.empty() && cluster_.talks(leader, host);
     for (const auto& [ref, instance] : host.instances)
       if (instance.in_handover && !is_led && hasProcess(instance)) exempt_[name] = world.now;
     if (!exempt_.contains(name)) continue;
-    const auto is_locked = [&](const char* key) { return !world.read(key).value.isNull(); };
     if (!is_led || !cluster_.hasQuorum(leader) || is_locked("lock/db") || is_locked("lock/job"))
       exempt_[name] = world.now;
     if (world.now - exempt_[name] > kLeaderActsWithin) exempt_.erase(name);

@@ -13,9 +13,10 @@ namespace cctl::opsim {
 
 // What the options of a running command give up.
 struct Waiver {
-  bool hosts = false;  // that are unreachable
-  bool data = false;   // on those hosts
-  bool host5 = false;  // its inventory lacks that host
+  bool hosts = false;            // that are unreachable
+  bool data = false;             // on those hosts
+  bool host5 = false;            // its inventory lacks that host
+  std::set<std::string> lost{};  // unreachable under its lock; it cannot notice their return
 };
 
 class DataChecks {

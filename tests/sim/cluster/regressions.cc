@@ -78,6 +78,9 @@ constexpr Regression kRegressions[] = {
      "back-up-registry; $ migrate db/0 host4; wait 5000; power-off host4; restore-registry; wait "
      "60000",
      "db", ""},
+    {"a host that returns before the lock keeps the data that a move would give up",
+     "power-off host5; $ migrate db/0 host3 --without-data; wait 700; boot host5; wait 20000", "db",
+     "host5 1"},
 };
 
 // The oracle of the random schedules judges these.
@@ -118,6 +121,8 @@ constexpr const char* kMustConverge[] = {
      "--skip-unreachable"),
     "power-off host1; fill host4; hang host4 front; wait 3000; $ stop web/1; wait 12000; heal "
     "host4",
+    "cut host5; $ migrate db/0 host3 --without-data; wait 30; heal host5",
+    "cut host5; $ migrate db/0 host3 --without-data; wait 6000; heal host5",
 };
 
 std::string readyEndpoints(const World& world, const std::string& service) {
