@@ -6,6 +6,7 @@
 #include <set>
 #include <utility>
 
+#include "base/append.h"
 #include "model/core/node_set.h"
 #include "model/plan/classify.h"
 
@@ -191,7 +192,7 @@ class Planner {
       creates_.push_back({placed, {}, changeOf(main, input_.version)});
       if (main == nullptr) plan_.first_there.insert(placed.instance);
     }
-    plan_.strays.insert(plan_.strays.end(), strays.begin(), strays.end());
+    appendTo(plan_.strays, strays);
   }
 
   bool isAsWanted(const ObservedInstance* main) const {
@@ -269,8 +270,7 @@ class Planner {
   }
   static std::vector<OldGeneration> oldOfAll(const std::vector<Change>& changes) {
     std::vector<OldGeneration> all;
-    for (const Change& change : changes)
-      all.insert(all.end(), change.old.begin(), change.old.end());
+    for (const Change& change : changes) appendTo(all, change.old);
     return all;
   }
 

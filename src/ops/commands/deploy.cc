@@ -142,10 +142,8 @@ Result<void> rollOut(Operation& operation, std::vector<DeployPart>& parts, Chang
     CCTL_TRY(parts[i].outcome.failures,
              runCommandsBefore(parts[i].deployment, plans[i], effects_of(i)));
     if (parts[i].outcome.failures.empty()) continue;
-    const InstanceFailure& first = parts[i].outcome.failures.front();
     for (DeployPart& any : parts) {
-      any.outcome.error = {Code::kRolledBack,
-                           fmt::format("{} on {}: {}", first.id, first.host, first.problem)};
+      any.outcome.error = {Code::kRolledBack, parts[i].outcome.failures.front().text()};
       any.outcome.not_begun = true;
     }
     return {};
@@ -223,8 +221,7 @@ void DeployOutcome::takeResult(const Planned& of, const PlanOutcome& done) {
 ChangeEnd DeployOutcome::end() const {
   if (error) return ChangeEnd::of(error);
   std::vector<std::string> parts;
-  for (const InstanceFailure& one : failures)
-    parts.push_back(fmt::format("{} on {}: {}", one.id, one.host, one.problem));
+  for (const InstanceFailure& one : failures) parts.push_back(one.text());
   if (planned.canary_only) parts.emplace_back("stopped after the canary");
   if (post_deploy) parts.push_back(post_deploy->problem);
   for (const HostName& host : skipped) parts.push_back(fmt::format("left out: {}", host));

@@ -12,8 +12,7 @@ namespace {
 
 std::string firstFailure(const Results& results, bool unreachable) {
   for (const InstanceFailure& one : results.failures)
-    if (one.unreachable == unreachable)
-      return fmt::format("{} on {}: {}", one.id, one.host, one.problem);
+    if (one.unreachable == unreachable) return one.text();
   return "";
 }
 

@@ -21,6 +21,7 @@ struct InstanceFailure {
   bool unreachable = false;                // its host did not answer; counts for max_unreachable
   std::vector<std::string> ports_taken{};  // by another process
   Error cause{};                           // if a request has failed
+  std::string text() const { return fmt::format("{} on {}: {}", id, host, problem); }
 };
 // For a request to its host that ended in `error`, or a start that did not make it ready.
 InstanceFailure failureOf(const InstanceId& id, const HostName& host, const Error& error);
