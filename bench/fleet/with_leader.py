@@ -14,7 +14,7 @@ LIMIT = 1.2
 
 
 def await_leader(hosts: Cluster) -> None:
-    """Until a status of the service no longer asks every host. It may fail while the masters log in to them."""
+    """Until the status of a service no longer asks every host. It may fail while the masters log in to them."""
     deadline = time.monotonic() + 120
     while True:
         status = subprocess.run(hosts.clusterctl("status", "app"), env=hosts.environment, text=True,
@@ -29,9 +29,9 @@ def await_leader(hosts: Cluster) -> None:
 def measure(hosts: Cluster, rounds: int) -> dict[str, float]:
     for version in range(rounds + 1):
         hosts.add_release("app", str(version), place=PLACE)
-    hosts.measure(hosts.clusterctl("deploy", "app", "0"))
     hosts.measure(hosts.clusterctl("serve", "--install"))
     await_leader(hosts)
+    hosts.measure(hosts.clusterctl("deploy", "app", "0"))
     samples = collections.defaultdict(list)
     for version in range(1, rounds + 1):
         for words in (["deploy", "app", str(version)], ["restart", "app/0"], *[["status", "app"]] * 3):
