@@ -80,7 +80,10 @@ std::vector<Result<protocol::SettingsReply>> settingsOf(Operation& operation,
 }  // namespace
 
 void pushHostSettings(Operation& operation, const std::vector<HostName>& hosts) {
-  const std::vector<HostConnection*> connections = connectedOf(operation.fleet, hosts);
+  std::vector<HostConnection*> connections = connectedOf(operation.fleet, hosts);
+  std::erase_if(connections, [&](const HostConnection* host) {
+    return !operation.reported->isNew("settings of " + host->name.str());
+  });
   const Inventory& inventory = operation.inventory();
   protocol::HooksRequest hooks = encodeHooks(inventory.alerts);
   hooks.by = operation.identity.text();

@@ -23,11 +23,8 @@ Result<void> containFailures(const Execution& run, const std::vector<InstanceFai
   const std::optional<Error> spent = spentBudget(progress, run.limits, run.manifest().upgrade);
   if (spent && run.limits.roll_back) return fail(*spent);
   if (spent) progress.spent = spent;
-  const InstanceFailure& last = failures.back();
   if (run.before_undo)
-    run.before_undo(progress,
-                    spent.value_or(Error{Code::kFailed, fmt::format("{} on {}: {}", last.id,
-                                                                    last.host, last.problem)}));
+    run.before_undo(progress, spent.value_or(Error{Code::kFailed, failures.back().text()}));
   std::set<InstanceId> reachable;
   for (const InstanceFailure& one : failures) {
     if (!one.unreachable) reachable.insert(one.id);
@@ -59,6 +56,9 @@ Result<void> performAndAdvance(const Execution& run, const Step& first, Progress
 // Clients are sent only to instances that were seen ready just now.
 ObserveStep checkBefore(const Step& step, const Progress& progress) {
   ObserveStep check;
+  if (progress.done.size() > progress.wave_start &&
+      std::holds_alternative<ObserveStep>(progress.done.back()))
+    return check;
   if (const auto* publish = std::get_if<PublishStep>(&step);
       publish != nullptr && !publish->is_return)
     check.items = publish->items;
