@@ -1,6 +1,7 @@
 // Removes what uploads to a master would otherwise leave behind.
 #pragma once
 
+#include "model/core/release_info.h"
 #include "ops/core/operation.h"
 
 namespace cctl::ops {

@@ -3,6 +3,7 @@
 
 #include "model/config/master_service.h"
 #include "ops/commands/migrate.h"
+#include "ops/core/observe.h"
 #include "ops/engine/effects.h"
 #include "ops/engine/sync.h"
 

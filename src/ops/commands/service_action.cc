@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "ops/core/probe.h"
 #include "ops/core/render_context.h"
 #include "ops/engine/executor.h"
 #include "ops/engine/intents.h"
