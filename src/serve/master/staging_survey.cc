@@ -31,7 +31,7 @@ StagingSurvey::Suspects StagingSurvey::run(const Term& term, const ServiceMap& d
   ++runs_;
   // Another inventory may make other hosts eligible, and anything may have changed between terms.
   const std::shared_ptr<const Inventory> inventory = context_.model.inventory();
-  if (inventory != inventory_ || term.number != term_) up_since_.clear();
+  if (inventory != inventory_ || term.number != term_) asked_over_.clear();
   inventory_ = inventory;
   term_ = term.number;
   std::erase_if(services_, [&](const auto& one) { return !deployed.contains(one.first); });
@@ -79,9 +79,11 @@ StagingSurvey::Questions StagingSurvey::takeQuestions(const ServiceMap& deployed
   std::set<HostName> up;
   std::set<HostName> returned;
   for (const auto cluster = context_.model.snapshot(); const auto& [name, host] : cluster->hosts) {
-    if (host->state != HostState::kUp) continue;
-    up.insert(up.end(), name);
-    if (std::exchange(up_since_[name], host->since) != host->since) returned.insert(name);
+    const Session session =
+        host->state == HostState::kUp ? context_.sessions.find(name).value_or(nullptr) : nullptr;
+    if (std::exchange(asked_over_[name], session).lock() != session && session)
+      returned.insert(name);
+    if (session) up.insert(up.end(), name);
   }
   Questions questions;
   for (auto& [name, service] : services_) {

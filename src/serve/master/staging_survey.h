@@ -34,7 +34,7 @@ class StagingSurvey {
   uint64_t term_ = 0;
   std::shared_ptr<const Inventory> inventory_;
   std::map<ServiceName, Surveyed> services_;
-  std::map<HostName, WallTime> up_since_;
+  std::map<HostName, Session::weak_type> asked_over_;  // a new session may follow a quick reboot
 };
 
 }  // namespace cctl::serve
