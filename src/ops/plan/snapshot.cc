@@ -4,15 +4,6 @@
 #include "protocol/features.h"
 
 namespace cctl::ops {
-namespace {
-
-bool isRunning(protocol::InstanceState state) {
-  using S = protocol::InstanceState;
-  return state == S::kStarting || state == S::kReady || state == S::kUnhealthy ||
-         state == S::kStopping;
-}
-
-}  // namespace
 
 bool isPlacedOn(const Desired& desired, int index, const HostName& host) {
   const auto placed = desired.placement.find(index);
@@ -95,8 +86,10 @@ ObservedInstance observedFrom(const HostName& host, const protocol::InstanceStat
   observed.host = host;
   observed.generation = status.generation;
   observed.version = Version(status.version);
-  observed.running = isRunning(status.state);
-  observed.ready = status.state == protocol::InstanceState::kReady;
+  using State = protocol::InstanceState;
+  observed.ready = status.state == State::kReady;
+  observed.running = observed.ready || status.state == State::kStarting ||
+                     status.state == State::kUnhealthy || status.state == State::kStopping;
   observed.current = status.current;
   observed.wanted = status.wanted;
   observed.ports = status.ports;
