@@ -71,9 +71,10 @@ void commitSkips(const Planned& planned, const PlanOutcome& outcome, Desired& de
       missed.insert(host);  // this inventory lacks it
   recordSkips(missed).apply(desired);
   std::vector<std::string>& replaced = desired.replaced;
-  if (const std::string& before = planned.snapshot.desired.spec_digest;
-      !before.empty() && before != desired.spec_digest)
-    replaced.insert(replaced.begin(), before);
+  const Desired& before = planned.snapshot.desired;
+  for (const std::string& old : {before.spec_digest, before.rolling_to})
+    if (!old.empty() && old != desired.spec_digest && old != desired.version)
+      replaced.insert(replaced.begin(), old);
   replaced.resize(desired.left_on.empty() ? 0 : std::min(replaced.size(), kMostGood));
 }
 

@@ -52,6 +52,7 @@ bool missedRollout(const Facts& facts, const HostName& host, const InstanceStatu
   return facts.wasSkipped(host) && !facts.isRolling() &&
          status.spec_digest != desired.spec_digest &&
          (std::ranges::count(desired.replaced, status.spec_digest) > 0 ||
+          std::ranges::count(desired.replaced, status.version) > 0 ||
           std::ranges::count(desired.good, status.spec_digest, &GoodSpec::spec) > 0);
 }
 
