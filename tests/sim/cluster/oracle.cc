@@ -36,10 +36,16 @@ struct Observer {
   }
   bool isDrained(const std::string& host) const { return has("host/" + host, "\"drained\":true"); }
 
+  // The verdict that a host is down lasts until its shim answers.
+  bool staysDown(const std::string& host) const {
+    return !isUsable(host) && !world.read("down/" + host).value.isNull();
+  }
+
   bool mayMove() const {
     int lost = 0;
     for (const auto& [name, host] : world.hosts)
-      lost += (isLost(name) || cluster.cut(leader, host) != Cut::kNone) && !isDrained(name) ? 1 : 0;
+      if (isLost(name) || staysDown(name) || cluster.cut(leader, host) != Cut::kNone)
+        lost += isDrained(name) ? 0 : 1;
     return lost < 3 && !has("failover", "\"paused_by\":\"operator\"");
   }
   bool isReported(const std::string& service, const std::string& host) const {
@@ -224,6 +230,7 @@ class ServiceCheck {
     const bool belongs = placed != desired_.placement.end() && placed->second == host &&
                          !desired_.spec_digest.empty();
     const bool is_held = desired_.held.contains(index);
+    is_converged_ &= belongs;  // one that does not run may be reported too
     for (const auto& [number, generation] : instance.generations) {
       if (!generation.up) continue;
       if (belongs && is_held)

@@ -123,6 +123,10 @@ constexpr const char* kMustConverge[] = {
     "host4",
     "cut host5; $ migrate db/0 host3 --without-data; wait 30; heal host5",
     "cut host5; $ migrate db/0 host3 --without-data; wait 6000; heal host5",
+    "$ stop db; wait 3000; power-off host5; wait 12000; $ retire db --outdated; boot host5",
+    "shutdown host5; cut host1; wait 12000; boot host5; freeze host5; shutdown host4",
+    ("$ stop web/0; wait 6000; $ deploy web 2; wait 700; power-off host4; $ deploy web 1 "
+     "--skip-unreachable; wait 700; boot host4"),
 };
 
 std::string readyEndpoints(const World& world, const std::string& service) {
@@ -152,8 +156,11 @@ int checkStagingSurvey() {
   auto& requests = stage.cluster().master_requests;
   const int failed = verdict(requests["unstaged"] == 3 && requests["offer"] == 0,
                              "a new leader asks each candidate once, and not once per service");
-  return failed + verdict(isStagedAgain(stage, "power-off host5; wait 5000; boot host5"),
-                          "a candidate that returns without a release gets it again");
+  return failed +
+         verdict(isStagedAgain(stage, "power-off host5; wait 5000; boot host5"),
+                 "a candidate that returns without a release gets it again") +
+         verdict(isStagedAgain(stage, "power-off host5; wait 300; boot host5"),
+                 "so does one that is back before it was found to be down");
 }
 
 int checkSurveyOfLaterTerm() {
