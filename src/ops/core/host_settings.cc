@@ -80,10 +80,7 @@ std::vector<Result<protocol::SettingsReply>> settingsOf(Operation& operation,
 }  // namespace
 
 void pushHostSettings(Operation& operation, const std::vector<HostName>& hosts) {
-  std::vector<HostConnection*> connections = connectedOf(operation.fleet, hosts);
-  std::erase_if(connections, [&](const HostConnection* host) {
-    return !operation.reported->isNew("settings of " + host->name.str());
-  });
+  const std::vector<HostConnection*> connections = connectedOf(operation.fleet, hosts);
   const Inventory& inventory = operation.inventory();
   protocol::HooksRequest hooks = encodeHooks(inventory.alerts);
   hooks.by = operation.identity.text();
