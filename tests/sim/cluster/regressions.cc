@@ -127,6 +127,8 @@ constexpr const char* kMustConverge[] = {
     "shutdown host5; cut host1; wait 12000; boot host5; freeze host5; shutdown host4",
     ("$ stop web/0; wait 6000; $ deploy web 2; wait 700; power-off host4; $ deploy web 1 "
      "--skip-unreachable; wait 700; boot host4"),
+    ("shutdown host4; wait 6000; boot host4; $ stop web --without-quorum; wait 12000; power-off "
+     "host5; $ start web --without-quorum"),
 };
 
 std::string readyEndpoints(const World& world, const std::string& service) {
