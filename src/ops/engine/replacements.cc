@@ -199,7 +199,7 @@ Result<void> rollOne(Operation& operation, Lease& lease, const RunSetting& deplo
   Intent intent{Action::kMove,
                 setting,
                 {where},
-                {.tolerates_stale_views = true, .budgeted = false},
+                {.tolerates_stale_views = true, .budgeted = false, .vetoable = false},
                 {where.host}};
   intent.stateful = setting.manifest->stateful;
   CCTL_TRY(const Planned planned, planIntent(operation, intent));

@@ -129,6 +129,8 @@ constexpr const char* kMustConverge[] = {
      "--skip-unreachable; wait 700; boot host4"),
     ("shutdown host4; wait 6000; boot host4; $ stop web --without-quorum; wait 12000; power-off "
      "host5; $ start web --without-quorum"),
+    ("hang host1 front; power-off host5; $ retire web; wait 12000; boot host5; wait 6000; "
+     "restore-registry"),
 };
 
 std::string readyEndpoints(const World& world, const std::string& service) {
