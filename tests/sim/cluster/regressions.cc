@@ -119,8 +119,8 @@ constexpr const char* kMustConverge[] = {
     "$ deploy db 1 --scaled; wait 1500; $ deploy db 2 --outdated; $ stop db --without-quorum",
     ("power-off host4; $ retire db; wait 6000; $ drain host5 --skip-unreachable; $ deploy db 2 "
      "--skip-unreachable"),
-    "power-off host1; fill host4; hang host4 front; wait 3000; $ stop web/1; wait 12000; heal "
-    "host4",
+    ("power-off host1; fill host4; hang host4 front; wait 3000; $ stop web/1; wait 12000; heal "
+     "host4"),
     "cut host5; $ migrate db/0 host3 --without-data; wait 30; heal host5",
     "cut host5; $ migrate db/0 host3 --without-data; wait 6000; heal host5",
     "$ stop db; wait 3000; power-off host5; wait 12000; $ retire db --outdated; boot host5",
