@@ -56,9 +56,6 @@ Result<void> performAndAdvance(const Execution& run, const Step& first, Progress
 // Clients are sent only to instances that were seen ready just now.
 ObserveStep checkBefore(const Step& step, const Progress& progress) {
   ObserveStep check;
-  if (progress.done.size() > progress.wave_start &&
-      std::holds_alternative<ObserveStep>(progress.done.back()))
-    return check;
   if (const auto* publish = std::get_if<PublishStep>(&step);
       publish != nullptr && !publish->is_return)
     check.items = publish->items;
