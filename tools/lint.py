@@ -55,7 +55,6 @@ def parse_arguments() -> argparse.Namespace:
     add("--only", choices=list(LANGUAGES), action="append", help="run only this linter; may be repeated")
     add("--build", type=Path, action="append", default=[], metavar="DIR",
         help="a configured build directory, for clang-tidy's include paths; may be repeated")
-    add("--old-cxx", action="store_true", help="also lint the exempt C++ files in src/, include/ and examples/")
     add("--follow-moves", action="store_true", help="update the exemption list after files were moved or deleted")
     add("--root", type=Path, default=Path(__file__).resolve().parents[1], help=argparse.SUPPRESS)
     options = parser.parse_intermixed_args()
@@ -74,8 +73,6 @@ def choose_files(options: argparse.Namespace) -> list[str]:
     if options.files:
         return [str(path.resolve().relative_to(options.root)) for path in options.files]
     skipped = exempt.read(options.root)[1]
-    if options.old_cxx:
-        skipped = {name for name in skipped if name.startswith("tests/") or not name.endswith((".cc", ".h"))}
     return [name for name in sources.all_sources(options.root) if name not in skipped]
 
 

@@ -60,9 +60,8 @@ def is_full_run() -> bool:
     return os.environ.get("TEST_VARIANTS") == "all"
 
 
-def lint_tests(builds: Sequence[Path], old_cxx: bool) -> list[Test]:
-    command = (sys.executable, lint.__file__, *(f"--build={build}" for build in builds),
-               *(["--old-cxx"] if old_cxx else []))
+def lint_tests(builds: Sequence[Path]) -> list[Test]:
+    command = (sys.executable, lint.__file__, *(f"--build={build}" for build in builds))
     return [Test(f"lint/{linter}", command=(*command, "--only", linter), background=True) for linter in lint.LANGUAGES]
 
 
@@ -72,7 +71,7 @@ def find_tests(options: argparse.Namespace) -> list[Test]:
     for build in options.unit_build:
         tests += catalog.ctest_tests(build, unit_only=True)
     if options.lint:
-        tests += lint_tests([options.build, *options.unit_build], is_full_run())
+        tests += lint_tests([options.build, *options.unit_build])
     return tests
 
 
