@@ -69,7 +69,7 @@ class LintTest(Project):
         self.assertIn("typo.cc is not a", self.lint("typo.cc", status=2))
 
     def test_the_test_runner_runs_every_linter(self):
-        self.assertEqual([test.name for test in run_tests.lint_tests([], False)],
+        self.assertEqual([test.name for test in run_tests.lint_tests([])],
                          [f"lint/{linter}" for linter in lint.LANGUAGES])
 
 
