@@ -61,7 +61,9 @@ class Cluster:
         if self.link == "lo":
             raise RuntimeError("this benchmark needs root and namespaces")
         (self.directory / "inventory/services").mkdir(parents=True)
-        (self.directory / "inventory/cluster.yaml").write_text(self.testbed("inventory"))
+        # All hosts share this machine's CPUs, so a login can take longer than the default of 5 s.
+        inventory = self.testbed("inventory").replace("ssh: {", "ssh: {connect_timeout: 60s, ")
+        (self.directory / "inventory/cluster.yaml").write_text(inventory)
         self.measure(self.clusterctl("bootstrap"))
 
     def clusterctl(self, *words: str | Path) -> Command:
@@ -112,7 +114,7 @@ class Cluster:
             for child in children:
                 if child.returncode not in ((0, 130) if interrupt_after else (0,)):
                     output.seek(0)
-                    raise RuntimeError(f"{child.args!r} exited {child.returncode}:\n{output.read()[-3000:]}")
+                    raise RuntimeError(f"{child.args!r} exited {child.returncode}:\n{output.read()}")
         return cost
 
     def _interrupt(self, children: Sequence["subprocess.Popen[bytes]"], at_bytes: float) -> None:

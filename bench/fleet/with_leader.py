@@ -44,6 +44,6 @@ def run(options: figures.Options) -> list[figures.Figure]:
     results = {}
     for size in (few, many):
         with cluster(options, size) as hosts:
-            results[size] = measure(hosts, 1 if options.quick else 5)
+            results[size] = measure(hosts, 1 if options.quick else 11)
     return [figures.Figure(f"{name} with a leader, {many} hosts against {few}", "s", results[many][name], floor,
                            target=f"{LIMIT} x", limit=LIMIT * floor) for name, floor in results[few].items()]
