@@ -69,7 +69,7 @@ Result<std::optional<Frame>> FrameDecoder::next() {
   consumed_ += kFrameHeadSize + length;
   // The room of a large frame is given back, not kept for as long as the connection lives.
   if (consumed_ == buffer_.size() && buffer_.capacity() > kMaxKept) {
-    buffer_ = {};
+    std::string().swap(buffer_);  // an assignment would keep the storage
     consumed_ = 0;
   }
   return frame;

@@ -44,6 +44,7 @@ class FrameDecoder {
   // The next whole frame, nothing when more bytes are needed, or why the stream is broken (then
   // every later call says the same).
   [[nodiscard]] Result<std::optional<Frame>> next();
+  size_t bufferCapacity() const { return buffer_.capacity(); }
 
  private:
   std::string buffer_;

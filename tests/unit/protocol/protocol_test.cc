@@ -31,6 +31,17 @@ TEST_CASE("frames survive any cutting of the stream") {
   }
 }
 
+TEST_CASE("the decoder frees the buffer of a large frame") {
+  const std::string payload(512u << 10, 'x');
+  FrameDecoder decoder;
+  decoder.feed(encodeFrame(FrameKind::kReply, 1, payload));
+  CHECK(decoder.bufferCapacity() > payload.size());
+  CHECK(decoder.next().value().value().payload == payload);
+  CHECK(decoder.bufferCapacity() < 1024);
+  decoder.feed(encodeFrame(FrameKind::kReply, 2, "{}"));
+  CHECK(decoder.next().value().value().id == 2);
+}
+
 TEST_CASE("frames that break the rules are refused before any of their payload is awaited") {
   const auto refusal = [](std::string bytes) {
     FrameDecoder decoder;
