@@ -38,8 +38,10 @@ class SimulatedStream final : public ssh::Stream {
   Result<void> write(std::string_view bytes, Deadline /*deadline*/,
                      const CancelToken* /*cancel*/) override {
     const std::lock_guard lock(machine_.mutex);
-    decoder_.feed(bytes);
-    CCTL_TRY(const std::optional<protocol::Frame> frame, decoder_.next());
+    // Each write is one frame. A buffer per host would count as the master's memory.
+    protocol::FrameDecoder decoder;
+    decoder.feed(bytes);
+    CCTL_TRY(const std::optional<protocol::Frame> frame, decoder.next());
     if (frame && frame->kind == FrameKind::kRequest && machine_.powered) answer(*frame);
     return {};
   }
@@ -68,8 +70,10 @@ class SimulatedStream final : public ssh::Stream {
     const bool is_push = is("names-push") || is("names-patch");
     if (is_push) fleet_.pushed_bytes += frame.payload.size();
     if (is_push || is("ping")) return send(FrameKind::kReply, frame.id, "{}");
-    if (is("unstaged"))
+    if (is("unstaged")) {
+      machine_.is_surveyed = true;
       return send(FrameKind::kReply, frame.id, protocol::encodeReply(protocol::UnstagedReply{}));
+    }
     if (is("witness")) return witness(frame);
     if (is("watch")) return report(watch_ = frame.id, "");
     const opsim::Answer answered = ask(machine_.fake, frame.payload);
@@ -113,7 +117,6 @@ class SimulatedStream final : public ssh::Stream {
   SimulatedFleet& fleet_;
   SimulatedFleet::Machine& machine_;
   const std::shared_ptr<Sink> sink_;
-  protocol::FrameDecoder decoder_;
   uint32_t watch_ = 0;
 };
 

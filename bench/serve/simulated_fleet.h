@@ -17,6 +17,7 @@ class SimulatedFleet final : public serve::Dialer {
     std::recursive_mutex mutex;  // a reply's callback may send the next request
     opsim::FakeHost fake;
     std::atomic<bool> powered{true};
+    std::atomic<bool> is_surveyed{false};  // the leader has asked which releases it lacks
   };
 
   // Each host runs `per_host` instances, of services with `per_service` instances each.

@@ -75,6 +75,13 @@ bool isLossWithdrawn(SimulatedFleet& fleet, const serve::ClusterModel& model) {
   });
 }
 
+// A new leader asks every host about every service once. Only then is it idle.
+bool isAllSurveyed(SimulatedFleet& fleet) {
+  const std::vector<HostName>& hosts = fleet.inventory()->host_order;
+  return std::all_of(hosts.begin(), hosts.end(),
+                     [&](const HostName& host) { return fleet.machine(host).is_surveyed.load(); });
+}
+
 Result<Json> measureIdle(int seconds, double memory_of_hosts) {
   const double before = cpuSeconds();
   CCTL_CHECK(ops::systemRuntime().sleep(std::chrono::seconds(seconds), nullptr));
@@ -110,7 +117,8 @@ Result<void> simulate(int hosts, int per_service) {
   cli::MasterCommands runner(*master, {});
   CCTL_TRY(const auto api, serve::ApiServer::start(*master, runner, {"127.0.0.1:0"}));
   CCTL_TRY(const double seconds, secondsUntil([&] {
-             return master->model().master().loaded && isAllServing(fleet, master->model());
+             return master->model().master().loaded && isAllSurveyed(fleet) &&
+                    isAllServing(fleet, master->model());
            }));
   std::cout << Json{{"url", api->url()}, {"token", token}, {"seconds", seconds}} << std::endl;
   std::string command;
