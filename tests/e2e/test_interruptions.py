@@ -356,7 +356,7 @@ FAULTS = [Kill, Interrupt, HostDies, NetworkCut, DiskFull, QuorumDies, QuorumCut
           SshdRestarted, Lossy]
 
 
-class InterruptionTest(SharedCluster):
+class InterruptionCase(SharedCluster):
     OPTIONS = {"disk_size": {VICTIM: "96M"}}
 
     @classmethod
@@ -502,6 +502,8 @@ class InterruptionTest(SharedCluster):
             self.check_clean(operation)
             return done
 
+
+class InterruptionTest(InterruptionCase):
     def walk(self, kind):
         if not EVERY:
             self.skipTest("the sample is taken; FAULT_EVERY=1 walks every step")

@@ -26,16 +26,21 @@ template <typename T>
 Result<T> fromAny(Operation& operation, const std::vector<HostName>& hosts, std::string_view what,
                   const std::function<Result<T>(HostConnection&)>& ask) {
   size_t reached = 0;
+  std::optional<Error> unanswered;
   for (const HostName& name : hosts) {
     auto host = operation.fleet.await(name);
+    if (!host && host.error().code == Code::kCancelled) return fail(host.error());
     if (!host) continue;
     ++reached;
     auto got = ask(**host);
     if (got) return got;
     if (got.error().code == Code::kCancelled) return fail(got.error());
+    if (got.error().code == Code::kUnreachable || got.error().code == Code::kTimeout)
+      unanswered = got.error();
     if (got.error().code != Code::kNotFound)
       operation.events.warning(name.str(), fmt::format("{}: {}", what, got.error().message));
   }
+  if (unanswered) return fail(unanswered->context(what));
   return fail(Code::kNotFound, "{} is on none of the {} that can be reached", what,
               counted(reached, "host"));
 }

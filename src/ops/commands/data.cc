@@ -31,9 +31,9 @@ Result<HostName> hostOfData(Operation& operation, const InstanceId& id, bool mus
 }
 
 Result<Planned> planPauseOf(Operation& operation, const Placed& where) {
-  Intent intent{Action::kPause,
-                plainSetting(operation, servicesAsDeployed(operation), where.instance.service),
-                {where}};
+  CCTL_TRY(const ServiceMap* services, servicesAsDeployed(operation));
+  Intent intent{
+      Action::kPause, plainSetting(operation, *services, where.instance.service), {where}};
   intent.hosts = {where.host};
   CCTL_TRY(Planned planned, planIntent(operation, std::move(intent)));
   CCTL_CHECK(checkDataUnused(planned.snapshot.generations(), where));

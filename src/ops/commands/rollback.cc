@@ -50,7 +50,9 @@ Result<std::string> triedInVain(Operation& operation, const Desired& desired,
   }
   constexpr uint64_t kLookedAt = 20;  // restarts and their like bring no version
   // A damaged history keeps nobody from going back.
-  if (const auto history = readHistory(operation.registers, service, kLookedAt); history && !last)
+  const auto history = readHistory(operation.registers, service, kLookedAt);
+  if (!history && waitsForNext(history.error().code)) return fail(history.error());
+  if (history && !last)
     for (const HistoryEntry& entry : history->entries) {
       if (entry.change.to.empty()) continue;
       last = entry.change;
@@ -73,14 +75,16 @@ Result<std::optional<Spec>> deployedSpec(Operation& operation, const ServiceName
 }
 
 // The good specs of one version that can still be had, by their digests; not what is deployed now.
-std::map<std::string, Spec> goodSpecsOf(Operation& operation, const ServiceName& service,
-                                        const Desired& desired, const std::string& version,
-                                        const std::vector<HostName>& hosts) {
+Result<std::map<std::string, Spec>> goodSpecsOf(Operation& operation, const ServiceName& service,
+                                                const Desired& desired, const std::string& version,
+                                                const std::vector<HostName>& hosts) {
   std::map<std::string, Spec> specs;
-  for (const GoodSpec& good : desired.good)
-    if (good.version == version && good.spec != desired.spec_digest)
-      if (auto spec = fetchSpec(operation, service, good.spec, hosts))
-        specs.emplace(good.spec, std::move(*spec));
+  for (const GoodSpec& good : desired.good) {
+    if (good.version != version || good.spec == desired.spec_digest) continue;
+    auto spec = fetchSpec(operation, service, good.spec, hosts);
+    if (!spec && waitsForNext(spec.error().code)) return fail(spec.error());
+    if (spec) specs.emplace(good.spec, std::move(*spec));
+  }
   return specs;
 }
 
@@ -127,10 +131,11 @@ Result<Earlier> findEarlier(Operation& operation, const ServiceName& service,
   CCTL_TRY(found.now, deployedSpec(operation, service, desired, found.hosts));
   if (!found.now || version) return found;
   if (desired.rolling_to.empty()) {
-    found.specs = goodSpecsOf(operation, service, desired, desired.version, found.hosts);
+    CCTL_TRY(found.specs, goodSpecsOf(operation, service, desired, desired.version, found.hosts));
     found.same = runningTheSame(found.specs, *found.now);
   } else if (!desired.rolling_back_to.empty()) {
-    found.specs = goodSpecsOf(operation, service, desired, desired.rolling_to, found.hosts);
+    CCTL_TRY(found.specs,
+             goodSpecsOf(operation, service, desired, desired.rolling_to, found.hosts));
     findRolledBackTo(found.specs, *found.now, desired);
   }
   return found;

@@ -49,14 +49,20 @@ Result<void> addDrained(Operation& operation, Snapshot& snapshot) {
   return {};
 }
 
+// A lock that cannot be understood counts as held.
 Result<void> addLocks(Operation& operation, std::map<ServiceName, Snapshot>& all) {
-  const auto locks = readAllLocks(operation.registers);
-  if (!locks && locks.error().code != Code::kCorrupt) return fail(locks.error());
-  if (!locks) operation.warnOnce("", locks.error().message);
-  for (const LockState& lock : locks.value_or(std::vector<LockState>()))
-    if (parseServiceName(lock.service))
-      all[ServiceName(lock.service)].lock =
-          isLeftBehind(lock, operation.identity) ? LockStatus::kStale : LockStatus::kLive;
+  const std::string prefix = "lock/";
+  CCTL_TRY(const std::vector<std::string> keys, operation.registers.list(prefix));
+  for (const std::string& key : keys) {
+    const auto service = parseServiceName(key.substr(prefix.size()));
+    if (!service) continue;
+    const auto lock = readLock(operation.registers, service->str());
+    if (!lock && lock.error().code != Code::kCorrupt) return fail(lock.error());
+    if (!lock) operation.warnOnce("", lock.error().message);
+    if (!lock || *lock)
+      all[*service].lock =
+          lock && isLeftBehind(**lock, operation.identity) ? LockStatus::kStale : LockStatus::kLive;
+  }
   return {};
 }
 

@@ -21,19 +21,22 @@ Result<Reply> askKeeper(Operation& operation, const HostName& name, const Reques
 
 // Adds those of `needed` that `values` lacks from the newest values of one host. For a secret that
 // the newest spec does not use, it takes the value of an earlier good spec.
-void addKeptValues(Operation& operation, const HostName& host, const ServiceName& service,
-                   const Desired& desired, const SecretSources& needed, SecretValues& values) {
+Result<void> addKeptValues(Operation& operation, const HostName& host, const ServiceName& service,
+                           const Desired& desired, const SecretSources& needed,
+                           SecretValues& values) {
   std::vector<std::string> specs = {""};
   for (const GoodSpec& good : desired.good) specs.push_back(good.spec);
   for (const std::string& spec : specs) {
-    if (values.size() == needed.size()) return;
+    if (values.size() == needed.size()) break;
     const auto kept = askKeeper<protocol::StoredSecrets>(
         operation, host, protocol::SecretsGetRequest{service.str(), spec});
-    if (!kept && (spec.empty() || kept.error().code != Code::kNotFound)) return;
+    if (!kept && kept.error().code != Code::kNotFound) return fail(kept.error());
+    if (!kept && spec.empty()) break;
     if (!kept) continue;
     for (const auto& [name, value] : kept->values)
       if (needed.contains(name)) values.try_emplace(name, value);
   }
+  return {};
 }
 
 template <typename RequestOf>
@@ -57,8 +60,15 @@ Result<SecretValues> currentStoredValues(Operation& operation, const ServiceName
   CCTL_TRY(const auto hosts, readSecretHosts(operation.registers, service));
   if (!hosts) return values;
   CCTL_TRY(const Desired desired, readDesired(operation.registers, service));
-  for (const HostName& host : *hosts)
-    addKeptValues(operation, host, service, desired, needed, values);
+  size_t silent = 0;
+  for (const HostName& host : *hosts) {
+    const Result<void> added = addKeptValues(operation, host, service, desired, needed, values);
+    if (!added && added.error().code == Code::kCancelled) return fail(added.error());
+    if (!added && added.error().code != Code::kCorrupt &&
+        operation.inventory().findHost(host) != nullptr && ++silent == hosts->size())
+      return fail(Code::kUnreachable, "no host that keeps the secrets of {} answers: {}", service,
+                  added.error().message);
+  }
   return values;
 }
 
@@ -69,7 +79,9 @@ Result<SecretValues> secretsFor(Operation& operation, const Inventory& inventory
   SecretValues values;
   if (needed.empty()) return values;
   if (from == SecretsFrom::kHosts || !runs_sources) {
-    CCTL_TRY(values, currentStoredValues(operation, manifest.service, needed));
+    auto stored = currentStoredValues(operation, manifest.service, needed);
+    if (!stored && !(runs_sources && stored.error().code == Code::kUnreachable)) return stored;
+    if (stored) values = std::move(*stored);
   }
   for (const auto& [name, source] : needed) {
     if (values.contains(name)) continue;

@@ -329,7 +329,8 @@ Result<Reconfigured> reconfigureOne(const Dependent& d, bool dry_run) {
 }  // namespace
 
 Result<void> reconfigureDependents(Operation& operation, const ServiceName& service, Why why) {
-  const ServiceMap& services = servicesAsDeployed(operation);
+  CCTL_TRY(const ServiceMap* deployed, servicesAsDeployed(operation));
+  const ServiceMap& services = *deployed;
   // Restarts come last: they are changes themselves, and a service that depends on both would
   // follow this change as its `on_change` says for the other.
   for (const OnChange action : {OnChange::kNone, OnChange::kReload, OnChange::kRestart})

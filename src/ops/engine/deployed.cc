@@ -1,6 +1,7 @@
 #include "ops/engine/deployed.h"
 
 #include "ops/artifacts/specs.h"
+#include "ops/plan/dependent_plan.h"
 
 namespace cctl::ops {
 
@@ -16,22 +17,22 @@ Result<RunSetting> deployedSetting(Operation& operation, const ServiceName& serv
       &inventory, inventory.findService(service), version, release.value_or(""), nullptr, edited};
 }
 
-const ServiceMap& servicesAsDeployed(Operation& operation) {
-  if (operation.deployed) return *operation.deployed;
-  const auto all = readAllDesired(operation.registers);
-  if (!all) return operation.inventory().services;
+Result<const ServiceMap*> servicesAsDeployed(Operation& operation) {
+  if (operation.deployed) return operation.deployed.get();
+  CCTL_TRY(const auto all, readAllDesired(operation.registers));
   ServiceMap services;
-  for (const auto& [service, desired] : *all) {
-    if (!desired.spec_digest.empty())
-      if (auto spec =
-              fetchSpecIfEdited(operation, service, Version(desired.version), desired.spec_digest);
-          spec && *spec)
-        services.emplace(service, std::move((*spec)->manifest));
+  for (const auto& [service, desired] : all) {
+    if (!desired.spec_digest.empty()) {
+      auto spec =
+          fetchSpecIfEdited(operation, service, Version(desired.version), desired.spec_digest);
+      if (!spec && waitsForNext(spec.error().code)) return fail(spec.error());
+      if (spec && *spec) services.emplace(service, std::move((*spec)->manifest));
+    }
     if (const Manifest* today = operation.inventory().findService(service))
       services.try_emplace(service, *today);
   }
   operation.deployed = std::make_shared<const ServiceMap>(std::move(services));
-  return *operation.deployed;
+  return operation.deployed.get();
 }
 
 RunSetting plainSetting(const Operation& operation, const ServiceMap& services,

@@ -10,7 +10,8 @@ namespace cctl::ops {
                                                  const Version& version,
                                                  const std::string& spec_digest);
 
-const ServiceMap& servicesAsDeployed(Operation& operation);
+// Never null. Today's manifest stands in for one that no reachable host has.
+[[nodiscard]] Result<const ServiceMap*> servicesAsDeployed(Operation& operation);
 
 // For steps that render nothing. A service that `services` lacks gets a stand-in for its manifest.
 RunSetting plainSetting(const Operation& operation, const ServiceMap& services,

@@ -10,7 +10,9 @@ namespace cctl::ops {
 MemoryLimits readMemoryLimits(const Operation& operation) {
   Operation reader = operation;  // the caller must not cache manifests that it is about to replace
   MemoryLimits limits;
-  for (const ServiceMap* services : {&servicesAsDeployed(reader), &operation.inventory().services})
+  // Memory is only a preference, so today's limits will do if the deployed ones cannot be read.
+  const ServiceMap* today = &operation.inventory().services;
+  for (const ServiceMap* services : {servicesAsDeployed(reader).value_or(today), today})
     for (const auto& [name, other] : *services)
       limits[name] = std::max(limits[name], other.limits.memory.value_or(0));
   return limits;

@@ -34,9 +34,9 @@ Result<void> predictFor(Operation& operation, const ServiceName& service,
                         const EndpointStages& stages, std::vector<DependantChange>& all,
                         const std::set<InstanceId>& stopped_first) {
   if (stages.empty()) return {};
-  const ServiceMap& services = servicesAsDeployed(operation);
-  for (const ServiceName& name : directDependants(services, service)) {
-    const Manifest& manifest = services.at(name);
+  CCTL_TRY(const ServiceMap* services, servicesAsDeployed(operation));
+  for (const ServiceName& name : directDependants(*services, service)) {
+    const Manifest& manifest = services->at(name);
     const OnChange action = actionFor(manifest, service);
     CCTL_TRY(const Snapshot snapshot, observeService(operation, name));
     const Placement placement = placementOf(name, snapshot.desired);
@@ -82,7 +82,8 @@ Result<void> predictDowntime(Operation& operation, const Planned& planned, Downt
     return {};
   const ServiceName& service = planned.intent.service();
   std::vector<ServiceName>& dependents = all[service] = {};
-  for (const ServiceName& name : directDependants(servicesAsDeployed(operation), service)) {
+  CCTL_TRY(const ServiceMap* services, servicesAsDeployed(operation));
+  for (const ServiceName& name : directDependants(*services, service)) {
     CCTL_TRY(const Desired desired, readDesired(operation.registers, name));
     if (!desired.placement.empty()) dependents.push_back(name);
   }
@@ -101,14 +102,14 @@ Result<void> checkPortsKept(Operation& operation, const Planned& planned) {
       endpoint.ports.try_emplace(port.name, port.fixed.value_or(0));
   }
   if (lost.empty()) return {};
-  const ServiceMap& services = servicesAsDeployed(operation);
-  for (const ServiceName& name : directDependants(services, next.service)) {
+  CCTL_TRY(const ServiceMap* services, servicesAsDeployed(operation));
+  for (const ServiceName& name : directDependants(*services, next.service)) {
     CCTL_TRY(const Desired desired, readDesired(operation.registers, name));
     const Placement placement = placementOf(name, desired);
-    CCTL_TRY(const auto today, countChanges(operation, services.at(name), placement, next.service,
+    CCTL_TRY(const auto today, countChanges(operation, services->at(name), placement, next.service,
                                             {planned.snapshot.published}));
     CCTL_TRY(const auto after,
-             countChanges(operation, services.at(name), placement, next.service, {then}));
+             countChanges(operation, services->at(name), placement, next.service, {then}));
     for (size_t i = 0; i < placement.size(); ++i)
       if (today[i] && !after[i] && after[i].error().code == Code::kBadInput)
         return fail(Error{

@@ -12,7 +12,7 @@ namespace cctl::ops {
 namespace {
 
 // Most snapshots show nothing that depends on the manifest, which may have to be fetched.
-std::vector<StateDifference> differencesOf(Operation& operation, const Snapshot& snapshot) {
+Result<std::vector<StateDifference>> differencesOf(Operation& operation, const Snapshot& snapshot) {
   std::vector<StateDifference> found;
   if (!operation.deployed) found = findDifferences(snapshot, nullptr);
   const auto needs_manifest = [](const StateDifference& one) {
@@ -20,9 +20,9 @@ std::vector<StateDifference> differencesOf(Operation& operation, const Snapshot&
   };
   if (!operation.deployed && snapshot.lost.empty() && std::ranges::none_of(found, needs_manifest))
     return found;
-  const ServiceMap& services = servicesAsDeployed(operation);
-  const auto manifest = services.find(snapshot.service);
-  return findDifferences(snapshot, manifest == services.end() ? nullptr : &manifest->second);
+  CCTL_TRY(const ServiceMap* services, servicesAsDeployed(operation));
+  const auto manifest = services->find(snapshot.service);
+  return findDifferences(snapshot, manifest == services->end() ? nullptr : &manifest->second);
 }
 
 void noteRepaired(Operation& operation, const StateDifference& one, Reconciled& result) {
@@ -176,14 +176,14 @@ Result<Reconciled> reconcileLocked(Operation& operation, Lease& lease, const Rep
     CCTL_TRY(Snapshot snapshot, observeService(operation, service, hosts));
     snapshot.lock = took_over ? LockStatus::kStale : LockStatus::kFree;
     if (policy.complete) policy.complete(snapshot);
-    result.remaining = differencesOf(operation, snapshot);
+    CCTL_TRY(result.remaining, differencesOf(operation, snapshot));
     std::erase_if(result.remaining,
                   [](const StateDifference& one) { return one.kind == Wrong::kStaleLock; });
     std::vector<StateDifference> due = dueRepairs(result.remaining, policy.scope, attempted);
     if (due.empty()) break;
     if (operation.isCancelled()) return fail(Code::kCancelled, "interrupted");
-    const Execution run(operation, lease,
-                        plainSetting(operation, servicesAsDeployed(operation), service),
+    CCTL_TRY(const ServiceMap* services, servicesAsDeployed(operation));
+    const Execution run(operation, lease, plainSetting(operation, *services, service),
                         bestEffort());
     const RepairRound round = planRepair(std::move(due), snapshot, run.manifest().upgrade);
     for (const StateDifference& one : round.differences) attempted.insert(one.key());
@@ -216,7 +216,7 @@ Result<Reconciled> lockAndReconcile(Operation& operation, const ServiceName& ser
 Result<Reconciled> reconcile(Operation& operation, const Snapshot& snapshot,
                              const RepairPolicy& policy) {
   Reconciled result;
-  result.remaining = differencesOf(operation, snapshot);
+  CCTL_TRY(result.remaining, differencesOf(operation, snapshot));
   std::vector<StateDifference> due = dueRepairs(result.remaining, policy.scope);
   if (policy.dry_run) result.repaired = due;
   if (due.empty() || policy.dry_run) return result;

@@ -27,6 +27,8 @@ Result<protocol::GenerationSpec> renderAgain(Operation& operation, const Manifes
     for (auto& [service, list] : its_own)
       if (endpoints.contains(service)) list = endpoints.at(service);
     input.endpoints = &its_own;
+  } else if (spec.error().code != Code::kNotFound) {
+    return fail(spec.error());
   }
   CCTL_TRY(const HostConnection* connection, operation.fleet.await(host));
   CCTL_TRY(protocol::GenerationSpec fresh, renderGeneration(*connection, input));

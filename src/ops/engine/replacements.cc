@@ -218,8 +218,9 @@ Result<void> failOver(Operation& operation, Lease& lease, const Snapshot& snapsh
   if (lost.empty()) return {};
   CCTL_TRY(const RunSetting current, settingOf(operation, snapshot));
   const Manifest& manifest = *current.manifest;
+  CCTL_TRY(const ServiceMap* services, servicesAsDeployed(operation));
   CCTL_TRY(std::set<HostName> clashing,
-           hostsUsingFixedPorts(operation.registers, servicesAsDeployed(operation), manifest));
+           hostsUsingFixedPorts(operation.registers, *services, manifest));
   closed.merge(clashing);
   closed.insert(setting.closed.begin(), setting.closed.end());
   for (const Placed& one : lost) closed.insert(one.host);

@@ -110,9 +110,11 @@ std::string checkViews(Operation& operation, const std::vector<HostConnection*>&
 // A service counts against the command only if it depends on what changed, and still fails.
 std::set<ServiceName> findUnfit(Operation& operation, const Changed& changed,
                                 const std::set<ServiceName>& still_behind) {
+  const auto services = servicesAsDeployed(operation);
+  if (!services) return operation.failed_dependents;
   std::set<ServiceName> unfit;
   for (const ServiceName& service : changed.services)
-    for (const ServiceName& dependant : allDependants(servicesAsDeployed(operation), service))
+    for (const ServiceName& dependant : allDependants(**services, service))
       if (still_behind.contains(dependant) ||
           (operation.failed_dependents.contains(dependant) && !allServe(operation, dependant)))
         unfit.insert(dependant);

@@ -111,7 +111,8 @@ Result<void> reconcileServices(Operation& operation, const std::vector<HostConne
 Result<Reconciled> reconcileDeeply(Operation& operation, const ServiceName& service,
                                    const std::vector<HostName>& candidates, RepairPolicy policy,
                                    std::set<ServiceName>* unfit) {
-  const RunSetting setting = plainSetting(operation, servicesAsDeployed(operation), service);
+  CCTL_TRY(const ServiceMap* services, servicesAsDeployed(operation));
+  const RunSetting setting = plainSetting(operation, *services, service);
   const Manifest& manifest = *setting.manifest;
   Reconciled result;
   if (manifest.failover && !candidates.empty()) {
@@ -143,7 +144,11 @@ void reconcileAllDeeply(Operation& operation, const std::vector<HostConnection*>
   const auto candidates = extent == Extent::kCommand ? std::vector<HostName>() : namesOf(hosts);
   RepairPolicy policy{{{Wrong::kUnstaged, Wrong::kStaleRendering}}};
   policy.dry_run = extent == Extent::kDrySync;
-  const ServiceMap& services = servicesAsDeployed(operation);
+  const auto deployed = servicesAsDeployed(operation);
+  if (!deployed)
+    return operation.events.warning(
+        "", "dependent services were not checked: " + deployed.error().message);
+  const ServiceMap& services = **deployed;
   std::set<ServiceName> affected = changed.services;
   for (const ServiceName& service : changed.services)
     for (const ServiceName& dependent : allDependants(services, service))

@@ -28,6 +28,7 @@ enum class Need {
 // One connected host. Thread-safe.
 struct HostConnection {
   virtual ~HostConnection() = default;
+  virtual ssh::LinkInfo linkInfo() const { return link->info(); }
   // Why the SSH session ended; nullopt while it is up.
   virtual std::optional<Error> linkFailure() const { return link->failure(); }
   [[nodiscard]] virtual Result<ssh::ExecResult> exec(const ssh::ExecRequest& request,

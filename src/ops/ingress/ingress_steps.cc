@@ -113,10 +113,12 @@ void updateIngress(Operation& operation, const std::set<ServiceName>& changed,
 }
 
 void syncIngress(Operation& operation, Propagation& propagation) {
-  if (operation.isCancelled() ||
-      (!operation.inventory().ingress &&
-       readIngressRecord(operation.registers).value_or(IngressRecord()).keepers.empty()))
-    return;
+  if (operation.isCancelled()) return;
+  if (!operation.inventory().ingress) {
+    const Result<IngressRecord> record = readIngressRecord(operation.registers);
+    if (!record) return reportPush(operation, fail(record.error()), propagation);
+    if (record->keepers.empty()) return;
+  }
   Result<IngressPush> push = publishRoutes(operation);
   if (!push) return reportPush(operation, push, propagation);
   const bool has_leader = isLed(operation);

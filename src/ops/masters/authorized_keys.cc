@@ -77,7 +77,7 @@ Result<Survey> surveyHost(HostConnection& host, const CancelToken* cancel) {
 
 // OpenSSH reports only the fingerprint of the key that it verified.
 Result<std::string> verifiedHostKey(const HostConnection& host, const Survey& survey) {
-  const ssh::LinkInfo& link = host.link->info();
+  const ssh::LinkInfo& link = host.linkInfo();
   if (!link.host_key.empty()) return link.host_key;
   std::istringstream lines(survey.host_keys);
   for (std::string line; std::getline(lines, line);) {
@@ -99,10 +99,10 @@ Result<MasterRoute> routeTo(const HostConnection& host, const Survey& survey) {
   std::string client, client_port, server;
   uint16_t port = 0;
   std::istringstream(survey.connection) >> client >> client_port >> server >> port;
-  route.user = host.link->info().user;
+  route.user = host.linkInfo().user;
   route.published = host.published_address;
   route.address = isIpAddress(server) && !isLoopback(server) ? server : route.published;
-  route.port = port != 0 ? port : static_cast<uint16_t>(host.link->info().port);
+  route.port = port != 0 ? port : static_cast<uint16_t>(host.linkInfo().port);
   CCTL_TRY(route.host_key, verifiedHostKey(host, survey));
   return route;
 }
@@ -141,7 +141,7 @@ std::string withAuthorizedLines(std::string_view content, const std::string& clu
 }
 
 std::string routeStamp(const Host& host, const HostConnection& connection, const MasterKeys& keys) {
-  const ssh::LinkInfo& link = connection.link->info();
+  const ssh::LinkInfo& link = connection.linkInfo();
   // The acceptor's ID changes when a host is set up again.
   return sha256Hex(fmt::format("{} {} {} {} {} {}", host.address, link.port,
                                link.host_key_fingerprint, connection.published_address,

@@ -137,10 +137,25 @@ Result<MasterRoutes> routesOf(const Bundle& bundle) {
   return routes;
 }
 
+Result<void> checkReachesRegistry(const Inventory& inventory, const MasterRoutes& routes) {
+  std::vector<HostName> lacking = inventory.registry_hosts;
+  std::erase_if(lacking, [&](const HostName& host) { return routes.contains(host); });
+  // With etcd, a master needs hosts only to fetch the next bundle.
+  if (inventory.registry_engine == RegistryEngine::kEtcd
+          ? !routes.empty()
+          : lacking.size() * 2 < inventory.registry_hosts.size())
+    return {};
+  return fail(Code::kRefused,
+              "the masters would have no login for {}, and could not use the registry; run "
+              "'clusterctl sync'",
+              fmt::join(lacking, ", "));
+}
+
 Result<Inventory> unpackBundle(const Bundle& bundle, const std::string& directory,
                                const std::string& key_file) {
   CCTL_TRY(const MasterRoutes routes, routesOf(bundle));
   CCTL_TRY(Inventory inventory, loadInventoryOrError(MemoryFiles(bundle), "inventory"));
+  CCTL_CHECK(checkReachesRegistry(inventory, routes));
   CCTL_CHECK(makeDirs(directory, 0700));
   for (const auto& [name, path] : localFilesOf(inventory)) {
     CCTL_TRY(const std::string text, bundleEntry(bundle, "files/" + name));

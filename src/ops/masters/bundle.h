@@ -36,8 +36,14 @@ inline constexpr char kBundledTlsKey[] = "tls-key";
 std::string bundleDigest(const Bundle& bundle);
 [[nodiscard]] Result<MasterRoutes> routesOf(const Bundle& bundle);
 
+// kRefused if a master with these routes could not use the registry, and so could never be given a
+// better bundle.
+[[nodiscard]] Result<void> checkReachesRegistry(const Inventory& inventory,
+                                                const MasterRoutes& routes);
+
 // Writes the bundle's local files and a known_hosts file into `directory`. Returns an inventory
-// that uses them, and that reaches the hosts by their routes with `key_file`.
+// that uses them, and that reaches the hosts by their routes with `key_file`. It writes nothing for
+// a bundle that fails checkReachesRegistry().
 [[nodiscard]] Result<Inventory> unpackBundle(const Bundle& bundle, const std::string& directory,
                                              const std::string& key_file);
 

@@ -63,6 +63,8 @@ Result<void> pushInventory(Operation& operation, const MasterRecord& record) {
         webhook != nullptr && usesUrlEncoding(webhook->url.text))
       CCTL_CHECK(checkMastersKnow(operation, "cluster.yaml", "urlencode"));
   }
+  for (const HostName& host : inventory.host_order)
+    if (!routes.contains(host)) operation.fleet.begin({host}, Need::kShim);
   // The leader reaches the other hosts, and has the same settings for them.
   std::vector<HostConnection*> changed =
       connectedOf(operation.fleet, operation.fleet.inUse(), unreachable);
@@ -75,6 +77,7 @@ Result<void> pushInventory(Operation& operation, const MasterRecord& record) {
     operation.events.warning(
         host.str(), "the masters were not authorized: " + withoutHost(host, error.message));
 
+  CCTL_CHECK(checkReachesRegistry(inventory, routes));
   CCTL_TRY(const Bundle bundle, makeBundle(inventory, routes, operation.cancel));
   const std::string digest = bundleDigest(bundle);
   if (digest == record.bundle) return {};
@@ -109,15 +112,16 @@ Result<Bundle> fetchBundle(HostPool& hosts, const MasterRecord& record) {
         hosts.cancel());
     if (stored && bundleDigest(stored->values) == record.bundle) return std::move(stored->values);
   }
+  if (hosts.cancel() != nullptr && hosts.cancel()->cancelled())
+    return fail(Code::kCancelled, "interrupted");
   return fail(Code::kNotFound,
               "no reachable host has the inventory bundle {:.12}; run 'clusterctl serve --install'",
               record.bundle);
 }
 
 Result<MasterRoutes> knownRoutes(Operation& operation, const MasterRecord& record) {
-  const Result<Bundle> previous = fetchBundle(operation.fleet, record);
-  if (!previous) return MasterRoutes();
-  return routesOf(*previous);
+  if (record.keys.empty()) return MasterRoutes();
+  return fetchBundle(operation.fleet, record).and_then(routesOf);
 }
 
 Result<void> checkMastersUnderstand(Operation& operation, const Manifest& manifest) {
@@ -190,7 +194,7 @@ bool claimMastersUpdate(Operation& operation) { return operation.reported->isNew
 
 void updateMasters(Operation& operation) {
   const bool in_master = !operation.secrets.runs_sources;
-  if (in_master || !claimMastersUpdate(operation)) return;
+  if (in_master || operation.isCancelled() || !claimMastersUpdate(operation)) return;
   const Result<MasterRecord> record = readMasterRecord(operation.registers);
   // The caller reports a lost quorum itself.
   if (record ? record->keys.empty() : record.error().code == Code::kNoQuorum) return;

@@ -10,10 +10,10 @@
 
 namespace cctl::ops {
 
-// From the first host of a master that has it. kNotFound if no reachable one does.
+// From the first host of a master that has it.
 [[nodiscard]] Result<Bundle> fetchBundle(HostPool& hosts, const MasterRecord& record);
-// The routes of the current bundle. Empty if no reachable host has that bundle. Those of removed
-// hosts stay until `serve --install`, because an outdated checkout may have removed them.
+// The routes of the current bundle, or none before the first install. Those of removed hosts stay
+// until `serve --install`, because an outdated checkout may have removed them.
 [[nodiscard]] Result<MasterRoutes> knownRoutes(Operation& operation, const MasterRecord& record);
 // The shim keeps it among its stored secrets, with mode 0600.
 [[nodiscard]] Result<void> storeBundle(HostConnection& host, const Bundle& bundle,

@@ -40,7 +40,7 @@ Result<void> checkMasterNameIsFree(const Inventory& inventory) {
 Result<std::string> runAsShimUser(Operation& operation, HostConnection& host,
                                   std::vector<std::string> argv) {
   const std::string what = ssh::shellJoin(argv);
-  if (host.hello.user != host.link->info().user)
+  if (host.hello.user != host.linkInfo().user)
     argv.insert(argv.begin(), {"sudo", "-n", "-u", host.hello.user});
   ssh::ExecRequest request;
   request.command = ssh::shScript("exec " + ssh::shellJoin(argv));
@@ -173,8 +173,7 @@ Result<void> checkReach(Operation& operation, const Connections& hosts, const Co
       "no master was deployed, because {} failed:\n  {}\nMasters connect directly to each "
       "host's sshd. If the keys of {} are managed elsewhere, authorize these lines for user "
       "{}, and run this command again:\n{}",
-      counted(count, "login"), fmt::join(problems, "\n  "), example->name,
-      example->link->info().user,
+      counted(count, "login"), fmt::join(problems, "\n  "), example->name, example->linkInfo().user,
       fmt::join(authorizedLines(operation.inventory().cluster, example->root, keys), "\n"));
 }
 
@@ -203,6 +202,18 @@ Result<std::string> awaitLeader(Operation& operation) {
   return fail(Code::kPartial,
               "the masters run, but have elected no leader; see 'clusterctl logs {}'",
               kMasterService);
+}
+
+// An install must work when the previous masters are lost. It makes every route anew, except those
+// of the skipped hosts.
+Result<MasterRoutes> routesToKeep(Operation& operation, const MasterRecord& record,
+                                  const std::vector<HostName>& skipped) {
+  Result<MasterRoutes> routes = knownRoutes(operation, record);
+  if (routes || routes.error().code != Code::kNotFound) return routes;
+  for (const HostName& host : skipped)
+    operation.events.warning(host.str(),
+                             "the masters cannot log in there until 'clusterctl sync' reaches it");
+  return MasterRoutes();
 }
 
 // Of `bundle`'s certificate, so that a renewed one restarts the masters.
@@ -238,7 +249,7 @@ Result<MastersOutcome> installMasters(Operation& operation, const MastersRequest
   CCTL_TRY(Spec spec, masterSpec(inventory.serve, outcome.masters, outcome.version, as_root,
                                  certificateDigest(without_routes)));
   CCTL_TRY(const MasterRecord before, readMasterRecord(operation.registers));
-  CCTL_TRY(MasterRoutes routes, knownRoutes(operation, before));
+  CCTL_TRY(MasterRoutes routes, routesToKeep(operation, before, all.skipped));
   std::erase_if(routes, [&](const auto& one) {
     return operation.inventory().findHost(one.first) == nullptr;
   });

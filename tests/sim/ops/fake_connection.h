@@ -17,6 +17,7 @@ class FakeConnection final : public ops::HostConnection {
   FakeConnection(FakeHost& fake, const Inventory& inventory, std::unique_ptr<ssh::Stream> stream);
   ~FakeConnection() override { shim.reset(); }
 
+  ssh::LinkInfo linkInfo() const override { return {}; }
   std::optional<Error> linkFailure() const override { return link_failure; }
   // Answers the script that collects facts about a host, the only command that operations run.
   Result<ssh::ExecResult> exec(const ssh::ExecRequest& request, Deadline deadline,

@@ -64,6 +64,11 @@ TEST_CASE("masters: a bundle replaces the operator's files and SSH settings") {
   CHECK(specDigest(unpacked, unpacked.services.at(web), Version("1")) ==
         specDigest(inventory, inventory.services.at(web), Version("1")));
 
+  const Bundle without_routes = makeBundle(inventory, {}).value();
+  CHECK(unpackBundle(without_routes, directory.path() + "/there", "/key").error().code ==
+        Code::kRefused);
+  CHECK(readFile(*host.ssh.known_hosts).value() == "[10.0.0.1]:2222 ssh-ed25519 AAAA\n");
+
   bundle["format"] = "2";
   CHECK(routesOf(bundle).error().code == Code::kRefused);
 }
