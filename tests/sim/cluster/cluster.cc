@@ -1,34 +1,12 @@
 #include "sim/cluster/cluster.h"
 
-#include "sim/ops/scenarios.h"
-
 namespace cctl::opsim {
 
-const World& deployedWorld() {
-  static const World deployed = [] {
-    World world(kClusterHosts, "secrets: {token: {env: PATH}}\n");
-    world.editFile("cluster.yaml", "groups: {", "groups: {back: \"host[3-5]\", ");
-    for (auto& [name, host] : world.hosts) host.features = currentFeatures();
-    world.putService("web", "{group: back, count: 2}",
-                     "failover: {after: 4s}\nenv: {TOKEN: \"{{secret.token}}\"}\n");
-    putDependent(world, "front", "{hosts: [host1, host4]}", "web", "restart");
-    world.putService("db", "{group: back, count: 1}");
-    world.editFile("services/db.yaml", "order: start-first, drain: 1s}",
-                   "drain: 1s}\nstateful: true");
-    for (const std::string service : {"web", "front", "db"})
-      world.editFile("services/" + service + ".yaml", "health: {", "health: {start_timeout: 8s, ");
-    world.putFile("services/job.yaml",
-                  "service: job\nplace: {group: back, count: 1}\nrun: [bin/server]\n"
-                  "schedule: \"30 2 * * *\"\n");
-    for (const char* service : {"web", "front", "db", "job"}) mustRun(world, deploy(service, "1"));
-    world.hosts.at(world.desired("db").placement.at(0)).data[{"db", 0}] = "rows";
-    return world;
-  }();
-  return deployed;
-}
-
-Cluster::Cluster(Mutant without) : mutant(std::move(without)) {
+Cluster::Cluster(Mutant without, Setup chosen) : mutant(std::move(without)), setup(chosen) {
   world.programs = [this](const protocol::GenerationSpec& spec, const std::string& host) {
+    if (spec.service.starts_with("shop-") && !hasRunHook(spec.version))
+      reportOnce("hook",
+                 fmt::format("{} {} starts before pre_deploy has run", spec.service, spec.version));
     const auto found = broken.find({host, spec.service});
     Program program(found == broken.end() ? behaviorByName(spec, host) : found->second);
     program.startup = Millis(200);
@@ -55,8 +33,29 @@ bool Cluster::hasQuorum(const std::string& master) const {
 }
 
 void Cluster::log(const std::string& line) {
-  const Millis elapsed = world.now - deployedWorld().now;
+  const Millis elapsed = world.now - deployedWorld(setup.with_shop).now;
   trace.push_back(fmt::format("{:8.3f} {}", static_cast<double>(elapsed.count()) / 1000, line));
+}
+
+bool Cluster::wasLogged(const std::string& text) const {
+  return std::ranges::any_of(
+      trace, [&](const std::string& line) { return line.find(text) != std::string::npos; });
+}
+
+bool Cluster::hasRunHook(const std::string& version) const {
+  return std::ranges::any_of(world.hosts, [&](const auto& host) {
+    return std::ranges::any_of(host.second.runs,
+                               [&](const auto& run) { return run.second == version; });
+  });
+}
+
+const std::shared_ptr<const Inventory>& Cluster::inventoryWith(const Checkout& edits) const {
+  return edits == Checkout() ? world.inventory() : inventoryOf(edits, setup.with_shop);
+}
+
+void Cluster::reportOnce(const std::string& who, const std::string& violation) {
+  if (std::ranges::count(violations, fmt::format("{}: {}", who, violation)) == 0)
+    report(who, {violation});
 }
 
 void Cluster::report(const std::string& who, const Violations& found) {

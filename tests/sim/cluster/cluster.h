@@ -1,4 +1,5 @@
-// The simulated cluster of a schedule: five hosts, four services, and the faults that are in force.
+// The simulated cluster of a schedule: five hosts, their services, and the faults that are in
+// force.
 #pragma once
 
 #include <set>
@@ -6,29 +7,32 @@
 #include <vector>
 
 #include "ops/plan/differences.h"
+#include "sim/cluster/checkout.h"
 #include "sim/cluster/fibers.h"
 #include "sim/ops/invariants.h"
 #include "sim/ops/world.h"
 
 namespace cctl::opsim {
 
-constexpr int kClusterHosts = 5;
-constexpr Millis kFailoverAfter{4'000};
-
-// `web` fails over and has a secret, `front` depends on it, `db` is stateful, and `job` is a job.
-// All run version 1. Version 2 is good, and 3-crash is not.
-const World& deployedWorld();
+// Masters in the foreground read the operator's files; installed ones get a bundle.
+enum class Masters { kForeground, kInstalled, kNone };
+struct Setup {
+  Masters masters = Masters::kForeground;
+  bool with_shop = false;
+};
 
 enum class Cut { kNone, kBothWays, kReplies };
 
-// A row of the table of repairs that the masters do without.
+// A mechanism that the product does without.
 struct Mutant {
-  std::set<ops::Wrong> ignored{};
+  std::set<ops::Wrong> ignored{};  // a row of the masters' table of repairs
   bool drops_pushes = false;
+  std::function<void(World&)> sabotage{};  // is called before each effect of a command
+  bool splits_applications = false;        // their processes are deployed one after the other
 };
 
 struct Cluster {
-  explicit Cluster(Mutant without);
+  Cluster(Mutant without, Setup chosen);
   Cluster(const Cluster&) = delete;
   Cluster& operator=(const Cluster&) = delete;
   ~Cluster() = default;
@@ -40,8 +44,15 @@ struct Cluster {
   void log(const std::string& line);
   void report(const std::string& who, const Violations& found);
 
+  void reportOnce(const std::string& who, const std::string& violation);
+  bool wasLogged(const std::string& text) const;
+  bool hasRunHook(const std::string& version) const;
+  const std::shared_ptr<const Inventory>& inventoryWith(const Checkout& edits) const;
+
   const Mutant mutant;
-  World world = deployedWorld();
+  const Setup setup;
+  World world = deployedWorld(setup.with_shop);
+  Checkout checkout;
   Fibers fibers{world};
   std::map<std::pair<std::string, std::string>, Cut> cuts;  // by master and host
   std::set<std::string> shutting_down;                      // their sshd refuses connections

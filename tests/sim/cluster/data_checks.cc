@@ -39,7 +39,8 @@ void DataChecks::noteGivenUp(const std::string& leader) {
       if (waiver.data && !is_reached && is_locked("lock/db")) waiver.lost.insert(name);
       for (auto& [index, last] : written_)
         last.is_given_up |= waiver.data && last.host == name &&
-                            (is_unknown || !is_reached || waiver.lost.contains(name));
+                            (is_unknown || !is_reached || waiver.lost.contains(name) ||
+                             !host.data.contains({"db", index}));
     }
     // A move that loses its target cannot stop the process there. No client is sent to it.
     const bool is_led = !leader.empty() && cluster_.talks(leader, host);
@@ -58,8 +59,8 @@ void DataChecks::write(const Endpoint& endpoint) {
   std::string& rows = cluster_.world.hosts.at(host).data[{"db", index}];
   LastWrite& last = written_.try_emplace(index, LastWrite{host, rows}).first->second;
   if (rows != last.rows && !last.is_given_up)
-    reportOnce(fmt::format("lost write: {} on {} lacks what {} has acknowledged", endpoint.instance,
-                           host, last.host));
+    cluster_.reportOnce("data", fmt::format("lost write: {} on {} lacks what {} has acknowledged",
+                                            endpoint.instance, host, last.host));
   rows = std::to_string(++writes_);
   // Until clients follow a recorded move, they write to the data that was given up.
   const bool is_given_up =
@@ -78,13 +79,9 @@ void DataChecks::checkRunsOnce() {
     saw_second_copy |= hosts.size() > 1;
     std::erase_if(hosts, [&](const std::string& host) { return exempt_.contains(host); });
     if (hosts.size() > 1)
-      reportOnce(fmt::format("runs twice: {}/{} on {}", ref.service, ref.index,
-                             fmt::join(hosts, " and ")));
+      cluster_.reportOnce("data", fmt::format("runs twice: {}/{} on {}", ref.service, ref.index,
+                                              fmt::join(hosts, " and ")));
   }
-}
-
-void DataChecks::reportOnce(const std::string& violation) {
-  if (reported_.insert(violation).second) cluster_.report("data", {violation});
 }
 
 }  // namespace cctl::opsim

@@ -39,7 +39,6 @@ class DataChecks {
   void noteGivenUp(const std::string& leader);
   void write(const Endpoint& endpoint);
   void checkRunsOnce();
-  void reportOnce(const std::string& violation);
 
   Cluster& cluster_;
   uint64_t revision_ = 0;  // of `endpoints_`
@@ -47,7 +46,6 @@ class DataChecks {
   std::map<int, LastWrite> written_;
   int writes_ = 0;
   std::map<std::string, Millis> exempt_;  // hosts, and when the leader could last not act there
-  std::set<std::string> reported_;
 };
 
 }  // namespace cctl::opsim

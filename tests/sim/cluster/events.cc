@@ -4,8 +4,9 @@
 #include <sstream>
 #include <stdexcept>
 
-#include "ops/state/supervision.h"
 #include "registry/membership.h"
+#include "serve/core/observed_cluster.h"
+#include "sim/cluster/installed_bundle.h"
 
 namespace cctl::opsim {
 namespace {
@@ -14,64 +15,19 @@ constexpr Millis kSuperviseEvery{50};
 constexpr Millis kShutdownTakes{700};
 constexpr Millis kLongestCommand{600'000};
 
-const std::shared_ptr<const Inventory>& outdatedInventory() {
-  static const std::shared_ptr<const Inventory> inventory = [] {
-    World world = deployedWorld();
-    world.editFile("cluster.yaml", "host[3-5]", "host[3-4]");
-    world.editFile("cluster.yaml", "host[1-5]", "host[1-4]");
-    world.editFile("cluster.yaml", "  host5: {}\n", "");
-    return world.inventory();
-  }();
-  return inventory;
-}
-
-const std::shared_ptr<const Inventory>& scaledInventory() {
-  static const std::shared_ptr<const Inventory> inventory = [] {
-    World world = deployedWorld();
-    world.editFile("services/db.yaml", "count: 1", "count: 2");
-    return world.inventory();
-  }();
-  return inventory;
-}
-
-bool hasOption(const std::vector<std::string>& words, const char* option) {
-  return std::ranges::count(words, option) > 0;
-}
-
-Command switchFailover(bool pause) {
-  return {"failover", [pause](ops::Operation& operation) {
-            const auto down = ops::readDownHosts(operation.registers);
-            const bool done =
-                down && ops::updateFailoverSwitch(operation.registers, [&](auto& state) {
-                  state.paused_by = pause ? "operator" : "";
-                  if (!pause) state.released = *down;
-                });
-            return Report{done ? Verdict::kDone : Verdict::kFailed};
+// For a mutant.
+Command deployEachProcess(const CommandLine& line) {
+  return {"deploy shop", [version = line.word(2)](ops::Operation& operation) {
+            const Report first = deploy("shop-site", version).run(operation);
+            return first.error ? first : deploy("shop-worker", version).run(operation);
           }};
 }
 
-Command commandOf(const std::vector<std::string>& words) {
-  const bool skip = hasOption(words, "--skip-unreachable");
-  const auto skipping = [&](auto& request) {
-    request.skip_unreachable = skip;
-    request.without_data = hasOption(words, "--without-data");
-  };
-  const std::string& name = words.at(1);
-  for (const ops::Action action :
-       {ops::Action::kStart, ops::Action::kStop, ops::Action::kRestart, ops::Action::kReload})
-    if (name == ops::actionName(action))
-      return hasOption(words, "--without-quorum") ? withoutQuorum(action, words.at(2))
-                                                  : lifecycle(action, words.at(2), skip);
-  if (name == "deploy") return deploy(words.at(2), words.at(3), skipping);
-  if (name == "rollback") return rollback(words.at(2));
-  if (name == "migrate") return migrate(words.at(2), words.at(3), skipping);
-  if (name == "retire") return retire(words.at(2), skip);
-  if (name == "drain") return drain(words.at(2), ops::OnStuck::kLeave, skip);
-  if (name == "undrain") return undrain(words.at(2));
-  if (name == "apply") return apply(skip);
-  if (name == "sync") return sync();
-  if (name == "failover") return switchFailover(words.at(2) == "pause");
-  throw std::invalid_argument("unknown command " + name);
+serve::ClusterProblems problemsOfStatus(ops::Operation& operation) {
+  const std::vector<HostName>& hosts = operation.inventory().host_order;
+  operation.fleet.begin(hosts, ops::Need::kShim);
+  const auto reports = ops::probeHosts(operation.fleet, hosts, "", nullptr);
+  return serve::problemsOf({operation.inventory(), reports, ops::readWanted(operation)});
 }
 
 void killProcesses(FakeHost& host, const std::string& service, WallTime now) {
@@ -82,8 +38,12 @@ void killProcesses(FakeHost& host, const std::string& service, WallTime now) {
 
 }  // namespace
 
-Stage::Stage(Mutant mutant) : cluster_(std::move(mutant)) {
+Stage::Stage(Mutant mutant, Setup setup) : cluster_(std::move(mutant), setup) {
+  if (setup.masters == Masters::kInstalled) installBundle(cluster_.world);
+  backup_ = cluster_.world.registers;
   supervise();
+  if (setup.masters == Masters::kNone) return;
+  supplyMasters();
   masters_.emplace_back(cluster_, "master1");
   cluster_.fibers.wait(Millis(1'000));
   masters_.emplace_back(cluster_, "master2");
@@ -104,7 +64,30 @@ void Stage::supervise() {
   for (auto& [name, host] : cluster_.world.hosts)
     if (host.powered) host.supervise(cluster_.world.wall(), cluster_.world.programs);
   checkData();
+  checkRoute();
   cluster_.fibers.at(cluster_.world.now + kSuperviseEvery, nullptr, [this] { supervise(); });
+}
+
+void Stage::supplyMasters() {
+  for (SimMaster& one : masters_) {
+    if (one.party.frozen || !one.master) continue;
+    const auto inventory = cluster_.setup.masters == Masters::kInstalled
+                               ? loadInstalledBundle(cluster_, one.name)
+                               : cluster_.inventoryWith(cluster_.checkout);
+    if (inventory && inventory->digest != one.master->model().inventory()->digest)
+      one.master->setInventory(inventory);
+  }
+  cluster_.fibers.at(cluster_.world.now + Millis(2'000), nullptr, [this] { supplyMasters(); });
+}
+
+// Every checkout has the route. Only a rollback and a retire ask for a service without it.
+void Stage::checkRoute() {
+  const auto& routes = cluster_.world.host(2).ingress.routes;
+  const std::string before =
+      std::exchange(routed_to_, routes.empty() ? "" : routes.front().service);
+  if (!before.empty() && routed_to_.empty() && !cluster_.registry_was_restored &&
+      !cluster_.wasLogged("$ rollback") && !cluster_.wasLogged("$ retire " + before))
+    cluster_.reportOnce("route", "it was taken from " + before + " before another service had it");
 }
 
 void Stage::checkData() {
@@ -124,8 +107,11 @@ void Stage::play(const std::string& event) {
   const std::string& verb = words.at(0);
   if (verb == "wait") return cluster_.fibers.wait(Millis(std::stoi(words.at(1))));
   cluster_.log("EVENT " + event);
+  if (verb != "$" && verb != "edit") requests_.onFault();
   if (verb == "$")
-    startCommand(words);
+    startCommand(CommandLine(event.substr(1)));
+  else if (verb == "edit")
+    cluster_.checkout.edit(words.at(1));
   else if (verb == "back-up-registry")
     backup_ = cluster_.world.registers;
   else if (verb == "restore-registry")
@@ -149,6 +135,8 @@ bool Stage::playOnHost(const Words& words) {
   host.was_cut_off |= verb.starts_with("cut") || verb == "freeze";
   if (verb == "power-off") {
     host.powerOff();
+  } else if (verb == "wipe") {
+    host.wipe();
   } else if (verb == "shutdown") {
     if (!host.powered) return true;
     host.powerOff();
@@ -197,7 +185,7 @@ bool Stage::playOnHost(const Words& words) {
 bool Stage::playOnMaster(const Words& words) {
   const auto one = std::find_if(masters_.begin(), masters_.end(),
                                 [&](const SimMaster& master) { return master.name == words[1]; });
-  if (one == masters_.end()) return false;
+  if (one == masters_.end()) return masters_.empty();
   one->party.frozen = words[0] == "freeze";
   if (words[0] != "restart-master") return words[0] == "freeze" || words[0] == "heal";
   ended_masters_.splice(ended_masters_.end(), masters_, one);
@@ -206,30 +194,73 @@ bool Stage::playOnMaster(const Words& words) {
   return true;
 }
 
-void Stage::startCommand(const Words& words) {
+void Stage::startCommand(const CommandLine& line) {
+  const bool is_split =
+      cluster_.mutant.splits_applications && line.word(0) == "deploy" && line.word(1) == "shop";
+  const std::optional<Command> command = is_split ? deployEachProcess(line) : line.command();
+  if (!command) throw std::invalid_argument("unknown command " + line.word(0));
+  Checkout checkout = cluster_.checkout;
+  // Installed masters would follow that inventory.
+  checkout.lacks_host5 = line.has("--outdated") && cluster_.setup.masters != Masters::kInstalled;
+  checkout.scales_db = line.has("--scaled") && !checkout.lacks_host5;
+  cluster_.world.hosts.at("host5").was_cut_off |= checkout.lacks_host5;
+  const auto request = requests_.begin(line, checkout);
   RunOptions options;
+  options.inventory = cluster_.inventoryWith(checkout);
   options.wait_until = [this](Millis time) { cluster_.fibers.waitUntil(time); };
   options.before_effect = [this](Process& process, const Effect& effect) {
+    if (cluster_.mutant.sabotage) cluster_.mutant.sabotage(cluster_.world);
     if (effect.changes && next_effect_) std::exchange(next_effect_, nullptr)(process);
   };
-  const bool without_data = hasOption(words, "--without-data");
+  options.before_step = [this, request](Process&, std::string_view step) {
+    if (step == "store secrets" || step == "record") requests_.onCommit(*request);
+  };
+  const bool without_data = line.has("--without-data");
   const auto waiver = data_checks_.commands.insert(
-      data_checks_.commands.end(), {without_data || hasOption(words, "--skip-unreachable"),
-                                    without_data, hasOption(words, "--outdated")});
-  if (hasOption(words, "--scaled")) options.inventory = scaledInventory();
-  if (waiver->host5) {
-    options.inventory = outdatedInventory();
-    cluster_.world.hosts.at("host5").was_cut_off = true;
-  }
+      data_checks_.commands.end(),
+      {without_data || line.has("--skip-unreachable"), without_data, checkout.lacks_host5});
   ++commands_;
   next_effect_ = nullptr;
-  cluster_.fibers.spawn(nullptr, [this, options, waiver, command = commandOf(words)] {
-    const Outcome outcome = run(cluster_.world, command, options);
-    cluster_.log(fmt::format("ended: {}\n{}", command.text, outcome.text()));
-    cluster_.report(command.text, outcome.violations);
+  cluster_.fibers.spawn(nullptr, [this, options, waiver, request, command] {
+    last_outcome_ = run(cluster_.world, *command, options);
+    cluster_.log(fmt::format("ended: {}\n{}", command->text, last_outcome_.text()));
+    cluster_.report(command->text, last_outcome_.violations);
+    requests_.end(request, last_outcome_);
     --commands_;
     data_checks_.commands.erase(waiver);
   });
+}
+
+Outcome Stage::runToEnd(const std::string& command) {
+  play("$ " + command);
+  stabilize();
+  return last_outcome_;
+}
+
+void Stage::settle(Millis least) {
+  const World& world = cluster_.world;
+  cluster_.fibers.wait(least);
+  if (masters_.empty()) return;
+  // A shim may have given up on a crashing program just now, so a repair may be in progress.
+  for (int waits = 0; waits < 100 && !world.keysBelow("lock/").empty(); ++waits)
+    cluster_.fibers.wait(Millis(100));
+  // The leader checks dependent services only once the new endpoints have been at rest.
+  if (world.read("endpoints/web").age < Millis(10'000)) cluster_.fibers.wait(Millis(10'000));
+}
+
+serve::ClusterProblems Stage::problems() {
+  if (const SimMaster* leading = leader())
+    return serve::currentProblems(serve::summarize(leading->master->model().snapshot()));
+  serve::ClusterProblems found;
+  World copy = cluster_.world;  // no time may pass
+  run(copy,
+      {"status",
+       [&](ops::Operation& operation) {
+         found = problemsOfStatus(operation);
+         return Report();
+       }},
+      {.inventory = cluster_.inventoryWith(cluster_.checkout)});
+  return found;
 }
 
 // As an operator restores a backup: while no command runs, and followed by `registry recover`.
@@ -250,7 +281,7 @@ void Stage::stabilize() {
     if (!cluster_.hasQuorum("master1") || !cluster_.hasQuorum("master2"))
       for (const char* verb : {"boot ", "heal "}) play(verb + member.str());
   for (const Millis end = cluster_.world.now + kLongestCommand;
-       (commands_ > 0 || leader() == nullptr) && cluster_.world.now < end;)
+       (commands_ > 0 || (!masters_.empty() && leader() == nullptr)) && cluster_.world.now < end;)
     cluster_.fibers.wait(Millis(100));
   if (commands_ > 0) cluster_.report("the end", {"a command does not end"});
 }

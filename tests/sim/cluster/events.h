@@ -1,11 +1,12 @@
-// Plays events on a cluster with two masters. An event is one line of words:
+// Plays events on a cluster with two masters, or with none. An event is one line of words:
 //
 //   wait MS | power-off HOST | shutdown HOST | boot HOST | boot-without-shim HOST
 //   cut HOST | cut HOST MASTER | cut-replies HOST MASTER | fill HOST | freeze HOST | heal HOST
-//   crash HOST SERVICE | break HOST SERVICE | hang HOST SERVICE | kill-shim HOST
+//   crash HOST SERVICE | break HOST SERVICE | hang HOST SERVICE | kill-shim HOST | wipe HOST
 //   freeze MASTER | heal MASTER | restart-master MASTER
 //   back-up-registry | restore-registry | kill-command | interrupt-command
-//   $ COMMAND [--skip-unreachable] [--without-quorum] [--without-data] [--outdated] [--scaled]
+//   edit secret|variable|setting|more|fewer|route|process
+//   $ COMMAND [OPTION...] [--outdated] [--scaled]
 //
 // Commands run in the background. `--outdated` uses an inventory that lacks host5, and
 // `--scaled` one with two instances of `db`.
@@ -13,7 +14,9 @@
 
 #include <list>
 
+#include "serve/core/problems.h"
 #include "sim/cluster/data_checks.h"
+#include "sim/cluster/requests.h"
 #include "sim/cluster/sim_master.h"
 #include "sim/ops/process.h"
 
@@ -21,7 +24,7 @@ namespace cctl::opsim {
 
 class Stage {
  public:
-  explicit Stage(Mutant mutant = {});
+  explicit Stage(Mutant mutant = {}, Setup setup = {});
   Stage(const Stage&) = delete;
   Stage& operator=(const Stage&) = delete;
   ~Stage();
@@ -31,6 +34,12 @@ class Stage {
   // Ends the faults that keep the masters from having a leader and a quorum, and no others. Then
   // it waits for the commands.
   void stabilize();
+  // Waits so long, and then for the repairs that are in progress.
+  void settle(Millis least);
+  Outcome runToEnd(const std::string& command);
+  // Those of the leader, or without masters those of `status`.
+  serve::ClusterProblems problems();
+  const Requests& requests() const { return requests_; }
   // Null if none leads.
   SimMaster* leader();
   const std::list<SimMaster>& masters() const { return masters_; }
@@ -41,16 +50,21 @@ class Stage {
   using Words = std::vector<std::string>;
   bool playOnHost(const Words& words);
   bool playOnMaster(const Words& words);
-  void startCommand(const Words& words);
+  void startCommand(const CommandLine& line);
+  void supplyMasters();
+  void checkRoute();
   void restoreRegistry();
   void supervise();
   void checkData();
 
   Cluster cluster_;
   DataChecks data_checks_{cluster_};
+  Requests requests_{cluster_};
+  Outcome last_outcome_;
+  std::string routed_to_;
   std::list<SimMaster> masters_;
   std::list<SimMaster> ended_masters_;
-  std::map<std::string, Register> backup_ = cluster_.world.registers;
+  std::map<std::string, Register> backup_;
   int commands_ = 0;  // that are running
   std::function<void(Process&)> next_effect_;
 };

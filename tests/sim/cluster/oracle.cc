@@ -6,10 +6,59 @@
 namespace cctl::opsim {
 namespace {
 
+struct Found {
+  std::string kind;
+  int index = 0;
+  std::string host;
+  std::string text;
+  bool is_repairable = false;
+};
+
+// The kinds of problem that report a difference. For the kind `difference`, a part of its text.
+const std::map<std::string, std::vector<std::string>>& reportsByKind() {
+  static const std::map<std::string, std::vector<std::string>> table = {
+      {"interrupted", {"rollout", "canary"}},
+      {"booted-without-shim", {"host"}},
+      {"lost-endpoint", {"host"}},
+      {"not-failed-over", {"host"}},
+      {"dead-endpoint",
+       {"instance", "crashing", "endpoint is outdated", "clients are not sent", "is published on"}},
+      {"stopped-is-published", {"runs although", "was started without"}},
+      {"stopped-runs", {"runs although", "was started without"}},
+      {"given-up", {"instance", "crashing"}},
+      {"missing", {"instance", "crashing", "rollout"}},
+      {"outdated", {"the registry has", "has missed", "rollout"}},
+      {"unpublished", {"endpoint is outdated", "clients are not sent", "rollout"}},
+      {"stale-rendering", {"old endpoints"}},
+      {"orphan", {"still runs", "is still on", "is published on", "rollout"}},
+  };
+  return table;
+}
+
+bool isAbout(const serve::ClusterProblem& problem, const std::string& service, const Found& one) {
+  if (problem.kind == "host") return problem.host == one.host;
+  const bool is_of_service = problem.kind == "rollout" || problem.kind == "canary";
+  return problem.service == service &&
+         (is_of_service || (problem.index == one.index && problem.host == one.host));
+}
+
+bool reports(const serve::ClusterProblem& problem, const std::string& service, const Found& one) {
+  return isAbout(problem, service, one) &&
+         std::ranges::any_of(reportsByKind().at(one.kind), [&](const std::string& sign) {
+           const bool is_text = sign.find(' ') != std::string::npos;
+           return is_text
+                      ? problem.kind == "difference" && problem.text.find(sign) != std::string::npos
+                      : problem.kind == sign;
+         });
+}
+
 struct Observer {
   const Cluster& cluster;
   const World& world;
-  std::string leader;
+  const Requests& requests;
+  const Inventory& inventory;  // of the leader, or of `sync`
+  bool expects_repairs = true;
+  std::string leader;  // empty: the cluster has no masters
   std::vector<serve::ClusterProblem> problems;
 
   bool isUsable(const std::string& host) const {
@@ -19,6 +68,7 @@ struct Observer {
   // shim.
   bool isLost(const std::string& host) const {
     const FakeHost& one = world.hosts.at(host);
+    if (leader.empty()) return false;
     return !one.powered || one.cut ||
            (cluster.booted_without_shim.contains(host) && cluster.cut(leader, one) == Cut::kNone);
   }
@@ -28,11 +78,6 @@ struct Observer {
   }
   bool has(const std::string& key, const std::string& text) const {
     return world.read(key).value.text.find(text) != std::string::npos;
-  }
-  bool wasLogged(const std::string& text) const {
-    return std::ranges::any_of(cluster.trace, [&](const std::string& line) {
-      return line.find(text) != std::string::npos;
-    });
   }
   bool isDrained(const std::string& host) const { return has("host/" + host, "\"drained\":true"); }
 
@@ -46,20 +91,9 @@ struct Observer {
     for (const auto& [name, host] : world.hosts)
       if (isLost(name) || staysDown(name) || cluster.cut(leader, host) != Cut::kNone)
         lost += isDrained(name) ? 0 : 1;
-    return lost < 3 && !has("failover", "\"paused_by\":\"operator\"");
-  }
-  bool isReported(const std::string& service, const std::string& host) const {
-    return std::any_of(problems.begin(), problems.end(), [&](const serve::ClusterProblem& one) {
-      return one.service == service || (one.kind == "host" && one.host == host);
-    });
+    return !leader.empty() && lost < 3 && !has("failover", "\"paused_by\":\"operator\"");
   }
 };
-
-const FakeGeneration* currentGeneration(const FakeHost& host, const protocol::InstanceRef& ref) {
-  const auto instance = host.instances.find(ref);
-  if (instance == host.instances.end() || instance->second.current == 0) return nullptr;
-  return &instance->second.generations.at(instance->second.current);
-}
 
 class ServiceCheck {
  public:
@@ -75,23 +109,51 @@ class ServiceCheck {
       for (const auto& [ref, instance] : host.instances)
         if (ref.service == service_ && see_.isUsable(name))
           checkProcesses(name, ref.index, instance);
-    if (service_ == "web") checkCandidates();
+    if (service_ == "web" && see_.expects_repairs) checkCandidates();
+    if (desired_.rolling_to.empty()) checkAgreement();
     const bool is_retired = desired_.spec_digest.empty() && !desired_.version.empty();
     if (!desired_.rolling_to.empty() && !is_retired)
       differs("interrupted", 0, "", "the rollout is incomplete", false);
-    return is_converged_ && !is_retired;
+    for (const Found& one : differences_) judge(one);
+    return is_converged_ && differences_.empty() && !is_retired;
   }
 
  private:
-  // A report is enough if the repair cannot succeed, or if an operator must choose.
   void differs(const char* kind, int index, const std::string& host, const std::string& text,
                bool is_repairable) {
-    is_converged_ = false;
-    const bool must_repair =
-        is_repairable && desired_.rolling_to.empty() && !see_.cluster.registry_was_restored;
-    if (must_repair || !see_.isReported(service_, host))
-      found_.push_back(fmt::format("{}: {}/{} on {}: {}{}", kind, service_, index, host, text,
-                                   must_repair ? "" : ", and nobody reports it"));
+    differences_.push_back({kind, index, host, text, is_repairable});
+  }
+  bool isReported(const Found& one) const {
+    return std::ranges::any_of(
+        see_.problems, [&](const auto& problem) { return reports(problem, service_, one); });
+  }
+  // An instance has one problem at a time, so the report of another of its differences counts too.
+  bool isCovered(const Found& one) const {
+    return isReported(one) || std::ranges::any_of(differences_, [&](const Found& other) {
+             return other.index == one.index && other.host == one.host && isReported(other);
+           });
+  }
+  // A report is enough if the repair cannot succeed, or if an operator must choose.
+  void judge(const Found& one) {
+    const bool must_repair = one.is_repairable && see_.expects_repairs &&
+                             desired_.rolling_to.empty() && !see_.cluster.registry_was_restored;
+    if (must_repair || !isCovered(one))
+      found_.push_back(fmt::format("{}: {}/{} on {}: {}{}", one.kind, service_, one.index, one.host,
+                                   one.text, must_repair ? "" : ", and nobody reports it"));
+  }
+  // After a failed command, several values may count as asked for, but all must run the same one.
+  void checkAgreement() {
+    const protocol::GenerationSpec* first = nullptr;
+    for (const auto& [index, host] : desired_.placement) {
+      if (!serves(index) || desired_.spec_digest.empty() ||
+          isCovered({"outdated", index, host, ""}))
+        continue;
+      const protocol::GenerationSpec& spec =
+          *world_.hosts.at(host).currentGeneration({service_, index})->spec;
+      if (first == nullptr) first = &spec;
+      if (const std::string unequal = see_.requests.findUnequal(*first, spec); !unequal.empty())
+        differs("outdated", index, host, "another instance has another " + unequal, false);
+    }
   }
 
   const Endpoint* endpointOf(int index) const {
@@ -110,7 +172,7 @@ class ServiceCheck {
     const auto placed = desired_.placement.find(index);
     if (placed == desired_.placement.end() || !see_.isUsable(placed->second)) return false;
     const FakeGeneration* now =
-        currentGeneration(world_.hosts.at(placed->second), {service_, index});
+        world_.hosts.at(placed->second).currentGeneration({service_, index});
     return now != nullptr && now->ready();
   }
 
@@ -126,16 +188,18 @@ class ServiceCheck {
 
   // A master takes them only from a host that the registry lists.
   bool hasSecrets() const {
-    return service_ != "web" || std::ranges::any_of(world_.hosts, [&](const auto& one) {
-             return see_.isUsable(one.first) && see_.has("secrets/web", one.first);
+    return (service_ != "web" && !service_.starts_with("shop-")) ||
+           std::ranges::any_of(world_.hosts, [&](const auto& one) {
+             return see_.isUsable(one.first) && see_.has("secrets/" + service_, one.first) &&
+                    one.second.secrets.contains({service_, ""});
            });
   }
 
   // A master has the manifests of its own inventory, and fetches an edited one from a host.
   bool hasSpec() const {
-    const Inventory& inventory = *world_.inventory();
-    return specDigest(inventory, *inventory.findService(ServiceName(service_)),
-                      Version(desired_.version)) == desired_.spec_digest ||
+    const Manifest* own = see_.inventory.findService(ServiceName(service_));
+    return (own != nullptr &&
+            specDigest(see_.inventory, *own, Version(desired_.version)) == desired_.spec_digest) ||
            std::ranges::any_of(world_.hosts, [&](const auto& one) {
              return see_.isUsable(one.first) && one.second.specs.contains(desired_.spec_digest);
            });
@@ -145,33 +209,33 @@ class ServiceCheck {
     const auto is_spare = [&](const std::string& host) {
       return host != but && see_.canRun(host, service_) && !see_.isDrained(host);
     };
-    return service_ == "web" && see_.mayMove() && hasSecrets() &&
+    return service_ == "web" && see_.mayMove() && hasSecrets() && hasSpec() &&
            !desired_.version.ends_with("-crash") &&
            (is_spare("host3") || is_spare("host4") || is_spare("host5"));
   }
 
   bool servesSameSpec(const FakeGeneration& failed) const {
     return std::any_of(desired_.placement.begin(), desired_.placement.end(), [&](const auto& one) {
-      return serves(one.first) &&
-             currentGeneration(world_.hosts.at(one.second), {service_, one.first})
-                     ->spec->spec_digest == failed.spec->spec_digest;
+      return serves(one.first) && world_.hosts.at(one.second)
+                                          .currentGeneration({service_, one.first})
+                                          ->spec->spec_digest == failed.spec->spec_digest;
     });
   }
 
   // Then it may have had its one try on another host.
   bool wasFailedOver(int index) const {
-    return see_.wasLogged(fmt::format("# {}/{}: fail", service_, index));
+    return see_.cluster.wasLogged(fmt::format("# {}/{}: fail", service_, index));
   }
 
   // An inventory without the host gives it up, so that no removal is recorded for it.
   bool wasGivenUp(const std::string& host) const {
     return host == "host5" && desired_.version.empty() &&
-           see_.wasLogged(fmt::format("$ retire {} --outdated", service_));
+           see_.cluster.wasLogged(fmt::format("$ retire {} --outdated", service_));
   }
 
   void checkCandidates() {
-    if (!hasSecrets() || !desired_.rolling_to.empty() || desired_.spec_digest.empty() ||
-        see_.cluster.registry_was_restored)
+    if (!hasSecrets() || !hasSpec() || !desired_.rolling_to.empty() ||
+        desired_.spec_digest.empty() || see_.cluster.registry_was_restored)
       return;
     for (const char* name : {"host3", "host4", "host5"})
       if (const FakeHost& host = world_.hosts.at(name);
@@ -200,21 +264,26 @@ class ServiceCheck {
       return differs("not-failed-over", index, host, "placed on a host that does not answer",
                      see_.isLost(host) && hasSpareHost(host));
     const FakeHost& there = world_.hosts.at(host);
-    const FakeGeneration* now = currentGeneration(there, {service_, index});
+    const FakeGeneration* now = there.currentGeneration({service_, index});
     const bool can_run = see_.canRun(host, service_);
     if (now != nullptr && now->state == protocol::InstanceState::kFailed)
       return differs("given-up", index, host, "its shim gave up",
                      hasSpareHost(host) && servesSameSpec(*now) && !wasFailedOver(index));
     // Without an instance, data on the host may be the outdated copy that a move has left.
     if (now == nullptr || !now->ready())
-      return differs("missing", index, host, "it does not run",
-                     can_run && (now == nullptr ? hasSecrets() && service_ != "db" : !now->up) &&
-                         !desired_.version.ends_with("-crash") &&
-                         (service_ != "db" || there.data.contains({service_, index})));
-    if (now->spec->version != desired_.version)
-      return differs("outdated", index, host, "it runs " + now->spec->version,
-                     can_run && hasSecrets() && hasSpec() && desired_.left_on.contains(host) &&
-                         !desired_.version.ends_with("-crash"));
+      return differs(
+          "missing", index, host, "it does not run",
+          can_run && (now == nullptr ? hasSecrets() && hasSpec() && service_ != "db" : !now->up) &&
+              !desired_.version.ends_with("-crash") &&
+              (service_ != "db" || there.data.contains({service_, index})));
+    const std::string unasked = see_.requests.findUnasked(*now->spec);
+    if (!unasked.empty() ||
+        (now->spec->version != desired_.version && !desired_.waitsAfterCanary()))
+      return differs(
+          "outdated", index, host,
+          unasked.empty() ? "it runs " + now->spec->version : "it has another " + unasked,
+          can_run && hasSecrets() && hasSpec() && desired_.left_on.contains(host) &&
+              !desired_.version.ends_with("-crash"));
     const Endpoint* endpoint = endpointOf(index);
     if (service_ != "job" && (endpoint == nullptr || endpoint->state != EndpointState::kReady ||
                               world_.answering(*endpoint) != now))
@@ -245,10 +314,44 @@ class ServiceCheck {
   const World& world_;
   const std::string service_;
   Violations& found_;
+  std::vector<Found> differences_;
   bool is_converged_ = true;
   const ops::Desired desired_ = world_.desired(service_);
   const std::vector<Endpoint> endpoints_ = world_.endpoints(service_);
 };
+
+// A renamed process keeps its version until `apply` removes it, and has no earlier one to return
+// to.
+void checkApplication(const Observer& see, Violations& found) {
+  const bool is_reported = std::ranges::any_of(see.problems, [](const auto& one) {
+    return one.service.starts_with("shop-") && (one.kind == "rollout" || one.kind == "canary");
+  });
+  if (see.world.desired("shop-site").version != see.world.desired("shop-worker").version &&
+      !is_reported && !see.cluster.wasLogged("EVENT edit process") &&
+      !see.cluster.wasLogged("has never run with"))
+    found.emplace_back("mixed-versions: the processes of shop differ, and nobody reports it");
+}
+
+// Returns whether exactly the service whose deployed spec has the route gets its requests.
+bool checkRoutes(const Observer& see, Violations& found) {
+  std::set<std::string> claiming;
+  for (const char* service : {"shop-site", "web"}) {
+    const std::string digest = see.world.desired(service).spec_digest;
+    for (const auto& [name, host] : see.world.hosts)
+      if (host.specs.contains(digest) &&
+          host.specs.at(digest)->find("\"route\"") != std::string::npos)
+        claiming.insert(service);
+  }
+  std::set<std::string> served;
+  for (const auto& route : see.world.hosts.at("host2").ingress.routes) served.insert(route.service);
+  const bool is_reported = std::ranges::any_of(see.problems, [](const auto& one) {
+    return one.kind == "route" || (one.kind == "host" && one.host == "host2");
+  });
+  if (served != claiming && !is_reported)
+    found.push_back(fmt::format("route: it leads to [{}], and [{}] has it", fmt::join(served, " "),
+                                fmt::join(claiming, " ")));
+  return served == claiming;
+}
 
 // Only what the simulator has broken and not healed may be a problem.
 void checkNoProblems(const Observer& see, Violations& found) {
@@ -257,14 +360,15 @@ void checkNoProblems(const Observer& see, Violations& found) {
                              ? !see.mayMove()
                              : !one.host.empty() && (!see.isUsable(one.host) ||
                                                      see.world.hosts.at(one.host).disk_full);
-    if (!is_real) found.push_back(fmt::format("false-problem: {}: {}", one.id(), one.text));
+    if (!is_real && (see.expects_repairs || one.kind != "difference"))
+      found.push_back(fmt::format("false-problem: {}: {}", one.id(), one.text));
   }
 }
 
 void checkRevisions(const Stage& stage, const Cluster& cluster, Violations& found) {
   const World& world = cluster.world;
   for (const auto& [name, host] : world.hosts) {
-    bool is_reached = false;
+    bool is_reached = stage.masters().empty() && cluster.talks("", host);
     for (const SimMaster& one : stage.masters()) is_reached |= cluster.talks(one.name, host);
     for (const std::string& service : world.keysBelow("endpoints/")) {
       const auto has = host.names.find(service);
@@ -278,18 +382,27 @@ void checkRevisions(const Stage& stage, const Cluster& cluster, Violations& foun
 
 }  // namespace
 
-Violations checkConvergedOrReported(Stage& stage) {
+Violations checkConvergedOrReported(Stage& stage, Expected expected) {
   const Cluster& cluster = stage.cluster();
-  SimMaster* leader = stage.leader();
-  if (leader == nullptr) return {"no-leader: no master leads"};
-  const Observer observer{
-      cluster, cluster.world, leader->name,
-      serve::currentProblems(serve::summarize(leader->master->model().snapshot()))};
+  const SimMaster* leader = stage.leader();
+  if (leader == nullptr && !stage.masters().empty()) return {"no-leader: no master leads"};
+  const auto inventory = leader != nullptr ? leader->master->model().inventory()
+                                           : cluster.inventoryWith(cluster.checkout);
+  const Observer observer{cluster,
+                          cluster.world,
+                          stage.requests(),
+                          *inventory,
+                          expected == Expected::kRepair,
+                          leader != nullptr ? leader->name : "",
+                          stage.problems()};
   Violations found;
-  bool is_converged = true;
-  for (const char* service : {"web", "front", "db", "job"})
+  checkApplication(observer, found);
+  bool is_converged = checkRoutes(observer, found);
+  for (const char* service :
+       {"web", "front", "db", "job", "shop-site", "shop-worker", "shop-mailer"})
     is_converged &= ServiceCheck(observer, service, found).run();
   if (is_converged) checkNoProblems(observer, found);
+  if (expected == Expected::kReport) return found;
   checkRevisions(stage, cluster, found);
   for (const std::string& lock : cluster.world.keysBelow("lock/"))
     if (!lock.starts_with("host ") && cluster.world.read("lock/" + lock).age > ops::kLeaseDuration)

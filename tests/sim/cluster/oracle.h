@@ -6,8 +6,11 @@
 
 namespace cctl::opsim {
 
+// Without a master, nothing is repaired before `sync`.
+enum class Expected { kReport, kRepair };
+
 // Call it once a leader and a quorum have been stable for a minute. Each violation starts with the
 // name of its kind and a colon.
-Violations checkConvergedOrReported(Stage& stage);
+Violations checkConvergedOrReported(Stage& stage, Expected expected);
 
 }  // namespace cctl::opsim

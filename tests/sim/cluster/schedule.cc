@@ -3,6 +3,7 @@
 #include <random>
 
 #include <sstream>
+#include "sim/cluster/advice.h"
 #include "sim/cluster/oracle.h"
 
 namespace cctl::opsim {
@@ -35,7 +36,11 @@ constexpr Pattern kPatterns[] = {
     {3, "heal {m}"},
     {1, "restart-master {m}"},
     {3, "kill-command"},
-    {1, "interrupt-command"},
+    {3, "interrupt-command"},
+    {1, "wipe {b}"},
+    {9, "edit {e}"},
+    {3, "$ deploy {s} {v}{o} --canary-only"},
+    {3, "$ apply {s}{o}"},
     {8, "$ deploy {s} {v}{o}"},
     {2, "$ deploy db {v}{o}"},
     {2, "$ deploy db {v}{o} --scaled"},
@@ -55,7 +60,7 @@ constexpr Pattern kPatterns[] = {
     {2, "$ drain {h}{o}"},
     {2, "$ undrain {h}"},
     {1, "$ retire {s}{o}"},
-    {1, "$ apply{o}"},
+    {2, "$ apply{o}"},
     {1, "$ sync"},
     {1, "$ failover pause"},
     {2, "$ failover resume"},
@@ -70,7 +75,7 @@ class Dice {
     return all.begin()[below(all.size())];
   }
 
-  std::string event() {
+  std::string event(bool with_shop) {
     size_t total = 0;
     for (const Pattern& one : kPatterns) total += static_cast<size_t>(one.weight);
     const Pattern* pattern = kPatterns;
@@ -80,30 +85,72 @@ class Dice {
     const char* master = oneOf({"master1", "master2"});
     const char* service = oneOf({"web", "web", "web", "front", "db", "job"});
     const char* target = oneOf({"web", "web/0", "web/1", "front", "front/1", "db", "job"});
+    const std::string_view text = pattern->text;
+    if (with_shop && below(3) == 0 && !text.starts_with("$ retire") &&
+        !text.starts_with("$ migrate")) {
+      target = oneOf({"shop-site", "shop-site/0", "shop-worker"});
+      service = text.starts_with('$') ? "shop" : oneOf({"shop-site", "shop-worker"});
+    }
+    const char* edit = with_shop && below(3) == 0
+                           ? oneOf({"route", "process"})
+                           : oneOf({"secret", "secret", "variable", "setting", "more", "fewer"});
+    const char* back = oneOf({"host4", "host5"});
     const char* version = oneOf({"1", "2", "2", "3-crash"});
     const char* options = oneOf({"", " --skip-unreachable", " --skip-unreachable",
                                  " --skip-unreachable", "", "", " --outdated"});
     return fmt::format(fmt::runtime(pattern->text), fmt::arg("h", host), fmt::arg("m", master),
                        fmt::arg("s", service), fmt::arg("t", target), fmt::arg("v", version),
-                       fmt::arg("o", options));
+                       fmt::arg("o", options), fmt::arg("e", edit), fmt::arg("b", back));
   }
 
  private:
   std::mt19937_64 random_;
 };
 
+Setup setupOf(const std::string& event) {
+  const auto has = [&](const char* word) { return event.find(word) != std::string::npos; };
+  return {has("no-masters")          ? Masters::kNone
+          : has("installed-masters") ? Masters::kInstalled
+                                     : Masters::kForeground,
+          has("shop")};
+}
+
+// A follower may be about to push what a retry has just written.
+Violations checkLasting(Stage& stage, Expected expected) {
+  Violations found = checkConvergedOrReported(stage, expected);
+  if (found.empty()) return found;
+  stage.cluster().fibers.wait(Millis(3'000));
+  const Violations again = checkConvergedOrReported(stage, expected);
+  std::erase_if(found, [&](const std::string& one) { return std::ranges::count(again, one) == 0; });
+  return found;
+}
+
+Violations checkEnd(Stage& stage, size_t choice) {
+  const bool has_masters = !stage.masters().empty();
+  if (!has_masters) {
+    if (Violations found = checkLasting(stage, Expected::kReport); !found.empty()) return found;
+    stage.runToEnd("sync");
+  }
+  if (Violations found = checkLasting(stage, Expected::kRepair); !found.empty()) return found;
+  if (stage.cluster().registry_was_restored) return {};
+  if (Violations found = checkAdvice(stage, choice); !found.empty()) return found;
+  return checkLasting(stage, has_masters ? Expected::kRepair : Expected::kReport);
+}
+
 }  // namespace
 
 // A restored registry excuses most differences, so only one schedule in eight has it.
 Schedule randomSchedule(uint64_t seed) {
   Dice dice(seed);
-  Schedule schedule;
+  const bool with_shop = dice.below(2) == 0;
+  Schedule schedule = {fmt::format(
+      "with{}{}", dice.oneOf({"", " installed-masters", " no-masters"}), with_shop ? " shop" : "")};
   const size_t backup_at = dice.below(kEventsPerSchedule * 8);
   const size_t restore_at = backup_at + 1 + dice.below(kEventsPerSchedule / 2);
   for (size_t i = 0; i < kEventsPerSchedule; ++i) {
     schedule.push_back(i == backup_at    ? "back-up-registry"
                        : i == restore_at ? "restore-registry"
-                                         : dice.event());
+                                         : dice.event(with_shop));
     schedule.push_back(std::string("wait ") +
                        dice.oneOf({"30", "300", "700", "1500", "3000", "6000", "12000"}));
   }
@@ -118,26 +165,15 @@ Schedule parseSchedule(const std::string& text) {
 }
 
 Played playSchedule(const Schedule& schedule, const Mutant& mutant) {
-  Stage stage(mutant);
+  const bool has_setup = !schedule.empty() && schedule.front().starts_with("with");
+  Stage stage(mutant, has_setup ? setupOf(schedule.front()) : Setup());
   Cluster& cluster = stage.cluster();
-  for (const std::string& event : schedule) stage.play(event);
+  for (size_t i = has_setup ? 1 : 0; i < schedule.size(); ++i) stage.play(schedule[i]);
   stage.stabilize();
   cluster.log("stable from now on");
-  cluster.fibers.wait(kStableFor);
-  // A shim may have given up on a crashing program just now, so a repair may be in progress.
-  for (int waits = 0; waits < 100 && !cluster.world.keysBelow("lock/").empty(); ++waits)
-    cluster.fibers.wait(Millis(100));
-  // The leader checks dependent services only once the new endpoints have been at rest.
-  if (cluster.world.read("endpoints/web").age < Millis(10'000)) cluster.fibers.wait(Millis(10'000));
-  Violations found = checkConvergedOrReported(stage);
-  if (!found.empty()) {  // a follower may be about to push what a retry has just written
-    cluster.fibers.wait(Millis(3'000));
-    const Violations again = checkConvergedOrReported(stage);
-    std::erase_if(found, [&](const std::string& one) {
-      return std::find(again.begin(), again.end(), one) == again.end();
-    });
-  }
-  for (const std::string& one : cluster.violations) found.push_back("invariant: " + one);
+  stage.settle(kStableFor);
+  Violations found = checkEnd(stage, static_cast<size_t>(cluster.world.commands));
+  found.insert(found.end(), cluster.violations.begin(), cluster.violations.end());
   return {std::move(found), cluster.trace};
 }
 

@@ -8,7 +8,8 @@
 
 namespace cctl::opsim {
 
-using Schedule = std::vector<std::string>;  // see events.h
+// See events.h. The first event may be "with [installed-masters] [no-masters] [shop]".
+using Schedule = std::vector<std::string>;
 
 Schedule randomSchedule(uint64_t seed);
 // Semicolons separate the events.
@@ -19,7 +20,8 @@ struct Played {
   std::vector<std::string> trace;
 };
 
-// Plays the events, lets the cluster be stable for a minute, and checks it.
+// Plays the events, lets the cluster be stable for a minute, and checks it. Then it ends all
+// faults, follows the advice, and checks again.
 Played playSchedule(const Schedule& schedule, const Mutant& mutant = {});
 
 // Drops events for as long as the schedule still has a violation of the same kind.

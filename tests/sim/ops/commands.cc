@@ -1,11 +1,13 @@
 #include "sim/ops/commands.h"
 
+#include "ops/artifacts/release_source.h"
 #include "ops/commands/application.h"
 #include "ops/commands/apply.h"
 #include "ops/commands/retire.h"
 #include "ops/commands/rollback.h"
 #include "ops/commands/withdraw.h"
 #include "ops/engine/sync.h"
+#include "ops/ingress/ingress_steps.h"
 #include "sim/ops/world.h"
 
 namespace cctl::opsim {
@@ -36,7 +38,9 @@ bool isComplete(const ops::MigrateOutcome& outcome) {
 template <typename Outcome>
 Report reportOf(const Result<Outcome>& outcome) {
   if (!outcome) return refused(outcome.error());
-  return ended(outcome->propagation, outcome->error, isComplete(*outcome));
+  Report report = ended(outcome->propagation, outcome->error, isComplete(*outcome));
+  for (const ops::InstanceFailure& one : outcome->failures) report.failures += one.text() + "\n";
+  return report;
 }
 
 ops::LifecycleRequest requestFor(ops::Action action, const std::string& target) {
@@ -54,10 +58,16 @@ Command deploy(const std::string& service, const std::string& version,
   request.service = ServiceName(service);
   request.version = Version(version);
   if (adjust) adjust(request);
-  const ops::ReleaseSource* release = &World::release(service, version);
+  const ops::ReleaseSource* stored =
+      version == kSystemVersion ? nullptr : &World::release(service, version);
   return {fmt::format("deploy {} {}", service, version), [=](ops::Operation& operation) {
+            const ops::ReleaseSource release =
+                stored != nullptr
+                    ? *stored
+                    : ops::loadRelease(operation.inventory(), request.service, request.version, {})
+                          .value();
             return reportOf(
-                ops::deployProcesses(operation, request, *release).map(ops::combineOutcomes));
+                ops::deployProcesses(operation, request, release).map(ops::combineOutcomes));
           }};
 }
 
@@ -73,24 +83,41 @@ Command rollback(const std::string& service, const std::string& version) {
 }
 
 Command apply(bool skip_unreachable) {
+  return applyWith([&](auto& request) { request.skip_unreachable = skip_unreachable; });
+}
+
+Command applyWith(const Adjust<ops::ApplyRequest>& adjust) {
+  ops::ApplyRequest request;
+  adjust(request);
   return {"apply", [=](ops::Operation& operation) {
-            ops::ApplyRequest request;
-            request.skip_unreachable = skip_unreachable;
             const auto plan = ops::planCluster(operation, request);
             if (!plan) return refused(plan.error());
-            if (plan->empty() && !plan->hasLeftovers())
-              return ended(ops::syncAfterChange(operation), std::nullopt, true);
+            const bool is_whole = std::ranges::all_of(
+                plan->services, [](const auto& one) { return one.skipped.empty(); });
+            if (plan->empty() && !plan->hasLeftovers()) {
+              ops::Propagation propagation = ops::syncAfterChange(operation);
+              ops::syncIngress(operation, propagation);
+              return ended(propagation, std::nullopt, is_whole);
+            }
             const auto outcome = ops::applyPlan(operation, request, *plan);
             if (!outcome) return refused(outcome.error());
-            return ended(outcome->propagation, outcome->error,
-                         std::all_of(outcome->services.begin(), outcome->services.end(),
-                                     [](const auto& one) { return isComplete(one.outcome); }));
+            return ended(
+                outcome->propagation, outcome->error,
+                is_whole && std::all_of(outcome->services.begin(), outcome->services.end(),
+                                        [](const auto& one) { return isComplete(one.outcome); }));
           }};
 }
 
 Command lifecycle(ops::Action action, const std::string& target, bool skip_unreachable) {
+  return lifecycle(action, target, [&](ops::ChangeOptions& options) {
+    options.skip_unreachable = skip_unreachable;
+  });
+}
+
+Command lifecycle(ops::Action action, const std::string& target,
+                  const Adjust<ops::ChangeOptions>& adjust) {
   ops::LifecycleRequest request = requestFor(action, target);
-  request.skip_unreachable = skip_unreachable;
+  adjust(request);
   return {fmt::format("{} {}", ops::actionName(action), target),
           [=](ops::Operation& operation) { return reportOf(ops::lifecycle(operation, request)); }};
 }

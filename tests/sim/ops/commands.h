@@ -5,6 +5,7 @@
 #include <optional>
 #include <string>
 
+#include "ops/commands/apply.h"
 #include "ops/commands/deploy.h"
 #include "ops/commands/lifecycle.h"
 #include "ops/commands/migrate.h"
@@ -22,6 +23,7 @@ enum class Verdict {
 struct Report {
   Verdict verdict = Verdict::kDone;
   std::optional<Error> error = {};
+  std::string failures = {};  // of instances
 };
 
 struct Command {
@@ -38,10 +40,13 @@ Command deploy(const std::string& service, const std::string& version,
                const Adjust<ops::DeployRequest>& adjust = {});
 Command rollback(const std::string& service, const std::string& version = "");
 Command apply(bool skip_unreachable = false);
+Command applyWith(const Adjust<ops::ApplyRequest>& adjust);
 // `target` is SERVICE or SERVICE/INDEX.
 Command start(const std::string& target);
 Command stop(const std::string& target);
 Command lifecycle(ops::Action action, const std::string& target, bool skip_unreachable);
+Command lifecycle(ops::Action action, const std::string& target,
+                  const Adjust<ops::ChangeOptions>& adjust);
 Command restart(const std::string& target);
 Command reload(const std::string& target);
 Command withoutQuorum(ops::Action action, const std::string& target);

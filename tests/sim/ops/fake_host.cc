@@ -4,9 +4,11 @@
 #include <csignal>
 #include <nlohmann/json.hpp>
 
+#include "model/core/route.h"
 #include "protocol/data_copy.h"
 #include "protocol/features.h"
 #include "protocol/names_patch.h"
+#include "protocol/runs.h"
 #include "protocol/staging.h"
 #include "protocol/watch.h"
 
@@ -32,7 +34,8 @@ class Handler {
         (!host_.features.empty() &&
          tryEach<OfferRequest, UnstagedRequest, SecretsPutRequest, SecretsGetRequest,
                  SecretsRemoveRequest, DataInfoRequest, DataReadRequest, DataWriteRequest,
-                 DataCommitRequest>(op, json));
+                 DataCommitRequest, RunRequest, RunAwaitRequest, IngressRequest, IngressPutRequest>(
+             op, json));
     if (!known) answer_.reply = encodeError({Code::kBadInput, "the fake shim does not know " + op});
     return std::move(answer_);
   }
@@ -165,7 +168,7 @@ class Handler {
     const auto generation = instance->generations.find(spec.generation);
     if (generation == instance->generations.end())
       return fail(Code::kNotFound, "generation {} was not allocated", spec.generation);
-    if (!host_.releases.contains({spec.service, spec.version}))
+    if (!spec.no_release && !host_.releases.contains({spec.service, spec.version}))
       return fail(Code::kNotFound, "{} {} is not installed", spec.service, spec.version);
     CCTL_CHECK(needRoom());
     generation->second.spec = std::make_shared<GenerationSpec>(spec);
@@ -283,21 +286,50 @@ class Handler {
   Result<Empty> serve(const SecretsPutRequest& request) {
     CCTL_CHECK(fence(request.service, request.caller));
     CCTL_CHECK(needRoom());
-    host_.secrets[request.service] = {request.spec_digest, request.values};
+    for (const std::string& spec : {request.spec_digest, std::string()})
+      host_.secrets[{request.service, spec}] = {request.spec_digest, request.values};
     return Empty{};
   }
 
   Result<StoredSecrets> serve(const SecretsGetRequest& request) const {
-    const auto found = host_.secrets.find(request.service);
-    if (found == host_.secrets.end() ||
-        (!request.spec_digest.empty() && request.spec_digest != found->second.spec_digest))
+    const auto found = host_.secrets.find({request.service, request.spec_digest});
+    if (found == host_.secrets.end())
       return fail(Code::kNotFound, "no secrets of {} are stored", request.service);
     return found->second;
   }
 
   Result<Empty> serve(const SecretsRemoveRequest& request) {
     CCTL_CHECK(fence(request.service, request.caller));
-    host_.secrets.erase(request.service);
+    std::erase_if(host_.secrets,
+                  [&](const auto& one) { return one.first.first == request.service; });
+    return Empty{};
+  }
+
+  Result<RunResult> serve(const RunRequest& request) {
+    CCTL_CHECK(fence(request.spec.service, request.caller));
+    CCTL_CHECK(needRoom());
+    host_.runs[request.id] = request.spec.version;
+    return serve(RunAwaitRequest{request.spec.service, request.id});
+  }
+
+  Result<RunResult> serve(const RunAwaitRequest& request) const {
+    if (!host_.runs.contains(request.id)) return fail(Code::kNotFound, "no such run");
+    RunResult result;
+    result.end = RunEnd::kExited;
+    return result;
+  }
+
+  Result<IngressStatus> serve(const IngressRequest&) const {
+    return IngressStatus{
+        digestOfTable(host_.ingress), {}, !host_.statuses(kIngressService).empty(), false, ""};
+  }
+
+  Result<Empty> serve(const IngressPutRequest& request) {
+    if (request.table == host_.ingress) return Empty{};
+    if (request.replaces != digestOfTable(host_.ingress))
+      return fail(Code::kConflict, "it has another table");
+    CCTL_CHECK(needRoom());
+    host_.ingress = request.table;
     return Empty{};
   }
 
@@ -478,6 +510,26 @@ std::vector<InstanceStatus> FakeHost::statuses(const std::string& service) const
     }
   }
   return all;
+}
+
+const FakeGeneration* FakeHost::currentGeneration(const protocol::InstanceRef& ref) const {
+  const auto instance = instances.find(ref);
+  if (instance == instances.end() || instance->second.current == 0) return nullptr;
+  return &instance->second.generations.at(instance->second.current);
+}
+
+void FakeHost::wipe() {
+  powerOff();
+  instances.clear();
+  tokens.clear();
+  releases.clear();
+  specs.clear();
+  names.clear();
+  secrets.clear();
+  data.clear();
+  settings = {};
+  ingress = {};
+  watched = disk_full = false;
 }
 
 void FakeHost::powerOff() {

@@ -10,6 +10,7 @@
 #include <string>
 #include <vector>
 
+#include "protocol/ingress.h"
 #include "protocol/messages.h"
 #include "protocol/stored_secrets.h"
 #include "protocol/watch.h"
@@ -97,7 +98,11 @@ struct FakeHost {
   // What a status request for this service (empty: all) lists.
   std::vector<protocol::InstanceStatus> statuses(const std::string& service) const;
 
+  // What a boot would start; null if there is none.
+  const FakeGeneration* currentGeneration(const protocol::InstanceRef& ref) const;
   void powerOff();
+  // It loses power, and comes back with an empty disk and a new shim.
+  void wipe();
   void boot(WallTime now, const Programs& programs);
 
   // The life of processes (fake_process.cc).
@@ -151,14 +156,17 @@ struct FakeHost {
   std::map<std::pair<std::string, std::string>, std::string> releases;  // digests
   std::map<std::string, std::shared_ptr<const std::string>> specs;
   std::map<std::string, protocol::NamedService> names;
-  std::map<std::string, protocol::StoredSecrets> secrets;  // by service
-  std::map<protocol::InstanceRef, std::string> data;       // a digest of each data directory
+  // By service and spec. The empty spec has the newest values.
+  std::map<std::pair<std::string, std::string>, protocol::StoredSecrets> secrets;
+  protocol::IngressTable ingress;
+  std::map<std::string, std::string> runs;  // the version of each hook, by its ID; all succeed
+  std::map<protocol::InstanceRef, std::string> data;  // a digest of each data directory
   protocol::SettingsReply settings;
   int next_port = 0;  // offset in the pool
   int next_pid = 100;
 };
 
-// What the current shim lists, except `run`: fake hosts run no commands.
+// What the current shim lists, except `run` and `ingress`, which fake hosts only pretend.
 std::vector<std::string> currentFeatures();
 
 // Whether a request with this "op" can start, stop, signal or rewrite an instance.

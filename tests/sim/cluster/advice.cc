@@ -1,0 +1,87 @@
+#include "sim/cluster/advice.h"
+
+namespace cctl::opsim {
+namespace {
+
+constexpr std::string_view kProgram = "clusterctl ";
+constexpr int kMostCommands = 16;
+constexpr int kMostErrorsFollowed = 3;
+constexpr Millis kLeaderRetriesWithin{35'000};
+constexpr Millis kProblemShowsWithin{7'000};
+
+// An operator does not deploy a version that is known to crash, and gives up only lost data.
+bool wouldRun(const Cluster& cluster, const std::string& text) {
+  const CommandLine line(text);
+  return !line.word(2).ends_with("-crash") &&
+         (!line.has("--without-data") || cluster.wasLogged("EVENT wipe")) && line.command();
+}
+
+std::vector<std::string> quotedIn(const Cluster& cluster, const std::string& text) {
+  std::vector<std::string> commands;
+  const std::string start = fmt::format("'{}", kProgram);
+  for (size_t at = 0; (at = text.find(start, at)) != std::string::npos;) {
+    at += start.size();
+    std::string command = text.substr(at, text.find('\'', at) - at);
+    if (command.ends_with(" VERSION")) command.replace(command.rfind(' '), std::string::npos, " 1");
+    if (wouldRun(cluster, command)) commands.push_back(std::move(command));
+  }
+  return commands;
+}
+
+std::vector<std::string> recommendedBy(const Cluster& cluster,
+                                       const serve::ClusterProblem& problem) {
+  std::string text = problem.text;
+  for (const serve::NextStep& step : problem.next) text += fmt::format(" '{}'", step.command);
+  return quotedIn(cluster, text);
+}
+
+// If the command fails, the advice of its error counts.
+void follow(Stage& stage, std::string command) {
+  for (int i = 0; i < kMostErrorsFollowed; ++i) {
+    const Outcome outcome = stage.runToEnd(command);
+    if (outcome.done()) return;
+    const auto next =
+        quotedIn(stage.cluster(), outcome.error ? outcome.error->message : outcome.failures);
+    if (next.empty()) return;
+    command = next.front();
+  }
+}
+
+// A crashing version becomes the deployed one if every instance was skipped or stopped.
+void replaceCrashingVersions(Stage& stage) {
+  const World& world = stage.cluster().world;
+  for (const std::string& service : world.keysBelow("desired/"))
+    for (int i = 0; i < 2 && world.desired(service).version.ends_with("-crash"); ++i)
+      follow(stage, fmt::format("deploy {} 1", service.starts_with("shop-") ? "shop" : service));
+}
+
+}  // namespace
+
+Violations checkAdvice(Stage& stage, size_t choice) {
+  Cluster& cluster = stage.cluster();
+  for (const auto& [name, host] : cluster.world.hosts)
+    for (const char* verb : {"heal ", "boot "}) stage.play(verb + name);
+  stage.settle(kLeaderRetriesWithin);
+  replaceCrashingVersions(stage);
+  // One cause can hide another with the same subject, or get in the way of its command.
+  std::map<std::string, int> tries;
+  serve::ClusterProblems problems = stage.problems();
+  for (int i = 0; i < kMostCommands && !problems.empty(); ++i) {
+    const auto tries_of = [&](const serve::ClusterProblem& one) -> int& {
+      return tries[one.id() + one.text];
+    };
+    const serve::ClusterProblem& problem = *std::ranges::min_element(problems, {}, tries_of);
+    if (tries_of(problem)++ == 2) break;
+    cluster.log(fmt::format("PROBLEM {}: {}", problem.id(), problem.text));
+    if (const auto commands = recommendedBy(cluster, problem); !commands.empty())
+      follow(stage, commands[choice % commands.size()]);
+    stage.settle(kProblemShowsWithin);
+    problems = stage.problems();
+  }
+  Violations found;
+  for (const serve::ClusterProblem& one : problems)
+    found.push_back(fmt::format("advice: {} lasts: {}", one.id(), one.text));
+  return found;
+}
+
+}  // namespace cctl::opsim

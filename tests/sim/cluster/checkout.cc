@@ -1,0 +1,109 @@
+#include "sim/cluster/checkout.h"
+
+#include <cstdlib>
+
+#include "protocol/runs.h"
+#include "sim/ops/scenarios.h"
+
+namespace cctl::opsim {
+namespace {
+
+constexpr int kClusterHosts = 5;
+constexpr int kValuesOfEach = 3;
+constexpr char kUsesValues[] =
+    "env: {TOKEN: \"{{secret.token}}\", COLOR: \"{{vars.color}}\", SETTING: value0}\n";
+constexpr char kSiteRoute[] = "route: {host: shop.example.com}";
+
+World makeBasicWorld() {
+  for (int i = 0; i < kValuesOfEach; ++i)
+    ::setenv(fmt::format("SIM_TOKEN{}", i).c_str(), fmt::format("secret{}", i).c_str(), 1);
+  World world(kClusterHosts, "secrets: {token: {env: SIM_TOKEN0}}\nvars: {color: color0}\n");
+  world.editFile("cluster.yaml", "groups: {", "groups: {back: \"host[3-5]\", ");
+  for (auto& [name, host] : world.hosts) host.features = currentFeatures();
+  world.putService("web", "{group: back, count: 2}",
+                   std::string("failover: {after: 4s}\n") + kUsesValues);
+  putDependent(world, "front", "{hosts: [host1, host4]}", "web", "restart");
+  world.putService("db", "{group: back, count: 1}");
+  world.editFile("services/db.yaml", "order: start-first, drain: 1s}",
+                 "drain: 1s}\nstateful: true");
+  for (const std::string service : {"web", "front", "db"})
+    world.editFile("services/" + service + ".yaml", "health: {", "health: {start_timeout: 8s, ");
+  world.putFile("services/job.yaml",
+                "service: job\nplace: {group: back, count: 1}\nrun: [bin/server]\n"
+                "schedule: \"30 2 * * *\"\n");
+  for (const char* service : {"web", "front", "db", "job"}) mustRun(world, deploy(service, "1"));
+  world.hosts.at(world.desired("db").placement.at(0)).data[{"db", 0}] = "rows";
+  return world;
+}
+
+World withShop(World world) {
+  for (auto& [name, host] : world.hosts)
+    host.features.insert(host.features.end(), {protocol::kRunFeature, protocol::kIngressFeature});
+  world.editFile("cluster.yaml", "vars:", "ingress: {hosts: host2}\nvars:");
+  world.putService(
+      "shop", "{hosts: [host3, host4]}",
+      fmt::format("{}hooks: {{pre_deploy: [bin/server]}}\n"
+                  "processes: {{site: {{{}}}, worker: {{place: {{hosts: [host4]}}}}}}\n",
+                  kUsesValues, kSiteRoute));
+  world.editFile("services/shop.yaml", "health: {", "health: {start_timeout: 8s, ");
+  mustRun(world, deploy(kIngressService, kSystemVersion));
+  mustRun(world, deploy("shop", "1"));
+  return world;
+}
+
+void editShop(const Checkout& checkout, World& world) {
+  world.editFile("services/shop.yaml", "value0", fmt::format("value{}", checkout.setting));
+  if (checkout.renames_process) world.editFile("services/shop.yaml", "worker:", "mailer:");
+  if (!checkout.moves_route) return;
+  world.editFile("services/shop.yaml", kSiteRoute, "");
+  world.editFile("services/web.yaml", "env:", std::string(kSiteRoute) + "\nenv:");
+}
+
+}  // namespace
+
+void Checkout::edit(const std::string& subject) {
+  if (subject == "secret")
+    secret = (secret + 1) % kValuesOfEach;
+  else if (subject == "variable")
+    variable = (variable + 1) % kValuesOfEach;
+  else if (subject == "setting")
+    setting = (setting + 1) % kValuesOfEach;
+  else if (subject == "more")
+    web_count = 3;
+  else if (subject == "fewer")
+    web_count = 1;
+  else if (subject == "route")
+    moves_route = !moves_route;
+  else if (subject == "process")
+    renames_process = !renames_process;
+  else
+    throw std::invalid_argument("unknown edit " + subject);
+}
+
+const World& deployedWorld(bool with_shop) {
+  static const World basic = makeBasicWorld();
+  if (!with_shop) return basic;
+  static const World whole = withShop(basic);
+  return whole;
+}
+
+const std::shared_ptr<const Inventory>& inventoryOf(const Checkout& checkout, bool with_shop) {
+  static std::map<std::pair<Checkout, bool>, std::shared_ptr<const Inventory>> loaded;
+  std::shared_ptr<const Inventory>& inventory = loaded[{checkout, with_shop}];
+  if (inventory) return inventory;
+  World world = deployedWorld(with_shop);
+  world.editFile("cluster.yaml", "SIM_TOKEN0", fmt::format("SIM_TOKEN{}", checkout.secret));
+  world.editFile("cluster.yaml", "color0", fmt::format("color{}", checkout.variable));
+  world.editFile("services/web.yaml", "value0", fmt::format("value{}", checkout.setting));
+  world.editFile("services/web.yaml", "count: 2", fmt::format("count: {}", checkout.web_count));
+  if (with_shop) editShop(checkout, world);
+  if (checkout.scales_db) world.editFile("services/db.yaml", "count: 1", "count: 2");
+  if (checkout.lacks_host5) {
+    world.editFile("cluster.yaml", "host[3-5]", "host[3-4]");
+    world.editFile("cluster.yaml", "host[1-5]", "host[1-4]");
+    world.editFile("cluster.yaml", "  host5: {}\n", "");
+  }
+  return inventory = world.inventory();
+}
+
+}  // namespace cctl::opsim

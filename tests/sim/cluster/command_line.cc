@@ -1,0 +1,66 @@
+#include "sim/cluster/command_line.h"
+
+#include <sstream>
+
+#include "ops/state/supervision.h"
+
+namespace cctl::opsim {
+namespace {
+
+Command switchFailover(bool pause) {
+  return {"failover", [pause](ops::Operation& operation) {
+            const auto down = ops::readDownHosts(operation.registers);
+            const bool done =
+                down && ops::updateFailoverSwitch(operation.registers, [&](auto& state) {
+                  state.paused_by = pause ? "operator" : "";
+                  if (!pause) state.released = *down;
+                });
+            return Report{done ? Verdict::kDone : Verdict::kFailed};
+          }};
+}
+
+}  // namespace
+
+CommandLine::CommandLine(const std::string& text) {
+  std::istringstream stream(text);
+  for (std::string one; stream >> one;)
+    if (one.starts_with("--"))
+      options.insert(one);
+    else
+      words.push_back(one);
+}
+
+std::optional<Command> CommandLine::command() const {
+  const bool skip = has("--skip-unreachable");
+  const auto common = [&](ops::ChangeOptions& request) {
+    request.skip_unreachable = skip;
+    request.without_data = has("--without-data");
+  };
+  const std::string name = word(0);
+  for (const ops::Action action :
+       {ops::Action::kStart, ops::Action::kStop, ops::Action::kRestart, ops::Action::kReload})
+    if (name == ops::actionName(action))
+      return has("--without-quorum") ? withoutQuorum(action, word(1))
+                                     : lifecycle(action, word(1), common);
+  if (name == "deploy")
+    return deploy(word(1), word(2), [&](ops::DeployRequest& request) {
+      common(request);
+      request.canary_only = has("--canary-only");
+    });
+  if (name == "apply")
+    return applyWith([&](ops::ApplyRequest& request) {
+      common(request);
+      if (!word(1).empty()) request.service = ServiceName(word(1));
+    });
+  if (name == "rollback") return rollback(word(1));
+  if (name == "migrate" && words.size() == 3 && !has("--from"))
+    return migrate(word(1), word(2), common);
+  if (name == "retire") return retire(word(1), skip);
+  if (name == "drain") return drain(word(1), ops::OnStuck::kLeave, skip);
+  if (name == "undrain") return undrain(word(1));
+  if (name == "sync") return sync();
+  if (name == "failover") return switchFailover(word(1) == "pause");
+  return std::nullopt;
+}
+
+}  // namespace cctl::opsim

@@ -1,0 +1,14 @@
+// The inventory bundle of installed masters. Commands push it with the product's own code.
+#pragma once
+
+#include "sim/cluster/cluster.h"
+
+namespace cctl::opsim {
+
+// As `serve --install` leaves the registry and the hosts.
+void installBundle(World& world);
+// The inventory that the register names; null while the master reaches no host that has it. A
+// bundle that lacks the route to a host is a violation.
+std::shared_ptr<const Inventory> loadInstalledBundle(Cluster& cluster, const std::string& master);
+
+}  // namespace cctl::opsim
