@@ -49,6 +49,17 @@ hooks: {pre_deploy: [/bin/true], post_deploy: [/bin/true]}
 """
 DATABASE_PROGRAM = '#!/bin/sh\n[ -e rows ] || echo "first row" >rows\necho "$PASSWORD" >password\nexec sleep 100000\n'
 
+APPLICATION = """\
+service: shop
+run: [bin/server]
+ports: {main: auto}
+health: {ready: {http: "main:/"}, start_timeout: 60s}
+upgrade: {batch: 1, drain: 1s}
+processes:
+  site: {place: {hosts: [host1], per_host: 2}, route: {host: shop.example.com}}
+  mailer: {place: {hosts: [host1]}, connect: {site: shop-site}, env: {SITE: "{{connect.site.port}}"}}
+"""
+
 # The first run writes enough to rotate and compress its log.
 WORKER_PROGRAM = """\
 #!/bin/sh
@@ -96,6 +107,19 @@ def populate_as_of_0_2(c):
     c.run("serve", "--install")
 
 
+def populate_as_of_0_3(c):
+    """The ingress, an application with a route and a link, its waiting canary, and a deploy token."""
+    c.write_hosts(fixed_address, SETTINGS + "ingress: {hosts: host1}\n")
+    c.manifest("shop", APPLICATION)
+    for version in "12":
+        c.release("shop", version)
+    c.run("deploy", "clusterctl-ingress")
+    c.run("deploy", "shop", "1")
+    c.run("deploy", "shop", "2", "--canary-only")
+    token = c.run("token", "add", "pipeline", "--role", "deploy", "--service", "shop").stdout
+    (c.path / "deploy-token").write_text(token)
+
+
 def populate(c, release):
     """Runs enough commands to create every kind of register and host file."""
     add_fixed_addresses(c)
@@ -125,6 +149,8 @@ def populate(c, release):
     c.run("deploy", "retired", "1")
     c.run("retire", "retired", "--yes")
     (c.path / "inventory/services/retired.yaml").unlink()
+    if release >= "0.3.0":
+        populate_as_of_0_3(c)
     if release != "0.1.0":
         populate_as_of_0_2(c)
     c.run("drain", "host3", "--yes")
@@ -166,6 +192,8 @@ def record(c, release):
     hide_machine_name(c)
     populate(c, release)
     files, queries = ((), ()) if release == "0.1.0" else (("token",), ("token list",))
+    if release >= "0.3.0":
+        files += ("deploy-token",)
     pack(c, HERE / release / "data.tar.gz", OPERATOR_FILES + files, collect_answers(c, QUERIES + queries, STREAMS))
 
 

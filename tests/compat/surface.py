@@ -10,7 +10,7 @@ import socket
 import subprocess
 import tempfile
 
-from compat_cluster import RECORDED, SERVER, wait_for
+from compat_cluster import IDLE, RECORDED, SERVER, wait_for
 from serve_harness import Master
 
 # Completion offers only long options. With a missing inventory, these exit 65 unless an option is unknown (64).
@@ -172,6 +172,8 @@ class Session:
         self.change()
         if self.release != "0.1.0":
             self.serve()
+        if self.release not in ("0.1.0", "0.2.0"):
+            self.applications()
         self.contend()
         self.lose_hosts()
         self.remove()
@@ -264,6 +266,15 @@ class Session:
             metrics = re.findall(r"^# TYPE (\S+) (\S+)", master.request("GET", "/metrics").body.decode(), re.M)
             self.note("metrics", 0, json.dumps({name: {kind: 0} for name, kind in metrics}))
             master.stop()
+
+    def applications(self):
+        """What 0.3.0 added: applications, canaries, data and deploy tokens."""
+        self.c.idle_service("shop", "{hosts: [host1]}", "processes: {site: {}, db: {stateful: true}}\n")
+        self.c.release("shop", "2", {"bin/idle": IDLE})
+        self.step("apply shop --set shop=1", "deploy shop 2 --canary-only", "status shop", "rollback shop",
+                  "data list", "token add pipeline --role deploy --service shop --expires 1h",
+                  "token revoke pipeline", "retire shop")
+        (self.c.path / "inventory/services/shop.yaml").unlink()
 
     def contend(self):
         c = self.c

@@ -38,7 +38,8 @@ class Interface(unittest.TestCase):
         keys = surface.manifest_keys(CLUSTERCTL)
         for recorded in SURFACES.values():
             self.assertEqual(surface.changed_values(recorded["manifest_keys"], keys), [])
-        self.assertEqual(set(SURFACES["0.2.0"]["schema_keys"]) - set(surface.schema_keys(CLUSTERCTL)), set())
+        recorded_keys = {key for recorded in SURFACES.values() for key in recorded.get("schema_keys", [])}
+        self.assertEqual(recorded_keys - set(surface.schema_keys(CLUSTERCTL)), set())
 
     def test_a_missing_key_and_a_changed_type_are_detected(self):
         recorded = surface.key_types([{"gone": 1, "list": [{"port": 1}], "error": None}])
@@ -82,6 +83,27 @@ class StoredData(unittest.TestCase):
             self.check_data_and_secret_move()
             with Master(self.c) as master:
                 master.request("GET", "/api/v1/overview", token=(self.c.path / "token").read_text().strip(), check=200)
+
+    def test_all_of_0_3_0_opens_and_its_canary_is_finished(self):
+        def answer(*url):
+            done = self.c.bed.exec(1, "curl", "-sf", "--noproxy", "*", *url, check=False)
+            return done.stdout and json.loads(done.stdout)
+
+        with CompatCluster() as self.c:
+            self.open(stored_data.restore(self.c, HERE / "0.3.0/data.tar.gz"), "worker/0", "db/0", "nightly/0",
+                      "shop-site/0", "shop-site/1", "shop-mailer/0", "clusterctl-ingress/0")
+            self.check_changes()
+            self.c.run("serve", "--uninstall")
+            self.assertEqual([one["kind"] for one in self.c.json("status", "shop")["problems"]], ["canary"])
+            self.c.run("deploy", "shop", "2")
+            self.check_data_and_secret_move()
+            mailer = answer(f"http://127.0.0.1:{self.c.endpoints('shop-mailer')[0]['ports']['main']}/")
+            for url in ([f"http://127.0.0.1:{mailer['env']['SITE']}/"], ["-HHost:shop.example.com", "127.0.0.1"]):
+                self.assertEqual(wait_for(lambda: answer(*url), what=url[-1])["env"]["CLUSTERCTL_VERSION"], "2")
+            with Master(self.c) as master:
+                token = (self.c.path / "deploy-token").read_text().strip()
+                master.request("GET", "/api/v1/services/shop-site", token=token, check=200)
+                master.request("GET", "/api/v1/services/web", token=token, check=403)
 
     def test_the_etcd_engine_of_0_2_0_opens(self):
         with CompatCluster() as self.c, etcd_data.restored(self.c, "0.2.0") as answers:
