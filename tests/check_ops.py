@@ -20,6 +20,7 @@ RESERVED = {
     r"\.deleteRecords\(\)": r"ops/engine/intents",  # the commit of a removal
     r"\bplanRollout\(|\bplanRestart\(": r"ops/plan/intent",
     r'"ops/engine/steps\.h"': r"ops/engine/(steps_\w+|executor)",
+    r'\baction [!=]= "': r"(cli|serve/api)/.*",  # an operation decides by its request, not by a command's name
     r"\bupdateDesired\(": r"ops/(engine/effects|state/records)",
     r"\bDesiredEdit\s*\{|DesiredEdit \w+\s*[={]": r"ops/plan/desired_edits",
 }

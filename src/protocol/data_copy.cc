@@ -23,7 +23,9 @@ CCTL_DESCRIBE(DataInfo) {
   v.maybe("partial", m.partial), v.maybe("space", m.space), v.maybe("free", m.free);
   v.maybe("outside_links", m.outside_links), v.maybe("unreadable", m.unreadable);
   v.maybe("irreplaceable", m.irreplaceable);
+  v.maybe("noted", m.is_noted), v.maybe("absent", m.absent);
 }
+CCTL_DESCRIBE(DataAcceptRequest) { v("instance", m.instance), v("caller", m.caller); }
 CCTL_DESCRIBE(DataListRequest) { v.maybe("service", m.service); }
 CCTL_DESCRIBE(DataCopyRef) { v("instance", m.instance), v.maybe("set_aside", m.set_aside); }
 CCTL_DESCRIBE(DataList) { v("copies", m.copies); }
@@ -31,6 +33,7 @@ CCTL_DESCRIBE(DataList) { v("copies", m.copies); }
 CCTL_DEFINE_REQUEST(DataReadRequest, "data-read")
 CCTL_DEFINE_REQUEST(DataWriteRequest, "data-write")
 CCTL_DEFINE_REQUEST(DataCommitRequest, "data-commit")
+CCTL_DEFINE_REQUEST(DataAcceptRequest, "data-accept")
 CCTL_DEFINE_REQUEST(DataInfoRequest, "data-info")
 CCTL_DEFINE_REQUEST(DataListRequest, "data-list")
 CCTL_DEFINE_REPLY(DataList)

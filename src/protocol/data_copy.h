@@ -67,7 +67,16 @@ struct DataInfo {
   std::vector<std::string> outside_links{};  // a few, as "PATH -> TARGET"
   std::string unreadable{};                  // why it cannot be copied
   std::string irreplaceable{};               // why a copy cannot take its place
+  bool is_noted = false;  // a stateful instance has used a data directory on this host
+  std::string absent{};   // why the present one is not that directory
 };
+
+// Makes the present data directory the instance's own, whatever it has used before. It deletes
+// nothing. A shim that reports DataInfo::absent serves it.
+struct DataAcceptRequest {
+  InstanceRef instance;
+  Caller caller;
+};  // → Empty
 
 struct DataListRequest {
   std::string service;  // empty: all
@@ -84,6 +93,7 @@ CCTL_DECLARE_REQUEST(DataReadRequest);
 CCTL_DECLARE_REQUEST(DataWriteRequest);
 CCTL_DECLARE_REQUEST(DataCommitRequest);
 CCTL_DECLARE_REQUEST(DataInfoRequest);
+CCTL_DECLARE_REQUEST(DataAcceptRequest);
 CCTL_DECLARE_REPLY(DataSummary);
 CCTL_DECLARE_REPLY(DataCommitReply);
 CCTL_DECLARE_REPLY(DataInfo);

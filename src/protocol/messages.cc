@@ -251,7 +251,8 @@ CCTL_FIELDS(InstanceStatus) {
   v.maybe("status_text", m.status_text), v.maybe("not_limited", m.not_limited);
   v.maybe("note", m.note), v.maybe("last_exit", m.last_exit);
   v.maybe("job", m.job), v.maybe("stateful", m.stateful), v.maybe("has_data", m.has_data);
-  v.maybe("stopped_by", m.stopped_by), v.maybe("runs", m.runs), v.maybe("crashes", m.crashes);
+  v.maybe("stopped_by", m.stopped_by), v.maybe("runs", m.runs), v.maybe("crashes", m.crashes),
+      v.maybe("awaits_data", m.awaits_data);
 }
 CCTL_FIELDS(LinkStatus) {
   v("service", m.service), v("name", m.name), v("target", m.target), v("local_port", m.local_port);

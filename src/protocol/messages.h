@@ -530,6 +530,7 @@ struct InstanceStatus {
   std::string stopped_by{};         // the caller whose request holds it stopped; see stoppedBy()
   std::vector<std::string> runs{};  // the IDs of hooks and one-off commands in progress
   std::optional<CrashSeries> crashes{};
+  bool awaits_data = false;  // its data directory is absent, as `note` says
 };
 
 // A link on one host. The connections are those of all instances and runs of its service there.

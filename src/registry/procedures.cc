@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <map>
 
+#include "registry/seal.h"
+
 namespace cctl::registry {
 
 Error noQuorum(const std::string& why) {
@@ -75,10 +77,11 @@ Result<std::optional<Membership>> newestMembership(const std::vector<HostIdentit
     const Membership& membership = *host.reply->membership;
     if (!cluster.empty() && membership.cluster != cluster) continue;
     if (newest && newest->cluster != membership.cluster)
-      return fail(Code::kCorrupt,
-                  "{} and {} belong to different registries; take one of them out of "
-                  "registry.hosts, or discard what it holds",
-                  from, host.host);
+      return fail(Code::kCorrupt, "{} and {} belong to different registries; {}", from, host.host,
+                  isSealed(*newest) || isSealed(membership)
+                      ? "check `registry.engine` in cluster.yaml, and if 'clusterctl registry "
+                        "migrate' was interrupted, run it again"
+                      : "take the one that is not of this cluster out of registry.hosts");
     if (newest && newest->epoch >= membership.epoch) continue;
     newest = membership;
     from = host.host;

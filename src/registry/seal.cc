@@ -28,7 +28,7 @@ bool isUnopened(const Membership& membership) {
 Result<void> refuseSealed(const Membership& membership) {
   if (!isSealed(membership)) return {};
   return fail(Code::kBadInput,
-              "the built-in registry is sealed, because its data was moved to etcd; set "
+              "the built-in registry is sealed, because its data is in etcd; set "
               "`registry.engine: etcd` in cluster.yaml. If 'clusterctl registry migrate' was "
               "interrupted, run it again");
 }

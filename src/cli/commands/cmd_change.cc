@@ -21,6 +21,7 @@ struct LifecycleOptions {
   std::string signal;
   bool skip_unreachable = false;
   bool without_quorum = false;
+  bool without_data = false;
   bool now = false;
 };
 
@@ -94,6 +95,7 @@ Result<ops::LifecycleRequest> lifecycleRequest(Context& context, ops::Action act
   }
   CCTL_TRY(request.lock_wait, context.lockWait());
   request.skip_unreachable = options.skip_unreachable;
+  request.without_data = options.without_data;
   request.dry_run = context.globals().dry_run;
   return request;
 }
@@ -191,6 +193,8 @@ std::function<Run(CLI::App&)> defineLifecycle(ops::Action action) {
         action == ops::Action::kRestart)
       app.add_flag("--without-quorum", options->without_quorum);
     if (action == ops::Action::kStart) app.add_flag("--now", options->now);
+    if (action == ops::Action::kStart)
+      app.add_flag("--without-data", options->without_data)->excludes("--without-quorum");
     return [options, action](Context& context) { return runLifecycle(context, action, *options); };
   };
 }

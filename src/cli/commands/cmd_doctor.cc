@@ -15,6 +15,7 @@
 #include "cli/format/report.h"
 #include "cli/terminal/wrap.h"
 #include "ops/core/host_settings.h"
+#include "ops/queries/status_snapshots.h"
 #include "serve/core/member_monitor.h"
 #include "transport/shell_quote.h"
 
@@ -240,6 +241,7 @@ void addProblems(ops::Operation& operation, Examination& examination) {
   }
   const Inventory& inventory = operation.inventory();
   examination.outages = outageReport(inventory, wanted.supervision, wanted.desired, unreachable);
+  ops::addDetails(operation, reports, nullptr, wanted);
   examination.problems =
       serve::problemsOf({inventory, reports, wanted, nullptr,
                          examination.etcd ? serve::faultsOf(*examination.etcd)

@@ -40,10 +40,11 @@ std::string leftoverText(const ops::ServicePlan& plan, const Painter& painter) {
   if (plan.edited && !plan.is_set)
     line("its manifest was edited, and no instance is replaced for that; 'apply' takes it up");
   if (plan.secrets_behind)
-    line("a host lacks the current values of its secrets; 'apply' stores them");
+    line("a host lacks the current values of its secrets or variables; 'apply' stores them");
   if (plan.canary_waits)
-    line(fmt::format("the canary of {} is waiting, so 'apply' leaves this service as it is",
-                     plan.unfinished));
+    line(fmt::format("the canary of {} is waiting, so 'apply' leaves this service as it is{}",
+                     plan.unfinished,
+                     plan.is_blocked ? ", although it differs from the inventory" : ""));
   else if (!plan.unfinished.empty() && plan.version.empty())
     line(
         fmt::format("its first roll-out, of {0}, is incomplete; finish it with 'clusterctl deploy "
@@ -348,15 +349,17 @@ Result<int> reportApplied(Context& context, const ops::ApplyOutcome& outcome,
   const bool all_deployed =
       std::none_of(plan.services.begin(), plan.services.end(),
                    [](const ops::ServicePlan& one) { return one.version.empty() && !one.gone; });
-  text += fmt::format("apply: {} in {}{}\n",
-                      outcome.error        ? "ended early"
-                      : applied != kExitOk ? "done in part"
-                      : all_deployed       ? "all is as the inventory says"
-                                           : "done",
-                      humanDuration(outcome.took),
-                      applied != kExitOk ? "; 'clusterctl plan' says what is left"
-                      : all_deployed     ? ""
-                                         : "; services that were never deployed were skipped");
+  text += fmt::format(
+      "apply: {} in {}{}\n",
+      outcome.error        ? "ended early"
+      : applied != kExitOk ? "done in part"
+      : all_deployed && std::ranges::none_of(plan.services, &ops::ServicePlan::canary_waits)
+          ? "all is as the inventory says"
+          : "done",
+      humanDuration(outcome.took),
+      applied != kExitOk ? "; 'clusterctl plan' says what is left"
+      : all_deployed     ? ""
+                         : "; services that were never deployed were skipped");
   context.print(text);
   return exit_code;
 }

@@ -21,6 +21,7 @@
 #include "ops/core/probe.h"
 #include "ops/etcd/etcd_cluster.h"
 #include "ops/queries/status_feed.h"
+#include "ops/queries/status_snapshots.h"
 #include "serve/core/member_monitor.h"
 
 namespace cctl::cli {
@@ -59,6 +60,7 @@ Result<StatusView> probeStatus(Context& context, const std::optional<Target>& ta
       });
   for (auto& [host, error] : errors) view.reports.emplace(host, fail(std::move(error)));
   view.wanted = ops::readWanted(*operation);
+  ops::addDetails(*operation, view.reports, target ? &*target : nullptr, view.wanted);
   view.alerts = readOpenAlerts(*operation, view.wanted);
   if (view.wanted.error || context.backend() != nullptr || view.is_limited || target) return view;
   if (operation->inventory().registry_engine == RegistryEngine::kEtcd) {

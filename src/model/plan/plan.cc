@@ -98,6 +98,28 @@ std::string changeOf(const ObservedInstance* old, const Version& version) {
   return fmt::format("{} → {}", old->version, version);
 }
 
+// Its instances count as ready as soon as they have started.
+bool isUnchecked(const Manifest& manifest) {
+  const Node* upgrade = manifest.source.find("upgrade");
+  return std::holds_alternative<NoProbe>(manifest.health.ready) && !manifest.isJob() &&
+         (upgrade == nullptr || upgrade->find("observe") == nullptr);
+}
+
+// Where the old instances have stopped first, clients do not wait for the observation.
+void observeFirstBatch(Plan& plan) {
+  constexpr Millis kUncheckedObserve{5'000};
+  for (Wave& wave : plan.waves) {
+    const std::vector<InstanceId> started = instancesOf(itemsOf<StartStep>(planOf(wave.steps)));
+    if (started.empty()) continue;
+    const ObserveStep observe{started, kUncheckedObserve};
+    if (std::holds_alternative<StartStep>(wave.steps.front()))
+      wave.steps[1] = observe;
+    else
+      wave.steps.emplace_back(observe);
+    return;
+  }
+}
+
 class Planner {
  public:
   explicit Planner(const PlanInput& input)
@@ -120,6 +142,7 @@ class Planner {
     addWaves(creates_, serving ? batch : creates_.size(), &Planner::addCreate);
     addWaves(replacements_, batch, &Planner::addReplacement);
     addWaves(reloads_, batch, &Planner::addReload);
+    if (input_.is_upgrade && isUnchecked(*input_.manifest)) observeFirstBatch(plan_);
     if (!canaries_left_) addRemovals();
     return std::move(plan_);
   }

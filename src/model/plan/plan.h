@@ -223,6 +223,7 @@ struct PlanInput {
   std::map<InstanceId, Handover> handovers{};
   // If set, the plan has only canary waves, which change at most so many instances.
   std::optional<size_t> canary_only{};
+  bool is_upgrade = false;  // a deploy that replaces instances with different ones
 };
 
 // `upgrade.canary` first of all. Creates (all at once when nothing of the service runs, else batch

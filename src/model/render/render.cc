@@ -74,6 +74,7 @@ std::vector<std::string> secretsOf(const RenderInput& input, const Rendered& ren
   for (const RenderedFile& file : rendered.files) texts.emplace_back(file.content);
   std::vector<std::string> used =
       secretsFoundIn(texts, secretVariableValues(*input.inventory, *input.manifest, input.host));
+  used.insert(used.end(), input.hidden.begin(), input.hidden.end());
   if (facts.contains("secret")) addSecretValues(facts.at("secret"), used);
   std::set<std::string> values(used.begin(), used.end());
   for (std::string& encoded : secretsFoundIn(texts, used)) values.insert(std::move(encoded));
@@ -449,6 +450,42 @@ std::vector<std::string> secretVariableValues(const Inventory& inventory, const 
   std::sort(values.begin(), values.end());
   values.erase(std::unique(values.begin(), values.end()), values.end());
   return values;
+}
+
+std::vector<VariableSet> usedVariables(const Inventory& inventory, const Manifest& manifest) {
+  std::map<std::vector<const Vars*>, std::set<HostName>> by_layers;
+  for (const HostName& host : eligibleHosts(inventory, manifest)) {
+    std::vector<const Vars*> layers = layersOfVars(inventory, manifest, host);
+    std::erase_if(layers, [](const Vars* one) { return one->empty(); });
+    by_layers[layers].insert(host);
+  }
+  RenderInput input = sampleInput(inventory, manifest);
+  input.deploy_hooks = DeployHooks::kSkip;
+  std::map<std::string, VariableSet> by_facts;
+  bool uses_inventory = false;
+  for (auto& [layers, hosts] : by_layers) {
+    input.host = *hosts.begin();
+    const TemplateContext scope = buildScope(input);
+    const Json stored = storeVariables(scope.object()->at("vars"), usesOf(input, scope));
+    std::vector<std::string> hidden;
+    for (const auto& [name, value] : stored.at("vars").items()) {
+      uses_inventory |= !manifest.vars.contains(name);
+      if (inventory.secrets.contains(name) || manifest.secrets.contains(name))
+        addSecretValues(value, hidden);
+    }
+    const std::string facts = dumpJson(stored);
+    by_facts.try_emplace(facts, VariableSet{{}, facts, hidden}).first->second.hosts.merge(hosts);
+  }
+  std::vector<VariableSet> all;
+  for (auto& [facts, one] : by_facts)
+    if (uses_inventory) all.push_back(std::move(one));
+  return all;
+}
+
+const VariableSet* variablesOf(const std::vector<VariableSet>& all, const HostName& host) {
+  for (const VariableSet& one : all)
+    if (one.hosts.contains(host)) return &one;
+  return nullptr;
 }
 
 Result<Rendered> renderInstance(const RenderInput& input) {

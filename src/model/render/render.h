@@ -41,6 +41,7 @@ struct RenderInput {
   // Of an earlier rendering of the same spec (Rendered::facts): they hold instead of what the
   // inventory says by now. Empty: today's.
   std::string facts;
+  std::vector<std::string> hidden;  // values in `facts` to mask, which the inventory may lack now
   // The values of neededSecrets() (secret_uses.h). Values in `facts` win.
   SecretValues secrets;
   // All placed instances, this one included; required if usesPeers(). Peers in `facts` win.
@@ -74,6 +75,19 @@ std::vector<SectionVariable> sectionVariables(const RenderInput& input);
 // host only those that it has anyway.
 std::vector<std::string> secretVariableValues(const Inventory& inventory, const Manifest& manifest,
                                               const HostName& host);
+
+// Hosts on which a service's generations use the same variables.
+struct VariableSet {
+  std::set<HostName> hosts{};
+  std::string facts{};                // for RenderInput::facts
+  std::vector<std::string> hidden{};  // the values in them that must be masked
+  bool operator==(const VariableSet&) const = default;
+};
+// For all hosts that `place` allows. Empty if the service uses no variable from outside its
+// manifest.
+std::vector<VariableSet> usedVariables(const Inventory& inventory, const Manifest& manifest);
+// Null if there is none for this host.
+const VariableSet* variablesOf(const std::vector<VariableSet>& all, const HostName& host);
 
 struct RenderedFile {
   std::string path;  // below conf_dir

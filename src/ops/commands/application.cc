@@ -4,16 +4,15 @@
 #include <span>
 
 #include "base/append.h"
+#include "ops/plan/siblings.h"
 
 namespace cctl::ops {
 namespace {
 
-// No record says to which application a service belonged, so this goes by its name.
 Result<void> warnOfRemovedProcesses(Operation& operation, const ServiceName& application) {
   CCTL_TRY(const std::vector<ServiceName> deployed, deployedServices(operation.registers));
   for (const ServiceName& service : deployed)
-    if (service.str().starts_with(application.str() + "-") &&
-        !operation.inventory().hasService(service))
+    if (wasProcessOf(operation.inventory(), application, service))
       operation.warnOnce(
           service.str(),
           fmt::format("is deployed, but not in the inventory; 'clusterctl apply {}' removes it",
@@ -81,13 +80,6 @@ DeployOutcome combineOutcomes(const DeployOutcomes& outcomes) {
     all.unrecorded = one.unrecorded;
     all.interrupted_as_before = one.interrupted_as_before;
   }
-  const auto changed = std::ranges::find_if(
-      outcomes, [](const DeployOutcome& one) { return !one.error && !one.plan.empty(); });
-  if (!all.error || changed == outcomes.end()) return all;
-  all.interrupted_as_before = false;
-  if (all.error->code == Code::kRolledBack)
-    all.error = {Code::kPartial, fmt::format("{}\n{} stays at {}", all.error->message,
-                                             changed->service, changed->planned.version)};
   return all;
 }
 

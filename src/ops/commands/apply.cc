@@ -14,6 +14,8 @@
 #include "ops/engine/port_holders.h"
 #include "ops/engine/sync.h"
 #include "ops/ingress/ingress_steps.h"
+#include "ops/plan/siblings.h"
+#include "ops/plan/targets.h"
 #include "release/release_store.h"
 
 namespace cctl::ops {
@@ -30,6 +32,7 @@ ReleaseSource onlyDigest(const ServicePlan& plan) {
 
 DeployRequest deployRequest(const ServicePlan& plan, const ApplyRequest& request, bool dry_run) {
   DeployRequest deploy{request, plan.is_set ? "deploy" : "apply", plan.service, plan.version};
+  deploy.purpose = plan.is_set ? Purpose::kRelease : Purpose::kSettings;
   deploy.dry_run = dry_run;
   deploy.ports_checked = true;
   deploy.needs_come_first = dry_run && !request.service;
@@ -103,7 +106,38 @@ bool hasOldAddress(Operation& operation, const ServiceEndpoints& published) {
                      });
 }
 
-Result<void> planPresent(Operation& operation, const ApplyRequest& request, ServicePlan& plan) {
+// Whether anything but the canary's version differs from the inventory.
+bool differsBesideCanary(const Inventory& inventory, const Desired& desired,
+                         const DeployOutcome& dry) {
+  const auto differs = [&](const RolloutTarget& target) {
+    return specDigest(inventory, *dry.planned.manifest, Version(target.version)) != target.spec;
+  };
+  const std::vector<InstanceId> changed = instancesOf(renewedBy(dry.plan));
+  const auto is_working_canary = [&](const InstanceId& id) {
+    return std::ranges::any_of(dry.planned.observed, [&](const ObservedInstance& one) {
+      return one.id == id && one.ready && one.version.str() == desired.rolling_to &&
+             desired.rolling_to != desired.version;
+    });
+  };
+  return dry.changes_values || differs(deployedTarget(desired)) ||
+         (desired.targets.open && differs(desired.targets.open->target)) ||
+         !std::ranges::all_of(changed, is_working_canary) || !itemsOf<ForgetStep>(dry.plan).empty();
+}
+
+// The processes of an application run one version.
+Result<void> followApplication(Operation& operation, const std::map<ServiceName, Desired>& all,
+                               ServicePlan& plan) {
+  const auto sibling = findLeadingSibling(operation.inventory(), all, plan.service);
+  if (!sibling) return {};
+  CCTL_TRY(const bool stays_retired, staysRetired(operation.registers, plan.service));
+  if (stays_retired && plan.version.empty()) return {};
+  plan.version = Version(all.at(*sibling).version);
+  plan.sibling = *sibling;
+  return {};
+}
+
+Result<void> planPresent(Operation& operation, const ApplyRequest& request,
+                         const std::map<ServiceName, Desired>& all, ServicePlan& plan) {
   CCTL_TRY(const Desired desired, readDesired(operation.registers, plan.service));
   plan.desired_revision = desired.revision;
   CCTL_TRY(const auto lock, readLock(operation.registers, plan.service.str()));
@@ -120,7 +154,7 @@ Result<void> planPresent(Operation& operation, const ApplyRequest& request, Serv
   plan.canary_waits = desired.waitsAfterCanary() && !plan.is_set;
   plan.planned.manifest =
       plan.canary_waits ? operation.inventory().findService(plan.service) : nullptr;
-  if (plan.canary_waits) return {};
+  if (!plan.is_set && !plan.canary_waits) CCTL_CHECK(followApplication(operation, all, plan));
   if (plan.version.empty()) {
     CCTL_TRY(const bool retired, isRetired(operation.registers, plan.service));
     plan.deploy_command = deployCommandFor(operation.inventory(), plan.service);
@@ -128,7 +162,9 @@ Result<void> planPresent(Operation& operation, const ApplyRequest& request, Serv
       plan.retired = fmt::format("retired; '{}' brings it back", plan.deploy_command);
     return {};
   }
-  CCTL_TRY(const auto digest, readReleaseDigest(operation.registers, plan.service, plan.version));
+  CCTL_TRY(const auto digest,
+           readReleaseDigest(operation.registers,
+                             plan.sibling.empty() ? plan.service : plan.sibling, plan.version));
   plan.release_digest = digest.value_or("");
   if (plan.is_set) {
     CCTL_TRY(const ReleaseSource release,
@@ -139,19 +175,27 @@ Result<void> planPresent(Operation& operation, const ApplyRequest& request, Serv
   plan.endpoints_revision = endpoints.revision;
   CCTL_TRY(DeployOutcome outcome,
            deploy(operation, deployRequest(plan, request, true), onlyDigest(plan)));
+  plan.skipped = std::move(outcome.skipped);
+  if (plan.canary_waits) {
+    plan.is_blocked = differsBesideCanary(operation.inventory(), desired, outcome);
+    return {};
+  }
   plan.planned = std::move(outcome.planned);
   plan.plan = std::move(outcome.plan);
   plan.dependants = std::move(outcome.dependants);
-  plan.skipped = std::move(outcome.skipped);
   plan.secrets_behind = outcome.secrets_behind;
   const Manifest& manifest = *plan.planned.manifest;
   // What runs may be right, and the registry not know it: an instance was left running on a host
   // that was away, and belongs there again.
-  plan.edited = plan.plan.empty() && plan.skipped.empty() && plan.unfinished.empty() &&
-                (plan.is_set || !desired.spec_digest.empty()) &&
-                (specDigest(operation.inventory(), manifest, plan.version) != desired.spec_digest ||
-                 plan.planned.placement != placementOf(plan.service, desired) ||
-                 hasOldAddress(operation, endpoints));
+  const bool is_misrecorded =
+      std::ranges::any_of(
+          plan.plan.kept,
+          [&](const InstanceId& id) { return desired.targets.behind.contains(id.index); }) ||
+      (plan.skipped.empty() && (plan.planned.placement != placementOf(plan.service, desired) ||
+                                hasOldAddress(operation, endpoints)));
+  plan.edited = plan.plan.empty() && plan.unfinished.empty() &&
+                (is_misrecorded ||
+                 specDigest(operation.inventory(), manifest, plan.version) != desired.spec_digest);
   for (const ServiceName& needed : manifest.depends_on) {
     CCTL_TRY(const ServiceEndpoints known, readEndpoints(operation.registers, needed));
     plan.needs[needed] = known.revision;
@@ -299,7 +343,11 @@ Result<Releases> bringReleases(Operation& operation, const ClusterPlan& approved
   Releases releases;
   for (const ServicePlan& plan : approved.services) {
     if (!plan.isDeployed() || (isPassedOver(plan) && !plan.is_set)) continue;
-    CCTL_TRY(ReleaseSource release, bringRelease(operation, plan.service, plan.version, dry_run));
+    auto found = bringRelease(operation, plan.service, plan.version, dry_run);
+    if (!found && !plan.sibling.empty())
+      found = bringRelease(operation, plan.sibling, plan.version, dry_run);
+    CCTL_CHECK(found);
+    ReleaseSource release = found->forService(plan.service);
     CCTL_CHECK(checkProgram(*plan.planned.manifest, release.asStored()));
     if (plan.is_set) CCTL_CHECK(checkHookPrograms(*plan.planned.manifest, release.asStored()));
     releases[plan.service] = std::move(release);
@@ -334,6 +382,17 @@ std::vector<Together> groupsToApply(const Inventory& inventory, const ClusterPla
   return groups;
 }
 
+// A removal comes before a deploy only if it must free a fixed port for it.
+Result<void> checkMayGo(Operation& operation, const ClusterPlan& approved,
+                        const ServicePlan& plan) {
+  if (!plan.gone) return {};
+  std::set<ServiceName> coming;
+  for (const ServicePlan& other : approved.services)
+    if (&other > &plan && other.isDeployed()) coming.insert(other.service);
+  CCTL_CHECK(reserveRoutes(operation, operation.inventory(), plan.service));
+  return checkRoutesPassed(operation, plan.service, coming);
+}
+
 Result<DeployOutcomes> applyTogether(Operation& operation, const ApplyRequest& request,
                                      const Together& plans, const Releases& releases) {
   if (const ServicePlan& only = *plans.front(); !only.isDeployed())
@@ -359,7 +418,7 @@ Result<void> checkDependencies(Operation& operation, const ClusterPlan& approved
     for (const ServiceName& needed : plan.planned.manifest->depends_on) {
       CCTL_TRY(const Desired desired, readDesired(operation.registers, needed));
       const bool is_coming = std::ranges::any_of(approved.services, [&](const ServicePlan& one) {
-        return one.service == needed && one.is_set;
+        return one.service == needed && one.isDeployed();
       });
       if (desired.version.empty() && !is_coming)
         return fail(Code::kBadInput,
@@ -404,7 +463,19 @@ bool ClusterPlan::hasRemovals() const {
 }
 
 bool ClusterPlan::hasLeftovers() const {
-  return std::ranges::any_of(services, &ServicePlan::hasLeftover);
+  return std::ranges::any_of(services, &ServicePlan::hasLeftover) ||
+         std::ranges::any_of(services, &ServicePlan::is_blocked);
+}
+
+std::optional<Error> ClusterPlan::blocked(const Inventory& inventory) const {
+  const auto plan = std::ranges::find_if(services, &ServicePlan::is_blocked);
+  if (plan == services.end()) return std::nullopt;
+  return Error{
+      Code::kPartial,
+      fmt::format("{0} differs from the inventory, and was not changed because its canary is "
+                  "waiting; 'clusterctl deploy {1} {2}' finishes the rollout with those changes, "
+                  "and 'clusterctl rollback {1}' ends it",
+                  plan->service, inventory.applicationOf(plan->service), plan->unfinished)};
 }
 
 // Of the hosts that are to write some.
@@ -431,7 +502,7 @@ Result<ClusterPlan> planCluster(Operation& operation, const ApplyRequest& reques
   for (ServicePlan& plan : cluster.services) {
     plan.load = loadBeside(plan.service, placements, limits);
     CCTL_CHECK(plan.gone ? planGone(operation, request, plan)
-                         : planPresent(operation, request, plan));
+                         : planPresent(operation, request, all, plan));
     if (!plan.planned.placement.empty()) placements[plan.service] = plan.planned.placement;
   }
   cluster.settings = settingsOfViews(operation);
@@ -450,6 +521,7 @@ Result<void> checkApply(Operation& operation, const ApplyRequest& request,
     if (!plan.isDeployed()) continue;
     CCTL_CHECK(deploy(operation, deployRequest(plan, request, true), releases.at(plan.service)));
   }
+  if (const auto blocked = approved.blocked(operation.inventory())) return fail(*blocked);
   return {};
 }
 
@@ -461,7 +533,9 @@ Result<ApplyOutcome> applyPlan(Operation& operation, const ApplyRequest& request
   ApplyOutcome outcome;
   deferIngressReport(operation);
   for (const Together& plans : groupsToApply(operation.inventory(), approved)) {
-    auto applied = applyTogether(operation, request, plans, releases);
+    auto applied = checkMayGo(operation, approved, *plans.front()).and_then([&] {
+      return applyTogether(operation, request, plans, releases);
+    });
     if (!applied && !outcome.any_applied) return fail(applied.error());
     if (!applied) {
       outcome.error = applied.error();
@@ -480,6 +554,7 @@ Result<ApplyOutcome> applyPlan(Operation& operation, const ApplyRequest& request
     if (outcome.error) break;
   }
   if (!outcome.error) syncIngress(operation, outcome.propagation);
+  if (!outcome.error) outcome.error = approved.blocked(operation.inventory());
   outcome.took = timer.elapsed();
   return outcome;
 }

@@ -20,6 +20,8 @@ struct ServicePlan {
   std::string deploy_command;  // set if it has no version
   std::string unfinished;      // the version of a roll-out that did not end
   bool canary_waits = false;   // that rollout waits on purpose, so the service is left as it is
+  bool is_blocked = false;     // the inventory has changes for it that the waiting canary keeps out
+  ServiceName sibling;         // of a new process: the one whose version and release it takes
   bool is_set = false;         // `version` is that of `--set`, and gets a deploy with its hooks
   std::string deployed;        // the version before
   std::string under_way;       // who works at it now
@@ -59,6 +61,8 @@ struct ClusterPlan {
   bool empty() const;  // no instance changes
   bool hasRemovals() const;
   bool hasLeftovers() const;
+  // kPartial if a waiting canary keeps `apply` from making a change.
+  std::optional<Error> blocked(const Inventory& inventory) const;
 };
 
 // Changes nothing. Versions are those that were deployed last. kBadInput when services are to take

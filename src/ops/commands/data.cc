@@ -4,10 +4,12 @@
 #include "ops/artifacts/tar_to_data.h"
 #include "ops/commands/service_action.h"
 #include "ops/core/contacts.h"
+#include "ops/core/observe.h"
 #include "ops/engine/data_copy.h"
 #include "ops/engine/deployed.h"
 #include "ops/engine/executor.h"
 #include "ops/engine/intents.h"
+#include "ops/engine/renewals.h"
 #include "ops/engine/sync.h"
 #include "ops/plan/work_in_progress.h"
 #include "ops/state/data_owners.h"
@@ -69,10 +71,38 @@ Result<Placed> findData(Operation& operation, const InstanceId& id, bool must_be
   return Placed{id, host};
 }
 
-Result<void> transferLocked(Operation& operation, const DataRequest& request,
-                            const std::string& action, const Transfer& transfer,
-                            DataOutcome& outcome) {
-  const bool imports = action == "import";
+// An archive of absent data would look like a backup.
+Result<void> checkExport(Operation& operation, const Placed& where) {
+  const InstanceId& id = where.instance;
+  CCTL_TRY(const auto found, inspectData(operation, where.host, {operation.ref(id), true}));
+  if (!found.absent.empty())
+    return fail(Code::kRefused, "{} was not exported, because its data on {} is absent: {}", id,
+                where.host, found.absent);
+  if (!found.outside_links.empty())
+    operation.warnOnce(
+        id.text(),
+        fmt::format("the archive omits what links lead to outside the data directory: {}",
+                    fmt::join(found.outside_links, ", ")));
+  return {};
+}
+
+// A host that was installed again has no generation for the pause to resume.
+Result<void> startIfMissing(Operation& operation, Lease& lease, const Placed& where) {
+  const InstanceId& id = where.instance;
+  CCTL_TRY(const Snapshot snapshot, observeService(operation, id.service, std::vector{where.host}));
+  if (snapshot.current(where.host, id.index) != nullptr ||
+      snapshot.desired.held.contains(id.index) || snapshot.desired.spec_digest.empty())
+    return {};
+  CCTL_TRY(const PlanOutcome started, startRenewed(operation, lease, snapshot.desired, {where}));
+  if (started.error) return fail(*started.error);
+  return {};
+}
+
+enum class Direction { kExport, kImport };
+
+Result<void> transferLocked(Operation& operation, const DataRequest& request, Direction direction,
+                            const Transfer& transfer, DataOutcome& outcome) {
+  const bool imports = direction == Direction::kImport;
   CCTL_TRY(const Placed seen, findData(operation, request.id, imports));
   CCTL_TRY(const Planned planned, planPauseOf(operation, seen));
   outcome.host = seen.host;
@@ -84,16 +114,26 @@ Result<void> transferLocked(Operation& operation, const DataRequest& request,
     CCTL_CHECK(recoverBeforeAction(operation, lease));
     CCTL_TRY(const Placed where, findData(operation, request.id, imports));
     outcome.host = where.host;
+    if (!imports) CCTL_CHECK(checkExport(operation, where));
     CCTL_TRY(const auto host, copyConnection(operation, where.host));
     CCTL_CHECK(transfer(Effects(operation, lease), *host, [&](const auto& paused) {
       return whilePaused(operation, lease, where, paused, outcome);
     }));
+    if (const Result<void> started =
+            imports ? startIfMissing(operation, lease, where) : Result<void>();
+        !started)
+      outcome.error = {Code::kPartial,
+                       fmt::format("{} was not started: {}", request.id, started.error().message)};
     return ChangeEnd::of(outcome.error);
   };
-  CCTL_TRY(
-      outcome.propagation,
-      runChange(operation,
-                {action, {request.id.service}, request.lock_wait, "", false, {seen.host}}, work));
+  CCTL_TRY(outcome.propagation, runChange(operation,
+                                          {imports ? "import" : "export",
+                                           {request.id.service},
+                                           request.lock_wait,
+                                           "",
+                                           false,
+                                           {seen.host}},
+                                          work));
   return {};
 }
 
@@ -145,7 +185,7 @@ Result<DataOutcome> exportData(Operation& operation, const DataRequest& request)
     });
   };
   if (!request.live) {
-    CCTL_CHECK(transferLocked(operation, request, "export", transfer, outcome));
+    CCTL_CHECK(transferLocked(operation, request, Direction::kExport, transfer, outcome));
     return outcome;
   }
   CCTL_TRY(const Placed where, findData(operation, request.id, false));
@@ -153,6 +193,7 @@ Result<DataOutcome> exportData(Operation& operation, const DataRequest& request)
   operation.events.warning(request.id.text(),
                            "is not stopped, so the archive may be inconsistent: files are read one "
                            "after the other while they change");
+  CCTL_CHECK(checkExport(operation, where));
   if (request.dry_run) return outcome;
   CCTL_TRY(const auto host, copyConnection(operation, where.host));
   CCTL_CHECK(readArchive(operation, *host, {ref, operation.caller(0), true}, request.fd, outcome));
@@ -171,7 +212,7 @@ Result<DataOutcome> importData(Operation& operation, const DataRequest& request)
       return {};
     });
   };
-  CCTL_CHECK(transferLocked(operation, request, "import", transfer, outcome));
+  CCTL_CHECK(transferLocked(operation, request, Direction::kImport, transfer, outcome));
   return outcome;
 }
 

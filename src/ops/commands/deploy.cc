@@ -8,7 +8,8 @@
 #include "ops/commands/deploy_checks.h"
 #include "ops/core/contacts.h"
 #include "ops/core/host_settings.h"
-#include "ops/core/secret_values.h"
+#include "ops/core/value_keepers.h"
+#include "ops/engine/data_presence.h"
 #include "ops/engine/deploy_hooks.h"
 #include "ops/engine/evidence.h"
 #include "ops/engine/intents.h"
@@ -16,6 +17,7 @@
 #include "ops/engine/sync.h"
 #include "ops/engine/view_checks.h"
 #include "ops/ingress/ingress_steps.h"
+#include "ops/plan/targets.h"
 
 namespace cctl::ops {
 namespace {
@@ -86,6 +88,11 @@ Result<Planned> planUnderLock(DeployPart& part, Change& change) {
   CCTL_TRY(Intent intent, findIntent(d));
   CCTL_CHECK(checkOtherChanges(d, intent));
   CCTL_CHECK(pushRelease(part, intent));
+  if (!d.isMove()) {
+    CCTL_TRY(const ValueSurvey survey,
+             surveyValues(d.operation, intent.setting, intent.instances, desired));
+    intent.setting.values = survey.revision;
+  }
   d.operation.reached("plan");
   CCTL_TRY(Planned planned, planIntent(d.operation, intent));
   CCTL_CHECK(checkPlanned(d, planned));
@@ -95,6 +102,8 @@ Result<Planned> planUnderLock(DeployPart& part, Change& change) {
   hosts.insert(intent.hosts.begin(), intent.hosts.end());
   if (!planned.plan.empty()) pushHostSettings(d.operation, inUseAmong(d.operation.fleet, hosts));
   CCTL_CHECK(checkViewsFor(d.operation, planned));
+  CCTL_CHECK(requireData(Effects(d.operation, change.lease(service)), planned));
+  if (!d.isMove()) CCTL_CHECK(reserveRoutes(d.operation, d.inventory, service));
   CCTL_CHECK(prepareProxies(d.operation, service, namesOf(d.targets(intent))));
   part.outcome.takePlan(planned);
   return planned;
@@ -178,13 +187,19 @@ Result<void> predict(const Deployment& d, const Intent& intent, DeployOutcome& o
   CCTL_CHECK(checkOtherChanges(d, intent));
   CCTL_TRY(const Planned planned, planIntent(d.operation, intent));
   CCTL_CHECK(checkPlanned(d, planned));
+  CCTL_CHECK(checkDataPresent(d.operation, planned));
   outcome.takePlan(planned);
   outcome.ready = static_cast<int>(planned.plan.kept.size());
   if (d.hasHooks()) CCTL_CHECK(predictHooks(d.operation, planned, d.request.repeat_hooks));
-  if (d.request.action == "apply" && planned.plan.empty()) {
-    CCTL_TRY(outcome.secrets_behind,
-             areStoredSecretsBehind(d.operation, {d.inventory, d.manifest, intent.instances,
-                                                  intent.setting.context->secrets}));
+  if (const Desired& desired = planned.snapshot.desired;
+      only_plans && (planned.plan.empty() || desired.waitsAfterCanary())) {
+    CCTL_TRY(const ValueSurvey survey,
+             surveyValues(d.operation, intent.setting, intent.instances, desired));
+    // Only a skipped host may know the variables that it runs with.
+    const bool may_differ =
+        !intent.limits.skipped.empty() && survey.revision != deployedTarget(desired).values;
+    outcome.changes_values = survey.is_changed;
+    outcome.secrets_behind = survey.is_changed || survey.is_lacking || may_differ;
   }
   const Result<void> views = checkViewsFor(d.operation, planned);
   if (!views && !only_plans) return fail(views.error());
@@ -242,8 +257,8 @@ Result<std::vector<DeployOutcome>> deployTogether(Operation& caller,
     const Inventory& inventory =
         wanted->inventory != nullptr ? *wanted->inventory : operation.inventory();
     CCTL_TRY(const Manifest* manifest, inventory.service(wanted->service.str()));
-    DeployPart& part = parts.emplace_back(
-        DeployPart{{operation, *wanted, *release, inventory, *manifest, earlier}});
+    DeployPart& part = parts.emplace_back(DeployPart{
+        {operation, *wanted, *release, inventory, *manifest, earlier, services.size() > 1}});
     CCTL_CHECK(connectForDeploy(part.deployment));
     CCTL_TRY(Intent intent, findIntent(part.deployment));
     CCTL_CHECK(first.dry_run ? predict(part.deployment, intent, part.outcome)

@@ -18,7 +18,8 @@ struct DeployOutcome : ChangeOutcome {
   bool interrupted_as_before = false;  // in its first wave, which was rolled back
   bool not_begun = false;              // `check` or pre_deploy failed before any instance changed
   bool canary_waits = false;           // the rollout stays open after its canary
-  bool secrets_behind = false;         // of a dry run: a host lacks the current secrets
+  bool secrets_behind = false;  // of a dry run: a host lacks the current secrets or variables
+  bool changes_values = false;  // of a dry run: those differ from the recorded ones
   std::vector<std::string> evidence;   // directories that were written
   std::vector<InstanceId> ended_runs;  // jobs whose run was stopped before it had finished
   std::optional<InstanceFailure> post_deploy;  // its failure; the rollout stays

@@ -138,7 +138,7 @@ Result<void> checkFeaturesFor(const Deployment& d, const Intent& intent) {
 }
 
 Result<void> checkOtherChanges(const Deployment& d, const Intent& intent) {
-  if (d.request.action != "deploy") return {};
+  if (d.request.purpose != Purpose::kRelease) return {};
   const Result<Texts> changes = changesBesideVersion(d, intent);
   if (!changes && d.request.version_only) return fail(changes.error());
   if (!changes || changes->empty()) return {};

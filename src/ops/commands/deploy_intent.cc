@@ -8,20 +8,47 @@
 #include "ops/core/contacts.h"
 #include "ops/core/observe.h"
 #include "ops/core/render_context.h"
+#include "ops/core/value_keepers.h"
 #include "ops/plan/desired_edits.h"
 #include "ops/plan/handovers.h"
+#include "ops/plan/targets.h"
 
 namespace cctl::ops {
 namespace {
 
 bool readsSecretSources(const Deployment& d) {
-  return d.request.action == "deploy" || d.request.action == "apply";
+  return d.request.purpose == Purpose::kRelease || d.request.purpose == Purpose::kSettings;
 }
 
 Result<SecretValues> loadSecrets(const Deployment& d) {
   return secretsFor(d.operation, d.inventory, d.manifest,
                     readsSecretSources(d) ? SecretsFrom::kSources : SecretsFrom::kHosts,
                     d.hasHooks() ? DeployHooks::kInclude : DeployHooks::kSkip);
+}
+
+// A master reads no source, so it finishes an open rollout with the secrets that were staged for
+// it.
+Result<SecretValues> secretsOfDeploy(const Deployment& d, const Desired& desired,
+                                     RunSetting setting) {
+  if (d.operation.secrets.runs_sources || d.request.purpose != Purpose::kRelease ||
+      desired.rolling_to != d.request.version.str())
+    return loadSecrets(d);
+  setting.values = stagedRevision(desired);
+  CCTL_TRY(RolloutValues staged, recordedValues(d.operation, setting, {}, DeployHooks::kInclude));
+  return std::move(staged.secrets);
+}
+
+Result<void> addContext(const Deployment& d, const Desired& desired, Intent& intent) {
+  if (d.isMove()) {
+    intent.setting.values = targetOf(desired, d.request.moves.begin()->first).values;
+    CCTL_TRY(intent.setting, withDeployedContext(d.operation, intent.setting, intent.instances));
+    return {};
+  }
+  const auto context = std::make_shared<RenderContext>();
+  CCTL_TRY(context->secrets, secretsOfDeploy(d, desired, intent.setting));
+  CCTL_TRY(context->peers, peersFor(d.operation, d.inventory, d.manifest, intent.instances));
+  intent.setting.context = context;
+  return {};
 }
 
 // The desired state as it will be once interrupted moves are recorded.
@@ -148,9 +175,8 @@ Result<void> connectForDeploy(const Deployment& d) {
 
 Result<Intent> findIntent(const Deployment& d) {
   const DeployRequest& request = d.request;
-  const auto context = std::make_shared<RenderContext>();
   Intent intent{d.isMove() ? Action::kMove : Action::kDeploy,
-                {&d.inventory, &d.manifest, request.version, d.release.info.digest, context}};
+                {&d.inventory, &d.manifest, request.version, d.release.info.digest}};
   CCTL_TRY(const Desired desired, readFollowed(d));
   CCTL_TRY(const NewPlacement placement, placeAll(d, desired));
   intent.instances = placement.after;
@@ -158,7 +184,9 @@ Result<Intent> findIntent(const Deployment& d) {
       !clashes.empty())
     return fail(Code::kBadInput, "{}", clashes.front());
   intent.force = request.force;
-  intent.is_rollback = request.action == "rollback";
+  intent.is_rollback = request.purpose == Purpose::kRollback;
+  intent.without_data = request.without_data;
+  if (d.has_siblings) intent.application = d.inventory.applicationOf(request.service).str();
   intent.needs_come_first =
       request.needs_come_first || std::ranges::any_of(d.manifest.depends_on, [&](const auto& one) {
         return d.earlier.contains(one);
@@ -178,10 +206,7 @@ Result<Intent> findIntent(const Deployment& d) {
   CCTL_CHECK(addMoves(d, desired, movesBetween(before, intent.instances), intent));
   CCTL_CHECK(addHosts(d, desired, before, intent));
   CCTL_CHECK(checkUser(d, intent));
-  CCTL_TRY(context->secrets, loadSecrets(d));
-  CCTL_TRY(context->peers,
-           peersFor(d.operation, d.inventory, d.manifest,
-                    withMoved(d.isMove() ? before : Placement(), intent.instances)));
+  CCTL_CHECK(addContext(d, desired, intent));
   return intent;
 }
 

@@ -8,10 +8,18 @@
 
 namespace cctl::ops {
 
+enum class Purpose {
+  kRelease,   // brings a version, with its hooks
+  kSettings,  // brings the inventory's settings to the deployed version
+  kRollback,
+  kOther,  // a move, or the masters' own service
+};
+
 struct DeployRequest : ChangeOptions {
   std::string action = "deploy";  // what the history calls it
   ServiceName service{};
   Version version{};
+  Purpose purpose = Purpose::kRelease;
   bool force = false;             // replaces also what is up to date
   bool version_only = false;      // kStalePlan if the inventory changes more than the version
   bool roll_back = true;          // false: stop where it failed, and leave what was done
@@ -37,7 +45,8 @@ struct Deployment {
   const Inventory&
       inventory;  // that has the manifest; hosts and other services are the operation's
   const Manifest& manifest;
-  Placements earlier{};  // of the services that the same command deploys before this one
+  Placements earlier{};       // of the services that the same command deploys before this one
+  bool has_siblings = false;  // the same rollout has other processes of its application
 
   bool isMove() const { return !request.moves.empty(); }
   // Also if only the inventory's manifest says so, and the deployed one does not yet.
@@ -46,7 +55,8 @@ struct Deployment {
     return manifest.stateful || (today != nullptr && today->stateful);
   }
   bool hasHooks() const {
-    return request.action == "deploy" && (manifest.hooks.pre_deploy || manifest.hooks.post_deploy);
+    return request.purpose == Purpose::kRelease &&
+           (manifest.hooks.pre_deploy || manifest.hooks.post_deploy);
   }
   // The connected hosts that are to have an instance.
   std::vector<HostConnection*> targets(const Intent& intent) const {

@@ -59,6 +59,7 @@ Result<Intents> selectInstances(Operation& operation, const LifecycleRequest& re
     Intent& intent = intents.emplace_back(
         Intent{request.action, plainSetting(operation, service), chosen.placed});
     intent.signal = request.signal;
+    intent.without_data = request.without_data;
     if (request.action == Action::kRestart)
       intent.other_hosts = hostsOf(placementOf(service, desired));
   }

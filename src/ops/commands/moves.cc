@@ -8,19 +8,37 @@
 #include "ops/engine/host_memory.h"
 #include "ops/engine/reconcile.h"
 #include "ops/plan/handovers.h"
+#include "ops/plan/targets.h"
 
 namespace cctl::ops {
 namespace {
 
 Result<RunSetting> asDeployed(Operation& operation, const ServiceMoves& moves) {
   CCTL_CHECK(operation.inventory().service(moves.service.str()));
-  if (moves.spec.empty()) return plainSetting(operation, moves.service);
-  auto setting = deployedSetting(operation, moves.service, moves.version, moves.spec);
+  if (moves.target.spec.empty()) return plainSetting(operation, moves.service);
+  auto setting = deployedSetting(operation, moves.service, moves.target);
   if (setting || setting.error().code == Code::kNoQuorum) return setting;
   return fail(setting.error().context(
       fmt::format("{}: nothing was moved: its manifest was changed since {} was deployed, and "
                   "the deployed manifest is not available; 'clusterctl apply {}' first",
                   moves.service, moves.version, moves.service)));
+}
+
+// A canary stays a canary, so the moves of one service may need two rollouts.
+Result<void> splitByTarget(Operation& operation, std::vector<ServiceMoves>& services) {
+  std::vector<ServiceMoves> parts;
+  for (const ServiceMoves& all : services) {
+    CCTL_TRY(const Desired desired, readDesired(operation.registers, all.service));
+    std::map<RolloutTarget, std::vector<Move>> by_target;
+    for (const Move& move : all.moves) by_target[targetOf(desired, move.id.index)].push_back(move);
+    for (auto& [target, moves] : by_target) {
+      ServiceMoves& part = parts.emplace_back(all.service, desired, std::move(moves));
+      part.version = Version(target.version);
+      part.target = target;
+    }
+  }
+  services = std::move(parts);
+  return {};
 }
 
 // Other hosts for what was to go to one that was drained since; false: there was none such.
@@ -44,6 +62,7 @@ Result<DeployOutcome> moveOne(Operation& operation, const MoveSettings& settings
                               ServiceMoves& moves, const ReleaseSource& release,
                               const RunSetting& deployed) {
   DeployRequest request{settings, settings.action, moves.service, moves.version};
+  request.purpose = Purpose::kOther;
   request.inventory = deployed.inventory;
   for (;;) {
     for (const Move& move : moves.moves) request.moves[move.id.index] = move.to;
@@ -106,6 +125,7 @@ Result<std::unique_ptr<Lease>> lockHost(Operation& operation, const HostName& ho
 Result<void> carryOutMoves(Operation& operation, const MoveSettings& settings,
                            MigrateOutcome& outcome) {
   const Timer timer(operation.runtime());
+  CCTL_CHECK(splitByTarget(operation, outcome.services));
   std::vector<ReleaseSource> releases;
   std::vector<RunSetting> deployed;
   for (const ServiceMoves& moves : outcome.services) {

@@ -8,14 +8,11 @@ namespace cctl::ops {
 // What became of the moves of one service.
 struct ServiceMoves {
   ServiceMoves(ServiceName name, const Desired& desired, std::vector<Move> all = {})
-      : service(std::move(name)),
-        version(desired.version),
-        spec(desired.spec_digest),
-        moves(std::move(all)) {}
+      : service(std::move(name)), version(desired.version), moves(std::move(all)) {}
 
   ServiceName service;
   Version version;
-  std::string spec;  // digest of what is deployed: that is moved, whatever the manifest says by now
+  RolloutTarget target;  // is moved, whatever the manifest says by now; set by carryOutMoves()
   std::vector<Move> moves;
   std::optional<DeployOutcome> outcome;  // nullopt: not begun
 };

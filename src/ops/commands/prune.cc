@@ -82,6 +82,7 @@ Result<void> pruneAll(Operation& operation, const PruneRequest& request,
   on_hosts.service = request.service.str();
   on_hosts.keep.assign(keep.begin(), keep.end());
   on_hosts.keep_specs.push_back(desired.spec_digest);
+  if (desired.targets.open) on_hosts.keep_specs.push_back(desired.targets.open->target.spec);
   for (const GoodSpec& good : desired.good) on_hosts.keep_specs.push_back(good.spec);
   on_hosts.dry_run = request.dry_run;
   on_hosts.caller = caller;

@@ -58,8 +58,7 @@ Result<std::string> triedInVain(Operation& operation, const Desired& desired,
       last = entry.change;
       was_done = entry.end.ending == Ending::kDone || entry.end.ending == Ending::kPartial;
     }
-  const bool in_vain =
-      last && last->action != "rollback" && (!was_done || last->to != desired.version);
+  const bool in_vain = last && !last->goesBack() && (!was_done || last->to != desired.version);
   return in_vain ? last->to : std::string();
 }
 
@@ -197,7 +196,8 @@ Result<void> preparePart(Operation& operation, const DeployRequest& request, con
   part.request = request;
   part.request.service = earlier.service;
   part.request.version = spec.version;
-  part.request.action = "rollback";
+  part.request.action = ChangeRecord::kGoesBack;
+  part.request.purpose = Purpose::kRollback;
   part.request.inventory = &part.inventory;
   keepKnownHosts(operation, spec.manifest);
   part.spec_digest = specDigest(spec);

@@ -10,6 +10,7 @@
 #include "ops/core/render_context.h"
 #include "ops/engine/change.h"
 #include "ops/engine/deployed.h"
+#include "ops/plan/targets.h"
 
 namespace cctl::ops {
 namespace {
@@ -21,8 +22,7 @@ Result<Inventory> inventoryForRun(Operation& operation, const RunCommandRequest&
   CCTL_CHECK(operation.inventory().service(request.service.str()));
   CCTL_TRY(const RunSetting setting,
            request.version ? plainSetting(operation, request.service)
-                           : deployedSetting(operation, request.service, Version(desired.version),
-                                             desired.spec_digest));
+                           : deployedSetting(operation, request.service, deployedTarget(desired)));
   Inventory inventory = *setting.inventory;
   HookCommand command;
   for (const std::string& word : request.command) command.run.push_back({word, {"COMMAND", 0, 0}});

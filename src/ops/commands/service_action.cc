@@ -4,30 +4,53 @@
 
 #include "ops/core/probe.h"
 #include "ops/core/render_context.h"
+#include "ops/engine/data_presence.h"
 #include "ops/engine/executor.h"
 #include "ops/engine/intents.h"
 #include "ops/engine/predictions.h"
 #include "ops/engine/reconcile.h"
+#include "ops/engine/renewals.h"
 #include "ops/engine/view_checks.h"
+#include "ops/plan/ownership.h"
+#include "ops/plan/targets.h"
 
 namespace cctl::ops {
 namespace {
 
-// An instance that was stopped while another version was deployed starts as it was.
 Result<Planned> planAction(Operation& operation, const Intent& intent) {
   CCTL_TRY(Planned planned, planIntent(operation, intent));
   if (intent.action == Action::kRestart) CCTL_CHECK(checkViewsFor(operation, planned));
-  const Desired& desired = planned.snapshot.desired;
-  for (const auto& [id, host] : intent.instances)
-    if (const auto* status = planned.snapshot.current(host, id.index);
-        intent.action == Action::kStart && status != nullptr &&
-        status->version != desired.version && status->version != desired.rolling_to)
-      operation.events.warning(
-          id.text(),
-          fmt::format("it is {} there, from before {} was deployed; 'clusterctl apply {}' "
-                      "brings it up to that",
-                      status->version, desired.version, id.service));
   return planned;
+}
+
+// Takes the instances that must not start as they are out of a start.
+Placement takeRenewals(Planned& planned) {
+  const Snapshot& snapshot = planned.snapshot;
+  Placement renewals;
+  if (planned.intent.action != Action::kStart) return renewals;
+  for (const Placed& one : planned.intent.reachable())
+    if (snapshot.hosts.contains(one.host)
+            ? needsRenewal(snapshot.desired, one.host,
+                           snapshot.current(one.host, one.instance.index))
+            : snapshot.desired.targets.behind.contains(one.instance.index))
+      renewals.push_back(one);
+  planned.intent.instances = instancesNotIn(planned.intent.instances, renewals);
+  planned.plan = planChange(snapshot, planned.intent);
+  return renewals;
+}
+
+// A failed instance is reported as such, and not as an error.
+Result<void> checkOnlyInstancesFailed(const PlanOutcome& done) {
+  if (done.error && (done.failures.empty() || done.error->code != Code::kFailed))
+    return fail(*done.error);
+  return {};
+}
+
+void addResults(const PlanOutcome& done, LifecycleOutcome& outcome) {
+  appendTo(outcome.failures, done.failures);
+  appendTo(outcome.done, done.results.signalled);
+  for (const auto& [id, running] : done.results.started)
+    if (!done.failedAt({id, running.host})) outcome.done.push_back(id);
 }
 
 Result<Reconciled> reconcileAndWarn(Operation& operation, Lease& lease,
@@ -73,7 +96,8 @@ Result<std::vector<InstanceFailure>> startOnOtherPorts(Operation& operation, Lea
   intent.setting.version = Version(start.snapshot.desired.version);
   CCTL_TRY(const auto spec, generationOn(operation, where, 0));
   intent.setting.release_digest = spec.release_digest;
-  CCTL_TRY(intent.setting, withDeployedContext(operation, intent.setting, where));
+  intent.setting.values = deployedTarget(start.snapshot.desired).values;
+  CCTL_TRY(intent.setting, withDeployedContext(operation, intent.setting, {where}));
   CCTL_TRY(const Planned again, planIntent(operation, intent));
   failure.problem += fmt::format("; 'clusterctl deploy {} {}' gives it another", intent.service(),
                                  intent.setting.version);
@@ -91,8 +115,7 @@ Result<std::vector<InstanceFailure>> startOnOtherPorts(Operation& operation, Lea
 Result<void> finishAction(Operation& operation, Lease& lease, const Planned& planned,
                           PlanOutcome& done, std::vector<HostName>& skipped) {
   const Action action = planned.intent.action;
-  if (done.error && (done.failures.empty() || done.error->code != Code::kFailed))
-    return fail(*done.error);
+  CCTL_CHECK(checkOnlyInstancesFailed(done));
   if (action == Action::kReload || action == Action::kSignal) return {};
   if (action == Action::kStart) {
     for (const InstanceFailure& failure : std::exchange(done.failures, {})) {
@@ -131,15 +154,17 @@ Result<void> actOnService(Operation& operation, const Change& change, const Inte
   Lease& lease = change.lease(intent.service());
   if (intent.action != Action::kReload && intent.action != Action::kSignal)
     CCTL_CHECK(removeOrphans(operation, lease, intent, false));
-  CCTL_TRY(const Planned planned, planAction(operation, intent));
+  CCTL_TRY(Planned planned, planAction(operation, intent));
   if (intent.action != Action::kRestart && !lease.held()) return fail(lease.lost());
+  const Placement renewals = takeRenewals(planned);
+  CCTL_CHECK(requireData(Effects(operation, lease), planned));
+  CCTL_TRY(const PlanOutcome renewed,
+           startRenewed(operation, lease, planned.snapshot.desired, renewals, intent.without_data));
+  addResults(renewed, outcome);
+  CCTL_CHECK(checkOnlyInstancesFailed(renewed));
   CCTL_TRY(PlanOutcome done, carryOutIntent(operation, change, planned));
   Result<void> finished = finishAction(operation, lease, planned, done, outcome.skipped);
-
-  appendTo(outcome.failures, done.failures);
-  appendTo(outcome.done, done.results.signalled);
-  for (const auto& [id, running] : done.results.started)
-    if (!done.failedAt({id, running.host})) outcome.done.push_back(id);
+  addResults(done, outcome);
   if (finished || !done.results.is_marked || finished.error().code == Code::kCancelled)
     return finished;
   return fail(Code::kPartial, "{}: interrupted half-way: {}; run the same command again",
@@ -151,6 +176,7 @@ Result<void> predictActions(Operation& operation, const std::vector<Intent>& int
   std::set<InstanceId> stopped_first;
   for (const Intent& intent : intents) {
     CCTL_TRY(const Planned planned, planAction(operation, intent));
+    CCTL_CHECK(checkDataPresent(operation, planned));
     for (const Placed& one : itemsOf<HoldStep>(planned.plan)) stopped_first.insert(one.instance);
     CCTL_CHECK(predictDependents(operation, planned, outcome.dependants, stopped_first));
     CCTL_CHECK(predictDowntime(operation, planned, outcome.downtime));

@@ -11,9 +11,8 @@ namespace {
 
 // One service's instances that the drain stopped, and that are not back.
 struct Returning {
-  Placement as_they_are{};
-  Placement outdated{};  // another version or manifest was deployed meanwhile
-  Placement down{};      // were started and did not become ready; they are not tried again
+  Placement due{};
+  Placement down{};  // were started and did not become ready; they are not tried again
 };
 
 // An interrupted undrain may have released an instance, and not started or published it.
@@ -26,14 +25,10 @@ void addReturning(const Snapshot& snapshot, const Placed& one, Returning& return
   const bool is_half_back =
       snapshot.endpointOf(index) == nullptr && status != nullptr &&
       (heldBy(*status) || is_ready || (status->state == S::kStarting && status->restarts == 0));
-  const bool is_settled = desired.rolling_to.empty() || desired.rolling_to == desired.version;
-  if (!desired.held.contains(index) && !is_half_back) {
-    if (!is_ready) returning.down.push_back(one);
-  } else if (status != nullptr && is_settled && status->spec_digest != desired.spec_digest) {
-    returning.outdated.push_back(one);
-  } else {
-    returning.as_they_are.push_back(one);
-  }
+  if (desired.held.contains(index) || is_half_back)
+    returning.due.push_back(one);
+  else if (!is_ready)
+    returning.down.push_back(one);
 }
 
 // In start order. A dry run has them all in one, because what follows is predicted together.
@@ -54,36 +49,15 @@ Result<std::vector<Returning>> findReturning(Operation& operation, const Undrain
   return all;
 }
 
-// Clients never see what was there before: what is deployed is rolled out to where it stands.
-Result<void> startAsDeployed(Operation& operation, const MoveSettings& settings, const Placed& one,
-                             UndrainOutcome& outcome) {
-  CCTL_TRY(const Desired desired, readDesired(operation.registers, one.instance.service));
-  MigrateOutcome brought;
-  brought.services.emplace_back(one.instance.service, desired,
-                                std::vector<Move>{{one.instance, one.host, one.host}});
-  CCTL_CHECK(carryOutMoves(operation, settings, brought));
-  const DeployOutcome done = brought.services.front().outcome.value_or(DeployOutcome());
-  outcome.add(done);
-  if (!brought.error) outcome.started.push_back(one.instance);
-  if (brought.error && (done.failures.empty() || brought.error->code == Code::kCancelled))
-    return fail(*brought.error);
-  return {};
-}
-
 Result<void> startReturning(Operation& operation, const MoveSettings& settings,
                             const Returning& returning, UndrainOutcome& outcome) {
-  Placement all = returning.outdated;
-  appendTo(all, returning.as_they_are);
+  const Placement& all = returning.due;
   if (all.empty()) return {};
   operation.starting.erase(all.front().instance.service);
   CCTL_TRY(const bool stays_down, keepDown(operation, all, outcome));
   if (stays_down) return {};
-  for (const Placed& one : returning.outdated)
-    CCTL_CHECK(startAsDeployed(operation, settings, one, outcome));
   LifecycleRequest start{settings, Action::kStart};
-  for (const auto& [id, host] : returning.as_they_are)
-    start.targets.push_back({id.service, id.index});
-  if (start.targets.empty()) return {};
+  for (const auto& [id, host] : all) start.targets.push_back({id.service, id.index});
   CCTL_TRY(const LifecycleOutcome started, lifecycle(operation, start));
   for (const InstanceId& id : settings.dry_run ? instancesOf(started.selected) : started.done)
     outcome.started.push_back(id);
@@ -104,8 +78,7 @@ Result<void> openHost(Operation& operation, const UndrainRequest& request,
       outcome.failures.push_back(
           {id, host,
            fmt::format("is not ready; fix that, then run 'clusterctl apply {}'", id.service)});
-    for (const Placement& due : {returning.outdated, returning.as_they_are})
-      if (!due.empty()) operation.starting.insert(due.front().instance.service);
+    if (!returning.due.empty()) operation.starting.insert(returning.due.front().instance.service);
   }
   const bool starts_any = !operation.starting.empty();
   const size_t down = outcome.failures.size();

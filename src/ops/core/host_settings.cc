@@ -101,15 +101,24 @@ void pushHostSettings(Operation& operation, const std::vector<HostName>& hosts) 
 
 std::map<HostName, std::vector<std::string>> settingsBehind(
     Operation& operation, const std::vector<HostConnection*>& hosts) {
-  const auto replies = settingsOf(operation, hosts);
-  std::map<HostName, std::vector<std::string>> behind;
-  for (size_t i = 0; i < hosts.size(); ++i) {
-    if (!replies[i]) continue;
-    const HostName& name = hosts[i]->name;
-    if (auto what = settingsBehind(operation.inventory(), name, *replies[i]); !what.empty())
-      behind[name] = std::move(what);
-  }
+  auto behind = settingsToPush(operation, hosts);
+  std::erase_if(behind, [](const auto& one) { return one.second.empty(); });
   return behind;
+}
+
+std::map<HostName, std::vector<std::string>> settingsToPush(
+    Operation& operation, const std::vector<HostConnection*>& hosts) {
+  const auto replies = settingsOf(operation, hosts);
+  std::map<HostName, std::vector<std::string>> due;
+  for (size_t i = 0; i < hosts.size(); ++i) {
+    const HostName& name = hosts[i]->name;
+    auto what = replies[i] ? settingsBehind(operation.inventory(), name, *replies[i])
+                           : std::vector<std::string>();
+    if (!replies[i] || !what.empty() || !replies[i]->view_problems.empty() ||
+        replies[i]->views_busy)
+      due[name] = std::move(what);
+  }
+  return due;
 }
 
 std::vector<std::string> settingsBehind(const Inventory& inventory, const HostName& host,

@@ -14,6 +14,10 @@ void pushHostSettings(Operation& operation, const std::vector<HostName>& hosts);
 // cannot tell is left out.
 std::map<HostName, std::vector<std::string>> settingsBehind(
     Operation& operation, const std::vector<HostConnection*>& hosts);
+// The same, and with an empty list each host that cannot tell, or has a view that a push would
+// retry.
+std::map<HostName, std::vector<std::string>> settingsToPush(
+    Operation& operation, const std::vector<HostConnection*>& hosts);
 std::vector<std::string> settingsBehind(const Inventory& inventory, const HostName& host,
                                         const protocol::SettingsReply& has);
 

@@ -180,6 +180,10 @@ static Result<OneOffRendering> renderWithHooks(const HostConnection& host,
   if (input.context != nullptr) {
     render.secrets = input.context->secrets;
     render.peers = input.context->peers;
+    if (const VariableSet* deployed = variablesOf(input.context->variables, host.name)) {
+      render.facts = deployed->facts;
+      render.hidden = deployed->hidden;
+    }
   }
   CCTL_TRY(auto links, linksFor(host, {*input.inventory, *input.manifest, *input.endpoints,
                                        input.facts, input.known_links}));

@@ -5,6 +5,7 @@
 #include "model/plan/plan.h"
 #include "model/render/render.h"
 #include "ops/core/operation.h"
+#include "ops/state/target_record.h"
 
 namespace cctl::ops {
 
@@ -25,6 +26,7 @@ std::vector<std::string> needsOf(const EndpointsByService& endpoints);
 struct RenderContext {
   SecretValues secrets{};
   std::vector<PeerInstance> peers{};
+  std::vector<VariableSet> variables{};  // as they were deployed; other hosts use the inventory's
 };
 
 struct GenerationRequestInput {
@@ -49,9 +51,11 @@ struct RunSetting {
   std::string release_digest{};
   std::shared_ptr<const RenderContext> context{};
   std::shared_ptr<const void> owner{};  // of the two pointers, unless they are the caller's
+  std::string values{};                 // see RolloutTarget
 
   std::string spec() const { return canonicalSpec(*inventory, *manifest, version); }
   std::string digest() const { return specDigest(*inventory, *manifest, version); }
+  RolloutTarget target() const { return {version.str(), digest(), values}; }
   GenerationRequestInput inputFor(const InstanceId& id, const EndpointsByService& endpoints,
                                   int generation = 0,
                                   const std::map<std::string, int>& ports = {}) const {

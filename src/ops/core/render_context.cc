@@ -1,5 +1,6 @@
 #include "ops/core/render_context.h"
 
+#include "ops/core/value_keepers.h"
 #include "ops/plan/handovers.h"
 
 namespace cctl::ops {
@@ -39,18 +40,26 @@ Result<std::vector<PeerInstance>> peersFor(Operation& operation, const Inventory
 }
 
 Result<RunSetting> withDeployedContext(Operation& operation, RunSetting setting,
-                                       const Placed& where) {
+                                       const Placement& instances) {
   if (setting.context) return setting;
   const Inventory& inventory = *setting.inventory;
   const Manifest& manifest = *setting.manifest;
   const auto context = std::make_shared<RenderContext>();
   setting.context = context;
-  CCTL_TRY(context->secrets,
-           secretsFor(operation, inventory, manifest, SecretsFrom::kHosts, DeployHooks::kSkip));
+  CCTL_TRY(RolloutValues values, recordedValues(operation, setting, hostsOf(instances)));
+  for (const auto& [id, host] : instances)
+    if (values.uses_variables && variablesOf(values.variables, host) == nullptr &&
+        operation.reported->isNew("variables of " + id.text()))
+      operation.events.step(
+          id.service.str(),
+          fmt::format("no reachable host keeps its variables for {}, so {} gets the inventory's",
+                      host, id));
+  context->secrets = std::move(values.secrets);
+  context->variables = std::move(values.variables);
   if (!usesPeers(manifest, inventory.templates)) return setting;
   CCTL_TRY(const Desired desired, readDesired(operation.registers, manifest.service));
   CCTL_TRY(context->peers, peersFor(operation, inventory, manifest,
-                                    withMoved(placementOf(manifest.service, desired), {where})));
+                                    withMoved(placementOf(manifest.service, desired), instances)));
   return setting;
 }
 

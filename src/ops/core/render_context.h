@@ -1,4 +1,4 @@
-// Collects the secrets and peers that a rendering needs from outside the inventory.
+// Collects the secrets, variables and peers that a rendering needs from outside the inventory.
 #pragma once
 
 #include "ops/core/render.h"
@@ -13,10 +13,10 @@ namespace cctl::ops {
                                                          const Manifest& manifest,
                                                          const Placement& placement);
 
-// Gives `setting` the context of one deployed instance, whose host may be new to it: the secrets
-// that hosts keep, and the registry's placement with this instance there. It asks nothing for a
-// service that uses neither, or if `setting` has a context.
+// Gives `setting` the context of deployed instances, whose hosts may be new to them: the secrets
+// and variables that hosts keep, and the registry's placement with these instances there. It asks
+// nothing for a service that uses none of these, or if `setting` has a context.
 [[nodiscard]] Result<RunSetting> withDeployedContext(Operation& operation, RunSetting setting,
-                                                     const Placed& where);
+                                                     const Placement& instances);
 
 }  // namespace cctl::ops

@@ -3,21 +3,12 @@
 #include <algorithm>
 
 #include "model/render/secret_uses.h"
-#include "ops/core/probe.h"
 #include "ops/core/secret_reader.h"
 #include "ops/state/secret_record.h"
 #include "protocol/stored_secrets.h"
 
 namespace cctl::ops {
 namespace {
-
-template <typename Reply, typename Request>
-Result<Reply> askKeeper(Operation& operation, const HostName& name, const Request& request) {
-  if (operation.inventory().findHost(name) == nullptr)
-    return fail(Code::kUnreachable, "{} is not in the inventory", name);
-  operation.fleet.begin({name}, Need::kShim);
-  return askHost<Reply>(operation.fleet, name, request);
-}
 
 // Adds those of `needed` that `values` lacks from the newest values of one host. For a secret that
 // the newest spec does not use, it takes the value of an earlier good spec.
@@ -37,19 +28,6 @@ Result<void> addKeptValues(Operation& operation, const HostName& host, const Ser
       if (needed.contains(name)) values.try_emplace(name, value);
   }
   return {};
-}
-
-template <typename RequestOf>
-HostErrors sendToKeepers(Operation& operation, const std::set<HostName>& keepers,
-                         const RequestOf& request) {
-  const std::vector<HostName> hosts(keepers.begin(), keepers.end());
-  const auto replies = forEachOf<protocol::Empty>(
-      operation.fleet, hosts,
-      [&](const HostName& host) { return askKeeper<protocol::Empty>(operation, host, request); });
-  HostErrors errors;
-  for (size_t i = 0; i < hosts.size(); ++i)
-    if (!replies[i]) errors.emplace(hosts[i], replies[i].error());
-  return errors;
 }
 
 }  // namespace
@@ -73,15 +51,16 @@ Result<SecretValues> currentStoredValues(Operation& operation, const ServiceName
 }
 
 Result<SecretValues> secretsFor(Operation& operation, const Inventory& inventory,
-                                const Manifest& manifest, SecretsFrom from, DeployHooks hooks) {
-  const SecretSources needed = neededSecrets(inventory, manifest, hooks);
+                                const Manifest& manifest, SecretsFrom from, DeployHooks hooks,
+                                SecretValues values) {
+  SecretSources needed = neededSecrets(inventory, manifest, hooks);
   const bool runs_sources = operation.secrets.runs_sources;
-  SecretValues values;
+  std::erase_if(values, [&](const auto& one) { return needed.erase(one.first) == 0; });
   if (needed.empty()) return values;
   if (from == SecretsFrom::kHosts || !runs_sources) {
     auto stored = currentStoredValues(operation, manifest.service, needed);
     if (!stored && !(runs_sources && stored.error().code == Code::kUnreachable)) return stored;
-    if (stored) values = std::move(*stored);
+    if (stored) values.merge(*stored);
   }
   for (const auto& [name, source] : needed) {
     if (values.contains(name)) continue;
@@ -111,73 +90,15 @@ std::set<HostName> secretKeepers(const Inventory& inventory, const SecretAccess&
   return keepers;
 }
 
-Result<bool> areStoredSecretsBehind(Operation& operation, const DeployedSecrets& secrets) {
-  if (secrets.values.empty()) return false;
-  const ServiceName& service = secrets.manifest.service;
-  CCTL_TRY(const auto current, readSecretHosts(operation.registers, service));
-  for (const HostName& host :
-       secretKeepers(secrets.inventory, operation.secrets, secrets.manifest, secrets.placement)) {
-    const auto kept = askKeeper<protocol::StoredSecrets>(
-        operation, host, protocol::SecretsGetRequest{service.str(), ""});
-    if (!kept && !operation.fleet.await(host)) continue;
-    if (!kept || !current || !current->contains(host) ||
-        !std::includes(kept->values.begin(), kept->values.end(), secrets.values.begin(),
-                       secrets.values.end()))
-      return true;
-  }
-  return false;
-}
-
-Result<void> storeSecrets(Operation& operation, const DeployedSecrets& secrets,
-                          const std::string& spec_digest, const protocol::Caller& caller) {
-  const ServiceName& service = secrets.manifest.service;
-  SecretSources others = neededSecrets(secrets.inventory, secrets.manifest);
-  if (others.empty()) return {};
-  std::erase_if(others, [&](const auto& one) { return secrets.values.contains(one.first); });
-  CCTL_TRY(SecretValues values, currentStoredValues(operation, service, others));
-  values.insert(secrets.values.begin(), secrets.values.end());
-  if (values.empty()) return {};
-
-  // The register exists before any host has a value, so that `retire` knows to remove them.
-  CCTL_TRY(const auto before, readSecretHosts(operation.registers, service));
-  if (!before) CCTL_CHECK(writeSecretHosts(operation.registers, service, std::set<HostName>()));
-  operation.reached("store secrets");
-  std::set<HostName> keepers =
-      secretKeepers(secrets.inventory, operation.secrets, secrets.manifest, secrets.placement);
-  std::set<HostName> former = before.value_or(std::set<HostName>());
-  std::erase_if(former, [&](const HostName& host) { return keepers.contains(host); });
-  for (const auto& [host, error] :
-       sendToKeepers(operation, keepers,
-                     protocol::SecretsPutRequest{service.str(), spec_digest, values, caller})) {
-    keepers.erase(host);
-    operation.events.warning(
-        host.str(),
-        fmt::format("did not store the secrets of {0}; 'clusterctl apply {0}' tries again: {1}",
-                    service, withoutHost(host, error.message)));
-  }
-  if (before != keepers) CCTL_CHECK(writeSecretHosts(operation.registers, service, keepers));
-  // One that is unreachable keeps them until the service is retired.
-  sendToKeepers(operation, former, protocol::SecretsRemoveRequest{service.str(), caller});
-  return {};
-}
-
-Result<HostErrors> copyStoredSecrets(Operation& operation, const Inventory& inventory,
-                                     const Manifest& manifest, const std::set<HostName>& hosts,
-                                     const std::string& spec_digest,
-                                     const protocol::Caller& caller) {
-  const ServiceName& service = manifest.service;
-  CCTL_TRY(auto keepers, readSecretHosts(operation.registers, service));
-  if (!keepers || std::includes(keepers->begin(), keepers->end(), hosts.begin(), hosts.end()))
-    return HostErrors();
-  CCTL_TRY(const SecretValues values,
-           currentStoredValues(operation, service, neededSecrets(inventory, manifest)));
-  if (values.empty())
-    return fail(Code::kUnreachable, "no host that keeps the secrets of {} answers", service);
-  const HostErrors errors = sendToKeepers(
-      operation, hosts, protocol::SecretsPutRequest{service.str(), spec_digest, values, caller});
-  for (const HostName& host : hosts)
-    if (!errors.contains(host)) keepers->insert(host);
-  CCTL_CHECK(writeSecretHosts(operation.registers, service, keepers));
+HostErrors removeSecretsFrom(Operation& operation, const ServiceName& service,
+                             const std::vector<HostName>& hosts, const protocol::Caller& caller) {
+  const auto replies =
+      forEachOf<protocol::Empty>(operation.fleet, hosts, [&](const HostName& host) {
+        return askKeeper(operation, host, protocol::SecretsRemoveRequest{service.str(), caller});
+      });
+  HostErrors errors;
+  for (size_t i = 0; i < hosts.size(); ++i)
+    if (!replies[i]) errors.emplace(hosts[i], replies[i].error());
   return errors;
 }
 
@@ -187,9 +108,7 @@ Result<void> removeSecrets(Operation& operation, const ServiceName& service,
   if (!keepers) return {};
   const std::vector<HostName> all = allHosts(operation.inventory());
   std::set<HostName> remaining;
-  for (const auto& [host, error] :
-       sendToKeepers(operation, {all.begin(), all.end()},
-                     protocol::SecretsRemoveRequest{service.str(), caller})) {
+  for (const auto& [host, error] : removeSecretsFrom(operation, service, all, caller)) {
     if (!keepers->contains(host)) continue;
     remaining.insert(host);
     operation.events.warning(host.str(), fmt::format("still has the secrets of {}: {}", service,

@@ -8,6 +8,7 @@
 #include "model/plan/placement.h"
 #include "model/render/render.h"
 #include "ops/core/operation.h"
+#include "ops/core/probe.h"
 
 namespace cctl::ops {
 
@@ -17,10 +18,10 @@ enum class SecretsFrom {
 };
 
 // The values that the service's templates need. A master takes all of them from hosts. kBadInput
-// names a missing secret and its source. No host or register is asked if there are none.
+// names a missing secret and its source. No host or register is asked if `values` has them all.
 [[nodiscard]] Result<SecretValues> secretsFor(Operation& operation, const Inventory& inventory,
                                               const Manifest& manifest, SecretsFrom from,
-                                              DeployHooks hooks);
+                                              DeployHooks hooks, SecretValues values = {});
 
 // Those of `needed` that the hosts with current values have.
 [[nodiscard]] Result<SecretValues> currentStoredValues(Operation& operation,
@@ -31,29 +32,20 @@ enum class SecretsFrom {
 std::set<HostName> secretKeepers(const Inventory& inventory, const SecretAccess& access,
                                  const Manifest& manifest, const Placement& placement);
 
-struct DeployedSecrets {
-  const Inventory& inventory;
-  const Manifest& manifest;
-  Placement placement;  // of all instances
-  SecretValues values;  // secrets that only hooks use may be missing; they keep their stored values
-};
+// kNotFound always comes from the shim: a host without one is unreachable.
+template <typename Reply = protocol::Empty, typename Request>
+Result<Reply> askKeeper(Operation& operation, const HostName& name, const Request& request) {
+  if (operation.inventory().findHost(name) == nullptr)
+    return fail(Code::kUnreachable, "{} is not in the inventory", name);
+  operation.fleet.begin({name}, Need::kShim);
+  if (const auto host = operation.fleet.await(name); !host && host.error().code == Code::kNotFound)
+    return fail(Error{Code::kUnreachable, host.error().message});
+  return askHost<Reply>(operation.fleet, name, request);
+}
 
-// Whether storeSecrets() has something to do on the hosts that can be reached.
-[[nodiscard]] Result<bool> areStoredSecretsBehind(Operation& operation,
-                                                  const DeployedSecrets& secrets);
-
-// Gives the values to their keepers, and removes them from former keepers. A host that fails causes
-// a warning. `caller` has the token of the service's lock.
-[[nodiscard]] Result<void> storeSecrets(Operation& operation, const DeployedSecrets& secrets,
-                                        const std::string& spec_digest,
-                                        const protocol::Caller& caller);
-
-// Gives the stored values to further hosts, and records them as keepers. Returns those that failed.
-[[nodiscard]] Result<HostErrors> copyStoredSecrets(Operation& operation, const Inventory& inventory,
-                                                   const Manifest& manifest,
-                                                   const std::set<HostName>& hosts,
-                                                   const std::string& spec_digest,
-                                                   const protocol::Caller& caller);
+// Returns the hosts that failed.
+HostErrors removeSecretsFrom(Operation& operation, const ServiceName& service,
+                             const std::vector<HostName>& hosts, const protocol::Caller& caller);
 // Removes the values from all hosts. If a keeper is unreachable, the next call tries again.
 [[nodiscard]] Result<void> removeSecrets(Operation& operation, const ServiceName& service,
                                          const protocol::Caller& caller);

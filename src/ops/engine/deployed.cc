@@ -6,15 +6,17 @@
 namespace cctl::ops {
 
 Result<RunSetting> deployedSetting(Operation& operation, const ServiceName& service,
-                                   const Version& version, const std::string& spec_digest) {
-  CCTL_TRY(std::optional<Spec> spec, fetchSpecIfEdited(operation, service, version, spec_digest));
+                                   const RolloutTarget& target) {
+  const Version version(target.version);
+  CCTL_TRY(std::optional<Spec> spec, fetchSpecIfEdited(operation, service, version, target.spec));
   CCTL_TRY(const auto release, readReleaseDigest(operation.registers, service, version));
   const auto edited =
       spec ? std::make_shared<const Inventory>(withSpec(operation.inventory(), std::move(*spec)))
            : nullptr;
   const Inventory& inventory = edited ? *edited : operation.inventory();
   return RunSetting{
-      &inventory, inventory.findService(service), version, release.value_or(""), nullptr, edited};
+      &inventory,   inventory.findService(service), version, release.value_or(""), nullptr, edited,
+      target.values};
 }
 
 Result<const ServiceMap*> servicesAsDeployed(Operation& operation) {

@@ -5,10 +5,9 @@
 
 namespace cctl::ops {
 
-// This spec in today's inventory. If the manifest was edited, the spec is fetched from a host.
+// This target in today's inventory. If the manifest was edited, the spec is fetched from a host.
 [[nodiscard]] Result<RunSetting> deployedSetting(Operation& operation, const ServiceName& service,
-                                                 const Version& version,
-                                                 const std::string& spec_digest);
+                                                 const RolloutTarget& target);
 
 // Never null. Today's manifest stands in for one that no reachable host has.
 [[nodiscard]] Result<const ServiceMap*> servicesAsDeployed(Operation& operation);

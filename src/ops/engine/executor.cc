@@ -1,5 +1,6 @@
 #include "ops/engine/executor.h"
 
+#include "base/append.h"
 #include "ops/engine/steps.h"
 
 namespace cctl::ops {
@@ -78,10 +79,20 @@ Result<void> executeSteps(const Execution& run, const Wave& wave, Progress& prog
   return {};
 }
 
+// A removal cannot be undone, so nothing is rolled back after one.
+Result<void> containCrashes(const Execution& run, Progress& progress) {
+  if (!run.limits.vetoable) return {};
+  const std::vector<InstanceFailure> crashed = findCrashed(run, progress);
+  const bool is_late = !progress.results.removed.empty();
+  appendTo(is_late ? progress.results.late_failures : progress.results.failures, crashed);
+  return crashed.empty() || is_late ? Result<void>() : containFailures(run, crashed, progress);
+}
+
 Result<void> executeWave(const Execution& run, const Wave& wave, Progress& progress) {
   if (!wave.title.empty()) run.operation.events.phase((wave.canary ? "canary: " : "") + wave.title);
   beginWave(progress, wave);
-  return executeSteps(run, wave, progress);
+  CCTL_CHECK(executeSteps(run, wave, progress));
+  return containCrashes(run, progress);
 }
 
 // An earlier run of the rollout may not have observed its instances to the end.
@@ -121,6 +132,10 @@ Progress execute(const Execution& run, const Plan& plan, Progress progress) {
   if (const Result<void> done = executeAll(run, plan, progress); !done)
     progress.error = done.error();
   return progress;
+}
+
+void verifyStarted(const Execution& run, Progress& progress) {
+  if (const Result<void> done = containCrashes(run, progress); !done) progress.error = done.error();
 }
 
 void finishWave(const Execution& run, const Wave& rest, Progress& progress) {

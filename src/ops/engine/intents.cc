@@ -5,10 +5,11 @@
 
 #include "ops/core/difference.h"
 #include "ops/core/observe.h"
-#include "ops/core/secret_values.h"
+#include "ops/core/value_keepers.h"
 #include "ops/engine/deploy_hooks.h"
 #include "ops/engine/executor.h"
 #include "ops/plan/ownership.h"
+#include "ops/plan/targets.h"
 #include "ops/plan/work_in_progress.h"
 
 namespace cctl::ops {
@@ -81,13 +82,32 @@ Result<void> keepOwners(Operation& operation, const Planned& part) {
                      : Result<void>();
 }
 
-// Leaves a mark from which an interrupted command can be recovered.
-Result<void> markBegun(Operation& operation, const Planned& part) {
+// A deploy brings the values of its inventory, and a move takes the recorded ones along.
+Result<ValueUpdate> valueUpdateOf(const Execution& run, const Planned& part) {
+  const RunSetting& setting = run.setting;
+  CCTL_TRY(RolloutValues values,
+           part.intent.isMove()
+               ? recordedValues(run.operation, setting, hostsOf(part.intent.instances))
+               : valuesOfDeploy(setting));
+  return ValueUpdate{setting, std::move(values),
+                     secretKeepers(*setting.inventory, run.operation.secrets, run.manifest(),
+                                   part.wholePlacement()),
+                     stagedRevision(part.snapshot.desired), run.effects.caller()};
+}
+
+bool stagesValues(const Planned& part) {
+  return part.opensRollout() &&
+         part.intent.setting.values != deployedTarget(part.snapshot.desired).values;
+}
+
+// Stages and records the target, from which an interrupted command can be recovered.
+Result<void> markBegun(const Execution& run, const Planned& part) {
+  Operation& operation = run.operation;
   const ServiceName& service = part.intent.service();
   CCTL_CHECK(keepOwners(operation, part));
   if (part.intent.action == Action::kRemove) {
     operation.reached("mark retired");
-    return markRetired(operation.registers, service);
+    return markRetired(operation.registers, service, !operation.inventory().hasService(service));
   }
   if (!part.intent.isRollout()) return {};
   if (const std::string unfinished = part.snapshot.desired.unfinished();
@@ -100,7 +120,11 @@ Result<void> markBegun(Operation& operation, const Planned& part) {
                 ? fmt::format("a move does not resume it; see 'clusterctl plan {}'", service)
             : part.plan.empty() ? "this command completes it: all runs as it should"
                                 : "this command completes it"));
-  if (!part.plan.empty()) {
+  if (stagesValues(part)) {
+    CCTL_TRY(const ValueUpdate update, valueUpdateOf(run, part));
+    CCTL_CHECK(stageValues(operation, update));
+  }
+  if (part.opensRollout()) {
     operation.reached("mark begun");
     CCTL_CHECK(recordEdit(operation, service, beginRollout(part, operation.identity.text())));
   }
@@ -127,15 +151,19 @@ void noteEarlierRun(const Planned& part, std::optional<Error>& error) {
 }
 
 // Only values that a rollout has proven replace those that a failover would use.
-void keepSecrets(const Execution& run, const Planned& part) {
-  const RunSetting& setting = run.setting;
-  const DeployedSecrets secrets{*setting.inventory, run.manifest(), part.wholePlacement(),
-                                setting.context->secrets};
-  if (const auto stored =
-          storeSecrets(run.operation, secrets, setting.digest(), run.effects.caller());
-      !stored)
-    run.operation.events.warning(
-        run.service().str(), "its secrets were not stored on the hosts: " + stored.error().message);
+Result<void> keepValues(const Execution& run, const Planned& part, const PlanOutcome& outcome) {
+  const Intent& intent = part.intent;
+  const bool is_canary =
+      intent.canary_only ||
+      (intent.isMove() && run.setting.target() != deployedTarget(part.snapshot.desired));
+  const bool is_undone =
+      outcome.ended_as_before || (outcome.error && outcome.error->code == Code::kRolledBack);
+  if (outcome.went_through ? is_canary : !is_undone || !stagesValues(part)) return {};
+  CCTL_TRY(ValueUpdate update, valueUpdateOf(run, part));
+  if (outcome.went_through && !intent.isMove()) update.staying.clear();
+  if (outcome.went_through) return commitValues(run.operation, update);
+  dropStagedValues(run.operation, update);
+  return {};
 }
 
 // Of a removal, the registry keeps only what could not be removed.
@@ -144,18 +172,27 @@ Result<void> recordOutcome(const Execution& run, const Planned& part, const Desi
   run.operation.reached(removes ? "delete keys" : "record");
   if (removes) CCTL_CHECK(removeHooksAndSecrets(run.effects));
   CCTL_TRY(const Desired left, recordEdit(run.operation, run.service(), edit));
-  if (part.intent.stateful)
-    CCTL_CHECK(recordDataOwners(run.operation.registers, placementOf(run.service(), left)));
+  if (const Desired& before = part.snapshot.desired; part.intent.stateful) {
+    const Placement placed = placementOf(run.service(), left);
+    CCTL_CHECK(recordDataOwners(run.operation.registers, placed, {},
+                                before.version.empty()
+                                    ? placed
+                                    : instancesNotIn(placed, placementOf(run.service(), before))));
+  }
   return removes && left.placement.empty() && left.left_on.empty() ? run.effects.deleteRecords()
                                                                    : Result<void>();
 }
 
 PlanOutcome commit(const Execution& run, const Planned& part, PlanOutcome outcome) {
   noteEarlierRun(part, outcome.error);
-  if (part.intent.isRollout() && outcome.went_through && !part.intent.canary_only)
-    keepSecrets(run, part);
+  Result<void> recorded = part.intent.isRollout() ? keepValues(run, part, outcome) : Result<void>();
+  if (!recorded &&
+      !(outcome.went_through && stagesValues(part)))  // the working values are still right
+    run.operation.events.warning(
+        run.service().str(),
+        "its secrets were not stored on the hosts: " + std::exchange(recorded, {}).error().message);
   const auto edit = commitChange(part, outcome, run.operation.runtime().wall());
-  const Result<void> recorded = edit ? recordOutcome(run, part, *edit) : Result<void>();
+  if (recorded && edit) recorded = recordOutcome(run, part, *edit);
   outcome.unrecorded = !recorded && !outcome.error;
   if (outcome.unrecorded)
     outcome.error = {Code::kPartial, "the registry was not updated: " + recorded.error().message};
@@ -174,6 +211,20 @@ Wave takeRemoval(Plan& plan) {
 
 PlanOutcome notBegun() {
   return {Error{Code::kRolledBack, "not begun, because a service before it failed"}, {}, {}, {}};
+}
+
+bool hasEndedEarly(const Progress& progress) { return progress.error || progress.spent; }
+
+// Until every part has gone through, none is committed. The rollout then stays open, and is a
+// problem.
+void commitAllOrNone(std::span<const Planned> parts, std::vector<PlanOutcome>& outcomes) {
+  const auto unfinished = std::ranges::find(outcomes, false, &PlanOutcome::went_through);
+  if (unfinished == outcomes.end()) return;
+  Error cause = *unfinished->error;
+  if (cause.code == Code::kRolledBack) cause.code = Code::kPartial;
+  for (size_t i = 0; i < outcomes.size(); ++i)
+    if (std::exchange(outcomes[i].went_through, false))
+      outcomes[i].error = parts[i].plan.empty() ? Error{Code::kRolledBack, cause.message} : cause;
 }
 
 }  // namespace
@@ -201,7 +252,7 @@ Result<std::vector<PlanOutcome>> carryOutIntents(Operation& operation, const Cha
     runs.emplace_back(operation, change.lease(part.intent.service()), part.intent.setting,
                       part.intent.limits);
     if (before_undo) runs.back().before_undo = std::bind_front(before_undo, index);
-    const Result<void> marked = markBegun(operation, part);
+    const Result<void> marked = markBegun(runs.back(), part);
     if (marked) continue;
     const size_t with_marks = marked.error().code == Code::kConflict ? index + 1 : index;
     for (size_t i = 0; i < with_marks; ++i) commit(runs[i], parts[i], notBegun());
@@ -212,21 +263,25 @@ Result<std::vector<PlanOutcome>> carryOutIntents(Operation& operation, const Cha
   std::vector<Wave> removals(parts.size());
   for (size_t i = 0; i < parts.size(); ++i) {
     Plan plan = parts[i].plan;
-    if (i + 1 < parts.size()) removals[i] = takeRemoval(plan);
-    const Progress& progress = begun.emplace_back(execute(runs[i], plan));
-    if (progress.error && undoesEverything(progress, runs[i].limits)) cause = progress.error;
-    if (progress.error || progress.spent) break;
+    if (parts.size() > 1) removals[i] = takeRemoval(plan);
+    if (hasEndedEarly(begun.emplace_back(execute(runs[i], plan)))) break;
   }
-  for (size_t i = 0; i < begun.size() && !cause; ++i)
-    if (!begun[i].error && !begun[i].spent) finishWave(runs[i], removals[i], begun[i]);
+  for (size_t i = 0; i + 1 < begun.size() && std::ranges::none_of(begun, hasEndedEarly); ++i)
+    verifyStarted(runs[i], begun[i]);
+  for (size_t i = 0; i < begun.size(); ++i)
+    if (begun[i].error && undoesEverything(begun[i], runs[i].limits)) cause = begun[i].error;
+  for (size_t i = 0; i < begun.size() && std::ranges::none_of(begun, hasEndedEarly); ++i)
+    finishWave(runs[i], removals[i], begun[i]);
   for (size_t i = begun.size(); i-- > 0;) {
     if (!begun[i].error) begun[i].error = cause;
     undo(runs[i], begun[i]);
   }
   std::vector<PlanOutcome> outcomes;
   for (size_t i = 0; i < parts.size(); ++i)
-    outcomes.push_back(commit(runs[i], parts[i],
-                              i < begun.size() ? outcomeOf(begun[i], runs[i].limits) : notBegun()));
+    outcomes.push_back(i < begun.size() ? outcomeOf(begun[i], runs[i].limits) : notBegun());
+  commitAllOrNone(parts, outcomes);
+  for (size_t i = 0; i < parts.size(); ++i)
+    outcomes[i] = commit(runs[i], parts[i], std::move(outcomes[i]));
   return outcomes;
 }
 

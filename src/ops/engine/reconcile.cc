@@ -3,10 +3,15 @@
 #include <algorithm>
 
 #include "base/append.h"
+#include "base/digest.h"
+#include "ops/core/host_settings.h"
 #include "ops/core/observe.h"
 #include "ops/engine/deployed.h"
 #include "ops/engine/executor.h"
+#include "ops/engine/follow.h"
+#include "ops/engine/renewals.h"
 #include "ops/engine/view_checks.h"
+#include "ops/ingress/deployed_routes.h"
 
 namespace cctl::ops {
 namespace {
@@ -23,6 +28,39 @@ Result<std::vector<StateDifference>> differencesOf(Operation& operation, const S
   CCTL_TRY(const ServiceMap* services, servicesAsDeployed(operation));
   const auto manifest = services->find(snapshot.service);
   return findDifferences(snapshot, manifest == services->end() ? nullptr : &manifest->second);
+}
+
+// Health and settings need no manifest, which may have to be fetched.
+Result<RunSetting> settingFor(Operation& operation, const ServiceName& service,
+                              const RepairPolicy& policy) {
+  if (!policy.details.needsManifest()) return plainSetting(operation, service);
+  CCTL_TRY(const ServiceMap* services, servicesAsDeployed(operation));
+  return plainSetting(operation, *services, service);
+}
+
+Result<Snapshot> observeFor(Operation& operation, const ServiceName& service,
+                            const RepairPolicy& policy, bool took_over) {
+  DetailScope scope = policy.details;
+  scope.awaits_acceptance = !policy.dry_run;
+  std::optional<std::vector<HostName>> hosts;
+  if (!scope.renderings && scope.ingress == nullptr)
+    hosts = policy.hosts && !took_over ? *policy.hosts : allHosts(operation.inventory());
+  CCTL_TRY(Snapshot snapshot,
+           service.empty() ? Snapshot() : observeService(operation, service, hosts));
+  snapshot.lock = took_over ? LockStatus::kStale : LockStatus::kFree;
+  if (policy.complete) policy.complete(snapshot);
+  CCTL_TRY(const RunSetting setting, settingFor(operation, service, policy));
+  CCTL_TRY(snapshot.details, observeDetails(operation, snapshot, *setting.manifest, scope));
+  return snapshot;
+}
+
+Result<Millis> lockWaitFor(Operation& operation, const ServiceName& service,
+                           const RepairPolicy& policy) {
+  if (policy.holder_wait == Millis(0)) return policy.lock_wait;
+  CCTL_TRY(const auto lock, readLock(operation.registers, service.str()));
+  const auto held = lock ? operation.runtime().wall() - lock->holder.began : Millis(0);
+  return std::clamp(policy.holder_wait - std::chrono::duration_cast<Millis>(held), Millis(0),
+                    policy.holder_wait);
 }
 
 void noteRepaired(Operation& operation, const StateDifference& one, Reconciled& result) {
@@ -107,6 +145,51 @@ Result<void> noteEach(Operation& operation, const RepairRound& round,
   return {};
 }
 
+Result<void> repairRenderings(const Execution& run, Snapshot snapshot, const RepairRound& round,
+                              const RepairPolicy& policy, Reconciled& result) {
+  FollowProgress& progress = result.followed.emplace(beginFollowing(run, snapshot));
+  if (!progress.pending.empty() && result.locked_by && !policy.signals_unlocked) {
+    progress.result = fail(*result.locked_by);
+    progress.pending.clear();
+  }
+  while (!progress.pending.empty()) {
+    followBatch(run, snapshot, progress);
+    if (progress.pending.empty()) {
+      CCTL_CHECK(endFollowing(run, snapshot, progress));
+    } else if (snapshot.details.renderings.reaction.action == OnChange::kRestart ||
+               !progress.down.empty()) {
+      CCTL_TRY(snapshot,
+               observeService(run.operation, run.service()));  // a host may have been lost
+      snapshot.details = result.details;
+    }
+  }
+  const auto has_followed = [&](const StateDifference& one) {
+    return one.kind == Wrong::kStaleRendering && one.is_repairable &&
+           !progress.behind.contains(one.id);
+  };
+  if (progress.result)
+    std::ranges::copy_if(round.differences, std::back_inserter(result.repaired), has_followed);
+  std::erase_if(result.remaining, has_followed);
+  return {};
+}
+
+Result<void> repairSettings(Operation& operation, const RepairRound& round) {
+  std::vector<HostName> hosts;
+  hosts.reserve(round.differences.size());
+  for (const StateDifference& one : round.differences) hosts.push_back(one.host);
+  pushHostSettings(operation, hosts);
+  return {};
+}
+
+Result<void> repairRoutes(Operation& operation, const RepairRound& round, Reconciled& result) {
+  CCTL_TRY(const IngressPush push, publishRoutes(operation));
+  for (const StateDifference& one : round.differences)
+    if (!push.unreachable.contains(one.host) && !push.record.faults.contains(one.host.str()) &&
+        !push.record.unread.contains(one.id.service.str()))
+      noteRepaired(operation, one, result);
+  return {};
+}
+
 Result<void> repair(const Execution& run, const Snapshot& snapshot, const RepairRound& round,
                     const RepairPolicy& policy, Reconciled& result) {
   Operation& operation = run.operation;
@@ -128,13 +211,19 @@ Result<void> repair(const Execution& run, const Snapshot& snapshot, const Repair
                       result);
     case Stage::kHealth:
       return repairHealth(run, snapshot, round, result);
-    case Stage::kReconfigure:  // see reconcileDeeply()
-      break;
+    case Stage::kSettings:
+      return repairSettings(operation, round);
+    case Stage::kRoutes:
+      return repairRoutes(operation, round, result);
+    case Stage::kReconfigure:
+      return repairRenderings(run, snapshot, round, policy, result);
   }
   return {};
 }
 
 ChangeEnd endOfRepairs(const Reconciled& result, bool was_recovery) {
+  if (result.followed)
+    return result.followed->result ? ChangeEnd() : ChangeEnd::of(result.followed->result.error());
   std::vector<std::string> parts = repairLines(result.repaired);
   if (was_recovery) parts.insert(parts.begin(), "looked after what had not ended");
   const FailoverOutcome& failover = result.failover;
@@ -165,17 +254,25 @@ RepairPolicy recoveryPolicy(const std::string& action, Millis lock_wait) {
       lock_wait};
 }
 
+RepairPolicy stagingPolicy(std::vector<HostName> candidates) {
+  return {.scope = {{Wrong::kUnstaged}},
+          .hosts = std::vector<HostName>(),
+          .details = {.candidates = std::move(candidates)}};
+}
+
 Result<Reconciled> reconcileLocked(Operation& operation, Lease& lease, const RepairPolicy& policy) {
+  constexpr size_t kMostEndpointChanges = 5;
   const ServiceName service(lease.service());
   const bool took_over = lease.leftBehind().has_value() && policy.scope.recovers;
-  const std::vector<HostName> hosts =
-      policy.hosts && !took_over ? *policy.hosts : allHosts(operation.inventory());
   Reconciled result;
   // Each difference is attempted once, so this ends.
-  for (std::set<std::string> attempted;;) {
-    CCTL_TRY(Snapshot snapshot, observeService(operation, service, hosts));
-    snapshot.lock = took_over ? LockStatus::kStale : LockStatus::kFree;
-    if (policy.complete) policy.complete(snapshot);
+  for (std::set<std::string> attempted, endpoints;;) {
+    CCTL_TRY(const Snapshot snapshot, observeFor(operation, service, policy, took_over));
+    result.details = snapshot.details;
+    // A command that has changed a dependency while this lock was held has left that to us.
+    if (endpoints.size() < kMostEndpointChanges &&
+        endpoints.insert(snapshot.details.renderings.digest).second)
+      attempted.clear();
     CCTL_TRY(result.remaining, differencesOf(operation, snapshot));
     std::erase_if(result.remaining,
                   [](const StateDifference& one) { return one.kind == Wrong::kStaleLock; });
@@ -188,6 +285,9 @@ Result<Reconciled> reconcileLocked(Operation& operation, Lease& lease, const Rep
     const RepairRound round = planRepair(std::move(due), snapshot, run.manifest().upgrade);
     for (const StateDifference& one : round.differences) attempted.insert(one.key());
     CCTL_CHECK(repair(run, snapshot, round, policy, result));
+    if (result.followed &&
+        (!result.followed->result || snapshot.details.renderings.reaction.why != Why::kLookedFor))
+      break;
   }
   for (const StateDifference& one : result.remaining)
     if (one.kind == Wrong::kInterrupted && policy.scope.kinds.contains(one.kind))
@@ -197,9 +297,22 @@ Result<Reconciled> reconcileLocked(Operation& operation, Lease& lease, const Rep
 
 Result<Reconciled> lockAndReconcile(Operation& operation, const ServiceName& service,
                                     const RepairPolicy& policy) {
-  CCTL_TRY(const auto change,
-           Change::begin(operation, {policy.action, {service}, policy.lock_wait, ""}));
-  Result<Reconciled> result = reconcileLocked(operation, change->lease(service), policy);
+  if (Lease* ours =
+          operation.registers.leaseOn(service)) {  // it gets an entry of its own in the history
+    ChangeRecord part = newRecord(operation, policy.action, randomHex(8));
+    Result<Reconciled> result = reconcileLocked(operation, *ours, policy);
+    if (ours->held())
+      addToHistory(operation, service, std::move(part),
+                   result ? endOfRepairs(*result, false) : ChangeEnd::of(result.error()));
+    return result;
+  }
+  CCTL_TRY(const Millis wait, lockWaitFor(operation, service, policy));
+  CCTL_TRY(const auto change, Change::begin(operation, {policy.action, {service}, wait, ""}));
+  Lease& lease = change->lease(service);
+  Result<Reconciled> result =
+      (policy.on_locked ? policy.on_locked(operation, lease) : Result<void>()).and_then([&] {
+        return reconcileLocked(operation, lease, policy);
+      });
   if (!result) {
     change->finish(ChangeEnd::of(result.error()));
     return result;
@@ -208,7 +321,7 @@ Result<Reconciled> lockAndReconcile(Operation& operation, const ServiceName& ser
       change->leftBehind(service) ||
       std::ranges::any_of(result->repaired, [](const auto& one) { return one.is_recovery; });
   const ChangeEnd end = endOfRepairs(*result, was_recovery);
-  if (end.detail.empty()) change->leaveUnrecorded(service);
+  if (end.detail.empty() && !result->followed) change->leaveUnrecorded(service);
   change->finish(end);
   return result;
 }
@@ -216,28 +329,48 @@ Result<Reconciled> lockAndReconcile(Operation& operation, const ServiceName& ser
 Result<Reconciled> reconcile(Operation& operation, const Snapshot& snapshot,
                              const RepairPolicy& policy) {
   Reconciled result;
+  result.details = snapshot.details;
   CCTL_TRY(result.remaining, differencesOf(operation, snapshot));
   std::vector<StateDifference> due = dueRepairs(result.remaining, policy.scope);
   if (policy.dry_run) result.repaired = due;
   if (due.empty() || policy.dry_run) return result;
-  if (policy.takes_lock &&
-      std::ranges::any_of(due, [](const auto& one) { return needsLock(one.kind); })) {
+  if (policy.takes_lock && std::ranges::any_of(due, needsLock)) {
     Result<Reconciled> locked = lockAndReconcile(operation, snapshot.service, policy);
     if (locked || locked.error().code != Code::kLocked) return locked;
-    result.was_locked = true;
+    result.locked_by = locked.error();
   }
-  std::erase_if(due, [&](const StateDifference& one) {
-    return needsLock(one.kind) && (one.kind != Wrong::kUnpublished || result.was_locked);
-  });
-  const Execution run(operation, Unfenced::kHealthOnly, plainSetting(operation, snapshot.service));
-  CCTL_CHECK(repairHealth(run, snapshot, {Stage::kHealth, due, planHealth(due, snapshot)}, result));
+  std::map<Stage, std::vector<StateDifference>> rounds;
+  for (StateDifference& one : due)
+    if (one.kind == Wrong::kUnpublished && !result.locked_by)
+      rounds[Stage::kHealth].push_back(std::move(one));
+    else if (!needsLock(one) || one.signals)
+      rounds[stageOf(one.kind)].push_back(std::move(one));
+  CCTL_TRY(const RunSetting setting, settingFor(operation, snapshot.service, policy));
+  for (const auto& [stage, differences] : rounds) {
+    const bool is_health = stage == Stage::kHealth;
+    Lease* const ours = is_health ? nullptr : operation.registers.leaseOn(snapshot.service);
+    const Execution run =
+        ours != nullptr
+            ? Execution(operation, *ours, setting, bestEffort())
+            : Execution(operation, is_health ? Unfenced::kHealthOnly : Unfenced::kConfigOnly,
+                        setting);
+    CCTL_CHECK(repair(run, snapshot,
+                      {stage, differences, is_health ? planHealth(differences, snapshot) : Plan()},
+                      policy, result));
+  }
   return result;
+}
+
+Result<Reconciled> observeAndReconcile(Operation& operation, const ServiceName& service,
+                                       const RepairPolicy& policy) {
+  CCTL_TRY(const Snapshot snapshot, observeFor(operation, service, policy, false));
+  return reconcile(operation, snapshot, policy);
 }
 
 std::vector<std::string> repairLines(const std::vector<StateDifference>& repaired) {
   std::vector<std::string> lines;
   for (const StateDifference& one : repaired)
-    if (!one.repaired.empty() && !one.isWarning() && needsLock(one.kind))
+    if (!one.repaired.empty() && !one.isWarning() && stageOf(one.kind) != Stage::kHealth)
       lines.push_back(one.repaired);
   return lines;
 }

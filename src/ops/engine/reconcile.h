@@ -3,7 +3,9 @@
 #pragma once
 
 #include "ops/engine/change.h"
+#include "ops/engine/observe_details.h"
 #include "ops/engine/replacements.h"
+#include "ops/plan/dependent_plan.h"
 #include "ops/plan/repair_plan.h"
 
 namespace cctl::ops {
@@ -19,6 +21,11 @@ struct RepairPolicy {
   // The leader adds what only it knows, such as lost hosts, to each observation.
   std::function<void(Snapshot&)> complete{};
   FailoverSetting failover{};
+  // With renderings or routes, the hosts of the placed instances are observed.
+  DetailScope details{};
+  Millis holder_wait{0};  // for the lock, counted from the start of the operation that has it
+  bool signals_unlocked = false;  // if the lock cannot be had
+  std::function<Result<void>(Operation&, Lease&)> on_locked{};
 };
 
 // Everything except what only a leader may do.
@@ -26,12 +33,17 @@ RepairPolicy syncPolicy();
 // Only what an interrupted operation has left.
 RepairPolicy recoveryPolicy(const std::string& action, Millis lock_wait = Millis(0));
 
+// Only what these hosts lack for a failover.
+RepairPolicy stagingPolicy(std::vector<HostName> candidates);
+
 struct Reconciled {
   std::vector<StateDifference> repaired;  // of a dry run: those that would be
   std::vector<StateDifference> remaining;
   std::vector<InstanceFailure> failures;
   FailoverOutcome failover;
-  bool was_locked = false;  // by another operation, so that some repairs had to wait
+  Details details;                         // of the last observation
+  std::optional<FollowProgress> followed;  // if there were stale renderings to repair
+  std::optional<Error> locked_by;          // another operation, so that some repairs had to wait
 };
 
 // Takes the service's lock, and observes again, if `snapshot` shows a repair that needs it. A
@@ -39,10 +51,14 @@ struct Reconciled {
 [[nodiscard]] Result<Reconciled> reconcile(Operation& operation, const Snapshot& snapshot,
                                            const RepairPolicy& policy);
 
+// The same for a new snapshot. That of the empty name has the settings of hosts.
+[[nodiscard]] Result<Reconciled> observeAndReconcile(Operation& operation,
+                                                     const ServiceName& service,
+                                                     const RepairPolicy& policy);
 // The same under a lock that the caller holds.
 [[nodiscard]] Result<Reconciled> reconcileLocked(Operation& operation, Lease& lease,
                                                  const RepairPolicy& policy);
-// Takes the lock in any case. kLocked if another operation holds it.
+// Takes the lock, unless this command has it. kLocked if another operation holds it.
 [[nodiscard]] Result<Reconciled> lockAndReconcile(Operation& operation, const ServiceName& service,
                                                   const RepairPolicy& policy);
 

@@ -4,66 +4,20 @@
 #include <mutex>
 
 #include "base/append.h"
-#include "model/render/secret_uses.h"
-#include "ops/artifacts/release_source.h"
-#include "ops/artifacts/stage.h"
 #include "ops/core/name_push.h"
 #include "ops/core/probe.h"
-#include "ops/core/render_context.h"
-#include "ops/core/secret_values.h"
 #include "ops/engine/deployed.h"
 #include "ops/engine/executor.h"
 #include "ops/engine/host_memory.h"
-#include "ops/engine/intents.h"
 #include "ops/engine/port_holders.h"
+#include "ops/engine/renewals.h"
 #include "ops/plan/failover_plan.h"
 #include "ops/plan/handovers.h"
-#include "ops/state/secret_record.h"
+#include "ops/plan/targets.h"
 #include "ops/state/supervision.h"
-#include "protocol/staging.h"
 
 namespace cctl::ops {
 namespace {
-
-// A repair never applies an edit of a manifest.
-Result<RunSetting> settingOf(Operation& operation, const Snapshot& snapshot) {
-  return deployedSetting(operation, snapshot.service, Version(snapshot.desired.version),
-                         snapshot.desired.spec_digest);
-}
-
-// The shim verifies the program when it starts it.
-std::vector<Result<bool>> haveRelease(Operation& operation, const RunSetting& setting,
-                                      const std::vector<HostName>& hosts) {
-  const protocol::OfferRequest offer{setting.manifest->service.str(), setting.version.str(),
-                                     setting.manifest->has_release ? setting.release_digest : "",
-                                     setting.digest()};
-  return forEachOf<bool>(operation.fleet, hosts, [&](const HostName& name) -> Result<bool> {
-    CCTL_TRY(const HostConnection* host, operation.fleet.await(name));
-    const auto has = host->shim->call<protocol::OfferReply>(offer, Deadline::in(kRequestTimeout),
-                                                            operation.cancel);
-    if (!has && has.error().code == Code::kUnreachable) return fail(has.error());
-    return has && has->has_spec && (has->has_release || offer.digest.empty());
-  });
-}
-
-// Deploys put the release on every candidate, but this one may have been unreachable or new.
-std::vector<Result<void>> stageOn(Operation& operation, const RunSetting& setting,
-                                  const std::vector<HostName>& hosts) {
-  std::optional<Result<ReleaseSource>> release;
-  std::vector<Result<void>> results;
-  for (const Result<bool>& has : haveRelease(operation, setting, hosts))
-    results.push_back(has.and_then([&](bool is_there) -> Result<void> {
-      if (is_there) return {};
-      if (!release)
-        release = bringRelease(operation, setting.manifest->service, setting.version, false);
-      if (!*release) return fail(release->error());
-      CCTL_TRY(HostConnection * host, operation.fleet.await(hosts[results.size()]));
-      return stageRelease(operation, {**release, *setting.manifest, setting.spec()}, {host});
-    }));
-  return results;
-}
-
-// ---- failover ----
 
 // The registry must confirm each loss, and neither the pause nor the brake may be on.
 Result<Placement> confirmedLosses(Operation& operation,
@@ -190,24 +144,6 @@ Result<void> replaceAll(Operation& operation, Lease& lease, const Snapshot& snap
   return {};
 }
 
-// ---- on the same host ----
-
-Result<void> rollOne(Operation& operation, Lease& lease, const RunSetting& deployed,
-                     const Placed& where) {
-  CCTL_CHECK(stageOn(operation, deployed, {where.host}).front());
-  CCTL_TRY(const RunSetting setting, withDeployedContext(operation, deployed, where));
-  Intent intent{Action::kMove,
-                setting,
-                {where},
-                {.tolerates_stale_views = true, .budgeted = false, .vetoable = false},
-                {where.host}};
-  intent.stateful = setting.manifest->stateful;
-  CCTL_TRY(const Planned planned, planIntent(operation, intent));
-  const PlanOutcome outcome = carryOut({operation, lease, setting, intent.limits}, planned.plan);
-  if (outcome.error) return fail(*outcome.error);
-  return {};
-}
-
 }  // namespace
 
 Result<void> failOver(Operation& operation, Lease& lease, const Snapshot& snapshot,
@@ -216,7 +152,8 @@ Result<void> failOver(Operation& operation, Lease& lease, const Snapshot& snapsh
   CCTL_TRY(std::set<HostName> closed, readDrained(operation.registers));
   CCTL_TRY(const Placement lost, confirmedLosses(operation, differences, setting, closed));
   if (lost.empty()) return {};
-  CCTL_TRY(const RunSetting current, settingOf(operation, snapshot));
+  CCTL_TRY(const RunSetting current,
+           deployedSetting(operation, snapshot.service, deployedTarget(snapshot.desired)));
   const Manifest& manifest = *current.manifest;
   CCTL_TRY(const ServiceMap* services, servicesAsDeployed(operation));
   CCTL_TRY(std::set<HostName> clashing,
@@ -236,83 +173,18 @@ Result<void> failOver(Operation& operation, Lease& lease, const Snapshot& snapsh
   outcome.stuck = std::move(targets.stuck);
   if (!targets.moves.empty())
     CCTL_CHECK(checkRegistryIsCurrent(operation, snapshot, targets.moves.front().to));
-  std::map<LostVersion, std::vector<Move>> by_version;
+  std::map<RolloutTarget, std::vector<Move>> by_target;
   for (const Move& move : targets.moves) {
-    by_version[versionToStart(snapshot, move.id.index, setting.seen_specs)].push_back(move);
+    by_target[targetAfterLoss(snapshot, move.id.index, setting.seen_specs)].push_back(move);
     if (!snapshot.lost.contains(move.from)) outcome.given_up.insert(move.id);
   }
-  for (const auto& [version, moves] : by_version) {
-    CCTL_TRY(
-        const RunSetting deployed,
-        version.spec_digest == snapshot.desired.spec_digest
-            ? current
-            : deployedSetting(operation, snapshot.service, version.version, version.spec_digest));
+  for (const auto& [target, moves] : by_target) {
+    CCTL_TRY(const RunSetting deployed, target == deployedTarget(snapshot.desired)
+                                            ? current
+                                            : deployedSetting(operation, snapshot.service, target));
     CCTL_CHECK(replaceAll(operation, lease, snapshot, deployed, moves, setting, outcome));
   }
   return {};
-}
-
-std::vector<Result<void>> rollEach(Operation& operation, Lease& lease, const Snapshot& snapshot,
-                                   const std::vector<StateDifference>& differences) {
-  const Result<RunSetting> deployed = settingOf(operation, snapshot);
-  std::vector<Result<void>> results;
-  std::set<HostName> tried;
-  std::set<HostName> untried;
-  for (const StateDifference& one : differences) {
-    const Result<void>& done = results.emplace_back(deployed.and_then([&](const RunSetting& it) {
-      return rollOne(operation, lease, it, {one.id, one.host});
-    }));
-    const bool had_its_try = done || done.error().code == Code::kRolledBack;
-    if (one.kind == Wrong::kOutdated) (had_its_try ? tried : untried).insert(one.host);
-  }
-  // Without the record of the skip, what is still outdated is only reported.
-  for (const HostName& host : untried) tried.erase(host);
-  if (!tried.empty())
-    if (const auto recorded = recordEdit(operation, snapshot.service, forgetSkips(tried));
-        !recorded)
-      results.back() = fail(recorded.error());
-  return results;
-}
-
-Result<std::set<HostName>> findUnstaged(Operation& operation, const Snapshot& snapshot,
-                                        const Manifest& manifest,
-                                        std::vector<HostName> candidates) {
-  std::set<HostName> unstaged;
-  if (!manifest.failover || snapshot.desired.spec_digest.empty() ||
-      !snapshot.desired.rolling_to.empty())
-    return unstaged;
-  const std::vector<HostName> eligible = eligibleHosts(operation.inventory(), manifest);
-  const std::set<HostName> is_eligible(eligible.begin(), eligible.end());
-  std::erase_if(candidates, [&](const HostName& host) { return !is_eligible.contains(host); });
-  if (candidates.empty()) return unstaged;
-  CCTL_TRY(const RunSetting deployed, settingOf(operation, snapshot));
-  CCTL_TRY(const auto keepers, readSecretHosts(operation.registers, snapshot.service));
-  const bool has_secrets =
-      keepers && !neededSecrets(*deployed.inventory, *deployed.manifest).empty();
-  const auto has = haveRelease(operation, deployed, candidates);
-  for (size_t i = 0; i < candidates.size(); ++i)
-    if (has[i] && (!*has[i] || (has_secrets && !keepers->contains(candidates[i]))))
-      unstaged.insert(candidates[i]);
-  return unstaged;
-}
-
-std::vector<Result<void>> stageEach(const Effects& effects, const Snapshot& snapshot,
-                                    const std::vector<StateDifference>& differences) {
-  Operation& operation = effects.operation();
-  std::vector<HostName> hosts;
-  hosts.reserve(differences.size());
-  for (const StateDifference& one : differences) hosts.push_back(one.host);
-  const Result<RunSetting> deployed = settingOf(operation, snapshot);
-  std::vector<Result<void>> results(hosts.size(), deployed.map([](const RunSetting&) {}));
-  if (!deployed) return results;
-  results = stageOn(operation, *deployed, hosts);
-  const auto errors = copyStoredSecrets(operation, *deployed->inventory, *deployed->manifest,
-                                        {hosts.begin(), hosts.end()}, snapshot.desired.spec_digest,
-                                        effects.caller());
-  for (size_t i = 0; i < hosts.size(); ++i)
-    if (results[i] && (!errors || errors->contains(hosts[i])))
-      results[i] = fail(errors ? errors->at(hosts[i]) : errors.error());
-  return results;
 }
 
 }  // namespace cctl::ops

@@ -1,5 +1,4 @@
-// The repairs that start new generations of what is deployed: on the same host, or, in a failover,
-// on another. All of them need the service's lock, except findUnstaged().
+// Failover: starts lost instances on other hosts. It needs the service's lock.
 #pragma once
 
 #include "ops/engine/effects.h"
@@ -11,7 +10,7 @@ namespace cctl::ops {
 // What the leader contributes to a failover.
 struct FailoverSetting {
   std::set<HostName> closed{};                      // not to be used, beside the drained ones
-  std::map<std::string, std::string> seen_specs{};  // see versionToStart()
+  std::map<std::string, std::string> seen_specs{};  // see targetAfterLoss()
   std::set<InstanceId> tried{};                     // given up on by a shim, and already moved once
   // Calls `choose` once with the hosts' load, and reserves room for its moves.
   using Choose = std::function<std::vector<Move>(const HostLoad&)>;
@@ -34,18 +33,5 @@ struct FailoverOutcome {
 [[nodiscard]] Result<void> failOver(Operation& operation, Lease& lease, const Snapshot& snapshot,
                                     const std::vector<StateDifference>& differences,
                                     const FailoverSetting& setting, FailoverOutcome& outcome);
-
-// Brings missing and outdated instances to the deployed spec, one at a time.
-std::vector<Result<void>> rollEach(Operation& operation, Lease& lease, const Snapshot& snapshot,
-                                   const std::vector<StateDifference>& differences);
-
-// Those of `candidates` that may take over instances, and lack the release, the spec or the
-// secrets.
-[[nodiscard]] Result<std::set<HostName>> findUnstaged(Operation& operation,
-                                                      const Snapshot& snapshot,
-                                                      const Manifest& manifest,
-                                                      std::vector<HostName> candidates);
-std::vector<Result<void>> stageEach(const Effects& effects, const Snapshot& snapshot,
-                                    const std::vector<StateDifference>& differences);
 
 }  // namespace cctl::ops

@@ -4,6 +4,7 @@
 #include "base/text.h"
 #include "ops/core/probe.h"
 #include "ops/engine/steps.h"
+#include "ops/plan/endpoint_health.h"
 
 namespace cctl::ops {
 namespace {
@@ -63,6 +64,29 @@ StepResult perform(const Execution& run, const ObserveStep& step, const Progress
         run.operation.runtime().sleep(std::min(kObserveEvery, end.left()), run.operation.cancel));
   }
   return result;
+}
+
+// A lost host, a boot and a stop without a quorum say nothing against the new generation.
+std::vector<InstanceFailure> findCrashed(const Execution& run, const Progress& progress) {
+  std::map<InstanceId, Running> started = progress.results.started;
+  for (const auto* failures : {&progress.results.failures, &progress.results.late_failures})
+    for (const InstanceFailure& one : *failures) started.erase(one.id);
+  std::erase_if(started, [&](const auto& one) {
+    return one.second.is_job || run.operation.deaf.contains(one.second.host);
+  });
+  std::set<HostName> hosts;
+  for (const auto& [id, running] : started) hosts.insert(running.host);
+  const auto reports =
+      probeHosts(run.operation.fleet, {hosts.begin(), hosts.end()}, run.service().str(), nullptr);
+  std::vector<InstanceFailure> crashed;
+  for (const auto& [id, running] : started) {
+    const Result<HostReport>& report = reports.at(running.host);
+    const auto* status =
+        report ? findGeneration(report->instances, id.index, running.generation) : nullptr;
+    if (status == nullptr || (!isFailing(*status) && status->restarts == 0)) continue;
+    if (auto failure = verifyRunning(id, running, report)) crashed.push_back(std::move(*failure));
+  }
+  return crashed;
 }
 
 // A start has no later wave that would notice a loss, so it asks all of its hosts.

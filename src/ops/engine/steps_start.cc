@@ -7,6 +7,7 @@
 #include "ops/engine/job_runs.h"
 #include "ops/engine/reachability.h"
 #include "ops/engine/steps.h"
+#include "ops/state/data_owners.h"
 
 namespace cctl::ops {
 namespace {
@@ -36,7 +37,7 @@ void addAttempt(const InstanceId& id, Attempt attempt, Results& results) {
 Result<protocol::GenerationSpec> renderFor(const Execution& run, const Placed& where,
                                            int generation, const std::map<std::string, int>& ports,
                                            const EndpointsByService& endpoints) {
-  CCTL_TRY(const RunSetting setting, withDeployedContext(run.operation, run.setting, where));
+  CCTL_TRY(const RunSetting setting, withDeployedContext(run.operation, run.setting, {where}));
   CCTL_TRY(const HostConnection* host, run.operation.fleet.await(where.host));
   return renderGeneration(*host, setting.inputFor(where.instance, endpoints, generation, ports));
 }
@@ -51,6 +52,20 @@ Result<protocol::StartReply> startNew(const Execution& run, const Placed& where,
   attempt.running = {where.host, allocated.generation, run.setting.version,   allocated.ports,
                      0,          allocated.current,    run.manifest().isJob()};
   return run.effects.start(where, allocated.generation, run.operation.cancel, in_handover);
+}
+
+// A framework may redirect to HTTPS before any of the application's code runs.
+void warnOfRedirect(const Execution& run, const protocol::StartReply& reply) {
+  const auto* probe = std::get_if<HttpProbe>(&run.manifest().health.ready);
+  const size_t status = reply.health_answer.find(' ') + 1;
+  if (probe == nullptr || !probe->statuses.empty() || reply.health_answer.substr(status, 1) != "3")
+    return;
+  run.operation.warnOnce(
+      run.service().str(),
+      fmt::format(
+          "its readiness check of {0} passes only by a redirect ({1}), which does not show that it "
+          "works; check a path that answers 200, or accept this with `status: [{1}]`",
+          probe->path, reply.health_answer.substr(status, 3)));
 }
 
 // Another process may take a port between its allocation and the start.
@@ -80,6 +95,7 @@ Attempt startOnFreePorts(const Execution& run, const Placed& where,
         reply ? failureOf(where, *reply) : failureOf(where.instance, where.host, reply.error());
     return attempt;
   }
+  warnOfRedirect(run, *reply);
   std::string text = fmt::format("ready on {} in {}", where.host, humanDuration(reply->took));
   for (const auto& [name, number] : attempt.running->ports)
     text += fmt::format(", {} {}", name, number);
@@ -159,7 +175,12 @@ StepResult perform(const Execution& run, const StartStep& step, const Progress& 
     addAttempt(id, std::move(attempts[i]), result.results);
   }
   warnOfLimits(run, hosts_by_limit);
-  if (run.operation.isCancelled()) return result;
+  if (run.manifest().stateful && !step.in_handover) {
+    Placement ready;
+    for (const Endpoint& one : fresh) ready.push_back({one.instance, one.host});
+    result.error = errorOf(recordDataUse(run.operation.registers, ready));
+  }
+  if (result.error || run.operation.isCancelled()) return result;
   for (const auto& [where, problem] :
        checkReachable(run.operation, run.manifest(), fresh, progress.answering_ports))
     result.results.failures.push_back({where.instance, where.host, problem});

@@ -12,6 +12,7 @@
 #include "ops/ingress/ingress_steps.h"
 #include "ops/masters/bundle_push.h"
 #include "ops/state/registry_care.h"
+#include "registry/seal.h"
 
 namespace cctl::ops {
 namespace {
@@ -84,6 +85,27 @@ void endOlderRegistry(Operation& operation, const std::vector<HostConnection*>& 
       operation.cancel);
 }
 
+// On a cluster that has used etcd from its start, a checkout without `engine: etcd` would find
+// unused hosts, and start a second registry. An empty, sealed one makes every version refuse that.
+void sealUnusedMembers(Operation& operation) {
+  constexpr char kPlaceholder[] = "etcd";
+  if (operation.inventory().registry_engine != RegistryEngine::kEtcd) return;
+  std::vector<HostConnection*> unused;
+  for (HostConnection* host : keepersOf(operation)) {
+    if (host->hello.membership && host->hello.membership->cluster != kPlaceholder) return;
+    if (!host->hello.membership && !host->bare) unused.push_back(host);
+  }
+  const auto deployed =
+      unused.empty() ? std::vector<ServiceName>() : deployedServices(operation.registers);
+  if (!deployed || deployed->empty()) return;
+  // The next command repeats what fails here.
+  (void)callEach<protocol::AcceptorReply>(operation, unused, [&](const HostConnection& host) {
+    registry::Membership sealed{kPlaceholder, {1, 1}, {}, std::nullopt};
+    sealed.now.members = {{registry::sealedName(host.name.str()), host.hello.acceptor}};
+    return registry::installing(sealed, host.hello.acceptor);
+  });
+}
+
 // But for what a person stopped.
 bool allServe(Operation& operation, const ServiceName& service) {
   const Result<Snapshot> snapshot = observeService(operation, service);
@@ -146,6 +168,7 @@ Propagation syncAfterChange(Operation& operation, const Changed& changed) {
   const auto connections = connectedOf(operation.fleet, hosts);
   warnOfMembers(operation);
   warnOfMemberChange(operation);
+  sealUnusedMembers(operation);
   endOlderRegistry(operation, connections);
 
   ServicesSynced synced;
@@ -165,11 +188,11 @@ Propagation syncAfterChange(Operation& operation, const Changed& changed) {
   if (pushed) operation.deaf.clear();
   for (const auto& [host, error] : propagation.missed) operation.deaf.insert(host);
   std::erase_if(hosts, [&](const HostName& host) { return operation.deaf.contains(host); });
-  pushHostSettings(operation, hosts);
+  reconcileSettings(operation, hosts, Extent::kCommand);
   updateMasters(operation);
   propagation.stale_view = checkViews(operation, connections, changed.services);
   updateIngress(operation, changed.services, propagation);
-  reconcileAllDeeply(operation, connections, Extent::kCommand, synced, changed);
+  reconcileDetails(operation, connections, Extent::kCommand, synced, changed);
   propagation.unfit = findUnfit(operation, changed, synced.propagation.unfit);
   return propagation;
 }
@@ -211,19 +234,19 @@ Result<SyncOutcome> syncServices(Operation& operation, bool dry_run, SyncOutcome
   HostErrors unreachable;
   const auto connections = connectedOf(operation.fleet, hosts, unreachable);
   warnOfMembers(operation);
+  if (!dry_run) sealUnusedMembers(operation);
   if (!dry_run) endOlderRegistry(operation, connections);
   const Extent extent = dry_run ? Extent::kDrySync : Extent::kSync;
   operation.reached("reconcile");
   CCTL_CHECK(reconcileServices(operation, connections, extent, outcome));
   CCTL_CHECK(findBehind(operation, connections, outcome));
-  outcome.settings = settingsBehind(operation, connections);
   if (dry_run) {
     outcome.propagation.missed = std::move(unreachable);
   } else {
     CCTL_TRY(outcome.propagation.missed, pushMissingNames(operation, hosts));
-    pushHostSettings(operation, hosts);
   }
-  reconcileAllDeeply(operation, connections, extent, outcome);
+  outcome.settings = reconcileSettings(operation, hosts, extent);
+  reconcileDetails(operation, connections, extent, outcome);
   if (!dry_run) syncIngress(operation, outcome.propagation);
   outcome.views = failingViews(operation, connections);
   // What was not asked any more looks like nothing to do.

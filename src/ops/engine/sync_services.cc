@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "base/append.h"
 #include "ops/core/contacts.h"
 #include "ops/core/observe.h"
 #include "ops/engine/dependants.h"
@@ -67,7 +68,7 @@ void addToSynced(const Snapshot& snapshot, const Reconciled& done, Extent extent
   for (const StateDifference& one : done.repaired)
     if (one.kind == Wrong::kHealth || one.kind == Wrong::kAddress)
       synced.changed.push_back(one.repaired);
-  if (snapshot.lock == LockStatus::kStale && !done.was_locked)
+  if (snapshot.lock == LockStatus::kStale && !done.locked_by)
     synced.taken_over.push_back(snapshot.service);
   if (snapshot.lock != LockStatus::kFree || snapshot.desired.rolling_to.empty() ||
       snapshot.desired.waitsAfterCanary())
@@ -76,6 +77,32 @@ void addToSynced(const Snapshot& snapshot, const Reconciled& done, Extent extent
     synced.unfinished[snapshot.service] = snapshot.desired.unfinished();
   else if (extent == Extent::kDrySync)
     synced.to_settle[snapshot.service] = snapshot.desired.unfinished();
+}
+
+std::vector<RepairPolicy> detailPolicies(const Manifest& manifest,
+                                         const std::vector<HostName>& candidates,
+                                         const IngressRecord& ingress) {
+  std::vector<RepairPolicy> policies;
+  if (manifest.failover && !candidates.empty()) policies.push_back(stagingPolicy(candidates));
+  if (!ingress.keepers.empty() &&
+      (!manifest.routes.empty() || manifest.service.str() == kIngressService))
+    policies.push_back({.scope = {{Wrong::kStaleRoutes}}, .details = {.ingress = &ingress}});
+  if (!manifest.depends_on.empty()) policies.push_back(followPolicy({strongestAction(manifest)}));
+  return policies;
+}
+
+void reconcileDetail(Operation& operation, const ServiceName& service, const RepairPolicy& policy,
+                     ServicesSynced& synced) {
+  const Result<Reconciled> done = observeAndReconcile(operation, service, policy);
+  if (policy.details.renderings && reportFollowing(operation, service, Why::kLookedFor, done))
+    synced.propagation.unfit.insert(service);
+  if (!done && !policy.details.renderings)
+    operation.events.warning(service.str(), "was not brought up to date: " + done.error().message);
+  if (!done) return;
+  appendTo(synced.reconciled, repairLines(done->repaired));
+  for (const StateDifference& one : done->repaired)
+    if (one.kind == Wrong::kStaleRendering && std::ranges::count(synced.dependants, one.id) == 0)
+      synced.dependants.push_back(one.id);
 }
 
 // A master's verdict ends when anybody reaches the host's shim.
@@ -108,47 +135,32 @@ Result<void> reconcileServices(Operation& operation, const std::vector<HostConne
   return {};
 }
 
-Result<Reconciled> reconcileDeeply(Operation& operation, const ServiceName& service,
-                                   const std::vector<HostName>& candidates, RepairPolicy policy,
-                                   std::set<ServiceName>* unfit) {
-  CCTL_TRY(const ServiceMap* services, servicesAsDeployed(operation));
-  const RunSetting setting = plainSetting(operation, *services, service);
-  const Manifest& manifest = *setting.manifest;
-  Reconciled result;
-  if (manifest.failover && !candidates.empty()) {
-    CCTL_TRY(Snapshot snapshot, readService(operation, service));
-    CCTL_TRY(snapshot.unstaged, findUnstaged(operation, snapshot, manifest, candidates));
-    policy.hosts.emplace();
-    policy.complete = [&](Snapshot& again) { again.unstaged = snapshot.unstaged; };
-    CCTL_TRY(result, reconcile(operation, snapshot, policy));
-    result.remaining.clear();
-  }
-  if (manifest.depends_on.empty()) return result;
-  Reconfigured done = reconfigureDependent(operation, manifest, true);
-  Snapshot snapshot;
-  snapshot.stale_renderings = done.instances;
-  const std::vector<StateDifference> stale = findDifferences(snapshot, &manifest);
-  const bool is_due = !dueRepairs(stale, policy.scope).empty();
-  if (is_due && !policy.dry_run) done = reconfigureDependent(operation, manifest, false);
-  result.was_locked |= done.was_locked;
-  if (done.is_unfit && unfit != nullptr) unfit->insert(service);
-  for (const StateDifference& one : stale)
-    if (!is_due || !done.instances.contains({one.id, one.host})) result.remaining.push_back(one);
-  for (const Placed& one : done.instances)
-    if (is_due) result.repaired.push_back({Wrong::kStaleRendering, one.instance});
-  return result;
+std::map<HostName, std::vector<std::string>> reconcileSettings(Operation& operation,
+                                                               const std::vector<HostName>& hosts,
+                                                               Extent extent) {
+  const RepairPolicy policy{.scope = {{Wrong::kStaleSettings}},
+                            .dry_run = extent == Extent::kDrySync,
+                            .details = {.settings = hosts}};
+  // It reads no register, and a host that fails is a warning.
+  auto lacked = observeAndReconcile(operation, {}, policy).value().details.stale_settings;
+  std::erase_if(lacked, [](const auto& one) { return one.second.empty(); });
+  return lacked;
 }
 
-void reconcileAllDeeply(Operation& operation, const std::vector<HostConnection*>& hosts,
-                        Extent extent, ServicesSynced& synced, const Changed& changed) {
-  const auto candidates = extent == Extent::kCommand ? std::vector<HostName>() : namesOf(hosts);
-  RepairPolicy policy{{{Wrong::kUnstaged, Wrong::kStaleRendering}}};
-  policy.dry_run = extent == Extent::kDrySync;
+void reconcileDetails(Operation& operation, const std::vector<HostConnection*>& hosts,
+                      Extent extent, ServicesSynced& synced, const Changed& changed) {
+  if (operation.isCancelled()) return;
+  const bool is_sync = extent != Extent::kCommand;
   const auto deployed = servicesAsDeployed(operation);
-  if (!deployed)
-    return operation.events.warning(
-        "", "dependent services were not checked: " + deployed.error().message);
+  const auto ingress = is_sync && operation.inventory().ingress
+                           ? readIngressRecord(operation.registers)
+                           : IngressRecord();
+  if (!deployed || !ingress)
+    return operation.events.warning("",
+                                    "dependent services were not checked: " +
+                                        (deployed ? ingress.error() : deployed.error()).message);
   const ServiceMap& services = **deployed;
+  const auto candidates = is_sync ? namesOf(hosts) : std::vector<HostName>();
   std::set<ServiceName> affected = changed.services;
   for (const ServiceName& service : changed.services)
     for (const ServiceName& dependent : allDependants(services, service))
@@ -156,19 +168,10 @@ void reconcileAllDeeply(Operation& operation, const std::vector<HostConnection*>
   const bool only_affected = reliesOnLeader(operation.fleet);
   for (const ServiceName& service : startOrder(services)) {
     if (only_affected && !affected.contains(service)) continue;
-    const Manifest& manifest = services.at(service);
-    if (operation.isCancelled()) break;
-    if (manifest.depends_on.empty() && (!manifest.failover || candidates.empty())) continue;
-    const auto done =
-        reconcileDeeply(operation, service, candidates, policy, &synced.propagation.unfit);
-    if (!done)
-      operation.events.warning(service.str(),
-                               "was not brought up to date: " + done.error().message);
-    if (!done) continue;
-    for (std::string& line : repairLines(done->repaired))
-      synced.reconciled.push_back(std::move(line));
-    for (const StateDifference& one : done->repaired)
-      if (one.kind == Wrong::kStaleRendering) synced.dependants.push_back(one.id);
+    for (RepairPolicy& policy : detailPolicies(services.at(service), candidates, *ingress)) {
+      policy.dry_run = extent == Extent::kDrySync;
+      if (!operation.isCancelled()) reconcileDetail(operation, service, policy, synced);
+    }
   }
 }
 

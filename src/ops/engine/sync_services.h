@@ -29,16 +29,13 @@ enum class Extent {
                                              Extent extent, ServicesSynced& synced,
                                              const Changed& changed = {});
 
-// The two differences that take further requests to observe: stale renderings, and those of
-// `candidates` that lack something for a failover. `unfit` gets the service if it cannot be
-// rendered, or fails, with the endpoints of its dependencies.
-[[nodiscard]] Result<Reconciled> reconcileDeeply(Operation& operation, const ServiceName& service,
-                                                 const std::vector<HostName>& candidates,
-                                                 RepairPolicy policy,
-                                                 std::set<ServiceName>* unfit = nullptr);
-// Reconfigures dependent services. `sync` also stages releases for failover. Call it once the hosts
+// Returns what each host lacked of its alerts and views.
+std::map<HostName, std::vector<std::string>> reconcileSettings(Operation& operation,
+                                                               const std::vector<HostName>& hosts,
+                                                               Extent extent);
+// Reconfigures dependent services. `sync` also repairs staging and routes. Call it once the hosts
 // have the endpoints. A command leaves the services that its change does not affect to the leader.
-void reconcileAllDeeply(Operation& operation, const std::vector<HostConnection*>& hosts,
-                        Extent extent, ServicesSynced& synced, const Changed& changed = {});
+void reconcileDetails(Operation& operation, const std::vector<HostConnection*>& hosts,
+                      Extent extent, ServicesSynced& synced, const Changed& changed = {});
 
 }  // namespace cctl::ops

@@ -5,6 +5,7 @@
 #include "ops/artifacts/specs.h"
 #include "ops/core/secret_values.h"
 #include "ops/ingress/ingress_rules.h"
+#include "ops/ingress/passing_routes.h"
 
 namespace cctl::ops {
 namespace {
@@ -44,6 +45,23 @@ void readSpecs(Operation& operation, const AllDesired& all, IngressRecord& recor
     if (service.str() == kIngressService) takeProxySettings(manifest, record);
     record.specs[service.str()] = digest;
   }
+}
+
+Result<void> passToReady(Operation& operation, const AllDesired& all, IngressRecord& record) {
+  if (record.passing.empty()) return {};
+  std::set<std::string> ready;
+  for (const auto& [address, service] : record.passing) {
+    // If its predecessor was removed, it owns the route already, and reading its spec ends the
+    // note.
+    record.specs.erase(service);
+    CCTL_TRY(const ServiceEndpoints published,
+             readEndpoints(operation.registers, ServiceName(service)));
+    if (std::ranges::count(published.endpoints, EndpointState::kReady, &Endpoint::state) > 0)
+      ready.insert(service);
+  }
+  passRoutes(record, ready);
+  readSpecs(operation, all, record);
+  return {};
 }
 
 Result<void> readProvided(Operation& operation, const HttpRoute& route, IngressRecord& record) {
@@ -95,6 +113,12 @@ std::vector<std::string> withFormerKeepers(const Inventory& inventory, const Ing
 
 }  // namespace
 
+bool hasRoutesOf(const IngressRecord& record, const ServiceName& service,
+                 const std::string& spec_digest) {
+  const auto read = record.specs.find(service.str());
+  return (read == record.specs.end() ? "" : read->second) == spec_digest.substr(0, kSpecPrefix);
+}
+
 Result<DeployedRoutes> recordRoutes(Operation& operation) {
   std::set<HostName> current;
   // It reads inside the edit, so that it starts over if another command has seen newer specs.
@@ -107,6 +131,7 @@ Result<DeployedRoutes> recordRoutes(Operation& operation) {
     if (current.empty()) return {};
     record.unread.clear();
     readSpecs(operation, all, record);
+    CCTL_CHECK(passToReady(operation, all, record));
     trackCertificates(record, operation.runtime().wall());
     std::set<std::string> provided;
     for (const HttpRoute& route : record.routes)

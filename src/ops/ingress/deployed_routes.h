@@ -9,6 +9,9 @@ struct DeployedRoutes {
   IngressRecord record;
   std::set<HostName> keepers;  // without the former ones
 };
+// Whether the record has the routes of this spec.
+bool hasRoutesOf(const IngressRecord& record, const ServiceName& service,
+                 const std::string& spec_digest);
 // Needs no lock. A service whose spec or secrets cannot be read keeps its routes and certificates.
 [[nodiscard]] Result<DeployedRoutes> recordRoutes(Operation& operation);
 

@@ -26,7 +26,7 @@ CCTL_DESCRIBE(IngressRecord) {
   v("specs", m.specs), v("routes", m.routes), v("trusted_proxies", m.trusted_proxies);
   v("directory", m.directory), v("account", m.account), v("thumbprint", m.thumbprint);
   v("issued", m.issued), v("provided", m.provided), v("keepers", m.keepers);
-  v("faults", m.faults), v("unread", m.unread);
+  v("faults", m.faults), v("unread", m.unread), v.maybe("passing", m.passing);
 }
 
 namespace {

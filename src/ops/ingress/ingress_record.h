@@ -39,6 +39,8 @@ struct IssuedCertificate {
 struct IngressRecord {
   std::map<std::string, std::string> specs;  // service → the spec that its routes were read from
   std::vector<HttpRoute> routes;             // of two with the same address, the first counts
+  // Address → the service that gets the route once it is ready. Until then its owner keeps it.
+  std::map<std::string, std::string> passing;
   std::vector<std::string> trusted_proxies;
   std::string directory;  // empty: nothing is ordered
   std::string account;    // the secret with the account's key

@@ -44,6 +44,19 @@ std::optional<IngressProblem> certificateProblem(const IngressRecord& record,
   return problem;
 }
 
+IngressProblem passingProblem(const IngressRecord& record, const HttpRoute& route,
+                              const std::string& successor) {
+  const bool is_claimed = std::ranges::any_of(record.routes, [&](const HttpRoute& one) {
+    return &one != &route && one.service == successor && one.address() == route.address();
+  });
+  return {"route", route.service,
+          fmt::format("keeps {} until {} is {}", route.address(), successor,
+                      is_claimed ? "ready" : "deployed with that route"),
+          is_claimed                         ? "start " + successor
+          : record.specs.contains(successor) ? "apply"
+                                             : fmt::format("deploy {} VERSION", successor)};
+}
+
 void mergeProblem(std::vector<IngressProblem>& problems, IngressProblem added) {
   for (IngressProblem& one : problems) {
     if (one.kind != added.kind || one.service != added.service || one.host != added.host) continue;
@@ -72,13 +85,17 @@ IngressReport reportIngress(const IngressRecord& record, bool has_leader, WallTi
   }
   std::set<std::string> reported;
   for (const HttpRoute& route : record.routes) {
+    const auto passing = record.passing.find(route.address());
     if (const HttpRoute* owner = ownerOf(record, route); owner != &route) {
-      mergeProblem(report.problems,
-                   {"route", route.service,
-                    fmt::format("{} is still a route of {}", route.address(), owner->service),
-                    "plan", true});
+      if (passing == record.passing.end())
+        mergeProblem(report.problems,
+                     {"route", route.service,
+                      fmt::format("{} is still a route of {}", route.address(), owner->service),
+                      "apply", true});
       continue;
     }
+    if (passing != record.passing.end())
+      mergeProblem(report.problems, passingProblem(record, route, passing->second));
     const CertificateSource source = certificateSourceOf(record, route.host);
     report.needs_cron |= source == CertificateSource::kAuthority && !has_leader;
     report.routes.push_back(

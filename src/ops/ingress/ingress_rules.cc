@@ -21,12 +21,16 @@ const HttpRoute* ownerOf(const IngressRecord& record, const HttpRoute& route) {
 void replaceRoutes(IngressRecord& record, const std::string& service,
                    std::vector<HttpRoute> routes) {
   for (HttpRoute& old : std::exchange(record.routes, {})) {
-    if (old.service != service) {
-      record.routes.push_back(std::move(old));
-    } else if (const auto same = std::ranges::find(routes, old.address(), &HttpRoute::address);
-               same != routes.end()) {
+    const auto same = std::ranges::find(routes, old.address(), &HttpRoute::address);
+    const auto passing =
+        ownerOf(record, old) == nullptr ? record.passing.find(old.address()) : record.passing.end();
+    if (old.service == service && same != routes.end()) {
+      if (passing != record.passing.end() && passing->second == service)
+        record.passing.erase(passing);
       record.routes.push_back(*same);
       routes.erase(same);
+    } else if (old.service != service || passing != record.passing.end()) {
+      record.routes.push_back(std::move(old));
     }
   }
   record.routes.insert(record.routes.end(), routes.begin(), routes.end());

@@ -3,10 +3,12 @@
 #include <algorithm>
 
 #include "ops/acme/keys.h"
+#include "ops/artifacts/release_source.h"
 #include "ops/ingress/certificate_orders.h"
 #include "ops/ingress/deployed_routes.h"
 #include "ops/ingress/ingress_report.h"
 #include "ops/ingress/ingress_rules.h"
+#include "ops/ingress/passing_routes.h"
 #include "ops/state/supervision.h"
 
 namespace cctl::ops {
@@ -56,8 +58,9 @@ Result<void> checkRoutesFree(Operation& operation, const Manifest& manifest) {
   // The processes of an application are deployed together, and may pass a route on.
   for (const HttpRoute& route : manifest.routes)
     if (const HttpRoute* owner = ownerOf(record, route);
-        owner != nullptr && inventory.applicationOf(ServiceName(owner->service)) !=
-                                inventory.applicationOf(manifest.service))
+        owner != nullptr && !record.passing.contains(route.address()) &&
+        inventory.applicationOf(ServiceName(owner->service)) !=
+            inventory.applicationOf(manifest.service))
       return fail(Code::kBadInput,
                   "{}: nothing was changed: {} is a route of the deployed service {}; to move it, "
                   "run 'clusterctl apply' for all services",
@@ -74,6 +77,32 @@ Result<void> checkRouteCertificates(const Manifest& manifest, const SecretValues
       return fail(Code::kBadInput,
                   "{}: nothing was changed: route.tls: {}; check the secrets {} and {}",
                   manifest.service, pair.error().message, route.cert_secret, route.key_secret);
+  }
+  return {};
+}
+
+Result<void> reserveRoutes(Operation& operation, const Inventory& inventory,
+                           const ServiceName& service) {
+  if (!inventory.ingress) return {};
+  CCTL_CHECK(editIngressRecord(operation.registers, [&](IngressRecord& record) {
+    notePassingRoutes(record, inventory.services, service.str());
+    return Result<void>();
+  }));
+  return {};
+}
+
+Result<void> checkRoutesPassed(Operation& operation, const ServiceName& service,
+                               const std::set<ServiceName>& coming) {
+  const Inventory& inventory = operation.inventory();
+  if (!inventory.ingress) return {};
+  CCTL_TRY(const DeployedRoutes now, recordRoutes(operation));
+  for (const HttpRoute& route : now.record.routes) {
+    if (route.service != service.str() || ownerOf(now.record, route) != &route) continue;
+    if (const ServiceName successor(successorOf(route, inventory.services));
+        !successor.empty() && !coming.contains(successor))
+      return fail(Code::kRefused,
+                  "{} was not removed, because it serves {} until {} is ready; run '{}' first",
+                  service, route.address(), successor, deployCommandFor(inventory, successor));
   }
   return {};
 }
@@ -119,7 +148,9 @@ void syncIngress(Operation& operation, Propagation& propagation) {
     if (!record) return reportPush(operation, fail(record.error()), propagation);
     if (record->keepers.empty()) return;
   }
-  Result<IngressPush> push = publishRoutes(operation);
+  Result<IngressPush> push = reserveRoutes(operation, operation.inventory(), {}).and_then([&] {
+    return publishRoutes(operation);
+  });
   if (!push) return reportPush(operation, push, propagation);
   const bool has_leader = isLed(operation);
   for (const std::string& host : dueCertificates(push->record, operation.runtime().wall())) {

@@ -11,6 +11,15 @@ namespace cctl::ops {
 [[nodiscard]] Result<void> checkRouteCertificates(const Manifest& manifest,
                                                   const SecretValues& secrets);
 
+// Before a deploy: a route that `inventory` moves from or to this service stays with its owner
+// until the other service is ready. An empty name only cancels the moves that `inventory` no longer
+// has.
+[[nodiscard]] Result<void> reserveRoutes(Operation& operation, const Inventory& inventory,
+                                         const ServiceName& service);
+// Before a removal: kRefused if the service still has a route that the inventory gives to another,
+// unless that one is among those `coming` later.
+[[nodiscard]] Result<void> checkRoutesPassed(Operation& operation, const ServiceName& service,
+                                             const std::set<ServiceName>& coming);
 // Before a rollout of the ingress, so that a new proxy starts with the routes and certificates.
 [[nodiscard]] Result<void> prepareProxies(Operation& operation, const ServiceName& service,
                                           const std::vector<HostName>& hosts);

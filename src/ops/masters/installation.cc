@@ -182,6 +182,7 @@ Result<DeployOutcome> deployMasters(Operation& operation, const MastersRequest& 
   const Inventory inventory = withSpec(operation.inventory(), std::move(spec));
   DeployRequest deploy_request;
   deploy_request.action = "install";
+  deploy_request.purpose = Purpose::kOther;
   deploy_request.service = release.info.service;
   deploy_request.version = release.info.version;
   deploy_request.lock_wait = request.lock_wait;

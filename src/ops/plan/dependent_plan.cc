@@ -21,6 +21,13 @@ OnChange actionFor(const Manifest& manifest, const ServiceName& dependency) {
   return found == manifest.on_change.end() || manifest.isJob() ? OnChange::kNone : found->second;
 }
 
+OnChange strongestAction(const Manifest& manifest) {
+  OnChange action = OnChange::kNone;
+  for (const ServiceName& needed : manifest.depends_on)
+    action = std::max(action, actionFor(manifest, needed));
+  return action;
+}
+
 bool waitsForNext(Code code) {
   return code == Code::kUnreachable || code == Code::kTimeout || code == Code::kUnknownOutcome ||
          code == Code::kLocked || code == Code::kNoQuorum || code == Code::kCancelled;

@@ -7,18 +7,14 @@
 
 namespace cctl::ops {
 
-// Why dependent services are reconfigured.
-enum class Why {
-  kProposed,   // a change that is rolled back if a dependent service fails with it
-  kChanged,    // a change that stays
-  kRestored,   // the earlier endpoints are back
-  kLookedFor,  // no change: catching up on one that an earlier command did not finish
-};
-
-// A generation whose files have old endpoints.
-struct StaleInstance : OldGeneration {
-  bool is_lost = false;                // none of its endpoints serves, so it has nothing to keep
-  std::vector<ServiceName> emptied{};  // dependencies whose last endpoint leaves its config
+// How far the stale instances of one service have come.
+struct FollowProgress {
+  std::vector<StaleInstance> pending{};
+  std::set<InstanceId> behind{};  // still have their old files
+  std::set<InstanceId> down{};
+  std::set<int> cleared{};  // no longer refuse any endpoints
+  std::set<int> refusing{};
+  Result<void> result{};  // the failure to report, once the others have followed
 };
 
 // For dry runs: what a change of endpoints comes to for one dependent service.
@@ -31,6 +27,8 @@ struct DependantChange {
 void addForeseen(const std::vector<DependantChange>& more, std::vector<DependantChange>& all);
 
 OnChange actionFor(const Manifest& manifest, const ServiceName& dependency);
+// For when it is not known which dependency has changed.
+OnChange strongestAction(const Manifest& manifest);
 // Whether this error says nothing against the dependent service itself.
 bool waitsForNext(Code code);
 // It gets its files, but is not started: an operator stopped it, or it waits since its host booted.

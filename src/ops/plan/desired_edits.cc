@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "ops/plan/targets.h"
+
 namespace cctl::ops {
 namespace {
 
@@ -21,6 +23,67 @@ void closeMarks(const Planned& planned, bool has_failed, Desired& desired) {
   desired.rolling_by = as_before ? before.rolling_by : "";
   desired.rolling_back_to = as_before ? before.rolling_back_to : "";
   desired.canary = as_before ? before.canary : "";
+  desired.targets.open = as_before ? before.targets.open : std::nullopt;
+}
+
+void markCaughtUp(int index, Desired& desired) {
+  desired.targets.behind.erase(index);
+  desired.targets.failed.erase(index);
+}
+
+OpenRollout openRolloutOf(const Planned& planned) {
+  const Desired& before = planned.snapshot.desired;
+  const std::optional<OpenRollout>& earlier = before.targets.open;
+  OpenRollout open{planned.intent.setting.target(), planned.intent.application};
+  if (earlier && open.application.empty()) open.application = earlier->application;
+  if (earlier && earlier->target == open.target)
+    return {open.target, open.application, earlier->canaries, earlier->is_opaque};
+  const bool changes_only_values =
+      open.target.spec == before.spec_digest && open.target != deployedTarget(before);
+  const bool hides_earlier =
+      earlier && (earlier->is_opaque || earlier->target.version == before.version);
+  open.is_opaque =
+      !before.version.empty() && (planned.plan.empty() || changes_only_values || hides_earlier);
+  return open;
+}
+
+// For each placed instance of which the rollout knows it: whether it has the rollout's target.
+std::map<int, bool> findReached(const Planned& planned, const PlanOutcome& outcome,
+                                const Desired& desired) {
+  std::map<int, bool> reached;
+  for (const ObservedInstance& one : planned.snapshot.compared)
+    if (one.current && isPlacedOn(desired, one.id.index, one.host))
+      reached[one.id.index] = one.up_to_date;
+  for (const auto& [id, running] : outcome.results.started)
+    if (isPlacedOn(desired, id.index, running.host))
+      reached[id.index] = !outcome.lost.contains(running.host);
+  return reached;
+}
+
+void commitCanaries(const Planned& planned, const PlanOutcome& outcome, Desired& desired) {
+  desired.canary = desired.unfinished();
+  if (!desired.targets.open) return;
+  for (const auto& [index, is_reached] : findReached(planned, outcome, desired))
+    if (is_reached || outcome.results.started.contains({planned.intent.service(), index}))
+      desired.targets.open->canaries.insert(index);
+}
+
+void commitTargets(const Planned& planned, const PlanOutcome& outcome, Desired& desired) {
+  const std::map<int, bool> reached = findReached(planned, outcome, desired);
+  for (const auto& [index, is_reached] : reached)
+    if (is_reached) markCaughtUp(index, desired);
+  if (planned.intent.isMove()) return;
+  const Desired& before = planned.snapshot.desired;
+  const bool is_unchanged = before.targets.values && before.rolling_to.empty() &&
+                            deployedTarget(before) == planned.intent.setting.target();
+  desired.targets = {.values = planned.intent.setting.values, .open = desired.targets.open};
+  for (const auto& [index, host] : desired.placement)
+    if (reached.contains(index) ? !reached.at(index)
+                                : !is_unchanged || before.targets.behind.contains(index))
+      desired.targets.behind.insert(index);
+  for (const InstanceFailure& one : outcome.failures)
+    if (!one.unreachable && desired.targets.behind.contains(one.id.index))
+      desired.targets.failed.insert(one.id.index);
 }
 
 // A new place may have been written although the write reported an error.
@@ -88,7 +151,7 @@ bool provesSpec(const Planned& planned, const PlanOutcome& outcome) {
 void commitRollout(const Planned& planned, const PlanOutcome& outcome, WallTime now,
                    Desired& desired) {
   if (planned.intent.canary_only && !outcome.error) {
-    if (planned.leavesCanary()) desired.canary = desired.unfinished();
+    if (planned.leavesCanary()) commitCanaries(planned, outcome, desired);
     return;
   }
   const bool has_ended = !outcome.error || isUndone(planned, outcome);
@@ -96,6 +159,7 @@ void commitRollout(const Planned& planned, const PlanOutcome& outcome, WallTime 
   if (outcome.went_through) {
     commitPlaces(planned.intent, outcome, desired);
     commitSkips(planned, outcome, desired);
+    commitTargets(planned, outcome, desired);
     if (provesSpec(planned, outcome))
       recordGood(desired, {desired.version, desired.spec_digest, now});
   } else if (has_ended) {
@@ -123,6 +187,7 @@ DesiredEdit beginRollout(const Planned& planned, std::string by) {
       desired.rolling_by = by;
       desired.canary.clear();
       desired.rolling_back_to = intent.is_rollback ? intent.setting.digest() : "";
+      if (!intent.isMove()) desired.targets.open = openRolloutOf(planned);
     }
     for (const Placed& one : intent.instances) {
       if (intent.isMove()) desired.moving[one.instance.index] = one.host.str();
@@ -156,6 +221,7 @@ DesiredEdit recordMoves(std::vector<Move> moves) {
     for (const Move& move : moves) {
       desired.placement[move.id.index] = move.to.str();
       desired.left_on.insert(move.from.str());
+      markCaughtUp(move.id.index, desired);
     }
   }};
 }
@@ -169,6 +235,17 @@ DesiredEdit recordRequest(MarkStep mark, Held held) {
       desired.held.erase(id.index);
       if (mark.as == MarkStep::As::kStopped) desired.held[id.index] = held;
     }
+  }};
+}
+
+DesiredEdit recordRenewals(std::set<int> started, std::set<int> failed) {
+  return {[started = std::move(started), failed = std::move(failed)](Desired& desired) {
+    for (const int index : started) {
+      markCaughtUp(index, desired);
+      desired.held.erase(index);
+    }
+    for (const int index : failed)
+      if (desired.targets.behind.contains(index)) desired.targets.failed.insert(index);
   }};
 }
 
@@ -194,6 +271,7 @@ DesiredEdit recordDifferences(std::vector<StateDifference> differences, const Sn
       if (one.kind != Wrong::kInterrupted) continue;
       desired.rolling_to.clear();
       desired.rolling_by.clear();
+      desired.targets.open.reset();
       endMoves(desired, [&](const HostName& host) { return snapshot.hosts.contains(host); });
       if (desired.version.empty()) desired.placement.clear();
     }

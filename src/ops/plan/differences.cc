@@ -3,8 +3,10 @@
 #include <algorithm>
 
 #include "model/config/master_service.h"
+#include "ops/plan/dependent_plan.h"
 #include "ops/plan/failover_plan.h"
 #include "ops/plan/recovery.h"
+#include "ops/plan/targets.h"
 
 namespace cctl::ops {
 namespace {
@@ -46,14 +48,15 @@ std::string generationText(const InstanceStatus& status, const HostName& host) {
   return fmt::format("generation {} ({}) on {}", status.generation, status.version, host);
 }
 
-// A spec that the registry does not know may be newer than the registry.
+// The processes of an application finish their rollout together.
+std::string nameOfRollout(const Snapshot& snapshot) {
+  const auto& open = snapshot.desired.targets.open;
+  return open && !open->application.empty() ? open->application : snapshot.service.str();
+}
+
 bool missedRollout(const Facts& facts, const HostName& host, const InstanceStatus& status) {
-  const Desired& desired = facts.desired;
-  return facts.wasSkipped(host) && !facts.isRolling() &&
-         status.spec_digest != desired.spec_digest &&
-         (std::ranges::count(desired.replaced, status.spec_digest) > 0 ||
-          std::ranges::count(desired.replaced, status.version) > 0 ||
-          std::ranges::count(desired.good, status.spec_digest, &GoodSpec::spec) > 0);
+  return areTargetsKnown(facts.desired) && isBehind(facts.desired, host, status) &&
+         !facts.desired.targets.failed.contains(status.index);
 }
 
 // ---- an instance that the registry has as stopped ----
@@ -92,7 +95,7 @@ bool existsElsewhere(const Facts& facts, const Placed& placed) {
 }
 
 void checkMissing(const Facts& facts, const Placed& placed, Differences& found) {
-  if (facts.isRolling()) return;
+  if (!areTargetsKnown(facts.desired)) return;
   StateDifference& missing = found.emplace_back(about(Wrong::kMissing, placed));
   missing.is_repairable =
       facts.mayRender() && !facts.manifest->stateful && !existsElsewhere(facts, placed);
@@ -125,18 +128,28 @@ void checkStarted(const Facts& facts, const Placed& placed, const InstanceStatus
 void checkSpec(const Facts& facts, const Placed& placed, const InstanceStatus& status,
                Differences& found) {
   const Desired& desired = facts.desired;
-  const bool was_missed = missedRollout(facts, placed.host, status);
-  if (!was_missed && (facts.isRolling() || status.version == desired.version)) return;
+  const bool is_behind = areTargetsKnown(desired) && isBehind(desired, placed.host, status);
+  if (!is_behind && (facts.isRolling() || status.version == desired.version)) return;
   StateDifference& outdated = found.emplace_back(about(Wrong::kOutdated, placed));
-  outdated.is_repairable = was_missed && facts.mayRender();
-  outdated.problem = status.waits ? fmt::format(
-                                        "waits since its host started, at {}, which was replaced "
-                                        "by {} meanwhile: 'clusterctl apply {}' brings it up",
-                                        status.version, desired.version, placed.instance.service)
-                                  : fmt::format(
-                                        "runs {0}, and the registry has {1}; 'clusterctl apply "
-                                        "{2}' goes to {1}, and 'clusterctl deploy {2} {0}' to {0}",
-                                        status.version, desired.version, placed.instance.service);
+  outdated.is_repairable = missedRollout(facts, placed.host, status) && facts.mayRender();
+  if (facts.isRolling())
+    outdated.problem = fmt::format(
+        "has missed the rollout before the waiting canary; 'clusterctl deploy {} {}' finishes both",
+        nameOfRollout(facts.snapshot), desired.rolling_to);
+  else if (status.version == desired.version)
+    outdated.problem = fmt::format(
+        "has missed a change of its settings, variables or secrets; run 'clusterctl apply {}'",
+        placed.instance.service);
+  else
+    outdated.problem = status.waits
+                           ? fmt::format(
+                                 "waits since its host started, at {}, which was replaced "
+                                 "by {} meanwhile: 'clusterctl apply {}' brings it up",
+                                 status.version, desired.version, placed.instance.service)
+                           : fmt::format(
+                                 "runs {0}, and the registry has {1}; 'clusterctl apply "
+                                 "{2}' goes to {1}, and 'clusterctl deploy {2} {0}' to {0}",
+                                 status.version, desired.version, placed.instance.service);
   outdated.repaired = fmt::format("{} replaced: {} had missed the rollout of {}", placed.instance,
                                   placed.host, desired.version);
 }
@@ -345,13 +358,13 @@ std::string howToFinish(const Snapshot& snapshot, const std::string& rollout) {
     return fmt::format(
         "{0} was carried out, and not recorded: 'clusterctl deploy {1} {2}' does that; 'clusterctl "
         "apply {1}' would put {3} back",
-        rollout, snapshot.service, desired.rolling_to,
+        rollout, nameOfRollout(snapshot), desired.rolling_to,
         desired.version.empty() ? "nothing" : desired.version);
   if (desired.moving.empty())
     return fmt::format(
         "{0} is still there in part; finish it with 'clusterctl deploy {1} {2}', or deploy another "
         "version",
-        rollout, snapshot.service, desired.rolling_to);
+        rollout, nameOfRollout(snapshot), desired.rolling_to);
   const auto& [index, host] = *desired.moving.begin();
   return fmt::format("an interrupted move is still incomplete; 'clusterctl {}' finishes it",
                      snapshot.drained.contains(HostName(host))
@@ -384,11 +397,63 @@ void checkSkips(const Facts& facts, Differences& found) {
       found.push_back({Wrong::kObsoleteSkip, {facts.snapshot.service, -1}, host});
 }
 
+// ---- details ----
+
+void checkRenderings(const Snapshot& snapshot, Differences& found) {
+  const Renderings& renderings = snapshot.details.renderings;
+  for (const StaleInstance& stale : renderings.stale) {
+    StateDifference& one = found.emplace_back(about(Wrong::kStaleRendering, stale.place()));
+    one.problem = "has old endpoints of the services that it depends on; run 'clusterctl sync'";
+    one.signals = renderings.reaction.action != OnChange::kNone && !renderings.refusal &&
+                  !renderings.is_postponed && !staysStopped(snapshot, stale.place());
+  }
+  for (const auto& [placed, error] : renderings.unknown) {
+    if (error.code != Code::kBadInput) continue;
+    StateDifference& one = found.emplace_back(about(Wrong::kStaleRendering, placed));
+    one.is_repairable = false;
+    one.problem = fmt::format(
+        "still has the old endpoints, since its config cannot be made with the new ones: {}; fix "
+        "that, then run 'clusterctl apply {}'",
+        error.message, snapshot.service);
+  }
+}
+
+void checkDetails(const Snapshot& snapshot, Differences& found) {
+  const Details& details = snapshot.details;
+  const auto add = [&](Wrong kind, const HostName& host, const std::string& problem,
+                       std::string repaired) {
+    found.push_back({.kind = kind,
+                     .id = {snapshot.service, -1},
+                     .host = host,
+                     .problem = problem.empty() ? "" : problem + "; run 'clusterctl sync'",
+                     .repaired = std::move(repaired)});
+  };
+  for (const HostName& host : details.unstaged)
+    add(Wrong::kUnstaged, host, "",
+        fmt::format("{} {} staged on {} for failover", snapshot.service, snapshot.desired.version,
+                    host));
+  for (const auto& [host, what] : details.stale_settings)
+    add(Wrong::kStaleSettings, host,
+        what.empty() ? ""
+                     : fmt::format("has other {} than the inventory", fmt::join(what, " and ")),
+        "");
+  if (details.has_stale_routes)
+    add(Wrong::kStaleRoutes, {}, "the ingress has the routes of an earlier deploy",
+        fmt::format("the routes of {} updated", snapshot.service));
+  for (const HostName& host : details.stale_proxies)
+    add(Wrong::kStaleRoutes, host, "has old routes or certificates",
+        fmt::format("the proxy on {} updated", host));
+  checkRenderings(snapshot, found);
+}
+
 void checkUnlocked(const Facts& facts, Differences& found) {
   const Snapshot& snapshot = facts.snapshot;
   if (snapshot.lock == LockStatus::kStale)
     found.push_back({.kind = Wrong::kStaleLock, .id = {snapshot.service, -1}, .is_recovery = true});
-  if (facts.isRetired()) return checkRetired(facts, found);
+  if (facts.isRetired()) {
+    checkRetired(facts, found);
+    return checkDetails(snapshot, found);
+  }
   checkMoves(facts, found);
   for (const Placed& placed : placementOf(snapshot.service, facts.desired))
     checkPlaced(facts, placed, found);
@@ -397,15 +462,7 @@ void checkUnlocked(const Facts& facts, Differences& found) {
     checkRollout(snapshot, found);
   else
     checkSkips(facts, found);
-  for (const HostName& host : snapshot.unstaged)
-    found.push_back({.kind = Wrong::kUnstaged,
-                     .id = {snapshot.service, -1},
-                     .host = host,
-                     .repaired = fmt::format("{} {} staged on {} for failover", snapshot.service,
-                                             facts.desired.version, host)});
-  for (const Placed& placed : snapshot.stale_renderings)
-    found.emplace_back(about(Wrong::kStaleRendering, placed)).problem =
-        "has old endpoints of the services that it depends on; run 'clusterctl sync'";
+  checkDetails(snapshot, found);
 }
 
 }  // namespace
@@ -416,8 +473,9 @@ std::vector<StateDifference> findDifferences(const Snapshot& snapshot, const Man
   if (snapshot.lock != LockStatus::kLive) checkUnlocked(facts, found);
   checkLost(facts, found);
   std::set<int> outdated;
-  for (const Endpoint& one :
-       facts.desired.left_on.empty() ? std::vector<Endpoint>() : snapshot.published)
+  const bool may_be_behind =
+      !facts.desired.left_on.empty() || !facts.desired.targets.behind.empty();
+  for (const Endpoint& one : may_be_behind ? snapshot.published : std::vector<Endpoint>())
     if (const InstanceStatus* status = snapshot.current(one.host, one.instance.index);
         status != nullptr && missedRollout(facts, one.host, *status))
       outdated.insert(one.instance.index);

@@ -15,17 +15,6 @@ Placement findLostInstances(const ServiceName& service, const Desired& desired,
   return lost;
 }
 
-LostVersion versionToStart(const Snapshot& snapshot, int index,
-                           const std::map<std::string, std::string>& seen) {
-  const Desired& desired = snapshot.desired;
-  LostVersion deployed{Version(desired.version), desired.spec_digest};
-  const Endpoint* published = snapshot.endpointOf(index);
-  if (desired.rolling_to.empty() || published == nullptr || published->version == deployed.version)
-    return deployed;
-  const auto spec = seen.find(published->version.str());
-  return spec == seen.end() ? deployed : LostVersion{published->version, spec->second};
-}
-
 FailoverTargets chooseFailoverTargets(const Inventory& inventory, const Manifest& manifest,
                                       const Placement& placement, const Placement& lost,
                                       const std::set<HostName>& closed, const HostLoad& load) {

@@ -1,4 +1,4 @@
-// Decides which instances fail over, at which version, and to which hosts.
+// Decides which instances fail over, and to which hosts.
 #pragma once
 
 #include "model/plan/move.h"
@@ -9,18 +9,6 @@ namespace cctl::ops {
 // The instances that are placed on `down` hosts, except those that an operator stopped.
 Placement findLostInstances(const ServiceName& service, const Desired& desired,
                             const std::set<HostName>& down);
-
-struct LostVersion {
-  Version version;
-  std::string spec_digest;
-  auto operator<=>(const LostVersion&) const = default;
-};
-
-// The version that the instance had published, which differs from the deployed one during an
-// unfinished rollout. `seen` maps versions to the spec digests that hosts have reported. Without a
-// spec for it, the result is the deployed version.
-LostVersion versionToStart(const Snapshot& snapshot, int index,
-                           const std::map<std::string, std::string>& seen);
 
 struct FailoverTargets {
   std::vector<Move> moves;

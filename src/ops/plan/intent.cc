@@ -115,6 +115,10 @@ PlanInput planInputOf(const Snapshot& snapshot, const Intent& intent) {
     if (one.kind == Wrong::kUnrecordedStop) input.held.push_back(one.id.index);
   std::erase_if(input.held, [&](int index) { return intent.released.contains(index); });
   if (!intent.isMove()) input.unseen = findUnseen(snapshot, intent);
+  input.is_upgrade =
+      !intent.isMove() && std::ranges::any_of(snapshot.compared, [](const auto& one) {
+        return one.current && !one.up_to_date;
+      });
   input.canary_only = intent.canary_only;
   if (input.canary_only && !intent.force && !snapshot.desired.rolling_to.empty())
     for (const ObservedInstance& one : snapshot.compared)
@@ -152,6 +156,14 @@ Plan planChange(const Snapshot& snapshot, const Intent& intent) {
       break;
   }
   return planRollout(planInputOf(snapshot, intent));
+}
+
+bool Planned::opensRollout() const {
+  if (!plan.empty()) return true;
+  if (intent.isMove() || intent.canary_only) return leavesCanary();
+  const Desired& desired = snapshot.desired;
+  return desired.targets.values.value_or(intent.setting.values) != intent.setting.values ||
+         (!intent.application.empty() && intent.setting.digest() != desired.spec_digest);
 }
 
 std::vector<Move> Planned::moves() const {

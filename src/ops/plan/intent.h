@@ -32,10 +32,12 @@ struct Intent {
   std::vector<HostName> other_hosts{};  // are observed if they answer
   int signal = 0;
   bool without_quorum = false;
+  bool without_data = false;  // a stateful instance may start although its data is absent
 
   // For deploys and moves.
   bool force = false;  // replace also what is up to date
   bool is_rollback = false;
+  std::string application{};  // if its other processes are part of the same rollout
   bool stateful = false;
   bool needs_come_first = false;  // the same command changes its dependencies before
   std::set<int> released{};       // were stopped for a drained host, which they now leave
@@ -60,11 +62,16 @@ struct Planned {
   Snapshot snapshot;
   Plan plan;
 
-  // A move does not end the rollout of another version, or one that waits after its canary.
+  // Whether it records its target before it acts. Also without a plan, the commit of new values or
+  // of
+  // several services takes more than one write.
+  bool opensRollout() const;
+  // A move ends only the mark of another move.
   bool leavesRolloutOpen() const {
     const std::string& rolling_to = snapshot.desired.rolling_to;
     return intent.isMove() && !rolling_to.empty() &&
-           (rolling_to != intent.setting.version.str() || snapshot.desired.waitsAfterCanary());
+           (snapshot.desired.targets.open || rolling_to != intent.setting.version.str() ||
+            snapshot.desired.waitsAfterCanary());
   }
   // If it succeeds, some instances of an open rollout run the new spec.
   bool leavesCanary() const {

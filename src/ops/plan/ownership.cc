@@ -38,6 +38,22 @@ Result<std::optional<HostName>> findDataOwner(const InstanceId& id, const DataCo
                   fmt::join(all, " and ")));
 }
 
+std::string whyDataIsAbsent(const Snapshot& snapshot, const DataOwners& owners, const Placed& where,
+                            const protocol::DataInfo& found) {
+  const Desired& desired = snapshot.desired;
+  const int index = where.instance.index;
+  if (found.is_noted || !found.empty || snapshot.current(where.host, index) != nullptr)
+    return found.absent;
+  // An older clusterctl may have placed or moved it without recording the owner.
+  const auto owner = owners.find(index);
+  const bool had_data = owner != owners.end() && owner->second.host == where.host
+                            ? !owner->second.is_unused
+                            : isPlacedOn(desired, index, where.host) && !desired.version.empty() &&
+                                  (desired.rolling_to.empty() || owner != owners.end() ||
+                                   snapshot.endpointOf(index) != nullptr);
+  return had_data ? "the host has nothing of it, and may have been installed again" : "";
+}
+
 Placement withReturningInstances(Placement before, const Placement& placed,
                                  const DataOwners& owners) {
   for (const Placed& fresh : instancesNotIn(placed, before))

@@ -5,7 +5,9 @@
 #include <set>
 
 #include "base/clock.h"
+#include "ops/plan/snapshot.h"
 #include "ops/state/data_owners.h"
+#include "protocol/data_copy.h"
 
 namespace cctl::ops {
 
@@ -23,6 +25,11 @@ struct DataCopies {
 // nullopt: it has no data. kRefused if the owner cannot be reached, or is not certain.
 [[nodiscard]] Result<std::optional<HostName>> findDataOwner(const InstanceId& id,
                                                             const DataCopies& copies);
+
+// Why the data that the instance has had on that host is not there; empty if it is, or if it had
+// none. `found` is the host's answer.
+std::string whyDataIsAbsent(const Snapshot& snapshot, const DataOwners& owners, const Placed& where,
+                            const protocol::DataInfo& found);
 
 // With `place.hosts`, a host that gets an instance again gets the one whose data it owns. Returns
 // `before` with those instances.

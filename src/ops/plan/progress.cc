@@ -194,7 +194,7 @@ Plan planUndo(Progress& progress, size_t from) {
 
 Plan planUndoAlone(Progress& progress, const std::set<InstanceId>& ids) {
   Plan plan;
-  for (size_t i = progress.done.size(); i > progress.wave_start; --i) {
+  for (size_t i = progress.done.size(); i > 0; --i) {
     const Step part = onlyOf(progress.done[i - 1], ids);
     if (isEmpty(part)) continue;
     progress.done[i - 1] = without(progress.done[i - 1], ids);

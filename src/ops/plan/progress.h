@@ -112,7 +112,7 @@ size_t undoFrom(const Progress& progress, const Limits& limits);
 bool undoesEverything(const Progress& progress, const Limits& limits);
 // These take the steps out of `progress`, and return one wave for each, last step first.
 Plan planUndo(Progress& progress, size_t from);
-Plan planUndoAlone(Progress& progress, const std::set<InstanceId>& ids);  // in the current wave
+Plan planUndoAlone(Progress& progress, const std::set<InstanceId>& ids);
 
 struct PlanOutcome {
   // kRolledBack: all is as before. kPartial: not everything could be undone. kCancelled: the

@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "ops/plan/targets.h"
+
 namespace cctl::ops {
 namespace {
 
@@ -10,6 +12,7 @@ namespace {
 // instance the one it had.
 bool wasReachedWith(const std::string& spec, const Desired& desired) {
   if (desired.rolling_to != desired.version || spec == desired.spec_digest) return false;
+  if (desired.targets.open) return spec == desired.targets.open->target.spec;
   if (!desired.moving.empty()) return false;
   if (!desired.rolling_back_to.empty()) return spec == desired.rolling_back_to;
   return std::ranges::none_of(desired.good,
@@ -51,7 +54,8 @@ FinishedMoves findFinishedMoves(const Snapshot& snapshot) {
     // A handover counts only once its new host is recorded: this copy of the data may be outdated.
     const protocol::InstanceStatus* target = snapshot.current(to, index);
     if (target == nullptr || target->stateful || target->job) continue;
-    if (target->state == protocol::InstanceState::kReady && target->version == desired.version &&
+    if (target->state == protocol::InstanceState::kReady &&
+        target->version == targetOf(desired, index).version &&
         isGoneFrom(snapshot, index, HostName(from->second)))
       moves.arrived.push_back(snapshot.endpointFor(to, *target));
   }
@@ -74,6 +78,7 @@ bool runsAsDesired(const InstanceId& id, const Desired& desired,
 }
 
 bool allRunAsDesired(const Snapshot& snapshot) {
+  if (const auto& open = snapshot.desired.targets.open; open && open->is_opaque) return false;
   for (const Placed& placed : placementOf(snapshot.service, snapshot.desired)) {
     const auto host = snapshot.hosts.find(placed.host);
     if (host == snapshot.hosts.end() ||

@@ -25,6 +25,8 @@ const std::map<Wrong, Stage>& stages() {
       {Wrong::kAddress, Stage::kHealth},          // publish the new address
       {Wrong::kObsoleteSkip, Stage::kHealth},     // clear the record
       {Wrong::kUnstaged, Stage::kStage},          // copy from a host that has it
+      {Wrong::kStaleSettings, Stage::kSettings},  // push the inventory's
+      {Wrong::kStaleRoutes, Stage::kRoutes},      // record the deployed ones, and push them
       {Wrong::kStaleRendering, Stage::kReconfigure},
   };
   return table;
@@ -78,8 +80,11 @@ std::set<Wrong> everyKindExcept(const std::set<Wrong>& excluded) {
   return kinds;
 }
 
-bool needsLock(Wrong kind) {
-  return stages().at(kind) != Stage::kHealth && kind != Wrong::kStaleRendering;
+Stage stageOf(Wrong kind) { return stages().at(kind); }
+
+bool needsLock(const StateDifference& difference) {
+  const Stage stage = stageOf(difference.kind);
+  return stage < Stage::kHealth || stage == Stage::kStage || difference.signals;
 }
 
 std::vector<StateDifference> dueRepairs(const std::vector<StateDifference>& differences,

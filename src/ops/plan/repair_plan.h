@@ -21,9 +21,9 @@ struct RepairScope {
 
 std::set<Wrong> everyKindExcept(const std::set<Wrong>& excluded);
 
-// Endpoint states, addresses and obsolete records are written by compare-and-set, and a dependent
-// service is locked by its own reconfiguration.
-bool needsLock(Wrong kind);
+// Endpoint states, addresses, obsolete records and routes are written by compare-and-set. Settings
+// and config files can be written at any time.
+bool needsLock(const StateDifference& difference);
 
 // Those that are due and in scope, and whose key is not in `attempted`.
 std::vector<StateDifference> dueRepairs(const std::vector<StateDifference>& differences,
@@ -31,7 +31,20 @@ std::vector<StateDifference> dueRepairs(const std::vector<StateDifference>& diff
                                         const std::set<std::string>& attempted = {});
 
 // The repairs of one stage. A later stage needs a new observation.
-enum class Stage { kRecord, kStop, kMove, kResume, kRoll, kClose, kHealth, kStage, kReconfigure };
+enum class Stage {
+  kRecord,
+  kStop,
+  kMove,
+  kResume,
+  kRoll,
+  kClose,
+  kHealth,
+  kStage,
+  kSettings,
+  kRoutes,
+  kReconfigure
+};
+Stage stageOf(Wrong kind);
 struct RepairRound {
   Stage stage = Stage::kRecord;
   std::vector<StateDifference> differences;  // empty: nothing is left to do

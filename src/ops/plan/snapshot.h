@@ -7,6 +7,7 @@
 
 #include <set>
 #include "model/plan/observed.h"
+#include "ops/plan/details.h"
 #include "ops/state/records.h"
 
 namespace cctl::ops {
@@ -39,9 +40,7 @@ struct Snapshot {
   std::set<HostName> drained{};
   std::map<HostName, Loss> lost{};   // known only to a master
   std::map<Placed, Millis> holds{};  // flapping instances, and how long they stay withdrawn
-  // Observing these two takes requests of their own, so only some callers do.
-  std::set<Placed> stale_renderings{};
-  std::set<HostName> unstaged{};  // failover candidates that lack the release, spec or secrets
+  Details details{};
   // For a deploy or a move: the generations against its rendering, and the files of new instances.
   std::vector<ObservedInstance> compared{};
   std::map<InstanceId, std::vector<FileDifference>> new_files{};

@@ -27,6 +27,8 @@ enum class Wrong {
   kAddress,          // its host has a new address
   kObsoleteSkip,     // a host that is recorded as skipped has caught up
   kUnstaged,
+  kStaleSettings,  // alerts or views of a host
+  kStaleRoutes,
   kStaleRendering,
 };
 
@@ -57,6 +59,7 @@ struct StateDifference {
   Held held{};
   bool withdraws = false;
   bool removes = false;  // the instance from its host, not only one generation
+  bool signals = false;  // of a stale rendering: its process is reloaded or restarted
 
   std::string subject() const { return id.index < 0 ? id.service.str() : id.text(); }
   // Its repair is shown at once, as a warning about the subject.

@@ -41,10 +41,12 @@ WantedView readWanted(Operation& operation) {
       view.locks[ServiceName(lock.service)] =
           isLeftBehind(lock, operation.identity) ? LockStatus::kStale : LockStatus::kLive;
   if (!view.desired.contains(ServiceName(kIngressService))) return view;
-  if (const auto record = readIngressRecord(operation.registers))
-    view.ingress = reportIngress(*record, view.supervision.has_leader, operation.runtime().wall());
+  if (auto record = readIngressRecord(operation.registers))
+    view.routes = std::move(*record);
   else
     view.error = record.error();
+  view.ingress =
+      reportIngress(view.routes, view.supervision.has_leader, operation.runtime().wall());
   return view;
 }
 

@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "ops/core/probe.h"
+#include "ops/ingress/ingress_record.h"
 #include "ops/ingress/ingress_report.h"
 #include "ops/state/supervision.h"
 
@@ -30,6 +31,8 @@ struct WantedView {
   Supervision supervision{};
   std::map<ServiceName, LockStatus> locks{};  // those that are not free
   IngressReport ingress{};
+  IngressRecord routes{};
+  std::map<ServiceName, Details> details{};  // see status_snapshots.h
 };
 WantedView readWanted(Operation& operation);
 

@@ -24,6 +24,10 @@ struct ChangeRecord {
   std::vector<std::string> signed_by;  // who signed the release that it brings
 
   bool operator==(const ChangeRecord&) const = default;
+
+  // The stored format has only `action` to say that a change went back.
+  static constexpr char kGoesBack[] = "rollback";
+  bool goesBack() const { return action == kGoesBack; }
 };
 
 enum class Ending { kDone, kFailed, kRolledBack, kPartial, kInterrupted };

@@ -1,5 +1,6 @@
 #include "ops/state/data_owners.h"
 
+#include <algorithm>
 #include <nlohmann/json.hpp>
 
 #include "base/stored_format.h"
@@ -15,7 +16,8 @@ JsonText encodeDataOwners(const DataOwners& owners) {
   Json all = Json::object();
   for (const auto& [index, owner] : owners)
     all[std::to_string(index)] = {{"host", owner.host.str()},
-                                  {"left_at", owner.left_at ? formatTime(*owner.left_at) : ""}};
+                                  {"left_at", owner.left_at ? formatTime(*owner.left_at) : ""},
+                                  {"unused", owner.is_unused}};
   return {dumpJson(Json{{"format", kDataOwnersFormat}, {"owners", all}})};
 }
 
@@ -29,11 +31,28 @@ Result<DataOwners> decodeDataOwners(const JsonText& value, const std::string& ke
       DataOwner& owner = owners[std::stoi(index)];
       owner.host = HostName(one.at("host").get<std::string>());
       if (const auto at = parseTime(one.at("left_at").get<std::string>())) owner.left_at = *at;
+      owner.is_unused = one.value("unused", false);
     }
   } catch (const std::exception& error) {
     return fail(Code::kCorrupt, "register {}: {}", key, jsonProblem(error));
   }
   return owners;
+}
+
+// Calls `edit` with the owner of each instance, which is empty if none is recorded.
+Result<void> editDataOwners(registry::Registers& registers, const Placement& instances,
+                            const std::function<void(const Placed&, DataOwner&)>& edit) {
+  if (instances.empty()) return {};
+  const std::string key = dataOwnersKey(instances.front().instance.service);
+  CCTL_CHECK(registry::update(
+      registers, key, [&](const protocol::RegisterValue& stored) -> Result<JsonText> {
+        CCTL_TRY(const DataOwners before, decodeDataOwners(stored.value, key));
+        DataOwners after = before;
+        for (const Placed& one : instances) edit(one, after[one.instance.index]);
+        if (stored.value.isNull()) return encodeDataOwners(after);
+        return keepUnknownFields(stored.value, encodeDataOwners(before), encodeDataOwners(after));
+      }));
+  return {};
 }
 
 }  // namespace
@@ -45,18 +64,17 @@ Result<DataOwners> readDataOwners(registry::Registers& registers, const ServiceN
 }
 
 Result<void> recordDataOwners(registry::Registers& registers, const Placement& owners,
-                              std::optional<WallTime> left_at) {
-  if (owners.empty()) return {};
-  const std::string key = dataOwnersKey(owners.front().instance.service);
-  CCTL_CHECK(registry::update(
-      registers, key, [&](const protocol::RegisterValue& stored) -> Result<JsonText> {
-        CCTL_TRY(const DataOwners before, decodeDataOwners(stored.value, key));
-        DataOwners after = before;
-        for (const Placed& one : owners) after[one.instance.index] = {one.host, left_at};
-        if (stored.value.isNull()) return encodeDataOwners(after);
-        return keepUnknownFields(stored.value, encodeDataOwners(before), encodeDataOwners(after));
-      }));
-  return {};
+                              std::optional<WallTime> left_at, const Placement& fresh) {
+  return editDataOwners(registers, owners, [&](const Placed& one, DataOwner& owner) {
+    owner = {one.host, left_at,
+             owner.host == one.host ? owner.is_unused : std::ranges::count(fresh, one) > 0};
+  });
+}
+
+Result<void> recordDataUse(registry::Registers& registers, const Placement& ready) {
+  return editDataOwners(registers, ready, [](const Placed& one, DataOwner& owner) {
+    owner = {one.host, owner.host == one.host ? owner.left_at : std::nullopt};
+  });
 }
 
 }  // namespace cctl::ops

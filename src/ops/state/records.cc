@@ -38,6 +38,13 @@ Result<Json> parseRecord(const protocol::RegisterValue& value, const std::string
   return json;
 }
 
+// Every rollout that proves a spec sets its time, also one that changes only a secret.
+TargetSeals sealsOf(const Desired& desired) {
+  return {fmt::format("{:.16} {}", desired.spec_digest,
+                      desired.good.empty() ? "" : formatTime(desired.good.front().at)),
+          desired.unfinished()};
+}
+
 Desired desiredFrom(const Json& json) {
   Desired desired;
   desired.version = json.at("version");
@@ -67,6 +74,7 @@ Desired desiredFrom(const Json& json) {
   desired.canary = json.value("canary", "");
   desired.rolling_to = json.at("rolling_to");
   desired.rolling_by = json.at("rolling_by");
+  desired.targets = decodeTargets(json.value("targets", Json()), sealsOf(desired));
   return desired;
 }
 
@@ -171,6 +179,7 @@ JsonText encodeDesired(const Desired& desired) {
                         {"refused_by", desired.refused_by},
                         {"rolling_back_to", desired.rolling_back_to},
                         {"canary", desired.canary},
+                        {"targets", encodeTargets(desired.targets, sealsOf(desired))},
                         {"rolling_to", desired.rolling_to},
                         {"rolling_by", desired.rolling_by}})};
 }
@@ -304,14 +313,26 @@ Result<std::map<ServiceName, ServiceEndpoints>> readAllEndpoints(registry::Regis
   });
 }
 
-Result<void> markRetired(registry::Registers& registers, const ServiceName& service) {
+Result<void> markRetired(registry::Registers& registers, const ServiceName& service,
+                         bool left_inventory) {
   const auto next = [&](const protocol::RegisterValue& value) -> Result<JsonText> {
-    if (value.value.isNull()) return JsonText{dumpJson(Json{{"format", kRecordFormat}})};
-    CCTL_CHECK(parseRecord(value, retiredKey(service)));
-    return value.value;
+    Json json{{"format", kRecordFormat}};
+    if (!value.value.isNull()) {
+      CCTL_TRY(json, parseRecord(value, retiredKey(service)));
+    }
+    json.erase("left_inventory");
+    if (left_inventory) json["left_inventory"] = true;
+    return JsonText{dumpJson(json)};
   };
   CCTL_CHECK(registry::update(registers, retiredKey(service), next));
   return {};
+}
+
+Result<bool> staysRetired(registry::Registers& registers, const ServiceName& service) {
+  CCTL_TRY(const protocol::RegisterValue value, registers.read(retiredKey(service)));
+  if (value.value.isNull()) return false;
+  CCTL_TRY(const Json json, parseRecord(value, retiredKey(service)));
+  return !json.contains("left_inventory");
 }
 
 Result<bool> isRetired(registry::Registers& registers, const ServiceName& service) {

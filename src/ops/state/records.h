@@ -12,6 +12,7 @@
 #include "model/config/inventory.h"
 #include "model/core/endpoint.h"
 #include "model/plan/placement.h"
+#include "ops/state/target_record.h"
 #include "registry/register.h"
 
 namespace cctl::ops {
@@ -43,7 +44,7 @@ struct Desired {
   std::map<int, std::string> moving;  // instances on their way, under a lock → to which host
   // Hosts that were out of reach, or failed, in a change: instances that left them may run there.
   std::set<std::string> left_on;
-  std::vector<std::string> replaced;  // specs that those hosts may still run, the newest first
+  std::vector<std::string> replaced;  // specs that those hosts may still run; for older builds
   // Digest of endpoints of what it depends on, with which these instances, which had served, did
   // not become ready.
   std::string refused_endpoints;
@@ -54,6 +55,7 @@ struct Desired {
   std::string rolling_back_to;  // digest of the good spec, when that is a roll-back
   // unfinished() of a rollout that `--canary-only` has left open. An older build keeps this value.
   std::string canary;
+  TargetRecord targets;
 
   bool waitsAfterCanary() const { return !canary.empty() && canary == unfinished(); }
   std::string unfinished() const;  // "2.0.0 by alice@ws1"; empty: there is none
@@ -127,7 +129,10 @@ JsonText encodeHostMark(const HostMark& mark);
 // retired/S: a mark that the service was taken away. Its endpoints, none, go on being pushed, so
 // that hosts that missed it learn of it. Stays for good; a service that is deployed anew does not
 // mind.
-[[nodiscard]] Result<void> markRetired(registry::Registers& registers, const ServiceName& service);
+[[nodiscard]] Result<void> markRetired(registry::Registers& registers, const ServiceName& service,
+                                       bool left_inventory = false);
+// Whether it was last retired although it had a manifest, so that `apply` must not bring it back.
+[[nodiscard]] Result<bool> staysRetired(registry::Registers& registers, const ServiceName& service);
 [[nodiscard]] Result<bool> isRetired(registry::Registers& registers, const ServiceName& service);
 // Deletes desired/S and endpoints/S; tombstones stay. History and release digests are kept.
 [[nodiscard]] Result<void> deleteService(registry::Registers& registers,

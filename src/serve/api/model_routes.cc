@@ -149,6 +149,8 @@ Json serviceJson(const Inventory& inventory, const ServiceName& name, const Serv
   const Manifest* manifest = inventory.findService(name);
   return {
       {"service", name.str()},
+      {"application",
+       inventory.applicationOf(name) == name ? Json() : Json(inventory.applicationOf(name).str())},
       {"health", serviceHealthName(service.health)},
       {"version", desired.version},
       {"last_good", desired.last_good},

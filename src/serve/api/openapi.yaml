@@ -676,6 +676,7 @@ components:
                  host_count, depends_on, dependants]
       properties:
         service: {type: string}
+        application: {type: [string, "null"], description: The application of which it is a process}
         health: {$ref: "#/components/schemas/ServiceHealth"}
         version: {type: string, description: Empty before the first complete deploy}
         last_good: {type: string}

@@ -1,5 +1,7 @@
 #include "serve/core/observed_cluster.h"
 
+#include "ops/queries/status_snapshots.h"
+
 namespace cctl::serve {
 namespace {
 
@@ -48,18 +50,8 @@ MasterView masterViewOf(const Observation& seen) {
   return master;
 }
 
-// Only a host's own session knows its address, so the published one is taken as right.
-std::vector<LastingDifference> differencesOf(const Observation& seen, const ServiceName& name,
-                                             const ServiceView& service) {
-  ops::Snapshot snapshot{name, service.desired, service.endpoints.endpoints, {}, {}};
-  if (const auto lock = seen.wanted.locks.find(name); lock != seen.wanted.locks.end())
-    snapshot.lock = lock->second;
-  for (const auto& [host, mark] : seen.wanted.marks)
-    if (mark.drained) snapshot.drained.insert(host);
-  for (const auto& [host, report] : seen.reports)
-    if (report) snapshot.hosts[host].instances = ops::ofService(report->instances, name);
-  for (const Endpoint& one : snapshot.published)
-    if (snapshot.hosts.contains(one.host)) snapshot.hosts[one.host].address = one.address;
+std::vector<LastingDifference> differencesOf(const Observation& seen, const ServiceName& name) {
+  const ops::Snapshot snapshot = ops::snapshotFrom(seen.wanted, seen.reports, name);
   std::vector<LastingDifference> lasting;
   for (ops::StateDifference& one : ops::findDifferences(snapshot, nullptr))
     if (isProblem(one)) lasting.push_back({std::move(one), std::nullopt});
@@ -81,10 +73,16 @@ ClusterProblems problemsOf(const Observation& seen) {
     ServiceView service{desired, {}};
     if (seen.wanted.endpoints.contains(name)) service.endpoints = seen.wanted.endpoints.at(name);
     cluster->differences[name] =
-        std::make_shared<const std::vector<LastingDifference>>(differencesOf(seen, name, service));
+        std::make_shared<const std::vector<LastingDifference>>(differencesOf(seen, name));
     cluster->services[name] = std::make_shared<const ServiceView>(std::move(service));
   }
   ClusterProblems problems = currentProblems(summarize(std::move(cluster)));
+  for (const auto& [one, since] : differencesOf(seen, {}))
+    if (!one.problem.empty())
+      problems.push_back({.kind = "difference",
+                          .text = one.problem,
+                          .host = one.host.str(),
+                          .next = {commandStep("Repair it", "sync")}});
   std::erase_if(problems, [&](const ClusterProblem& one) {
     const bool is_other_service = seen.only != nullptr && !one.service.empty() &&
                                   !seen.only->includes(ServiceName(one.service));

@@ -118,7 +118,14 @@ class ServiceProblems {
     const std::string trouble =
         stateTrouble(row, (service_.isRollingOut() && !desired().waitsAfterCanary()) ||
                               desired().moving.contains(row.index));
-    if (row.keepsCrashing(summary_.now)) {
+    if (status != nullptr && status->awaits_data) {
+      add("data",
+          fmt::format("{0}; it starts when its volume is back, or after 'clusterctl data import "
+                      "{1}'. To give that data up, run 'clusterctl start {1} --without-data'",
+                      status->note, InstanceId{name_, row.index}),
+          status->since, {commandStep("See its copies", "data list " + name_.str())});
+      found_.back().critical = true;
+    } else if (row.keepsCrashing(summary_.now)) {
       add("crashing", crashText(*status), status->crashes->since, stepsAfterFailure(row.index));
       found_.back().critical = service_.desired == 1;  // also between its crashes
     } else if (!trouble.empty() && status == nullptr) {
@@ -171,6 +178,10 @@ class ServiceProblems {
   void addDifference(const LastingDifference& lasting) {
     const ops::StateDifference& one = lasting.difference;
     const auto index = one.id.index < 0 ? std::nullopt : std::optional(one.id.index);
+    if (one.kind == Wrong::kStaleRoutes)
+      return found_.push_back({"route", false, one.problem, one.host.str(), name_.str(), index,
+                               lasting.since,
+                               std::vector{commandStep("Update the ingress", "sync")}});
     if (one.kind == Wrong::kInterrupted && service_.isRollingOut()) {
       std::erase_if(found_,
                     [](const auto& other) { return other.kind == "difference" && !other.index; });

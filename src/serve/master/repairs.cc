@@ -4,7 +4,6 @@
 
 #include "base/digest.h"
 #include "ops/engine/dependants.h"
-#include "ops/engine/sync_services.h"
 
 namespace cctl::serve {
 namespace {
@@ -146,7 +145,7 @@ void Repairs::maintain(const ServiceName& name) {
   std::unique_lock lock(mutex_);
   Attempts& attempts = attempts_[name];
   const Due due = due_[name];
-  due_[name].has_stale_lock = due_[name].checks_deeply = false;
+  due_[name].has_stale_lock = due_[name].checks_details = false;
   lock.unlock();
   if (std::exchange(attempts.spec_digest, service.desired.spec_digest) !=
       service.desired.spec_digest)
@@ -164,7 +163,7 @@ void Repairs::maintain(const ServiceName& name) {
   const auto is_health = [](const StateDifference& one) {
     return one.kind == Wrong::kHealth || one.kind == Wrong::kAddress;
   };
-  if (due.has_stale_lock || due.checks_deeply || !std::ranges::all_of(found, is_health)) {
+  if (due.has_stale_lock || due.checks_details || !std::ranges::all_of(found, is_health)) {
     if (!readLockInto(snapshot)) snapshot.lock = ops::LockStatus::kLive;
     if (snapshot.lock != ops::LockStatus::kFree)
       found = ops::findDifferences(snapshot, manifest.get());
@@ -176,8 +175,8 @@ void Repairs::maintain(const ServiceName& name) {
   if (term) {
     again = earlierOf(again, failOver(term, snapshot, found, attempts));
     again = earlierOf(again, repair(term, snapshot, found, attempts));
-    if (due.checks_deeply && snapshot.lock == ops::LockStatus::kFree)
-      checkDeeply(term, name, due.inputs, attempts);
+    if (manifest && due.checks_details && snapshot.lock == ops::LockStatus::kFree)
+      repairDetails(term, *manifest, due.inputs, attempts);
   }
   if (again) consider(name, *again);
 }
@@ -314,8 +313,9 @@ Repairs::Again Repairs::repair(const std::shared_ptr<Term>& term, const ops::Sna
   return std::nullopt;
 }
 
-void Repairs::checkDeeply(const std::shared_ptr<Term>& term, const ServiceName& name, size_t inputs,
-                          Attempts& attempts) {
+void Repairs::repairDetails(const std::shared_ptr<Term>& term, const Manifest& manifest,
+                            size_t inputs, Attempts& attempts) {
+  const ServiceName& name = manifest.service;
   MasterOperation operation(context_, term, "clusterctl serve");
   operation->deployed = manifests_.all();
   std::unique_lock lock(mutex_);
@@ -324,25 +324,36 @@ void Repairs::checkDeeply(const std::shared_ptr<Term>& term, const ServiceName& 
   while (!suspects.empty() && candidates.size() < kStagingChecksPerSweep)
     candidates.push_back(suspects.extract(suspects.begin()).value());
   lock.unlock();
-  const Result<ops::Reconciled> done = ops::reconcileDeeply(
-      *operation, name, candidates, {scopeOf({Wrong::kUnstaged, Wrong::kStaleRendering})});
-  const bool is_clean =
-      done && !done->was_locked && done->failures.empty() && done->remaining.empty();
-  if (done) {
-    for (const std::string& line : ops::repairLines(done->repaired)) context_.log(line);
-    for (const StateDifference& one : done->repaired)
-      if (one.kind == Wrong::kStaleRendering)
-        context_.log(fmt::format("{}: reconfigured, because it had old endpoints", one.id));
-    attempts.stale_renderings = done->remaining;
+  const auto run = [&](bool is_due, ops::RepairPolicy policy) {
+    policy.scope.kinds = scopeOf(policy.scope.kinds).kinds;
+    return is_due ? ops::observeAndReconcile(*operation, name, policy) : ops::Reconciled();
+  };
+  const auto staged = run(!candidates.empty(), ops::stagingPolicy(candidates));
+  const auto followed =
+      run(!manifest.depends_on.empty(), ops::followPolicy({ops::strongestAction(manifest)}));
+  ops::reportFollowing(*operation, name, ops::Why::kLookedFor, followed);
+  if (staged)
+    for (const std::string& line : ops::repairLines(staged->repaired)) context_.log(line);
+  if (followed) {
+    for (const StateDifference& one : followed->repaired)
+      context_.log(fmt::format("{}: reconfigured, because it had old endpoints", one.id));
+    attempts.stale_renderings = followed->remaining;
+    std::erase_if(attempts.stale_renderings,
+                  [](const auto& one) { return one.kind != Wrong::kStaleRendering; });
     consider(name);
   }
+  const bool was_locked =
+      (staged && staged->locked_by) ||
+      (followed && (followed->locked_by || followed->details.renderings.is_deferred));
+  const bool is_clean = staged && followed && !was_locked && staged->failures.empty() &&
+                        attempts.stale_renderings.empty();
   lock.lock();
-  if (!done || done->was_locked) suspects.insert(candidates.begin(), candidates.end());
-  if (done)
-    for (const ops::InstanceFailure& failure : done->failures) suspects.insert(failure.host);
+  if (!staged || staged->locked_by) suspects.insert(candidates.begin(), candidates.end());
+  if (staged)
+    for (const ops::InstanceFailure& failure : staged->failures) suspects.insert(failure.host);
   if (is_clean) due_[name].checked = inputs;
   // A backoff could keep this check in step with the one that holds the lock.
-  if (!is_clean && !(done && done->was_locked))
+  if (!is_clean && !was_locked)
     due_[name].not_before = context_.runtime.now() + kLongestBackoff / 2;
 }
 
@@ -385,7 +396,7 @@ void Repairs::findDueChecks() {
     const bool has_work =
         !suspects_[name].empty() || (!manifest.depends_on.empty() && due.checked != inputs);
     if (due.unchanged_sweeps < 2 || !has_work || due.not_before > context_.runtime.now()) continue;
-    due.checks_deeply = true;
+    due.checks_details = true;
     consider(name);
   }
 }

@@ -59,7 +59,7 @@ class Repairs {
     int unchanged_sweeps = 0;
     std::optional<size_t> checked;  // the inputs at the last clean check
     Millis not_before{0};
-    bool checks_deeply = false;
+    bool checks_details = false;
   };
 
   ops::RepairScope scopeOf(std::set<ops::Wrong> kinds) const;
@@ -74,8 +74,8 @@ class Repairs {
   void report(const InstanceId& first, const Result<ops::Reconciled>& done, Attempts& attempts);
   Again repair(const std::shared_ptr<Term>& term, const ops::Snapshot& snapshot,
                const std::vector<ops::StateDifference>& found, Attempts& attempts);
-  void checkDeeply(const std::shared_ptr<Term>& term, const ServiceName& name, size_t inputs,
-                   Attempts& attempts);
+  void repairDetails(const std::shared_ptr<Term>& term, const Manifest& manifest, size_t inputs,
+                     Attempts& attempts);
   void findDueChecks();
   void reconfigureDependants(const ServiceName& service, Millis delay);
 

@@ -4,6 +4,7 @@
 #include <sstream>
 #include <stdexcept>
 
+#include "ops/queries/status_snapshots.h"
 #include "registry/membership.h"
 #include "serve/core/observed_cluster.h"
 #include "sim/cluster/installed_bundle.h"
@@ -27,7 +28,9 @@ serve::ClusterProblems problemsOfStatus(ops::Operation& operation) {
   const std::vector<HostName>& hosts = operation.inventory().host_order;
   operation.fleet.begin(hosts, ops::Need::kShim);
   const auto reports = ops::probeHosts(operation.fleet, hosts, "", nullptr);
-  return serve::problemsOf({operation.inventory(), reports, ops::readWanted(operation)});
+  ops::WantedView wanted = ops::readWanted(operation);
+  ops::addDetails(operation, reports, nullptr, wanted);
+  return serve::problemsOf({operation.inventory(), reports, wanted});
 }
 
 void killProcesses(FakeHost& host, const std::string& service, WallTime now) {

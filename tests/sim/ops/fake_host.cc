@@ -110,6 +110,7 @@ class Handler {
 
   Result<StartReply> start(const InstanceRef& ref, FakeInstance& instance, int number) {
     instance.held = false;
+    if (instance.generations.at(number).spec->stateful) host_.noted.insert(ref);
     host_.start(instance, number, now_, programs_);
     const std::optional<StartReply> reply = host_.startReply(ref, number);
     if (!reply) answer_.awaited = {ref, number};
@@ -336,6 +337,7 @@ class Handler {
   Result<DataInfo> serve(const DataInfoRequest& request) const {
     DataInfo info;
     info.empty = !host_.data.contains(request.instance);
+    info.is_noted = host_.noted.contains(request.instance);
     if (!info.empty) info.space = 1;
     if (host_.disk_full) info.free = 0;
     return info;
@@ -527,6 +529,7 @@ void FakeHost::wipe() {
   names.clear();
   secrets.clear();
   data.clear();
+  noted.clear();
   settings = {};
   ingress = {};
   watched = disk_full = false;

@@ -161,6 +161,7 @@ struct FakeHost {
   protocol::IngressTable ingress;
   std::map<std::string, std::string> runs;  // the version of each hook, by its ID; all succeed
   std::map<protocol::InstanceRef, std::string> data;  // a digest of each data directory
+  std::set<protocol::InstanceRef> noted;              // stateful instances that have started here
   protocol::SettingsReply settings;
   int next_port = 0;  // offset in the pool
   int next_pid = 100;

@@ -1,0 +1,212 @@
+#include "ops/core/value_keepers.h"
+
+#include <algorithm>
+
+#include "base/digest.h"
+#include "model/render/secret_uses.h"
+#include "ops/state/secret_record.h"
+
+namespace cctl::ops {
+namespace {
+
+using Keepers = std::set<HostName>;
+
+// Damaged values count as none, so that a deploy restores them.
+Result<KeptValues> readKept(Operation& operation, const ServiceName& service,
+                            const HostName& host) {
+  auto kept = askKeeper<protocol::StoredSecrets>(operation, host,
+                                                 protocol::SecretsGetRequest{service.str(), ""})
+                  .and_then(decodeKept);
+  if (kept || (kept.error().code != Code::kNotFound && kept.error().code != Code::kCorrupt))
+    return kept;
+  return KeptValues();
+}
+
+HostErrors editKept(Operation& operation, const ValueUpdate& update,
+                    const std::function<void(const HostName&, KeptValues&)>& edit) {
+  const ServiceName& service = update.setting.manifest->service;
+  const std::vector<HostName> hosts(update.keepers.begin(), update.keepers.end());
+  const auto results = forEachOf<protocol::Empty>(
+      operation.fleet, hosts, [&](const HostName& host) -> Result<protocol::Empty> {
+        CCTL_TRY(const KeptValues before, readKept(operation, service, host));
+        KeptValues kept = before;
+        std::erase_if(kept.staged,
+                      [&](const RolloutValues& one) { return one.revision != update.staying; });
+        edit(host, kept);
+        if (kept == before) return {};
+        if (kept.working.empty() && kept.staged.empty())
+          return askKeeper(operation, host,
+                           protocol::SecretsRemoveRequest{service.str(), update.caller});
+        return askKeeper(
+            operation, host,
+            protocol::SecretsPutRequest{service.str(), kept.spec, encodeKept(kept), update.caller});
+      });
+  HostErrors errors;
+  for (size_t i = 0; i < hosts.size(); ++i)
+    if (!results[i]) errors.emplace(hosts[i], results[i].error());
+  return errors;
+}
+
+Result<void> checkAnyTook(const ValueUpdate& update, const HostErrors& errors) {
+  if (errors.size() < update.keepers.size()) return {};
+  return fail(describeHostErrors(errors).context(fmt::format(
+      "no host has stored the secrets and variables of {}", update.setting.manifest->service)));
+}
+
+// The register exists before any host has a value, so that `retire` knows to remove them.
+Result<Keepers> openKeepers(Operation& operation, const ServiceName& service) {
+  CCTL_TRY(const auto listed, readSecretHosts(operation.registers, service));
+  if (!listed) CCTL_CHECK(writeSecretHosts(operation.registers, service, Keepers()));
+  return listed.value_or(Keepers());
+}
+
+// The secrets that only hooks use keep their stored values unless the update has them.
+Result<HostErrors> setWorking(Operation& operation, const ValueUpdate& update) {
+  const RunSetting& setting = update.setting;
+  RolloutValues values = update.values;
+  SecretSources others = neededSecrets(*setting.inventory, *setting.manifest);
+  std::erase_if(others, [&](const auto& one) { return values.secrets.contains(one.first); });
+  CCTL_TRY(SecretValues stored,
+           others.empty() ? SecretValues()
+                          : currentStoredValues(operation, setting.manifest->service, others));
+  values.secrets.merge(stored);
+  return editKept(operation, update,
+                  [&, spec = setting.digest()](const HostName& host, KeptValues& kept) {
+                    RolloutValues part = values.partFor(host);
+                    if (const RolloutValues* same = kept.find(part.revision);
+                        same != nullptr && part.variables.empty())
+                      part.variables = same->variables;
+                    kept.spec = spec;
+                    kept.working = std::move(part);
+                  });
+}
+
+}  // namespace
+
+RolloutValues valuesOfDeploy(const RunSetting& setting) {
+  RolloutValues values{setting.values, setting.context->secrets,
+                       usedVariables(*setting.inventory, *setting.manifest)};
+  values.uses_variables = !values.variables.empty();
+  return values;
+}
+
+Result<RolloutValues> recordedValues(Operation& operation, const RunSetting& setting,
+                                     const std::vector<HostName>& hosts, DeployHooks hooks) {
+  const Manifest& manifest = *setting.manifest;
+  RolloutValues values{setting.values};
+  const auto lacks_variables = [&] {
+    return values.uses_variables && std::ranges::any_of(hosts, [&](const HostName& host) {
+             return variablesOf(values.variables, host) == nullptr;
+           });
+  };
+  if (!setting.values.empty()) {
+    CCTL_TRY(const auto listed, readSecretHosts(operation.registers, manifest.service));
+    Keepers others = secretKeepers(*setting.inventory, operation.secrets, manifest, {});
+    others.merge(listed.value_or(Keepers()));
+    std::vector<HostName> asked = hosts;
+    asked.insert(asked.end(), others.begin(), others.end());
+    for (const HostName& host : asked) {
+      const Result<KeptValues> kept = readKept(operation, manifest.service, host);
+      if (!kept && kept.error().code == Code::kCancelled) return fail(kept.error());
+      const RolloutValues* found = kept ? kept->find(setting.values) : nullptr;
+      if (found == nullptr) continue;
+      // An older build may have changed the working secrets while this host was unreachable.
+      if (found != &kept->working || (listed && listed->contains(host)))
+        values.secrets = found->secrets;
+      values.uses_variables = found->uses_variables;
+      values.variables.insert(values.variables.end(), found->variables.begin(),
+                              found->variables.end());
+      if (!lacks_variables()) break;
+    }
+  }
+  CCTL_TRY(values.secrets, secretsFor(operation, *setting.inventory, manifest, SecretsFrom::kHosts,
+                                      hooks, values.secrets));
+  return values;
+}
+
+Result<ValueSurvey> surveyValues(Operation& operation, const RunSetting& setting,
+                                 const Placement& placement, const Desired& desired) {
+  const RolloutValues wanted = valuesOfDeploy(setting);
+  if (wanted.empty()) return ValueSurvey();
+  const ServiceName& service = setting.manifest->service;
+  CCTL_TRY(const auto listed, readSecretHosts(operation.registers, service));
+  const Keepers keepers =
+      secretKeepers(*setting.inventory, operation.secrets, *setting.manifest, placement);
+  const std::vector<HostName> hosts(keepers.begin(), keepers.end());
+  auto answers = forEachOf<KeptValues>(operation.fleet, hosts, [&](const HostName& host) {
+    return readKept(operation, service, host);
+  });
+  ValueSurvey survey{randomHex(8)};
+  std::map<HostName, KeptValues> kept;
+  for (size_t i = 0; i < hosts.size(); ++i) {
+    if (!answers[i]) continue;
+    const SecretValues& working = answers[i]->working.secrets;
+    const bool is_listed = listed && listed->contains(hosts[i]);
+    const bool has_secrets = std::ranges::includes(working, wanted.secrets);
+    survey.is_changed |= is_listed && !has_secrets && !working.empty();
+    survey.is_lacking |= !wanted.secrets.empty() && !(is_listed && has_secrets);
+    kept[hosts[i]] = std::move(*answers[i]);
+  }
+  const TargetRecord& targets = desired.targets;
+  for (const std::string& revision :
+       {targets.open ? targets.open->target.values : "", targets.values.value_or("")}) {
+    const Sameness sameness = compareRevision(wanted, revision, keepers, kept);
+    if (sameness == Sameness::kSame) survey.revision = revision;
+    survey.is_changed |= sameness == Sameness::kDifferent;
+  }
+  return survey;
+}
+
+Result<void> stageValues(Operation& operation, const ValueUpdate& update) {
+  if (update.values.empty()) return {};
+  CCTL_CHECK(openKeepers(operation, update.setting.manifest->service));
+  operation.reached("stage secrets");
+  const auto stage = [&, spec = update.setting.digest()](const HostName& host, KeptValues& kept) {
+    if (kept.find(update.values.revision) == nullptr)
+      kept.staged.push_back(update.values.partFor(host));
+    if (kept.spec.empty()) kept.spec = spec;
+  };
+  return checkAnyTook(update, editKept(operation, update, stage));
+}
+
+void dropStagedValues(Operation& operation, const ValueUpdate& update) {
+  if (!update.values.empty()) editKept(operation, update, [](const HostName&, KeptValues&) {});
+}
+
+Result<void> commitValues(Operation& operation, const ValueUpdate& update) {
+  if (update.values.empty()) return {};
+  const ServiceName& service = update.setting.manifest->service;
+  CCTL_TRY(const Keepers before, openKeepers(operation, service));
+  operation.reached("store secrets");
+  CCTL_TRY(const HostErrors errors, setWorking(operation, update));
+  CCTL_CHECK(checkAnyTook(update, errors));
+  Keepers current = update.keepers;
+  for (const auto& [host, error] : errors) {
+    current.erase(host);
+    if (!update.values.secrets.empty())
+      operation.events.warning(
+          host.str(),
+          fmt::format("did not store the secrets of {0}; 'clusterctl apply {0}' tries again: {1}",
+                      service, withoutHost(host, error.message)));
+  }
+  if (before != current) CCTL_CHECK(writeSecretHosts(operation.registers, service, current));
+  // One that is unreachable keeps them until the service is retired.
+  std::vector<HostName> former;
+  std::ranges::set_difference(before, update.keepers, std::back_inserter(former));
+  removeSecretsFrom(operation, service, former, update.caller);
+  return {};
+}
+
+Result<HostErrors> addKeepers(Operation& operation, const ValueUpdate& update) {
+  const RunSetting& setting = update.setting;
+  if (update.values.empty() && neededSecrets(*setting.inventory, *setting.manifest).empty())
+    return HostErrors();
+  CCTL_TRY(Keepers keepers, openKeepers(operation, setting.manifest->service));
+  CCTL_TRY(const HostErrors errors, setWorking(operation, update));
+  for (const HostName& host : update.keepers)
+    if (!errors.contains(host)) keepers.insert(host);
+  CCTL_CHECK(writeSecretHosts(operation.registers, setting.manifest->service, keepers));
+  return errors;
+}
+
+}  // namespace cctl::ops

@@ -1,0 +1,14 @@
+// Keeps a stateful instance from starting, or from being copied, without the data that it has had.
+#pragma once
+
+#include "ops/engine/effects.h"
+
+namespace cctl::ops {
+
+// kRefused if the plan needs data that is absent, unless the intent gives that up. Returns the
+// directories that their shims must then accept.
+[[nodiscard]] Result<Placement> checkDataPresent(Operation& operation, const Planned& planned);
+// The same under the lock, where it has them accepted.
+[[nodiscard]] Result<void> requireData(const Effects& effects, const Planned& planned);
+
+}  // namespace cctl::ops

@@ -1,0 +1,100 @@
+#include "ops/engine/follow.h"
+
+#include <algorithm>
+
+#include "ops/engine/executor.h"
+
+namespace cctl::ops {
+namespace {
+
+// The first failure is the batch's.
+Result<void> runBatch(const Execution& run, const Snapshot& snapshot, OnChange action,
+                      const std::vector<StaleInstance>& batch, FollowProgress& followed) {
+  if (batch.empty()) return {};
+  const ReconfigureStep step{{batch.begin(), batch.end()},
+                             action,
+                             snapshot.desired.refused_by,
+                             snapshot.details.renderings.reaction.why == Why::kRestored};
+  Progress progress = execute(run, planReconfigure(snapshot, run.manifest().upgrade, step));
+  if (progress.error) executeUndo(run, planUndo(progress, 0), progress);
+  const Results& results = progress.results;
+  for (const InstanceId& id : results.signalled) followed.behind.erase(id);
+  followed.down.insert(results.down.begin(), results.down.end());
+  for (const InstanceFailure& one : results.failures)
+    if (one.cause.code == Code::kFailed) followed.refusing.insert(one.id.index);
+  if (progress.error) return fail(*progress.error);
+  if (!results.failures.empty()) return fail(results.failures.front().cause);
+  return {};
+}
+
+// A fault of one host says nothing against the endpoints, unless the change can be rolled back.
+bool sparesOthers(Why why, const Result<void>& done) {
+  return done || done.error().code == Code::kUnreachable || done.error().code == Code::kTimeout ||
+         (done.error().code == Code::kNoSpace && why != Why::kProposed);
+}
+
+// A failed restart or check is noticed, but a failed reload is not.
+void warnOfEmptyLists(const Execution& run, const std::vector<StaleInstance>& reloaded) {
+  if (run.manifest().check) return;
+  for (const StaleInstance& one : reloaded)
+    for (const ServiceName& needed : one.emptied)
+      run.operation.warnOnce(
+          run.service().str(),
+          fmt::format("its config now lists no endpoint of {}, and a program that rejects such a "
+                      "config keeps its old one unnoticed; add `check` to its manifest",
+                      needed));
+}
+
+}  // namespace
+
+FollowProgress beginFollowing(const Execution& run, const Snapshot& snapshot) {
+  const Renderings& renderings = snapshot.details.renderings;
+  const auto [action, why] = renderings.reaction;
+  FollowProgress progress{.cleared = renderings.accepting};
+  std::vector<StaleInstance> only_files;
+  for (const StaleInstance& one : renderings.stale) {
+    progress.behind.insert(one.id);
+    if (staysStopped(snapshot, one.place()))
+      only_files.push_back(one);
+    else if (!renderings.is_postponed)
+      (action == OnChange::kNone ? only_files : progress.pending).push_back(one);
+  }
+  progress.result = runBatch(run, snapshot, OnChange::kNone, only_files, progress);
+  if (sparesOthers(why, progress.result) && renderings.refusal)
+    progress.result = fail(*renderings.refusal);
+  if (!sparesOthers(why, progress.result)) progress.pending.clear();
+  if (action == OnChange::kReload) warnOfEmptyLists(run, progress.pending);
+  return progress;
+}
+
+void followBatch(const Execution& run, const Snapshot& snapshot, FollowProgress& progress) {
+  const auto [action, why] = snapshot.details.renderings.reaction;
+  const auto batch =
+      takeBatch(progress.pending, snapshot.desired, batchSize(snapshot, run.manifest(), action));
+  Result<void> done = why == Why::kRestored
+                          ? Result<void>()
+                          : checkOthersServe(snapshot, action, batch, progress.down);
+  if (done) done = runBatch(run, snapshot, action, batch, progress);
+  for (const StaleInstance& one : batch)
+    if (done && run.lease != nullptr) progress.cleared.insert(one.id.index);
+  if (!done && sparesOthers(why, progress.result)) progress.result = done;
+  if (sparesOthers(why, done)) return;
+  std::erase_if(progress.pending, [&](const StaleInstance& one) {
+    return !one.is_lost || waitsForNext(done.error().code);
+  });
+}
+
+Result<void> endFollowing(const Execution& run, const Snapshot& snapshot,
+                          FollowProgress& progress) {
+  // A refusal counts only while others wait.
+  if (progress.behind.empty()) progress.cleared.merge(std::exchange(progress.refusing, {}));
+  if (!progress.refusing.empty() || !snapshot.desired.refused_by.empty())
+    CCTL_CHECK(recordEdit(
+        run.operation, run.service(),
+        recordRefusals(progress.cleared, progress.refusing, snapshot.details.renderings.digest)));
+  if (!progress.result && progress.result.error().code != Code::kCancelled)
+    run.operation.failed_dependents.insert(run.service());
+  return {};
+}
+
+}  // namespace cctl::ops

@@ -1,0 +1,55 @@
+// The parts of a snapshot that take requests of their own. engine/observe_details fills in those
+// that a caller asks for.
+#pragma once
+
+#include <map>
+#include <optional>
+#include <set>
+
+#include "model/plan/plan.h"
+
+namespace cctl::ops {
+
+// Why dependent services are reconfigured.
+enum class Why {
+  kProposed,   // a change that is rolled back if a dependent service fails with it
+  kChanged,    // a change that stays
+  kRestored,   // the earlier endpoints are back
+  kLookedFor,  // no change: catching up on one that an earlier command did not finish
+};
+
+// How a dependent service takes new endpoints.
+struct Reaction {
+  OnChange action = OnChange::kNone;
+  Why why = Why::kLookedFor;
+};
+
+// A generation whose files have old endpoints.
+struct StaleInstance : OldGeneration {
+  bool is_lost = false;                // none of its endpoints serves, so it has nothing to keep
+  std::vector<ServiceName> emptied{};  // dependencies whose last endpoint leaves its config
+};
+
+struct Renderings {
+  Reaction reaction{};
+  std::string digest{};  // of today's endpoints
+  std::vector<StaleInstance> stale{};
+  std::map<Placed, Error> unknown{};  // kBadInput: it cannot be rendered with today's endpoints
+  bool is_deferred = false;   // to another operation, which has withdrawn all of a dependency
+  bool is_postponed = false;  // this command starts the service later, and running ones wait
+  // Of the instances that once did not stay ready with these endpoints.
+  std::set<int> accepting{};
+  std::optional<Error> refusal{};  // one still does not, so the others keep the old endpoints
+};
+
+struct Details {
+  Renderings renderings{};
+  std::set<HostName> unstaged{};       // failover candidates that lack the release, spec or values
+  bool has_stale_routes = false;       // the ingress has those of another spec
+  std::set<HostName> stale_proxies{};  // of the ingress: they have another table than the registry
+  // Of the snapshot without a service. "alerts" or "views"; neither if a view has to be tried
+  // again.
+  std::map<HostName, std::vector<std::string>> stale_settings{};
+};
+
+}  // namespace cctl::ops

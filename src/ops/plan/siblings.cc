@@ -1,0 +1,30 @@
+#include "ops/plan/siblings.h"
+
+namespace cctl::ops {
+
+bool wasProcessOf(const Inventory& inventory, const ServiceName& application,
+                  const ServiceName& service) {
+  return service.str().starts_with(application.str() + "-") && !inventory.hasService(service);
+}
+
+std::optional<ServiceName> findLeadingSibling(const Inventory& inventory,
+                                              const std::map<ServiceName, Desired>& all,
+                                              const ServiceName& process) {
+  const ServiceName application = inventory.applicationOf(process);
+  if (application == process) return std::nullopt;
+  const Desired own = all.contains(process) ? all.at(process) : Desired();
+  const bool is_new = own.version.empty();
+  if (!is_new && (!own.targets.open || own.targets.open->application.empty())) return std::nullopt;
+  std::vector<ServiceName> siblings = inventory.processesOf(application);
+  for (const auto& [service, desired] : all)
+    if (is_new && (service == application || wasProcessOf(inventory, application, service)))
+      siblings.push_back(service);
+  for (const ServiceName& sibling : siblings)
+    if (const auto other = all.find(sibling); other != all.end() &&
+                                              !other->second.spec_digest.empty() &&
+                                              (is_new || other->second.version == own.rolling_to))
+      return sibling;
+  return std::nullopt;
+}
+
+}  // namespace cctl::ops

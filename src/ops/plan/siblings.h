@@ -1,0 +1,20 @@
+// Decides which version `apply` gives a process of an application.
+#pragma once
+
+#include "model/config/inventory.h"
+#include "ops/state/records.h"
+
+namespace cctl::ops {
+
+// Whether the service has left the inventory, and may have been a process of this application. No
+// record says to which application a service belonged, so this goes by its name.
+bool wasProcessOf(const Inventory& inventory, const ServiceName& application,
+                  const ServiceName& service);
+
+// The deployed process whose version this one takes, because it is new, or because their common
+// rollout was interrupted during its commit.
+std::optional<ServiceName> findLeadingSibling(const Inventory& inventory,
+                                              const std::map<ServiceName, Desired>& all,
+                                              const ServiceName& process);
+
+}  // namespace cctl::ops
