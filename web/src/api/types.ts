@@ -149,6 +149,7 @@ export interface Cell {
 
 export interface Service {
   service: string;
+  application: string | null;
   health: ServiceHealth;
   version: string;
   last_good: string;

@@ -103,7 +103,8 @@ function HistoryCard({ history }: { history: Resource<History> }) {
   );
 }
 
-function Versions({ service: { service, versions, version: deployed } }: { service: Service }) {
+function Versions({ service: { service, application, versions, version: deployed } }: { service: Service }) {
+  const whole = application ?? service;
   const releases = useResource<{ releases: Release[] }>(pathOf("services", service, "releases"), slowRefresh(service));
   return (
     <Card title="Versions" note="Newest first">
@@ -120,7 +121,7 @@ function Versions({ service: { service, versions, version: deployed } }: { servi
                   {added && <span class="age"><Age of={added} suffix=" ago" /></span>}
                   {version === deployed
                     ? <Tags of={["Deployed"]} />
-                    : <ActionButton action={deploy(service, version)} look="small" name={`Deploy ${version}`} />}
+                    : <ActionButton action={deploy(whole, version)} look="small" name={`Deploy ${version}`} />}
                 </li>
               );
             })}
@@ -131,7 +132,7 @@ function Versions({ service: { service, versions, version: deployed } }: { servi
   );
 }
 
-function ServiceActions({ service: { service, health, conditions } }: { service: Service }) {
+function ServiceActions({ service: { service, application, health, conditions } }: { service: Service }) {
   const deployed = health !== "undeployed";
   const running = deployed && health !== "stopped";
   return (
@@ -139,8 +140,8 @@ function ServiceActions({ service: { service, health, conditions } }: { service:
       {Boolean(conditions.stopped ?? conditions.failed) && <ActionButton action={start(service)} />}
       {running && <ActionButton action={stop(service)} />}
       {running && <ActionButton action={restart(service)} />}
-      {deployed && <ActionButton action={rollBack(service)} />}
-      <ActionButton action={deploy(service)} look="primary" />
+      {deployed && <ActionButton action={rollBack(application ?? service)} />}
+      <ActionButton action={deploy(application ?? service)} look="primary" />
     </>
   );
 }
@@ -171,6 +172,7 @@ export function ServicePage({ name }: { name: string }) {
             <FailedDeploy history={history.data} />
             <Facts>
               <Fact name="Ready">{integer(service.ready)} of {integer(service.desired)}</Fact>
+              {service.application && <Fact name="Application">{service.application}</Fact>}
               <Fact name="Version">{service.version}</Fact>
               <Fact name="Last known good">{service.last_good}</Fact>
               <Fact name="Hosts">{integer(service.host_count)}</Fact>

@@ -1,4 +1,7 @@
 // The overview's table of services. A small cluster gets one column per host.
+import { Fragment } from "preact";
+import { deploy, rollBack } from "../actions/action";
+import { ActionButton } from "../actions/button";
 import { url } from "../api/client";
 import { anyChange } from "../api/live";
 import { useResource } from "../api/resource";
@@ -42,7 +45,7 @@ function ServiceRow({ service, columns }: { service: Service; columns: Host[] })
   const { service: name, cells, rollout } = service;
   const omitted = Object.values(service.conditions).reduce((sum, count) => sum + count, 0) - cells.length;
   return (
-    <tr>
+    <tr class={service.application ? "process" : undefined}>
       <th scope="row"><a class="name" href={href("services", name)}>{name}</a></th>
       <td><Status of={service.health} /></td>
       <td class="number">{service.ready}<span class="muted">/{service.desired}</span></td>
@@ -61,6 +64,33 @@ function ServiceRow({ service, columns }: { service: Service; columns: Host[] })
       {columns.length === 0 && <td class="optional number">{integer(service.host_count)}</td>}
     </tr>
   );
+}
+
+/** The processes of an application change their version together. */
+function ApplicationRow({ name, width }: { name: string; width: number }) {
+  return (
+    <tr class="application">
+      <th scope="row"><span class="name">{name}</span></th>
+      <td colSpan={width - 1}>
+        <ActionButton action={deploy(name)} look="small" name={`Deploy ${name}`} />{" "}
+        <ActionButton action={rollBack(name)} look="small" name={`Roll back ${name}`} />
+      </td>
+    </tr>
+  );
+}
+
+/** An application takes the place of its first process. */
+function ServiceRows({ services, columns }: { services: Service[]; columns: Host[] }) {
+  const groupOf = (one: Service) => one.application ?? one.service;
+  return [...new Set(services.map(groupOf))].map((name) => {
+    const members = services.filter((one) => groupOf(one) === name);
+    return (
+      <Fragment key={name}>
+        {members.some((one) => one.application) && <ApplicationRow name={name} width={4 + (columns.length || 2)} />}
+        {members.map((one) => <ServiceRow key={one.service} service={one} columns={columns} />)}
+      </Fragment>
+    );
+  });
 }
 
 function HostHeading({ host: { host, state, drained } }: { host: Host }) {
@@ -105,7 +135,7 @@ export function ServiceGrid({ hostCount }: { hostCount: number }) {
                   </tr>
                 </thead>
                 <tbody>
-                  {page.services.map((one) => <ServiceRow key={one.service} service={one} columns={columns} />)}
+                  <ServiceRows services={page.services} columns={columns} />
                 </tbody>
               </table>
             </div>
