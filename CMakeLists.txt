@@ -16,6 +16,7 @@ option(CLUSTERCTL_UNITY "Compile each folder as one unit" ON)
 
 include(GNUInstallDirs)
 include(CTest)
+include(cmake/dependencies.cmake)
 include(cmake/warnings.cmake)
 include(cmake/speed.cmake)
 include(cmake/layer.cmake)

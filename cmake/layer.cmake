@@ -1,6 +1,3 @@
-find_package(fmt 9 REQUIRED)
-find_package(nlohmann_json 3.11 REQUIRED)
-find_path(FMT_INCLUDE fmt/format-inl.h REQUIRED)
 add_library(fmt_archive STATIC ${PROJECT_SOURCE_DIR}/cmake/fmt_archive.cc)
 target_include_directories(fmt_archive SYSTEM PUBLIC ${FMT_INCLUDE})
 target_compile_options(fmt_archive PRIVATE -w)

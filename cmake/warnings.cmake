@@ -1,5 +1,11 @@
+# Warnings are errors in CI, and with the compilers that CI uses. Those of another compiler must not stop a user's build.
+set(WERROR "")
+if("$ENV{CLUSTERCTL_WERROR}" OR "${CMAKE_CXX_COMPILER_ID} ${CMAKE_CXX_COMPILER_VERSION}" MATCHES "^(GNU 12|Clang 14)\\.")
+  set(WERROR -Werror)
+endif()
+
 # Flags that hold for every file of ours; third-party headers are SYSTEM.
-add_compile_options(-Wall -Wextra -Wpedantic -Wconversion -Wshadow -Werror -ffunction-sections
+add_compile_options(-Wall -Wextra -Wpedantic -Wconversion -Wshadow ${WERROR} -ffunction-sections
                     -fdata-sections -fPIE)
 if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
   # g++ 12 gives false positives of this one in std::string at -O2 (GCC bug 105329).

@@ -1,16 +1,8 @@
 # The library `web_assets`: the dashboard of web/, bundled and embedded (src/serve/page/assets.h).
 include_guard(GLOBAL)
-option(CLUSTERCTL_DASHBOARD "Build the dashboard, which needs Node.js and npm" ON)
 
 set(WEB_SOURCE ${PROJECT_SOURCE_DIR}/web)
 if(CLUSTERCTL_DASHBOARD AND NOT CLUSTERCTL_UNIT_ONLY)
-  find_program(NODE node)
-  find_program(NPM npm)
-  if(NOT NODE OR NOT NPM)
-    message(FATAL_ERROR "The dashboard needs Node.js 18 or newer, and npm. Install them (Debian: nodejs and npm), "
-                        "or configure with -DCLUSTERCTL_DASHBOARD=OFF.")
-  endif()
-
   # The bundle is built from a copy, so that build directories share no files and the source tree is only read.
   set(WEB_BUILD ${PROJECT_BINARY_DIR}/web)
   file(MAKE_DIRECTORY ${WEB_BUILD})

@@ -8,7 +8,6 @@ if(EXISTS ${CMAKE_CURRENT_SOURCE_DIR}/drivers/CMakeLists.txt AND NOT CLUSTERCTL_
 endif()
 
 # tools/run_tests.py finds the Python scripts tests/*/test_*.py by itself; they are not registered here.
-find_package(Python3 3.9 REQUIRED COMPONENTS Interpreter)
 
 if(CLUSTERCTL_UNIT AND NOT CLUSTERCTL_UNIT STREQUAL "upper")
   add_test(NAME check_layers COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/check_layers.py)

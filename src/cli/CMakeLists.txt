@@ -1,4 +1,3 @@
-find_package(CLI11 REQUIRED)
 clusterctl_layer(cli OPTIMIZE 1 DEPS base model protocol registry transport release ops serve LINK CLI11::CLI11)
 
 # The prose of the help, as one string literal in a unit of its own.

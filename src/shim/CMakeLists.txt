@@ -1,4 +1,3 @@
-find_library(ZLIB_ARCHIVE NAMES libz.a REQUIRED)
 clusterctl_layer(shim OPTIMIZE s DEPS base model protocol registry LINK ${ZLIB_ARCHIVE})
 # What these name for themselves alone would meet others' names in a unity build.
 set_source_files_properties(logs/log_archive.cc os/spawn.cc PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)

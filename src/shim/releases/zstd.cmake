@@ -1,6 +1,5 @@
 # Links zstd's decompressor into the shim. Debian's archive also decodes the formats from before
 # zstd 1.0, which costs 90 KB. packs.cc rejects such frames, so their functions are left out.
-find_library(ZSTD_ARCHIVE NAMES libzstd.a REQUIRED)
 target_link_libraries(layer_shim PUBLIC ${ZSTD_ARCHIVE})
 if(NOT CLUSTERCTL_SANITIZE)
   foreach(FORMAT v05 v06 v07)
