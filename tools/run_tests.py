@@ -13,7 +13,6 @@ from pathlib import Path
 
 sys.dont_write_bytecode = True
 
-import lint  # noqa: E402
 from testrun import catalog, load, pool, schedule  # noqa: E402
 from testrun.model import FAILED, PASSED, TOP, Job, Result, Test, UsageError  # noqa: E402
 from testrun.report import Report  # noqa: E402
@@ -44,7 +43,6 @@ def parse_arguments() -> argparse.Namespace:
     add("--unit-build", type=directory, action="append", default=[], metavar="DIR",
         help="also run the unit tests of this build; may be repeated")
     add("--compile", action="store_true", help="first build what the selected tests need")
-    add("--lint", action="store_true", help="also run the linters, as the tests lint/NAME")
     add("-j", "--jobs", type=positive, default=3 * CPUS, metavar="N",
         help="jobs at once (default: 3 per CPU, because end-to-end tests often wait)")
     add("--timeout", type=positive, default=900, metavar="SECONDS", help="limit for one test (default: 900)")
@@ -60,18 +58,11 @@ def is_full_run() -> bool:
     return os.environ.get("TEST_VARIANTS") == "all"
 
 
-def lint_tests(builds: Sequence[Path]) -> list[Test]:
-    command = (sys.executable, lint.__file__, *(f"--build={build}" for build in builds))
-    return [Test(f"lint/{linter}", command=(*command, "--only", linter), background=True) for linter in lint.LANGUAGES]
-
-
 def find_tests(options: argparse.Namespace) -> list[Test]:
     tests = catalog.script_tests(options.tests_dir, options.build)
     tests += catalog.ctest_tests(options.build, unit_only=False)
     for build in options.unit_build:
         tests += catalog.ctest_tests(build, unit_only=True)
-    if options.lint:
-        tests += lint_tests([options.build, *options.unit_build])
     return tests
 
 

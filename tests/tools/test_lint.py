@@ -10,8 +10,6 @@ from pathlib import Path
 TOP = Path(__file__).resolve().parents[2]
 sys.path.insert(0, str(TOP / "tools"))
 
-import lint  # noqa: E402
-import run_tests  # noqa: E402
 from linting import exempt  # noqa: E402
 
 # For each linter, a file that only this linter rejects.
@@ -40,6 +38,7 @@ class Project(unittest.TestCase):
         return done.stdout + done.stderr
 
 
+@unittest.skipUnless(all(map(shutil.which, FAULTY)), "needs the linters, which ./dev lint installs")
 class LintTest(Project):
     def setUp(self):
         super().setUp()
@@ -67,10 +66,6 @@ class LintTest(Project):
 
     def test_a_file_that_is_no_source_is_an_error(self):
         self.assertIn("typo.cc is not a", self.lint("typo.cc", status=2))
-
-    def test_the_test_runner_runs_every_linter(self):
-        self.assertEqual([test.name for test in run_tests.lint_tests([])],
-                         [f"lint/{linter}" for linter in lint.LANGUAGES])
 
 
 class ExemptionTest(Project):

@@ -1,0 +1,59 @@
+# shellcheck shell=sh
+# Installs system packages for ./dev, which sources this file. A requirement is a package's name, or alternatives such
+# as a|b: any installed one satisfies it, and otherwise the first that apt offers is chosen.
+
+alternatives() { echo "$1" | tr '|' ' '; }
+
+is_installed() {
+  for package in $(alternatives "$1"); do
+    dpkg-query -W -f '${Status}\n' "$package" 2>/dev/null | grep -q ' ok installed$' && return 0
+  done
+  return 1
+}
+
+is_offered() { LC_ALL=C apt-cache policy "$1" 2>/dev/null | grep -A2 -Fx "$1:" | grep -q 'Candidate: [0-9]'; }
+
+# choose REQUIREMENT...: prints a package for each. The last alternative is the fallback, so apt can name it in an error.
+choose() {
+  for requirement in "$@"; do
+    for package in $(alternatives "$requirement"); do
+      if [ "$package" = "${requirement##*|}" ] || is_offered "$package"; then break; fi
+    done
+    printf ' %s' "$package"
+  done
+}
+
+install_packages() {
+  # A new system has no package lists to choose from. One broken source is no reason to stop.
+  apt-get update -qq || true
+  chosen=$(choose "$@")
+  printf '\n== installing%s\n' "$chosen"
+  # Tests run nginx and others on test hosts; this machine gets no services from them.
+  policy=/usr/sbin/policy-rc.d
+  if [ -e "$policy" ]; then policy=""; else printf '#!/bin/sh\nexit 101\n' >"$policy" && chmod 755 "$policy"; fi
+  status=0
+  # shellcheck disable=SC2086 # a list of words
+  output=$(DEBIAN_FRONTEND=noninteractive apt-get install -y -q --no-install-recommends $chosen 2>&1) || status=1
+  [ -z "$policy" ] || rm -f "$policy"
+  [ "$status" = 0 ] || printf '%s\ndev: apt-get could not install%s\n' "$output" "$chosen" >&2
+  return "$status"
+}
+
+# need REQUIREMENT...: as root, installs what is missing; otherwise prints the command that does, and fails.
+# Without apt it only lists them, and CMake reports the missing libraries.
+need() {
+  if ! command -v apt-get >/dev/null; then
+    echo "dev: this system has no apt; it needs its equivalents of these Debian packages:$(choose "$@")" >&2
+    return 0
+  fi
+  for requirement in "$@"; do
+    shift
+    is_installed "$requirement" || set -- "$@" "$requirement"
+  done
+  [ $# -gt 0 ] || return 0
+  if [ "$(id -u)" != 0 ]; then
+    echo "dev: packages are missing; run: sudo apt-get install --no-install-recommends$(choose "$@")" >&2
+    return 1
+  fi
+  install_packages "$@"
+}
