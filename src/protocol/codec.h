@@ -15,7 +15,7 @@
 
 #include "base/clock.h"
 #include "base/json.h"
-#include "protocol/messages.h"
+#include "protocol/events.h"
 
 namespace cctl::protocol {
 

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <array>
 
+#include "protocol/generation_spec.h"
 #include "protocol/links.h"
 
 namespace cctl::protocol {

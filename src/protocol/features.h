@@ -5,7 +5,8 @@
 #include <string>
 #include <vector>
 
-#include "protocol/messages.h"
+#include "protocol/instances.h"
+#include "protocol/session.h"
 
 namespace cctl::protocol {
 

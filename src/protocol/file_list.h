@@ -8,7 +8,8 @@
 #include <string_view>
 #include <vector>
 
-#include "protocol/messages.h"
+#include "protocol/links.h"
+#include "protocol/releases.h"
 
 namespace cctl::protocol {
 

@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "protocol/declare.h"
+#include "protocol/links.h"
 
 namespace cctl::protocol {
 

@@ -7,6 +7,32 @@
 
 namespace cctl::protocol {
 
+// A loopback port that the host's forwarder connects to the ready endpoints of `target`.
+struct Link {
+  std::string service;  // whose manifest has it
+  std::string name;
+  std::string target;
+  std::string port;               // the name of the target's port
+  std::optional<int> instance{};  // nullopt: any
+  Millis wait{30'000};            // how long a new connection waits for an endpoint
+  int local_port = 0;             // 0: not chosen yet
+  bool operator==(const Link&) const = default;
+};
+
+// A link on one host. The connections are those of all instances and runs of its service there.
+struct LinkStatus {
+  std::string service;
+  std::string name;
+  std::string target;
+  int local_port = 0;
+  int endpoints = 0;  // ready ones
+  int open = 0;
+  int waiting = 0;        // accepted, but not yet connected to an endpoint
+  uint64_t failed = 0;    // reset without reaching an endpoint, since the forwarder started
+  std::string problem{};  // why it does not forward
+  bool operator==(const LinkStatus&) const = default;
+};
+
 // Listed in HelloReply::features by a shim that serves these requests and GenerationSpec::links.
 constexpr char kConnectFeature[] = "connect";
 

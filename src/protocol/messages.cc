@@ -5,6 +5,13 @@
 
 #include "protocol/acceptor_fields.h"
 #include "protocol/codec.h"
+#include "protocol/diagnostics.h"
+#include "protocol/generation_spec.h"
+#include "protocol/host_settings.h"
+#include "protocol/logs.h"
+#include "protocol/names.h"
+#include "protocol/releases.h"
+#include "protocol/session.h"
 
 namespace cctl::protocol {
 

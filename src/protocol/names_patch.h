@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "protocol/declare.h"
+#include "protocol/names.h"
 
 namespace cctl::protocol {
 

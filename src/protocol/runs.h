@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "protocol/declare.h"
+#include "protocol/generation_spec.h"
 
 namespace cctl::protocol {
 

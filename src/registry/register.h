@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "base/result.h"
-#include "protocol/messages.h"
+#include "protocol/register_value.h"
 
 namespace cctl::registry {
 

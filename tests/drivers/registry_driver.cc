@@ -29,6 +29,7 @@
 #include "model/core/host_paths.h"
 #include "model/parse/load.h"
 #include "ops/fleet/fleet_acceptors.h"
+#include "protocol/names.h"
 
 using namespace cctl;
 

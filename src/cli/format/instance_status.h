@@ -5,6 +5,7 @@
 
 #include "base/json.h"
 #include "ops/state/records.h"
+#include "protocol/instances.h"
 
 namespace cctl::cli {
 

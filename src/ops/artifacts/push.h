@@ -8,6 +8,7 @@
 #include "model/core/release_info.h"
 #include "ops/artifacts/host_check.h"
 #include "ops/core/operation.h"
+#include "protocol/releases.h"
 
 namespace cctl::release {
 class ReleaseStore;

@@ -5,6 +5,7 @@
 
 #include "ops/artifacts/throttle.h"
 #include "protocol/pack.h"
+#include "protocol/releases.h"
 #include "protocol/staging.h"
 
 namespace cctl::ops {

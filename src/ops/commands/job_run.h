@@ -2,6 +2,7 @@
 #pragma once
 
 #include "ops/core/operation.h"
+#include "protocol/instances.h"
 
 namespace cctl::ops {
 

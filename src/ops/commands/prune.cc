@@ -4,6 +4,7 @@
 
 #include "ops/engine/effects.h"
 #include "ops/engine/transaction.h"
+#include "protocol/releases.h"
 #include "release/release_store.h"
 #include "release/store_users.h"
 

@@ -8,6 +8,7 @@
 #include "model/core/secrets.h"
 #include "model/core/text_diff.h"
 #include "model/render/secret_uses.h"
+#include "protocol/generation_spec.h"
 
 namespace cctl::ops {
 namespace {

@@ -2,6 +2,7 @@
 #pragma once
 
 #include "ops/core/operation.h"
+#include "protocol/host_settings.h"
 
 namespace cctl::ops {
 

@@ -5,6 +5,7 @@
 
 #include "model/render/links.h"
 #include "protocol/features.h"
+#include "protocol/generation_spec.h"
 #include "protocol/links.h"
 
 namespace cctl::ops {

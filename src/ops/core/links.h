@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "ops/core/operation.h"
+#include "protocol/links.h"
 
 namespace cctl::ops {
 

@@ -5,6 +5,7 @@
 #include "model/plan/plan.h"
 #include "model/render/render.h"
 #include "ops/core/operation.h"
+#include "protocol/generation_spec.h"
 
 namespace cctl::ops {
 

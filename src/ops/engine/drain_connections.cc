@@ -4,6 +4,7 @@
 
 #include "base/text.h"
 #include "ops/core/probe.h"
+#include "protocol/diagnostics.h"
 
 namespace cctl::ops {
 namespace {

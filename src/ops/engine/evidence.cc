@@ -11,6 +11,8 @@
 #include "ops/core/difference.h"
 #include "ops/core/output_mask.h"
 #include "ops/core/probe.h"
+#include "protocol/events.h"
+#include "protocol/logs.h"
 
 namespace cctl::ops {
 namespace {

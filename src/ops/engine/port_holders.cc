@@ -4,6 +4,7 @@
 
 #include "ops/core/probe.h"
 #include "ops/plan/snapshot.h"
+#include "protocol/diagnostics.h"
 
 namespace cctl::ops {
 namespace {

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "ops/core/probe.h"
+#include "protocol/diagnostics.h"
 
 namespace cctl::ops {
 namespace {

@@ -12,6 +12,7 @@
 #include "ops/ingress/ingress_steps.h"
 #include "ops/masters/bundle_push.h"
 #include "ops/state/registry_care.h"
+#include "protocol/names.h"
 
 namespace cctl::ops {
 namespace {

@@ -3,6 +3,11 @@
 #include <map>
 #include <nlohmann/json.hpp>
 
+#include "protocol/diagnostics.h"
+#include "protocol/host_settings.h"
+#include "protocol/names.h"
+#include "protocol/releases.h"
+
 namespace cctl::ops {
 namespace {
 

@@ -13,6 +13,7 @@
 #include "ops/fleet/event.h"
 #include "ops/fleet/runtime.h"
 #include "ops/fleet/shim_client.h"
+#include "protocol/session.h"
 #include "transport/host_link.h"
 
 namespace cctl::ops {

@@ -7,6 +7,7 @@
 #include "model/render/render.h"
 #include "model/render/template_tags.h"
 #include "ops/masters/authorized_keys.h"
+#include "protocol/releases.h"
 #include "protocol/stored_secrets.h"
 
 namespace cctl::ops {

@@ -8,7 +8,8 @@
 #include <vector>
 
 #include "model/plan/plan.h"
-#include "protocol/messages.h"
+#include "protocol/generation_spec.h"
+#include "protocol/instances.h"
 
 namespace cctl::ops {
 

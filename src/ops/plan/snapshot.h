@@ -8,6 +8,7 @@
 #include <set>
 #include "model/plan/observed.h"
 #include "ops/state/records.h"
+#include "protocol/instances.h"
 
 namespace cctl::ops {
 

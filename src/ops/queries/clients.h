@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "ops/core/operation.h"
+#include "protocol/diagnostics.h"
 
 namespace cctl::ops {
 

@@ -10,6 +10,8 @@
 #include "base/build.h"
 #include "ops/core/operation.h"
 #include "ops/state/registry_care.h"
+#include "protocol/diagnostics.h"
+#include "protocol/instances.h"
 
 namespace cctl::ops {
 

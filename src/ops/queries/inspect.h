@@ -4,6 +4,9 @@
 #include <functional>
 
 #include "ops/core/operation.h"
+#include "protocol/events.h"
+#include "protocol/logs.h"
+#include "protocol/releases.h"
 
 namespace cctl::ops {
 

@@ -5,6 +5,8 @@
 #include <mutex>
 #include <nlohmann/json.hpp>
 
+#include "protocol/names.h"
+
 namespace cctl::ops {
 namespace {
 

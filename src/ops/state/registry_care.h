@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "model/config/inventory.h"
+#include "protocol/session.h"
 #include "registry/quorum_registers.h"
 
 namespace cctl::ops {

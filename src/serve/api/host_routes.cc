@@ -3,6 +3,7 @@
 
 #include "model/core/node_set.h"
 #include "protocol/links.h"
+#include "protocol/releases.h"
 #include "release/release_store.h"
 #include "serve/api/handlers.h"
 #include "serve/api/link_totals.h"

@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "model/core/names.h"
-#include "protocol/messages.h"
+#include "protocol/links.h"
 
 namespace cctl::serve {
 

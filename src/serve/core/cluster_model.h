@@ -18,7 +18,7 @@
 #include "ops/plan/differences.h"
 #include "ops/state/records.h"
 #include "ops/state/supervision.h"
-#include "protocol/messages.h"
+#include "protocol/events.h"
 
 namespace cctl::serve {
 

@@ -5,6 +5,7 @@
 #include <string>
 #include <utility>
 
+#include "protocol/diagnostics.h"
 #include "shim/host.h"
 #include "shim/discovery/names.h"
 

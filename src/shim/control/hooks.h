@@ -9,6 +9,7 @@
 #include <string>
 #include <vector>
 
+#include "protocol/host_settings.h"
 #include "shim/host.h"
 #include "shim/control/program.h"
 

@@ -7,7 +7,9 @@
 #include <string>
 #include <string_view>
 
+#include "protocol/diagnostics.h"
 #include "protocol/names_patch.h"
+#include "protocol/session.h"
 #include "registry/acceptor_store.h"
 #include "shim/control/control_server.h"
 #include "shim/control/hooks.h"

@@ -8,7 +8,7 @@
 #include <vector>
 
 #include "base/fd.h"
-#include "protocol/messages.h"
+#include "protocol/instances.h"
 #include "shim/os/event_loop.h"
 
 namespace cctl::shim {

@@ -3,7 +3,7 @@
 
 #include <memory>
 
-#include "protocol/messages.h"
+#include "protocol/diagnostics.h"
 #include "shim/control/control_server.h"
 #include "shim/os/event_loop.h"
 

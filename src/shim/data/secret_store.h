@@ -4,6 +4,7 @@
 
 #include <string>
 
+#include "protocol/releases.h"
 #include "protocol/stored_secrets.h"
 
 namespace cctl::shim {

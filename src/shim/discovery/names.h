@@ -16,7 +16,7 @@
 #include <string>
 #include <vector>
 
-#include "protocol/messages.h"
+#include "protocol/names.h"
 #include "shim/os/disk_sync.h"
 #include "shim/os/event_loop.h"
 

@@ -5,7 +5,7 @@
 #include <vector>
 
 #include "model/core/endpoint.h"
-#include "protocol/messages.h"
+#include "protocol/host_settings.h"
 
 namespace cctl::shim {
 

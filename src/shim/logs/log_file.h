@@ -15,7 +15,7 @@
 #include "base/clock.h"
 #include "base/fd.h"
 #include "base/result.h"
-#include "protocol/messages.h"
+#include "protocol/logs.h"
 #include "shim/logs/log_archive.h"
 #include "shim/os/background.h"
 

@@ -5,7 +5,7 @@
 #include <string_view>
 #include <vector>
 
-#include "protocol/messages.h"
+#include "protocol/logs.h"
 
 namespace cctl::shim {
 

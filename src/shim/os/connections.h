@@ -7,8 +7,8 @@
 #include <string_view>
 #include <vector>
 
+#include "protocol/diagnostics.h"
 #include "protocol/forwarder.h"
-#include "protocol/messages.h"
 #include "shim/supervise/supervisor.h"
 
 namespace cctl::shim {

@@ -9,7 +9,7 @@
 #include <vector>
 
 #include "base/result.h"
-#include "protocol/messages.h"
+#include "protocol/instances.h"
 
 namespace cctl::shim {
 

@@ -10,7 +10,7 @@
 #include <string>
 #include <vector>
 
-#include "protocol/messages.h"
+#include "protocol/events.h"
 #include "shim/os/disk_sync.h"
 #include "shim/os/event_loop.h"
 

@@ -6,7 +6,7 @@
 #include <string>
 #include <vector>
 
-#include "protocol/messages.h"
+#include "protocol/generation_spec.h"
 #include "shim/os/users.h"
 
 namespace cctl::shim {

@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "base/json.h"
-#include "protocol/messages.h"
+#include "protocol/releases.h"
 
 namespace cctl::shim {
 

@@ -8,6 +8,7 @@
 
 #include "base/file.h"
 #include "model/core/host_paths.h"
+#include "protocol/generation_spec.h"
 
 namespace cctl::shim {
 

@@ -6,7 +6,7 @@
 #include <random>
 #include <vector>
 
-#include "protocol/messages.h"
+#include "protocol/generation_spec.h"
 
 namespace cctl::shim {
 

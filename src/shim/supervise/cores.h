@@ -7,6 +7,7 @@
 #include <string>
 #include <vector>
 
+#include "protocol/diagnostics.h"
 #include "shim/control/control_server.h"
 #include "shim/host.h"
 

@@ -3,7 +3,7 @@
 
 #include <optional>
 
-#include "protocol/messages.h"
+#include "protocol/generation_spec.h"
 
 namespace cctl::shim {
 

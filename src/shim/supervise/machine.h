@@ -1,7 +1,7 @@
 // What a supervised process does next: one table of state × event.
 #pragma once
 
-#include "protocol/messages.h"
+#include "protocol/instances.h"
 
 namespace cctl::shim {
 

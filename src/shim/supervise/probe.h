@@ -7,7 +7,7 @@
 #include <string>
 #include <vector>
 
-#include "protocol/messages.h"
+#include "protocol/generation_spec.h"
 #include "shim/os/event_loop.h"
 #include "shim/os/spawn.h"
 

@@ -5,8 +5,10 @@
 #include <nlohmann/json.hpp>
 
 #include "protocol/data_copy.h"
+#include "protocol/diagnostics.h"
 #include "protocol/features.h"
 #include "protocol/names_patch.h"
+#include "protocol/releases.h"
 #include "protocol/staging.h"
 #include "protocol/watch.h"
 

@@ -10,7 +10,9 @@
 #include <string>
 #include <vector>
 
-#include "protocol/messages.h"
+#include "protocol/generation_spec.h"
+#include "protocol/host_settings.h"
+#include "protocol/names.h"
 #include "protocol/stored_secrets.h"
 #include "protocol/watch.h"
 

@@ -2,6 +2,8 @@
 
 #include <doctest/doctest.h>
 
+#include "protocol/generation_spec.h"
+
 using namespace cctl;
 using protocol::GenerationSpec;
 using Reasons = std::vector<std::string>;

@@ -4,6 +4,9 @@
 
 #include <thread>
 
+#include "protocol/names.h"
+#include "protocol/releases.h"
+
 using namespace cctl;
 using namespace cctl::ops;
 using protocol::Frame;

@@ -1,4 +1,4 @@
-// Messages that have their own header contain values of messages.h.
+// Messages that have their own header contain values of other headers.
 #include <doctest/doctest.h>
 
 #include <nlohmann/json.hpp>

@@ -3,7 +3,9 @@
 #include <nlohmann/json.hpp>
 
 #include "protocol/frame.h"
-#include "protocol/messages.h"
+#include "protocol/generation_spec.h"
+#include "protocol/instances.h"
+#include "protocol/session.h"
 
 using namespace cctl;
 using namespace cctl::protocol;

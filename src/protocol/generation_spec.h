@@ -1,0 +1,181 @@
+// What a shim needs to run a generation, and the requests that carry it.
+//
+// Most new manifest keys change this file. A header that only passes these types on should use
+// their declarations in messages.h, so that such a change rebuilds little.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "protocol/links.h"
+#include "protocol/messages.h"
+
+namespace cctl::protocol {
+
+// kNotify: the service says so itself, by sd_notify(3).
+enum class ProbeKind { kNone, kTcp, kHttp, kExec, kNotify };
+struct Probe {
+  ProbeKind kind = ProbeKind::kNone;
+  std::string port;                 // name, for tcp and http
+  std::string path;                 // for http
+  std::vector<std::string> argv;    // for exec
+  std::string host{};               // for http: the Host header; empty: the default
+  std::vector<int> statuses{};      // for http: the accepted statuses; empty: the default
+  std::optional<Millis> timeout{};  // of one readiness attempt; nullopt: the default
+  bool operator==(const Probe&) const = default;
+};
+
+// Asked again and again once the service is ready. `failures` failures in a row: unhealthy, and
+// restarted. With kNotify a watchdog: WATCHDOG=1 must come within interval × failures.
+struct Liveness {
+  Probe probe;
+  Millis interval{1'000};
+  Millis timeout{500};  // of one attempt
+  int failures = 3;
+  bool operator==(const Liveness&) const = default;
+};
+
+enum class RestartWhen { kAlways, kOnFailure, kNever };
+struct RestartPolicy {
+  RestartWhen when = RestartWhen::kAlways;
+  Millis backoff_min{100};
+  Millis backoff_max{30'000};
+  int limit_count = 10;  // more restarts than this within the window: failed
+  Millis limit_window{60'000};
+  bool unlimited = false;  // limit_count and limit_window do not apply
+  // Restarts the instance when the resident memory of all its processes stays above this many bytes
+  // for `memory_for`.
+  std::optional<uint64_t> memory_above{};
+  Millis memory_for{0};
+  bool operator==(const RestartPolicy&) const = default;
+};
+
+struct ConfigFile {
+  std::string path;  // relative to the generation's conf directory
+  std::string mode;  // "0640"
+  std::string content;
+  bool operator==(const ConfigFile&) const = default;
+};
+
+// A command that runs to completion with the user, environment and limits of a generation.
+struct TimedCommand {
+  std::vector<std::string> argv;  // resolved like GenerationSpec::argv
+  Millis timeout{60'000};
+  bool operator==(const TimedCommand&) const = default;
+};
+
+// Makes a generation a job: the shim runs its argv at these times instead of keeping it running.
+struct JobSchedule {
+  std::string cron;                 // see model/core/schedule.h
+  std::string time_zone{};          // an IANA name; empty: UTC
+  std::optional<Millis> timeout{};  // of one run; nullopt: no limit
+  bool operator==(const JobSchedule&) const = default;
+};
+
+// One rendering of a spec for one instance: all that a shim needs to run it, today or after a boot.
+struct GenerationSpec {
+  std::string service;
+  int index = 0;
+  int generation = 0;
+  std::string version;
+  std::string release_digest;
+  std::string spec_digest;
+  std::vector<std::string> argv;  // argv[0] relative: inside the release; else absolute
+  std::map<std::string, std::string> env;
+  std::string user;  // empty: as the shim
+  std::map<std::string, int> ports;
+  std::vector<std::string> sockets;  // those of the ports that the shim binds and passes on
+  std::vector<ConfigFile> config;
+  Probe ready;
+  std::optional<Liveness> live;
+  Millis start_timeout{30'000};
+  RestartPolicy restart;
+  int stop_signal = 15;
+  Millis stop_grace{10'000};
+  // The endpoints that its files were made with, "SERVICE ADDRESS PORT=NUMBER…", and of those that
+  // had none the SERVICE alone; nothing: not known. Only for clusterctl.
+  std::vector<std::string> needs;
+  std::optional<uint64_t> limit_nofile;  // of setrlimit(2), as the next four; UINT64_MAX: unlimited
+  std::optional<uint64_t> limit_nproc;
+  std::optional<uint64_t> limit_core;     // bytes
+  std::optional<uint64_t> limit_memlock;  // bytes
+  std::optional<uint64_t> limit_stack;    // bytes
+  std::optional<int> umask;               // nullopt: 022
+  bool boot_waits = false;                // not started when the host is, but by the next command
+  std::optional<uint64_t> limit_memory;   // bytes, of all its processes together
+  std::optional<int> limit_cpu;           // thousandths of a processor
+  uint64_t log_max_size = 64u << 20;
+  int log_keep = 5;
+  std::optional<int> log_mode;  // permission bits of the log files; nullopt: the default
+  // Values in it that people are not to be shown. Only whoever shows it needs them.
+  std::vector<std::string> secrets;
+  // What it was rendered from beside the spec and the endpoints, for rendering it again when these
+  // change; JSON, secrets in it. Empty: not known.
+  std::string facts;
+
+  // Older shims ignore the fields below: see requiredFeatures() in features.h.
+  std::optional<JobSchedule> schedule{};
+  std::optional<TimedCommand> pre_start{};  // before each start of the process
+  std::optional<TimedCommand> check{};      // validates each rendering before it is used
+  // How the process reloads its config, in place of the signal that a request names: by this
+  // command, which must succeed, or else by this signal unless it is 0.
+  std::optional<TimedCommand> reload{};
+  int reload_signal = 0;
+  // Empty: the data directory. A relative path is inside the release, and "." is the release.
+  std::string workdir{};
+  // Paths of the release that lead to the same path in the data directory. The process then runs
+  // from paths::linkedReleaseDir().
+  std::vector<std::string> shared{};
+  bool no_release = false;                  // nothing is installed: `version` is only a label
+  bool stateful = false;                    // two generations of the instance never run at once
+  bool stop_main_only = false;              // the stop signal goes to the main process first
+  bool private_files = false;               // only the service's user may read the config files
+  std::vector<std::string> capabilities{};  // ambient; see model/core/capabilities.h
+  std::vector<std::string> udp_ports{};     // those of the ports that are UDP
+  std::vector<Link> links{};                // sorted by name
+  bool operator==(const GenerationSpec&) const = default;
+};
+
+struct PrepareRequest {
+  GenerationSpec spec;
+  Caller caller;
+};
+
+// A generation rendered again, with the ports, user and process that it has: each generated file is
+// replaced whole, files that are not named are removed, and restarts and boots use the new files,
+// arguments and environment. Unless `signal` is 0, the process is then reloaded as the generation
+// says, or else by `signal`.
+// kRefused if the generation's `check` rejects the rendering, and kFailed if `reload` fails. In
+// both cases the previous rendering stays in force, and the error has the command's output.
+struct ReconfigureRequest {
+  InstanceRef instance;
+  int generation = 0;
+  std::vector<std::string> argv;
+  std::map<std::string, std::string> env;
+  std::vector<ConfigFile> config;
+  std::vector<std::string> secrets;
+  std::vector<std::string> needs;
+  int signal = 0;
+  Caller caller;
+  // Each of these replaces the generation's field if it is set.
+  std::optional<TimedCommand> reload{};
+  std::optional<TimedCommand> check{};
+  std::optional<TimedCommand> pre_start{};
+  std::string spec_digest{};
+  std::string facts{};
+  bool private_files = false;
+  bool operator==(const ReconfigureRequest&) const = default;
+};  // → Empty
+
+// With `files` it begins with what they say: they are written once nothing speaks against a
+// restart.
+struct RestartRequest {
+  InstanceRef instance;
+  Caller caller;
+  std::optional<ReconfigureRequest> files;
+};  // → StartReply
+
+}  // namespace cctl::protocol

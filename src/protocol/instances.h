@@ -1,0 +1,210 @@
+// Requests that allocate, start and stop instances, and the status of instances.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "protocol/links.h"
+#include "protocol/messages.h"
+
+namespace cctl::protocol {
+
+struct PortWish {
+  std::string name;
+  int fixed = 0;  // 0: any free one of the pool
+  // Bound by the shim and passed on: all generations of the instance share one port.
+  bool socket = false;
+  bool udp = false;
+};
+
+// A new generation number and ports that were free on 0.0.0.0 and :: a moment ago, kept for this
+// generation; no other instance of this shim gets them while it exists.
+struct AllocateRequest {
+  InstanceRef instance;
+  std::vector<PortWish> ports;
+  int pool_low = 0;
+  int pool_high = 0;
+  std::vector<int> avoid;
+  Caller caller;
+};
+struct AllocateReply {
+  int generation = 0;
+  std::map<std::string, int> ports;
+  int current = 0;  // the generation that a boot starts as yet; 0: none
+};
+
+// Reads back what was prepared.
+struct GenerationRequest {
+  InstanceRef instance;
+  int generation = 0;  // 0: the current one; before any was ready, the newest that was prepared
+};
+
+enum class InstanceState { kStopped, kStarting, kReady, kUnhealthy, kStopping, kBackoff, kFailed };
+
+std::string stateName(InstanceState state);
+
+struct ExitReport {
+  int pid = 0;
+  uint64_t start_ticks = 0;    // since boot: with the pid, which process it was
+  std::string release_digest;  // of what it ran
+  WallTime at{};
+  std::optional<int> exit_status;  // neither: not known (the shim was not its parent)
+  std::optional<int> signal;
+  bool core = false;        // the kernel says that it wrote one
+  std::string core_file;    // where it was found
+  std::string stopped_for;  // why the shim itself had stopped it; empty: it had not
+  int restarts = 0;         // before this run, since it was started by order
+  Millis uptime{0};
+  Millis cpu_user{0};
+  Millis cpu_system{0};
+  uint64_t max_rss = 0;
+  std::vector<std::string> last_lines;  // of this run's output, oldest first, at most 50
+  bool operator==(const ExitReport&) const = default;
+};
+
+struct StartRequest {
+  InstanceRef instance;
+  int generation = 0;  // 0: the current one
+  Caller caller;
+  bool in_handover = false;  // see StopRequest; otherwise a start with a token ends the handover
+};
+// Replied to when the instance is ready, has failed, or its start time-out is over.
+struct StartReply {
+  InstanceState state = InstanceState::kStopped;
+  int generation = 0;
+  int pid = 0;
+  Millis took{0};
+  std::string problem;                   // why it is not ready, in words
+  std::string health_answer;             // what the readiness probe last saw
+  std::vector<std::string> port_taken;   // names of its ports that another process holds
+  std::vector<std::string> not_limited;  // limits that this host cannot apply, and why
+  std::optional<ExitReport> exit;
+};
+
+struct StopRequest {
+  InstanceRef instance;
+  int generation = 0;  // 0: every generation that runs
+  // Stays down over boots and restarts of the shim until started again. False for the old one of a
+  // roll-out: only that generation is given up.
+  bool hold = true;
+  Caller caller;
+  // A start that is undone: what a boot starts once nothing else of the instance is to run.
+  int back_to = 0;
+  // First records, even on a full disk, that the shim must not start the instance or a run of it by
+  // itself, nor for a caller without a token.
+  bool in_handover = false;
+};
+struct StopReply {
+  int stopped = 0;         // processes ended by this order
+  bool killed = false;     // the grace ran out for the main process of one of them
+  bool ended_run = false;  // one of them was the run of a job
+};
+
+struct SignalRequest {
+  InstanceRef instance;
+  int signal = 0;
+  Caller caller;
+  bool reload = false;  // the generation's `reload` or `reload_signal` takes the place of `signal`
+};                      // → Empty
+
+// Stops what runs of it and takes the instance off this host; its logs and data stay.
+struct ForgetRequest {
+  InstanceRef instance;
+  Caller caller;
+};  // → StopReply
+
+// Raises the highest token seen for a service: sent by whoever takes over a lock, so that the old
+// owner's orders are refused from now on.
+struct FenceRequest {
+  std::string service;
+  Caller caller;
+};  // → Empty
+
+// A finished run of a job.
+struct JobRun {
+  WallTime started{};
+  Millis took{0};
+  bool succeeded = false;
+  std::string result{};  // for people: "exit status 0", "timed out after 10m"
+  bool operator==(const JobRun&) const = default;
+};
+// A scheduled job is kReady between runs too. InstanceStatus::pid is set only during a run.
+struct JobStatus {
+  std::optional<WallTime> next_run{};  // nullopt: the job is stopped
+  std::optional<WallTime> running_since{};
+  std::optional<JobRun> last_run{};      // of any generation of the instance
+  std::optional<WallTime> missed_run{};  // the first that was skipped since the last success
+  bool operator==(const JobStatus&) const = default;
+};
+
+// Automatic restarts, with no run of kStableAfter between them.
+struct CrashSeries {
+  static constexpr Millis kStableAfter{600'000};
+  int count = 0;
+  WallTime since{};
+  bool operator==(const CrashSeries&) const = default;
+};
+
+struct InstanceStatus {
+  std::string service;
+  int index = 0;
+  int generation = 0;
+  std::string version;
+  std::string release_digest;
+  std::string spec_digest;
+  InstanceState state = InstanceState::kStopped;
+  bool current = false;  // the generation that a boot would start
+  bool wanted = false;   // should run
+  bool remade = false;   // its host no longer knew whether it was stopped, and started it
+  bool waits = false;    // after a boot or in a handover, for a start that says it belongs there
+  int pid = 0;
+  WallTime since{};  // of the state
+  std::map<std::string, int> ports;
+  int restarts = 0;  // since the generation was started by order
+  uint64_t rss = 0;
+  Millis cpu{0};
+  int processes = 0;  // the main process and its descendants; 0: the shim does not count them
+  uint64_t total_rss = 0;
+  Millis total_cpu{0};
+  int threads = 0;
+  int fds = 0;
+  uint64_t io_read = 0;  // bytes from and to disks, of the main process
+  uint64_t io_written = 0;
+  std::string status_text;               // what the service says of itself, by sd_notify(3)
+  std::vector<std::string> not_limited;  // limits that this host cannot apply, and why
+  std::string note;  // "backoff 3.2 s", "bin/x: content differs", "stopped by alice@ws"
+  std::optional<ExitReport> last_exit;
+  std::optional<JobStatus> job{};
+  bool stateful = false;
+  bool has_data = false;            // the data directory is not empty
+  std::string stopped_by{};         // the caller whose request holds it stopped; see stoppedBy()
+  std::vector<std::string> runs{};  // the IDs of hooks and one-off commands in progress
+  std::optional<CrashSeries> crashes{};
+};
+
+// Items InstanceStatus, reply HostStatus.
+struct StatusRequest {
+  std::string service;  // empty: all
+};
+struct HostStatus {
+  std::string host;
+  WallTime now{};
+  Millis uptime{0};
+  double load1 = 0;
+  int cpus = 0;
+  uint64_t memory_total = 0;
+  uint64_t memory_available = 0;
+  uint64_t disk_total = 0;  // of the file system of ROOT
+  uint64_t disk_free = 0;
+  uint64_t net_received = 0;  // bytes since boot, all interfaces but lo
+  uint64_t net_sent = 0;
+  std::string shim_version;
+  WallTime shim_since{};
+  bool boot_hook = false;
+  std::vector<LinkStatus> links{};  // of the requested service
+};
+
+}  // namespace cctl::protocol

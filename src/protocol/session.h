@@ -1,0 +1,50 @@
+// The greeting that opens a connection to a shim, and the request that ends the shim.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "protocol/acceptor.h"
+#include "protocol/messages.h"
+
+namespace cctl::protocol {
+
+struct HelloRequest {
+  int protocol = kProtocolVersion;
+  std::string client;  // version of clusterctl
+};
+struct HelloReply {
+  int protocol = 0;  // the newest that both sides speak
+  std::string version;
+  std::string digest;             // SHA-256 of the shim's executable
+  int64_t commit_time = 0;        // of the shim's source, in seconds since the epoch; 0: unknown
+  std::string boot_hook_problem;  // why services would stay down after a reboot; empty: they start
+  std::string cluster;
+  std::string host;
+  std::string root;
+  std::string advertise;               // the address found at bootstrap; may be empty
+  std::vector<std::string> addresses;  // non-loopback IP addresses, the main one first
+  std::string boot_id;
+  // Of this host's acceptor: its UUID and the membership that it takes part in, or why it cannot
+  // serve the registry.
+  std::string acceptor;
+  std::optional<Membership> membership;
+  std::string registry_problem;
+  std::string link_problem;  // why nothing could start this shim again
+  int pid = 0;
+  unsigned uid = 0;
+  std::string user;  // the login that the shim runs as
+  WallTime now{};
+  std::vector<std::string> features{};  // see features.h; empty for version 0.1.0
+  bool watched = false;                 // a master has a watch open on this shim
+};
+
+struct ShutdownRequest {
+  bool stop_services = false;
+  bool replace = false;  // goes on as the executable that ROOT/shim/current names by now
+  Caller caller;
+};
+
+}  // namespace cctl::protocol
