@@ -192,7 +192,8 @@ Daemon::Daemon(std::string root, Identity identity, Inherited inherited, std::st
       snapshots_(loop_, 1),
       acceptor_(openAcceptor()),
       names_(root, host_.identity.cluster, loop_),
-      supervisor_(host_),
+      platform_(host_),
+      supervisor_(platform_.get()),
       ops_(host_, supervisor_, acceptor_, names_,
            {digest_, clock_.wall(),
             [this](const protocol::ShutdownRequest& request) { onOrder(request); }}),
@@ -427,8 +428,7 @@ void Daemon::onOrder(const protocol::ShutdownRequest& request) {
   const int status = request.replace ? kReplace : kLeftByOrder;
   if (!request.stop_services) return leave(status);
   leaving_ = true;
-  supervisor_.attributeStops(request.caller);
-  supervisor_.stopEverything([this, status] {
+  supervisor_.stopEverything(request.caller, [this, status] {
     ops_.links().close();
     status_ = status;
     loop_.stop();

@@ -15,6 +15,7 @@
 #include "shim/host.h"
 #include "shim/os/background.h"
 #include "shim/os/disk_sync.h"
+#include "shim/platform/host_platform.h"
 #include "shim/supervise/notify_socket.h"
 #include "shim/supervise/supervisor.h"
 
@@ -82,6 +83,7 @@ class Daemon {
   Ops::Acceptor acceptor_;
   Timer acceptor_retry_;  // while it cannot be opened
   Names names_;
+  HostPlatform platform_;
   Supervisor supervisor_;
   Ops ops_;
   ControlServer control_;

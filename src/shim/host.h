@@ -10,6 +10,7 @@
 #include "shim/os/event_loop.h"
 #include "shim/handover/exit_log.h"
 #include "shim/handover/fd_store.h"
+#include "shim/launch/launcher.h"
 #include "shim/persist/journal.h"
 #include "shim/logs/log_mover.h"
 #include "shim/supervise/sockets.h"
@@ -49,6 +50,8 @@ struct Host {
   std::function<uint64_t()> names_revision = {};
   // The shim's own sockets that could not be bound.
   std::function<std::vector<std::string>()> socket_problems = {};
+
+  Launcher launcher() const { return Launcher(&store.cache(), &cgroups); }
 };
 
 }  // namespace cctl::shim

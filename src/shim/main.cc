@@ -20,7 +20,7 @@
 #include "shim/install/install.h"
 #include "shim/control/relay.h"
 #include "shim/os/spawn.h"
-#include "shim/runs/keeper.h"
+#include "shim/launch/keeper.h"
 
 namespace cctl::shim {
 namespace {
@@ -243,8 +243,8 @@ Result<int> runStopWithHost(Arguments& arguments) {
   return 0;
 }
 
-Result<int> runKeepRun(Arguments& arguments) {
-  return runKeeper(arguments.rest()).map([] { return 0; });
+Result<int> runKeepRun(Arguments&) {
+  return runKeeper().map([] { return 0; });
 }
 
 // --root only shows in `ps` whose forwarder it is.

@@ -24,12 +24,14 @@
 #include "mutate.h"
 #include "protocol/file_list.h"
 #include "protocol/frame.h"
+#include "protocol/logs.h"
 #include "registry/record_log.h"
 #include "runner.h"
 #include "protocol/names_patch.h"
 #include "protocol/staging.h"
 #include "shim/control/hooks.h"
 #include "shim/control/ops.h"
+#include "shim/platform/host_platform.h"
 #include "shim/discovery/haproxy.h"
 #include "shim/discovery/naming_server.h"
 #include "shim/discovery/views.h"
@@ -254,7 +256,8 @@ class Shim {
               0},
         acceptor_(registry::AcceptorStore::open(paths::acceptorDir(root()), clock_)),
         names_(root(), "demo", loop_),
-        supervisor_(host_),
+        platform_(host_),
+        supervisor_(platform_.get()),
         ops_(host_, supervisor_, acceptor_, names_, {kDigest, clock_.wall(), [](const auto&) {}}),
         control_(
             loop_, [](unsigned) { return true; },
@@ -320,6 +323,7 @@ class Shim {
   Host host_;
   Ops::Acceptor acceptor_;
   Names names_;
+  HostPlatform platform_;
   Supervisor supervisor_;
   Ops ops_;
   ControlServer control_;

@@ -8,6 +8,7 @@
 #include "base/file.h"
 #include "model/core/host_paths.h"
 #include "model/core/names.h"
+#include "protocol/events.h"
 #include "shim/control/heartbeat.h"
 #include "shim/data/archive.h"
 #include "shim/data/copies.h"

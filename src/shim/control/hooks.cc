@@ -197,20 +197,17 @@ void Hooks::tellDropped() {
 
 void Hooks::begin(Job job) {
   const std::string input = hookInput(identity_, job.event);
-  auto program = std::make_unique<Program>(loop_, limits_.time_limit,
-                                           [this](Program& ended) { onEnd(ended); });
-  if (auto begun = program->begin(job.argv, input); !begun)
-    return recordFailure(job, begun.error().message, std::nullopt);
-  runs_.push_back({std::move(job), std::move(program)});
+  const auto run = runs_.insert(runs_.end(), {std::move(job), nullptr});
+  run->program = startTool(loop_, run->job.argv, input, limits_.time_limit,
+                           [this, run](const CommandResult& result) { onEnd(run, result); });
 }
 
-void Hooks::onEnd(Program& program) {
-  const auto run = std::find_if(runs_.begin(), runs_.end(),
-                                [&](const Run& one) { return one.program.get() == &program; });
-  if (program.succeeded())
+void Hooks::onEnd(std::list<Run>::iterator run, const CommandResult& result) {
+  if (result.succeeded())
     failing_.erase(run->job.argv.front());
   else
-    recordFailure(run->job, program.describe(), program.report());
+    recordFailure(run->job, result.describe(),
+                  result.not_started ? std::nullopt : std::optional(result.exit));
   runs_.erase(run);
   wake();
 }

@@ -11,7 +11,7 @@
 
 #include "protocol/host_settings.h"
 #include "shim/host.h"
-#include "shim/control/program.h"
+#include "shim/launch/command.h"
 
 namespace cctl::shim {
 
@@ -53,7 +53,7 @@ class Hooks {
   };
   struct Run {
     Job job;
-    std::unique_ptr<Program> program;
+    std::unique_ptr<Command> program;
   };
 
   void load();
@@ -66,7 +66,7 @@ class Hooks {
   void tellProblem();
   void tellDropped();
   void begin(Job job);
-  void onEnd(Program& program);
+  void onEnd(std::list<Run>::iterator run, const CommandResult& result);
   void recordFailure(const Job& job, const std::string& how,
                      std::optional<protocol::ExitReport> exit);
 

@@ -1,5 +1,6 @@
 #include "shim/control/instance_requests.h"
 
+#include "protocol/generation_spec.h"
 #include "shim/control/heartbeat.h"
 #include "shim/control/log_search.h"
 #include "shim/control/streams.h"

@@ -15,7 +15,7 @@
 #include "base/text.h"
 #include "model/core/host_paths.h"
 #include "model/core/names.h"
-#include "shim/control/program.h"
+#include "shim/launch/command.h"
 #include "shim/discovery/haproxy.h"
 #include "shim/os/sealed_file.h"
 
@@ -317,16 +317,14 @@ class FileView : public OneView {
   void reloadIfDue() {
     takeAwayFormerFiles();
     if (!reload_due_) return finish();
-    program_ = std::make_unique<Program>(loop(), limits().reload_time,
-                                         [this](Program& ended) { onReloaded(ended); });
-    const auto begun = program_->begin(view().reload, "");
-    if (!begun) retry("reload: " + begun.error().message);
+    program_ = startTool(loop(), view().reload, "", limits().reload_time,
+                         [this](const CommandResult& ended) { onReloaded(ended); });
   }
 
-  void onReloaded(const Program& ended) {
+  void onReloaded(const CommandResult& ended) {
     if (!ended.succeeded()) {
       return retry(fmt::format("reload {}: {}", view().reload.front(), ended.describe()),
-                   fmt::format("{}", fmt::join(ended.report().last_lines, "\n")));
+                   fmt::format("{}", fmt::join(ended.exit.last_lines, "\n")));
     }
     reload_due_ = false;
     finish();
@@ -359,7 +357,7 @@ class FileView : public OneView {
   SteadyTime begun_{};
   SteadyTime next_{};
   Timer timer_;
-  std::unique_ptr<Program> program_;
+  std::unique_ptr<Command> program_;
   std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
 };
 

@@ -16,8 +16,8 @@ constexpr Millis kProxyPatience{20'000};
 // HAProxy ignores the signal while it is starting.
 constexpr Millis kProxyReloadEvery{5'000};
 
-std::string rejectionBy(const Program& check) {
-  for (const std::string& line : check.report().last_lines)
+std::string rejectionBy(const CommandResult& check) {
+  for (const std::string& line : check.exit.last_lines)
     if (line.starts_with("[ALERT]")) return line.substr(line.find(':') + 1);
   return " " + check.describe();
 }
@@ -101,15 +101,17 @@ Result<void> ProxyKeeper::checkConfig(const ProxyConfig& config, ProxyUpdate::Go
   const std::string dir = paths::ingressDir(host_.root);
   const std::string candidate = paths::join(dir, paths::kIngressCandidate);
   CCTL_CHECK(replaceFile(candidate, withoutPassedSockets(config.text), 0600, Sync::kNo));
-  check_ = std::make_unique<Program>(host_.loop, kProxyPatience, [=, this](Program& ended) {
+  const auto on_checked = [=, this](const CommandResult& ended) {
     if (!ended.succeeded())
       return updateProcess(goal, "HAProxy rejects the new routes:" + rejectionBy(ended));
     const auto written = replaceFile(paths::join(dir, paths::kIngressConfig), config.text, 0600);
     if (!written) return updateProcess(goal, written.error().message);
     next_reload_ = {};
     beginRound();
-  });
-  return check_->begin({kIngressProgram, "-c", "-C", dir, "-f", candidate}, "");
+  };
+  check_ = startTool(host_.loop, {kIngressProgram, "-c", "-C", dir, "-f", candidate}, "",
+                     kProxyPatience, on_checked);
+  return {};
 }
 
 void ProxyKeeper::updateProcess(ProxyUpdate::Goal goal, const std::string& file_problem) {

@@ -4,10 +4,10 @@
 // socket, and reloads it if it has other routes. A change during a round causes another round.
 #pragma once
 
-#include "shim/control/program.h"
 #include "shim/discovery/names.h"
 #include "shim/host.h"
 #include "shim/ingress/proxy_update.h"
+#include "shim/launch/command.h"
 
 namespace cctl::shim {
 
@@ -50,7 +50,7 @@ class ProxyKeeper {
   std::string server_problem_;
   std::map<std::string, std::string> port_problems_;  // by service
 
-  std::unique_ptr<Program> check_;
+  std::unique_ptr<Command> check_;
   std::unique_ptr<ProxyUpdate> update_;
   Timer timer_;  // pending between rounds
 };

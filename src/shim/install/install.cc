@@ -28,7 +28,7 @@
 #include "shim/os/proc.h"
 #include "shim/os/spawn.h"
 #include "shim/persist/state.h"
-#include "shim/supervise/host_shutdown.h"
+#include "shim/decide/host_shutdown.h"
 
 namespace cctl::shim {
 namespace {

@@ -14,6 +14,7 @@
 #include "base/file.h"
 #include "base/split.h"
 #include "shim/forward/message_channel.h"
+#include "shim/launch/launcher.h"
 
 namespace cctl::shim {
 namespace {
@@ -50,16 +51,14 @@ Result<StartedForwarder> startForwarder(const std::string& root, const std::stri
   CCTL_TRY(const Fd control, abstractSocket(name, ::bind));
   if (::listen(control.get(), 64) != 0) return failErrno(errno, "@" + name);
   CCTL_TRY(Fd connection, abstractSocket(name, ::connect));
-  CCTL_TRY(const Fd self, openFile("/proc/self/exe", O_RDONLY));
-  SpawnRequest request;
-  request.exe_fd = self.get();
-  request.argv = {"clusterctl-shim", "forward", "--root",       root,
-                  "--digest",        digest,    "--control-fd", "3"};
-  request.cwd = "/";
-  request.limits[kNofile] = kForwarderFiles;
-  request.socket_fds = {control.get()};
-  CCTL_TRY(Spawned process, spawn(request, nullptr));
-  return StartedForwarder{std::move(process), std::move(connection)};
+  Launch launch;
+  launch.purpose = Purpose::kForwarder;
+  launch.path = kOwnExecutable;
+  launch.argv = {"clusterctl-shim", "forward", "--root",       root,
+                 "--digest",        digest,    "--control-fd", "3"};
+  launch.limits[kNofile] = kForwarderFiles;
+  CCTL_TRY(Launched launched, Launcher().start(launch, {.passed = {control.get()}}));
+  return StartedForwarder{std::move(launched.process), std::move(connection)};
 }
 
 std::vector<Fd> connectToForwarders(const std::string& root) {

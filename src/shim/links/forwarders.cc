@@ -64,7 +64,7 @@ Result<void> Forwarders::start() {
   last_start_ = loop_.now();
   auto started = startForwarder(root_, digest_);
   if (!started) return fail(started.error().context("cannot start the forwarder"));
-  children_.remove_if([](const ChildReaper& child) { return child.pid() == 0; });
+  children_.remove_if([](const Child& child) { return child.pid() == 0; });
   children_.emplace_back(loop_, started->process.pid, std::move(started->process.pidfd));
   accepting_ = &addPeer(std::move(started->connection));
   return {};

@@ -15,7 +15,7 @@
 
 #include "protocol/forwarder.h"
 #include "shim/forward/message_channel.h"
-#include "shim/os/child_reaper.h"
+#include "shim/launch/child.h"
 
 namespace cctl::shim {
 
@@ -87,7 +87,7 @@ class Forwarders {
   std::list<Peer> peers_;
   Peer* accepting_ = nullptr;
   std::optional<SteadyTime> last_start_;
-  std::list<ChildReaper> children_;
+  std::list<Child> children_;
   std::map<uint64_t, Survey> surveys_;
   uint64_t next_survey_ = 1;
 };

@@ -1,6 +1,6 @@
 #include "shim/logs/log_filter.h"
 
-#include "shim/supervise/redaction.h"
+#include "shim/decide/redaction.h"
 
 namespace cctl::shim {
 namespace {

@@ -1,7 +1,6 @@
 #include "shim/os/background.h"
 
 #include <sys/prctl.h>
-#include <sys/wait.h>
 #include <unistd.h>
 
 #include <cerrno>
@@ -11,17 +10,6 @@
 #include "shim/os/spawn.h"
 
 namespace cctl::shim {
-namespace {
-
-// Whether it ended well.
-bool reap(int pid) {
-  int status = 0;
-  while (::waitpid(pid, &status, 0) < 0)
-    if (errno != EINTR) return false;
-  return WIFEXITED(status) && WEXITSTATUS(status) == 0;
-}
-
-}  // namespace
 
 bool becomeWorkerOf(int shim) {
   if (::getpid() == shim) return false;
@@ -31,44 +19,29 @@ bool becomeWorkerOf(int shim) {
 }
 
 Background::~Background() {
-  watch_.reset();
-  if (pid_ <= 0) return;
-  ::kill(pid_, SIGKILL);
-  reap(pid_);
+  if (child_) child_->kill();
 }
 
 void Background::begin(Work work, Done done, int file) {
   Job job{std::move(work), std::move(done), file};
-  if (pid_ == 0) return start(std::move(job));
+  if (!child_) return start(std::move(job));
   if (waiting_.size() < most_waiting_) waiting_.push_back(std::move(job));
 }
 
 void Background::start(Job job) {
-  const pid_t pid = ::fork();
-  if (pid == 0) {
-    closeFilesBut(job.file);
-    ::_exit(job.work() ? 0 : 1);
-  }
+  const int pid = forkWorker(job.work, job.file);
   if (pid < 0) {
     const bool well = job.work();
     if (job.done) loop_.soon([well, done = std::move(job.done)] { done(well); });
     return;
   }
-  pid_ = pid;
-  pidfd_ = openPidfd(pid);
   running_ = std::move(job);
-  const auto look = [this](uint32_t) { onEnd(); };
-  watch_ = pidfd_ ? loop_.watch(pidfd_.get(), EPOLLIN, look) : loop_.watchChildren(look);
+  child_.emplace(loop_, pid, openPidfd(pid),
+                 [this](const protocol::ExitReport& exit) { onEnd(exit.exit_status == 0); });
 }
 
-void Background::onEnd() {
-  siginfo_t info{};
-  if (::waitid(P_PID, static_cast<id_t>(pid_), &info, WEXITED | WNOHANG | WNOWAIT) == 0 &&
-      info.si_pid == 0)
-    return;  // it was another that ended
-  watch_.reset();
-  pidfd_.reset();
-  const bool well = reap(std::exchange(pid_, 0));
+void Background::onEnd(bool well) {
+  child_.reset();
   const Job ended = std::move(running_);
   if (!waiting_.empty()) {
     Job next = std::move(waiting_.front());

@@ -5,6 +5,7 @@
 #include <deque>
 #include <functional>
 
+#include "shim/launch/child.h"
 #include "shim/os/event_loop.h"
 
 namespace cctl::shim {
@@ -35,15 +36,13 @@ class Background {
     int file = -1;
   };
   void start(Job job);
-  void onEnd();
+  void onEnd(bool well);
 
   EventLoop& loop_;
   const size_t most_waiting_;
   Job running_;
   std::deque<Job> waiting_;
-  int pid_ = 0;
-  Fd pidfd_;
-  Watch watch_;
+  std::optional<Child> child_;
 };
 
 }  // namespace cctl::shim

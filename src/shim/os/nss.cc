@@ -7,7 +7,7 @@
 
 #include "base/clock.h"
 #include "base/file.h"
-#include "base/subprocess.h"
+#include "shim/launch/command.h"
 
 namespace cctl::shim {
 namespace {
@@ -31,11 +31,12 @@ std::map<std::vector<std::string>, NssAnswer>& nssAnswers() {
 }
 
 Result<std::string> runNssQuery(const std::vector<std::string>& argv) {
-  CCTL_TRY(const SubprocessResult result,
-           runSubprocess({argv, {}, 1u << 20}, Deadline::in(kNssTimeout)));
-  if (result.exit_status == 0) return result.out.substr(0, result.out.find('\n'));
-  return fail(result.exit_status == kGetentUnknownKey ? Code::kNotFound : Code::kError,
-              "'{}' exited with status {}", fmt::join(argv, " "), result.exit_status);
+  const CommandResult result = runLookup(argv, kNssTimeout);
+  if (result.succeeded()) return result.output.substr(0, result.output.find('\n'));
+  const bool lacks_program = result.not_started && result.not_started->code == Code::kFailed;
+  const bool is_unknown = lacks_program || result.exit.exit_status == kGetentUnknownKey;
+  return fail(is_unknown ? Code::kNotFound : Code::kError, "'{}': {}", fmt::join(argv, " "),
+              result.describe());
 }
 
 // If a query fails for another reason than an unknown key, the last good answer stays in use.

@@ -54,7 +54,7 @@ std::optional<int>& inheritedPriority() {
 // from the lowest numbers alone (CLOSE_RANGE_UNSHARE, Linux 5.9): those that are kept free for
 // this.
 constexpr int kFirstLow = 3;
-constexpr int kLowExe = 3, kLowOut = 4, kLowErr = 5, kLowSockets = 6;
+constexpr int kLowExe = 3, kLowIn = 4, kLowOut = 5, kLowErr = 6, kLowSockets = 7;
 constexpr int kLowGroups = kLowSockets + static_cast<int>(SpawnRequest::kMaxSockets);
 constexpr size_t kMaxGroups = kLowestFd - kLowGroups;
 static_assert(kLowGroups < kLowestFd);
@@ -67,6 +67,7 @@ Fd& placeholder() {  // valid: the low numbers are ours
 // What a child is given, by number.
 struct Given {
   int exe = -1;
+  int in = -1;
   int out = -1;
   int err = -1;
   std::vector<int> sockets;
@@ -75,7 +76,7 @@ struct Given {
 };
 
 Given givenBy(const SpawnRequest& request) {
-  return {request.exe_fd,     request.out_fd,     request.err_fd,
+  return {request.exe_fd,     request.in_fd,      request.out_fd, request.err_fd,
           request.socket_fds, request.cgroup_fds, false};
 }
 
@@ -84,9 +85,9 @@ class LowNumbers {
  public:
   explicit LowNumbers(const SpawnRequest& request) : given_(givenBy(request)) {
     if (!placeholder() || request.cgroup_fds.size() > kMaxGroups) return;
-    given_.low = place(given_.exe, kLowExe) && place(given_.out, kLowOut) &&
-                 place(given_.err, kLowErr) && placeAll(given_.sockets, kLowSockets) &&
-                 placeAll(given_.groups, kLowGroups);
+    given_.low = place(given_.exe, kLowExe) && place(given_.in, kLowIn) &&
+                 place(given_.out, kLowOut) && place(given_.err, kLowErr) &&
+                 placeAll(given_.sockets, kLowSockets) && placeAll(given_.groups, kLowGroups);
     if (!given_.low) given_ = givenBy(request);
   }
   LowNumbers(const LowNumbers&) = delete;
@@ -229,10 +230,11 @@ class Child {
   void arrangeFiles() {
     const int null = ::open("/dev/null", O_RDWR | O_CLOEXEC);
     if (null < 0) giveUp(kFiles);
+    const int in = given_.in >= 0 ? given_.in : null;
     const int out = given_.out >= 0 ? given_.out : null;
     const int err = given_.err >= 0 ? given_.err : null;
     // All sources are above 2: the shim keeps 0 to 2 open.
-    if (::dup2(null, 0) < 0 || ::dup2(out, 1) < 0 || ::dup2(err, 2) < 0) giveUp(kFiles);
+    if (::dup2(in, 0) < 0 || ::dup2(out, 1) < 0 || ::dup2(err, 2) < 0) giveUp(kFiles);
     for (char* digits : request_.own_pid) writeOwnPid(digits);
     const int passed = passSockets();
     // Everything of ours is O_CLOEXEC by birth, and what it inherited since keepInheritedFiles().

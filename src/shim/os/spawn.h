@@ -35,7 +35,8 @@ struct SpawnRequest {
   uint64_t capabilities = 0;    // ambient, for a user other than root: bit N is capability N
   bool ends_with_shim = false;  // killed when the supervisor dies
   uint64_t tag = 0;             // see process_tag.h; 0: none
-  int out_fd = -1;              // -1: /dev/null
+  int in_fd = -1;               // -1: /dev/null
+  int out_fd = -1;
   int err_fd = -1;
   static constexpr size_t kMaxSockets = 16;
   std::vector<int> socket_fds;  // become 3, 4, …

@@ -15,11 +15,11 @@
 #include "base/file.h"
 #include "model/core/host_paths.h"
 #include "model/core/names.h"
+#include "shim/launch/host_plans.h"
+#include "shim/launch/keeper.h"
 #include "shim/releases/generation_files.h"
 #include "shim/runs/in_progress.h"
-#include "shim/runs/keeper.h"
 #include "shim/runs/run_input.h"
-#include "shim/supervise/launch.h"
 
 namespace cctl::shim {
 namespace {
@@ -71,18 +71,6 @@ std::vector<std::string> lastOutputLines(const Fd& file) {
   return lines;
 }
 
-struct PipeEnds {
-  Fd read;
-  Fd write;
-};
-
-Result<PipeEnds> makeRunPipe() {
-  std::array<int, 2> ends{};
-  if (::pipe2(ends.data(), O_CLOEXEC) != 0) return failErrno(errno, "pipe");
-  ::fcntl(ends[0], F_SETFL, O_NONBLOCK);
-  return PipeEnds{Fd(ends[0]), Fd(ends[1])};
-}
-
 Result<Fd> createResultFile(const std::string& dir) {
   const std::string path = paths::join(dir, "result");
   CCTL_TRY(Fd file, openFile(path, O_WRONLY | O_CREAT | O_EXCL, 0600));
@@ -90,15 +78,6 @@ Result<Fd> createResultFile(const std::string& dir) {
   if (::lseek(file.get(), 0, SEEK_SET) != 0 || ::flock(file.get(), LOCK_EX | LOCK_NB) != 0)
     return failErrno(errno, path);
   return file;
-}
-
-// A run is no generation of the instance, and has no use for sd_notify(3).
-void setRunEnvironment(std::vector<std::string>& env, const std::string& id) {
-  std::erase_if(env, [](const std::string& entry) {
-    return entry.starts_with("CLUSTERCTL_GENERATION=") || entry.starts_with("NOTIFY_SOCKET=") ||
-           entry.starts_with("WATCHDOG_USEC=");
-  });
-  env.push_back("CLUSTERCTL_RUN=" + id);
 }
 
 protocol::GenerationSpec specOfRun(const protocol::RunRequest& request, const std::string& root,
@@ -186,46 +165,47 @@ Result<RunHandle> Runs::start(const protocol::RunRequest& request, PreparedRun r
 
 Result<RunHandle> Runs::launch(const protocol::RunRequest& request, const PreparedRun& run) {
   const auto& [dir, files, spec, locked_result] = run;
-  CCTL_TRY(LaunchPlan plan, planLaunch(host_, spec, spec.argv, files));
-  setRunEnvironment(plan.request.env, request.id);
+  const Invocation invocation{
+      .purpose = Purpose::kRun, .argv = spec.argv, .run_id = request.id, .files_dir = files};
+  CCTL_TRY(Launch plan, planOnHost(host_, spec, invocation));
 
   PipeEnds out;
   PipeEnds err;
   InputEnds input;
+  KeeperFiles given;
   KeeperSettings settings{request.timeout, spec.stop_grace, request.detached};
   if (request.detached) {
     const std::string output = paths::join(dir, "output");
     CCTL_TRY(out.write, openFile(output, O_WRONLY | O_CREAT | O_APPEND, 0600));
     CCTL_TRY(out.read, openFile(output, O_RDONLY));
   } else if (request.terminal) {
-    CCTL_TRY(input, openTerminal(request.terminal->size, plan.request.user));
+    CCTL_TRY(input, openTerminal(request.terminal->size, plan.user));
     out = {Fd(::fcntl(input.shim.get(), F_DUPFD_CLOEXEC, 0)), std::move(input.command)};
     if (!out.read) return failErrno(errno, "cannot open a terminal");
-    std::erase_if(plan.request.env, [](const auto& entry) { return entry.starts_with("TERM="); });
-    plan.request.env.push_back("TERM=" + request.terminal->type);
+    plan.env["TERM"] = request.terminal->type;
     settings.terminal = true;
   } else {
-    CCTL_TRY(out, makeRunPipe());
-    CCTL_TRY(err, makeRunPipe());
+    CCTL_TRY(out, makePipe());
+    CCTL_TRY(err, makePipe());
     if (request.input) {
-      CCTL_TRY(input, openInputPipe(plan.request.user));
+      CCTL_TRY(input, openInputPipe(plan.user));
     }
-    settings.input_read = input.command.get();
-    settings.input_write = input.shim.get();
+    given.input_read = input.command.get();
+    given.input_write = input.shim.get();
   }
-  plan.request.out_fd = out.write.get();
-  plan.request.err_fd = err.write ? err.write.get() : out.write.get();
-  CCTL_TRY(PipeEnds lifeline, makeRunPipe());
-  CCTL_TRY(const Fd self, openFile("/proc/self/exe", O_RDONLY));
+  given.out = out.write.get();
+  given.err = err.write ? err.write.get() : out.write.get();
+  CCTL_TRY(PipeEnds lifeline, makePipe());
   CCTL_TRY(Fd result, openFile(paths::join(dir, "result"), O_RDONLY));
   if (request.detached)  // after a power loss, it must count as lost and not as never started
     for (const std::string& path : {dir, paths::serviceCommandsDir(host_.root, spec.service),
                                     paths::commandsDir(host_.root), host_.root})
       CCTL_CHECK(syncDir(path));
 
-  wrapInKeeper(plan.request, settings, self.get(), locked_result.get(), lifeline.read.get());
-  CCTL_TRY(Spawned keeper, spawn(plan.request, nullptr));
-  keepers_.remove_if([](const ChildReaper& reaper) { return reaper.pid() == 0; });
+  given.result = locked_result.get();
+  given.lifeline = lifeline.read.get();
+  CCTL_TRY(Spawned keeper, startKeeper(host_.launcher(), std::move(plan), settings, given));
+  keepers_.remove_if([](const Child& child) { return child.pid() == 0; });
   keepers_.emplace_back(host_.loop, keeper.pid, std::move(keeper.pidfd));
   return RunHandle{std::move(result), std::move(out.read), std::move(err.read),
                    std::move(lifeline.write), std::move(input.shim)};

@@ -11,8 +11,8 @@
 
 #include "protocol/runs.h"
 #include "shim/host.h"
+#include "shim/launch/child.h"
 #include "shim/os/background.h"
-#include "shim/os/child_reaper.h"
 
 namespace cctl::shim {
 
@@ -61,7 +61,7 @@ class Runs {
   void removeInBackground(const std::string& path);
 
   Host& host_;
-  std::list<ChildReaper> keepers_;
+  std::list<Child> keepers_;
   Background remover_;
   Timer sweep_;
 };

@@ -3,9 +3,7 @@
 #include <arpa/inet.h>
 #include <fcntl.h>
 #include <netinet/in.h>
-#include <poll.h>
 #include <sys/socket.h>
-#include <sys/wait.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -28,11 +26,9 @@ constexpr Millis kLongestInterval{250};
 constexpr Millis kSettle{250};
 constexpr Millis kFirstLook{1};  // at who has taken a connection
 constexpr Millis kLongestLook{50};
-constexpr size_t kMaxAnswer = 4096;
 constexpr size_t kMaxResponse = 256u << 10;  // bytes that an HTTP probe reads
 constexpr Millis kBodyWait{500};             // for the rest of a response with an accepted status
 constexpr Millis kHeldUp{100};               // after the time that was set
-constexpr int kEndTime = 20;                 // ms: most that are killed are gone at once
 
 struct SocketAddress {
   sockaddr_storage storage{};
@@ -79,6 +75,7 @@ class Attempt : public ProbeAttempt {
  protected:
   // This object may be gone when it returns.
   void finish(Verdict verdict, std::string answer) {
+    command_.reset();
     const Done done = std::exchange(done_, nullptr);
     if (done) done(verdict, std::move(answer));
   }
@@ -87,6 +84,7 @@ class Attempt : public ProbeAttempt {
   Verdict at_deadline_ = Verdict::kBad;
   std::string late_ = "no answer in time";
   std::string detail_;
+  std::unique_ptr<Command> command_;  // of an exec probe
 
  private:
   Done done_;
@@ -246,100 +244,29 @@ class SocketAttempt final : public Attempt {
   std::string answer_;
 };
 
-// Commands that were killed and have not ended: one that hangs in the kernel may never, and the
-// supervisor has others to look after. The next command reaps them, or else the anchor.
-std::vector<int>& unreaped() {
-  static std::vector<int> pids;
-  return pids;
-}
-
-void reapEnded() {
-  std::erase_if(unreaped(), [](int pid) { return ::waitpid(pid, nullptr, WNOHANG) != 0; });
-}
-
 // exec: exit status 0.
 class ExecAttempt final : public Attempt {
  public:
   ExecAttempt(EventLoop& loop, const ProbeTarget& target, Done done)
-      : Attempt(loop, target.attempt_timeout, std::move(done)), command_(target.command) {
-    start_ = loop_.after(Millis(0), [this] { begin(); });
-  }
-  ~ExecAttempt() override {
-    if (pid_ <= 0) return;
-    signalOwnGroup(pid_, SIGKILL);
-    pollfd end{pidfd_.get(), POLLIN, 0};
-    if (pidfd_) ::poll(&end, 1, kEndTime);
-    unreaped().push_back(pid_);
-    reapEnded();
-  }
-
- private:
-  void begin() {
-    reapEnded();
-    int ends[2];
-    if (::pipe2(ends, O_CLOEXEC) != 0) return finish(Verdict::kUnheard, std::strerror(errno));
-    output_.reset(ends[0]);
-    const Fd write_end(ends[1]);
-    ::fcntl(output_.get(), F_SETFL, O_NONBLOCK);
-    command_.out_fd = command_.err_fd = write_end.get();
-    auto child = spawn(command_, nullptr);
-    if (!child)
-      return finish(child.error().code == Code::kFailed ? Verdict::kBad : Verdict::kUnheard,
-                    child.error().message);
-    pid_ = child->pid;
-    pidfd_ = std::move(child->pidfd);
-    output_watch_ = loop_.watch(output_.get(), EPOLLIN, [this](uint32_t) { readOutput(); });
-    if (pidfd_)
-      exit_watch_ = loop_.watch(pidfd_.get(), EPOLLIN, [this](uint32_t) { onExit(); });
-    else
-      poll();
-  }
-
-  // Below Linux 5.3.
-  void poll() {
-    poll_timer_ = loop_.after(Millis(20), [this] {
-      if (!onExit()) poll();
+      : Attempt(loop, target.attempt_timeout, std::move(done)) {
+    start_ = loop_.after(Millis(0), [this, start = target.command] {
+      command_ = start(std::nullopt, [this](const CommandResult& result) { onEnd(result); });
     });
   }
 
-  bool readOutput() {
-    std::array<char, kMaxAnswer> buffer;
-    const ssize_t got = ::read(output_.get(), buffer.data(), buffer.size());
-    if (got == 0) output_watch_.reset();
-    if (got <= 0) return false;
-    if (text_.size() < kMaxAnswer) text_.append(buffer.data(), static_cast<size_t>(got));
-    return true;
+ private:
+  void onEnd(const CommandResult& result) {
+    if (const auto& error = result.not_started)
+      return finish(error->code == Code::kFailed ? Verdict::kBad : Verdict::kUnheard,
+                    error->message);
+    const std::string how =
+        result.exit.signal ? fmt::format("signal {}", *result.exit.signal) : result.describe();
+    const std::string said = printable(result.output);
+    finish(result.succeeded() ? Verdict::kGood : Verdict::kBad,
+           said.empty() ? how : how + ": " + said);
   }
 
-  bool onExit() {
-    siginfo_t info{};
-    if (::waitid(P_PID, static_cast<id_t>(pid_), &info, WEXITED | WNOHANG | WNOWAIT) != 0 ||
-        info.si_pid != pid_)
-      return false;
-    signalOwnGroup(pid_, SIGKILL);  // what it left behind
-    int status = 0;
-    ::waitpid(pid_, &status, 0);
-    pid_ = 0;
-    exit_watch_.reset();  // it would go on telling, and pid 0 is the shim's own group
-    while (text_.size() < kMaxAnswer && readOutput()) {
-    }
-    const bool ok = WIFEXITED(status) && WEXITSTATUS(status) == 0;
-    const std::string how = WIFEXITED(status) ? fmt::format("exit status {}", WEXITSTATUS(status))
-                                              : fmt::format("signal {}", WTERMSIG(status));
-    const std::string said = printable(text_);
-    finish(ok ? Verdict::kGood : Verdict::kBad, said.empty() ? how : how + ": " + said);
-    return true;
-  }
-
-  SpawnRequest command_;
   Timer start_;
-  Timer poll_timer_;
-  int pid_ = 0;
-  Fd pidfd_;
-  Fd output_;
-  Watch exit_watch_;
-  Watch output_watch_;
-  std::string text_;
 };
 
 }  // namespace

@@ -8,8 +8,8 @@
 #include <vector>
 
 #include "protocol/generation_spec.h"
+#include "shim/launch/command.h"
 #include "shim/os/event_loop.h"
-#include "shim/os/spawn.h"
 
 namespace cctl::shim {
 
@@ -22,7 +22,7 @@ struct ProbeTarget {
   std::vector<std::string> addresses;  // tried in turn: 127.0.0.1, ::1, the host's own
   // For a port on which others answer, too: who has taken the connection of this client.
   std::function<Taker(const std::string& address, int port)> taker;
-  SpawnRequest command;  // for exec
+  CommandStarter command;  // for exec
   Millis attempt_timeout{2'000};
 };
 

@@ -1,4 +1,4 @@
-// All instances of this host: which there are, what should run, and the orders about them.
+// Answers the requests about the instances of this host.
 #pragma once
 
 #include <functional>
@@ -8,21 +8,29 @@
 #include <string>
 #include <vector>
 
-#include "shim/host.h"
-#include "shim/logs/log_file.h"
+#include "protocol/instances.h"
+#include "shim/decide/generation_id.h"
 #include "shim/os/ports.h"
-#include "shim/supervise/generation_command.h"
-#include "shim/supervise/service_process.h"
+#include "shim/persist/records.h"
 
 namespace cctl::shim {
+
+class Generation;
+class Generations;
+class LogFile;
+struct Platform;
+class PortAllocator;
+class Renderings;
+class Storage;
+class Takeover;
 
 class Supervisor {
  public:
   template <typename T>
   using Done = std::function<void(Result<T>)>;
 
-  // `host` must outlive it.
-  explicit Supervisor(Host& host);
+  // `platform` must outlive it.
+  explicit Supervisor(const Platform& platform);
   ~Supervisor();
 
   // Adopts what lives, starts what should. Call once, with the state loaded.
@@ -51,10 +59,9 @@ class Supervisor {
   // kLocked: the lock of this order was taken over. kBadInput: it comes of a registry that was
   // given up. Each order begins with it.
   [[nodiscard]] Result<void> fence(const std::string& service, const protocol::Caller& caller);
-  // Call before stopEverything(). If `caller` is the host's shutdown, the exit reports name it.
-  void attributeStops(const protocol::Caller& caller);
-  // Every process is told to stop; they stay wanted, so that a boot starts them.
-  void stopEverything(std::function<void()> done);
+  // The instances stay desired, so a boot starts them. If `caller` is the host's shutdown, the exit
+  // reports say so.
+  void stopEverything(const protocol::Caller& caller, std::function<void()> done);
   // Ports of sockets that nobody is given any more come free.
   void releaseSockets();
   // A port of the pool that no generation has, for a new link.
@@ -88,108 +95,18 @@ class Supervisor {
   std::vector<Running> running() const;
 
  private:
-  struct Key {
-    protocol::InstanceRef ref;
-    int generation = 0;
-    auto operator<=>(const Key&) const = default;
-  };
+  [[nodiscard]] Result<InstanceRecord*> admit(const protocol::InstanceRef& ref,
+                                              const protocol::Caller& caller);
+  [[nodiscard]] Result<Generation*> admitStart(const protocol::StartRequest& request);
+  [[nodiscard]] Result<void> setHandover(InstanceRecord& instance, bool in_handover);
+  void clearHold(const GenerationId& id);
 
-  [[nodiscard]] Result<InstanceRecord*> instance(const protocol::InstanceRef& ref);
-  [[nodiscard]] Result<GenerationRecord*> chooseGeneration(InstanceRecord& record, int generation);
-  [[nodiscard]] Result<ServiceProcess*> process(const protocol::InstanceRef& ref, int generation);
-  [[nodiscard]] Result<ServiceProcess*> toStart(const protocol::InstanceRef& ref, int generation,
-                                                const protocol::Caller& caller,
-                                                bool in_handover = false);
-  [[nodiscard]] Result<void> setHandover(InstanceRecord& record, bool in_handover);
-  void clearHold(const protocol::InstanceRef& ref, int generation);
-  ServiceProcess* findProcess(const protocol::InstanceRef& ref, int generation) const;
-  std::vector<ServiceProcess*> processesOf(const protocol::InstanceRef& ref, int generation);
-  LogFile& openLog(const protocol::InstanceRef& ref, LogLimits limits);
-  ReservedPorts reservedPorts(const protocol::AllocateRequest& request);
-  void holdBack(const protocol::InstanceRef& ref, GenerationRecord& record, std::string why);
-  void startUnconfirmed();
-  void endWait(ServiceProcess& process);
-  void readAgain();
-  [[nodiscard]] Result<void> lookAfter(const Key& key);
-  [[nodiscard]] Result<void> lookAfterAll(const protocol::InstanceRef& ref);
-  void findUnknown(bool rebooted);
-  void keepWhatLives();
-  void mendSpecs();
-  void recoverSockets();
-  [[nodiscard]] Result<std::map<std::string, int>> choosePorts(
-      const protocol::AllocateRequest& request);
-  bool atRest(const protocol::InstanceRef& ref) const;
-  // It runs, is about to, or is what a boot starts.
-  bool isInUse(const InstanceRecord& record, const GenerationRecord& generation) const;
-  void quietSockets(const protocol::InstanceRef& ref);
-  void releaseSockets(const protocol::InstanceRef& ref);
-  // What runs, or should, or failed to.
-  struct Resumed {
-    protocol::InstanceRef ref;
-    int generation = 0;
-    bool should_run = false;
-  };
-  std::vector<Resumed> toResume(const protocol::InstanceRef& ref) const;
-  void resumeAll(const std::vector<protocol::InstanceRef>& refs);
-  void endUnreadable(const protocol::InstanceRef& ref, int generation, const Error& why);
-  void resumeGeneration(const Resumed& one);
-  void tellHeld(const protocol::InstanceRef& ref);
-  void noteLost(const protocol::InstanceRef& ref, const GenerationRecord& record,
-                const std::string& version, protocol::ExitReport report);
-  void noteEndedWithHost(const protocol::InstanceRef& ref, GenerationRecord& record);
-  void noteReplaced(const protocol::Event& begun);
-  void onReady(ServiceProcess& process);
-  void makeCurrent(InstanceRecord& record, int generation);
-  void passOnCurrent(InstanceRecord& record, int back_to);
-  [[nodiscard]] Result<void> checkExclusive(const ServiceProcess& chosen);
-  void discard(const protocol::InstanceRef& ref, const std::string& dir);
-
-  // In renderings.cc.
-  bool deferWhileBusy(const Key& key, std::function<void()> retry);
-  void runCommand(const protocol::GenerationSpec& spec, const protocol::TimedCommand& command,
-                  int main_pid, Done<void> done);
-  [[nodiscard]] Result<GenerationRecord*> writeAllocated(const protocol::PrepareRequest& request);
-  [[nodiscard]] Result<protocol::GenerationSpec> renderingFor(
-      const protocol::ReconfigureRequest& request);
-  [[nodiscard]] Result<void> putInForce(const protocol::GenerationSpec& spec);
-  void checkRendering(const protocol::GenerationSpec& spec, Done<void> done);
-  void rewrite(protocol::ReconfigureRequest request, Done<protocol::GenerationSpec> done);
-  void reload(const Key& key, int default_signal, Done<void> done);
-
-  void dropUnprepared();
-  void prune(const protocol::InstanceRef& ref);
-  void removeGeneration(const protocol::InstanceRef& ref, int generation);
-  void finishForget(const protocol::InstanceRef& ref);
-  void stopAll(const std::vector<ServiceProcess*>& processes, Done<protocol::StopReply> done,
-               bool stay_wanted = false, bool is_durable = false);
-  void order(const protocol::InstanceRef& ref, int generation, const protocol::Caller& caller,
-             std::string text);
-  tl::unexpected<Error> refuseStart(const protocol::InstanceRef& ref,
-                                    const protocol::Caller& caller, const Error& why);
-  void note(protocol::EventKind kind, const protocol::InstanceRef& ref, int generation,
-            std::string text, const protocol::Caller& caller = {});
-  static constexpr char kDone[] = "it is done";
-  // Once the state is on the disk; where it cannot be written, that says so behind `outcome`.
-  template <typename T>
-  void answerDurably(Done<T> done, T value, const char* outcome = kDone);
-  void answerStart(Done<protocol::StartReply> done, protocol::StartReply reply);
-
-  Host& host_;
-  PortChooser ports_;
-  Background archiver_;
-  // Before the processes, which use them.
-  std::map<protocol::InstanceRef, std::shared_ptr<LogFile>> logs_;
-  std::map<Key, std::unique_ptr<ServiceProcess>> processes_;
-  struct RunningCommand {
-    std::unique_ptr<GenerationCommand> command;
-    std::vector<std::function<void()>> deferred;  // requests that wait for it
-  };
-  std::map<Key, RunningCommand> commands_;
-  bool rebooted_ = false;  // since the last supervisor
-  std::set<Key> unread_;   // that live, and whose specs the disk does not give now
-  Timer unread_timer_;
-  Timer specs_timer_;
-  Timer confirm_timer_;
+  const Platform& platform_;
+  Storage& storage_;
+  const std::unique_ptr<Generations> generations_;
+  const std::unique_ptr<Takeover> takeover_;
+  const std::unique_ptr<PortAllocator> ports_;
+  const std::unique_ptr<Renderings> renderings_;
 };
 
 }  // namespace cctl::shim

@@ -93,7 +93,7 @@ TEST_CASE("hooks: one that fails is journalled with its exit and what it said") 
   CHECK(failures[0].service == "web");
   CHECK(failures[0].index == 2);
   CHECK(failures[0].exit->last_lines == std::vector<std::string>{"no pager"});
-  CHECK(failures[1].text == "alert /nope failed: exit status 127");
+  CHECK(failures[1].text.starts_with("alert /nope failed: /nope: cannot execute it: No such"));
 }
 
 TEST_CASE("hooks: one that hangs is killed with all that it started") {

@@ -1,4 +1,4 @@
-#include "shim/supervise/job_plan.h"
+#include "shim/decide/job_plan.h"
 
 #include <cstdlib>
 #include <string>

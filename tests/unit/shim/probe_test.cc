@@ -154,8 +154,9 @@ TEST_CASE("a check that cannot be begun says nothing of the service, one that fa
   const SystemClock clock;
   EventLoop loop(clock);
   ProbeTarget target;
-  target.command.path = "/nowhere/check";
-  target.command.argv = {"/nowhere/check"};
+  target.command = [&](std::optional<Millis>, Command::Done done) {
+    return startTool(loop, {"/nowhere/check"}, "", Millis(60'000), std::move(done));
+  };
   target.addresses = {"127.0.0.1"};
   target.port = 1;  // nobody listens there
   SUBCASE("a command") { target.probe.kind = protocol::ProbeKind::kExec; }

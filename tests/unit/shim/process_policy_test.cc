@@ -1,11 +1,11 @@
 #include <nlohmann/json.hpp>
 
 #include "protocol/features.h"
+#include "shim/decide/backoff.h"
+#include "shim/decide/redaction.h"
 #include "shim/os/interpreter.h"
 #include "shim/releases/generation_files.h"
-#include "shim/supervise/backoff.h"
 #include "shim/supervise/memory_watch.h"
-#include "shim/supervise/redaction.h"
 #include "support.h"
 
 namespace cctl::shim {

@@ -1,35 +1,11 @@
 #include <set>
 
 #include "shim/os/ports.h"
-#include "shim/supervise/backoff.h"
-#include "shim/supervise/machine.h"
+#include "shim/decide/backoff.h"
 #include "support.h"
 
 namespace cctl::shim {
 namespace {
-
-using protocol::InstanceState;
-using A = ProcessAction;
-using E = ProcessEvent;
-using S = InstanceState;
-
-TEST_CASE("the table: what each state makes of each event") {
-  CHECK(actionFor(S::kStopped, E::kStart) == A::kLaunch);
-  CHECK(actionFor(S::kStarting, E::kStart) == A::kJoin);
-  CHECK(actionFor(S::kReady, E::kStart) == A::kAlready);
-  CHECK(actionFor(S::kStopping, E::kStart) == A::kStartAfter);
-  CHECK(actionFor(S::kBackoff, E::kTimer) == A::kLaunch);
-  CHECK(actionFor(S::kStopping, E::kTimer) == A::kKill);
-  CHECK(actionFor(S::kStarting, E::kExit) == A::kDied);
-  CHECK(actionFor(S::kReady, E::kExit) == A::kDied);
-  CHECK(actionFor(S::kStopping, E::kExit) == A::kStopped);
-  CHECK(actionFor(S::kFailed, E::kStop) == A::kRest);
-  CHECK(actionFor(S::kBackoff, E::kStop) == A::kRest);
-  // A late answer of a probe or a timer that lost its race changes nothing.
-  CHECK(actionFor(S::kStopping, E::kReady) == A::kIgnore);
-  CHECK(actionFor(S::kReady, E::kTimeout) == A::kIgnore);
-  CHECK(actionFor(S::kStopped, E::kExit) == A::kIgnore);
-}
 
 protocol::RestartPolicy policy(int limit = 100) {
   protocol::RestartPolicy made;

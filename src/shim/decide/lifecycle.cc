@@ -1,0 +1,651 @@
+// To learn what follows a crash, read the section "Exits" from top to bottom.
+#include "shim/decide/lifecycle.h"
+
+#include <algorithm>
+#include <csignal>
+
+#include "shim/decide/job_plan.h"
+#include "shim/decide/redaction.h"
+#include "shim/decide/reports.h"
+#include "shim/decide/status.h"
+
+namespace cctl::shim {
+namespace {
+
+using protocol::AlertKind;
+using protocol::EventKind;
+using protocol::ExitReport;
+using protocol::RestartWhen;
+
+constexpr Millis kClearWithin{2'000};  // what survives SIGKILL for this long hangs in the kernel
+constexpr Millis kLeastWaitAfterAdoption{1'000};
+constexpr Millis kWallClockPoll{20'000};  // deadlines use the steady clock, and schedules do not
+constexpr Millis kStandbyPoll{1'000};
+constexpr size_t kLongestStatusText = 500;
+constexpr char kRunInterrupted[] = "interrupted; its exit status is not known";
+constexpr char kRunOverlaps[] = "the previous run had not finished";
+
+// Applies one event to a Transition. An event that does not concern the phase is ignored.
+class LifecycleStep {
+ public:
+  LifecycleStep(Transition& next, const Situation& situation) : next_(next), in_(situation) {}
+
+  void apply(const LifecycleEvent& event) {
+    std::visit([this](const auto& one) { handle(one); }, event);
+  }
+
+ private:
+  // ---- Requests ----
+
+  void handle(const on::Start&) {
+    const bool joins = state_.start_request.has_value();
+    if (!joins) state_.start_request = {in_.now};
+    record_.up = true;
+    if (state_.on_schedule) emit(act::Promote{});
+    if (state_.on_schedule || is(Phase::kReady, Phase::kUnhealthy)) return answerStarts();
+    if (state_.stop_reason != StopReason::kNone) return setStopReason(StopReason::kRestart);
+    // An automatic restart is prepared again: it may have read the release before its repair.
+    if (isIdle() || (is(Phase::kPreparing) && !joins)) startAfresh();
+  }
+
+  void handle(const on::Restart&) {
+    state_.on_schedule = false;
+    if (isIdle()) return handle(on::Start{});
+    state_.start_request = {.at = in_.now, .is_restart = true};
+    record_.up = true;
+    emit(act::Remember{});  // or the next supervisor would take a clean exit as final
+    stopFor(StopReason::kRestart);
+  }
+
+  void handle(const on::Stop& stop) {
+    if (!stop.until_next_shim) record_.up = false;
+    state_.on_schedule = false;
+    if (state_.start_request) state_.start_request->is_restart = false;
+    if (!state_.isEnding()) attempt_.stopped_for = stop.reason;
+    if (!isIdle()) return stopFor(StopReason::kRequest);
+    if (!is(Phase::kStopped)) rest(Phase::kStopped);
+    emit(act::AnswerStops{.killed = false});
+  }
+
+  void handle(const on::Deadline&) {
+    if (!std::exchange(state_.deadline, std::nullopt)) return;
+    if (is(Phase::kPreStart))
+      return timeOut("pre_start timed out after " + formatDuration(hookTimeout()));
+    if (is(Phase::kStarting)) return onStartTimeout();
+    if (is(Phase::kReady))
+      return timeOut("timed out after " + formatDuration(*spec_.schedule->timeout));
+    if (is(Phase::kStopping)) return onGraceOver();
+    if (is(Phase::kClearing)) return attempt_.main_ended ? emit(act::Abandon{}) : killAll();
+    if (is(Phase::kBackoff)) return prepare(StartCause::kCrash);
+    if (is(Phase::kScheduled)) followSchedule();
+  }
+
+  // ---- Starts ----
+
+  void startAfresh() {
+    forgetBackoff();
+    record_.restarts = record_.crashes = 0;
+    prepare(StartCause::kRequestOrBoot);
+  }
+
+  void prepare(StartCause cause) {
+    attempt_ = {};
+    process_.reset();  // of a process that ended while the spec could not be read
+    enter(Phase::kPreparing);
+    emit(act::Prepare{cause});
+  }
+
+  void handle(const on::Prepared&) {
+    if (!is(Phase::kPreparing)) return;
+    if ((spec_.stateful || state_.on_schedule) && in_.other_live != 0)
+      return handle(on::StartFailed{
+          fmt::format("generation {} still runs and uses the data directory", in_.other_live)});
+    state_.awaits_port = false;
+    if (spec_.schedule && !state_.on_schedule) return scheduleJob();
+    if (!spec_.pre_start) return startProgram();
+    enter(Phase::kPreStart, hookTimeout());
+    emit(act::Spawn{Purpose::kPreStart});
+  }
+
+  void startProgram() {
+    attempt_ = {};
+    enter(Phase::kStarting, spec_.start_timeout);
+    emit(act::Spawn{spec_.schedule ? Purpose::kJob : Purpose::kProgram});
+  }
+
+  void handle(const on::Spawned& spawned) {
+    if (!is(Phase::kPreStart, Phase::kStarting) || process_) return;
+    process_ = spawned.process;
+    const bool is_hook = process_->pre_start = is(Phase::kPreStart);
+    const std::vector<std::string>& missing = process_->not_limited;
+    if (std::exchange(state_.not_limited, missing) != missing && !missing.empty())
+      journal(EventKind::kStart, fmt::format("not limited: {}", fmt::join(missing, "; ")));
+    journal(EventKind::kStart,
+            fmt::format("started {}{}", is_hook ? "pre_start: " : "",
+                        fmt::join(is_hook ? spec_.pre_start->argv : spec_.argv, " ")));
+    watchProcess(Millis(0));
+  }
+
+  void watchProcess(Millis age) {
+    if (process_->pre_start) return enter(Phase::kPreStart, hookTimeout() - age);
+    if (spec_.schedule) return watchRun(age);
+    if (process_->ready) {
+      enter(Phase::kReady);
+      return emit(act::Check{HealthChecks::kLivenessAndMemory});
+    }
+    const Millis timeout = spec_.start_timeout;
+    const Millis left = std::min(std::max(timeout - age, kLeastWaitAfterAdoption), timeout);
+    enter(Phase::kStarting, attempt_.may_have_notified ? left : timeout);
+    emit(act::Check{HealthChecks::kReadiness});
+  }
+
+  // ---- Health ----
+
+  void handle(const on::Healthy& healthy) {
+    if (is(Phase::kUnhealthy)) {
+      enter(Phase::kReady);
+      journal(EventKind::kHealthy, "healthy again: " + healthy.answer);
+    }
+    if (!is(Phase::kStarting) || !process_) return;
+    attempt_.ready_at = in_.now;
+    record_.was_ready = process_->ready = true;
+    watchProcess(uptime());
+    journal(EventKind::kReady, "ready after " + humanDuration(uptime()));
+    emit(act::Promote{});
+    answerStarts();
+  }
+
+  void onStartTimeout() {
+    if (!attempt_.may_have_notified) return emit(act::Diagnose{});
+    journal(EventKind::kAdopt,
+            "taken for ready: it lives, and may have said READY=1 while no shim heard it");
+    handle(on::Healthy{});
+  }
+
+  void handle(const on::NotReady& seen) {
+    if (!is(Phase::kStarting)) return;
+    attempt_.probe_answer = seen.answer;
+    attempt_.taken_ports = seen.taken_ports;
+    timeOut(fmt::format("not ready within {}{}{}", formatDuration(spec_.start_timeout),
+                        seen.answer.empty() ? "" : "; its probe last saw: ", seen.answer));
+  }
+
+  void handle(const on::Unhealthy& seen) {
+    if (!is(Phase::kReady) || spec_.schedule) return;
+    attempt_.probe_answer = seen.answer;
+    journal(EventKind::kUnhealthy, seen.answer);
+    if (spec_.restart.when == RestartWhen::kNever) return enter(Phase::kUnhealthy);
+    countReadyTime();
+    stopForFault("its liveness check failed: " + seen.answer);
+    attempt_.problem = "unhealthy: " + seen.answer;
+  }
+
+  void handle(const on::MemoryExceeded& seen) {
+    if (!is(Phase::kReady, Phase::kUnhealthy)) return;
+    const std::string problem =
+        fmt::format("its memory stayed above {} and is now {}",
+                    humanSize(spec_.restart.memory_above.value_or(0)), humanSize(seen.bytes));
+    journal(EventKind::kUnhealthy, problem);
+    countReadyTime();
+    stopForFault(problem);
+  }
+
+  void handle(const on::ReleaseAltered& altered) {
+    attempt_.problem = altered.problem;
+    if (!isIdle() && state_.stop_reason == StopReason::kNone) stopForFault(altered.problem);
+  }
+
+  void handle(const on::StatusText& status) {
+    if (process_) process_->status_text = redacted(status.text).substr(0, kLongestStatusText);
+    next_.needs_disk = false;
+  }
+
+  void handle(const on::ExtendTimeout& extend) {
+    if (is(Phase::kStarting, Phase::kStopping) && state_.deadline)
+      state_.deadline = std::max<SteadyTime>(*state_.deadline, in_.now + extend.by);
+  }
+
+  void handle(const on::MainNamed& named) {
+    if (process_ && process_->pid != named.pid && !state_.isEnding())
+      emit(act::FollowMain{named.pid});
+  }
+
+  void handle(const on::MainChanged& main) {
+    if (!process_) return;
+    const int former = std::exchange(process_->pid, main.pid);
+    process_->start_ticks = main.start_ticks;
+    journal(EventKind::kStart, fmt::format("process {} named this process as MAINPID", former));
+    emit(act::Remember{});
+  }
+
+  // ---- Stops ----
+
+  void timeOut(const std::string& problem) {
+    journal(EventKind::kStop, problem);
+    stopForFault(problem);
+  }
+
+  void stopForFault(const std::string& problem) {
+    attempt_.problem = attempt_.stopped_for = problem;
+    stopFor(StopReason::kFault);
+  }
+
+  void setStopReason(StopReason reason) {
+    state_.stop_reason = reason;
+    if (process_ && reason == StopReason::kRestart) process_->restarting = true;
+    if (process_ && reason == StopReason::kFault) process_->given_up = true;
+  }
+
+  void stopFor(StopReason reason) {
+    setStopReason(reason);
+    if (state_.isEnding()) return;
+    if (!process_) {
+      emit(act::Close{.starts_again = true});
+      return afterEnd();
+    }
+    enter(Phase::kStopping, spec_.stop_grace);
+    emit(act::Check{HealthChecks::kNone});
+    emit(act::Signal{.number = spec_.stop_signal, .main_only = stopsMainFirst()});
+    emit(act::Signal{SIGCONT});  // a suspended process would not see the signal
+  }
+
+  void onGraceOver() {
+    attempt_.main_killed = !attempt_.main_ended;
+    const char* what = attempt_.main_killed
+                           ? "still running"
+                           : "it has exited, but its child processes were still running";
+    journal(EventKind::kStop,
+            fmt::format("{} after {}: killed", what, formatDuration(spec_.stop_grace)));
+    killAll();
+  }
+
+  void killAll() {
+    enter(Phase::kClearing, kClearWithin);
+    attempt_.main_ended ? emit(act::Clear{SIGKILL}) : emit(act::Signal{SIGKILL});
+  }
+
+  // ---- Exits ----
+
+  // During a stop, the other processes get the rest of the grace period: a shell ends long before
+  // the server behind it. After a crash they are killed, because they would hold the ports.
+  void handle(const on::MainEnded& ended) {
+    if (!process_ || std::exchange(attempt_.main_ended, true)) return;
+    if (is(Phase::kStopping))
+      return emit(act::Clear{.signal = spec_.stop_signal, .group_has_it = !stopsMainFirst()});
+    if (is(Phase::kStarting)) attempt_.probe_answer = ended.probe_answer;
+    if (is(Phase::kReady, Phase::kUnhealthy)) countReadyTime();
+    emit(act::Check{HealthChecks::kNone});
+    killAll();
+  }
+
+  void handle(const on::Exited& exited) {
+    if (!process_ || !attempt_.main_ended) return;
+    const ProcessExit& exit = exited.exit;
+    const ExitReport report = completeReport(exit);
+    const bool by_itself = state_.stop_reason == StopReason::kNone;
+    const bool clean = by_itself && report.exit_status == 0;
+    const bool is_hook = process_->pre_start;
+    std::string end = (is_hook ? "pre_start: " : "") + describeExit(report);
+    if (by_itself && exit.out_of_memory)
+      end += fmt::format(", out of memory (limit {})", humanSize(spec_.limit_memory.value_or(0)));
+    const char* advice = clean && exit.left_processes
+                             ? "; the background processes that it left were killed: the program "
+                               "must stay in the foreground"
+                             : "";
+    if (!exit.journaled) journalExit(end + advice, report, by_itself);
+    forgetProcess(exit);
+    if (is_hook && clean) return startProgram();
+    setLastExit(report);
+    attempt_.exited = true;
+    if (by_itself || attempt_.problem.empty())
+      attempt_.problem = fmt::format("{} after {}{}", end, humanDuration(report.uptime), advice);
+    afterEnd();
+  }
+
+  void handle(const on::StartFailed& failed) {
+    if (isIdle() || process_) return;
+    attempt_.problem = failed.problem;
+    attempt_.taken_ports = failed.taken_ports;
+    applyRestartPolicy({.clean = false, .journaled = failed.journaled});
+  }
+
+  void afterEnd() {
+    const StopReason reason = std::exchange(state_.stop_reason, StopReason::kNone);
+    if (reason == StopReason::kNone || reason == StopReason::kFault)
+      return applyRestartPolicy(
+          {.clean = reason == StopReason::kNone && state_.last_exit->exit_status == 0,
+           .journaled = true});
+    const bool starts_again = reason == StopReason::kRestart;
+    // A run that the host's shutdown cuts short has failed: nobody asked to stop it.
+    abandonRun(record_.up && !starts_again, "stopped before it had finished");
+    emit(act::AnswerStops{attempt_.main_killed});
+    emit(act::Close{starts_again});
+    if (starts_again) return startAfresh();
+    enter(Phase::kStopped);
+    forgetBackoff();
+    attempt_.problem = "stopped by another order before it was ready";
+    answerStarts();
+  }
+
+  struct Ending {
+    bool clean;
+    bool journaled;  // StartAttempt::problem is in the journal
+  };
+
+  void applyRestartPolicy(Ending ending) {
+    const protocol::RestartPolicy& policy = spec_.restart;
+    if (state_.on_schedule) return afterRun(ending.clean);
+    if (!record_.was_ready || spec_.schedule) return failWith(attempt_.problem);
+    if (ending.clean && policy.when != RestartWhen::kAlways) {
+      record_.up = false;
+      return rest(Phase::kStopped);
+    }
+    if (policy.when == RestartWhen::kNever) return failWith(attempt_.problem);
+    if (!attempt_.exited && !attempt_.taken_ports.empty()) {  // counts towards no limit
+      if (!std::exchange(state_.awaits_port, true))
+        journal(EventKind::kBackoff, attempt_.problem + "; tried again until it is free");
+      return backOff(state_.backoff.pause());
+    }
+    const std::optional<Millis> delay = state_.backoff.next(in_.now);
+    if (!delay)
+      return failWith(
+          fmt::format("crash loop: more than {} restarts in {}; last: {}", policy.limit_count,
+                      formatDuration(policy.limit_window), attempt_.problem),
+          AlertKind::kCrashLoop);
+    ++record_.restarts;
+    if (attempt_.exited && state_.last_exit->uptime >= protocol::CrashSeries::kStableAfter)
+      record_.crashes = 0;
+    if (!ending.clean && record_.crashes++ == 0) record_.crashing_since = in_.wall;
+    if (*delay > Millis(0))
+      journal(EventKind::kBackoff,
+              fmt::format("{}restart in {}", ending.journaled ? "" : attempt_.problem + "; ",
+                          humanDuration(*delay)));
+    backOff(*delay);
+    if (*delay == Millis(0)) prepare(StartCause::kCrash);  // in this turn of the loop
+  }
+
+  void backOff(Millis delay) {
+    record_.backoff = state_.backoff.memory();
+    enter(Phase::kBackoff, delay);
+    answerStarts();
+  }
+
+  void failWith(const std::string& why, std::optional<AlertKind> alert = std::nullopt) {
+    rest(Phase::kFailed);
+    record_.up = false;
+    record_.failure = redacted(why);
+    protocol::Event& event = journal(EventKind::kFailed, why);
+    if (!alert) return;
+    event.alert = alert;
+    event.exit = state_.last_exit;
+  }
+
+  // ---- Jobs: a run passes through the same phases as a service's process ----
+
+  void scheduleJob() {
+    abandonRun(false, kRunInterrupted);
+    job_.handled_until = std::max(job_.handled_until, in_.wall);
+    record_.was_ready = true;
+    emit(act::Promote{});
+    awaitNextRun();
+    const auto due = nextJobRun(*spec_.schedule, job_.handled_until);
+    journal(EventKind::kReady,
+            "scheduled; the next run is at " + (due ? formatTime(*due) : "no time"));
+    answerStarts();
+  }
+
+  void awaitNextRun() {
+    state_.on_schedule = true;
+    enter(Phase::kScheduled, Millis(0));
+  }
+
+  void followSchedule() {
+    const JobPlan plan = planJob(*spec_.schedule, job_.handled_until, in_.wall);
+    if (plan.missed) skipRuns(*plan.missed, "the shim was not running, or the clock jumped");
+    job_.handled_until = plan.handled_until;
+    if (!plan.due) return;
+    if (*plan.due > in_.wall)
+      return enter(Phase::kScheduled, std::min(*plan.due - in_.wall, kWallClockPoll));
+    if (in_.on_standby) return enter(Phase::kScheduled, kStandbyPoll);
+    job_.handled_until = in_.wall;
+    if (in_.other_live == 0) return handle(on::RunJob{in_.wall});
+    skipRuns(*plan.due, kRunOverlaps);
+    awaitNextRun();
+  }
+
+  void handle(const on::RunJob& run) {
+    if (!is(Phase::kScheduled)) return;
+    job_.running_since = run.at;
+    emit(act::Remember{});  // or the next supervisor could repeat this run
+    prepare(StartCause::kJobRun);
+  }
+
+  void watchRun(Millis age) {
+    process_->ready = true;
+    const std::optional<Millis> timeout = spec_.schedule->timeout;
+    enter(Phase::kReady, timeout ? std::optional(*timeout - age) : std::nullopt);
+    emit(act::Check{HealthChecks::kMemory});
+  }
+
+  void afterRun(bool succeeded) {
+    if (finishRun(job_, succeeded, redacted(attempt_.problem), in_.wall) && !succeeded)
+      journalFailedRun(attempt_.problem);
+    if (const auto due = nextJobRun(*spec_.schedule, job_.handled_until); due && *due <= in_.wall) {
+      skipRuns(*due, kRunOverlaps);
+      job_.handled_until = in_.wall;
+    }
+    awaitNextRun();
+  }
+
+  void abandonRun(bool alerts, const std::string& result) {
+    if (!spec_.schedule || in_.other_live != 0) return;  // the run is another generation's
+    if (finishRun(job_, false, result, in_.wall) && alerts) journalFailedRun(result);
+  }
+
+  void journalFailedRun(const std::string& result) {
+    journal(EventKind::kFailed, "the run failed: " + result,
+            attempt_.exited ? state_.last_exit : std::nullopt);
+  }
+
+  void skipRuns(WallTime first, std::string_view why) {
+    job_.missed_run = job_.missed_run.value_or(first);
+    journal(EventKind::kStop,
+            fmt::format("skipped the runs due since {}: {}", formatTime(first), why));
+  }
+
+  // ---- What an earlier supervisor left; see recovery.h ----
+
+  // Returns the reason of the stop that was in progress.
+  StopReason takeOver(const ProcessRecord& process) {
+    process_ = process;
+    attempt_ = {};
+    attempt_.ready_at = in_.now - uptime();
+    state_.not_limited = process.not_limited;
+    state_.on_schedule = spec_.schedule && record_.up && !process.restarting;
+    if (spec_.schedule && !job_.running_since) {  // the state file is older than the run
+      job_.running_since = process.started;
+      job_.handled_until = std::max(job_.handled_until, process.started);
+    }
+    if (!record_.up) return StopReason::kRequest;
+    if (process.restarting) return StopReason::kRestart;
+    return process.given_up ? StopReason::kFault : StopReason::kNone;
+  }
+
+  void handle(const on::Adopted& adopted) {
+    if (!state_.atRest()) return;
+    const StopReason reason = takeOver(adopted.process);
+    journal(EventKind::kAdopt, "taken over by a new shim");
+    attempt_.may_have_notified = spec_.ready.kind == protocol::ProbeKind::kNotify;
+    watchProcess(adopted.age);
+    state_.since = record_.since = process_->started;
+    if (reason == StopReason::kRestart) return handle(on::Restart{});
+    if (reason != StopReason::kNone) stopFor(reason);
+  }
+
+  void handle(const on::MissedExit& missed) {
+    if (!state_.atRest()) return;
+    if (missed.exit.hasStatus()) {
+      state_.stop_reason = takeOver(missed.process);
+      if (process_->ready) countReadyTime();
+      attempt_.main_ended = true;
+      return handle(on::Exited{missed.exit});
+    }
+    process_ = missed.process;
+    const ExitReport report = completeReport(missed.exit);
+    const std::optional<ExitReport>& last = state_.last_exit;
+    if (!last || last->pid != report.pid || last->start_ticks != report.start_ticks)
+      setLastExit(report);
+    if (!missed.exit.journaled)
+      emit(act::Journal{lostExitEvent(GenerationId::of(spec_), spec_.version, report,
+                                      record_.up && !process_->restarting)});
+    if (record_.up && !spec_.schedule) ++record_.restarts;
+    forgetProcess(missed.exit);
+    emit(act::Close{.starts_again = true});
+  }
+
+  void handle(const on::EarlierExit& earlier) {
+    if (!state_.atRest() || !process_) return;
+    const ExitReport report = completeReport(earlier.exit);
+    if (!earlier.exit.journaled)
+      journalExit(describeExit(report), report, !process_->restarting && !process_->pre_start);
+    if (!process_->pre_start && !spec_.schedule) ++record_.restarts;
+    process_.reset();
+  }
+
+  void handle(const on::Resume& resume) {
+    if (!state_.atRest()) return;
+    record_.up = true;
+    record_.waits = false;
+    if (spec_.schedule && record_.was_ready) {
+      abandonRun(!resume.lost_process, kRunInterrupted);  // a lost process has had its alert
+      return resume.schedule_problem.empty() ? awaitNextRun() : failWith(resume.schedule_problem);
+    }
+    if (resume.lost_process && spec_.restart.when == RestartWhen::kNever)
+      return failWith("ended while no shim ran; its status is not known");
+    prepare(StartCause::kRequestOrBoot);
+  }
+
+  // ---- Bookkeeping ----
+
+  bool is(auto... phases) const { return ((state_.phase == phases) || ...); }
+  bool isIdle() const { return state_.atRest() || is(Phase::kBackoff, Phase::kScheduled); }
+  bool stopsMainFirst() const { return spec_.stop_main_only && !process_->pre_start; }
+  Millis hookTimeout() const {
+    return spec_.pre_start ? spec_.pre_start->timeout : spec_.start_timeout;
+  }
+  Millis uptime() const { return std::max(Millis(0), in_.wall - process_->started); }
+  std::string redacted(std::string_view text) const { return redact(text, in_.secrets); }
+  void emit(LifecycleAction action) { next_.actions.push_back(std::move(action)); }
+
+  void enter(Phase phase, std::optional<Millis> time_limit = std::nullopt) {
+    if (std::exchange(state_.phase, phase) != phase) state_.since = record_.since = in_.wall;
+    state_.deadline.reset();
+    if (time_limit) state_.deadline = in_.now + std::max(Millis(0), *time_limit);
+    record_.failure.clear();
+  }
+
+  void rest(Phase phase) {
+    enter(phase);
+    emit(act::Close{.starts_again = false});
+    answerStarts();
+  }
+
+  void answerStarts() {
+    if (!state_.start_request) return;
+    emit(act::AnswerStarts{startReplyOf(state_, record_, in_.secrets, in_.now)});
+    state_.start_request.reset();
+  }
+
+  void countReadyTime() {
+    state_.backoff.wasReadyFor(std::chrono::duration_cast<Millis>(in_.now - attempt_.ready_at));
+  }
+
+  void forgetBackoff() {
+    state_.backoff.reset();
+    record_.backoff = {};
+  }
+
+  // An adopted process leaves no zombie, so only the journal could show its exit to a successor.
+  void forgetProcess(const ProcessExit& exit) {
+    if (exit.adopted) emit(act::FlushJournal{});
+    emit(act::Reap{});
+    process_.reset();
+  }
+
+  ExitReport completeReport(const ProcessExit& exit) const {
+    ExitReport report = exit.report;
+    report.pid = process_->pid;
+    report.start_ticks = process_->start_ticks;
+    report.release_digest = spec_.release_digest;
+    report.at = in_.wall;
+    report.uptime = uptime();
+    report.restarts = record_.restarts;
+    report.stopped_for = redacted(attempt_.stopped_for);
+    for (std::string& line : report.last_lines) line = redacted(line);
+    return report;
+  }
+
+  void setLastExit(const ExitReport& report) {
+    state_.last_exit = report;
+    record_.last_exit.text = protocol::encodeReply(report);
+  }
+
+  void handle(const on::Note& note) {
+    protocol::Event& event = journal(note.kind, note.text);
+    if (note.pid != 0) event.pid = note.pid;
+  }
+
+  void journalExit(const std::string& text, const ExitReport& report, bool by_itself) {
+    const bool may_end =
+        process_->pre_start || (record_.was_ready && spec_.restart.when != RestartWhen::kAlways);
+    protocol::Event& event = journal(EventKind::kExit, text, report);
+    if (by_itself && !event.job && !(may_end && report.exit_status == 0))
+      event.alert = AlertKind::kCrash;
+  }
+
+  // The reference is valid until the next action.
+  protocol::Event& journal(EventKind kind, std::string_view text,
+                           std::optional<ExitReport> exit = std::nullopt) {
+    protocol::Event event = eventAbout(GenerationId::of(spec_), kind, redacted(text));
+    event.version = spec_.version;
+    event.pid = process_ ? process_->pid : (exit ? exit->pid : 0);
+    event.exit = std::move(exit);
+    event.job = spec_.schedule.has_value();
+    // A run can fail without an exit, so a job's alert comes with the verdict.
+    if (event.job && kind == EventKind::kFailed) event.alert = AlertKind::kCrash;
+    if (kind == EventKind::kUnhealthy) event.alert = AlertKind::kUnhealthy;
+    if (kind == EventKind::kRefused) event.alert = AlertKind::kRefused;
+    emit(act::Journal{std::move(event)});
+    return std::get<act::Journal>(next_.actions.back()).event;
+  }
+
+  Transition& next_;
+  const Situation& in_;
+  // Short names for their parts.
+  const protocol::GenerationSpec& spec_ = in_.spec;
+  Lifecycle& state_ = next_.state;
+  StartAttempt& attempt_ = state_.attempt;
+  GenerationRecord& record_ = next_.record;
+  std::optional<ProcessRecord>& process_ = record_.process;
+  JobRecord& job_ = next_.job;
+};
+
+}  // namespace
+
+Lifecycle::Lifecycle(const protocol::RestartPolicy& policy, const GenerationRecord& record,
+                     WallTime now, unsigned seed)
+    : phase(record.failure.empty() ? Phase::kStopped : Phase::kFailed),
+      since(record.since == WallTime{} ? now : record.since),
+      backoff(policy, seed) {
+  backoff.resume(record.backoff);
+  if (record.last_exit.isNull()) return;
+  if (auto report = protocol::decodeReply<ExitReport>(record.last_exit.text)) last_exit = *report;
+}
+
+Transition step(Lifecycle state, const LifecycleEvent& event, const Situation& situation) {
+  Transition next{std::move(state), situation.record, situation.job};
+  LifecycleStep(next, situation).apply(event);
+  return next;
+}
+
+}  // namespace cctl::shim

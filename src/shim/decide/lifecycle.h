@@ -1,0 +1,99 @@
+// The life of one generation, as a pure function. ARCHITECTURE.md has the diagram.
+#pragma once
+
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "protocol/generation_spec.h"
+#include "shim/decide/backoff.h"
+#include "shim/decide/lifecycle_events.h"
+
+namespace cctl::shim {
+
+enum class Phase {
+  kStopped,
+  kPreparing,  // files are restored and verified; there is no process yet
+  kPreStart,   // the hook runs, until its timeout
+  kStarting,   // the program runs, and must be ready by the start timeout
+  kReady,      // for a job: a run is in progress, until its timeout
+  kUnhealthy,  // and `restart: never` keeps it running
+  kStopping,   // it has the stop signal, until the grace period ends
+  kClearing,   // all that is left of it has been killed, and is awaited
+  kBackoff,    // until the restart
+  kScheduled,  // a job, until its next run
+  kFailed,
+};
+
+// Why the shim ends the process. It decides what follows the exit.
+enum class StopReason {
+  kNone,     // the restart policy decides
+  kRequest,  // it stays stopped
+  kRestart,  // it starts again, with a clean record
+  kFault,    // it was late, unhealthy or altered: a failure, whatever its exit status
+};
+
+// What is known about the latest start.
+struct StartAttempt {
+  std::string problem;
+  std::string probe_answer;
+  std::string stopped_for;
+  std::vector<std::string> taken_ports;
+  SteadyTime ready_at{};
+  bool may_have_notified = false;  // READY=1 may have been sent while no shim listened
+  bool main_ended = false;
+  bool main_killed = false;  // the grace period ran out
+  bool exited = false;       // Lifecycle::last_exit belongs to this attempt
+};
+
+struct Lifecycle {
+  // Continues from what an earlier supervisor recorded. `seed` is for the backoff's jitter.
+  Lifecycle(const protocol::RestartPolicy& policy, const GenerationRecord& record, WallTime now,
+            unsigned seed);
+
+  bool atRest() const { return phase == Phase::kStopped || phase == Phase::kFailed; }
+  bool isEnding() const { return phase == Phase::kStopping || phase == Phase::kClearing; }
+
+  Phase phase = Phase::kStopped;
+  WallTime since;
+  std::optional<SteadyTime> deadline;  // of the phase
+  StopReason stop_reason = StopReason::kNone;
+  Backoff backoff;
+  StartAttempt attempt;
+  std::optional<protocol::ExitReport> last_exit;
+  std::vector<std::string> not_limited;
+
+  struct Request {
+    SteadyTime at;
+    bool is_restart = false;
+  };
+  std::optional<Request> start_request;  // that waits for its answer
+  bool on_schedule = false;              // a job that is scheduled again after this run
+  bool awaits_port = false;              // the journal already says so
+};
+
+// All else that a step depends on.
+struct Situation {
+  const protocol::GenerationSpec& spec;
+  const std::vector<std::string>& secrets;
+  const GenerationRecord& record;
+  const JobRecord& job;
+  SteadyTime now;
+  WallTime wall;
+  int other_live = 0;  // another generation of a stateful instance or a job that has a process
+  bool on_standby =
+      false;  // a job's runs belong to another generation, or may belong to another host
+};
+
+// The caller stores the records, and then performs the actions in order.
+struct Transition {
+  Lifecycle state;
+  GenerationRecord record;
+  JobRecord job;
+  std::vector<LifecycleAction> actions{};
+  bool needs_disk = true;  // false: the change to the records need not outlast a boot
+};
+
+Transition step(Lifecycle state, const LifecycleEvent& event, const Situation& situation);
+
+}  // namespace cctl::shim

@@ -1,0 +1,186 @@
+// The vocabulary of lifecycle.h: what happens to a generation, and what it does in return.
+#pragma once
+
+#include <string>
+#include <variant>
+#include <vector>
+
+#include "protocol/events.h"
+#include "shim/launch/purpose.h"
+#include "shim/persist/records.h"
+
+namespace cctl::shim {
+
+// How a main process ended.
+struct ProcessExit {
+  protocol::ExitReport report;  // only its status, usage, core and last lines
+  bool out_of_memory = false;   // the kernel has killed a process of its control group
+  bool left_processes = false;  // others were still running
+  bool adopted = false;         // it was no child of this supervisor
+  bool journaled = false;       // by an earlier supervisor
+
+  bool hasStatus() const { return report.exit_status || report.signal; }
+};
+
+enum class StartCause { kRequestOrBoot, kCrash, kJobRun };
+enum class HealthChecks { kNone, kReadiness, kLivenessAndMemory, kMemory };
+
+namespace on {
+
+// Requests.
+struct Start {};
+struct Restart {};
+struct Stop {
+  bool until_next_shim = false;  // the generation stays desired
+  std::string reason{};          // for the exit report
+};
+struct RunJob {
+  WallTime at;
+};
+
+// Lifecycle::deadline has come.
+struct Deadline {};
+// A part of the generation has something for the journal.
+struct Note {
+  protocol::EventKind kind;
+  std::string text;
+  int pid = 0;  // 0: the main process
+};
+
+// From the preparation and the process tree.
+struct Prepared {};
+struct StartFailed {
+  std::string problem;
+  std::vector<std::string> taken_ports{};
+  bool journaled = false;
+};
+struct ReleaseAltered {
+  std::string problem;
+};
+struct Spawned {
+  ProcessRecord process;
+};
+struct MainChanged {
+  int pid;
+  uint64_t start_ticks;
+};
+struct MainEnded {
+  std::string probe_answer{};
+};
+// The whole tree is gone.
+struct Exited {
+  ProcessExit exit;
+};
+
+// From health checks and sd_notify(3).
+struct Healthy {
+  std::string answer{};
+};
+struct Unhealthy {
+  std::string answer;
+};
+struct NotReady {
+  std::string answer;
+  std::vector<std::string> taken_ports{};
+};
+struct MemoryExceeded {
+  uint64_t bytes;
+};
+struct StatusText {
+  std::string text;
+};
+struct ExtendTimeout {
+  Millis by;
+};
+struct MainNamed {
+  int pid;
+};
+
+// From the recovery, before any request.
+struct Adopted {
+  ProcessRecord process;
+  Millis age;
+};
+struct MissedExit {
+  ProcessRecord process;
+  ProcessExit exit;
+};
+// Of the recorded process, whose successor the last supervisor had already started.
+struct EarlierExit {
+  ProcessExit exit;
+};
+// It should run, and has no process.
+struct Resume {
+  bool lost_process = false;
+  std::string schedule_problem{};
+};
+
+}  // namespace on
+
+using LifecycleEvent =
+    std::variant<on::Start, on::Restart, on::Stop, on::RunJob, on::Deadline, on::Note, on::Prepared,
+                 on::StartFailed, on::ReleaseAltered, on::Spawned, on::MainChanged, on::MainEnded,
+                 on::Exited, on::Healthy, on::Unhealthy, on::NotReady, on::MemoryExceeded,
+                 on::StatusText, on::ExtendTimeout, on::MainNamed, on::Adopted, on::MissedExit,
+                 on::EarlierExit, on::Resume>;
+
+namespace act {
+
+// Leads to Prepared or StartFailed.
+struct Prepare {
+  StartCause cause;
+};
+// Leads to Spawned or StartFailed.
+struct Spawn {
+  Purpose purpose;
+};
+struct Check {
+  HealthChecks checks;
+};
+// Leads to NotReady.
+struct Diagnose {};
+// Leads to MainChanged if the process belongs to the tree.
+struct FollowMain {
+  int pid;
+};
+struct Signal {
+  int number;
+  bool main_only = false;
+};
+// Signals what the main process has left. Leads to Exited once that is gone.
+struct Clear {
+  int signal;
+  bool group_has_it = false;
+};
+// Leads to Exited at once.
+struct Abandon {};
+// Frees the PID slot, and reaps the process after the journal is written.
+struct Reap {};
+// Cancels a start, and frees the log pipes and the control group.
+struct Close {
+  bool starts_again;
+};
+struct Journal {
+  protocol::Event event;
+};
+struct FlushJournal {};
+// Makes the records survive the supervisor now, and not only at the end of the loop's turn.
+struct Remember {};
+// The generation may become the instance's current one.
+struct Promote {};
+// Each answers all requests of its kind that wait.
+struct AnswerStarts {
+  protocol::StartReply reply;
+};
+struct AnswerStops {
+  bool killed;
+};
+
+}  // namespace act
+
+using LifecycleAction =
+    std::variant<act::Prepare, act::Spawn, act::Check, act::Diagnose, act::FollowMain, act::Signal,
+                 act::Clear, act::Abandon, act::Reap, act::Close, act::Journal, act::FlushJournal,
+                 act::Remember, act::Promote, act::AnswerStarts, act::AnswerStops>;
+
+}  // namespace cctl::shim

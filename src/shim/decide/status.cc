@@ -1,0 +1,100 @@
+#include "shim/decide/status.h"
+
+#include "shim/decide/job_plan.h"
+#include "shim/decide/redaction.h"
+
+namespace cctl::shim {
+namespace {
+
+using protocol::InstanceState;
+
+protocol::JobStatus jobStatusOf(const Lifecycle& state, const Situation& situation) {
+  const JobRecord& job = situation.job;
+  protocol::JobStatus status;
+  if (state.on_schedule)
+    status.next_run =
+        nextJobRun(*situation.spec.schedule, std::max(job.handled_until, situation.wall));
+  if (situation.record.process) status.running_since = job.running_since;
+  if (const auto last = protocol::decodeReply<protocol::JobRun>(job.last_run.text))
+    status.last_run = *last;
+  status.missed_run = job.missed_run;
+  return status;
+}
+
+}  // namespace
+
+InstanceState reportedState(const Lifecycle& state, const GenerationRecord& record) {
+  if (state.on_schedule) return InstanceState::kReady;
+  switch (state.phase) {
+    case Phase::kStopped:
+      return InstanceState::kStopped;
+    case Phase::kPreparing:
+    case Phase::kPreStart:
+    case Phase::kStarting:
+      return InstanceState::kStarting;
+    case Phase::kReady:
+    case Phase::kScheduled:
+      return InstanceState::kReady;
+    case Phase::kUnhealthy:
+      return InstanceState::kUnhealthy;
+    case Phase::kClearing:
+      if (state.stop_reason == StopReason::kNone && !(record.process && record.process->ready))
+        return InstanceState::kStarting;
+      [[fallthrough]];
+    case Phase::kStopping:
+      return InstanceState::kStopping;
+    case Phase::kBackoff:
+      return InstanceState::kBackoff;
+    case Phase::kFailed:
+      break;
+  }
+  return InstanceState::kFailed;
+}
+
+protocol::InstanceStatus statusOf(const Lifecycle& state, const Situation& situation) {
+  const protocol::GenerationSpec& spec = situation.spec;
+  const GenerationRecord& record = situation.record;
+  protocol::InstanceStatus status;
+  status.service = spec.service;
+  status.index = spec.index;
+  status.generation = spec.generation;
+  status.version = spec.version;
+  status.release_digest = spec.release_digest;
+  status.spec_digest = spec.spec_digest;
+  status.ports = spec.ports;
+  status.stateful = spec.stateful;
+  status.state = reportedState(state, record);
+  status.since = state.since;
+  status.last_exit = state.last_exit;
+  status.not_limited = state.not_limited;
+  status.wanted = record.up;
+  status.restarts = record.restarts;
+  if (record.crashes > 0) status.crashes = {record.crashes, record.crashing_since};
+  if (spec.schedule) status.job = jobStatusOf(state, situation);
+  if (state.phase == Phase::kBackoff)
+    status.note = redact(state.attempt.problem, situation.secrets);
+  if (state.phase == Phase::kFailed) status.note = record.failure;
+  if (!record.process || state.atRest()) return status;
+  status.pid = record.process->pid;
+  status.status_text = record.process->status_text;
+  if (record.process->pre_start) status.note = "running pre_start";
+  return status;
+}
+
+protocol::StartReply startReplyOf(const Lifecycle& state, const GenerationRecord& record,
+                                  const std::vector<std::string>& secrets, SteadyTime now) {
+  protocol::StartReply reply;
+  reply.state = reportedState(state, record);
+  reply.generation = record.generation;
+  reply.pid = record.process ? record.process->pid : 0;
+  reply.took = std::chrono::duration_cast<Millis>(now - state.start_request->at);
+  reply.not_limited = state.not_limited;
+  if (reply.state == InstanceState::kReady) return reply;
+  reply.problem = redact(state.attempt.problem, secrets);
+  reply.health_answer = redact(state.attempt.probe_answer, secrets);
+  reply.port_taken = state.attempt.taken_ports;
+  if (state.attempt.exited) reply.exit = state.last_exit;
+  return reply;
+}
+
+}  // namespace cctl::shim

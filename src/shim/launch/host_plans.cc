@@ -1,0 +1,92 @@
+#include "shim/launch/host_plans.h"
+
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include <cstdlib>
+
+#include "model/core/capabilities.h"
+#include "protocol/generation_spec.h"
+#include "shim/host.h"
+#include "shim/releases/generation_files.h"
+#include "shim/releases/linked_release.h"
+
+namespace cctl::shim {
+namespace {
+
+using protocol::GenerationSpec;
+
+bool isExecutableFile(const std::string& path) {
+  struct stat info {};
+  return ::stat(path.c_str(), &info) == 0 && S_ISREG(info.st_mode) && (info.st_mode & 0111) != 0;
+}
+
+Launch planForShim(Purpose purpose, std::vector<std::string> argv,
+                   std::map<std::string, std::string> env) {
+  Launch launch;
+  launch.purpose = purpose;
+  const std::string& name = argv.front();
+  launch.path = name.find('/') != std::string::npos
+                    ? name
+                    : findProgram(name, env.at("PATH"), isExecutableFile);
+  launch.argv = std::move(argv);
+  launch.env = std::move(env);
+  return launch;
+}
+
+}  // namespace
+
+Result<Launch> planOnHost(const Host& host, const GenerationSpec& spec,
+                          const Invocation& invocation) {
+  LaunchFacts facts;
+  facts.root = host.root;
+  facts.host = host.identity.host;
+  facts.notify_address = host.notify_address;
+  if (const char* zone = std::getenv("TZ")) facts.time_zone = zone;
+  if (!spec.no_release) {
+    facts.release = host.store.find(spec.service, spec.version);
+    if (!facts.release)
+      return fail(Code::kNotFound, "{} {} is not installed on this host", spec.service,
+                  spec.version);
+    facts.installed_dir = host.store.dirOf(*facts.release);
+  }
+  facts.release_dir = effectiveReleaseDir(host.root, spec, invocation.files_dir);
+  CCTL_TRY(facts.capabilities, capabilitiesOf(spec));
+  CCTL_TRY(const std::optional<User> user, userOf(spec));
+  facts.user = user ? *user : thisUser();
+  facts.changes_user = user.has_value();
+  facts.is_executable = isExecutableFile;
+  return planLaunch(spec, invocation, facts);
+}
+
+Launch planTool(std::vector<std::string> argv) {
+  return planForShim(Purpose::kTool, std::move(argv), baseEnvironment(thisUser()));
+}
+
+// It gets the shim's own environment, which may configure the NSS modules.
+Launch planLookup(std::vector<std::string> argv) {
+  std::map<std::string, std::string> env{{"PATH", kDefaultSearchPath}};
+  for (char** entry = environ; *entry != nullptr; ++entry) {
+    const std::string variable = *entry;
+    const size_t equals = variable.find('=');
+    env[variable.substr(0, equals)] = variable.substr(equals + 1);
+  }
+  return planForShim(Purpose::kLookup, std::move(argv), std::move(env));
+}
+
+Result<uint64_t> capabilitiesOf(const GenerationSpec& spec) {
+  uint64_t bits = 0;
+  for (const std::string& name : spec.capabilities) {
+    const auto number = capabilityNumber(name);
+    if (!number) return fail(Code::kBadInput, "\"{}\" is not a capability", name);
+    bits |= uint64_t{1} << *number;
+  }
+  if (bits != 0 && ::geteuid() != 0)
+    return fail(Code::kRefused,
+                "{} needs capabilities, but the shim of this host runs as {}: bootstrap it with "
+                "`become: sudo`",
+                spec.service, thisUser().name);
+  return bits;
+}
+
+}  // namespace cctl::shim

@@ -1,0 +1,29 @@
+#include "shim/platform/host_platform.h"
+
+#include <random>
+
+#include "shim/platform/host_driver.h"
+#include "shim/platform/host_storage.h"
+
+namespace cctl::shim {
+
+HostPlatform::HostPlatform(Host& host)
+    : storage_(makeHostStorage(host)), driver_(makeHostDriver(host, *storage_)) {
+  const auto on_state_change = [&host](const protocol::InstanceRef& ref) {
+    if (host.on_state_change) host.on_state_change(ref);
+  };
+  platform_ = std::make_unique<Platform>(Platform{
+      .loop = host.loop,
+      .storage = *storage_,
+      .driver = *driver_,
+      .sockets = host.sockets,
+      .host = host.identity.host,
+      .advertise = host.identity.advertise,
+      .seed = std::random_device()(),
+      .on_state_change = on_state_change,
+      .names_revision = [&host] { return host.names_revision ? host.names_revision() : 0; }});
+}
+
+HostPlatform::~HostPlatform() = default;
+
+}  // namespace cctl::shim

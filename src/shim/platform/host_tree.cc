@@ -1,0 +1,402 @@
+#include "shim/platform/host_tree.h"
+
+#include <sys/ioctl.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <csignal>
+#include <set>
+
+#include "shim/launch/child.h"
+#include "shim/launch/host_plans.h"
+#include "shim/os/connections.h"
+#include "shim/os/listener_owner.h"
+#include "shim/os/proc.h"
+#include "shim/platform/generation_output.h"
+#include "shim/platform/tree_members.h"
+#include "shim/releases/generation_files.h"
+#include "shim/supervise/cores.h"
+
+namespace cctl::shim {
+namespace {
+
+using protocol::EventKind;
+using protocol::ExitReport;
+
+constexpr Millis kExitPoll{50};  // where nothing reports the exit
+constexpr Millis kKilledPoll{5};
+constexpr Millis kGracePoll{20};
+constexpr int kMostExitLogChecks = 40;  // a live anchor logs an exit at once
+
+// linux/pidfd.h of Linux 6.15, which older headers lack.
+struct PidfdInfo {
+  uint64_t mask = 0;
+  uint64_t cgroupid = 0;
+  uint32_t pids[3] = {};
+  uint32_t ids[8] = {};
+  int32_t exit_code = 0;
+};
+constexpr uint64_t kPidfdInfoExit = 1u << 3;
+
+// The wait status of another process's child. /proc has it for a zombie, and newer kernels keep it
+// with the descriptor.
+std::optional<int> foreignStatus(const MainProcess& main) {
+  const auto stat = readProcStat(main.pid);
+  if (stat && stat->start_ticks == main.start_ticks && stat->dead()) return stat->exit_code;
+  PidfdInfo info;
+  info.mask = kPidfdInfoExit;
+  if (!main.pidfd || ::ioctl(main.pidfd.get(), _IOWR(0xFF, 11, PidfdInfo), &info) != 0 ||
+      (info.mask & kPidfdInfoExit) == 0)
+    return std::nullopt;
+  return info.exit_code;
+}
+
+uint64_t pagesToBytes(uint64_t pages) {
+  return pages * static_cast<uint64_t>(::sysconf(_SC_PAGESIZE));
+}
+
+class HostTree final : public ProcessTree {
+ public:
+  HostTree(Host& host, const protocol::GenerationSpec& spec, std::shared_ptr<LogFile> log,
+           EventSink sink)
+      : host_(host),
+        spec_(spec),
+        sink_(std::move(sink)),
+        output_(host, spec, std::move(log)),
+        members_(host, id(), hasCgroup(), main_) {}
+
+  void start(Purpose purpose) override {
+    auto process = launch(purpose);
+    if (process) return sink_(on::Spawned{std::move(*process)});
+    const Error& error = process.error();
+    sink_(on::StartFailed{
+        (purpose == Purpose::kPreStart ? error.context("pre_start") : error).message});
+  }
+
+  std::optional<on::Adopted> adopt(const ProcessRecord& process) override {
+    Fd handle = openPidfd(process.pid);
+    const uint64_t now = ticksNow();
+    const auto stat =
+        aliveProcess(process.pid, process.start_ticks);  // now that the descriptor pins it
+    if (!stat) return std::nullopt;
+    track(process);
+    main_.session = stat->session;
+    main_.pidfd = std::move(handle);
+    main_.own_child = isChild(main_.pid);
+    main_.under_anchor = main_.own_child || stat->parent == host_.anchor;
+    main_.seen_ticks = now;
+    output_.takeOver(process);
+    endHurry(main_.pid);
+    watchExit(!main_.under_anchor);
+    for (size_t i = 0; i < spec_.sockets.size() && !process.pre_start && !spec_.schedule; ++i)
+      host_.sockets.recoverFrom({id().ref, spec_.sockets[i]}, spec_.ports.at(spec_.sockets[i]),
+                                main_.pidfd.get(), 3 + static_cast<int>(i));
+    on::Adopted adopted{process, ticksToMillis(now - std::min(now, process.start_ticks))};
+    output_.recordPipes(adopted.process);
+    return adopted;
+  }
+
+  ProcessExit clearMissed(const ProcessRecord& process, bool is_newest) override {
+    track(process);
+    if (is_newest) output_.takeOver(process);
+    killRemaining();
+    ProcessExit exit = collectExit();
+    reap();
+    return exit;
+  }
+
+  // From here on the process is supervised like an adopted one.
+  std::optional<uint64_t> followMain(int pid) override {
+    Fd handle = openPidfd(pid);
+    const auto stat = readProcStat(pid);
+    if (!stat || !members_.contains(pid) || (run_.first_main && pid == run_.first_main->pid()))
+      return std::nullopt;
+    run_.watch.reset();
+    if (main_.own_child)
+      run_.first_main = std::make_unique<Child>(host_.loop, main_.pid, std::move(main_.pidfd));
+    main_ = {.pid = pid,
+             .start_ticks = stat->start_ticks,
+             .session = stat->session,
+             .pidfd = std::move(handle),
+             .under_anchor = main_.under_anchor,
+             .seen_ticks = ticksNow()};
+    watchExit(true);  // its parent may be a process of the service
+    return main_.start_ticks;
+  }
+
+  bool signalMain(int signal) override {
+    return main_.pid > 0 && signalProcess(main_.pidfd, main_.pid, signal);
+  }
+  void signalAll(int signal) override {
+    if (main_.pid > 0) members_.signalMainGroup(signal);
+  }
+
+  void clear(const act::Clear& how) override {
+    const auto again = [this, how] { clear(how); };
+    if (how.signal != SIGKILL && signalRemaining(how))
+      run_.poll = host_.loop.after(kGracePoll, again);
+    else if ((awaitsExitLog() && ++run_.exit_log_checks < kMostExitLogChecks) || killRemaining())
+      run_.poll = host_.loop.after(kKilledPoll, again);
+    else
+      sink_(on::Exited{collectExit()});
+  }
+
+  void abandon() override {
+    killRemaining();
+    sink_(on::Exited{collectExit()});
+  }
+
+  // If the supervisor dies before the journal has the exit, the anchor inherits the zombie.
+  void reap() override {
+    if (main_.own_child) host_.loop.atTurnEnd([pid = main_.pid] { reapChild(pid); });
+    run_ = {};
+    main_ = {};
+  }
+
+  void close() override {
+    output_.close();
+    if (hasCgroup()) host_.cgroups.remove(id().name());
+  }
+
+  void flushOutput() override { output_.flush(); }
+
+  Result<CommandStarter> planInside(Purpose purpose,
+                                    const std::vector<std::string>& argv) override {
+    CCTL_TRY(Launch plan,
+             planOnHost(host_, spec_, {.purpose = purpose, .argv = argv, .main_pid = main_.pid}));
+    return
+        [&host = host_, plan = std::move(plan)](std::optional<Millis> timeout, Command::Done done) {
+          return startCommand(host.loop, host.launcher(), plan, timeout, std::move(done));
+        };
+  }
+
+  // Outside the session, the uid must match too, because any user can imitate a tag.
+  bool contains(const Sender& sender) const override {
+    if (main_.pid == 0) return false;
+    if (sender.pid == main_.pid || sender.session == main_.session) return true;
+    const auto uid = sender.tag == members_.tag() ? realUidOf(sender.pid) : std::nullopt;
+    return uid && uid == realUidOf(main_.pid);
+  }
+
+  bool hasForeignListener(int port) const override {
+    return listensOutsideSession(main_.pid, main_.start_ticks, port);
+  }
+
+  Taker takerOf(const protocol::Probe& probe, const std::string& client_address,
+                int client_port) const override {
+    std::vector<int> others;
+    for (const GenerationRecord& one : host_.state.find(id().ref)->generations)
+      if (one.generation != spec_.generation && one.process)
+        for (const int pid : sessionMembers(one.process->pid, one.process->start_ticks))
+          others.push_back(pid);
+    // A TCP connection succeeds before anybody accepts it, but an HTTP request does not.
+    if (others.empty() && probe.kind == protocol::ProbeKind::kHttp) return Taker::kService;
+    const auto pid = acceptorOf(client_address, client_port, spec_.ports.at(probe.port), others);
+    if (!pid) return Taker::kNobodyYet;
+    return *pid == 0 ? Taker::kService : Taker::kAnother;
+  }
+
+  uint64_t residentBytes() const override { return pagesToBytes(treeUsage(main_.pid).rss_pages); }
+
+  void addUsage(protocol::InstanceStatus& status) const override {
+    const auto stat = aliveProcess(main_.pid, main_.start_ticks);
+    if (!stat) return;
+    status.rss = pagesToBytes(stat->rss_pages);
+    status.cpu = ticksToMillis(stat->user_ticks + stat->system_ticks);
+    const TreeUsage tree = treeUsage(main_.pid);
+    status.processes = tree.processes;
+    status.total_rss = pagesToBytes(tree.rss_pages);
+    status.total_cpu = ticksToMillis(tree.ticks);
+    status.threads = stat->threads;
+    status.fds = countFds(main_.pid);
+    const IoFigures io = ioFigures(main_.pid);
+    status.io_read = io.read;
+    status.io_written = io.written;
+  }
+
+ private:
+  // From a start or an adoption until the reap.
+  struct Run {
+    WallTime started{};
+    uint64_t earlier_oom_kills = 0;
+    std::unique_ptr<Child> first_main;  // after MAINPID has named another
+    Watch watch;
+    Timer poll;
+    std::set<std::pair<int, uint64_t>> signalled;  // one by one: PID and start time
+    int exit_log_checks = 0;
+    bool left_processes = false;
+  };
+
+  GenerationId id() const { return GenerationId::of(spec_); }
+  bool hasCgroup() const { return spec_.limit_memory || spec_.limit_cpu; }
+  uint64_t oomKills() const {
+    return spec_.limit_memory ? host_.cgroups.killedForMemory(id().name()) : 0;
+  }
+
+  void track(const ProcessRecord& process) {
+    main_ = {.pid = process.pid, .start_ticks = process.start_ticks};
+    run_.started = process.started;
+    run_.earlier_oom_kills = oomKills();
+  }
+
+  // Before each process, because pre_start may have changed the files.
+  void restoreConfigFiles() {
+    if (spec_.pre_start) std::ignore = restoreFiles(host_.root, spec_);
+    const auto rewritten = restoreConfig(host_.root, spec_);
+    if (!rewritten) return sink_(on::Note{EventKind::kLost, rewritten.error().message});
+    if (rewritten->empty()) return;
+    sink_(on::Note{EventKind::kLost, fmt::format("not as it was generated, and rewritten: {}",
+                                                 fmt::join(*rewritten, ", "))});
+  }
+
+  Result<ProcessRecord> launch(Purpose purpose) {
+    restoreConfigFiles();
+    const auto& argv = purpose == Purpose::kPreStart ? spec_.pre_start->argv : spec_.argv;
+    CCTL_TRY(const Launch plan, planOnHost(host_, spec_, {purpose, argv}));
+    if (!plan.release_file && !spec_.no_release)
+      sink_(on::Note{EventKind::kStart, plan.path + " is not part of the release: unverified"});
+    if (plan.user && !plan.user->warning.empty())
+      sink_(on::Note{EventKind::kStart,
+                     fmt::format("user {} gets only its groups from /etc/group: {}",
+                                 plan.user->name, plan.user->warning)});
+    CCTL_TRY(Streams streams, output_.open());
+    for (const std::string& name : plan.sockets) {
+      CCTL_TRY(const int socket, host_.sockets.listen({id().ref, name}, spec_.ports.at(name)));
+      streams.passed.push_back(socket);
+    }
+    run_.started = host_.loop.clock().wall();
+    run_.earlier_oom_kills = oomKills();
+    PidSlot* slot = host_.survivors.slot(id().name());
+    CCTL_TRY(Launched launched, host_.launcher().start(plan, streams, slot ? &slot->pid : nullptr));
+    Spawned& child = launched.process;
+    host_.loop.atTurnEnd([pid = child.pid] { endHurry(pid); });
+    main_ = {.pid = child.pid,
+             .start_ticks = child.start_ticks,
+             .session = child.pid,
+             .pidfd = std::move(child.pidfd),
+             .own_child = true,
+             .under_anchor = true};
+    watchExit(false);
+    ProcessRecord process{main_.pid, main_.start_ticks, run_.started};
+    process.not_limited = std::move(launched.not_limited);
+    output_.recordPipes(process);
+    return process;
+  }
+
+  // Without a pidfd, SIGCHLD reports only the children of the supervisor and of the anchor.
+  void watchExit(bool has_other_parent) {
+    const auto on_event = [this](uint32_t) { checkExit(); };
+    if (main_.pidfd) run_.watch = host_.loop.watch(main_.pidfd.get(), EPOLLIN, on_event);
+    if (run_.watch) return;
+    run_.watch = host_.loop.watchChildren(on_event);
+    if (has_other_parent) pollExit();
+  }
+
+  void pollExit() {
+    run_.poll = host_.loop.after(kExitPoll, [this] {
+      pollExit();
+      checkExit();
+    });
+  }
+
+  void checkExit() {
+    if (main_.own_child ? !peekExit(main_.pid)
+                        : aliveProcess(main_.pid, main_.start_ticks).has_value())
+      return;
+    run_.watch.reset();
+    run_.poll.reset();
+    sink_(on::MainEnded{});
+  }
+
+  std::vector<int> remaining() const {
+    std::vector<int> pids = members_.remaining();
+    if (run_.first_main && run_.first_main->pid() != 0) pids.push_back(run_.first_main->pid());
+    return pids;
+  }
+
+  // Each process gets the signal once. One that was started since the first signal may be part of
+  // an orderly shutdown, so it gets it only when its parent has ended. False if none remains.
+  bool signalRemaining(const act::Clear& how) {
+    const std::vector<int> left = remaining();
+    const bool is_first = run_.signalled.empty();
+    std::vector<int> due;
+    for (const int pid : left) {
+      const auto stat = readProcStat(pid);
+      if (!stat || (stat->group == main_.pid && how.group_has_it)) continue;
+      const bool is_orphan = std::ranges::count(left, stat->parent) == 0;
+      if ((is_first || is_orphan) && run_.signalled.emplace(pid, stat->start_ticks).second)
+        due.push_back(pid);
+    }
+    members_.signal(due, how.signal);
+    return !left.empty();
+  }
+
+  // False if none remains.
+  bool killRemaining() {
+    const std::vector<int> left = remaining();
+    run_.left_processes = run_.left_processes || std::ranges::any_of(left, [this](int pid) {
+                            return members_.contains(pid);
+                          });
+    if (main_.own_child) signalOwnGroup(main_.pid, SIGKILL);
+    members_.signal(left, SIGKILL);
+    return !left.empty();
+  }
+
+  // /proc shows 0 for a zombie whose status may not be read (proc(5), field 52). The anchor logs
+  // the real one before it reaps.
+  bool awaitsExitLog() const {
+    if (main_.own_child || !main_.under_anchor || host_.exits.find(main_.pid, main_.start_ticks))
+      return false;
+    const auto stat = readProcStat(main_.pid);
+    return stat && stat->start_ticks == main_.start_ticks && stat->exit_code == 0;
+  }
+
+  ExitReport readStatus() const {
+    if (auto own = main_.own_child ? peekExit(main_.pid) : std::nullopt) return std::move(*own);
+    ExitReport report;
+    const auto logged = host_.exits.find(main_.pid, main_.start_ticks);
+    if (const auto status = logged ? logged->status : foreignStatus(main_))
+      setWaitStatus(*status, report);
+    if (!logged) return report;
+    report.cpu_user = Millis(logged->cpu_user_ms);
+    report.cpu_system = Millis(logged->cpu_system_ms);
+    report.max_rss = logged->max_rss;
+    return report;
+  }
+
+  ProcessExit collectExit() {
+    ProcessExit exit{
+        .report = readStatus(), .left_processes = run_.left_processes, .adopted = !main_.own_child};
+    ExitReport& report = exit.report;
+    report.last_lines = output_.drain();
+    exit.out_of_memory = report.signal == SIGKILL && oomKills() != run_.earlier_oom_kills;
+    if (exit.hasStatus() && !report.core) return exit;
+    report.core_file = collectCore(host_.root, readCorePattern(),
+                                   {.ref = id().ref,
+                                    .version = spec_.version,
+                                    .pid = main_.pid,
+                                    .signal = report.signal.value_or(0),
+                                    .started = run_.started,
+                                    .ended = host_.loop.clock().wall(),
+                                    .executable = programOf(host_.root, spec_)});
+    report.core = report.core || !report.core_file.empty();
+    return exit;
+  }
+
+  Host& host_;
+  const protocol::GenerationSpec& spec_;
+  const EventSink sink_;
+  GenerationOutput output_;
+  MainProcess main_;
+  const TreeMembers members_;
+  Run run_;  // watches the descriptor in main_
+};
+
+}  // namespace
+
+std::unique_ptr<ProcessTree> makeHostTree(Host& host, const protocol::GenerationSpec& spec,
+                                          std::shared_ptr<LogFile> log, EventSink sink) {
+  return std::make_unique<HostTree>(host, spec, std::move(log), std::move(sink));
+}
+
+}  // namespace cctl::shim

@@ -1,0 +1,160 @@
+#include "shim/supervise/generation.h"
+
+#include <algorithm>
+
+namespace cctl::shim {
+namespace {
+
+template <typename... Cases>
+struct ActionCases : Cases... {
+  using Cases::operator()...;
+};
+template <typename... Cases>
+ActionCases(Cases...) -> ActionCases<Cases...>;
+
+}  // namespace
+
+Generation::Generation(const Platform& platform, const Owner& owner, protocol::GenerationSpec spec)
+    : platform_(platform),
+      owner_(owner),
+      id_(GenerationId::of(spec)),
+      spec_(std::move(spec)),
+      secrets_(spec_.secrets),
+      state_(spec_.restart, record(), platform.loop.clock().wall(),
+             platform.seed + static_cast<unsigned>(std::hash<std::string>()(id_.name()))),
+      tree_(platform.driver.makeTree(spec_, sink())),
+      preparation_(platform.driver.makePreparation(spec_, sink())),
+      health_(platform, spec_, *tree_, sink()) {}
+
+EventSink Generation::sink() {
+  return [this](LifecycleEvent event) { post(std::move(event)); };
+}
+
+void Generation::start(LifecycleEvent request, OnStarted done) {
+  starters_.push_back(std::move(done));
+  post(std::move(request));
+}
+
+void Generation::stop(on::Stop request, OnStopped done) {
+  stoppers_.push_back(std::move(done));
+  post(std::move(request));
+}
+
+void Generation::onNotification(const std::map<std::string, std::string>& message) {
+  if (runsProgram()) health_.onNotification(message);
+}
+
+void Generation::rerender(protocol::GenerationSpec spec) {
+  spec_ = std::move(spec);
+  for (const std::string& secret : spec_.secrets)
+    if (std::ranges::count(secrets_, secret) == 0) secrets_.push_back(secret);
+}
+
+Situation Generation::situation() const {
+  InstanceRecord& instance = *platform_.storage.find(id_.ref);
+  Situation situation{.spec = spec_,
+                      .secrets = secrets_,
+                      .record = *instance.find(id_.generation),
+                      .job = instance.job,
+                      .now = platform_.loop.now(),
+                      .wall = platform_.loop.clock().wall(),
+                      .on_standby = instance.in_handover};
+  if (!spec_.stateful && !spec_.schedule) return situation;
+  for (const GenerationRecord& other : instance.generations) {
+    if (other.generation == id_.generation) continue;
+    // The slot also knows a process that a new supervisor has not adopted yet.
+    if (other.process ||
+        platform_.storage.slot(GenerationId{id_.ref, other.generation}.name()) != 0)
+      situation.other_live = other.generation;
+    if (other.up && other.generation == instance.current) situation.on_standby = true;
+  }
+  return situation;
+}
+
+void Generation::post(LifecycleEvent event) {
+  queue_.push_back(std::move(event));
+  if (queue_.size() > 1) return;  // an action has sent it
+  for (; !queue_.empty(); queue_.pop_front()) handle(std::move(queue_.front()));
+  deadline_.reset();
+  if (state_.deadline)
+    deadline_ =
+        platform_.loop.after(std::chrono::ceil<Millis>(*state_.deadline - platform_.loop.now()),
+                             [this] { post(on::Deadline{}); });
+  for (const auto& answer : std::exchange(answers_, {})) answer();
+}
+
+void Generation::handle(LifecycleEvent event) {
+  if (auto* ended = std::get_if<on::MainEnded>(&event)) ended->probe_answer = health_.lastAnswer();
+  if (auto* exited = std::get_if<on::Exited>(&event);
+      exited && exited->exit.adopted && hasProcess())
+    exited->exit.journaled = platform_.storage.hasExitOf(*record().process);
+  const Phase before = state_.phase;
+  Transition next = step(std::move(state_), event, situation());
+  state_ = std::move(next.state);
+  store(next);
+  for (LifecycleAction& action : next.actions) perform(action);
+  if (state_.phase != before) platform_.on_state_change(id_.ref);
+}
+
+void Generation::store(Transition& next) {
+  InstanceRecord& instance = *platform_.storage.find(id_.ref);
+  GenerationRecord& stored = *instance.find(id_.generation);
+  if (stored == next.record && instance.job == next.job) return;
+  stored = std::move(next.record);
+  instance.job = std::move(next.job);
+  next.needs_disk ? platform_.storage.touch() : platform_.storage.touchMemory();
+}
+
+void Generation::perform(LifecycleAction& action) {
+  Storage& storage = platform_.storage;
+  const ActionCases cases{
+      [&](act::Prepare& prepare) { preparation_->begin(prepare.cause); },
+      [&](act::Spawn& start) { tree_->start(start.purpose); },
+      [&](act::Check& check) { health_.run(check.checks); },
+      [&](act::Diagnose&) { post(health_.diagnose()); },
+      [&](act::FollowMain& main) { followMain(main.pid); },
+      [&](act::Signal& signal) {
+        if (!signal.main_only) return tree_->signalAll(signal.number);
+        tree_->signalMain(signal.number);
+      },
+      [&](act::Clear& how) { tree_->clear(how); },
+      [&](act::Abandon&) { tree_->abandon(); },
+      [&](act::Reap&) {
+        tree_->reap();
+        storage.setSlot(id_.name(), 0);
+      },
+      [&](act::Close& how) { close(how); },
+      [&](act::Journal& entry) { storage.journal(std::move(entry.event)); },
+      [&](act::FlushJournal&) { storage.flushJournal(); },
+      [&](act::Remember&) {
+        storage.flushJournal();  // the state may have forgotten another generation's process
+        storage.remember();
+      },
+      [&](act::Promote&) { owner_.promote(id_); },
+      [&](act::AnswerStarts& answer) {
+        for (OnStarted& done : std::exchange(starters_, {}))
+          answers_.emplace_back(std::bind_front(std::move(done), answer.reply));
+      },
+      [&](act::AnswerStops& answer) {
+        for (OnStopped& done : std::exchange(stoppers_, {}))
+          answers_.emplace_back(std::bind_front(std::move(done), answer.killed));
+      }};
+  std::visit(cases, action);
+}
+
+void Generation::followMain(int pid) {
+  const std::optional<uint64_t> start_ticks = tree_->followMain(pid);
+  if (!start_ticks)
+    return post(on::Note{protocol::EventKind::kAdopt,
+                         fmt::format("ignored MAINPID={}: not a process of this instance", pid)});
+  platform_.storage.setSlot(id_.name(), pid);
+  post(on::MainChanged{pid, *start_ticks});
+}
+
+void Generation::close(const act::Close& how) {
+  preparation_->cancel();
+  tree_->close();
+  if (!how.starts_again) owner_.on_rest(id_);
+}
+
+}  // namespace cctl::shim

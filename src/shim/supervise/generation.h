@@ -1,0 +1,78 @@
+// Runs the lifecycle of one generation: queues its events, and performs its actions in order. It
+// decides nothing.
+#pragma once
+
+#include <functional>
+#include <list>
+#include <memory>
+#include <vector>
+
+#include "shim/decide/lifecycle.h"
+#include "shim/supervise/health.h"
+#include "shim/supervise/platform.h"
+
+namespace cctl::shim {
+
+class Generation {
+ public:
+  // Answers run after all actions, and may destroy the generation.
+  using OnStarted = std::function<void(const protocol::StartReply&)>;
+  using OnStopped = std::function<void(bool killed)>;
+  struct Owner {
+    std::function<void(const GenerationId&)> promote;
+    std::function<void(const GenerationId&)> on_rest;
+  };
+
+  // The references and the generation's record must outlive it.
+  Generation(const Platform& platform, const Owner& owner, protocol::GenerationSpec spec);
+  Generation(const Generation&) = delete;
+  Generation& operator=(const Generation&) = delete;
+
+  // `request` is Start or Restart. It is answered once the generation is ready, has failed, or was
+  // stopped.
+  void start(LifecycleEvent request, OnStarted done);
+  // Answered once none of its processes runs.
+  void stop(on::Stop request, OnStopped done);
+  // Handles the event and all that it leads to, in this turn of the loop.
+  void post(LifecycleEvent event);
+  void onNotification(const std::map<std::string, std::string>& message);
+  // The next start uses these arguments, environment and files.
+  void rerender(protocol::GenerationSpec spec);
+
+  const GenerationId& id() const { return id_; }
+  const protocol::GenerationSpec& spec() const { return spec_; }
+  // Also those of earlier renderings, which the process may still print.
+  const std::vector<std::string>& secrets() const { return secrets_; }
+  const Lifecycle& state() const { return state_; }
+  GenerationRecord& record() const { return *platform_.storage.find(id_); }
+  Situation situation() const;
+  bool hasProcess() const { return !state_.atRest() && record().process; }
+  bool runsProgram() const { return hasProcess() && !record().process->pre_start; }
+  ProcessTree& tree() const { return *tree_; }
+  const Preparation& preparation() const { return *preparation_; }
+
+ private:
+  EventSink sink();
+  void handle(LifecycleEvent event);
+  void store(Transition& next);
+  void perform(LifecycleAction& action);
+  void followMain(int pid);
+  void close(const act::Close& how);
+
+  const Platform& platform_;
+  const Owner& owner_;
+  const GenerationId id_;
+  protocol::GenerationSpec spec_;
+  std::vector<std::string> secrets_;
+  Lifecycle state_;
+  const std::unique_ptr<ProcessTree> tree_;
+  const std::unique_ptr<Preparation> preparation_;
+  Health health_;
+  Timer deadline_;
+  std::list<LifecycleEvent> queue_;  // the first is being handled
+  std::vector<OnStarted> starters_;
+  std::vector<OnStopped> stoppers_;
+  std::vector<std::function<void()>> answers_;  // that are due once the queue is empty
+};
+
+}  // namespace cctl::shim

@@ -1,0 +1,164 @@
+#include "shim/supervise/generations.h"
+
+#include <algorithm>
+
+#include "model/core/names.h"
+#include "shim/decide/reports.h"
+
+namespace cctl::shim {
+namespace {
+
+using protocol::InstanceRef;
+
+constexpr size_t kKeepGenerations = 5;
+
+}  // namespace
+
+Generations::Generations(const Platform& platform, std::function<void(Generation&)> on_load)
+    : platform_(platform),
+      storage_(platform.storage),
+      on_load_(std::move(on_load)),
+      owner_{.promote = [this](const GenerationId& id) { promote(id); },
+             .on_rest = [this](const GenerationId& id) { onRest(id.ref); }} {}
+
+Result<InstanceRecord*> Generations::instance(const InstanceRef& ref) const {
+  CCTL_CHECK(parseInstanceId(instanceName(ref)));
+  if (InstanceRecord* record = storage_.find(ref)) return record;
+  return fail(Code::kNotFound, "{} is not there", instanceName(ref));
+}
+
+Result<GenerationId> Generations::resolve(GenerationId id) const {
+  CCTL_TRY(const InstanceRecord* record, instance(id.ref));
+  if (id.generation == 0) id.generation = record->current;
+  if (id.generation == 0)
+    for (const GenerationRecord& candidate : record->generations)
+      if (candidate.prepared) id.generation = candidate.generation;
+  if (const GenerationRecord* chosen = storage_.find(id); chosen && chosen->prepared) return id;
+  return fail(Code::kNotFound, "{} has no prepared generation{}", instanceName(id.ref),
+              id.generation == 0 ? "" : fmt::format(" {}", id.generation));
+}
+
+Result<Generation*> Generations::load(const GenerationId& id) {
+  if (Generation* loaded = find(id)) return loaded;
+  CCTL_TRY(protocol::GenerationSpec spec, storage_.readSpec(id));
+  storage_.find(id)->links = spec.links;  // an older shim drops them when it writes the state
+  const auto& made = loaded_[id] = std::make_unique<Generation>(platform_, owner_, std::move(spec));
+  on_load_(*made);
+  return made.get();
+}
+
+Generation* Generations::find(const GenerationId& id) const {
+  const auto found = loaded_.find(id);
+  return found == loaded_.end() ? nullptr : found->second.get();
+}
+
+std::vector<Generation*> Generations::of(const InstanceRef& ref) const {
+  std::vector<Generation*> found;
+  for (auto it = loaded_.lower_bound({ref, 0}); it != loaded_.end() && it->first.ref == ref; ++it)
+    found.push_back(it->second.get());
+  return found;
+}
+
+std::vector<Generation*> Generations::all() const {
+  std::vector<Generation*> found;
+  for (const auto& [id, generation] : loaded_) found.push_back(generation.get());
+  return found;
+}
+
+bool Generations::atRest(const InstanceRef& ref) const {
+  return std::ranges::all_of(of(ref), [](const Generation* one) { return one->state().atRest(); });
+}
+
+bool Generations::isInUse(const InstanceRecord& instance, const GenerationRecord& record) const {
+  const GenerationId id{instance.ref, record.generation};
+  const Generation* loaded = find(id);
+  return record.up || record.generation == instance.current || pinned_.contains(id) ||
+         isAboutToStart(instance, record, platform_.loop.clock().wall()) ||
+         (loaded && !loaded->state().atRest());
+}
+
+void Generations::promote(const GenerationId& id) {
+  InstanceRecord& instance = *storage_.find(id.ref);
+  const GenerationRecord& record = *instance.find(id.generation);
+  if (instance.current == id.generation || !record.up) return;
+  // An older generation that was restarted or only found again does not displace a newer one.
+  const Generation* current = find({id.ref, instance.current});
+  if (current && current->hasProcess() && instance.current > id.generation &&
+      (instance.remade || record.restarts > 0))
+    return;
+  // An older one with an unreadable spec would start beside it once its files are repaired.
+  for (GenerationRecord& other : instance.generations)
+    if (other.generation < id.generation && !find({id.ref, other.generation})) other.up = false;
+  makeCurrent(id);
+}
+
+void Generations::makeCurrent(const GenerationId& id) {
+  storage_.find(id.ref)->current = id.generation;
+  storage_.touch();
+  if (const auto linked = storage_.linkCurrent(id); !linked)
+    storage_.journal(eventAbout(id, protocol::EventKind::kFailed,
+                                "cannot point `current` at it: " + linked.error().message));
+}
+
+void Generations::passOnCurrent(InstanceRecord& instance, int back_to) {
+  const GenerationRecord* current = instance.find(instance.current);
+  if (current && current->up) return;
+  for (auto it = instance.generations.rbegin(); it != instance.generations.rend(); ++it)
+    if (it->up && it->was_ready) return makeCurrent({instance.ref, it->generation});
+  if (const GenerationRecord* before = instance.find(back_to); before && before->prepared)
+    makeCurrent({instance.ref, back_to});
+}
+
+void Generations::prune(const InstanceRef& ref) {
+  std::vector<GenerationId> unused;
+  for (const InstanceRecord& instance : storage_.state().instances) {
+    size_t rank = instance.generations.size();  // 1: the newest
+    for (const GenerationRecord& record : instance.generations) {
+      const GenerationId id{instance.ref, record.generation};
+      const Generation* loaded = find(id);
+      const bool is_old = rank-- >= kKeepGenerations && instance.ref == ref &&
+                          record.generation != instance.current &&
+                          (!loaded || loaded->state().atRest());
+      if (is_old || (!record.prepared && !isInUse(instance, record))) unused.push_back(id);
+    }
+  }
+  for (const GenerationId& id : unused) {
+    remove(id);
+    if (storage_.find(id.ref)->generations.empty()) storage_.removeInstance(id.ref);
+  }
+}
+
+void Generations::remove(const GenerationId& id) {
+  loaded_.erase(id);
+  std::erase_if(storage_.find(id.ref)->generations,
+                [&](const GenerationRecord& record) { return record.generation == id.generation; });
+  releaseSockets(id.ref);
+  storage_.touch();
+  storage_.discard(id);
+}
+
+void Generations::removeInstance(const InstanceRef& ref) {
+  const InstanceRecord* record = storage_.find(ref);
+  if (!record) return;  // another request was faster
+  while (!record->generations.empty()) remove({ref, record->generations.front().generation});
+  storage_.removeInstance(ref);
+}
+
+// Clients of an instance at rest are refused instead of kept waiting.
+void Generations::onRest(const InstanceRef& ref) {
+  if (atRest(ref))
+    for (const std::string& name : platform_.sockets.namesOf(ref))
+      platform_.sockets.quiet({ref, name});
+  releaseSockets(ref);
+}
+
+void Generations::releaseSockets(const InstanceRef& ref) {
+  const InstanceRecord& instance = *storage_.find(ref);
+  std::set<std::string> used;
+  for (const GenerationRecord& record : instance.generations)
+    if (isInUse(instance, record)) used.insert(record.sockets.begin(), record.sockets.end());
+  for (const std::string& name : platform_.sockets.namesOf(ref))
+    if (!used.contains(name)) platform_.sockets.release({ref, name});
+}
+
+}  // namespace cctl::shim

@@ -1,0 +1,135 @@
+#include "shim/supervise/health.h"
+
+#include <algorithm>
+#include <charconv>
+
+namespace cctl::shim {
+namespace {
+
+using protocol::ProbeKind;
+
+constexpr Millis kLongestExtension = std::chrono::hours(24);  // by one EXTEND_TIMEOUT_USEC
+constexpr int kWatchdogParts = 3;
+
+// 0 if the text is not a number of this type.
+template <typename T>
+T notifiedNumber(const std::string& text) {
+  T number = 0;
+  const char* const end = text.data() + text.size();
+  return std::from_chars(text.data(), end, number).ptr == end ? number : 0;
+}
+
+}  // namespace
+
+void Health::run(HealthChecks checks) {
+  checks_ = checks;
+  probe_problem_.clear();
+  readiness_.reset();
+  liveness_.reset();
+  memory_.reset();
+  watchdog_.reset();
+  if (checks == HealthChecks::kNone) return;
+  if (checks == HealthChecks::kReadiness) return checkReadiness();
+  checkMemory();
+  if (checks == HealthChecks::kLivenessAndMemory) checkLiveness();
+}
+
+Result<ProbeTarget> Health::targetOf(const protocol::Probe& probe) const {
+  ProbeTarget target;
+  target.probe = probe;
+  if (const auto port = spec_.ports.find(probe.port); port != spec_.ports.end())
+    target.port = port->second;
+  if (probe.timeout) target.attempt_timeout = *probe.timeout;
+  target.addresses = {"127.0.0.1", "::1"};
+  if (!platform_.advertise.empty()) target.addresses.push_back(platform_.advertise);
+  if (std::ranges::count(spec_.sockets, probe.port) > 0)
+    target.taker = [this, probe](const std::string& address, int port) {
+      return tree_.takerOf(probe, address, port);
+    };
+  if (probe.kind != ProbeKind::kExec) return target;
+  CCTL_TRY(target.command, tree_.planInside(Purpose::kProbe, probe.argv));
+  return target;
+}
+
+void Health::checkReadiness() {
+  auto target = targetOf(spec_.ready);
+  if (!target) {
+    probe_problem_ = target.error().message;  // the start timeout reports it
+    return;
+  }
+  const auto objection = [this, port = target->port] {
+    const bool is_foreign =
+        spec_.ready.kind != ProbeKind::kExec && port != 0 && tree_.hasForeignListener(port);
+    return is_foreign ? fmt::format("port {} is answered by another process", port) : "";
+  };
+  readiness_ = std::make_unique<ReadinessProbe>(platform_.loop, std::move(*target), objection,
+                                                [this] { sink_(on::Healthy{lastAnswer()}); });
+}
+
+void Health::checkLiveness() {
+  if (!spec_.live) return;
+  if (hasWatchdog()) return armWatchdog(kWatchdogParts);
+  auto target = targetOf(spec_.live->probe);
+  if (!target) return sink_(on::Note{protocol::EventKind::kUnhealthy, target.error().message});
+  target->attempt_timeout = spec_.live->timeout;
+  liveness_ = std::make_unique<LivenessProbe>(
+      platform_.loop, std::move(*target), spec_.live->interval, spec_.live->failures,
+      [this](bool healthy, const std::string& answer) {
+        healthy ? sink_(on::Healthy{answer}) : sink_(on::Unhealthy{answer});
+      });
+}
+
+void Health::checkMemory() {
+  const protocol::RestartPolicy& policy = spec_.restart;
+  if (!policy.memory_above) return;
+  memory_ = std::make_unique<MemoryWatch>(
+      platform_.loop, *policy.memory_above, policy.memory_for,
+      [this] { return tree_.residentBytes(); },
+      [this](uint64_t bytes) { sink_(on::MemoryExceeded{bytes}); });
+}
+
+bool Health::hasWatchdog() const {
+  return checks_ == HealthChecks::kLivenessAndMemory && spec_.live &&
+         spec_.live->probe.kind == ProbeKind::kNotify;
+}
+
+// The time runs out in parts. If the loop stalls, messages may be delayed or dropped, and that
+// costs the service only one part.
+void Health::armWatchdog(int parts) {
+  const Millis limit = spec_.live->interval * spec_.live->failures;
+  watchdog_ = platform_.loop.after(limit / kWatchdogParts + Millis(1), [this, limit, parts] {
+    if (parts > 1) return armWatchdog(parts - 1);
+    sink_(on::Unhealthy{"no WATCHDOG=1 within " + humanDuration(limit)});
+  });
+}
+
+void Health::onNotification(const std::map<std::string, std::string>& message) {
+  const auto value = [&](const char* key) { return message.contains(key) ? message.at(key) : ""; };
+  if (message.contains("STATUS")) sink_(on::StatusText{value("STATUS")});
+  if (hasWatchdog() && value("WATCHDOG") == "1") {
+    armWatchdog(kWatchdogParts);
+    sink_(on::Healthy{"WATCHDOG=1"});
+  }
+  if (hasWatchdog() && value("WATCHDOG") == "trigger")
+    sink_(on::Unhealthy{"it asked for it by WATCHDOG=trigger"});
+  if (const auto usec = notifiedNumber<uint64_t>(value("EXTEND_TIMEOUT_USEC")); usec > 0) {
+    const Millis extension = std::min(Millis(usec / 1000 + 1), kLongestExtension);
+    watchdog_.postpone(extension);
+    sink_(on::ExtendTimeout{extension});
+  }
+  if (const int pid = notifiedNumber<int>(value("MAINPID")); pid > 0) sink_(on::MainNamed{pid});
+  if (value("STOPPING") == "1") watchdog_.reset();
+  if (value("READY") == "1" && checks_ == HealthChecks::kReadiness &&
+      spec_.ready.kind == ProbeKind::kNotify)
+    sink_(on::Healthy{});
+}
+
+on::NotReady Health::diagnose() const {
+  on::NotReady seen{lastAnswer()};
+  for (const auto& [name, port] : spec_.ports)
+    if (std::ranges::count(spec_.udp_ports, name) == 0 && tree_.hasForeignListener(port))
+      seen.taken_ports.push_back(name);
+  return seen;
+}
+
+}  // namespace cctl::shim

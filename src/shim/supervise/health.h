@@ -1,0 +1,46 @@
+// Turns probes, the watchdog, the memory watch and sd_notify(3) messages into lifecycle events.
+#pragma once
+
+#include <map>
+#include <memory>
+
+#include "shim/supervise/memory_watch.h"
+#include "shim/supervise/platform.h"
+
+namespace cctl::shim {
+
+class Health {
+ public:
+  // The references must outlive it.
+  Health(const Platform& platform, const protocol::GenerationSpec& spec, ProcessTree& tree,
+         EventSink sink)
+      : platform_(platform), spec_(spec), tree_(tree), sink_(std::move(sink)) {}
+
+  // Replaces the checks in progress.
+  void run(HealthChecks checks);
+  void onNotification(const std::map<std::string, std::string>& message);
+  // What the readiness probe last saw.
+  std::string lastAnswer() const { return readiness_ ? readiness_->lastAnswer() : probe_problem_; }
+  on::NotReady diagnose() const;
+
+ private:
+  [[nodiscard]] Result<ProbeTarget> targetOf(const protocol::Probe& probe) const;
+  void checkReadiness();
+  void checkLiveness();
+  void checkMemory();
+  bool hasWatchdog() const;
+  void armWatchdog(int parts);
+
+  const Platform& platform_;
+  const protocol::GenerationSpec& spec_;
+  ProcessTree& tree_;
+  const EventSink sink_;
+  HealthChecks checks_ = HealthChecks::kNone;
+  std::string probe_problem_;  // why the readiness probe cannot run
+  std::unique_ptr<ReadinessProbe> readiness_;
+  std::unique_ptr<LivenessProbe> liveness_;
+  std::unique_ptr<MemoryWatch> memory_;
+  Timer watchdog_;
+};
+
+}  // namespace cctl::shim

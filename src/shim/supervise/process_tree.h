@@ -1,0 +1,63 @@
+// The processes of one generation: a main process and its descendants, over all of its restarts.
+// HostTree runs them directly on the host. Every PID here is one that the host sees.
+#pragma once
+
+#include <functional>
+
+#include "shim/decide/lifecycle_events.h"
+#include "shim/launch/command.h"
+#include "shim/supervise/probe.h"
+
+namespace cctl::shim {
+
+// May be called at once or from the loop. After MainEnded and Exited, the caller may be destroyed.
+using EventSink = std::function<void(LifecycleEvent)>;
+
+// The process that sent an sd_notify(3) message.
+struct Sender {
+  int pid = 0;
+  int session = 0;
+  uint64_t tag = 0;  // 0: none, or not looked up
+};
+
+// Destroying it leaves the processes running.
+class ProcessTree {
+ public:
+  virtual ~ProcessTree() = default;
+
+  // Sends Spawned or StartFailed, and later MainEnded. The PID slot is filled before the process
+  // runs.
+  virtual void start(Purpose purpose) = 0;
+  // Takes over a process of an earlier supervisor. nullopt if it has ended.
+  virtual std::optional<on::Adopted> adopt(const ProcessRecord& process) = 0;
+  // For a process that ended unobserved: kills what it left. Only the newest owns the output.
+  virtual ProcessExit clearMissed(const ProcessRecord& process, bool is_newest) = 0;
+  // Makes a member the main process, and returns its start time. nullopt for any other process.
+  virtual std::optional<uint64_t> followMain(int pid) = 0;
+
+  // False if the process is gone.
+  virtual bool signalMain(int signal) = 0;
+  virtual void signalAll(int signal) = 0;
+  // See the actions of the same names.
+  virtual void clear(const act::Clear& how) = 0;
+  virtual void abandon() = 0;
+  virtual void reap() = 0;
+  virtual void close() = 0;
+  // Writes unfinished lines of output, because no other supervisor will.
+  virtual void flushOutput() = 0;
+
+  // Plans a command with Place::kInside. The starter and its commands may outlive the tree.
+  [[nodiscard]] virtual Result<CommandStarter> planInside(Purpose purpose,
+                                                          const std::vector<std::string>& argv) = 0;
+
+  virtual bool contains(const Sender& sender) const = 0;
+  // False if that is not certain.
+  virtual bool hasForeignListener(int port) const = 0;
+  // Who accepted a probe's connection to a socket that the generations share.
+  virtual Taker takerOf(const protocol::Probe& probe, const std::string& client_address,
+                        int client_port) const = 0;
+  virtual uint64_t residentBytes() const = 0;
+  virtual void addUsage(protocol::InstanceStatus& status) const = 0;
+};
+
+}  // namespace cctl::shim

@@ -1,0 +1,184 @@
+#include "shim/decide/lifecycle.h"
+
+#include <doctest/doctest.h>
+
+#include <algorithm>
+#include <csignal>
+#include <deque>
+#include <set>
+
+namespace cctl::shim {
+namespace {
+
+// A lifecycle, and what a Generation keeps around it.
+struct Stepper {
+  explicit Stepper(const protocol::GenerationSpec& of)
+      : spec(&of), last{Lifecycle(of.restart, {}, clock.wall(), 1), {}, {}} {}
+
+  void send(const LifecycleEvent& event) {
+    if (std::holds_alternative<on::Deadline>(event) && last.state.deadline)
+      clock.advance(std::chrono::ceil<Millis>(*last.state.deadline - clock.steady()));
+    last = step(last.state, event,
+                {*spec, spec->secrets, last.record, last.job, clock.steady(), clock.wall()});
+  }
+  void sendAll(std::initializer_list<LifecycleEvent> events) {
+    for (const LifecycleEvent& event : events) send(event);
+  }
+  template <typename Action>
+  int count() const {
+    return static_cast<int>(std::ranges::count_if(
+        last.actions, [](const auto& one) { return std::holds_alternative<Action>(one); }));
+  }
+  Phase phase() const { return last.state.phase; }
+
+  const protocol::GenerationSpec* spec;
+  ManualClock clock;
+  Transition last;
+  bool start_waits = false;
+  bool stop_waits = false;
+};
+
+const ProcessRecord kSomeProcess{100, 7, ManualClock().wall()};
+
+ProcessExit exitWith(std::optional<int> status) {
+  ProcessExit exit;
+  exit.report.exit_status = status;
+  return exit;
+}
+
+std::vector<LifecycleEvent> everyLifecycleEvent() {
+  return {on::Start{},
+          on::Restart{},
+          on::Stop{},
+          on::Stop{.until_next_shim = true},
+          on::RunJob{},
+          on::Deadline{},
+          on::Note{protocol::EventKind::kStart, "note"},
+          on::Prepared{},
+          on::StartFailed{"broken"},
+          on::StartFailed{"taken", {"http"}},
+          on::ReleaseAltered{"altered"},
+          on::Spawned{kSomeProcess},
+          on::MainChanged{101, 8},
+          on::MainEnded{},
+          on::Exited{exitWith(0)},
+          on::Exited{exitWith(1)},
+          on::Healthy{},
+          on::Unhealthy{"500"},
+          on::NotReady{"503"},
+          on::MemoryExceeded{1},
+          on::StatusText{"busy"},
+          on::ExtendTimeout{Millis(1)},
+          on::MainNamed{101},
+          on::Adopted{kSomeProcess, Millis(0)},
+          on::MissedExit{kSomeProcess, exitWith(1)},
+          on::MissedExit{kSomeProcess, exitWith(std::nullopt)},
+          on::EarlierExit{exitWith(1)},
+          on::Resume{},
+          on::Resume{.lost_process = true}};
+}
+
+// States with the same key react alike.
+auto keyOf(const Stepper& one) {
+  const Lifecycle& state = one.last.state;
+  const GenerationRecord& record = one.last.record;
+  return std::tuple(state.phase, state.stop_reason, state.on_schedule, state.attempt.main_ended,
+                    record.up, record.was_ready, record.process.has_value(),
+                    record.process && record.process->pre_start, one.start_waits, one.stop_waits);
+}
+
+void sendAndCheck(Stepper& one, const LifecycleEvent& event) {
+  const Phase before = one.phase();
+  INFO("phase ", static_cast<int>(before), ", event ", event.index());
+  one.start_waits |=
+      std::holds_alternative<on::Start>(event) || std::holds_alternative<on::Restart>(event);
+  one.stop_waits |= std::holds_alternative<on::Stop>(event);
+  one.send(event);
+  REQUIRE(one.count<act::AnswerStarts>() <= int{one.start_waits});
+  REQUIRE(one.count<act::AnswerStops>() <= 1);
+  one.start_waits &= one.count<act::AnswerStarts>() == 0;
+  one.stop_waits &= one.count<act::AnswerStops>() == 0;
+
+  const Lifecycle& state = one.last.state;
+  const bool has_process = one.last.record.process.has_value();
+  const bool awaits_process =
+      state.isEnding() || state.phase == Phase::kPreStart || state.phase == Phase::kStarting;
+  const bool awaits_time = state.phase == Phase::kBackoff || state.phase == Phase::kScheduled;
+  // These two actions send their event at once.
+  if (one.count<act::Diagnose>() > 0) return sendAndCheck(one, on::NotReady{});
+  if (one.count<act::Abandon>() > 0) return sendAndCheck(one, on::Exited{});
+  if (awaits_process || awaits_time) REQUIRE(state.deadline);
+  if (one.start_waits) REQUIRE((awaits_process || state.phase == Phase::kPreparing));
+  if (one.stop_waits) REQUIRE(state.isEnding());
+  if (state.isEnding()) REQUIRE(has_process);
+  if (state.atRest() || awaits_time || one.count<act::Spawn>() > 0) REQUIRE_FALSE(has_process);
+}
+
+TEST_CASE("lifecycle: in every phase, each request gets one answer and each wait has a deadline") {
+  std::vector<protocol::GenerationSpec> specs(3);
+  specs[0].pre_start = protocol::TimedCommand{{"hook"}};
+  specs[1].restart.when = protocol::RestartWhen::kNever;
+  specs[2].schedule = {.cron = "* * * * * *", .timeout = Millis(5'000)};
+  const std::vector<LifecycleEvent> events = everyLifecycleEvent();
+  std::set<std::pair<Phase, size_t>> visited;
+  for (const protocol::GenerationSpec& spec : specs) {
+    std::deque<Stepper> open{Stepper(spec)};
+    std::set<decltype(keyOf(open.front()))> known;
+    for (; !open.empty(); open.pop_front())
+      for (const LifecycleEvent& event : events) {
+        Stepper next = open.front();
+        visited.emplace(next.phase(), event.index());
+        sendAndCheck(next, event);
+        if (known.insert(keyOf(next)).second) open.push_back(next);
+      }
+  }
+  CHECK(visited.size() ==
+        (static_cast<size_t>(Phase::kFailed) + 1) * std::variant_size_v<LifecycleEvent>);
+}
+
+TEST_CASE("lifecycle: what follows the end of a ready process") {
+  protocol::GenerationSpec spec;
+  spec.restart.when = protocol::RestartWhen::kOnFailure;
+  spec.restart.limit_count = 2;
+  Stepper one(spec);
+  one.sendAll({on::Start{}, on::Prepared{}, on::Spawned{kSomeProcess}, on::Healthy{}});
+
+  SUBCASE("a crash restarts at once and without a write, then after a delay, then not at all") {
+    one.sendAll({on::MainEnded{}, on::Exited{exitWith(1)}});
+    REQUIRE(one.last.actions.size() == 3);
+    CHECK(std::get<act::Journal>(one.last.actions[0]).event.alert == protocol::AlertKind::kCrash);
+    CHECK(std::holds_alternative<act::Reap>(one.last.actions[1]));
+    CHECK(std::get<act::Prepare>(one.last.actions[2]).cause == StartCause::kCrash);
+    one.send(on::StartFailed{"broken"});
+    CHECK(one.phase() == Phase::kBackoff);
+    one.sendAll({on::Deadline{}, on::StartFailed{"broken"}});
+    CHECK(one.last.record.failure == "crash loop: more than 2 restarts in 1m; last: broken");
+  }
+  SUBCASE("a clean exit is final") {
+    one.sendAll({on::MainEnded{}, on::Exited{exitWith(0)}});
+    CHECK(one.phase() == Phase::kStopped);
+    CHECK_FALSE(one.last.record.up);
+  }
+  SUBCASE("a clean exit of an unhealthy process is a failure") {
+    one.sendAll({on::Unhealthy{"500"}, on::MainEnded{}, on::Exited{exitWith(0)}});
+    CHECK(one.phase() == Phase::kPreparing);
+  }
+  SUBCASE("a new supervisor completes the stop of an unhealthy process") {
+    one.send(on::Unhealthy{"500"});
+    one.last.state = Lifecycle(spec.restart, one.last.record, one.clock.wall(), 1);
+    one.send(on::Adopted{*one.last.record.process, Millis(0)});
+    CHECK(one.phase() == Phase::kStopping);
+    CHECK(one.last.state.stop_reason == StopReason::kFault);
+  }
+  SUBCASE("a restart is remembered before its signal") {
+    one.send(on::Restart{});
+    CHECK(one.last.record.process->restarting);
+    CHECK(std::holds_alternative<act::Remember>(one.last.actions.front()));
+    one.send(on::Deadline{});
+    CHECK(std::get<act::Signal>(one.last.actions.back()).number == SIGKILL);
+  }
+}
+
+}  // namespace
+
+}  // namespace cctl::shim
