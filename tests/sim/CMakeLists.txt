@@ -20,6 +20,7 @@ if(NOT CLUSTERCTL_SANITIZE)
   set_tests_properties(registry_mutants PROPERTIES LABELS unit TIMEOUT 900)
 endif()
 
+add_subdirectory(supervisor)
 if(TARGET layer_ops)
   add_subdirectory(ops)
 endif()

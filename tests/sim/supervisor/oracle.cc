@@ -1,0 +1,98 @@
+#include "sim/supervisor/oracle.h"
+
+#include "sim/supervisor/machine.h"
+
+namespace cctl::shim::sim {
+namespace {
+
+std::set<uint64_t> runsWith(const std::vector<Entry>& journal, bool (*matches)(const Entry&)) {
+  std::set<uint64_t> runs;
+  for (const Entry& entry : journal)
+    if (matches(entry)) runs.insert(entry.run);
+  return runs;
+}
+
+bool isStart(const Entry& entry) { return entry.event.kind == protocol::EventKind::kStart; }
+bool hasStatus(const Entry& entry) {
+  return entry.event.kind == protocol::EventKind::kExit &&
+         (entry.event.exit->exit_status || entry.event.exit->signal);
+}
+
+}  // namespace
+
+void require(bool holds, Invariant invariant, const char* text) {
+  if (!holds) throw Violation{invariant, text};
+}
+
+void Oracle::onSpawn(const Process& process, std::optional<WallTime> due) {
+  const protocol::GenerationSpec& spec = machine_.disk.specs.at(process.id);
+  for (const auto& [pid, other] : machine_.processes) {
+    if (!other.runsService() || other.run == process.run || other.id.ref != process.id.ref)
+      continue;
+    require(other.id != process.id, Invariant::kOneMain, "a generation runs twice");
+    require(!spec.stateful && !spec.schedule, Invariant::kOneStateful,
+            "two generations use one data directory");
+  }
+  Instance& instance = instances_[process.id.ref];
+  require(!instance.stopped, Invariant::kStopLasts, "a stopped instance has started");
+  require(!due || instance.job_runs.insert(*due).second, Invariant::kNoRepeatedRun,
+          "a job's run is repeated");
+  runs_.insert(process.run);
+}
+
+void Oracle::onStartRequested(const protocol::InstanceRef& ref) {
+  ++instances_[ref].start_requests;
+  instances_[ref].stopped = false;
+}
+
+std::function<void()> Oracle::onStopRequested(const protocol::InstanceRef& ref) {
+  return [this, ref, starts = instances_[ref].start_requests] {
+    if (instances_[ref].start_requests != starts) return;
+    instances_[ref].stopped = true;
+    for (const auto& [pid, process] : machine_.processes)
+      require(!process.runsService() || process.id.ref != ref, Invariant::kStopLasts,
+              "a stopped instance has a process");
+  };
+}
+
+void Oracle::checkCommands() const {
+  for (const auto& [pid, process] : machine_.processes)
+    if (process.role == Role::kCommand && process.alive && !process.killed)
+      require(machine_.now() <= process.started + kCommandTimeout + kTick,
+              Invariant::kCommandDeadline, "a command outlives its deadline");
+}
+
+void Oracle::checkJournal() const {
+  const std::vector<Entry>& journal = machine_.disk.journal;
+  std::set<uint64_t> ended;
+  for (const Entry& entry : journal)
+    if (isExit(entry) && !ended.insert(entry.process).second)
+      throw Violation{Invariant::kExitOnce,
+                      fmt::format("the exit of #{} is journaled twice", entry.process)};
+  const auto with_exit = runsWith(journal, isExit);
+  const auto with_status = runsWith(journal, hasStatus);
+  for (const uint64_t run : runs_)
+    if (!may_lack_exit_.contains(run) &&
+        !(may_lack_status_.contains(run) ? with_exit : with_status).contains(run))
+      throw Violation{Invariant::kExitKept,
+                      fmt::format("the exit of #{} or its status is lost", run)};
+}
+
+void Oracle::onAnchorLost() {
+  const auto with_exit = runsWith(machine_.disk.journal, isExit);
+  for (const uint64_t run : runs_)
+    if (!with_exit.contains(run)) allowLostStatus(run);
+}
+
+// Only the disk is left, so what it does not have may be forgotten.
+void Oracle::onMemoryLost() {
+  const bool is_new_boot = machine_.disk.written.boot_id != std::to_string(machine_.boot);
+  const auto known = runsWith(machine_.disk.journal, is_new_boot ? isExit : isStart);
+  for (const uint64_t run : runs_)
+    if (!known.contains(run)) allowLostExit(run);
+  for (const InstanceRecord& record : machine_.disk.written.instances)
+    std::erase_if(instances_[record.ref].job_runs,
+                  [&](WallTime due) { return due > record.job.handled_until; });
+}
+
+}  // namespace cctl::shim::sim

@@ -1,0 +1,69 @@
+// The supervisor's invariants. The oracle sees what happens on the fake machine, and never asks the
+// supervisor.
+#pragma once
+
+#include <map>
+#include <set>
+#include <string>
+#include <vector>
+
+#include "shim/decide/generation_id.h"
+
+namespace cctl::shim::sim {
+
+enum class Invariant {
+  kOneMain,
+  kOneStateful,
+  kExitOnce,
+  kExitKept,
+  kNoForeignSignal,
+  kStopLasts,
+  kNoRepeatedRun,
+  kCommandDeadline,
+  kAnswered
+};
+
+// Thrown, to end the schedule.
+struct Violation {
+  Invariant invariant;
+  std::string text;
+};
+void require(bool holds, Invariant invariant, const char* text);
+
+struct Machine;
+struct Process;
+
+class Oracle {
+ public:
+  explicit Oracle(const Machine& machine) : machine_(machine) {}
+
+  // `due` is the scheduled time of a job's run.
+  void onSpawn(const Process& process, std::optional<WallTime> due);
+  void onStartRequested(const protocol::InstanceRef& ref);
+  // Call the result when the stop is acknowledged.
+  std::function<void()> onStopRequested(const protocol::InstanceRef& ref);
+  void checkCommands() const;
+  // Once every process has ended.
+  void checkJournal() const;
+
+  // The losses that HACKING.md allows.
+  void allowLostExit(uint64_t run) { may_lack_exit_.insert(run); }
+  void allowLostStatus(uint64_t run) { may_lack_status_.insert(run); }
+  void onAnchorLost();
+  void onMemoryLost();
+
+ private:
+  struct Instance {
+    int start_requests = 0;
+    bool stopped = false;
+    std::set<WallTime> job_runs;
+  };
+
+  const Machine& machine_;
+  std::map<protocol::InstanceRef, Instance> instances_;
+  std::set<uint64_t> runs_;
+  std::set<uint64_t> may_lack_exit_;
+  std::set<uint64_t> may_lack_status_;
+};
+
+}  // namespace cctl::shim::sim
