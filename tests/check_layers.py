@@ -12,6 +12,7 @@ import sys
 import tempfile
 
 import check_ops
+import check_shim
 
 # The table of the design ("Layers"): who may include whom beside itself.
 ALLOWED = {
@@ -76,7 +77,7 @@ class Checker:
                 self.complain(entry, 1, "a source file outside of the layers' directories")
         self.check_outside("include", lambda name: name.startswith("clusterctl/"))
         self.check_outside("examples", lambda name: name.split("/")[0] not in ALLOWED)
-        return self.problems + check_ops.problems(source)
+        return self.problems + check_ops.problems(source) + check_shim.problems(source)
 
     def check_layer(self, directory):
         for path in sorted(directory.rglob("*")):
@@ -148,6 +149,12 @@ SELF_TEST = {
     "src/model/z.h": ("#pragma once\n#include <yaml-cpp/parser.h>\n", ":2: <yaml-cpp/parser.h>: in .cc files only"),
     "src/shim/s.cc": ('#include "transport/session.h"\n', "not transport"),
     "src/shim/t.cc": ("  #  include <libssh/libssh.h>\n", "only transport"),
+    "src/shim/runs/f.cc": ("int pid = ::fork();\n", "may use fork("),
+    "src/shim/runs/g.cc": ("::waitpid(pid, nullptr, 0);\n", "may use waitpid("),
+    "src/shim/launch/command.cc": ("spawn(request, nullptr);\n", "may use spawn("),
+    "src/shim/launch/launcher.cc": ("void Launcher::start() { spawn(request, nullptr); }\n", None),
+    "src/shim/launch/more.cc": ("void Launcher::open() {}\n", "also has methods"),
+    "src/shim/decide/h.cc": ('#include <vector>\n#include "shim/host.h"\n', "does no I/O"),
     "src/transport/u.h": ("#pragma once\n#include <libssh/libssh.h>\n", None),
     "src/ops/v.cc": ('#include "shim/supervisor.h"\n', "not shim"),
     "src/ops/w.cc": ('#include "shim/embedded.h"\n', "not shim"),
