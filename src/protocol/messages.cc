@@ -5,6 +5,13 @@
 
 #include "protocol/acceptor_fields.h"
 #include "protocol/codec.h"
+#include "protocol/diagnostics.h"
+#include "protocol/generation_spec.h"
+#include "protocol/host_settings.h"
+#include "protocol/logs.h"
+#include "protocol/names.h"
+#include "protocol/releases.h"
+#include "protocol/session.h"
 
 namespace cctl::protocol {
 
@@ -251,8 +258,8 @@ CCTL_FIELDS(InstanceStatus) {
   v.maybe("status_text", m.status_text), v.maybe("not_limited", m.not_limited);
   v.maybe("note", m.note), v.maybe("last_exit", m.last_exit);
   v.maybe("job", m.job), v.maybe("stateful", m.stateful), v.maybe("has_data", m.has_data);
-  v.maybe("stopped_by", m.stopped_by), v.maybe("runs", m.runs), v.maybe("crashes", m.crashes),
-      v.maybe("awaits_data", m.awaits_data);
+  v.maybe("stopped_by", m.stopped_by), v.maybe("runs", m.runs), v.maybe("crashes", m.crashes);
+  v.maybe("awaits_data", m.awaits_data);
 }
 CCTL_FIELDS(LinkStatus) {
   v("service", m.service), v("name", m.name), v("target", m.target), v("local_port", m.local_port);

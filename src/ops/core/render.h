@@ -6,6 +6,7 @@
 #include "model/render/render.h"
 #include "ops/core/operation.h"
 #include "ops/state/target_record.h"
+#include "protocol/generation_spec.h"
 
 namespace cctl::ops {
 

@@ -9,6 +9,7 @@
 #include "model/plan/observed.h"
 #include "ops/plan/details.h"
 #include "ops/state/records.h"
+#include "protocol/instances.h"
 
 namespace cctl::ops {
 

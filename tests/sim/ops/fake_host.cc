@@ -6,9 +6,14 @@
 
 #include "model/core/route.h"
 #include "protocol/data_copy.h"
+#include "protocol/diagnostics.h"
 #include "protocol/features.h"
 #include "protocol/names_patch.h"
+<<<<<<< HEAD
+#include "protocol/releases.h"
+=======
 #include "protocol/runs.h"
+>>>>>>> main
 #include "protocol/staging.h"
 #include "protocol/watch.h"
 

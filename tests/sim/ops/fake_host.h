@@ -10,8 +10,10 @@
 #include <string>
 #include <vector>
 
+#include "protocol/generation_spec.h"
+#include "protocol/host_settings.h"
 #include "protocol/ingress.h"
-#include "protocol/messages.h"
+#include "protocol/names.h"
 #include "protocol/stored_secrets.h"
 #include "protocol/watch.h"
 
