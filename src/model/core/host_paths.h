@@ -205,6 +205,10 @@ inline std::string stateFile(std::string_view root) {
   return join(shimStateDir(root), "state.json");
 }
 // The programs that alerts run.
+inline std::string dataNoteFile(std::string_view root, std::string_view service, int index) {
+  return join(shimStateDir(root),
+              "data-" + std::string(service) + "@" + std::to_string(index) + ".json");
+}
 inline std::string hooksFile(std::string_view root) {
   return join(shimStateDir(root), "hooks.json");
 }

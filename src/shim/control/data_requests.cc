@@ -12,6 +12,7 @@
 #include "shim/control/heartbeat.h"
 #include "shim/data/archive.h"
 #include "shim/data/copies.h"
+#include "shim/data/data_notes.h"
 #include "shim/data/staging.h"
 #include "shim/runs/in_progress.h"
 #include "shim/supervise/supervisor.h"
@@ -198,6 +199,17 @@ KeptRequest replyFromWorker(Host& host, Workers& workers, const Workers::Work& w
   return std::make_shared<Heartbeat>(host.loop, responder);
 }
 
+void journalDataChange(Host& host, const protocol::InstanceRef& instance,
+                       const protocol::Caller& caller, std::string text) {
+  protocol::Event event;
+  event.service = instance.service;
+  event.index = instance.index;
+  event.by = caller.by;
+  event.reason = caller.reason;
+  event.text = std::move(text);
+  host.journal.append(std::move(event));
+}
+
 // The renames happen in the loop, so that no start can come between the check and them.
 KeptRequest beginDataCommit(const Parts& parts, Workers& workers,
                             const protocol::DataCommitRequest& request,
@@ -207,17 +219,12 @@ KeptRequest beginDataCommit(const Parts& parts, Workers& workers,
     return reject(responder, may.error());
   const auto reply = commitData(host.root, request, host.loop.clock().wall());
   if (!reply) return reject(responder, reply.error());
-  protocol::Event event;
-  event.service = request.instance.service;
-  event.index = request.instance.index;
-  event.by = request.caller.by;
-  event.reason = request.caller.reason;
-  event.text = "install copied data";
-  if (!reply->set_aside.empty()) event.text += "; the previous data is in " + reply->set_aside;
-  const std::string dir = paths::instanceDir(host.root, event.service, event.index);
-  host.journal.append(std::move(event));
-  const auto sync = [dir, reply]() -> Result<std::string> {
-    CCTL_CHECK(syncDir(dir));
+  std::string text = "install copied data";
+  if (!reply->set_aside.empty()) text += "; the previous data is in " + reply->set_aside;
+  journalDataChange(host, request.instance, request.caller, std::move(text));
+  const auto sync = [root = host.root, ref = request.instance, reply]() -> Result<std::string> {
+    CCTL_CHECK(syncDir(paths::instanceDir(root, ref.service, ref.index)));
+    CCTL_CHECK(noteData(root, ref));
     return payloadOf(reply);
   };
   return replyFromWorker(host, workers, sync, responder);
@@ -231,6 +238,18 @@ KeptRequest beginDataInfo(const Parts& parts, Workers& workers,
       parts.host, workers,
       [root = parts.host.root, request] { return payloadOf(inspectDataCopy(root, request)); },
       responder);
+}
+
+KeptRequest onDataAccept(const Parts& parts, const protocol::DataAcceptRequest& request,
+                         const Responder& responder) {
+  const auto accepted = checkMayCopy(parts, request.instance, request.caller, true).and_then([&] {
+    return noteData(parts.host.root, request.instance);
+  });
+  if (!accepted) return reject(responder, accepted.error());
+  journalDataChange(parts.host, request.instance, request.caller,
+                    "accept the present data directory");
+  responder.reply(protocol::encodeReply(protocol::Empty{}));
+  return nullptr;
 }
 
 KeptRequest onDataList(const Parts& parts, const protocol::DataListRequest& request,
@@ -254,6 +273,7 @@ void addDataRequests(Router& router, const Parts& parts, Workers& workers) {
   addDataRequest(router, parts, workers, beginDataWrite);
   addDataRequest(router, parts, workers, beginDataCommit);
   addDataRequest(router, parts, workers, beginDataInfo);
+  router.add(parts, onDataAccept);
   router.add(parts, onDataList);
 }
 

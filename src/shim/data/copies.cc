@@ -4,6 +4,7 @@
 #include "model/core/host_paths.h"
 #include "model/core/names.h"
 #include "shim/data/archive.h"
+#include "shim/data/data_notes.h"
 #include "shim/data/staging.h"
 
 namespace cctl::shim {
@@ -50,6 +51,8 @@ Result<protocol::DataInfo> inspectDataCopy(const std::string& root,
                            : paths::setAsideDataDir(root, service, index, request.set_aside),
                        request.whole ? SIZE_MAX : kMaxInspectedEntries));
   addRoomForCopy(root, request.instance, info);
+  info.is_noted = hasDataNote(root, request.instance);
+  if (request.set_aside.empty()) info.absent = describeAbsentData(root, request.instance);
   return info;
 }
 

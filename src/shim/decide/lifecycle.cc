@@ -21,6 +21,7 @@ constexpr Millis kClearWithin{2'000};  // what survives SIGKILL for this long ha
 constexpr Millis kLeastWaitAfterAdoption{1'000};
 constexpr Millis kWallClockPoll{20'000};  // deadlines use the steady clock, and schedules do not
 constexpr Millis kStandbyPoll{1'000};
+constexpr Millis kDataPoll{2'000};
 constexpr size_t kLongestStatusText = 500;
 constexpr char kRunInterrupted[] = "interrupted; its exit status is not known";
 constexpr char kRunOverlaps[] = "the previous run had not finished";
@@ -76,7 +77,8 @@ class LifecycleStep {
       return timeOut("timed out after " + formatDuration(*spec_.schedule->timeout));
     if (is(Phase::kStopping)) return onGraceOver();
     if (is(Phase::kClearing)) return attempt_.main_ended ? emit(act::Abandon{}) : killAll();
-    if (is(Phase::kBackoff)) return prepare(StartCause::kCrash);
+    if (is(Phase::kBackoff))
+      return prepare(state_.awaits_data ? StartCause::kRequestOrBoot : StartCause::kCrash);
     if (is(Phase::kScheduled)) followSchedule();
   }
 
@@ -100,7 +102,7 @@ class LifecycleStep {
     if ((spec_.stateful || state_.on_schedule) && in_.other_live != 0)
       return handle(on::StartFailed{
           fmt::format("generation {} still runs and uses the data directory", in_.other_live)});
-    state_.awaits_port = false;
+    state_.awaits_port = state_.awaits_data = false;
     if (spec_.schedule && !state_.on_schedule) return scheduleJob();
     if (!spec_.pre_start) return startProgram();
     enter(Phase::kPreStart, hookTimeout());
@@ -148,6 +150,7 @@ class LifecycleStep {
     }
     if (!is(Phase::kStarting) || !process_) return;
     attempt_.ready_at = in_.now;
+    attempt_.probe_answer = healthy.answer;
     record_.was_ready = process_->ready = true;
     watchProcess(uptime());
     journal(EventKind::kReady, "ready after " + humanDuration(uptime()));
@@ -306,7 +309,11 @@ class LifecycleStep {
     if (isIdle() || process_) return;
     attempt_.problem = failed.problem;
     attempt_.taken_ports = failed.taken_ports;
-    applyRestartPolicy({.clean = false, .journaled = failed.journaled});
+    const bool awaited_data = std::exchange(state_.awaits_data, failed.lacks_data);
+    if (!failed.lacks_data || !record_.was_ready || state_.on_schedule)
+      return applyRestartPolicy({.clean = false, .journaled = failed.journaled});
+    if (!awaited_data) journal(EventKind::kBackoff, "waits for its data: " + failed.problem);
+    backOff(kDataPoll);
   }
 
   void afterEnd() {

@@ -70,6 +70,7 @@ struct Lifecycle {
   std::optional<Request> start_request;  // that waits for its answer
   bool on_schedule = false;              // a job that is scheduled again after this run
   bool awaits_port = false;              // the journal already says so
+  bool awaits_data = false;              // likewise
 };
 
 // All else that a step depends on.

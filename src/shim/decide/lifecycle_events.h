@@ -53,6 +53,7 @@ struct StartFailed {
   std::string problem;
   std::vector<std::string> taken_ports{};
   bool journaled = false;
+  bool lacks_data = false;
 };
 struct ReleaseAltered {
   std::string problem;

@@ -68,6 +68,7 @@ protocol::InstanceStatus statusOf(const Lifecycle& state, const Situation& situa
   status.last_exit = state.last_exit;
   status.not_limited = state.not_limited;
   status.wanted = record.up;
+  status.awaits_data = state.awaits_data && state.phase == Phase::kBackoff;
   status.restarts = record.restarts;
   if (record.crashes > 0) status.crashes = {record.crashes, record.crashing_since};
   if (spec.schedule) status.job = jobStatusOf(state, situation);
@@ -89,9 +90,9 @@ protocol::StartReply startReplyOf(const Lifecycle& state, const GenerationRecord
   reply.pid = record.process ? record.process->pid : 0;
   reply.took = std::chrono::duration_cast<Millis>(now - state.start_request->at);
   reply.not_limited = state.not_limited;
+  reply.health_answer = redact(state.attempt.probe_answer, secrets);
   if (reply.state == InstanceState::kReady) return reply;
   reply.problem = redact(state.attempt.problem, secrets);
-  reply.health_answer = redact(state.attempt.probe_answer, secrets);
   reply.port_taken = state.attempt.taken_ports;
   if (state.attempt.exited) reply.exit = state.last_exit;
   return reply;

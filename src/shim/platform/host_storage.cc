@@ -6,6 +6,7 @@
 #include "base/digest.h"
 #include "base/file.h"
 #include "model/core/host_paths.h"
+#include "shim/data/data_notes.h"
 #include "shim/decide/job_plan.h"
 #include "shim/launch/host_plans.h"
 #include "shim/logs/log_file.h"
@@ -99,6 +100,9 @@ class HostStorage final : public Storage {
   }
   bool hasData(const InstanceRef& ref) override {
     return hasEntries(paths::dataDir(host_.root, ref.service, ref.index));
+  }
+  bool isDataAbsent(const InstanceRef& ref) override {
+    return !describeAbsentData(host_.root, ref).empty();
   }
   bool hasHandoverMark(const InstanceRef& ref) override {
     return shim::hasHandoverMark(host_.root, ref);

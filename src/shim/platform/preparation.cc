@@ -3,6 +3,7 @@
 #include <array>
 
 #include "base/file.h"
+#include "shim/data/data_notes.h"
 #include "shim/decide/job_plan.h"
 #include "shim/launch/host_plans.h"
 #include "shim/os/interpreter.h"
@@ -40,6 +41,7 @@ class HostPreparation final : public Preparation {
   }
 
   Result<void> predict() const override {
+    if (const std::string why = absentData(); !why.empty()) return fail(Code::kRefused, "{}", why);
     if (spec_.no_release) return {};
     CCTL_TRY(const auto release, installedRelease());
     ReleaseCheck check(host_.store.dirOf(*release), release, &host_.store.cache());
@@ -67,9 +69,10 @@ class HostPreparation final : public Preparation {
   // Each step ends with next() or refuse(), at once or from the loop.
   void next() {
     static constexpr std::array kSteps = {
-        &HostPreparation::findRelease, &HostPreparation::restoreDirs,
-        &HostPreparation::linkRelease, &HostPreparation::verifyRelease,
-        &HostPreparation::checkPorts,  &HostPreparation::checkJob};
+        &HostPreparation::recognizeData, &HostPreparation::findRelease,
+        &HostPreparation::restoreDirs,   &HostPreparation::linkRelease,
+        &HostPreparation::verifyRelease, &HostPreparation::checkPorts,
+        &HostPreparation::checkJob};
     if (run_->step < kSteps.size()) return (this->*kSteps[run_->step++])();
     run_.reset();
     sink_(on::Prepared{});
@@ -84,6 +87,16 @@ class HostPreparation final : public Preparation {
     result ? next() : refuse({result.error().message});
   }
 
+  std::string absentData() const {
+    return spec_.stateful ? describeAbsentData(host_.root, {spec_.service, spec_.index}) : "";
+  }
+
+  void recognizeData() {
+    if (const std::string why = absentData(); !why.empty())
+      return refuse({.problem = why, .lacks_data = true});
+    next();
+  }
+
   void findRelease() {
     if (spec_.no_release) return next();
     continueIf(installedRelease().map([this](const auto& release) { run_->release = release; }));
@@ -91,6 +104,8 @@ class HostPreparation final : public Preparation {
 
   void restoreDirs() {
     std::ignore = restoreFiles(host_.root, spec_);  // whatever needs them reports the problem
+    // A full disk must not keep it down. The next start tries again.
+    if (spec_.stateful) std::ignore = noteData(host_.root, {spec_.service, spec_.index});
     next();
   }
 

@@ -59,6 +59,7 @@ class Storage {
   virtual void claimDirs(const protocol::GenerationSpec& spec) = 0;
   [[nodiscard]] virtual Result<void> linkCurrent(const GenerationId& id) = 0;
   virtual bool hasData(const protocol::InstanceRef& ref) = 0;
+  virtual bool isDataAbsent(const protocol::InstanceRef& ref) = 0;  // see data_notes.h
   virtual bool hasHandoverMark(const protocol::InstanceRef& ref) = 0;
   [[nodiscard]] virtual Result<void> setHandoverMark(const protocol::InstanceRef& ref,
                                                      bool is_set) = 0;

@@ -13,6 +13,7 @@ using protocol::EventKind;
 constexpr Millis kUnreadPause{5'000};
 constexpr Millis kRepairDelay{500};  // starts go first
 constexpr Millis kConfirmPoll{1'000};
+constexpr Millis kVolumePoll{2'000};
 
 }  // namespace
 
@@ -169,6 +170,10 @@ void Takeover::recoverWithoutSpec(const GenerationId& id, const Error& why) {
     unread_.insert(id);
     retry_timer_ = platform_.loop.after(kUnreadPause, [this] { retryAll(); });
   }
+  if (plan.process != Recovery::Process::kLeave && storage_.isDataAbsent(id.ref)) {
+    unmounted_.insert(id);
+    volume_timer_ = platform_.loop.after(kVolumePoll, [this] { awaitVolumes(); });
+  }
   if (!kills) return;
   driver_.killSession(plan.newest);
   storage_.setSlot(id.name(), 0);
@@ -177,7 +182,19 @@ void Takeover::recoverWithoutSpec(const GenerationId& id, const Error& why) {
 }
 
 void Takeover::onLoad(Generation& generation) {
-  if (unread_.erase(generation.id()) != 0) recoverLoaded(generation);
+  if (unread_.erase(generation.id()) + unmounted_.erase(generation.id()) == 0) return;
+  recoverLoaded(generation);
+  if (generation.record().waits)
+    confirm_timer_ = platform_.loop.after(kConfirmWithin, [this] { startUnconfirmed(); });
+}
+
+void Takeover::awaitVolumes() {
+  for (const GenerationId& id : std::set(unmounted_))
+    if (const GenerationRecord* record = storage_.find(id);
+        record == nullptr || !record->up || generations_.load(id))
+      unmounted_.erase(id);
+  if (!unmounted_.empty())
+    volume_timer_ = platform_.loop.after(kVolumePoll, [this] { awaitVolumes(); });
 }
 
 Result<void> Takeover::retry(const protocol::InstanceRef& ref) {

@@ -38,6 +38,7 @@ class Takeover {
   void recoverWithoutSpec(const GenerationId& id, const Error& why);
   Evidence evidenceFor(const GenerationId& id) const;
   ProcessExit missedExit(Generation& generation, const ProcessRecord& process, bool is_newest);
+  void awaitVolumes();
   void startUnconfirmed();
 
   const Platform& platform_;
@@ -46,6 +47,8 @@ class Takeover {
   Generations& generations_;
   Boot boot_ = Boot::kSame;
   std::set<GenerationId> unread_;
+  std::set<GenerationId> unmounted_;  // their files are absent, along with the instance's data
+  Timer volume_timer_;
   Timer retry_timer_;
   Timer repair_timer_;
   Timer confirm_timer_;

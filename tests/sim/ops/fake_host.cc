@@ -9,11 +9,8 @@
 #include "protocol/diagnostics.h"
 #include "protocol/features.h"
 #include "protocol/names_patch.h"
-<<<<<<< HEAD
 #include "protocol/releases.h"
-=======
 #include "protocol/runs.h"
->>>>>>> main
 #include "protocol/staging.h"
 #include "protocol/watch.h"
 
@@ -504,7 +501,7 @@ std::vector<InstanceStatus> FakeHost::statuses(const std::string& service) const
       status.pid = generation.pid;
       status.since = generation.since;
       status.ports = generation.ports;
-      status.restarts = generation.restarts;
+      status.restarts = hides_restarts ? 0 : generation.restarts;
       if (generation.last_exit) status.last_exit = *generation.last_exit;
       if (generation.pid == 0 && !stopped) status.note = generation.problem;
       if (current && stopped && instance.held) status.note = "stopped by " + instance.held_by;

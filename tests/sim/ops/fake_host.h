@@ -164,6 +164,7 @@ struct FakeHost {
   std::map<std::string, std::string> runs;  // the version of each hook, by its ID; all succeed
   std::map<protocol::InstanceRef, std::string> data;  // a digest of each data directory
   std::set<protocol::InstanceRef> noted;              // stateful instances that have started here
+  bool hides_restarts = false;                        // for a mutant
   protocol::SettingsReply settings;
   int next_port = 0;  // offset in the pool
   int next_pid = 100;

@@ -149,6 +149,7 @@ class FakeStorage final : public Storage {
   void repairSpec(const GenerationId&) override {}
   void claimDirs(const GenerationSpec&) override {}
   bool hasData(const InstanceRef&) override { return false; }
+  bool isDataAbsent(const InstanceRef&) override { return false; }
   std::shared_ptr<LogFile> logOf(const InstanceRef&) override { return nullptr; }
   std::optional<std::string> interruptedOutput() override { return std::nullopt; }
   void dropInterruptedOutput() override {}

@@ -56,6 +56,7 @@ std::vector<LifecycleEvent> everyLifecycleEvent() {
           on::Note{protocol::EventKind::kStart, "note"},
           on::Prepared{},
           on::StartFailed{"broken"},
+          on::StartFailed{.problem = "absent", .lacks_data = true},
           on::StartFailed{"taken", {"http"}},
           on::ReleaseAltered{"altered"},
           on::Spawned{kSomeProcess},
