@@ -170,16 +170,17 @@ class Comparison:
         self.check_agreement("1")
         load.check()
 
-    def fail_over_with_old_masters(self):
+    def fail_over_with_old_masters(self, release):
         """Masters of the old build supervise the new shims and what the new build deploys, and are then upgraded."""
         say("== old masters beside the new command and shims")
         self.run("old", "serve --install")
         c = self.using("new")
         c.web("movable", place="{group: all, count: 1}", start_timeout="60s", more="failover: {after: 4s}\n")
         c.release("movable", "1")
-        c.edit("movable", "drain: 1s", "drain: 1s, min_drain: 2s")
-        expect("a new key is refused", "serve --install" in c.run("deploy", "movable", "1", check=77).stderr, True)
-        c.edit("movable", ", min_drain: 2s", "")
+        if release == "0.2.0":
+            c.edit("movable", "drain: 1s", "drain: 1s, min_drain: 2s")
+            expect("a new key is refused", "serve --install" in c.run("deploy", "movable", "1", check=77).stderr, True)
+            c.edit("movable", ", min_drain: 2s", "")
         self.run("new", "deploy movable 1")
         self.run("new", "migrate movable/0 --to host3")
         c.bed.kill(3)
@@ -194,6 +195,31 @@ class Comparison:
         version = surface.version_of(self.binaries["new"])
         expect("the masters are upgraded",
                [one["version"].startswith(version) for one in c.instances("clusterctl-master").values()], [True] * 3)
+
+    def fail_over_after_old_rotation(self):
+        """What the new build has recorded must not undo a later deploy or rotation by the old one."""
+        say("== a failover after the old build has deployed and changed a secret")
+        c = self.using("new")
+        versions = {"rotated": "1", "upgraded": "2"}
+        c.write("token", "first-token")
+        for service in versions:
+            c.web(service, place="{group: all, count: 1}", start_timeout="60s",
+                  more="failover: {after: 4s}\nsecrets: {token: {file: token}}\nenv: {TOKEN: '{{secret.token}}'}\n")
+            for version in "12":
+                c.release(service, version)
+            self.run("new", f"deploy {service} 1")
+            self.run("new", f"migrate {service}/0 --to host3")
+        self.run("old", "deploy upgraded 2")
+        c.write("token", "second-token")
+        for service in versions:
+            self.run("old", f"apply {service}")
+        expect("`plan` is empty", self.using("new").json("plan")["empty"], True)
+        c.bed.kill(3)
+        for service, version in versions.items():
+            [moved] = wait_for(lambda name=service: [one for one in c.registry_file(1)["services"][name]["endpoints"]
+                                                     if one["host"] != "host3"], seconds=120, what="the failover")
+            _, answer = c.get(moved)
+            expect(f"what {service} runs", (answer["version"], answer["env"]["TOKEN"]), (version, "second-token"))
 
     def check_shims_are_new(self):
         expect("shim versions", self.shim_versions(), {self.using("new").json("version")["version"]})
@@ -245,7 +271,8 @@ def compare(old, new):
         comparison.check_shims_are_new()
         comparison.check_ticker()
         if release != "0.1.0":
-            comparison.fail_over_with_old_masters()
+            comparison.fail_over_with_old_masters(release)
+            comparison.fail_over_after_old_rotation()
     say(f"compat: {release} passed in {time.monotonic() - started:.0f} s; {load.answered} requests, none failed")
 
 

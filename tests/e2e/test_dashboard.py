@@ -163,6 +163,11 @@ class OnCallTest(BrowserTest):
         self.follow("an abandoned rollout")
         wait_for(lambda: self.states("api") == [("host1", "4.2.1", "ready"), ("host2", "4.2.1", "ready")])
 
+        for version in ("1.0.0", "1.1.0"):
+            self.deploy("mail", version, "place: {hosts: [host1]}\nprocesses: {inbox: {}, outbox: {}}")
+        self.follow("an application")
+        self.assertEqual([one["version"] for one in self.c.instances("mail").values()], ["1.0.0"] * 2)
+
         if os.environ.get("SCREENSHOTS"):
             time.sleep(75)  # the charts need a few samples
         self.release("billing", "2.8.0", "until [ -e damaged ]; do sleep 0.2; done; sleep 1\n"

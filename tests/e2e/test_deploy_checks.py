@@ -20,6 +20,12 @@ class DeployChecks(SharedCluster):
         self.assertNotIn("runs as root", done.stderr)
         self.assertEqual(self.c.versions("loop"), ["1.0.0"])
 
+    def test_a_check_that_passes_only_by_a_redirect_gets_a_warning(self):
+        self.assertNotIn("redirect", self.deployed("moved", place="{hosts: [host1]}").stderr)
+        program = SERVER.format(version="2", mode="good").replace("else 200", "else 301")
+        self.c.release("moved", "2", {"bin/server": program})
+        self.assertIn("passes only by a redirect (301)", self.c.run("deploy", "moved", "2").stderr)
+
     def test_version_only_refuses_an_outdated_checkout(self):
         self.deployed("stale", place="{hosts: [host1]}", more="env: {MODE: fast}\n")
         self.c.release("stale", "2")

@@ -135,6 +135,9 @@ class EtcdEngine(unittest.TestCase):
         self.assertEqual(c.run("sync").stdout, "")
         self.assertEqual(c.json("doctor", check=None)["registry"]["engine"], "etcd")
         self.assertIn("etcdctl member", c.run("registry", "members", "add", "host1", check=64).stderr)
+        self.configure("builtin")
+        self.assertIn("is in etcd", c.run("deploy", "web", "1.0.0", check=65).stderr)
+        self.configure("etcd")
 
         with Master(c) as master:
             master.await_leader()

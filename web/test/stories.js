@@ -136,6 +136,15 @@ const STORIES = {
     await button("Cancel").click();
   },
 
+  "an application": () => inThreeClicks(async () => {
+    await link("mail-inbox", card("Services")).waitFor();
+    await checkAccessibility();
+    await checkFitsPhone();
+    await screenshot("application");
+    await button("Roll back mail", card("Services")).click();
+    await button("Roll back mail", dialog).click();
+  }),
+
   async "a pause"() {
     await button("Pause failover").click();
     await dialog.getByLabel("Duration").selectOption("30 minutes");

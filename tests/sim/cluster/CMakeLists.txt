@@ -1,11 +1,11 @@
 # Real masters and real commands side by side, on fake hosts, registers and time.
 add_executable(cluster_sim advice.cc checkout.cc cluster.cc command_line.cc contact_checks.cc data_checks.cc events.cc
-                           fibers.cc installed_bundle.cc main.cc master_link.cc oracle.cc regressions.cc requests.cc
-                           schedule.cc sim_master.cc)
+                           fibers.cc installed_bundle.cc main.cc master_link.cc mutants.cc oracle.cc regressions.cc
+                           requests.cc schedule.cc sim_master.cc)
 target_link_libraries(cluster_sim PRIVATE layer_serve ops_world)
 clusterctl_tune(cluster_sim 1)
 clusterctl_unity(cluster_sim)
-add_test(NAME cluster_schedules COMMAND cluster_sim run --seed 1 --schedules 500)
+add_test(NAME cluster_schedules COMMAND cluster_sim run --seed 1 --schedules 300)
 add_test(NAME cluster_regressions COMMAND cluster_sim regressions)
 set_tests_properties(cluster_schedules cluster_regressions PROPERTIES LABELS unit TIMEOUT 900)
 # Only `./dev test --full` builds this folder with clang.

@@ -4,7 +4,7 @@
 //                               random schedules; shrinks and prints the first N failures (1)
 //   cluster_sim play EVENTS     one schedule, with its trace; semicolons separate the events
 //   cluster_sim mutants         checks that the schedules fail without any one row of the repairs
-//   cluster_sim regressions     the fixed schedules of regressions.cc
+//   cluster_sim regressions     the fixed schedules of regressions.cc, and the mutants of commands
 #include <fmt/format.h>
 
 #include <chrono>
@@ -12,6 +12,7 @@
 #include <iostream>
 #include <map>
 
+#include "sim/cluster/mutants.h"
 #include "sim/cluster/regressions.h"
 #include "sim/cluster/schedule.h"
 
@@ -40,49 +41,6 @@ int runSchedules(const Options& options) {
   return played > 0 && failed == 0 ? 0 : 1;
 }
 
-int catchMutants() {
-  constexpr uint64_t kMostSchedules = 3'000;
-  // Random schedules hardly ever leave an instance missing. This one stands in for seed 0.
-  constexpr const char* kRareSchedule =
-      "$ retire front; wait 5000; power-off host4; wait 4000; $ deploy front 1 --skip-unreachable; "
-      "wait 20000; boot host4";
-  using ops::Wrong;
-  const std::map<std::string, Mutant> rows = {
-      {"remove orphans", {{Wrong::kOrphan}}},
-      {"stop what an operator stopped", {{Wrong::kRunsStopped}}},
-      {"record stops and starts", {{Wrong::kUnrecordedStop, Wrong::kUnrecordedStart}}},
-      {"start missing instances", {{Wrong::kMissing}}},
-      {"replace outdated instances", {{Wrong::kOutdated}}},
-      {"publish health", {{Wrong::kHealth}}},
-      {"publish ready instances", {{Wrong::kUnpublished}}},
-      {"fail over", {{Wrong::kLost}}},
-      {"move what a shim gave up on", {{Wrong::kGivenUp}}},
-      {"stage on candidates", {{Wrong::kUnstaged}}},
-      {"reconfigure dependent services", {{Wrong::kStaleRendering}}},
-      {"push endpoints", {{}, true}},
-      {"recover",
-       {{Wrong::kStaleLock, Wrong::kInterrupted, Wrong::kNotStarted, Wrong::kUnrecordedMove}}},
-  };
-  int missed = 0;
-  for (const auto& [row, mutant] : rows) {
-    Violations found;
-    uint64_t seed = 0;
-    Schedule schedule;
-    for (; found.empty() && seed <= kMostSchedules; ++seed) {
-      schedule = seed == 0 ? parseSchedule(kRareSchedule) : randomSchedule(seed);
-      found = playSchedule(schedule, mutant).violations;
-    }
-    // The same schedule must pass with the row.
-    const bool is_caught = !found.empty() && playSchedule(schedule).violations.empty();
-    std::cout << fmt::format("{}: {}\n", row,
-                             is_caught ? fmt::format("{} (--seed {})", found.front(), seed - 1)
-                                       : "NOT CAUGHT")
-              << std::flush;
-    missed += is_caught ? 0 : 1;
-  }
-  return missed == 0 ? 0 : 1;
-}
-
 int playEvents(const std::string& text) {
   const Played played = playSchedule(parseSchedule(text));
   std::cout << fmt::format("{}\n{}\n", fmt::join(played.trace, "\n"),
@@ -93,8 +51,8 @@ int playEvents(const std::string& text) {
 int simulateCluster(const std::vector<std::string>& words) {
   const std::string mode = words.empty() ? "" : words.front();
   if (mode == "play" && words.size() == 2) return playEvents(words[1]);
-  if (mode == "mutants") return catchMutants();
-  if (mode == "regressions") return runRegressions() == 0 ? 0 : 1;
+  if (mode == "mutants") return catchRepairMutants() == 0 ? 0 : 1;
+  if (mode == "regressions") return runRegressions() + catchCommandMutants() == 0 ? 0 : 1;
   Options options = {
       {"--seed", 1}, {"--schedules", UINT32_MAX}, {"--seconds", UINT32_MAX}, {"--shrink", 1}};
   size_t at = 1;

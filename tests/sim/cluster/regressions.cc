@@ -131,6 +131,15 @@ constexpr const char* kMustConverge[] = {
      "host5; $ start web --without-quorum"),
     ("hang host1 front; power-off host5; $ retire web; wait 12000; boot host5; wait 6000; "
      "restore-registry"),
+    ("power-off host4; wait 9000; edit secret; edit variable; $ failover pause; wait 3000; $ stop "
+     "web/0; wait 9000; $ deploy web 1 --skip-unreachable; wait 20000; $ start web/0; wait 9000"),
+    ("with shop; power-off host4; wait 9000; edit secret; $ deploy shop 1 --skip-unreachable; wait "
+     "20000; boot host4"),
+    "with shop; $ deploy shop 2; wait 3000; interrupt-command",
+    "with shop; edit process; $ apply",
+    "power-off host5; wait 9000; edit more; $ apply web --skip-unreachable",
+    "with no-masters; cut host4; $ deploy web 2 --skip-unreachable; wait 30000; heal host4",
+    "with installed-masters; edit setting; $ deploy web 2; wait 1000; interrupt-command",
 };
 
 std::string readyEndpoints(const World& world, const std::string& service) {

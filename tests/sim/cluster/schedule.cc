@@ -1,7 +1,6 @@
 #include "sim/cluster/schedule.h"
 
 #include <random>
-
 #include <sstream>
 #include "sim/cluster/advice.h"
 #include "sim/cluster/oracle.h"

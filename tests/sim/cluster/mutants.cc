@@ -1,0 +1,104 @@
+#include "sim/cluster/mutants.h"
+
+#include <iostream>
+
+#include "sim/cluster/schedule.h"
+
+namespace cctl::opsim {
+namespace {
+
+struct CommandMutant {
+  const char* mechanism;
+  Mutant without;
+  const char* events;
+};
+
+Mutant withoutField(const char* key, const char* field) {
+  return {.sabotage = [=](World& world) {
+    Json value = Json::parse(world.registers.at(key).value.text);
+    if (value.erase(field) > 0) world.registers.at(key).value.text = dumpJson(value);
+  }};
+}
+
+Mutant withEachHost(void (*change)(FakeHost&)) {
+  return {.sabotage = [=](World& world) {
+    for (auto& [name, host] : world.hosts) change(host);
+  }};
+}
+
+std::vector<CommandMutant> commandMutants() {
+  return {
+      {"record the target", withoutField("desired/web", "targets"),
+       "edit secret; $ deploy web 2 --canary-only; wait 8000; power-off host3; wait 20000"},
+      {"commit an application as one",
+       {.splits_applications = true},
+       "with shop; break host4 shop-worker; $ deploy shop 2; wait 20000; heal host4"},
+      {"check for crashes before the commit",
+       withEachHost([](FakeHost& host) { host.hides_restarts = true; }),
+       "$ deploy front 2; wait 1800; crash host1 front"},
+      {"recognize the data", withEachHost([](FakeHost& host) {
+         host.noted.insert({"db", 0});
+       }),
+       "$ migrate db/0 host4; wait 9000; wipe host4; boot host4; wait 9000; $ apply db"},
+      {"pass a route on", withoutField("ingress", "passing"),
+       "with shop; edit route; $ deploy shop 1; wait 9000; $ deploy web 1"},
+  };
+}
+
+}  // namespace
+
+int catchCommandMutants() {
+  int missed = 0;
+  for (const auto& [mechanism, mutant, events] : commandMutants()) {
+    const Violations found = playSchedule(parseSchedule(events), mutant).violations;
+    const bool is_caught = !found.empty() && playSchedule(parseSchedule(events)).violations.empty();
+    std::cout << fmt::format("{}: {}\n", mechanism, is_caught ? found.front() : "NOT CAUGHT");
+    missed += is_caught ? 0 : 1;
+  }
+  return missed;
+}
+
+int catchRepairMutants() {
+  constexpr uint64_t kMostSchedules = 3'000;
+  // Random schedules hardly ever leave an instance missing. This one stands in for seed 0.
+  constexpr const char* kRareSchedule =
+      "$ retire front; wait 5000; power-off host4; wait 4000; $ deploy front 1 --skip-unreachable; "
+      "wait 20000; boot host4";
+  using ops::Wrong;
+  const std::map<std::string, Mutant> rows = {
+      {"remove orphans", {{Wrong::kOrphan}}},
+      {"stop what an operator stopped", {{Wrong::kRunsStopped}}},
+      {"record stops and starts", {{Wrong::kUnrecordedStop, Wrong::kUnrecordedStart}}},
+      {"start missing instances", {{Wrong::kMissing}}},
+      {"replace outdated instances", {{Wrong::kOutdated}}},
+      {"publish health", {{Wrong::kHealth}}},
+      {"publish ready instances", {{Wrong::kUnpublished}}},
+      {"fail over", {{Wrong::kLost}}},
+      {"move what a shim gave up on", {{Wrong::kGivenUp}}},
+      {"stage on candidates", {{Wrong::kUnstaged}}},
+      {"reconfigure dependent services", {{Wrong::kStaleRendering}}},
+      {"push endpoints", {{}, true}},
+      {"recover",
+       {{Wrong::kStaleLock, Wrong::kInterrupted, Wrong::kNotStarted, Wrong::kUnrecordedMove}}},
+  };
+  int missed = 0;
+  for (const auto& [row, mutant] : rows) {
+    Violations found;
+    uint64_t seed = 0;
+    Schedule schedule;
+    for (; found.empty() && seed <= kMostSchedules; ++seed) {
+      schedule = seed == 0 ? parseSchedule(kRareSchedule) : randomSchedule(seed);
+      found = playSchedule(schedule, mutant).violations;
+    }
+    // The same schedule must pass with the row.
+    const bool is_caught = !found.empty() && playSchedule(schedule).violations.empty();
+    std::cout << fmt::format("{}: {}\n", row,
+                             is_caught ? fmt::format("{} (--seed {})", found.front(), seed - 1)
+                                       : "NOT CAUGHT")
+              << std::flush;
+    missed += is_caught ? 0 : 1;
+  }
+  return missed;
+}
+
+}  // namespace cctl::opsim

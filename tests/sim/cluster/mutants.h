@@ -1,0 +1,10 @@
+// Shows that the simulator's checks can fail: each mutant takes one mechanism away.
+#pragma once
+
+namespace cctl::opsim {
+
+// Both print a line per mutant, and return how many were missed.
+int catchRepairMutants();  // slow: it searches random schedules
+int catchCommandMutants();
+
+}  // namespace cctl::opsim
