@@ -512,6 +512,13 @@ class LifecycleStep {
     process_.reset();
   }
 
+  void handle(const on::Unrecorded& found) {
+    if (!state_.atRest()) return;
+    process_ = found.process;
+    if (!found.journaled) journal(EventKind::kStart, "started, just before the shim was killed");
+    emit(act::Remember{});  // before the slot is freed, or its predecessor would count again
+  }
+
   void handle(const on::Resume& resume) {
     if (!state_.atRest()) return;
     record_.up = true;
@@ -590,10 +597,7 @@ class LifecycleStep {
     record_.last_exit.text = protocol::encodeReply(report);
   }
 
-  void handle(const on::Note& note) {
-    protocol::Event& event = journal(note.kind, note.text);
-    if (note.pid != 0) event.pid = note.pid;
-  }
+  void handle(const on::Note& note) { journal(note.kind, note.text); }
 
   void journalExit(const std::string& text, const ExitReport& report, bool by_itself) {
     const bool may_end =

@@ -44,7 +44,6 @@ struct Deadline {};
 struct Note {
   protocol::EventKind kind;
   std::string text;
-  int pid = 0;  // 0: the main process
 };
 
 // From the preparation and the process tree.
@@ -109,6 +108,11 @@ struct MissedExit {
 struct EarlierExit {
   ProcessExit exit;
 };
+// Only the PID slot knows this process. Adopted or MissedExit follows.
+struct Unrecorded {
+  ProcessRecord process;
+  bool journaled;
+};
 // It should run, and has no process.
 struct Resume {
   bool lost_process = false;
@@ -122,7 +126,7 @@ using LifecycleEvent =
                  on::StartFailed, on::ReleaseAltered, on::Spawned, on::MainChanged, on::MainEnded,
                  on::Exited, on::Healthy, on::Unhealthy, on::NotReady, on::MemoryExceeded,
                  on::StatusText, on::ExtendTimeout, on::MainNamed, on::Adopted, on::MissedExit,
-                 on::EarlierExit, on::Resume>;
+                 on::EarlierExit, on::Unrecorded, on::Resume>;
 
 namespace act {
 

@@ -128,8 +128,9 @@ ScanPlan planScan(const StateData& state, const std::set<std::string>& alive,
   return plan;
 }
 
+// A start can overtake the write that marks its generation as prepared.
 bool needsRecovery(const GenerationRecord& record, int slot) {
-  return record.prepared && (record.up || record.process || !record.failure.empty() || slot != 0);
+  return slot != 0 || record.process || (record.prepared && (record.up || !record.failure.empty()));
 }
 
 Recovery planRecovery(const Evidence& evidence, const protocol::GenerationSpec& spec) {

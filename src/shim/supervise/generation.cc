@@ -62,10 +62,7 @@ Situation Generation::situation() const {
   if (!spec_.stateful && !spec_.schedule) return situation;
   for (const GenerationRecord& other : instance.generations) {
     if (other.generation == id_.generation) continue;
-    // The slot also knows a process that a new supervisor has not adopted yet.
-    if (other.process ||
-        platform_.storage.slot(GenerationId{id_.ref, other.generation}.name()) != 0)
-      situation.other_live = other.generation;
+    if (owner_.is_live({id_.ref, other.generation})) situation.other_live = other.generation;
     if (other.up && other.generation == instance.current) situation.on_standby = true;
   }
   return situation;

@@ -21,6 +21,8 @@ class Generation {
   struct Owner {
     std::function<void(const GenerationId&)> promote;
     std::function<void(const GenerationId&)> on_rest;
+    // Whether it has a process, or is launching one.
+    std::function<bool(const GenerationId&)> is_live;
   };
 
   // The references and the generation's record must outlive it.

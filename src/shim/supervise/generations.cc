@@ -19,7 +19,8 @@ Generations::Generations(const Platform& platform, std::function<void(Generation
       storage_(platform.storage),
       on_load_(std::move(on_load)),
       owner_{.promote = [this](const GenerationId& id) { promote(id); },
-             .on_rest = [this](const GenerationId& id) { onRest(id.ref); }} {}
+             .on_rest = [this](const GenerationId& id) { onRest(id.ref); },
+             .is_live = [this](const GenerationId& id) { return isLive(id); }} {}
 
 Result<InstanceRecord*> Generations::instance(const InstanceRef& ref) const {
   CCTL_CHECK(parseInstanceId(instanceName(ref)));
@@ -75,6 +76,14 @@ bool Generations::isInUse(const InstanceRecord& instance, const GenerationRecord
   return record.up || record.generation == instance.current || pinned_.contains(id) ||
          isAboutToStart(instance, record, platform_.loop.clock().wall()) ||
          (loaded && !loaded->state().atRest());
+}
+
+// The slot also knows a process that a new supervisor has not adopted yet.
+bool Generations::isLive(const GenerationId& id) const {
+  const Generation* loaded = find(id);
+  const Phase phase = loaded ? loaded->state().phase : Phase::kStopped;
+  return phase == Phase::kPreStart || phase == Phase::kStarting || storage_.find(id)->process ||
+         storage_.slot(id.name()) != 0;
 }
 
 void Generations::promote(const GenerationId& id) {

@@ -44,6 +44,7 @@ class Generations {
   void releaseSockets(const protocol::InstanceRef& ref);
 
  private:
+  bool isLive(const GenerationId& id) const;
   void promote(const GenerationId& id);
   void makeCurrent(const GenerationId& id);
   void onRest(const protocol::InstanceRef& ref);

@@ -125,9 +125,8 @@ void Takeover::recoverLoaded(Generation& generation) {
   const Recovery plan = planRecovery(evidenceFor(id), generation.spec());
   if (plan.record_earlier_exit)
     generation.post(on::EarlierExit{missedExit(generation, *generation.record().process, false)});
-  if (plan.is_unrecorded && !storage_.hasStartOf(plan.newest))
-    generation.post(
-        on::Note{EventKind::kStart, "started, just before the shim was killed", plan.newest.pid});
+  if (plan.is_unrecorded)
+    generation.post(on::Unrecorded{plan.newest, storage_.hasStartOf(plan.newest)});
   if (plan.process == Recovery::Process::kAdopt)
     if (auto adopted = generation.tree().adopt(plan.newest)) return generation.post(*adopted);
   const bool has_ended = plan.process != Recovery::Process::kNone;

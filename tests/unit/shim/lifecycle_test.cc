@@ -7,6 +7,8 @@
 #include <deque>
 #include <set>
 
+#include "shim/decide/recovery.h"
+
 namespace cctl::shim {
 namespace {
 
@@ -74,6 +76,7 @@ std::vector<LifecycleEvent> everyLifecycleEvent() {
           on::MissedExit{kSomeProcess, exitWith(1)},
           on::MissedExit{kSomeProcess, exitWith(std::nullopt)},
           on::EarlierExit{exitWith(1)},
+          on::Unrecorded{kSomeProcess, false},
           on::Resume{},
           on::Resume{.lost_process = true}};
 }
@@ -104,9 +107,11 @@ void sendAndCheck(Stepper& one, const LifecycleEvent& event) {
   const bool awaits_process =
       state.isEnding() || state.phase == Phase::kPreStart || state.phase == Phase::kStarting;
   const bool awaits_time = state.phase == Phase::kBackoff || state.phase == Phase::kScheduled;
-  // These two actions send their event at once.
+  // In these cases the next event follows at once.
   if (one.count<act::Diagnose>() > 0) return sendAndCheck(one, on::NotReady{});
   if (one.count<act::Abandon>() > 0) return sendAndCheck(one, on::Exited{});
+  if (std::holds_alternative<on::Unrecorded>(event))
+    return sendAndCheck(one, on::Adopted{kSomeProcess, Millis(0)});
   if (awaits_process || awaits_time) REQUIRE(state.deadline);
   if (one.start_waits) REQUIRE((awaits_process || state.phase == Phase::kPreparing));
   if (one.stop_waits) REQUIRE(state.isEnding());
@@ -177,6 +182,27 @@ TEST_CASE("lifecycle: what follows the end of a ready process") {
     one.send(on::Deadline{});
     CHECK(std::get<act::Signal>(one.last.actions.back()).number == SIGKILL);
   }
+}
+
+TEST_CASE("recovery: a process that only the slot knows is remembered before the slot is freed") {
+  const protocol::GenerationSpec spec;
+  const InstanceRecord instance;
+  Stepper one(spec);
+  CHECK(needsRecovery(one.last.record, 101));  // although the state does not say "prepared"
+  one.last.record.process = kSomeProcess;
+  const SeenProcess stranger{.pid = 101, .start_ticks = 9, .alive = true};
+  const Recovery plan = planRecovery({.instance = instance,
+                                      .record = one.last.record,
+                                      .now = one.clock.wall(),
+                                      .slot = 101,
+                                      .at_slot = stranger},
+                                     spec);
+  CHECK(plan.record_earlier_exit);
+  CHECK(plan.process == Recovery::Process::kRecordExit);
+  REQUIRE(plan.is_unrecorded);
+  one.send(on::Unrecorded{plan.newest, true});
+  CHECK(one.last.record.process->pid == 101);
+  CHECK(one.count<act::Remember>() == 1);
 }
 
 }  // namespace
