@@ -249,6 +249,14 @@ Result<ops::Operation*> Context::operation() {
   return operation_.get();
 }
 
+Result<ops::Operation*> Context::operationOnInventory() {
+  CCTL_TRY(ops::Operation * made, operation());
+  made->confirm_sign_off = [this](const std::string& question) {
+    return confirm(question).has_value();
+  };
+  return made;
+}
+
 Result<void> Context::confirm(const std::string& question) { return ask(question, STDIN_FILENO); }
 
 Result<void> Context::confirmBesideInput(const std::string& question) {

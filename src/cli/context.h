@@ -95,6 +95,8 @@ class Context {
   [[nodiscard]] Result<registry::Registers*> anyRegisters();
   // Everything that operations need.
   [[nodiscard]] Result<ops::Operation*> operation();
+  // The same for a command that may weaken the masters' `sign_off`, once that is confirmed.
+  [[nodiscard]] Result<ops::Operation*> operationOnInventory();
 
   // Asks for the passphrase of a key; empty without a terminal.
   ssh::PassphrasePrompt passphrasePrompt();

@@ -125,6 +125,28 @@ class UnprivilegedMasterTest(unittest.TestCase):
         self.assertIn("this inventory lacks host2", c.run("sync", check=None).stderr)
         self.assertEqual(c.json("registry", "show", "masters")["value"]["bundle"], bundle)
 
+    def test_an_old_checkout_does_not_turn_sign_off_off(self):
+        c = self.enterContext(Cluster(1, user="plain"))
+        with open(os.path.join(c.inventory, "cluster.yaml")) as file:
+            old = file.read()
+        signer = "qa@example.com " + keys_file(c, 1, "plain").read_text()
+        c.write("signers", signer)
+        c.append("cluster.yaml", "sign_off: {required: true, allowed_signers: signers}\n")
+        c.manifest("idle", "service: idle\nrelease: none\nplace: {hosts: [host1]}\nrun: [sleep, '600']\n")
+        c.run("serve", "--install")
+
+        def masters_bundle():
+            digest = c.json("registry", "show", "masters")["value"]["bundle"]
+            return c.bed.ssh(1, f"cat .clusterctl/shim/secrets/{SERVICE}/{digest}", user="plain").stdout
+
+        c.write("cluster.yaml", old + "vars: {other: change-in-passing}\n")
+        for command in ("deploy", "idle", "--yes"), ("sync",), ("serve", "--install"):
+            self.assertEqual(c.run(*command).stderr.count("'clusterctl sync --yes'"), 1, command)
+            for part in "sign_off", "qa@example.com", "change-in-passing":
+                self.assertIn(part, masters_bundle())
+        self.assertIn("requires no signature", c.run("sync", "--yes").stderr)
+        self.assertNotIn("sign_off", masters_bundle())
+
 
 if __name__ == "__main__":
     unittest.main()

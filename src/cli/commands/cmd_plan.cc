@@ -380,7 +380,7 @@ Result<int> runApply(Context& context, PlanOptions options) {
   }
   CCTL_TRY(ops::ApplyRequest request, applyRequest(context, options));
   if (!request.versions.empty()) context.foundAnew();
-  CCTL_TRY(ops::Operation * operation, context.operation());
+  CCTL_TRY(ops::Operation * operation, context.operationOnInventory());
   CCTL_CHECK(addNewServices(*operation, request));
   CCTL_TRY(ops::ClusterPlan plan, ops::planCluster(*operation, request));
   if (!options.file.empty())

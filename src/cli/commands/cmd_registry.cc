@@ -366,7 +366,7 @@ Result<ops::SyncOutcome> syncWithoutMembers(Context& context, ops::Operation& op
 
 // Quiet when there was nothing to do, so that cron sends no mail.
 Result<int> runSync(Context& context) {
-  CCTL_TRY(ops::Operation * operation, context.operation());
+  CCTL_TRY(ops::Operation * operation, context.operationOnInventory());
   registry::QuorumRegisters* registers = nullptr;  // a backend or etcd has no members to maintain
   if (context.backend() == nullptr &&
       operation->inventory().registry_engine == RegistryEngine::kBuiltin) {

@@ -77,7 +77,7 @@ Result<int> runInstallMasters(Context& context, bool skip_unreachable) {
     return kExitOk;
   }
   context.foundAnew();
-  CCTL_TRY(ops::Operation * operation, context.operation());
+  CCTL_TRY(ops::Operation * operation, context.operationOnInventory());
   CCTL_TRY(const SecretValues alert_secrets, serve::resolveAlertSecrets(*operation));
   CCTL_TRY(const ops::MastersOutcome outcome, ops::installMasters(*operation, request));
   if (!outcome.leader.empty()) CCTL_CHECK(serve::storeAlertSecrets(*operation, alert_secrets));

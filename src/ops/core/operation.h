@@ -66,6 +66,8 @@ struct Operation {
   std::set<ServiceName> failed_dependents = {};  // whose reload or restart by this command failed
   SecretAccess secrets = {};
   std::shared_ptr<ReportedOnce> reported = std::make_shared<ReportedOnce>();
+  // Asks the operator. Set only by the commands that may weaken the masters' `sign_off`.
+  std::function<bool(const std::string& question)> confirm_sign_off = {};
 
   const Inventory& inventory() const { return fleet.inventory(); }
   Runtime& runtime() const { return fleet.runtime(); }
@@ -82,8 +84,9 @@ struct Operation {
   protocol::InstanceRef ref(const InstanceId& id) const { return {id.service.str(), id.index}; }
   // The same, told to others and with a remark.
   Operation with(EventSink& listener, std::string text) const {
-    return {fleet, registers,       listener, cancel,   identity,          command, on_step,
-            deaf,  std::move(text), deployed, starting, failed_dependents, secrets, reported};
+    return {fleet,    registers,         listener, cancel,          identity,
+            command,  on_step,           deaf,     std::move(text), deployed,
+            starting, failed_dependents, secrets,  reported,        confirm_sign_off};
   }
 };
 

@@ -7,6 +7,7 @@
 #include "model/render/render.h"
 #include "model/render/template_tags.h"
 #include "ops/masters/authorized_keys.h"
+#include "ops/masters/sign_off_guard.h"
 #include "protocol/stored_secrets.h"
 
 namespace cctl::ops {
@@ -75,7 +76,8 @@ Result<void> pushInventory(Operation& operation, const MasterRecord& record) {
     operation.events.warning(
         host.str(), "the masters were not authorized: " + withoutHost(host, error.message));
 
-  CCTL_TRY(const Bundle bundle, makeBundle(inventory, routes, operation.cancel));
+  CCTL_TRY(Bundle own, makeBundle(inventory, routes, operation.cancel));
+  CCTL_TRY(const Bundle bundle, guardSignOff(operation, record, std::move(own)));
   const std::string digest = bundleDigest(bundle);
   if (digest == record.bundle) return {};
   // A master whose host misses the bundle fetches it from the others.

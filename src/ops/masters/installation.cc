@@ -15,6 +15,7 @@
 #include "ops/masters/authorized_keys.h"
 #include "ops/masters/bundle_push.h"
 #include "ops/masters/master_release.h"
+#include "ops/masters/sign_off_guard.h"
 #include "ops/state/supervision.h"
 #include "protocol/features.h"
 #include "protocol/stored_secrets.h"
@@ -123,13 +124,23 @@ Result<MasterKeys> collectKeys(Operation& operation, const Connections& masters,
   return keys;
 }
 
+Result<Bundle> bundleToInstall(Operation& operation, const MasterRoutes& routes) {
+  CCTL_TRY(Bundle own, makeBundle(operation.inventory(), routes, operation.cancel));
+  CCTL_TRY(const MasterRecord record, readMasterRecord(operation.registers));
+  Result<Bundle> guarded = guardSignOff(operation, record, own);
+  if (guarded || guarded.error().code != Code::kNotFound) return guarded;
+  operation.warnOnce(
+      "", "no reachable host has the previous inventory, so this one's sign_off applies");
+  return own;
+}
+
 // Authorizes the keys on `hosts`, and stores the bundle on `masters`. Returns its digest.
 Result<std::string> supplyMasters(Operation& operation, const Connections& hosts,
                                   const Connections& masters, const MasterKeys& keys,
                                   MasterRoutes& routes) {
   if (const HostErrors errors = authorizeOn(operation, hosts, keys, routes); !errors.empty())
     return fail(describeHostErrors(errors));
-  CCTL_TRY(const Bundle bundle, makeBundle(operation.inventory(), routes, operation.cancel));
+  CCTL_TRY(const Bundle bundle, bundleToInstall(operation, routes));
   CCTL_CHECK(
       checkAllSucceeded(masters, doForEach(operation.fleet, masters, [&](HostConnection* host) {
                           return storeBundle(*host, bundle, operation.caller(0));

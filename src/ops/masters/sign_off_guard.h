@@ -1,0 +1,24 @@
+// Keeps an outdated checkout from weakening `sign_off` on the installed masters.
+#pragma once
+
+#include "ops/core/operation.h"
+#include "ops/masters/bundle.h"
+#include "ops/state/master_record.h"
+
+namespace cctl::ops {
+
+struct SignOffRule {
+  SignOff settings;
+  std::string signers;  // the content of `allowed_signers`
+};
+
+// How `next` may admit a release that `current` refuses; empty if it cannot. Pure.
+std::string weakeningOf(const SignOffRule& current, const SignOffRule& next);
+
+// The bundle to send instead of `next`, which was made of the operation's inventory. If that would
+// weaken sign-off and the operator does not confirm it, this warns, and the result has the masters'
+// current rule. kNotFound if no reachable host has their bundle.
+[[nodiscard]] Result<Bundle> guardSignOff(Operation& operation, const MasterRecord& record,
+                                          Bundle next);
+
+}  // namespace cctl::ops
