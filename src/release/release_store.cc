@@ -316,6 +316,7 @@ Result<AddOutcome> ReleaseStore::add(const ServiceName& service, const Version& 
                                      const std::string& path, const AddOptions& options) const {
   CCTL_CHECK(checkApart(path, directory_));
   CCTL_TRY(const SourceTree tree, scanSource(path, options.patterns));
+  if (options.check) CCTL_CHECK(options.check(tree));
   if (exists(releaseDirectory(service, version))) {
     CCTL_TRY(Ingested ours, ingest(path, tree, "", options.cancel));
     return compare(service, version, ours.release, std::move(ours.warnings));

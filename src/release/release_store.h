@@ -19,6 +19,7 @@
 // it.
 #pragma once
 
+#include <functional>
 #include <memory>
 #include <optional>
 #include <string>
@@ -39,6 +40,7 @@ struct AddOptions {
   const CancelToken* cancel = nullptr;  // looked at between blocks of files
   bool dry_run = false;                 // says what it would add, and writes nothing
   SourcePatterns patterns{};
+  std::function<Result<void>(const SourceTree&)> check{};  // may refuse, before anything is copied
 };
 
 struct AddOutcome {

@@ -37,4 +37,13 @@ bool matchesSourcePattern(std::string pattern, const std::string& path, bool is_
   return matchesParts(pathParts(pattern), pathParts(path), is_directory || !needs_directory);
 }
 
+std::string exactSourcePattern(const std::string& path) {
+  std::string pattern = "/";
+  for (const char c : path) {
+    if (c == '*' || c == '?' || c == '[' || c == '\\') pattern += '\\';
+    pattern += c;
+  }
+  return pattern;
+}
+
 }  // namespace cctl::release

@@ -16,4 +16,7 @@ struct SourcePatterns {
 // spans directories. What matches a directory matches all below it.
 bool matchesSourcePattern(std::string pattern, const std::string& path, bool is_directory);
 
+// A pattern that matches only this path.
+std::string exactSourcePattern(const std::string& path);
+
 }  // namespace cctl::release

@@ -9,6 +9,7 @@
 #include "base/temp_dir.h"
 #include "base/text.h"
 #include "base/url.h"
+#include "cli/commands/release_secrets.h"
 #include "cli/format/report.h"
 #include "http/download.h"
 #include "release/unpack.h"
@@ -126,8 +127,12 @@ Result<release::AddOutcome> addRelease(Context& context, const release::ReleaseS
         "{2}' and add it with --unpack",
         name, service, version));
   }
-  auto added = store.add(service, version, path,
-                         {SystemClock().wall(), &context.cancel(), dry_run, options.patterns});
+  const auto check = [&](const release::SourceTree& tree) {
+    return checkReleaseSecrets(context, tree, exists(store.filesDirectory(service, version)));
+  };
+  auto added =
+      store.add(service, version, path,
+                {SystemClock().wall(), &context.cancel(), dry_run, options.patterns, check});
   if (!added) return fail(withSourceName(added.error(), path, name));
   added->warnings.insert(added->warnings.end(), warnings.begin(), warnings.end());
   for (const std::string& warning : added->warnings) context.progress().warning("", warning);

@@ -1,0 +1,14 @@
+// Keeps secrets out of a new release, whose files every user of a host can read.
+#pragma once
+
+#include "cli/context.h"
+#include "release/source_tree.h"
+
+namespace cctl::cli {
+
+// kRefused for a private file of the inventory, unless the version is stored already. Other
+// findings are warnings.
+[[nodiscard]] Result<void> checkReleaseSecrets(Context& context, const release::SourceTree& tree,
+                                               bool is_stored);
+
+}  // namespace cctl::cli

@@ -1,0 +1,75 @@
+#include "release/secret_scan.h"
+
+#include <algorithm>
+#include <array>
+#include <cctype>
+#include <set>
+
+#include "base/file.h"
+
+namespace cctl::release {
+namespace {
+
+constexpr uint64_t kLargestKeyFile = 32U << 10;
+constexpr size_t kShortestKeyLine = 40;
+
+bool isDotenvName(std::string_view path) {
+  constexpr std::array kSamples{".example", ".sample", ".template", ".dist"};
+  const std::string_view name = path.substr(path.rfind('/') + 1);
+  return (name.ends_with(".env") || name.starts_with(".env.")) &&
+         std::ranges::none_of(kSamples, [&](const char* end) { return name.ends_with(end); });
+}
+
+// PEM, also inside JSON. A program that only mentions the header has no base64 after it.
+bool hasPrivateKey(std::string_view text) {
+  constexpr std::string_view kHeaderEnd = "PRIVATE KEY-----";
+  const auto is_base64 = [](unsigned char c) { return std::isalnum(c) || c == '+' || c == '/'; };
+  for (size_t at = 0; (at = text.find(kHeaderEnd)) != std::string_view::npos;) {
+    text.remove_prefix(
+        std::min(text.find_first_not_of("\\ \t\r\n", at + kHeaderEnd.size()), text.size()));
+    if (text.starts_with("Proc-Type:") ||
+        (text.size() >= kShortestKeyLine &&
+         std::ranges::all_of(text.substr(0, kShortestKeyLine), is_base64)))
+      return true;
+  }
+  return false;
+}
+
+// A source may be a pipe, which must stay unread.
+std::string contentIfRegular(const std::string& path) {
+  struct stat info {};
+  if (::stat(path.c_str(), &info) != 0 || !S_ISREG(info.st_mode)) return "";
+  return readFile(path).value_or("");
+}
+
+}  // namespace
+
+Result<SecretScan> scanForSecrets(const SourceTree& tree,
+                                  const std::map<std::string, std::string>& private_files) {
+  std::map<std::string, std::string> reasons;  // by content
+  std::set<uint64_t> sizes;
+  for (const auto& [path, key] : private_files) {
+    std::string content = contentIfRegular(path);
+    if (content.find_first_not_of(" \t\r\n") == std::string::npos) continue;
+    sizes.insert(content.size());
+    reasons[std::move(content)] = fmt::format("has the content of `{}` ({})", key, path);
+  }
+  SecretScan scan;
+  for (const SourceFile& file : tree.files) {
+    const FileEntry& entry = file.entry;
+    if (entry.isLink() || entry.size == 0) continue;
+    std::string content;
+    if (entry.size <= kLargestKeyFile || sizes.contains(entry.size)) {
+      CCTL_TRY(content, readFile(file.source));
+    }
+    if (const auto known = reasons.find(content); known != reasons.end())
+      scan.named.push_back({entry.path, known->second});
+    else if (hasPrivateKey(content))
+      scan.suspected.push_back({entry.path, "contains a private key"});
+    else if (isDotenvName(entry.path))
+      scan.suspected.push_back({entry.path, "may contain secrets"});
+  }
+  return scan;
+}
+
+}  // namespace cctl::release
