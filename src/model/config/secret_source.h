@@ -9,6 +9,8 @@
 
 namespace cctl {
 
+enum class SecretFormat { kGuessed, kDotenv, kSopsDotenv, kJson, kYaml };
+
 // Paths are kept as written. The resolver expands a leading "~/", and takes relative paths and
 // runs commands in Inventory::directory.
 struct SecretSource {
@@ -18,7 +20,8 @@ struct SecretSource {
   std::string name{};                  // the environment variable, the file's path, or the entry
   std::vector<std::string> command{};  // for kCommand; never empty then
   Location where{};
-  std::vector<SecretSource> collections{};  // for kEntry: the first of them that has it counts
+  std::vector<SecretSource> collections{};       // for kEntry: the first of them that has it counts
+  SecretFormat format = SecretFormat::kGuessed;  // of `secrets_from`
 
   // "environment variable DB_PASSWORD", "file ~/keys/site.pem" or "command `pass show api`".
   std::string text() const;

@@ -53,8 +53,17 @@ std::optional<SecretSource> readSecretSource(const Node& node, const std::string
          readCommand(*command, what + ".command", problems, "[pass, show, db]"))
       source.command.push_back(std::move(word.text));
   }
+  const Node* format = what == "secrets_from" ? map.find("format") : nullptr;
+  if (format != nullptr)
+    source.format = readChoice<SecretFormat>(*format, what + ".format",
+                                             {{"dotenv", SecretFormat::kDotenv},
+                                              {"sops-dotenv", SecretFormat::kSopsDotenv},
+                                              {"json", SecretFormat::kJson},
+                                              {"yaml", SecretFormat::kYaml}},
+                                             problems)
+                        .value_or(SecretFormat::kGuessed);
   map.finish();
-  if (problems.size() == before && node.members().size() > 1)
+  if (problems.size() == before && node.members().size() != (format != nullptr ? 2U : 1U))
     problems.add(node.where(), what + ": expected exactly one source", kSourceForms);
   if (problems.size() != before) return std::nullopt;
   return source;

@@ -1,194 +1,31 @@
 #include "model/parse/secret_collection.h"
 
-#include <algorithm>
-#include <cctype>
 #include <nlohmann/json.hpp>
 
 #include "base/json.h"
+#include "model/core/node.h"
 
 namespace cctl {
 namespace {
 
-constexpr char kKeepLiteral[] = "put the value in single quotes to keep it as it is";
-constexpr int kDeepestSubstitution = 16;
-
-bool isVariableChar(char c) { return std::isalnum(static_cast<unsigned char>(c)) != 0 || c == '_'; }
-
-std::string takeVariableName(std::string_view& text) {
-  if (text.empty() || std::isdigit(static_cast<unsigned char>(text[0])) != 0) return "";
-  std::string name(text.begin(), std::find_if_not(text.begin(), text.end(), isVariableChar));
-  text.remove_prefix(name.size());
-  return name;
+// Without a byte order mark, and with Unix line ends.
+std::string plainLines(std::string_view text) {
+  if (text.starts_with("\xef\xbb\xbf")) text.remove_prefix(3);
+  std::string lines;
+  for (size_t i = 0; i < text.size(); ++i)
+    if (text.substr(i, 2) != "\r\n") lines += text[i];
+  return lines;
 }
 
-bool takePrefix(std::string_view& text, std::string_view prefix) {
-  if (!text.starts_with(prefix)) return false;
-  text.remove_prefix(prefix.size());
-  return true;
+bool startsLikeJson(std::string_view text) {
+  const size_t first = text.find_first_not_of(" \t\r\n");
+  return first != std::string_view::npos && text[first] == '{';
 }
-
-void skipBlanks(std::string_view& text) {
-  text.remove_prefix(std::min(text.find_first_not_of(" \t"), text.size()));
-}
-
-std::string_view takeRestOfLine(std::string_view& text) {
-  const std::string_view line = text.substr(0, text.find('\n'));
-  text.remove_prefix(std::min(line.size() + 1, text.size()));
-  return line;
-}
-
-// After the opening brace; `text` is left after the closing one.
-std::optional<std::string_view> takeBraced(std::string_view& text) {
-  int depth = 1;
-  for (size_t i = 0; i < text.size(); ++i) {
-    depth += text[i] == '{' ? 1 : 0;
-    if (text[i] != '}' || --depth > 0) continue;
-    const std::string_view inside = text.substr(0, i);
-    text.remove_prefix(i + 1);
-    return inside;
-  }
-  return std::nullopt;
-}
-
-// What a backslash and `c` stand for between double quotes, before variables are substituted.
-std::string doubleQuotedEscape(char c) {
-  constexpr std::string_view kLetters = "abfnrtv\\\"";
-  constexpr std::string_view kBytes = "\a\b\f\n\r\t\v\\\"";
-  if (const size_t at = kLetters.find(c); at != std::string_view::npos) return {kBytes[at]};
-  return c == '$' ? "$$" : std::string{'\\', c};
-}
-
-// After the opening quote.
-Result<std::string> takeQuoted(std::string_view& text, char quote) {
-  std::string value;
-  for (size_t i = 0; i < text.size(); ++i) {
-    if (text[i] == quote) {
-      text.remove_prefix(i + 1);
-      skipBlanks(text);
-      const std::string_view rest = takeRestOfLine(text);
-      if (rest.empty() || rest.starts_with('#')) return value;
-      return fail(Code::kBadInput, "there is text after the closing quote");
-    }
-    if (text[i] != '\\' || i + 1 == text.size())
-      value += text[i];
-    else if (const char next = text[++i]; quote == '"')
-      value += doubleQuotedEscape(next);
-    else
-      value += next == quote ? std::string{next} : std::string{'\\', next};
-  }
-  return fail(Code::kBadInput, "the quote is not closed");
-}
-
-class DotenvParser {
- public:
-  explicit DotenvParser(const EnvironmentLookup& environment) : environment_(environment) {}
-
-  Result<SecretValues> parse(std::string_view whole) {
-    for (std::string_view text = whole; !text.empty();) {
-      const std::string_view before = whole.substr(0, whole.size() - text.size());
-      if (const Result<void> read = readStatement(text); !read)
-        return fail(
-            read.error().context(fmt::format("line {}", 1 + std::ranges::count(before, '\n'))));
-    }
-    return std::move(values_);
-  }
-
- private:
-  Result<void> readStatement(std::string_view& text) {
-    skipBlanks(text);
-    if (text.empty() || text[0] == '\n' || text[0] == '#') {
-      takeRestOfLine(text);
-      return {};
-    }
-    if (takePrefix(text, "export ") || takePrefix(text, "export\t")) skipBlanks(text);
-    const std::string name(text.begin(), std::find_if_not(text.begin(), text.end(), [](char c) {
-                             return isVariableChar(c) || c == '.' || c == '-';
-                           }));
-    text.remove_prefix(name.size());
-    skipBlanks(text);
-    const bool has_value = takePrefix(text, "=") || takePrefix(text, ":");
-    if (name.empty() || (!has_value && !takeRestOfLine(text).empty()))
-      return fail(Code::kBadInput, "expected NAME=VALUE; quote a value that has several lines");
-    std::optional<std::string> value = environment_(name);
-    if (has_value) {
-      CCTL_TRY(value, readValue(text));
-    } else if (!value) {
-      return fail(Code::kBadInput,
-                  "it has no '=', and the environment has no such variable; quote a value that "
-                  "has several lines");
-    }
-    if (values_.emplace(name, *value).first->second != *value)
-      return fail(Code::kBadInput, "an earlier line gives this name another value");
-    return {};
-  }
-
-  Result<std::string> readValue(std::string_view& text) const {
-    const bool follows_blank = text.starts_with(' ') || text.starts_with('\t');
-    skipBlanks(text);
-    if (takePrefix(text, "'")) return takeQuoted(text, '\'');
-    if (takePrefix(text, "\"")) {
-      CCTL_TRY(const std::string quoted, takeQuoted(text, '"'));
-      return substitute(quoted, 0);
-    }
-    std::string_view line = takeRestOfLine(text);
-    if (follows_blank && line.starts_with('#'))
-      return fail(Code::kBadInput, "the '#' may start a comment or the value; quote the value");
-    line = line.substr(0, std::min(line.find(" #"), line.find("\t#")));
-    return substitute(line.substr(0, line.find_last_not_of(" \t") + 1), 0);
-  }
-
-  Result<std::string> substitute(std::string_view text, int depth) const {
-    std::string value;
-    while (!text.empty()) {
-      if (!takePrefix(text, "$")) {
-        value += text[0];
-        text.remove_prefix(1);
-      } else if (takePrefix(text, "{")) {
-        const std::optional<std::string_view> inside = takeBraced(text);
-        if (!inside || depth == kDeepestSubstitution)
-          return fail(Code::kBadInput, "a \"${{\" is not closed; {}", kKeepLiteral);
-        CCTL_TRY(const std::string part, evaluate(*inside, depth + 1));
-        value += part;
-      } else if (const std::string name = takeVariableName(text); !name.empty()) {
-        CCTL_TRY(const std::string part, evaluate(name, depth + 1));
-        value += part;
-      } else {
-        takePrefix(text, "$");
-        value += '$';
-      }
-    }
-    return value;
-  }
-
-  // NAME, or NAME followed by one of :- - :+ + :? ? and a word.
-  Result<std::string> evaluate(std::string_view expression, int depth) const {
-    const std::string name = takeVariableName(expression);
-    std::optional<std::string> value = environment_(name);
-    if (const auto own = values_.find(name); own != values_.end()) {
-      if (value.value_or(own->second) != own->second)
-        return fail(Code::kBadInput,
-                    "it uses a variable to which the environment and this file give different "
-                    "values");
-      value = own->second;
-    }
-    const bool is_plain = expression.empty();
-    if (takePrefix(expression, ":") && value == "") value.reset();
-    if (name.empty() || (!is_plain && expression.find_first_of("-+?") != 0))
-      return fail(Code::kBadInput, "a \"${{...}}\" is not valid; {}", kKeepLiteral);
-    if (takePrefix(expression, "+")) return value ? substitute(expression, depth) : std::string();
-    if (value) return *value;
-    if (takePrefix(expression, "-")) return substitute(expression, depth);
-    return fail(Code::kBadInput, "a '$' names a variable that is not set; {}", kKeepLiteral);
-  }
-
-  const EnvironmentLookup& environment_;
-  SecretValues values_;
-};
 
 // Other numbers could lose digits. The parser's own message would quote the text.
 Result<SecretValues> parseJsonCollection(std::string_view text) {
   const Json json = Json::parse(text, nullptr, false);
-  if (!json.is_object()) return fail(Code::kBadInput, "it starts with '{{', but is not valid JSON");
+  if (!json.is_object()) return fail(Code::kBadInput, "it is not a valid JSON object");
   SecretValues values;
   for (const auto& [name, value] : json.items())
     if (value.is_string() || value.is_number_integer())
@@ -196,20 +33,48 @@ Result<SecretValues> parseJsonCollection(std::string_view text) {
   return values;
 }
 
+Result<SecretValues> parseYamlCollection(std::string_view text) {
+  Node root;
+  if (Problems problems; !parseYaml(text, "", root, problems))
+    return fail(Code::kBadInput, "line {}: it is not valid YAML, or repeats a name",
+                std::max(problems.sorted().front().where.line, 1));
+  if (!root.isMap()) return fail(Code::kBadInput, "it is not a YAML map of names and values");
+  SecretValues values;
+  for (const Node::Member& member : root.members())
+    if (member.value.isScalar()) values[member.key] = member.value.text();
+  return values;
+}
+
 }  // namespace
 
-Result<SecretValues> parseSecretCollection(std::string_view text,
+Result<SecretValues> parseSecretCollection(std::string_view text, SecretFormat format,
                                            const EnvironmentLookup& environment) {
-  takePrefix(text, "\xef\xbb\xbf");
   if (text.find('\0') != std::string_view::npos)
     return fail(Code::kBadInput, "it is not UTF-8 text");
-  if (const size_t first = text.find_first_not_of(" \t\r\n");
-      first != std::string_view::npos && text[first] == '{')
-    return parseJsonCollection(text);
-  std::string lines;
-  for (size_t i = 0; i < text.size(); ++i)
-    if (text.substr(i, 2) != "\r\n") lines += text[i];
-  return DotenvParser(environment).parse(lines);
+  const std::string lines = plainLines(text);
+  if (format == SecretFormat::kDotenv) return parseDotenv(lines, environment);
+  if (format == SecretFormat::kSopsDotenv) return parseSopsDotenv(lines);
+  if (format == SecretFormat::kYaml) return parseYamlCollection(lines);
+  if (format == SecretFormat::kJson || startsLikeJson(lines)) return parseJsonCollection(lines);
+  return parseDotenv(lines, environment).map_error([](Error error) {
+    error.message += "; for YAML or the output of sops, set `secrets_from.format`";
+    return error;
+  });
+}
+
+std::string_view rivalSecretFormat(const SecretSource& source, std::string_view text,
+                                   const std::string& name, const std::string& guessed) {
+  const std::string lines = plainLines(text);
+  if (source.format != SecretFormat::kGuessed || startsLikeJson(lines)) return "";
+  if (auto literal = parseSopsDotenv(lines)) {
+    const std::string& value = (*literal)[name];
+    // Whoever quotes a value in a file means the quotes as syntax.
+    const bool is_quoted =
+        source.kind == SecretSource::Kind::kFile && value.find_first_of("'\"") == 0;
+    return value == guessed || is_quoted ? "" : "sops-dotenv";
+  }
+  auto yaml = parseYamlCollection(lines);
+  return yaml && (*yaml)[name] != guessed ? "yaml" : "";
 }
 
 }  // namespace cctl

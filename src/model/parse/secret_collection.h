@@ -1,21 +1,20 @@
-// Reads the text that `secrets_from` names: a .env file as Docker Compose reads it, or a JSON
-// object. Pure.
+// Reads the text that `secrets_from` names, in one of its formats. Pure.
 #pragma once
 
-#include <functional>
-#include <optional>
 #include <string_view>
 
-#include "base/result.h"
-#include "model/config/secret_source.h"
+#include "model/parse/dotenv.h"
 
 namespace cctl {
 
-using EnvironmentLookup = std::function<std::optional<std::string>(const std::string& name)>;
-
 // kBadInput gives the number of a line that is invalid or ambiguous. It repeats nothing of the
 // text, because any part of it may belong to a value.
-[[nodiscard]] Result<SecretValues> parseSecretCollection(std::string_view text,
+[[nodiscard]] Result<SecretValues> parseSecretCollection(std::string_view text, SecretFormat format,
                                                          const EnvironmentLookup& environment);
+
+// For a source without `format`: another format that its text fits, and in which `name` does not
+// have the `guessed` value. Empty if there is none.
+std::string_view rivalSecretFormat(const SecretSource& source, std::string_view text,
+                                   const std::string& name, const std::string& guessed);
 
 }  // namespace cctl

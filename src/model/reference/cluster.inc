@@ -589,7 +589,7 @@ R"json({
    ]
   },
   "secrets_from": {
-   "description": "One source of many secrets: a `.env` file or a JSON object. It defines each `{{secret.NAME}}` that `secrets` does not.",
+   "description": "One source of many secrets: a `.env` file, a JSON object or a YAML map. It defines each `{{secret.NAME}}` that `secrets` does not.",
    "type": "object",
    "additionalProperties": false,
    "properties": {
@@ -620,6 +620,15 @@ R"json({
        "null"
       ]
      }
+    },
+    "format": {
+     "description": "How to read the source. `dotenv` follows Docker Compose, and `sops-dotenv` takes values literally, as sops prints them. Default: `json` if the text starts with `{`, otherwise `dotenv`.",
+     "enum": [
+      "dotenv",
+      "sops-dotenv",
+      "json",
+      "yaml"
+     ]
     }
    }
   },

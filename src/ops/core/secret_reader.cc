@@ -47,6 +47,7 @@ struct SourceReader {
   std::string directory;
   const CancelToken* cancel;
   const SecretAccess& access;
+  std::function<void(const std::string&)> warn = [](const std::string&) {};
 
   Result<std::string> secret(const std::string& name, const SecretSource& source) const {
     const std::lock_guard lock(access.resolved->mutex);
@@ -62,13 +63,22 @@ struct SourceReader {
 
   Result<std::string> entry(const SecretSource& source) const {
     for (const SecretSource& collection : source.collections) {
-      const auto values = once(collection).and_then([](const std::string& text) {
-        return parseSecretCollection(text, environmentVariable);
+      const Result<std::string> text = once(collection);
+      const auto values = text.and_then([&](const std::string& read) {
+        return parseSecretCollection(read, collection.format, environmentVariable);
       });
       if (!values)
         return fail(source.collections.size() == 1 ? values.error()
                                                    : values.error().context(collection.text()));
-      if (values->contains(source.name)) return values->at(source.name);
+      if (!values->contains(source.name)) continue;
+      const std::string& value = values->at(source.name);
+      if (const auto rival = rivalSecretFormat(collection, *text, source.name, value);
+          !rival.empty())
+        warn(
+            fmt::format("secret {0} from {1} was read as dotenv, and would differ as {2}; set "
+                        "`secrets_from.format` to dotenv or {2}",
+                        source.name, collection.text(), rival));
+      return value;
     }
     return fail(Code::kBadInput, "there is no text under that name");
   }
@@ -134,7 +144,8 @@ Result<std::string> readSecret(Operation& operation, const std::string& name,
                                const SecretSource& source) {
   const std::string& directory = operation.inventory().directory;
   const SourceReader reader{directory.empty() ? "." : directory, operation.cancel,
-                            operation.secrets};
+                            operation.secrets,
+                            [&](const std::string& text) { operation.warnOnce("", text); }};
   CCTL_TRY(std::string value, reader.secret(name, source));
   if (const std::string_view part = invisiblePartOf(value); !part.empty())
     operation.warnOnce(

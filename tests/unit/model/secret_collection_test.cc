@@ -6,7 +6,7 @@ namespace cctl {
 namespace {
 
 Result<SecretValues> parsedCollection(std::string_view text) {
-  return parseSecretCollection(text, [](const std::string& name) {
+  return parseSecretCollection(text, SecretFormat::kGuessed, [](const std::string& name) {
     return name == "OUTER" ? std::optional<std::string>("outer") : std::nullopt;
   });
 }
@@ -45,6 +45,43 @@ TEST_CASE("secret collections: an ambiguous line is refused by its number, witho
   }
   CHECK_FALSE(parsedCollection("OUTER=other\nA=$OUTER"));
   CHECK(parsedCollection(R"({"A": hunter2})").error().message.find("hunter") == std::string::npos);
+}
+
+TEST_CASE("secret collections: what sops prints arrives unchanged") {
+  const SecretValues expected{
+      {"A", "pa$$w0rd #x"}, {"B", "one\ntwo\n"}, {"C", "'q' "}, {"D", "0010"}};
+  CHECK(parseSecretCollection("#c\nA=pa$$w0rd #x\nB=one\\ntwo\\n\nC='q' \nD=0010\n",
+                              SecretFormat::kSopsDotenv, {}) == expected);
+  CHECK(parseSecretCollection(
+            "A: 'pa$$w0rd #x'\nB: |\n  one\n  two\nC: \"'q' \"\nD: 0010\nn:\n  E: x\n",
+            SecretFormat::kYaml, {}) == expected);
+}
+
+TEST_CASE("secret collections: no format repeats the text in an error") {
+  for (const auto format : {SecretFormat::kSopsDotenv, SecretFormat::kYaml, SecretFormat::kJson})
+    for (const char* text : {"hunter2", "A: *hunter2", "A: !hunter2 x", "A=hunter2\nA=other"}) {
+      const auto values = parseSecretCollection(text, format, {});
+      REQUIRE_FALSE(values);
+      CHECK(values.error().message.find("hunter2") == std::string::npos);
+    }
+}
+
+TEST_CASE("secret collections: a guess is doubted only where it changes the value") {
+  SecretSource source{.kind = SecretSource::Kind::kCommand};
+  const auto rival = [&](const char* text) {
+    return std::string(
+        rivalSecretFormat(source, text, "A", parsedCollection(text).value().at("A")));
+  };
+  for (const char* text : {"A=pa$$w", "A=x #y", "A=x\\ny", "A='x'"})
+    CHECK(rival(text) == "sops-dotenv");
+  for (const char* text : {"A: pa$$w", "staging:\n  A: x"}) CHECK(rival(text) == "yaml");
+  for (const char* text : {"A=x\nB=$$", "A: x", "export A=$$", R"({"A": "$$"})"})
+    CHECK(rival(text).empty());
+  source.kind = SecretSource::Kind::kFile;
+  CHECK(rival("A='x'").empty());
+  CHECK(rival("A=pa$$w") == "sops-dotenv");
+  source.format = SecretFormat::kDotenv;
+  CHECK(rival("A=pa$$w").empty());
 }
 
 }  // namespace
