@@ -177,6 +177,18 @@ class Console(SharedCluster):
         self.assertEqual(out, b"(secret) db://(secret)@host\n")
         self.assertIn(b"pass it with --stdin", err)
 
+    def test_the_history_masks_a_secret_in_the_command(self):
+        self.c.run("run", "db", "--", "true", "marker", SECRET)
+        self.assertRegex(self.c.json("history", "db")["entries"][-1]["command"], r"marker '?\(secret\)'?$")
+
+    def test_a_guessed_format_warns_and_a_named_one_keeps_the_value(self):
+        self.c.write("sops.env", "V=pa$$word\n")
+        for more, value in ("", "pa$word"), (", format: sops-dotenv", "pa$$word"):
+            self.c.manifest("other", "service: other\nrelease: none\nplace: {hosts: [host1]}\nrun: [sleep, '600']\n"
+                            "env: {V: '{{secret.V}}'}\nsecrets_from: {command: [cat, sops.env]" + more + "}\n")
+            self.assertEqual("secrets_from.format" in self.c.run("deploy", "other").stderr, not more)
+            self.assertEqual(self.c.json("render", "other", "--show-secrets")["generation"]["env"]["V"], value)
+
     def test_a_lost_connection_is_no_end_of_the_input_and_ends_all_descendants(self):
         script = "setsid sleep 4321 & trap '' TERM; echo reading; timeout 2 cat; echo $? > ended"
         process = self.start("--stdin", "db", "--", "sh", "-c", script, stdin=subprocess.PIPE, stdout=subprocess.PIPE)

@@ -10,7 +10,7 @@
 #include "cli/format/report.h"
 #include "cli/processes.h"
 #include "cli/terminal/output.h"
-#include "ops/core/output_mask.h"
+#include "model/core/output_mask.h"
 #include "ops/core/probe.h"
 #include "ops/queries/inspect.h"
 #include "ops/queries/known_names.h"
@@ -152,7 +152,7 @@ struct LogReader {
   LogMerger& merger;
   size_t index;  // in `merger`
   protocol::LogsRequest selection{};
-  std::optional<ops::OutputMask> mask{};  // for a shim that cannot mask
+  std::optional<OutputMask> mask{};  // for a shim that cannot mask
 
   // What a master reads goes to the API's clients, so it is masked.
   Result<void> select(const Since& since, const Since& until, const std::string& grep) {

@@ -4,39 +4,12 @@
 #include <nlohmann/json.hpp>
 
 #include "base/url.h"
+#include "model/core/replacer.h"
 
 namespace cctl {
 namespace {
 
-constexpr std::string_view kSecret = "(secret)", kOld = "(old secret)", kNew = "(new secret)";
-
-struct Mask {
-  std::string_view value, shown;
-};
-
-// The longest first: one secret may hold another.
-void sortMasks(std::vector<Mask>& masks) {
-  std::sort(masks.begin(), masks.end(), [](const Mask& a, const Mask& b) {
-    return a.value.size() != b.value.size() ? a.value.size() > b.value.size() : a.value < b.value;
-  });
-}
-
-std::string masked(std::string_view text, const std::vector<Mask>& masks) {
-  std::string shown;
-  while (!text.empty()) {
-    const auto mask = std::find_if(masks.begin(), masks.end(), [&](const Mask& one) {
-      return text.substr(0, one.value.size()) == one.value;
-    });
-    if (mask == masks.end()) {
-      shown += text.front();
-      text.remove_prefix(1);
-    } else {
-      shown += mask->shown;
-      text.remove_prefix(mask->value.size());
-    }
-  }
-  return shown;
-}
+constexpr char kSecret[] = "(secret)", kOld[] = "(old secret)", kNew[] = "(new secret)";
 
 bool contains(const std::vector<std::string>& values, const std::string& value) {
   return std::find(values.begin(), values.end(), value) != values.end();
@@ -77,22 +50,20 @@ std::vector<std::string> secretsFoundIn(const std::vector<std::string_view>& tex
 }
 
 std::string hideSecrets(std::string_view text, const std::vector<std::string>& values) {
-  std::vector<Mask> masks;
+  Replacer::Labels labels;
   for (const std::string& value : values)
-    if (!value.empty()) masks.push_back({value, kSecret});
-  sortMasks(masks);
-  return masked(text, masks);
+    if (value.size() <= text.size()) labels[value] = kSecret;
+  return Replacer(labels).apply(text);
 }
 
 HiddenTexts hideSecrets(std::string_view before, const std::vector<std::string>& before_values,
                         std::string_view after, const std::vector<std::string>& after_values) {
-  std::vector<Mask> masks;
+  Replacer::Labels labels;
+  for (const std::string& value : after_values) labels[value] = kNew;
   for (const std::string& value : before_values)
-    if (!value.empty()) masks.push_back({value, contains(after_values, value) ? kSecret : kOld});
-  for (const std::string& value : after_values)
-    if (!value.empty() && !contains(before_values, value)) masks.push_back({value, kNew});
-  sortMasks(masks);
-  return {masked(before, masks), masked(after, masks)};
+    labels[value] = contains(after_values, value) ? kSecret : kOld;
+  const Replacer replacer(labels);
+  return {replacer.apply(before), replacer.apply(after)};
 }
 
 }  // namespace cctl

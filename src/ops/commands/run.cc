@@ -3,10 +3,10 @@
 #include <algorithm>
 
 #include "base/digest.h"
+#include "model/core/output_mask.h"
 #include "ops/artifacts/release_source.h"
 #include "ops/artifacts/stage.h"
 #include "ops/core/contacts.h"
-#include "ops/core/output_mask.h"
 #include "ops/core/render_context.h"
 #include "ops/engine/change.h"
 #include "ops/engine/deployed.h"
@@ -115,6 +115,8 @@ Result<RunCommandOutcome> runCommand(Operation& operation, const RunCommandReque
                         where, DeployHooks::kInclude));
   RunCommandOutcome outcome{where.host, version, std::nullopt};
   if (request.dry_run) return outcome;
+  const OutputMask mask(rendering.spec.secrets);
+  operation.command = mask.apply(operation.command);  // the history and the journal keep it
 
   CCTL_CHECK(fixReleaseDigest(operation.registers, request.service, version, release.info.digest));
   CCTL_TRY(HostConnection * host, operation.fleet.await(where.host));
@@ -128,7 +130,7 @@ Result<RunCommandOutcome> runCommand(Operation& operation, const RunCommandReque
   ChangeEnd end =
       result ? ChangeEnd{result->succeeded() ? Ending::kDone : Ending::kFailed, runEndText(*result)}
              : ChangeEnd::of(result.error());
-  end.detail = fmt::format("{} on {}: {}", version, where.host, end.detail);
+  end.detail = fmt::format("{} on {}: {}", version, where.host, mask.apply(end.detail));
   addToHistory(operation, request.service, std::move(record), end);
   CCTL_TRY(outcome.result, std::move(result));
   if (manifest.stateful && isPlacedOn(desired, where.instance.index, where.host))

@@ -3,7 +3,7 @@
 #include <algorithm>
 
 #include "base/digest.h"
-#include "ops/core/output_mask.h"
+#include "model/core/output_mask.h"
 #include "ops/core/secret_values.h"
 
 namespace cctl::ops {

@@ -8,8 +8,8 @@
 #include <nlohmann/json.hpp>
 
 #include "base/file.h"
+#include "model/core/output_mask.h"
 #include "ops/core/difference.h"
-#include "ops/core/output_mask.h"
 #include "ops/core/probe.h"
 
 namespace cctl::ops {

@@ -3,8 +3,8 @@
 #include "base/digest.h"
 #include "base/lines.h"
 #include "base/text.h"
+#include "model/core/output_mask.h"
 #include "model/core/signals.h"
-#include "ops/core/output_mask.h"
 #include "ops/core/probe.h"
 
 namespace cctl::ops {

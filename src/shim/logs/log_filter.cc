@@ -1,7 +1,5 @@
 #include "shim/logs/log_filter.h"
 
-#include "shim/supervise/redaction.h"
-
 namespace cctl::shim {
 namespace {
 
@@ -27,6 +25,10 @@ LogFilter::LogFilter(const protocol::LogsRequest& request)
 
 std::vector<std::string> LogFilter::feed(std::string_view bytes,
                                          const std::vector<std::string>& secrets) {
+  if (secrets != secrets_) {
+    secrets_ = secrets;
+    mask_ = OutputMask(secrets);
+  }
   partial_ += bytes;
   if (partial_.size() > kLongestPartialLine && !partial_.ends_with('\n')) partial_ += '\n';
   std::vector<std::string> lines;
@@ -39,7 +41,7 @@ std::vector<std::string> LogFilter::feed(std::string_view bytes,
     is_past_end_ = !until_.empty() && stamp > until_;
     if (is_past_end_ || stamp < since_ || line.empty()) continue;
     std::string_view text = line.substr(prefix.size());
-    const std::string masked = secrets.empty() ? "" : redact(text, secrets);
+    const std::string masked = secrets.empty() ? "" : mask_.apply(text);
     if (!secrets.empty()) text = masked;
     if (text.find(grep_) != std::string_view::npos)
       lines.push_back(fmt::format("{}{}\n", prefix, text));

@@ -5,6 +5,7 @@
 #include <string_view>
 #include <vector>
 
+#include "model/core/output_mask.h"
 #include "protocol/messages.h"
 
 namespace cctl::shim {
@@ -22,6 +23,8 @@ class LogFilter {
   const std::string since_;  // as lines begin; empty: no limit
   const std::string until_;
   const std::string grep_;
+  std::vector<std::string> secrets_;
+  OutputMask mask_{secrets_};
   std::string partial_;
   bool is_past_end_ = false;
 };

@@ -7,8 +7,7 @@
 
 namespace cctl::shim {
 
-// Like hideSecrets(), for output that is reported in lines of limited length. It also hides each
-// line of a multi-line secret, and the start of a secret that the end of the text cuts off.
+// Applies an OutputMask to one text. For many texts, keep the mask instead.
 std::string redact(std::string_view text, const std::vector<std::string>& secrets);
 
 }  // namespace cctl::shim

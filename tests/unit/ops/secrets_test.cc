@@ -5,8 +5,8 @@
 
 #include "base/file.h"
 #include "base/temp_dir.h"
+#include "model/core/output_mask.h"
 #include "ops/core/difference.h"
-#include "ops/core/output_mask.h"
 #include "ops/core/render.h"
 #include "ops/core/secret_reader.h"
 #include "ops/core/secret_values.h"

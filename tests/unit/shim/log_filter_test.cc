@@ -33,5 +33,12 @@ TEST_CASE("log filter: a search cannot find a part of a masked secret") {
   CHECK(search("key").front().find("hunter") == std::string::npos);
 }
 
+TEST_CASE("log filter: a quoted secret is masked, also one that is new since the last read") {
+  LogFilter filter(protocol::LogsRequest{});
+  const std::string line = "pass\\\\word\n";
+  CHECK(filter.feed(line, {"other"}).at(0) == line);
+  CHECK(filter.feed(line, {"other", "pass\\word"}).at(0) == "(secret)\n");
+}
+
 }  // namespace
 }  // namespace cctl::shim
