@@ -60,6 +60,9 @@ OmUint32 gss_add_oid_set_member(OmUint32* minor, Handle a, Handle b) {
 OmUint32 gss_create_empty_oid_set(OmUint32* minor, Handle a) {
   return forward("gss_create_empty_oid_set", minor, a);
 }
+OmUint32 gss_delete_sec_context(OmUint32* minor, Handle a, Handle b) {
+  return forward("gss_delete_sec_context", minor, a, b);
+}
 OmUint32 gss_display_name(OmUint32* minor, Handle a, Handle b, Handle c) {
   return forward("gss_display_name", minor, a, b, c);
 }
@@ -99,6 +102,7 @@ OmUint32 gss_release_cred(OmUint32* minor, Handle a) {
 OmUint32 gss_release_name(OmUint32* minor, Handle a) {
   return forward("gss_release_name", minor, a);
 }
+OmUint32 gss_release_oid(OmUint32* minor, Handle a) { return forward("gss_release_oid", minor, a); }
 OmUint32 gss_release_oid_set(OmUint32* minor, Handle a) {
   return forward("gss_release_oid_set", minor, a);
 }
