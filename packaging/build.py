@@ -15,6 +15,7 @@ from pathlib import Path
 import cross
 import notices
 from commands import TOP, PackagingError, output_of, run
+from system import needed_glibc, versioned
 
 DOC_DIR = "share/doc/clusterctl"
 
@@ -24,7 +25,7 @@ Version: {version}
 Architecture: {architecture}
 Maintainer: {maintainer}
 Installed-Size: {kibibytes}
-Depends: libc6 (>= 2.34)
+Depends: libc6 (>= {glibc})
 Recommends: openssh-client
 Static-Built-Using: {libraries}
 Section: admin
@@ -85,7 +86,7 @@ def stage(build: Path, prefix: Path, release: Release) -> None:
     licenses = prefix / DOC_DIR / "licenses"
     licenses.mkdir()
     for package in notices.linked_packages():
-        shutil.copyfile(f"/usr/share/doc/{package}/copyright", licenses / package)
+        shutil.copyfile(f"/usr/share/doc/{versioned(package)}/copyright", licenses / package)
 
 
 def write_tarball(prefix: Path, release: Release, out: Path) -> Path:
@@ -98,11 +99,11 @@ def write_tarball(prefix: Path, release: Release, out: Path) -> Path:
 
 def source_of(package: str, program: Program) -> str:
     """The source package and version of a library in the program."""
-    query: tuple[str, str | Path] = ("dpkg-query", package)
+    query: tuple[str, str | Path] = ("dpkg-query", versioned(package))
     if program.is_cross and package in cross.LIBRARIES:
-        query = ("dpkg-deb", cross.unpacked_packages()[package])
+        query = ("dpkg-deb", cross.unpacked_packages()[versioned(package)])
     elif program.is_cross and package in cross.RUNTIME_LIBRARIES:
-        query = ("dpkg-query", f"{package}-arm64-cross")
+        query = ("dpkg-query", f"{versioned(package)}-arm64-cross")
     tool, subject = query
     # A package that is installed for several architectures has a line for each.
     return output_of(tool, "--show", "--showformat=${source:Package} (= ${source:Version})\n", subject).splitlines()[0]
@@ -111,6 +112,7 @@ def source_of(package: str, program: Program) -> str:
 def control_file(root: Path, release: Release) -> str:
     return CONTROL.format(
         version=release.version, architecture=release.program.architecture, maintainer=maintainer(),
+        glibc=needed_glibc(release.program.path),
         kibibytes=sum(path.stat().st_size // 1024 + 1 for path in root.rglob("*") if path.is_file()),
         libraries=", ".join(sorted({source_of(package, release.program) for package in notices.linked_packages()})))
 
@@ -189,6 +191,7 @@ def make_packages(options: argparse.Namespace) -> list[Path]:
             prefix = Path(work, release.file_name(""))
             stage(build, prefix, release)
             archives += [write_deb(prefix, release, out), write_tarball(prefix, release, out)]
+        print(f"the {program.architecture} binary needs glibc {needed_glibc(program.path)} or newer", file=sys.stderr)
     return [*archives, write_checksums(archives, out)]
 
 

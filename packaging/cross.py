@@ -5,15 +5,16 @@ from pathlib import Path
 
 import debian_archive
 from commands import TOP, PackagingError, output_of, run
+from system import versioned
 
 TRIPLET = "aarch64-linux-gnu"
 STRIP = f"{TRIPLET}-strip"
 NO_COMPILER = f"the cross compiler is missing; run: sudo apt-get install --no-install-recommends g++-{TRIPLET}"
 # The packages in which CMake looks for files of the target's architecture.
-LIBRARIES = ("libssl-dev", "zlib1g-dev", "libzstd-dev", "libyaml-cpp-dev", "libfmt-dev", "libfmt9", "libssh-dev",
-             "libarchive-dev", "libbz2-dev", "liblzma-dev", "nettle-dev", "libboost1.81-dev")
+LIBRARIES = ("libssl-dev", "zlib1g-dev", "libzstd-dev", "libyaml-cpp-dev", "libfmt-dev", "libssh-dev",
+             "libarchive-dev", "libbz2-dev", "liblzma-dev", "nettle-dev", "libboost-dev")
 # These come with the cross compiler, as NAME-arm64-cross.
-RUNTIME_LIBRARIES = ("libc6-dev", "libstdc++-12-dev")
+RUNTIME_LIBRARIES = ("libc6-dev", "libstdc++-dev")
 WORK = TOP / "build/aarch64"
 SYSROOT = WORK / "sysroot"
 
@@ -30,7 +31,7 @@ def create_sysroot() -> None:
     """Also discards the build, because the unpacked files are older than its objects."""
     shutil.rmtree(WORK, ignore_errors=True)
     try:
-        packages = debian_archive.download("arm64", LIBRARIES, WORK / "apt", dependencies=False)
+        packages = debian_archive.download("arm64", map(versioned, LIBRARIES), WORK / "apt", dependencies=False)
     except PackagingError as error:
         raise PackagingError(f"cannot download the arm64 libraries; --no-aarch64 skips them: {error}") from error
     for package in packages:
@@ -42,7 +43,7 @@ def configure() -> Path:
     """Returns the build directory. Downloads the libraries once; delete build/aarch64 to get their updates."""
     if not has_compiler():
         raise PackagingError(NO_COMPILER)
-    if set(unpacked_packages()) != set(LIBRARIES):
+    if set(unpacked_packages()) != set(map(versioned, LIBRARIES)):
         create_sysroot()
     usr, tree = SYSROOT / "usr", WORK / "cmake"
     settings = {

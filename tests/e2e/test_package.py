@@ -3,6 +3,7 @@
 import gzip
 import json
 import os
+import platform
 import re
 import shutil
 import subprocess
@@ -95,6 +96,11 @@ class PackageTest(unittest.TestCase):
                          files_below(self.usr) - {"share/lintian/overrides/clusterctl"})
         self.assertEqual((prefix / "bin/clusterctl").read_bytes(), self.program.read_bytes())
 
+    def test_the_package_depends_on_the_glibc_that_it_needs(self):
+        newest = max(glibc_versions_after_2_34(self.program), default="2.34")
+        self.assertEqual(output_of("dpkg-deb", "--field", self.deb, "Depends"), f"libc6 (>= {newest})\n")
+
+    @unittest.skipIf(platform.libc_ver()[1] > "2.36", "the static libraries of newer systems need a newer glibc")
     def test_glibc_2_34_is_enough(self):
         self.assertEqual(glibc_versions_after_2_34(self.program), set())
 
