@@ -1,23 +1,15 @@
 # shellcheck shell=sh
 # Installs system packages for ./dev, which sources this file. A requirement is a package's name, or alternatives such
-# as a|b: any installed one satisfies it, and otherwise the first that apt offers is chosen.
+# as a|b: the first that apt offers is chosen.
 
-alternatives() { echo "$1" | tr '|' ' '; }
-
-is_installed() {
-  for package in $(alternatives "$1"); do
-    dpkg-query -W -f '${Status}\n' "$package" 2>/dev/null | grep -q ' ok installed$' && return 0
-  done
-  return 1
-}
-
+is_installed() { dpkg-query -W -f '${Status}\n' "$1" 2>/dev/null | grep -q ' ok installed$'; }
 is_offered() { LC_ALL=C apt-cache policy "$1" 2>/dev/null | grep -A2 -Fx "$1:" | grep -q 'Candidate: [0-9]'; }
 
 # choose REQUIREMENT...: prints a package for each. The last alternative is the fallback, so apt can name it in an error.
 choose() {
   for requirement in "$@"; do
-    for package in $(alternatives "$requirement"); do
-      if [ "$package" = "${requirement##*|}" ] || is_offered "$package"; then break; fi
+    for package in $(echo "$requirement" | tr '|' ' '); do
+      if [ "$package" = "${requirement##*|}" ] || is_installed "$package" || is_offered "$package"; then break; fi
     done
     printf ' %s' "$package"
   done
@@ -48,7 +40,8 @@ need() {
   fi
   for requirement in "$@"; do
     shift
-    is_installed "$requirement" || set -- "$@" "$requirement"
+    chosen=$(choose "$requirement")
+    is_installed "${chosen# }" || set -- "$@" "$requirement"
   done
   [ $# -gt 0 ] || return 0
   if [ "$(id -u)" != 0 ]; then
