@@ -4,3 +4,5 @@ add_library(transport_gss STATIC gss/gss_stubs.cc)
 clusterctl_layer(transport OPTIMIZE 1 DEPS base protocol
                  LINK ${SSH_ARCHIVE} transport_gss ${CRYPTO_LIBRARIES})
 target_include_directories(layer_transport SYSTEM PRIVATE ${SSH_INCLUDE} ${OPENSSL_INCLUDE_DIR})
+# See ssh_config.cc.
+target_link_options(layer_transport INTERFACE LINKER:--wrap=ssh_libssh_proxy_jumps)

@@ -293,6 +293,12 @@ Result<SshSettings> SshConfig::runSsh(const SshTarget& target, const Sources& so
   return parseSshSettings(result.out);
 }
 
+// From 0.11 on, libssh keeps a ProxyJump where it cannot be read, so the jump host would be
+// skipped. The linker puts this in place of its switch, and it makes a ProxyCommand as earlier
+// versions do.
+bool libsshJumpsByItself() asm("__wrap_ssh_libssh_proxy_jumps");
+bool libsshJumpsByItself() { return false; }
+
 namespace {
 
 // Where no OpenSSH client can run: what libssh itself understands of ssh_config.

@@ -648,6 +648,10 @@ class Config(Case):
                           f"  IdentityFile {self.key}\n")
         self.ok("connect", address="alias1", port=None, identity=None, env={"PATH": "/nonexistent"})
 
+    def test_a_jump_host_is_not_skipped_without_an_openssh_client(self):
+        self.write_config("Host alias1\n  HostName 127.0.0.1\n  ProxyJump 127.0.0.1:1\n")
+        self.refused("connect", address="alias1", env={"PATH": "/nonexistent"})
+
     def test_revoked_keys_are_not_passed_over_without_an_openssh_client(self):
         self.write_config(f"Host alias1\n  HostName 127.0.0.1\n  RevokedHostKeys {self.home}/revoked\n")
         result = self.refused("connect", code="bad-input", address="alias1", env={"PATH": "/nonexistent"})
