@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "base/build.h"
 #include "model/config/master_service.h"
 #include "model/core/schedule.h"
 #include "model/render/render.h"
@@ -26,6 +27,12 @@ std::string_view firstKeyAfter020(const Inventory& inventory, const Manifest& ma
   const auto* upgrade = manifest.source.find("upgrade");
   if (upgrade != nullptr && upgrade->find("min_drain") != nullptr) return "upgrade.min_drain";
   return manifest.isJob() && isCronNewerThan020(manifest.schedule->cron) ? "schedule" : "";
+}
+
+Result<void> checkSecretFormatIsKnown(Operation& operation, const std::string& subject,
+                                      const std::optional<SecretSource>& from) {
+  if (!from || from->format == SecretFormat::kGuessed) return {};
+  return checkMastersKnow(operation, subject, "secrets_from.format", "0.4.0");
 }
 
 // The masters must keep watching a host that has instances.
@@ -57,6 +64,7 @@ Result<void> pushInventory(Operation& operation, const MasterRecord& record) {
   CCTL_CHECK(checkNoHostIsDropped(operation, routes));
   for (const auto& [name, manifest] : inventory.services)
     CCTL_CHECK(checkMastersUnderstand(operation, manifest));
+  CCTL_CHECK(checkSecretFormatIsKnown(operation, "cluster.yaml", inventory.secrets_from));
   for (const LeaderAlert& rule : inventory.leader_alerts) {
     if (rule.on.contains(LeaderEvent::kProblem))
       CCTL_CHECK(checkMastersKnow(operation, "cluster.yaml", "alert event `problem`"));
@@ -127,15 +135,18 @@ Result<MasterRoutes> knownRoutes(Operation& operation, const MasterRecord& recor
 }
 
 Result<void> checkMastersUnderstand(Operation& operation, const Manifest& manifest) {
+  for (const auto* from : {&manifest.secrets_from, &operation.inventory().secrets_from})
+    CCTL_CHECK(checkSecretFormatIsKnown(operation, manifest.service.str(), *from));
   const std::string_view newer = firstKeyAfter020(operation.inventory(), manifest);
   return newer.empty() ? Result<void>()
                        : checkMastersKnow(operation, manifest.service.str(), newer);
 }
 
 Result<void> checkMastersKnow(Operation& operation, const std::string& subject,
-                              std::string_view what) {
+                              std::string_view what, const std::string& since) {
   CCTL_TRY(const Desired masters, readDesired(operation.registers, ServiceName(kMasterService)));
-  if (!masters.version.starts_with("0.2.")) return {};
+  const Build installed{masters.version.substr(0, masters.version.find('-'))};
+  if (masters.version.empty() || installed >= Build{since}) return {};
   return fail(
       Code::kRefused,
       "{}: the installed masters ({}) would reject its {}; run 'clusterctl serve --install' first",

@@ -38,9 +38,10 @@ void updateMasters(Operation& operation);
 // Makes updateMasters() do nothing for the rest of the command. False if that was so already.
 bool claimMastersUpdate(Operation& operation);
 
-// kRefused if the installed masters are too old for `what`, which came after version 0.2.0.
+// kRefused if the installed masters are too old for `what`, which came with version `since`.
 [[nodiscard]] Result<void> checkMastersKnow(Operation& operation, const std::string& subject,
-                                            std::string_view what);
+                                            std::string_view what,
+                                            const std::string& since = "0.3.0");
 // kRefused if the manifest has a key that the installed masters would reject.
 [[nodiscard]] Result<void> checkMastersUnderstand(Operation& operation, const Manifest& manifest);
 

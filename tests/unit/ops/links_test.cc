@@ -102,6 +102,12 @@ TEST_CASE("links: installed masters of 0.2.0 are not sent a manifest with connec
   CHECK(checkWith("0.2.0-0123456789ab")
             .error()
             .message.ends_with("would reject its connect; run 'clusterctl serve --install' first"));
+
+  Manifest with_format = *app.input.manifest;
+  with_format.secrets_from = SecretSource{.format = SecretFormat::kYaml};
+  app.input.manifest = &with_format;
+  CHECK_FALSE(checkWith("0.3.0-0123456789ab"));
+  CHECK(checkWith("0.4.0-0123456789ab"));
 }
 
 }  // namespace
