@@ -189,7 +189,12 @@ struct RollbackPart {
 
 Result<void> preparePart(Operation& operation, const DeployRequest& request, const Earlier& earlier,
                          const GoodSpec& good, RollbackPart& part) {
-  CCTL_TRY(Spec spec, fetchSpec(operation, earlier.service, good.spec, earlier.hosts));
+  auto fetched = fetchSpec(operation, earlier.service, good.spec, earlier.hosts);
+  if (!fetched && fetched.error().code == Code::kNotFound)
+    fetched.error().message +=
+        fmt::format("; 'clusterctl deploy {} {}' returns to that version with today's manifest",
+                    request.service, good.version);
+  CCTL_TRY(Spec spec, std::move(fetched));
   if (earlier.now) {
     CCTL_TRY(spec, placedAsNow(spec, earlier.now->manifest));
   }

@@ -48,9 +48,8 @@ Result<RunSetting> withDeployedContext(Operation& operation, RunSetting setting,
   setting.context = context;
   CCTL_TRY(RolloutValues values, recordedValues(operation, setting, hostsOf(instances)));
   for (const auto& [id, host] : instances)
-    if (values.uses_variables && variablesOf(values.variables, host) == nullptr &&
-        operation.reported->isNew("variables of " + id.text()))
-      operation.events.step(
+    if (values.uses_variables && variablesOf(values.variables, host) == nullptr)
+      operation.warnOnce(
           id.service.str(),
           fmt::format("no reachable host keeps its variables for {}, so {} gets the inventory's",
                       host, id));

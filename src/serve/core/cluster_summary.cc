@@ -42,15 +42,18 @@ void sortRows(std::vector<InstanceRow>& rows) {
 }
 
 // The row that stands for an instance. A ready generation counts on any host, so that a rollout or
-// a move raises no alarm. Null if neither that nor a generation on its own host exists.
-const InstanceRow* representative(std::span<const InstanceRow> rows, std::string_view placed_on) {
+// a move raises no alarm, but not on one that was given up. Null if neither that nor a generation
+// on its own host exists.
+const InstanceRow* representative(std::span<const InstanceRow> rows, std::string_view placed_on,
+                                  const ops::Desired& desired) {
   const auto rank = [&](const InstanceRow& row) {
     return std::tuple(row.condition == Condition::kReady, row.host == placed_on,
                       row.status->current, row.status->generation);
   };
   const InstanceRow* best = nullptr;
   for (const InstanceRow& row : rows) {
-    const bool counts = row.condition == Condition::kReady || row.host == placed_on;
+    const bool counts = row.host == placed_on || (row.condition == Condition::kReady &&
+                                                  !desired.left_on.contains(std::string(row.host)));
     if (counts && (best == nullptr || rank(*best) < rank(row))) best = &row;
   }
   return best;
@@ -63,7 +66,7 @@ void findPlacedInstances(const ClusterSnapshot& snapshot, ServiceSummary& servic
     while (end != service.rows.cend() && end->index < index) ++end;
     const auto begin = end;
     while (end != service.rows.cend() && end->index == index) ++end;
-    if (const InstanceRow* row = representative({begin, end}, host)) {
+    if (const InstanceRow* row = representative({begin, end}, host, service.view->desired)) {
       service.instances.push_back(*row);
       continue;
     }

@@ -69,7 +69,7 @@ class ServiceProblems {
     for (const InstanceRow& row : service_.instances)
       if (row.condition != Condition::kUnknown && !service_.isStoppedByOperator(row.index))
         addInstance(row);
-    if (service_.health == ServiceHealth::kDown) addOutage();
+    if (service_.health == ServiceHealth::kDown && !isRetired()) addOutage();
     const auto& differences = summary_.snapshot->differences;
     if (const auto lasting = differences.find(name_); lasting != differences.end())
       for (const LastingDifference& one : *lasting->second) addDifference(one);
@@ -78,6 +78,7 @@ class ServiceProblems {
 
  private:
   const ops::Desired& desired() const { return service_.view->desired; }
+  bool isRetired() const { return desired().spec_digest.empty() && !desired().version.empty(); }
 
   // The processes of an application change their version together.
   Target application() const { return {summary_.snapshot->inventory->applicationOf(name_), {}}; }
@@ -125,6 +126,9 @@ class ServiceProblems {
                       status->note, InstanceId{name_, row.index}),
           status->since, {commandStep("See its copies", "data list " + name_.str())});
       found_.back().critical = true;
+    } else if (!trouble.empty() && isRetired()) {
+      add("instance", "its service is retired, and its removal was not finished", std::nullopt,
+          {commandStep("Finish", "retire " + name_.str())});
     } else if (row.keepsCrashing(summary_.now)) {
       add("crashing", crashText(*status), status->crashes->since, stepsAfterFailure(row.index));
       found_.back().critical = service_.desired == 1;  // also between its crashes
