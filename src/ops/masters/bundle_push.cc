@@ -60,7 +60,8 @@ Result<void> pushInventory(Operation& operation, const MasterRecord& record) {
   const std::vector<HostConnection*> masters =
       connectedMasters(operation.fleet, record.keys, unreachable);
   if (masters.empty()) return fail(Code::kUnreachable, "none of their hosts is reachable");
-  CCTL_TRY(MasterRoutes routes, knownRoutes(operation, record));
+  CCTL_TRY(const Bundle current, fetchBundle(operation.fleet, record));
+  CCTL_TRY(MasterRoutes routes, routesOf(current));
   CCTL_CHECK(checkNoHostIsDropped(operation, routes));
   for (const auto& [name, manifest] : inventory.services)
     CCTL_CHECK(checkMastersUnderstand(operation, manifest));
@@ -88,7 +89,7 @@ Result<void> pushInventory(Operation& operation, const MasterRecord& record) {
 
   CCTL_CHECK(checkReachesRegistry(inventory, routes));
   CCTL_TRY(Bundle own, makeBundle(inventory, routes, operation.cancel));
-  CCTL_TRY(const Bundle bundle, guardSignOff(operation, record, std::move(own)));
+  CCTL_TRY(const Bundle bundle, guardSignOff(operation, current, std::move(own)));
   const std::string digest = bundleDigest(bundle);
   if (digest == record.bundle) return {};
   // A master whose host misses the bundle fetches it from the others.

@@ -127,8 +127,10 @@ Result<MasterKeys> collectKeys(Operation& operation, const Connections& masters,
 Result<Bundle> bundleToInstall(Operation& operation, const MasterRoutes& routes) {
   CCTL_TRY(Bundle own, makeBundle(operation.inventory(), routes, operation.cancel));
   CCTL_TRY(const MasterRecord record, readMasterRecord(operation.registers));
-  Result<Bundle> guarded = guardSignOff(operation, record, own);
-  if (guarded || guarded.error().code != Code::kNotFound) return guarded;
+  if (record.keys.empty()) return own;
+  const Result<Bundle> current = fetchBundle(operation.fleet, record);
+  if (current) return guardSignOff(operation, *current, std::move(own));
+  if (current.error().code != Code::kNotFound) return fail(current.error());
   operation.warnOnce(
       "", "no reachable host has the previous inventory, so this one's sign_off applies");
   return own;

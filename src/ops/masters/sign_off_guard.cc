@@ -4,7 +4,6 @@
 
 #include "model/parse/flatten.h"
 #include "model/parse/load.h"
-#include "ops/masters/bundle_push.h"
 #include "release/allowed_signers.h"
 
 namespace cctl::ops {
@@ -69,9 +68,8 @@ std::string weakeningOf(const SignOffRule& current, const SignOffRule& next) {
   return "";
 }
 
-Result<Bundle> guardSignOff(Operation& operation, const MasterRecord& record, Bundle next) {
-  if (record.keys.empty() || bundleDigest(next) == record.bundle) return next;
-  CCTL_TRY(const Bundle current, fetchBundle(operation.fleet, record));
+Result<Bundle> guardSignOff(Operation& operation, const Bundle& current, Bundle next) {
+  if (next == current) return next;
   // Only this key is taken from the masters' inventory, which a newer build may have written.
   Node cluster;
   if (Problems problems; !parseYaml(entryOrEmpty(current, kBundledCluster),

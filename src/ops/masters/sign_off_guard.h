@@ -3,7 +3,6 @@
 
 #include "ops/core/operation.h"
 #include "ops/masters/bundle.h"
-#include "ops/state/master_record.h"
 
 namespace cctl::ops {
 
@@ -17,8 +16,7 @@ std::string weakeningOf(const SignOffRule& current, const SignOffRule& next);
 
 // The bundle to send instead of `next`, which was made of the operation's inventory. If that would
 // weaken sign-off and the operator does not confirm it, this warns, and the result has the masters'
-// current rule. kNotFound if no reachable host has their bundle.
-[[nodiscard]] Result<Bundle> guardSignOff(Operation& operation, const MasterRecord& record,
-                                          Bundle next);
+// current rule.
+[[nodiscard]] Result<Bundle> guardSignOff(Operation& operation, const Bundle& current, Bundle next);
 
 }  // namespace cctl::ops
