@@ -78,7 +78,7 @@ class InstallTest(unittest.TestCase):
         self.put("main.cc", CXX)
         self.put("CMakeLists.txt", CMAKE)
         build = os.path.join(self.dir, "build")
-        self.run_("cmake", "-S", self.dir, "-B", build, f"-DCMAKE_PREFIX_PATH={self.prefix}")
+        self.run_("cmake", "-S", self.dir, "-B", build, "-G", "Ninja", f"-DCMAKE_PREFIX_PATH={self.prefix}")
         self.run_("cmake", "--build", build)
         self.run_(os.path.join(build, "user"))
 

@@ -98,7 +98,7 @@ class SimBed:
             case ["pkill", "-KILL", "sshd"]:  # until the next boot
                 self.ask("end-sessions", host=host)
                 self.cut(host)
-            case ["pkill", "-9", "-x", "sshd;", "/usr/sbin/sshd", *_]:
+            case ["pkill", "-9", "^sshd;", "/usr/sbin/sshd", *_]:
                 self.ask("end-sessions", host=host)
             case ["pkill", "-KILL", "-f", pattern] if self.pids(host, pattern):
                 for pid in self.pids(host, pattern):

@@ -337,7 +337,7 @@ class SshdRestarted(Fault):
     """With every session."""
 
     def command(self):
-        return self.c.testbed_command("exec", VICTIM, "pkill -9 -x sshd; /usr/sbin/sshd -E /var/log/sshd.log")
+        return self.c.testbed_command("exec", VICTIM, "pkill -9 ^sshd; /usr/sbin/sshd -E /var/log/sshd.log")
 
 
 class Lossy(Fault):

@@ -120,7 +120,7 @@ class Play(unittest.TestCase):
         self.cluster.bed.exec(1, "touch", "/tmp/ready")
         waiting = self.cluster.start("play", book)
         # The first look has been taken when host 2's login is seen.
-        wait_for(lambda: self.cluster.processes(2, "sshd: deploy"), what="a login on host2")
+        wait_for(lambda: self.cluster.processes(2, "sshd(-session)?: deploy"), what="a login on host2")
         self.assertIsNone(waiting.poll())
         self.cluster.bed.exec(2, "touch", "/tmp/ready")
         out, err = waiting.communicate(timeout=60)

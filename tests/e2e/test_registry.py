@@ -415,7 +415,7 @@ class ThreeHosts(RegistryTest):
         self.addCleanup(watch.communicate)
         self.addCleanup(watch.kill)
         self.assertEqual(len(json.loads(watch.stdout.readline())["endpoints"]), 2)
-        for pid in c.processes(3, "^sshd: deploy"):
+        for pid in c.processes(3, "^sshd(-session)?: deploy"):
             c.bed.exec(3, "kill", "-9", str(pid), check=False)
         self.assertIn("host3: ", watch.stderr.readline())
         c.run("stop", "web/0", "-y")

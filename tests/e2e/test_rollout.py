@@ -676,7 +676,7 @@ class UnreachableTest(Scenarios):
         self.c.run("deploy", "missed", "1.0.0", "--skip-unreachable", check=4)
         self.c.bed.heal(3)
         self.c.await_host(3)
-        sshd = functools.partial(self.c.bed.exec, 3, "pkill -9 -x sshd; /usr/sbin/sshd -E /var/log/sshd.log")
+        sshd = functools.partial(self.c.bed.exec, 3, "pkill -9 ^sshd; /usr/sbin/sshd -E /var/log/sshd.log")
         self.c.run_faulty(1, "exec", "deploy", "missed", "1.0.0", name="lock", command=sshd)
         self.assertEqual(len(self.c.processes(3, "services/missed/")), 1)
         self.c.run("apply", "-y", "missed")
