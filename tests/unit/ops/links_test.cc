@@ -88,7 +88,7 @@ TEST_CASE("links: a deployed link cannot be rendered once its port is gone") {
 
 TEST_CASE("links: installed masters of 0.2.0 are not sent a manifest with connect") {
   opsim::World world(4);
-  const LinkedApp app;
+  LinkedApp app;
   const opsim::RunOptions options;
   const auto process = opsim::openProcess(world, {app.inventory, {}, options});
   FencedRegisters registers(*process);
