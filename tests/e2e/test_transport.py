@@ -24,6 +24,8 @@ CLUSTERCTL = BUILD / "clusterctl"
 DRIVER = pathlib.Path(os.environ.get("TRANSPORT_DRIVER", BUILD / "tests/drivers/transport_driver"))
 IS_ROOT = os.geteuid() == 0
 LOGIN = subprocess.run(["id", "-un"], capture_output=True, text=True, check=True).stdout.strip()
+# From OpenSSH 9.8 on, sshd turns an address away after failed logins, and these tests fail many on purpose.
+SSHD_HAS_PENALTIES = b"persourcepenalties" in pathlib.Path("/usr/sbin/sshd").read_bytes()
 
 
 def keygen(path, kind="ed25519", passphrase=""):
@@ -81,6 +83,7 @@ class Sshd:
         lines = [f"Port {self.port}", "ListenAddress 127.0.0.1", "StrictModes no", "PidFile none",
                  "UsePAM no", f"AuthorizedKeysFile {self.authorized}", "MaxStartups 300:30:400",
                  "MaxAuthTries 20"]
+        lines += ["PerSourcePenalties no"] if SSHD_HAS_PENALTIES else []
         lines += [f"HostKey {key}" for key in self.keys]
         (self.dir / "sshd_config").write_text(config + "\n" + "\n".join(lines) + "\n")
         self.log = self.dir / "log"
@@ -650,7 +653,9 @@ class Config(Case):
 
     def test_a_jump_host_is_not_skipped_without_an_openssh_client(self):
         self.write_config("Host alias1\n  HostName 127.0.0.1\n  ProxyJump 127.0.0.1:1\n")
-        self.refused("connect", address="alias1", env={"PATH": "/nonexistent"})
+        run = subprocess.run(self.command("connect", address="alias1"), capture_output=True, text=True,
+                             env=self.env(PATH="/nonexistent"), timeout=120)
+        self.assertEqual(json.loads(run.stdout).get("code"), "unreachable", run.stdout)
 
     def test_revoked_keys_are_not_passed_over_without_an_openssh_client(self):
         self.write_config(f"Host alias1\n  HostName 127.0.0.1\n  RevokedHostKeys {self.home}/revoked\n")
