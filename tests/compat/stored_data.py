@@ -154,6 +154,9 @@ def populate(c, release):
     if release != "0.1.0":
         populate_as_of_0_2(c)
     c.run("drain", "host3", "--yes")
+    if release >= "0.3.0":  # or they would recover the killed deploy while the answers are collected
+        for master in c.instances("clusterctl-master").values():
+            c.bed.exec(int(master["host"].removeprefix("host")), "kill", "-STOP", str(master["pid"]))
 
     c.manifest("locked", "service: locked\nplace: {hosts: [host1]}\nrun: [bin/idle]\n"
                          "health: {ready: {notify: true}, start_timeout: 1h}\n")

@@ -94,7 +94,8 @@ class StoredData(unittest.TestCase):
                       "shop-site/0", "shop-site/1", "shop-mailer/0", "clusterctl-ingress/0")
             self.check_changes()
             self.c.run("serve", "--uninstall")
-            self.assertEqual([one["kind"] for one in self.c.json("status", "shop")["problems"]], ["canary"])
+            problems = self.c.json("status", "shop")["problems"]
+            self.assertEqual([one["kind"] for one in problems if one["service"]], ["canary"])
             self.c.run("deploy", "shop", "2")
             self.check_data_and_secret_move()
             mailer = answer(f"http://127.0.0.1:{self.c.endpoints('shop-mailer')[0]['ports']['main']}/")
