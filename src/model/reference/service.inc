@@ -1245,7 +1245,7 @@ R"json({
      ]
     },
     "observe": {
-     "description": "The time that a new instance must stay ready, without a restart, before it is published. At most 1d. Default: `0s`.",
+     "description": "The time that a new instance must stay ready, without a restart, before it is published. At most 1d. Without this key and `health.ready`, an upgrade observes its first batch for 5s. Default: `0s`.",
      "type": "string",
      "pattern": "^[0-9]+(ms|s|m|h|d)$"
     },
