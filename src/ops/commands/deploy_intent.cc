@@ -123,9 +123,10 @@ Result<void> addHosts(const Deployment& d, const Desired& desired, const Placeme
 }
 
 // A canary changes no placement, so that a rollback has only instances to replace.
-Result<size_t> canarySize(const Deployment& d, const NewPlacement& placement) {
+Result<size_t> canarySize(const Deployment& d, const Desired& desired,
+                          const NewPlacement& placement) {
   if (!d.request.has_canary) return 0;
-  if (placement.before.empty())
+  if (desired.spec_digest.empty() || placement.before.empty())
     return fail(Code::kUsage, "{} is not deployed yet; deploy it without --canary-only",
                 d.request.service);
   if (placement.before != placement.after)
@@ -192,7 +193,7 @@ Result<Intent> findIntent(const Deployment& d) {
         return d.earlier.contains(one);
       });
   if (request.canary_only) {
-    CCTL_TRY(intent.canary_only, canarySize(d, placement));
+    CCTL_TRY(intent.canary_only, canarySize(d, desired, placement));
   }
   intent.stateful = d.isStateful();
   // A move has no budgets: it is done or not.

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "base/text.h"
+#include "model/config/master_service.h"
 
 namespace cctl::serve {
 namespace {
@@ -79,6 +80,10 @@ class ServiceProblems {
  private:
   const ops::Desired& desired() const { return service_.view->desired; }
   bool isRetired() const { return desired().spec_digest.empty() && !desired().version.empty(); }
+
+  bool hasLeftInventory() const {
+    return name_.str() != kMasterService && !summary_.snapshot->inventory->hasService(name_);
+  }
 
   // The processes of an application change their version together.
   Target application() const { return {summary_.snapshot->inventory->applicationOf(name_), {}}; }
@@ -191,6 +196,11 @@ class ServiceProblems {
                     [](const auto& other) { return other.kind == "difference" && !other.index; });
       found_.insert(found_.begin(), {"rollout", false, one.problem, "", name_.str(), std::nullopt,
                                      lasting.since, stepsAfterInterruption()});
+      if (hasLeftInventory()) {
+        found_.front().text = "has left the inventory during an unfinished rollout";
+        found_.front().next = {commandStep("Remove it", "apply " + name_.str())};
+        return;
+      }
       if (!desired().waitsAfterCanary() || !desired().moving.empty()) return;
       found_.front().kind = "canary";
       found_.front().alert.reset();

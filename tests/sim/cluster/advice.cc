@@ -16,7 +16,10 @@ bool wouldRun(const Cluster& cluster, const std::string& text) {
          (!line.has("--without-data") || cluster.wasLogged("EVENT wipe")) && line.command();
 }
 
-std::vector<std::string> quotedIn(const Cluster& cluster, const std::string& text) {
+std::vector<std::string> quotedIn(const Cluster& cluster, std::string text) {
+  constexpr std::string_view kUnquoted = "do that first: ";  // the command ends the text
+  if (const size_t at = text.find(kUnquoted); at != std::string::npos)
+    text.insert(at + kUnquoted.size(), "'");
   std::vector<std::string> commands;
   const std::string start = fmt::format("'{}", kProgram);
   for (size_t at = 0; (at = text.find(start, at)) != std::string::npos;) {
@@ -75,7 +78,8 @@ Violations checkAdvice(Stage& stage, size_t choice) {
     cluster.log(fmt::format("PROBLEM {}: {}", problem.id(), problem.text));
     if (const auto commands = recommendedBy(cluster, problem); !commands.empty())
       follow(stage, commands[choice % commands.size()]);
-    stage.settle(kProblemShowsWithin);
+    // A change that touches no host reaches the leader only with its next read of all registers.
+    stage.settle(tries_of(problem) == 1 ? kProblemShowsWithin : kLeaderRetriesWithin);
     problems = stage.problems();
   }
   Violations found;

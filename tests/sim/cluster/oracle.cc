@@ -198,8 +198,8 @@ class ServiceCheck {
   // A master has the manifests of its own inventory, and fetches an edited one from a host.
   bool hasSpec() const {
     const Manifest* own = see_.inventory.findService(ServiceName(service_));
-    return (own != nullptr &&
-            specDigest(see_.inventory, *own, Version(desired_.version)) == desired_.spec_digest) ||
+    if (own == nullptr) return false;  // its release would come from a host, which fake ones refuse
+    return specDigest(see_.inventory, *own, Version(desired_.version)) == desired_.spec_digest ||
            std::ranges::any_of(world_.hosts, [&](const auto& one) {
              return see_.isUsable(one.first) && one.second.specs.contains(desired_.spec_digest);
            });
@@ -350,7 +350,8 @@ bool checkRoutes(const Observer& see, Violations& found) {
   if (served != claiming && !is_reported)
     found.push_back(fmt::format("route: it leads to [{}], and [{}] has it", fmt::join(served, " "),
                                 fmt::join(claiming, " ")));
-  return served == claiming;
+  // A deploy that has failed leaves the move of a route asked for, and unfinished.
+  return served == claiming && !see.has("ingress", "\"passing\":{\"");
 }
 
 // Only what the simulator has broken and not healed may be a problem.

@@ -179,7 +179,10 @@ void Requests::checkInstance(const OpenRequest& request, const protocol::Instanc
     return;
   if (name == "stop") return expect(now == nullptr || now->pid == 0, "runs");
   if (name == "migrate") return expect(host == request.line.word(2), "is on " + host);
-  if (desired.held.contains(ref.index)) return expect(name != "start", "is stopped");
+  // Only its shim knows of a stop without a quorum.
+  if (desired.held.contains(ref.index) ||
+      (now != nullptr && cluster_.world.hosts.at(host).instances.at(ref).held))
+    return expect(name != "start", "is stopped");
   // A dependent instance may be restarting for the leader.
   expect(now != nullptr && (now->ready() || (now->up && ref.service == "front")), "is not ready");
   const bool was_stopped = request.desired_before.at(ref.service).held.contains(ref.index);
