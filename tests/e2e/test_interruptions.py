@@ -416,7 +416,7 @@ class InterruptionCase(SharedCluster):
         self.assertEqual([s for s in status["services"].values() if s["rolling_to"]], [])
         for host in (1, 2, 3):
             known = {p for i in status["instances"] if i["host"] == f"host{host}" and i["pid"] for p in i["ports"].values()}
-            self.assertEqual(self.listening(host), known, f"host{host}")
+            self.assertEqual(self.listening(host), known & set(POOL), f"host{host}")
 
     def check_told(self, fault, operation, done):
         """The exit status is one of those that the manual has for this, and says what stands."""

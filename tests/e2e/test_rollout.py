@@ -311,14 +311,12 @@ class RolloutTest(Scenarios):
         self.assertEqual(done.returncode, 3, done.stdout + done.stderr)
         self.assertEqual(self.c.versions("ended"), ["1.0.0"])
 
-    def test_what_is_started_where_it_never_was_says_what_brings_it_there(self):
+    def test_what_is_started_where_it_never_was_is_installed_there(self):
         self.deployed("elsewhere", "drain: 1s", place="{hosts: [host1, host3]}")
         self.c.run("stop", "-y", "elsewhere/1")
         self.c.edit("elsewhere", "[host1, host3]", "[host1, host2]")
         self.c.run("apply", "-y", "elsewhere")
-        self.assertIn("'clusterctl apply elsewhere' starts it there",
-                      self.c.run("start", "elsewhere/1", check=2).stdout)
-        self.c.run("apply", "elsewhere")
+        self.c.run("start", "elsewhere/1")
         self.assertEqual([e["host"] for e in self.c.endpoints("elsewhere")], ["host1", "host2"])
 
     def test_an_instance_goes_where_its_fixed_port_is_free(self):

@@ -128,7 +128,7 @@ Result<ChangeEnd> actInOrder(Operation& operation, const LifecycleRequest& reque
     if (request.action == Action::kStop && !request.until_undrain)
       CCTL_CHECK(keepFromUndrain(operation, intent.instances));
     const size_t failures = outcome.failures.size();
-    if (auto done = actOnService(operation, change, intent, outcome); !done)
+    if (auto done = actOnService(operation, change, intent, request.renewal_action, outcome); !done)
       outcome.error = done.error();
     change.finish(intent.service(),
                   outcome.failures.size() > failures

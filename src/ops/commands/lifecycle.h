@@ -12,6 +12,7 @@ struct LifecycleRequest : ChangeOptions {
   std::optional<HostName> host{};  // only instances on this host
   int signal = 0;                  // for kSignal
   bool until_undrain = false;      // a stop that is not an operator's
+  std::string renewal_action = "start";  // in the history, if a start needs new generations
 
   Selector selector() const { return {targets, host, action == Action::kRestart}; }
 };

@@ -39,6 +39,13 @@ Placement takeRenewals(Planned& planned) {
   return renewals;
 }
 
+void noteRenewal(Lease& lease, const Desired& desired, const std::string& action) {
+  ChangeRecord record = lease.holder();
+  record.action = action;
+  record.from = record.to = desired.version;
+  lease.note(record);
+}
+
 // A failed instance is reported as such, and not as an error.
 Result<void> checkOnlyInstancesFailed(const PlanOutcome& done) {
   if (done.error && (done.failures.empty() || done.error->code != Code::kFailed))
@@ -150,13 +157,14 @@ Result<void> recoverBeforeAction(Operation& operation, Lease& lease) {
 }
 
 Result<void> actOnService(Operation& operation, const Change& change, const Intent& intent,
-                          LifecycleOutcome& outcome) {
+                          const std::string& renewal_action, LifecycleOutcome& outcome) {
   Lease& lease = change.lease(intent.service());
   if (intent.action != Action::kReload && intent.action != Action::kSignal)
     CCTL_CHECK(removeOrphans(operation, lease, intent, false));
   CCTL_TRY(Planned planned, planAction(operation, intent));
   if (intent.action != Action::kRestart && !lease.held()) return fail(lease.lost());
   const Placement renewals = takeRenewals(planned);
+  if (!renewals.empty()) noteRenewal(lease, planned.snapshot.desired, renewal_action);
   CCTL_CHECK(requireData(Effects(operation, lease), planned));
   CCTL_TRY(const PlanOutcome renewed,
            startRenewed(operation, lease, planned.snapshot.desired, renewals, intent.without_data));

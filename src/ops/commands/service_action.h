@@ -18,7 +18,8 @@ struct LifecycleOutcome : ChangeOutcome {
 
 // Both add to `outcome`. Failures of instances are not an error.
 [[nodiscard]] Result<void> actOnService(Operation& operation, const Change& change,
-                                        const Intent& intent, LifecycleOutcome& outcome);
+                                        const Intent& intent, const std::string& renewal_action,
+                                        LifecycleOutcome& outcome);
 [[nodiscard]] Result<void> predictActions(Operation& operation, const std::vector<Intent>& intents,
                                           LifecycleOutcome& outcome);
 

@@ -57,6 +57,7 @@ Result<void> startReturning(Operation& operation, const MoveSettings& settings,
   CCTL_TRY(const bool stays_down, keepDown(operation, all, outcome));
   if (stays_down) return {};
   LifecycleRequest start{settings, Action::kStart};
+  start.renewal_action = "undrain";
   for (const auto& [id, host] : all) start.targets.push_back({id.service, id.index});
   CCTL_TRY(const LifecycleOutcome started, lifecycle(operation, start));
   for (const InstanceId& id : settings.dry_run ? instancesOf(started.selected) : started.done)

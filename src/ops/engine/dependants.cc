@@ -25,6 +25,24 @@ Result<void> resultOfFollowing(const Result<Reconciled>& done) {
       [](const Reconciled& it) { return it.followed ? it.followed->result : Result<void>(); });
 }
 
+std::string notFollowedText(const std::string& instances, const std::string& cause) {
+  return fmt::format(
+      "was not brought up to date with new endpoints, the next command tries again{}{}: {}",
+      instances.empty() ? "" : " with ", instances, cause);
+}
+
+// The deployed specs are unknown, so the inventory says which services are concerned.
+void warnOfUnchecked(Operation& operation, const ServiceName& service, const Error& cause) {
+  for (const ServiceName& name : directDependants(operation.inventory().services, service)) {
+    const Result<Desired> desired = readDesired(operation.registers, name);
+    if (desired && desired->placement.empty()) continue;
+    operation.warnOnce(
+        name.str(),
+        notFollowedText(desired ? foldNames(instancesOf(placementOf(name, *desired))) : "",
+                        cause.message));
+  }
+}
+
 }  // namespace
 
 RepairPolicy followPolicy(const Reaction& reaction) {
@@ -63,14 +81,17 @@ bool reportFollowing(Operation& operation, const ServiceName& service, Why why,
       service.str(),
       seen.followed && seen.followed->behind.empty()
           ? "has the new endpoints, and was not seen ready with them: " + cause
-          : fmt::format(
-                "was not brought up to date with new endpoints, the next command tries again{}: {}",
-                seen.followed ? " with " + foldNames(seen.followed->behind) : "", cause));
+          : notFollowedText(seen.followed ? foldNames(seen.followed->behind) : "", cause));
   return !waitsForNext(result.error().code);
 }
 
 Result<void> reconfigureDependents(Operation& operation, const ServiceName& service, Why why) {
-  CCTL_TRY(const ServiceMap* services, servicesAsDeployed(operation));
+  const Result<const ServiceMap*> deployed = servicesAsDeployed(operation);
+  if (!deployed) {
+    warnOfUnchecked(operation, service, deployed.error());
+    return fail(deployed.error());
+  }
+  const ServiceMap* services = *deployed;
   // Restarts come last: they are changes themselves, and a service that depends on both would
   // follow this change as its `on_change` says for the other.
   for (const OnChange action : {OnChange::kNone, OnChange::kReload, OnChange::kRestart})

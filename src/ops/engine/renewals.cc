@@ -66,6 +66,12 @@ Result<PlanOutcome> renew(Operation& operation, Lease& lease, const Desired& des
   for (const ObservedInstance& one : planned.plan.kept_running)
     outcome.results.started.try_emplace(one.id,
                                         Running{one.host, one.generation, one.version, one.ports});
+  // A deploy could not prove its spec while all instances were stopped.
+  if (target == deployedTarget(desired) && planned.snapshot.published.empty() &&
+      outcome.failures.empty() && !outcome.results.started.empty() &&
+      std::ranges::count(desired.good, target.spec, &GoodSpec::spec) == 0)
+    CCTL_CHECK(recordEdit(operation, effects.service(),
+                          recordProven({target.version, target.spec, operation.runtime().wall()})));
   // If this fails, `plan` reports the host that lacks the secrets.
   if (target == deployedTarget(desired)) (void)copyValues(effects, desired, setting, intent.hosts);
   return outcome;

@@ -249,6 +249,10 @@ DesiredEdit recordRenewals(std::set<int> started, std::set<int> failed) {
   }};
 }
 
+DesiredEdit recordProven(GoodSpec good) {
+  return {[good = std::move(good)](Desired& desired) { recordGood(desired, good); }};
+}
+
 DesiredEdit recordSkips(std::set<HostName> hosts) {
   return {[hosts = std::move(hosts)](Desired& desired) {
     for (const HostName& host : hosts) desired.left_on.insert(host.str());

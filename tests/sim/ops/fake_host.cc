@@ -32,10 +32,10 @@ class Handler {
                 ConnectionsRequest, AllocateRequest, PrepareRequest, StartRequest, StopRequest,
                 RestartRequest, ReconfigureRequest, SignalRequest, ForgetRequest, FenceRequest,
                 PushRequest, SpecPutRequest, SpecGetRequest, HooksRequest, ViewsRequest,
-                SettingsRequest, StaleViewsRequest, PortsRequest, ReachRequest>(op, json) ||
+                SettingsRequest, StaleViewsRequest, PortsRequest, ReachRequest, SecretsPutRequest,
+                SecretsGetRequest, SecretsRemoveRequest>(op, json) ||
         (!host_.features.empty() &&
-         tryEach<OfferRequest, UnstagedRequest, SecretsPutRequest, SecretsGetRequest,
-                 SecretsRemoveRequest, DataInfoRequest, DataReadRequest, DataWriteRequest,
+         tryEach<OfferRequest, UnstagedRequest, DataInfoRequest, DataReadRequest, DataWriteRequest,
                  DataCommitRequest, RunRequest, RunAwaitRequest, IngressRequest, IngressPutRequest>(
              op, json));
     if (!known) answer_.reply = encodeError({Code::kBadInput, "the fake shim does not know " + op});

@@ -111,7 +111,9 @@ TEST_CASE("etcd client: an installed master logs in with the password of its bun
   Inventory inventory = loadInventoryOrError(files, "here").value();
   inventory.directory = directory.path();
   REQUIRE(etcdOptionsOf(inventory, nullptr).password());
-  Bundle bundle = makeBundle(inventory, {}).value();
+  Bundle bundle =
+      makeBundle(inventory, {{HostName("a"), {"deploy", "192.0.2.1", 22, "ssh-ed25519 AAAA"}}})
+          .value();
   CHECK(readFile(directory.path() + "/asked").value() == "\n");
 
   const auto logs_in = [&] {

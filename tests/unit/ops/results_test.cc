@@ -85,7 +85,8 @@ TEST_CASE("results: an upgrade without a check or `observe` notices a crash afte
   world.putFile("services/worker.yaml",
                 "service: worker\nplace: {hosts: [host1]}\nrun: [bin/server]\n");
   mustRun(world, deploy("worker", "1"));
-  CHECK(run(world, deploy("worker", "2")).verdict == Verdict::kRolledBack);
+  const RunOptions supervised{.before_effect = [&](Process&, const Effect&) { world.supervise(); }};
+  CHECK(run(world, deploy("worker", "2"), supervised).verdict == Verdict::kRolledBack);
   CHECK(world.desired("worker").version == "1");
 }
 
