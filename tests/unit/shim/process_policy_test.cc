@@ -24,7 +24,7 @@ TEST_CASE("policy: an unlimited restart policy never gives up") {
   protocol::RestartPolicy unlimited;
   unlimited.limit_count = 1;
   unlimited.unlimited = true;
-  Backoff backoff(unlimited);
+  Backoff backoff(unlimited, 1);
   for (int i = 0; i < 50; ++i) CHECK(backoff.next(SteadyTime()));
 }
 

@@ -50,7 +50,7 @@ TEST_CASE("backoff: more restarts than the limit within the window end it; later
   CHECK(backoff.next(clock.steady()));
   backoff.reset();
   for (int i = 0; i < 3; ++i) CHECK(backoff.next(clock.steady()));
-  CHECK_FALSE(Backoff(policy(0)).next(clock.steady()));
+  CHECK_FALSE(Backoff(policy(0), 1).next(clock.steady()));
 }
 
 TEST_CASE("backoff: its waits do not keep a crash loop below the limit") {
