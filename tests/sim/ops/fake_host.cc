@@ -543,6 +543,7 @@ void FakeHost::powerOff() {
       generation.up = false;
       generation.pid = 0;
       generation.due = WallTime::max();
+      generation.life.reset();
     }
 }
 

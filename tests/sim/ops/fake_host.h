@@ -17,6 +17,10 @@
 #include "protocol/stored_secrets.h"
 #include "protocol/watch.h"
 
+namespace cctl::shim {
+struct Transition;
+}
+
 namespace cctl::opsim {
 
 enum class Behavior {
@@ -53,6 +57,8 @@ struct FakeGeneration {
   int restarts = 0;
   std::string problem;
   std::shared_ptr<const protocol::ExitReport> last_exit;
+  // The lifecycle's last step, which the fields above reflect; null after a boot.
+  std::shared_ptr<const shim::Transition> life;
 
   bool ready() const { return state == protocol::InstanceState::kReady; }
 };

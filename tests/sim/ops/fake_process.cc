@@ -1,7 +1,8 @@
-// The processes of a fake host: a small model of shim/supervise/service_process.cc.
+// The processes of a fake host: the shim's own lifecycle decides, and this file plays the programs.
 #include <algorithm>
 #include <csignal>
 
+#include "shim/decide/status.h"
 #include "sim/ops/fake_host.h"
 
 namespace cctl::opsim {
@@ -9,79 +10,83 @@ namespace {
 
 using protocol::EventKind;
 using protocol::InstanceState;
+using shim::Phase;
+namespace on = shim::on;
 
 constexpr WallTime kNever = WallTime::max();
 constexpr const char* kUnreadyAnswer = "HTTP/1.1 503 Service Unavailable";
 
-void enter(FakeGeneration& generation, InstanceState state, WallTime now, WallTime due) {
-  generation.state = state;
-  generation.since = now;
-  generation.due = due;
+// Fake hosts run no pre_start, and a job's program runs like a service's.
+protocol::GenerationSpec lifecycleSettings(const protocol::GenerationSpec& spec) {
+  protocol::GenerationSpec settings;
+  settings.restart = spec.restart;
+  settings.start_timeout = spec.start_timeout;
+  return settings;
 }
 
-void journal(const FakeHost& host, EventKind kind, const FakeGeneration& generation, WallTime now) {
-  if (host.on_event) host.on_event(kind, generation, now);
+// When the program or the lifecycle does something by itself.
+WallTime nextChange(const shim::Lifecycle& state, const Program& program) {
+  if (state.phase == Phase::kPreparing) return state.since;
+  if (state.phase == Phase::kReady && program.lifetime) return state.since + *program.lifetime;
+  if (state.phase == Phase::kStarting && program.behavior != Behavior::kNeverReady)
+    return state.since + program.startup;
+  return state.deadline ? WallTime(std::chrono::ceil<Millis>(state.deadline->time_since_epoch()))
+                        : kNever;
+}
+
+void reflect(FakeGeneration& generation, shim::Transition life) {
+  const shim::GenerationRecord& record = life.record;
+  generation.state = shim::reportedState(life.state, record);
+  generation.up = record.up;
+  generation.was_ready = record.was_ready;
+  generation.pid = record.process ? record.process->pid : 0;
+  generation.restarts = record.restarts;
+  generation.since = life.state.since;
+  generation.due = nextChange(life.state, generation.program);
+  generation.problem = record.failure.empty() ? life.state.attempt.problem : record.failure;
+  if (life.state.last_exit)
+    generation.last_exit = std::make_shared<protocol::ExitReport>(*life.state.last_exit);
+  generation.life = std::make_shared<shim::Transition>(std::move(life));
+}
+
+void sendEvents(const FakeHost& host, FakeGeneration& generation, WallTime now,
+                std::initializer_list<shim::LifecycleEvent> events) {
+  const protocol::GenerationSpec spec = lifecycleSettings(*generation.spec);
+  shim::Transition life =
+      generation.life ? *generation.life : shim::Transition{{spec.restart, {}, now, 1}, {}, {}};
+  life.record.was_ready = generation.was_ready;
+  for (const shim::LifecycleEvent& event : events) {
+    life = shim::step(
+        std::move(life.state), event,
+        {spec, spec.secrets, life.record, life.job, SteadyTime(now.time_since_epoch()), now});
+    for (const shim::LifecycleAction& action : std::exchange(life.actions, {})) {
+      const auto* entry = std::get_if<shim::act::Journal>(&action);
+      if (entry == nullptr || !host.on_event) continue;
+      const EventKind kind = entry->event.kind;
+      if (kind == EventKind::kStart || kind == EventKind::kReady || kind == EventKind::kExit)
+        host.on_event(kind, generation, now);
+    }
+  }
+  reflect(generation, std::move(life));
+}
+
+on::Exited exitedWith(int status, const std::string& last_line = {}) {
+  on::Exited exited;
+  exited.exit.report.exit_status = status;
+  if (!last_line.empty()) exited.exit.report.last_lines = {last_line};
+  return exited;
 }
 
 void launch(FakeHost& host, FakeGeneration& generation, WallTime now, const Programs& programs) {
   generation.program = programs(*generation.spec, host.name);
   generation.launched = generation.spec;
-  generation.pid = host.next_pid++;
-  const bool times_out = generation.program.behavior == Behavior::kNeverReady;
-  enter(generation, InstanceState::kStarting, now,
-        now + (times_out ? generation.spec->start_timeout : generation.program.startup));
-  journal(host, EventKind::kStart, generation, now);
-}
-
-// The first restart of a process that was ready is immediate. The restart limit has no window here.
-Millis restartDelay(const FakeGeneration& generation) {
-  if (generation.restarts == 0 && generation.ready()) return Millis(0);
-  const protocol::RestartPolicy& policy = generation.spec->restart;
-  return std::min(policy.backoff_min * (1 << std::min(generation.restarts, 16)),
-                  policy.backoff_max);
-}
-
-void died(const FakeHost& host, FakeGeneration& generation, protocol::ExitReport report,
-          std::string problem, WallTime now) {
-  journal(host, EventKind::kExit, generation, now);
-  report.pid = std::exchange(generation.pid, 0);
-  report.at = now;
-  generation.last_exit = std::make_shared<protocol::ExitReport>(std::move(report));
-  generation.problem = std::move(problem);
-  const protocol::RestartPolicy& policy = generation.spec->restart;
-  if (!generation.was_ready || policy.when == protocol::RestartWhen::kNever ||
-      generation.restarts >= policy.limit_count) {
-    generation.up = false;
-    return enter(generation, InstanceState::kFailed, now, kNever);
-  }
-  enter(generation, InstanceState::kBackoff, now, now + restartDelay(generation));
-  ++generation.restarts;
-}
-
-void exitByItself(const FakeHost& host, FakeGeneration& generation, WallTime now) {
-  const Program& program = generation.program;
-  protocol::ExitReport report;
-  report.exit_status = program.exit_status;
-  if (!program.last_line.empty()) report.last_lines = {program.last_line};
-  const auto uptime = std::chrono::duration_cast<Millis>(now - generation.since);
-  died(host, generation, std::move(report),
-       fmt::format("exit status {} after {}", program.exit_status, humanDuration(uptime)), now);
-}
-
-void giveUp(const FakeHost& host, FakeGeneration& generation, WallTime now) {
-  protocol::ExitReport report;
-  report.exit_status = 0;
-  report.stopped_for = fmt::format("not ready within {}; its probe last saw: {}",
-                                   formatDuration(generation.spec->start_timeout), kUnreadyAnswer);
-  died(host, generation, report, report.stopped_for, now);
+  sendEvents(host, generation, now,
+             {on::Prepared{}, on::Spawned{{.pid = host.next_pid++, .started = now}}});
 }
 
 void becomeReady(const FakeHost& host, FakeInstance& instance, int number, WallTime now) {
   FakeGeneration& generation = instance.generations.at(number);
-  const std::optional<Millis> lifetime = generation.program.lifetime;
-  enter(generation, InstanceState::kReady, now, lifetime ? now + *lifetime : kNever);
-  generation.was_ready = true;
-  journal(host, EventKind::kReady, generation, now);
+  sendEvents(host, generation, now, {on::Healthy{}});
   // An old generation that restarts after a crash does not displace a newer one that runs.
   const bool is_superseded = instance.current > number && generation.restarts > 0 &&
                              instance.generations.at(instance.current).pid != 0;
@@ -93,12 +98,18 @@ void catchUp(FakeHost& host, FakeInstance& instance, int number, WallTime now,
   FakeGeneration& generation = instance.generations.at(number);
   while (generation.due <= now) {
     const WallTime at = generation.due;
-    if (generation.state == InstanceState::kBackoff)
+    const Phase phase = generation.life->state.phase;
+    const Program& program = generation.program;
+    if (phase == Phase::kBackoff)
+      sendEvents(host, generation, at, {on::Deadline{}});
+    else if (phase == Phase::kPreparing)
       launch(host, generation, at, programs);
-    else if (generation.ready() || generation.program.behavior == Behavior::kCrashes)
-      exitByItself(host, generation, at);
-    else if (generation.program.behavior == Behavior::kNeverReady)
-      giveUp(host, generation, at);
+    else if (phase == Phase::kReady || program.behavior == Behavior::kCrashes)
+      sendEvents(host, generation, at,
+                 {on::MainEnded{}, exitedWith(program.exit_status, program.last_line)});
+    else if (program.behavior == Behavior::kNeverReady)
+      sendEvents(host, generation, at,
+                 {on::NotReady{kUnreadyAnswer}, on::MainEnded{}, exitedWith(0)});
     else
       becomeReady(host, instance, number, at);
   }
@@ -121,27 +132,22 @@ void startUnconfirmed(FakeHost& host, WallTime now, const Programs& programs) {
 
 void FakeHost::start(FakeInstance& instance, int number, WallTime now, const Programs& programs) {
   FakeGeneration& generation = instance.generations.at(number);
-  generation.up = true;
   generation.waits = false;
-  if (generation.pid != 0) return;
-  generation.restarts = 0;
-  launch(*this, generation, now, programs);
+  sendEvents(*this, generation, now, {on::Start{}});
   catchUp(*this, instance, number, now, programs);
 }
 
 bool FakeHost::stop(FakeGeneration& generation, WallTime now) const {
-  if (generation.pid != 0) journal(*this, EventKind::kExit, generation, now);
-  if (generation.state != InstanceState::kStopped)
-    enter(generation, InstanceState::kStopped, now, kNever);
-  generation.up = false;
-  generation.problem.clear();
-  return std::exchange(generation.pid, 0) != 0;
+  const bool ran = generation.pid != 0;
+  if (generation.life)
+    sendEvents(*this, generation, now, {on::Stop{}, on::MainEnded{}, exitedWith(0)});
+  return ran;
 }
 
 void FakeHost::killProcess(FakeGeneration& generation, WallTime now) const {
-  protocol::ExitReport report;
-  report.signal = SIGKILL;
-  died(*this, generation, std::move(report), "signal 9 (KILL)", now);
+  on::Exited killed;
+  killed.exit.report.signal = SIGKILL;
+  sendEvents(*this, generation, now, {on::MainEnded{}, killed});
 }
 
 void FakeHost::supervise(WallTime now, const Programs& programs) {
