@@ -546,6 +546,7 @@ void FakeHost::powerOff() {
       generation.up = false;
       generation.pid = 0;
       generation.due = WallTime::max();
+      generation.life.reset();
     }
 }
 
