@@ -72,9 +72,9 @@ class AlertsTest(unittest.TestCase):
         """)
         self.c.run("bootstrap")
         self.put_program()
-        for version, status in ("1.0.0", 0), ("1.1.0", 3):
+        for version, status in ("1.0.0", 0), ("1.0.1", 0), ("1.1.0", 3):
             self.c.release("job", version, {"bin/run": f"#!/bin/sh\nsleep 1; exit {status}\n"})
-            self.c.run("deploy", "job", version)
+            self.c.run("deploy", "job", version, check=3 if status else 0)
             wait_for(lambda: [e for e in self.journal("exit") if e["version"] == version], what="its end")
         events = wait_for(lambda: self.events("crash"), what="the alert")
         self.assertEqual({event["version"] for event in events}, {"1.1.0"})
@@ -108,7 +108,7 @@ class AlertsTest(unittest.TestCase):
         self.kill()
         failed = wait_for(lambda: len(self.journal("hook")) == 2 and self.journal("hook"), what="two failures")
         texts = sorted(event["text"] for event in failed)
-        self.assertEqual(texts, ["alert /nope failed: exit status 127",
+        self.assertEqual(texts, ["alert /nope failed: /nope: cannot execute it: No such file or directory",
                                  f"alert {self.page} failed: exit status 9"])
         self.assertIn("no pager here", self.c.run("events").stdout)
 

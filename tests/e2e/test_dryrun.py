@@ -311,18 +311,16 @@ class ForeseenTest(Scenarios):
             self.assertIn("user/1", [name for follows in one["dependants"] for name in follows["instances"]])
         self.c.run("undrain", "host1")
 
-    def test_what_was_stopped_before_a_deploy_starts_as_it_was_and_says_so(self):
+    def test_what_was_stopped_before_a_deploy_starts_as_deployed(self):
         self.c.web("aside", place="{hosts: [host1, host2]}")
         for version in ("1.0.0", "2.0.0"):
             self.c.release("aside", version)
         self.c.run("deploy", "aside", "1.0.0")
         self.c.run("-y", "stop", "aside/0")
         self.c.run("deploy", "aside", "2.0.0")
-        warning = "aside/0: it is 1.0.0 there, from before 2.0.0 was deployed; 'clusterctl apply aside' brings it up"
-        self.assertIn(warning, self.c.run("start", "aside/0", "--dry-run").stderr)
-        self.assertIn(warning, self.c.run("start", "aside/0").stderr)
-        self.assertEqual(self.c.versions("aside"), ["1.0.0", "2.0.0"])
-        self.c.run("apply", "aside")
+        self.c.run("start", "aside/0", "--dry-run")
+        self.assertEqual(self.c.versions("aside"), ["2.0.0"])
+        self.c.run("start", "aside/0")
         self.assertEqual(self.c.versions("aside"), ["2.0.0", "2.0.0"])
         self.c.run("retire", "-y", "aside")
 

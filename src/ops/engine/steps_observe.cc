@@ -5,21 +5,33 @@
 #include "ops/core/probe.h"
 #include "ops/engine/steps.h"
 #include "ops/plan/endpoint_health.h"
+#include "ops/plan/snapshot.h"
 
 namespace cctl::ops {
 namespace {
 
 constexpr Millis kObserveEvery{250};
 
+// A program without ports, a readiness check and `observe` may be meant to do its work and end.
+bool hasFinishedItsWork(const Manifest& manifest, const protocol::InstanceStatus& status) {
+  return manifest.ports.empty() && std::holds_alternative<NoProbe>(manifest.health.ready) &&
+         manifest.upgrade.observe == Millis(0) &&
+         status.state == protocol::InstanceState::kStopped && !heldBy(status) && status.last_exit &&
+         status.last_exit->exit_status == 0 && status.last_exit->stopped_for.empty();
+}
+
 // A crash between two observations shows as a restart.
-std::optional<InstanceFailure> verifyRunning(const InstanceId& id, const Running& running,
+std::optional<InstanceFailure> verifyRunning(const Manifest& manifest, const InstanceId& id,
+                                             const Running& running,
                                              const Result<HostReport>& report) {
   if (!report) return failureOf(id, running.host, report.error());
   const auto* found = findGeneration(report->instances, id.index, running.generation);
   if (found == nullptr)
     return InstanceFailure{id, running.host, "was ready, and is not there any more"};
   const int restarts = found->restarts - running.restarts.value_or(found->restarts);
-  if (found->state == protocol::InstanceState::kReady && restarts <= 0) return std::nullopt;
+  if (restarts <= 0 &&
+      (found->state == protocol::InstanceState::kReady || hasFinishedItsWork(manifest, *found)))
+    return std::nullopt;
   const auto state = protocol::stateName(found->state);
   return InstanceFailure{id, running.host,
                          restarts > 0
@@ -39,7 +51,8 @@ std::vector<InstanceFailure> verifyAll(const Execution& run, const std::vector<I
                  progress.results.is_marked ? nullptr : run.operation.cancel);
   std::vector<InstanceFailure> failures;
   for (const InstanceId& id : ids)
-    if (auto failure = verifyRunning(id, started.at(id), reports.at(started.at(id).host)))
+    if (auto failure =
+            verifyRunning(run.manifest(), id, started.at(id), reports.at(started.at(id).host)))
       failures.push_back(std::move(*failure));
   return failures;
 }
@@ -84,7 +97,8 @@ std::vector<InstanceFailure> findCrashed(const Execution& run, const Progress& p
     const auto* status =
         report ? findGeneration(report->instances, id.index, running.generation) : nullptr;
     if (status == nullptr || (!isFailing(*status) && status->restarts == 0)) continue;
-    if (auto failure = verifyRunning(id, running, report)) crashed.push_back(std::move(*failure));
+    if (auto failure = verifyRunning(run.manifest(), id, running, report))
+      crashed.push_back(std::move(*failure));
   }
   return crashed;
 }
