@@ -39,7 +39,7 @@ void warnOfUnchecked(Operation& operation, const ServiceName& service, const Err
     operation.warnOnce(
         name.str(),
         notFollowedText(desired ? foldNames(instancesOf(placementOf(name, *desired))) : "",
-                        cause.message));
+                        cause.code == Code::kCancelled ? "interrupted" : cause.message));
   }
 }
 

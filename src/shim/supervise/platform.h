@@ -2,6 +2,7 @@
 // tests/sim/supervisor has a fake one.
 #pragma once
 
+#include <algorithm>
 #include <functional>
 #include <memory>
 

@@ -1,5 +1,7 @@
 #include "sim/cluster/installed_bundle.h"
 
+#include <nlohmann/json.hpp>
+
 #include "model/config/master_service.h"
 #include "model/parse/load.h"
 #include "ops/masters/authorized_keys.h"

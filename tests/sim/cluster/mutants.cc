@@ -1,6 +1,7 @@
 #include "sim/cluster/mutants.h"
 
 #include <iostream>
+#include <nlohmann/json.hpp>
 
 #include "sim/cluster/schedule.h"
 
