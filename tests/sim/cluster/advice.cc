@@ -38,15 +38,15 @@ std::vector<std::string> recommendedBy(const Cluster& cluster,
   return quotedIn(cluster, text);
 }
 
-// If the command fails, the advice of its error counts.
-void follow(Stage& stage, std::string command) {
+// If the command fails, the advice of its error counts. A second try takes the error's alternative.
+void follow(Stage& stage, std::string command, bool is_second_try = false) {
   for (int i = 0; i < kMostErrorsFollowed; ++i) {
     const Outcome outcome = stage.runToEnd(command);
     if (outcome.done()) return;
     const auto next =
         quotedIn(stage.cluster(), outcome.error ? outcome.error->message : outcome.failures);
     if (next.empty()) return;
-    command = next.front();
+    command = is_second_try ? next.back() : next.front();
   }
 }
 
@@ -77,7 +77,7 @@ Violations checkAdvice(Stage& stage, size_t choice) {
     if (tries_of(problem)++ == 2) break;
     cluster.log(fmt::format("PROBLEM {}: {}", problem.id(), problem.text));
     if (const auto commands = recommendedBy(cluster, problem); !commands.empty())
-      follow(stage, commands[choice % commands.size()]);
+      follow(stage, commands[choice % commands.size()], tries_of(problem) == 2);
     // A change that touches no host reaches the leader only with its next read of all registers.
     stage.settle(tries_of(problem) == 1 ? kProblemShowsWithin : kLeaderRetriesWithin);
     problems = stage.problems();
