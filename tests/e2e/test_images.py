@@ -296,6 +296,19 @@ class Features(ImageTest):
         self.c.run("rollback", "clean", "--yes")  # fetches the release from the host
         self.assertEqual(self.shell("clean", "cat /srv/a"), "intact")
 
+    def test_reinstalling_a_damaged_image_leaves_a_running_container_its_files(self):
+        self.manifest("mended", run=["sh", "-c", f"echo found $(cat /srv/a).; {images.IDLE}"],
+                      reload={"run": ["cat", "/srv/unread"]})
+        self.deploy("mended", images.shell(file("srv/a", "intact"), file("srv/unread")))
+        pids = self.pids("mended")
+        Path(self.c.live_path(1, "services/mended/1/.root/srv/a")).write_text("forged")
+        self.c.run("deploy", "mended", "1")
+        self.c.run("verify", "mended")
+        self.c.run("reload", "mended")
+        self.assertEqual(self.pids("mended"), pids)
+        self.c.bed.exec(1, "kill", "-KILL", str(pids["mended/0"]))
+        wait_for(lambda: self.c.run("logs", "mended").stdout.count("found intact.") == 2)
+
     def test_a_token_uploads_only_an_unprivileged_image(self):
         operator = self.c.bed.exec(1, "id", "-u", "deploy").stdout.strip()
         users = {"by-name": "redis", "by-operator": operator, "by-number": "4000"}

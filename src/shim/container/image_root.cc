@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include <climits>
+#include <cstdio>
 
 #include "base/digest.h"
 #include "base/file.h"
@@ -90,9 +91,19 @@ class RootBuilder {
     if (::lstat(source.c_str(), &original) != 0) return {};  // the verification reports that
     if (::lstat(path.c_str(), &linked) == 0) {
       if (linked.st_ino == original.st_ino) return {};
+      if (S_ISREG(linked.st_mode)) return replaceLink(entry, source);
       CCTL_CHECK(removeTree(path));
     }
     if (::link(source.c_str(), path.c_str()) != 0) return failErrno(errno, path);
+    return {};
+  }
+
+  // In one step, because a running container would remember that the file was missing.
+  Result<void> replaceLink(const ImageEntry& entry, const std::string& source) const {
+    const std::string fresh = paths::join(paths::join(dir_, paths::kImageRoot), ".clusterctl-new");
+    if (::link(source.c_str(), fresh.c_str()) != 0 || !applyAttributes(entry, fresh.c_str()) ||
+        ::rename(fresh.c_str(), pathOf(entry).c_str()) != 0)
+      return failErrno(errno, pathOf(entry));
     return {};
   }
 

@@ -113,15 +113,15 @@ class HostPreparation final : public Preparation {
   // A restart after a crash does not wait for that, unless the release was installed anew.
   bool mustBuildImage() const {
     return spec_.container &&
-           (run_->cause != StartCause::kCrash || !is_linked_ ||
+           (run_->cause != StartCause::kCrash || linked_.lock() != run_->release ||
             !exists(paths::join(host_.store.dirOf(*run_->release), paths::kImageRoot)));
   }
 
   void linkRelease() {
     if (spec_.no_release || (spec_.shared.empty() && !mustBuildImage())) return next();
-    is_linked_ = false;
+    linked_.reset();
     run_->linker.emplace(host_).begin(spec_, {}, [this](const Result<void>& linked) {
-      is_linked_ = linked.has_value();
+      if (linked) linked_ = run_->release;
       continueIf(linked);
     });
   }
@@ -234,7 +234,7 @@ class HostPreparation final : public Preparation {
   std::unique_ptr<Run> run_;
   std::unique_ptr<LateCheck> late_check_;  // after a crash, while the service runs again
   std::string altered_;                    // the difference that was journaled last
-  bool is_linked_ = false;
+  std::weak_ptr<const ReleaseManifest> linked_;
 };
 
 }  // namespace

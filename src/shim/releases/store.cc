@@ -494,6 +494,10 @@ Result<bool> Store::install(const ReleaseManifest& manifest, const std::string& 
   }
   if (::rename(from.c_str(), dirOf(manifest).c_str()) != 0)
     return failErrno(errno, dirOf(manifest));
+  // Running containers have mounted the image's tree. The next start links it to the new files.
+  if (replaces && manifest.isImage())
+    ::rename(paths::join(aside, paths::kImageRoot).c_str(),
+             paths::join(dirOf(manifest), paths::kImageRoot).c_str());
   CCTL_CHECK(syncDir(paths::serviceDir(root_, manifest.service)));
   releases_[{manifest.service, manifest.version}] = std::make_shared<ReleaseManifest>(manifest);
   // What stays of it goes at the next start of the shim.
