@@ -6,14 +6,19 @@
 
 namespace cctl {
 
-CCTL_DESCRIBE(HostMount) { v("host", m.host), v("inside", m.inside), v("read_only", m.read_only); }
+CCTL_DESCRIBE(HostMount) {
+  v("host", m.host), v("inside", m.inside), v("read_only", m.read_only);
+  v.maybe("create", m.create);
+}
 CCTL_DESCRIBE(ContainerSettings) {
   v.maybe("entrypoint", m.entrypoint), v.maybe("init", m.init);
   v.maybe("host_network", m.host_network), v.maybe("has_stop_signal", m.has_stop_signal);
   v.maybe("discards_data", m.discards_data), v.maybe("inside_ports", m.inside_ports);
   v.maybe("local_ports", m.local_ports), v.maybe("volumes", m.volumes);
   v.maybe("config_mounts", m.config_mounts), v.maybe("mounts", m.mounts);
-  v.maybe("address", m.address);
+  v.maybe("address", m.address), v.maybe("read_only", m.read_only), v.maybe("tmpfs", m.tmpfs);
+  v.maybe("hostname", m.hostname), v.maybe("optional_ports", m.optional_ports);
+  v.maybe("link_aliases", m.link_aliases);
 }
 
 }  // namespace cctl

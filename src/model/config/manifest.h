@@ -56,6 +56,7 @@ struct ServiceLink {
   std::string port{};             // of the target; empty: its only TCP port
   std::optional<int> instance{};  // nullopt: any
   Millis wait{30'000};            // how long a new connection waits for an endpoint
+  bool ordered = true;            // its target counts as listed in `depends_on`
   Location where{};
 };
 
@@ -202,7 +203,7 @@ struct Manifest {
   std::vector<TemplateText> run;  // empty only with `image`
   std::vector<Port> ports;        // in the order of the file
   std::vector<ConfigFile> config;
-  std::vector<ServiceName> depends_on;  // includes the targets of `links`
+  std::vector<ServiceName> depends_on;  // includes the targets of ordered `links`
   std::vector<ServiceLink> links;       // sorted by name
   std::vector<HttpRoute> routes;
   std::map<std::string, TemplateText> env;

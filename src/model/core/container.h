@@ -14,6 +14,7 @@ struct HostMount {
   std::string host;
   std::string inside;
   bool read_only = false;
+  bool create = false;  // a missing directory starts as a copy of the image's
   bool operator==(const HostMount&) const = default;
 };
 
@@ -28,6 +29,11 @@ struct ContainerSettings {
   std::map<std::string, std::string> volumes{};        // the path inside, by name
   std::map<std::string, std::string> config_mounts{};  // the path inside, by config path
   std::vector<HostMount> mounts{};
+  bool read_only = false;
+  std::map<std::string, uint64_t> tmpfs{};    // the size by path; 0: the kernel's default
+  std::string hostname{};                     // empty: SERVICE-INDEX
+  std::vector<std::string> optional_ports{};  // readiness does not wait for them
+  std::map<std::string, std::vector<std::string>> link_aliases{};  // by the link's name
   std::string address{};  // the host's published one; set in a generation that has ports
   bool operator==(const ContainerSettings&) const = default;
 };

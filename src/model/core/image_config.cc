@@ -44,6 +44,8 @@ Result<ImageConfig> readImageConfig(const Json& json) {
   image.workdir = absoluteInImage(imageMember<std::string>(json, "WorkingDir"));
   for (const auto& [path, unused] : imageMember<Json::object_t>(json, "Volumes"))
     image.volumes.push_back(absoluteInImage(path));
+  for (const auto& [port, unused] : imageMember<Json::object_t>(json, "ExposedPorts"))
+    image.exposed.push_back(port);
   image.health_check =
       healthCommandOf(imageMember<Words>(imageMember<Json>(json, "Healthcheck"), "Test"));
   if (const auto signal = imageMember<std::string>(json, "StopSignal"); !signal.empty()) {
@@ -81,6 +83,7 @@ Result<void> checkImageUse(const ImageConfig& image, const ContainerSettings& se
     return fail(Code::kBadInput, "the image has no command; add `run` to the manifest");
   std::vector<std::string> kept;
   for (const auto& [name, inside] : settings.volumes) kept.push_back(inside + "/");
+  for (const auto& [inside, size] : settings.tmpfs) kept.push_back(inside + "/");
   for (const HostMount& mount : settings.mounts) kept.push_back(mount.inside + "/");
   for (const std::string& volume : image.volumes) {
     const auto contains_it = [&](const std::string& dir) {

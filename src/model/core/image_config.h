@@ -22,6 +22,7 @@ struct ImageConfig {
   int stop_signal = 15;
   std::vector<std::string> volumes;  // absolute, without a trailing slash
   std::vector<std::string> health_check;
+  std::vector<std::string> exposed;  // such as "80/tcp"
 };
 
 // `text` is the member "config" of an OCI or Docker image configuration.

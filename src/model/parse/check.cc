@@ -340,8 +340,9 @@ void checkCycles(const Inventory& inventory, Problems& problems) {
     std::string path;
     for (const ServiceName& name : cycle) path += (path.empty() ? "" : " → ") + name.str();
     const Manifest& first = inventory.services.at(cycle[0]);
-    const bool by_link = std::any_of(first.links.begin(), first.links.end(),
-                                     [&](const auto& link) { return link.target == cycle[1]; });
+    const bool by_link = std::any_of(first.links.begin(), first.links.end(), [&](const auto& link) {
+      return link.ordered && link.target == cycle[1];
+    });
     const char* key = by_link ? "connect" : "depends_on";
     problems.add(placeOf(first, {key}), fmt::format("{} goes round: {}", key, path),
                  "remove one of these");

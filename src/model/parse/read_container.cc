@@ -36,6 +36,10 @@ Result<std::string> parseMountPath(std::string_view text) {
               printable(text));
 }
 
+Result<std::string> parseContainerName(std::string_view text) {
+  return parseHostName(text).map([](const HostName& name) { return name.str(); });
+}
+
 class ContainerReader {
  public:
   ContainerReader(MapReader& map, Manifest& manifest)
@@ -48,6 +52,16 @@ class ContainerReader {
               .value_or(false);
     if (const Node* node = find("init"))
       settings_.init = readTruth(*node, "init", problems_).value_or(false);
+    if (const Node* node = find("read_only"))
+      settings_.read_only = readTruth(*node, "read_only", problems_).value_or(false);
+    if (const Node* node = find("hostname"))
+      settings_.hostname =
+          readParsed(*node, "hostname", parseContainerName, problems_).value_or("");
+    if (const Node* node = find("shm_size"))
+      settings_.tmpfs[*mount_points_.insert("/dev/shm").first] = readTmpfsSize(*node, "shm_size");
+    if (const Node* node = find("tmpfs"))
+      if (readList(*node, "tmpfs", "[/tmp, {inside: /run, size: 16M}]", problems_))
+        for (const Node& item : node->items()) readTmpfs(item);
     if (const Node* node = find("entrypoint")) readEntrypoint(*node);
     if (const Node* node = find("volumes")) readVolumes(*node);
     if (const Node* node = find("mounts"))
@@ -56,6 +70,7 @@ class ContainerReader {
     if (const Node* config = manifest_.source.find("config"))
       for (const Node& item : config->items()) readConfigMount(item);
     for (const Port& port : manifest_.ports) readPort(port, *at({"ports", port.name}));
+    readAliases();
     if (image_ == nullptr) return;
 
     refuseHostKeys();
@@ -115,6 +130,45 @@ class ContainerReader {
                     "add `stateful: true`, or `stateful: false` if a move may lose the data");
   }
 
+  uint64_t readTmpfsSize(const Node& node, const char* what) {
+    return readSize(node, what, 4096, uint64_t{1} << 44, problems_).value_or(0);
+  }
+
+  void readTmpfs(const Node& node) {
+    const Node* inside = &node;
+    uint64_t bytes = 0;
+    if (node.isMap()) {
+      MapReader map(node, "service:tmpfs", problems_);
+      inside = map.require("inside", "`inside: /tmp`");
+      if (const Node* size = map.find("size")) bytes = readTmpfsSize(*size, "tmpfs.size");
+      map.finish();
+    }
+    if (inside != nullptr) settings_.tmpfs[readMountPoint(*inside, "tmpfs")] = bytes;
+  }
+
+  void readAliases() {
+    std::map<std::string, const ServiceLink*> named;
+    for (const ServiceLink& link : manifest_.links) named[link.name] = &link;
+    for (const ServiceLink& link : manifest_.links) {
+      const std::string what = fmt::format("connect.{}.aliases", link.name);
+      const Node* node = onlyWithImage(at({"connect", link.name, "aliases"}), what);
+      if (node == nullptr || !readList(*node, what, "[db.internal]", problems_)) continue;
+      if (settings_.host_network)
+        problems_.add(node->where(), what + " does not apply to `network: host`", "remove it");
+      for (const Node& item : node->items()) {
+        const auto alias = readParsed(item, what, parseContainerName, problems_);
+        if (!alias) continue;
+        const ServiceLink& first = *named.emplace(*alias, &link).first->second;
+        if (first.target != link.target || first.instance != link.instance)
+          problems_.add(item.where(),
+                        fmt::format("{}: {} is also a name of the link {}, which leads elsewhere",
+                                    what, *alias, first.name),
+                        "remove one");
+        settings_.link_aliases[link.name].push_back(*alias);
+      }
+    }
+  }
+
   void readMount(const Node& node) {
     MapReader map(node, "service:mounts", problems_);
     HostMount& mount = settings_.mounts.emplace_back();
@@ -124,6 +178,8 @@ class ContainerReader {
       mount.inside = readMountPoint(*inside, "mounts.inside");
     if (const Node* flag = map.find("read_only"))
       mount.read_only = readTruth(*flag, "mounts.read_only", problems_).value_or(false);
+    if (const Node* flag = map.find("create"))
+      mount.create = readTruth(*flag, "mounts.create", problems_).value_or(false);
     map.finish();
     if ((mount.host + "/").starts_with("/dev/") || mount.host.ends_with("/docker.sock"))
       problems_.add(node.where(), "mounts: a container gets no devices and no Docker socket",
@@ -140,6 +196,9 @@ class ContainerReader {
   void readPort(const Port& port, const Node& node) {
     const std::string what = "ports." + port.name;
     const Node* inside = onlyWithImage(node.find("inside"), what + ".inside");
+    if (const Node* flag = onlyWithImage(node.find("optional"), what + ".optional"))
+      if (readTruth(*flag, what + ".optional", problems_) == true)
+        settings_.optional_ports.push_back(port.name);
     const auto refuse = [&](const char* problem, const char* hint) {
       problems_.add(node.where(), what + ": " + problem, hint);
     };
@@ -150,7 +209,6 @@ class ContainerReader {
         refuse("`inside` does not apply to `network: host`", "use `port` instead");
       return;
     }
-    if (port.udp) return refuse("a private network publishes only TCP", "add `network: host`");
     if (inside == nullptr && !port.fixed)
       return refuse("the port on which the image listens is missing", "write like {inside: 80}");
     settings_.inside_ports[port.name] = static_cast<int>(

@@ -10,7 +10,7 @@
 namespace cctl {
 namespace {
 
-// SERVICE, or {service, port, instance, wait}.
+// SERVICE, or {service, port, instance, wait, ordered, aliases}.
 std::optional<ServiceLink> readServiceLink(const Node::Member& member, Problems& problems) {
   const std::string what = "connect." + member.key;
   ServiceLink link{member.key, {}};
@@ -28,6 +28,9 @@ std::optional<ServiceLink> readServiceLink(const Node::Member& member, Problems&
       link.wait =
           readDuration(*wait, what + ".wait", Millis(1'000), std::chrono::hours(1), problems)
               .value_or(link.wait);
+    if (const Node* ordered = map.find("ordered"))
+      link.ordered = readTruth(*ordered, what + ".ordered", problems).value_or(true);
+    map.find("aliases");  // see readContainer()
     map.finish();
   }
   if (service == nullptr) return std::nullopt;

@@ -26,9 +26,15 @@ bool isDigit(char c) { return c >= '0' && c <= '9'; }
 // ---- small texts ----
 
 // Set by the shim for every process.
-bool isReservedEnvironment(std::string_view name) {
+bool isReservedEnvironment(std::string_view name, bool in_container) {
+  if (in_container) return name.starts_with("CLUSTERCTL_");
   return name.substr(0, 11) == "CLUSTERCTL_" || name.substr(0, 7) == "LISTEN_" ||
          name == "NOTIFY_SOCKET" || name == "WATCHDOG_USEC" || name == "WATCHDOG_PID";
+}
+
+// Images take settings such as "discovery.type" from their environment.
+bool isImageVariable(std::string_view name) {
+  return !name.empty() && name.find_first_of("= \t\r\n") == std::string_view::npos;
 }
 
 bool isUserName(std::string_view text) {
@@ -348,7 +354,7 @@ class ManifestReader {
     if (socket != nullptr)
       port.socket = readTruth(*socket, what + ".socket", problems_).value_or(false);
     const Node* number = map.find("port");
-    map.find("inside");  // see readContainer()
+    for (const char* key : {"inside", "optional"}) map.find(key);  // see readContainer()
     if (const Node* local = map.find("local")) {
       port.local = readTruth(*local, what + ".local", problems_).value_or(false);
       if (port.local && port.socket)
@@ -460,7 +466,8 @@ class ManifestReader {
   void readConnect() {
     if (const Node* node = map_.find("connect")) manifest_.links = readLinks(*node, problems_);
     for (const ServiceLink& link : manifest_.links)
-      if (dependencies_.insert(link.target).second) manifest_.depends_on.push_back(link.target);
+      if (link.ordered && dependencies_.insert(link.target).second)
+        manifest_.depends_on.push_back(link.target);
   }
 
   void readEnvironment() {
@@ -468,11 +475,11 @@ class ManifestReader {
     if (node == nullptr) return;
     MapReader env(*node, "service:env", problems_);
     for (const Node::Member& member : node->members()) {
-      if (!isEnvironmentName(member.key))
+      if (!(hasImage() ? isImageVariable : isEnvironmentName)(member.key))
         problems_.add(member.where,
                       fmt::format("env: \"{}\" is not a variable's name", printable(member.key)),
                       "use letters, digits and '_', not beginning with a digit");
-      else if (isReservedEnvironment(member.key))
+      else if (isReservedEnvironment(member.key, hasImage()))
         problems_.add(member.where, fmt::format("env: {} is set by clusterctl", member.key),
                       "use another name");
       else if (auto text = readTemplateText(member.value, "env." + member.key, problems_))

@@ -141,6 +141,72 @@ R"json({
    ],
    "pattern": "^(true|True|TRUE|false|False|FALSE)$"
   },
+  "hostname": {
+   "description": "The host name of the container. Default: `SERVICE-INDEX`.",
+   "type": [
+    "string",
+    "number",
+    "boolean"
+   ]
+  },
+  "read_only": {
+   "description": "Makes the files of the `image` read-only. Volumes, mounts and `tmpfs` stay writable. Default: `false`.",
+   "type": [
+    "boolean",
+    "string"
+   ],
+   "pattern": "^(true|True|TRUE|false|False|FALSE)$"
+  },
+  "tmpfs": {
+   "description": "Directories of the container that are in memory, and empty at each start. They belong to its user. A path is short for `{inside: PATH}`.",
+   "type": "array",
+   "items": {
+    "anyOf": [
+     {
+      "type": [
+       "string",
+       "number",
+       "boolean"
+      ]
+     },
+     {
+      "type": "object",
+      "additionalProperties": false,
+      "required": [
+       "inside"
+      ],
+      "properties": {
+       "inside": {
+        "description": "The absolute path in the container.",
+        "type": [
+         "string",
+         "number",
+         "boolean"
+        ]
+       },
+       "size": {
+        "description": "The most that the directory holds, at least 4K. Default: half of the host's memory.",
+        "type": [
+         "integer",
+         "string"
+        ],
+        "minimum": 0,
+        "pattern": "^[0-9]+[KMG]?$"
+       }
+      }
+     }
+    ]
+   }
+  },
+  "shm_size": {
+   "description": "The most that the container's `/dev/shm` holds, at least 4K. Default: half of the host's memory.",
+   "type": [
+    "integer",
+    "string"
+   ],
+   "minimum": 0,
+   "pattern": "^[0-9]+[KMG]?$"
+  },
   "network": {
    "description": "The network of the container. With `host`, the program binds the host's ports itself, and sees its clients' addresses. Default: `private`.",
    "enum": [
@@ -171,7 +237,7 @@ R"json({
     ],
     "properties": {
      "host": {
-      "description": "The absolute path on the host. It must exist.",
+      "description": "The absolute path on the host. It must exist, unless `create` is set.",
       "type": [
        "string",
        "number",
@@ -188,6 +254,14 @@ R"json({
      },
      "read_only": {
       "description": "Prevents the container from writing there. Default: `false`.",
+      "type": [
+       "boolean",
+       "string"
+      ],
+      "pattern": "^(true|True|TRUE|false|False|FALSE)$"
+     },
+     "create": {
+      "description": "Creates a missing directory as a copy of the image's, like a new volume. Only root can enter the parents that it creates. Default: `false`.",
       "type": [
        "boolean",
        "string"
@@ -567,6 +641,14 @@ R"json({
         "maximum": 65535,
         "pattern": "^(0|[1-9][0-9]*)$"
        },
+       "optional": {
+        "description": "Declares that the program of an `image` may leave this port closed. Readiness waits for one of the other TCP ports, if there are any. Default: `false`.",
+        "type": [
+         "boolean",
+         "string"
+        ],
+        "pattern": "^(true|True|TRUE|false|False|FALSE)$"
+       },
        "socket": {
         "description": "Makes the shim bind the port and pass the socket to the program, as in sd_listen_fds(3). The socket stays open across restarts and upgrades, so no connection is refused. Default: `false`.",
         "type": [
@@ -714,6 +796,25 @@ R"json({
         "description": "How long a new connection waits for an endpoint to accept it, from `1s` to `1h`. After that, it is reset. Default: `30s`.",
         "type": "string",
         "pattern": "^[0-9]+(ms|s|m|h|d)$"
+       },
+       "ordered": {
+        "description": "With `false`, the linked service does not count as listed in `depends_on`. Two services can then link to each other. Default: `true`.",
+        "type": [
+         "boolean",
+         "string"
+        ],
+        "pattern": "^(true|True|TRUE|false|False|FALSE)$"
+       },
+       "aliases": {
+        "description": "Further host names of the link, in the private network of an `image`. Links to several ports of one service can share a name.",
+        "type": "array",
+        "items": {
+         "type": [
+          "string",
+          "number",
+          "boolean"
+         ]
+        }
        }
       }
      }

@@ -91,7 +91,7 @@ Json processConfig(const ContainerOrder& order, const BundleFacts& facts) {
 }
 
 // By destination, so that a mount follows the one that contains it.
-Json mountsConfig(const ContainerOrder& order) {
+Json mountsConfig(const ContainerOrder& order, const User& user) {
   std::map<std::string, Json> mounts;
   const auto add = [&](const std::string& at, const char* type, const std::string& source,
                        std::string_view options) {
@@ -107,6 +107,11 @@ Json mountsConfig(const ContainerOrder& order) {
   add("/dev/mqueue", "mqueue", "mqueue", "nosuid,noexec,nodev");
   add("/sys", "sysfs", "sysfs", "nosuid,noexec,nodev,ro");
   add("/sys/fs/cgroup", "cgroup", "cgroup", "nosuid,noexec,nodev,ro");
+  // Some runtimes prefer the mode of the image's directory, so the user must own it.
+  for (const auto& [inside, size] : order.tmpfs)
+    add(inside, "tmpfs", "tmpfs",
+        fmt::format("nosuid,nodev,mode=1777,uid={},gid={},size={}", user.uid, user.gid,
+                    size == 0 ? "50%" : std::to_string(size)));
   const std::vector<HostMount> generated{{layout::kHosts, "/etc/hosts"},
                                          {layout::kHostname, "/etc/hostname"},
                                          {layout::kResolvConf, "/etc/resolv.conf"}};
@@ -145,9 +150,9 @@ std::string runtimeConfig(const ContainerOrder& order, const BundleFacts& facts)
   return dumpJson({{"ociVersion", "1.0.2"},
                    {"hooks", hooks},
                    {"hostname", order.hostname},
-                   {"root", {{"path", layout::kRootfs}}},
+                   {"root", {{"path", layout::kRootfs}, {"readonly", order.read_only}}},
                    {"process", processConfig(order, facts)},
-                   {"mounts", mountsConfig(order)},
+                   {"mounts", mountsConfig(order, facts.user)},
                    {"linux", linuxConfig(order)}});
 }
 

@@ -70,7 +70,8 @@ Result<void> copyFromImage(const std::string& inside, const std::string& to, con
 
 // An existing volume is never replaced, even an empty one: another container may have mounted it.
 Result<void> createVolume(const HostMount& volume, const User& user, bool user_owns_it) {
-  const std::string data_dir = volume.host.substr(0, volume.host.rfind('/'));
+  const std::string data_dir = volume.host.substr(0, std::max<size_t>(volume.host.rfind('/'), 1));
+  if (volume.create) CCTL_CHECK(makeDirs(data_dir, 0700));
   CCTL_TRY(const Fd lock, openFile(data_dir, O_RDONLY | O_DIRECTORY));
   if (::flock(lock.get(), LOCK_EX) != 0) return failErrno(errno, data_dir);
   if (struct stat info{}; ::lstat(volume.host.c_str(), &info) == 0) {
@@ -110,8 +111,11 @@ Result<User> findContainerUser(const ContainerOrder& order) {
 }
 
 Result<void> createVolumes(const ContainerOrder& order, const User& user) {
+  const bool user_owns_it = order.user_owns_volumes && user.uid != 0;
   for (const HostMount& volume : order.volumes)
-    CCTL_CHECK(createVolume(volume, user, order.user_owns_volumes && user.uid != 0));
+    CCTL_CHECK(createVolume(volume, user, user_owns_it));
+  for (const HostMount& mount : order.mounts)
+    if (mount.create && !exists(mount.host)) CCTL_CHECK(createVolume(mount, user, user_owns_it));
   return {};
 }
 

@@ -16,7 +16,8 @@ namespace cctl::shim {
 
 [[nodiscard]] Result<User> findContainerUser(const ContainerOrder& order);
 
-// Creates each missing volume as a copy of the image's directory.
+// Creates each missing volume, and each missing mount with `create`, as a copy of the image's
+// directory.
 [[nodiscard]] Result<void> createVolumes(const ContainerOrder& order, const User& user);
 
 }  // namespace cctl::shim

@@ -14,6 +14,7 @@
 #include "shim/container/layout.h"
 #include "shim/container/netlink.h"
 #include "shim/container/network.h"
+#include "shim/container/udp_relay.h"
 #include "shim/forward/forwarder.h"
 #include "shim/forward/route.h"
 #include "shim/os/socket_address.h"
@@ -27,12 +28,14 @@ constexpr Millis kDialPatience{5'000};
 constexpr Millis kFirstMirrorPause{5};
 constexpr Millis kLongestMirrorPause{500};
 
-// At boot, the host may not have its address yet.
-Result<Fd> bindEntrance(const std::string& ip, int port) {
+// At boot, the host may not have its address yet. SO_REUSEADDR would let others share a UDP port.
+Result<Fd> bindEntrance(const std::string& ip, int port, bool udp) {
   CCTL_TRY(const SocketAddress address, socketAddress(ip, port));
-  Fd socket(::socket(address.any.sa_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0));
+  Fd socket(::socket(address.any.sa_family,
+                     (udp ? SOCK_DGRAM : SOCK_STREAM) | SOCK_NONBLOCK | SOCK_CLOEXEC, 0));
   const int on = 1;
-  if (!socket || ::setsockopt(socket.get(), SOL_SOCKET, SO_REUSEADDR, &on, sizeof on) != 0 ||
+  if (!socket ||
+      (!udp && ::setsockopt(socket.get(), SOL_SOCKET, SO_REUSEADDR, &on, sizeof on) != 0) ||
       ::setsockopt(socket.get(), IPPROTO_IP, IP_FREEBIND, &on, sizeof on) != 0 ||
       ::bind(socket.get(), &address.any, sizeof address) != 0)
     return failErrno(errno, fmt::format("cannot bind {}:{}", ip, port));
@@ -53,6 +56,10 @@ class GatewayServer {
       route.link.wait = kDialPatience;
       routes_.emplace_back(shared_).update(route);
     }
+    for (const Gateway::Entrance& entrance : gateway.udp_entrances)
+      if (const auto to = socketAddress(entrance.to.ip, entrance.to.port))
+        relays_.emplace_back(loop_, entrance.socket.get(), *to,
+                             std::span(scratch_.get(), kGatewayScratch));
   }
 
   void run(const Fd& stop_signal) {
@@ -98,6 +105,7 @@ class GatewayServer {
   RouteResources shared_{
       loop_, {scratch_.get(), kGatewayScratch}, connectionLimit(), kGatewayBacklog};
   std::deque<Route> routes_;  // one for each entrance
+  std::deque<UdpRelay> relays_;
   Timer mirror_;
 };
 
@@ -108,19 +116,22 @@ Result<Gateway> bindPorts(const std::vector<PublishedPort>& ports) {
   CCTL_TRY(gateway.program_sockets, openInNetwork(layout::kInnerNetwork, openSocketTable));
   CCTL_CHECK(listeningPorts(gateway.program_sockets, layout::kInnerAddress));
   for (const PublishedPort& port : ports) {
-    CCTL_TRY(Fd socket, bindEntrance(port.address, port.port));
-    gateway.entrances.push_back({std::move(socket), {layout::kInnerAddress, port.inside}});
+    CCTL_TRY(Fd socket, bindEntrance(port.address, port.port, port.udp));
+    (port.udp ? gateway.udp_entrances : gateway.entrances)
+        .push_back({std::move(socket), {layout::kInnerAddress, port.inside}});
   }
   return gateway;
 }
 
 Result<Gateway> bindLinks(const std::vector<ContainerLink>& links) {
   Gateway gateway;
-  for (size_t i = 0; i < links.size(); ++i) {
-    const auto bind = [&] { return bindEntrance(layout::linkAddress(i), links[i].inside); };
+  for (const ContainerLink& link : links) {
+    const auto bind = [&] {
+      return bindEntrance(layout::linkAddress(link.address), link.inside, false);
+    };
     CCTL_TRY(Fd socket, openInNetwork(layout::kSideNetwork, bind));
     if (::listen(socket.get(), kGatewayBacklog) != 0) return failErrno(errno, "listen");
-    gateway.entrances.push_back({std::move(socket), {kLinkHost, links[i].local_port}});
+    gateway.entrances.push_back({std::move(socket), {kLinkHost, link.local_port}});
   }
   return gateway;
 }

@@ -1,4 +1,4 @@
-// Carries TCP connections into a container's private network, or out of it to the host's links.
+// Carries traffic into a container's private network, or out of it to the host's links.
 //
 // The runner binds the sockets, and an unprivileged copy of it serves them. A published port
 // listens only while the program does, so links and the ingress never take the gateway for the
@@ -21,6 +21,7 @@ struct Gateway {
     protocol::TcpAddress to;
   };
   std::vector<Entrance> entrances;
+  std::vector<Entrance> udp_entrances;
   Fd program_sockets;  // see openSocketTable(); invalid for links
 };
 

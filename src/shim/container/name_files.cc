@@ -28,8 +28,10 @@ std::string privateHosts(const ContainerOrder& order, std::string_view of_host) 
   const auto add = [&](const std::string& address, std::string_view name) {
     if (own.insert(name).second) text += fmt::format("{} {}\n", address, name);
   };
-  for (size_t i = 0; i < order.links.size(); ++i) add(layout::linkAddress(i), order.links[i].name);
+  for (const ContainerLink& link : order.links)
+    for (const std::string& name : link.names) add(layout::linkAddress(link.address), name);
   add(layout::kInnerAddress, order.hostname);
+  if (!order.service.empty()) add(layout::kInnerAddress, order.service);
   for (const std::string_view line : splitAt(of_host, "\n")) {
     std::vector<std::string_view> words = wordsBeforeComment(line);
     std::erase_if(words, [&](std::string_view name) { return own.contains(name); });

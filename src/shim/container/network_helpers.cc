@@ -30,7 +30,7 @@ Result<void> NetworkHelpers::start() {
   CCTL_TRY(links_, bindLinks(order_.links));
   helpers_.push_back({"pasta", [this] { return startPasta(order_); }});
   for (const Gateway* gateway : {&ports_, &links_})
-    if (!gateway->entrances.empty())
+    if (!gateway->entrances.empty() || !gateway->udp_entrances.empty())
       helpers_.push_back(
           {"a gateway", [gateway] { return startCopy([&] { return serveGateway(*gateway); }); }});
   for (Helper& helper : helpers_) {

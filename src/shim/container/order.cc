@@ -4,9 +4,12 @@
 
 namespace cctl::shim {
 
-CCTL_DESCRIBE(PublishedPort) { v("address", m.address), v("port", m.port), v("inside", m.inside); }
+CCTL_DESCRIBE(PublishedPort) {
+  v("address", m.address), v("port", m.port), v("inside", m.inside), v("udp", m.udp);
+}
 CCTL_DESCRIBE(ContainerLink) {
-  v("name", m.name), v("inside", m.inside), v("local_port", m.local_port);
+  v("names", m.names), v("address", m.address), v("inside", m.inside),
+      v("local_port", m.local_port);
 }
 CCTL_DESCRIBE(ContainerOrder) {
   v("runtime", m.runtime), v("argv", m.argv), v("inside_of", m.inside_of), v("root", m.root);
@@ -14,7 +17,8 @@ CCTL_DESCRIBE(ContainerOrder) {
   v("hostname", m.hostname), v("env", m.env), v("user", m.user), v("workdir", m.workdir);
   v("user_owns_volumes", m.user_owns_volumes), v("capabilities", m.capabilities);
   v("conf_dir", m.conf_dir), v("mounts", m.mounts), v("volumes", m.volumes), v("pasta", m.pasta);
-  v("ports", m.ports), v("links", m.links);
+  v("ports", m.ports), v("links", m.links), v("service", m.service);
+  v("read_only", m.read_only), v("tmpfs", m.tmpfs);
 }
 
 std::string encodeContainerOrder(const ContainerOrder& order) {

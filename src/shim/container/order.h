@@ -15,10 +15,12 @@ struct PublishedPort {
   std::string address;
   int port = 0;
   int inside = 0;
+  bool udp = false;
 };
 
 struct ContainerLink {
-  std::string name;
+  std::vector<std::string> names;
+  size_t address = 0;  // for layout::linkAddress()
   int inside = 0;
   int local_port = 0;  // on the host's loopback address
 };
@@ -34,6 +36,7 @@ struct ContainerOrder {
   std::string cgroup;      // a name for Cgroups
   std::string cgroup_path;
   std::string hostname;
+  std::string service;  // a further name of its own address; may be empty
   std::map<std::string, std::string> env;
   std::string user;
   bool user_owns_volumes = false;  // of new ones; otherwise they keep the image's owners
@@ -42,6 +45,8 @@ struct ContainerOrder {
   std::string conf_dir;                   // is given to the user; may be empty
   std::vector<HostMount> mounts;
   std::vector<HostMount> volumes;
+  bool read_only = false;
+  std::map<std::string, uint64_t> tmpfs;
   std::string pasta;  // empty: the host's network
   std::vector<PublishedPort> ports;
   std::vector<ContainerLink> links;

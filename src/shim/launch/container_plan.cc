@@ -3,6 +3,7 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <set>
 
 #include "base/digest.h"
 #include "base/file.h"
@@ -57,6 +58,7 @@ Result<void> addInit(ContainerOrder& order) {
 
 // It stays the same on every host, because some programs name their data after it.
 std::string containerHostname(const protocol::GenerationSpec& spec) {
+  if (!spec.container->hostname.empty()) return spec.container->hostname;
   std::string name = fmt::format("{:.56}-{}", spec.service, spec.index);
   std::ranges::replace(name, '_', '-');
   return name;
@@ -69,6 +71,8 @@ void addContainerFiles(const protocol::GenerationSpec& spec, const std::string& 
   order.conf_dir = files_dir.empty() ? paths::confDir(order.root, spec.service, spec.index,
                                                       static_cast<uint64_t>(spec.generation))
                                      : paths::join(files_dir, "conf");
+  order.read_only = spec.container->read_only;
+  order.tmpfs = spec.container->tmpfs;
   order.mounts = spec.container->mounts;
   order.mounts.push_back({order.conf_dir, order.conf_dir, true});
   for (const auto& [path, inside] : spec.container->config_mounts)
@@ -82,12 +86,29 @@ std::vector<PublishedPort> publishedPortsOf(const protocol::GenerationSpec& spec
   const ContainerSettings& settings = *spec.container;
   std::vector<PublishedPort> ports;
   for (const auto& [name, inside] : settings.inside_ports) {
-    ports.push_back({kLinkHost, spec.ports.at(name), inside});
+    const bool udp = std::ranges::count(spec.udp_ports, name) > 0;
+    ports.push_back({kLinkHost, spec.ports.at(name), inside, udp});
     if (std::ranges::count(settings.local_ports, name) == 0 && !settings.address.empty() &&
         settings.address != kLinkHost)
-      ports.push_back({settings.address, spec.ports.at(name), inside});
+      ports.push_back({settings.address, spec.ports.at(name), inside, udp});
   }
   return ports;
+}
+
+// Links to different ports of one target share an address, so that one name leads to them all.
+std::vector<ContainerLink> containerLinksOf(const protocol::GenerationSpec& spec) {
+  std::map<std::pair<std::string, std::optional<int>>, size_t> addresses;
+  std::set<std::pair<size_t, int>> bound;
+  auto aliases = spec.container->link_aliases;
+  std::vector<ContainerLink> links;
+  for (const protocol::Link& link : spec.links) {
+    size_t address =
+        addresses.try_emplace({link.target, link.instance}, links.size()).first->second;
+    if (!bound.emplace(address, link.programPort()).second) address = links.size();
+    aliases[link.name].push_back(link.name);
+    links.push_back({aliases[link.name], address, link.programPort(), link.local_port});
+  }
+  return links;
 }
 
 // `marks` are the variables by which the shim knows the holder.
@@ -140,8 +161,8 @@ Result<Launch> planContainer(const Host& host, const protocol::GenerationSpec& s
   order.workdir = spec.workdir.empty() ? image.workdir : spec.workdir;
   order.capabilities = spec.capabilities;
   addContainerFiles(spec, invocation.files_dir, order);
-  for (const protocol::Link& link : spec.links)
-    order.links.push_back({link.name, link.programPort(), link.local_port});
+  order.service = spec.service;
+  order.links = containerLinksOf(spec);
   if (invocation.purpose == Purpose::kProgram || invocation.purpose == Purpose::kJob) {
     order.argv = containerCommand(image, settings, invocation.argv);
     order.ports = publishedPortsOf(spec);

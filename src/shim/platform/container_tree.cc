@@ -107,7 +107,9 @@ class ContainerTree final : public ProcessTree {
   // The images of databases first run a server without TCP, which passes an exec probe.
   std::string whyUnreachable() const override {
     if (containerProgramOf(holderPid()) == 0) return "the container has not started";
-    const std::map<std::string, int>& ports = spec_.container->inside_ports;
+    std::map<std::string, int> ports = spec_.container->inside_ports;
+    for (const std::string& name : spec_.udp_ports) ports.erase(name);
+    for (const std::string& name : spec_.container->optional_ports) ports.erase(name);
     if (ports.empty())
       return spec_.ready.kind == protocol::ProbeKind::kNone && isYoung()
                  ? "it has only just started"

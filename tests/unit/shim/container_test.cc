@@ -44,7 +44,7 @@ TEST_CASE("a container gets only the capabilities and system calls that it was g
 TEST_CASE("a link hides a host of the same name, and loopback entries are dropped") {
   ContainerOrder order;
   order.hostname = "web-0";
-  order.links = {{"db"}};
+  order.links.emplace_back().names = {"db"};
   CHECK(privateHosts(order, "127.0.1.1 host1\n10.0.0.2 db\n10.0.0.3\tdb mail # old\n")
             .ends_with("\n10.213.251.10 db\n10.213.251.2 web-0\n10.0.0.3 mail\n"));
   CHECK(
