@@ -80,8 +80,9 @@ inline constexpr int kMaxYamlDepth = 32;
 // duplicate keys, keys that are not text, unclosed quotes, anchors and aliases past the node limit,
 // several documents, tags other than !!str, !!map and !!seq, NUL and other control bytes, what is
 // not UTF-8, and whatever the library refuses. Aliases and merge keys (<<) are replaced by copies.
-// Anything wrong is added to `problems`; false then.
+// Anything wrong is added to `problems`; false then. With `tags`, every tag is accepted, and is
+// recorded there by the place of its node.
 [[nodiscard]] bool parseYaml(std::string_view bytes, const std::string& file, Node& root,
-                             Problems& problems);
+                             Problems& problems, std::map<Location, std::string>* tags = nullptr);
 
 }  // namespace cctl

@@ -86,7 +86,12 @@ Result<std::string> takeQuoted(std::string_view& text, char quote) {
 
 class DotenvParser {
  public:
-  explicit DotenvParser(const EnvironmentLookup& environment) : environment_(environment) {}
+  // With `unset`, it refuses nothing that Compose accepts.
+  explicit DotenvParser(const EnvironmentLookup& environment,
+                        std::set<std::string>* unset = nullptr)
+      : environment_(environment), unset_(unset) {}
+
+  Result<std::string> expand(std::string_view text) { return substitute(text, 0); }
 
   Result<SecretValues> parse(std::string_view whole) {
     for (std::string_view text = whole; !text.empty();) {
@@ -99,6 +104,11 @@ class DotenvParser {
   }
 
  private:
+  bool isStrict() const { return unset_ == nullptr; }
+  const char* literalHint() const {
+    return isStrict() ? kKeepLiteral : "write $$ for a dollar sign";
+  }
+
   Result<void> readStatement(std::string_view& text) {
     skipBlanks(text);
     if (text.empty() || text[0] == '\n' || text[0] == '#') {
@@ -115,10 +125,12 @@ class DotenvParser {
     if (has_value) {
       CCTL_TRY(value, readValue(text));
     } else if (!value) {
+      if (!isStrict()) return {};
       return fail(Code::kBadInput,
                   "it has no '=', and the environment has no such variable; quote a value that "
                   "has several lines");
     }
+    if (!isStrict()) values_.erase(name);
     if (values_.emplace(name, *value).first->second != *value)
       return fail(Code::kBadInput, "an earlier line gives this name another value");
     return {};
@@ -133,7 +145,7 @@ class DotenvParser {
       return substitute(quoted, 0);
     }
     std::string_view line = takeRestOfLine(text);
-    if (follows_blank && line.starts_with('#'))
+    if (isStrict() && follows_blank && line.starts_with('#'))
       return fail(Code::kBadInput, "the '#' may start a comment or the value; quote the value");
     line = line.substr(0, std::min(line.find(" #"), line.find("\t#")));
     return substitute(line.substr(0, line.find_last_not_of(" \t") + 1), 0);
@@ -148,7 +160,7 @@ class DotenvParser {
       } else if (takePrefix(text, "{")) {
         const std::optional<std::string_view> inside = takeBraced(text);
         if (!inside || depth == kDeepestSubstitution)
-          return fail(Code::kBadInput, "a \"${{\" is not closed; {}", kKeepLiteral);
+          return fail(Code::kBadInput, "a \"${{\" is not closed; {}", literalHint());
         CCTL_TRY(const std::string part, evaluate(*inside, depth + 1));
         value += part;
       } else if (const std::string name = takeVariableName(text); !name.empty()) {
@@ -166,7 +178,7 @@ class DotenvParser {
   Result<std::string> evaluate(std::string_view expression, int depth) {
     const std::string name = takeVariableName(expression);
     std::optional<std::string> value = environment_(name);
-    if (const auto own = values_.find(name); own != values_.end()) {
+    if (const auto own = values_.find(name); own != values_.end() && (isStrict() || !value)) {
       if (value.value_or(own->second) != own->second)
         return fail(Code::kBadInput,
                     "it uses a variable to which the environment and this file give different "
@@ -180,14 +192,21 @@ class DotenvParser {
     const bool is_plain = expression.empty();
     if (takePrefix(expression, ":") && value == "") value.reset();
     if (name.empty() || (!is_plain && expression.find_first_of("-+?") != 0))
-      return fail(Code::kBadInput, "a \"${{...}}\" is not valid; {}", kKeepLiteral);
+      return fail(Code::kBadInput, "a \"${{...}}\" is not valid; {}", literalHint());
     if (takePrefix(expression, "+")) return value ? substitute(expression, depth) : std::string();
     if (value) return *value;
     if (takePrefix(expression, "-")) return substitute(expression, depth);
-    return fail(Code::kBadInput, "a '$' names a variable that is not set; {}", kKeepLiteral);
+    if (isStrict())
+      return fail(Code::kBadInput, "a '$' names a variable that is not set; {}", kKeepLiteral);
+    if (takePrefix(expression, "?"))
+      return fail(Code::kBadInput, "the required variable {} has no value{}{}", name,
+                  expression.empty() ? "" : ": ", expression);
+    unset_->insert(name);
+    return std::string();
   }
 
   const EnvironmentLookup& environment_;
+  std::set<std::string>* unset_;
   SecretValues values_;
   size_t expanded_ = 0;
 };
@@ -196,6 +215,24 @@ class DotenvParser {
 
 Result<SecretValues> parseDotenv(std::string_view text, const EnvironmentLookup& environment) {
   return DotenvParser(environment).parse(text);
+}
+
+Result<SecretValues> parseComposeEnv(std::string_view text, const EnvironmentLookup& environment,
+                                     std::set<std::string>& unset) {
+  return DotenvParser(environment, &unset).parse(text);
+}
+
+Result<std::string> substituteVariables(std::string_view text, const EnvironmentLookup& environment,
+                                        std::set<std::string>& unset) {
+  return DotenvParser(environment, &unset).expand(text);
+}
+
+std::string plainLines(std::string_view text) {
+  if (text.starts_with("\xef\xbb\xbf")) text.remove_prefix(3);
+  std::string lines;
+  for (size_t i = 0; i < text.size(); ++i)
+    if (text.substr(i, 2) != "\r\n") lines += text[i];
+  return lines;
 }
 
 Result<SecretValues> parseSopsDotenv(std::string_view text) {

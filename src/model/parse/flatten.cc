@@ -23,16 +23,6 @@ std::string yamlWord(const std::string& text, bool quoted) {
   return !quoted && needsNoQuotes(text) ? text : dumpJson(Json(text));
 }
 
-std::string flowYaml(const Node& node) {
-  if (node.isScalar()) return node.isNull() ? "null" : yamlWord(node.text(), node.quoted());
-  std::vector<std::string> parts;
-  for (const Node& item : node.items()) parts.push_back(flowYaml(item));
-  for (const Node::Member& member : node.members())
-    parts.push_back(yamlWord(member.key, false) + ": " + flowYaml(member.value));
-  if (node.isSequence()) return fmt::format("[{}]", fmt::join(parts, ", "));
-  return fmt::format("{{{}}}", fmt::join(parts, ", "));
-}
-
 // Only maps merge, so only their members get lines of their own.
 void addBlockYaml(const Node& map, size_t indent, const std::string* own_file, std::string& text) {
   for (const Node::Member& member : map.members()) {
@@ -51,6 +41,16 @@ void addBlockYaml(const Node& map, size_t indent, const std::string* own_file, s
 }
 
 }  // namespace
+
+std::string flowYaml(const Node& node) {
+  if (node.isScalar()) return node.isNull() ? "null" : yamlWord(node.text(), node.quoted());
+  std::vector<std::string> parts;
+  for (const Node& item : node.items()) parts.push_back(flowYaml(item));
+  for (const Node::Member& member : node.members())
+    parts.push_back(yamlWord(member.key, false) + ": " + flowYaml(member.value));
+  if (node.isSequence()) return fmt::format("[{}]", fmt::join(parts, ", "));
+  return fmt::format("{{{}}}", fmt::join(parts, ", "));
+}
 
 std::string writeYaml(const Node& root, bool origins) {
   if (root.members().empty()) return flowYaml(root) + "\n";

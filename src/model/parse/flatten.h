@@ -8,6 +8,9 @@
 
 namespace cctl {
 
+// On one line.
+std::string flowYaml(const Node& node);
+
 // YAML that reads back as an equal node. With `origins`, a comment gives the file and line of each
 // value that comes from another file than `root` does.
 std::string writeYaml(const Node& root, bool origins = false);

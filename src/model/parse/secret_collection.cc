@@ -8,15 +8,6 @@
 namespace cctl {
 namespace {
 
-// Without a byte order mark, and with Unix line ends.
-std::string plainLines(std::string_view text) {
-  if (text.starts_with("\xef\xbb\xbf")) text.remove_prefix(3);
-  std::string lines;
-  for (size_t i = 0; i < text.size(); ++i)
-    if (text.substr(i, 2) != "\r\n") lines += text[i];
-  return lines;
-}
-
 bool startsLikeJson(std::string_view text) {
   const size_t first = text.find_first_not_of(" \t\r\n");
   return first != std::string_view::npos && text[first] == '{';

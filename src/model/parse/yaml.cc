@@ -81,8 +81,13 @@ void applyMergeKey(Open& map, Problems& problems) {
 
 class TreeBuilder final : public YAML::EventHandler {
  public:
-  TreeBuilder(std::string_view text, const std::string& file, Problems& problems)
-      : text_(text), file_(file), problems_(problems), root_({file, 1, 1}, Node::Scalar{}) {}
+  TreeBuilder(std::string_view text, const std::string& file, Problems& problems,
+              std::map<Location, std::string>* tags)
+      : text_(text),
+        file_(file),
+        problems_(problems),
+        tags_(tags),
+        root_({file, 1, 1}, Node::Scalar{}) {}
 
   Node takeRoot() { return std::move(root_); }
 
@@ -171,7 +176,10 @@ class TreeBuilder final : public YAML::EventHandler {
   }
 
   void checkTag(const Location& where, const std::string& tag) {
-    if (!isKnownTag(tag))
+    if (isKnownTag(tag)) return;
+    if (tags_ != nullptr)
+      (*tags_)[where] = tag;
+    else
       problems_.add(where, fmt::format("tag \"{}\" is not taken", printable(tag)),
                     "remove it: every value keeps its text");
   }
@@ -247,6 +255,7 @@ class TreeBuilder final : public YAML::EventHandler {
   std::string_view text_;
   const std::string& file_;
   Problems& problems_;
+  std::map<Location, std::string>* tags_;
   Node root_;
   std::vector<Open> open_;
   std::map<YAML::anchor_t, Node> anchors_;
@@ -317,10 +326,10 @@ void reportSyntaxError(Problem error, std::string_view text, Problems& problems)
   if (cause) problems.add(std::move(*cause));
 }
 
-void readDocuments(std::string_view bytes, const std::string& file, Node& root,
-                   Problems& problems) {
+void readDocuments(std::string_view bytes, const std::string& file, Node& root, Problems& problems,
+                   std::map<Location, std::string>* tags) {
   const std::string text = isJson(bytes) ? joinSurrogates(bytes) : std::string(bytes);
-  TreeBuilder builder(text, file, problems);
+  TreeBuilder builder(text, file, problems, tags);
   try {
     std::istringstream stream(text);
     YAML::Parser parser(stream);
@@ -343,12 +352,13 @@ void readDocuments(std::string_view bytes, const std::string& file, Node& root,
 
 }  // namespace
 
-bool parseYaml(std::string_view bytes, const std::string& file, Node& root, Problems& problems) {
+bool parseYaml(std::string_view bytes, const std::string& file, Node& root, Problems& problems,
+               std::map<Location, std::string>* tags) {
   const size_t before = problems.size();
   root = Node({file, 1, 1}, Node::Scalar{});
   constexpr std::string_view kByteOrderMark = "\xEF\xBB\xBF";
   while (bytes.starts_with(kByteOrderMark)) bytes.remove_prefix(kByteOrderMark.size());
-  if (checkBytes(bytes, file, problems)) readDocuments(bytes, file, root, problems);
+  if (checkBytes(bytes, file, problems)) readDocuments(bytes, file, root, problems, tags);
   return problems.size() == before;
 }
 
