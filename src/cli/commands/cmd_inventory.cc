@@ -5,9 +5,11 @@
 #include "base/file.h"
 #include "cli/command.h"
 #include "cli/exit_codes.h"
+#include "cli/format/file_problems.h"
 #include "cli/format/job_times.h"
 #include "cli/format/plan_text.h"
 #include "cli/format/report.h"
+#include "cli/import/import_command.h"
 #include "cli/processes.h"
 #include "model/config/dependency_graph.h"
 #include "model/parse/disk_files.h"
@@ -98,17 +100,6 @@ Run defineSchema(CLI::App& app) {
 }
 
 // ---- validate --------------------------------------------------------------------------------
-
-Json problemsJson(const std::vector<Problem>& problems) {
-  Json list = Json::array();
-  for (const Problem& problem : problems)
-    list.push_back({{"file", problem.where.file},
-                    {"line", problem.where.line},
-                    {"column", problem.where.column},
-                    {"message", problem.message},
-                    {"hint", problem.hint}});
-  return list;
-}
 
 // Of the file that `sign_off.allowed_signers` names: it may lie anywhere, so that loading the
 // inventory does not read it.
@@ -398,6 +389,11 @@ Run defineRender(CLI::App& app) {
 std::vector<Command> inventoryCommands() {
   return {
       {"init", "Write a working inventory with commented examples", "Inventory", defineInit, {}},
+      {"import",
+       "Write manifests for the services of a Compose file",
+       "Inventory",
+       defineImport,
+       {}},
       {"validate",
        "Check every file of the inventory; contact nothing",
        "Inventory",

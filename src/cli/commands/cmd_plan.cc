@@ -4,6 +4,7 @@
 
 #include "base/file.h"
 #include "cli/command.h"
+#include "cli/commands/release_image.h"
 #include "cli/exit_codes.h"
 #include "cli/format/failure_summary.h"
 #include "cli/format/plan_text.h"
@@ -387,6 +388,8 @@ Result<int> runApply(Context& context, PlanOptions options) {
   if (!request.versions.empty()) context.foundAnew();
   CCTL_TRY(ops::Operation * operation, context.operationOnInventory());
   CCTL_CHECK(ops::checkCommitted(*operation));
+  for (const auto& [service, version] : request.versions)
+    CCTL_CHECK(addImageIfMissing(context, service, version));
   CCTL_CHECK(addNewServices(*operation, request));
   CCTL_TRY(ops::ClusterPlan plan, ops::planCluster(*operation, request));
   if (!options.file.empty())

@@ -5,9 +5,11 @@
 #include <unistd.h>
 
 #include <filesystem>
+#include <nlohmann/json.hpp>
 
 #include "base/clock.h"
 #include "base/file.h"
+#include "base/json.h"
 #include "base/subprocess.h"
 #include "model/core/utf8.h"
 #include "release/decompressor.h"
@@ -16,6 +18,7 @@ namespace cctl::release {
 namespace {
 
 constexpr std::chrono::hours kLongestFetch{2};
+constexpr std::chrono::seconds kLongestInspection{30};
 constexpr int kCancelPollMillis = 100;
 
 Result<void> checkArchiveProgress(uint64_t size, const ImageOptions& options) {
@@ -58,6 +61,14 @@ Result<void> decompressArchive(const std::string& path, const ImageOptions& opti
   }
 }
 
+// skopeo refuses a name with both a tag and a digest, where Docker ignores the tag.
+std::string registrySource(std::string name) {
+  const size_t tag = name.find(':', name.rfind('/') + 1);
+  if (const size_t digest = name.find('@'); digest != std::string::npos && tag < digest)
+    name.erase(tag, digest - tag);
+  return "docker://" + name;
+}
+
 // `archive` is a free path. skopeo would take a colon in a file's name for the start of a tag.
 Result<std::string> skopeoSource(const std::string& source, const std::string& archive,
                                  const ImageOptions& options) {
@@ -76,7 +87,7 @@ Result<std::string> skopeoSource(const std::string& source, const std::string& a
     CCTL_TRY(const Fd pipe, openFile(source, O_RDONLY | O_NONBLOCK));
     CCTL_CHECK(spoolArchive(pipe.get(), archive, options));
   } else {
-    return "docker://" + source;
+    return registrySource(source);
   }
   CCTL_CHECK(decompressArchive(archive, options));
   return "docker-archive:" + archive;
@@ -91,7 +102,26 @@ std::string skopeoProblem(std::string text) {
   return printable(text, 600) + (needs_login ? "; log in with 'skopeo login REGISTRY'" : "");
 }
 
+Result<SubprocessResult> runSkopeo(const SubprocessRequest& request, Millis longest,
+                                   const CancelToken* cancel) {
+  auto ran = runSubprocess(request, Deadline::in(longest), cancel);
+  if (cancel != nullptr && cancel->cancelled()) return fail(Code::kCancelled, "interrupted");
+  if (!ran && ran.error().code == Code::kNotFound)
+    return fail(Code::kError, "this machine has no skopeo: install the package skopeo");
+  return ran;
+}
+
 }  // namespace
+
+Result<ImageConfig> fetchImageConfig(const std::string& name, const CancelToken& cancel) {
+  SubprocessRequest request;
+  request.argv = {"skopeo", "--override-os=linux", "inspect", "--config",
+                  "--raw",  registrySource(name)};
+  CCTL_TRY(const SubprocessResult ran, runSkopeo(request, kLongestInspection, &cancel));
+  if (ran.exit_status != 0) return fail(Code::kError, "skopeo failed: {}", skopeoProblem(ran.err));
+  CCTL_TRY(const Json json, parseJson(ran.out));
+  return parseImageConfig(json.contains("config") ? dumpJson(json.at("config")) : "{}");
+}
 
 Result<std::string> fetchImage(const std::string& source, const std::string& scratch,
                                const ImageOptions& options) {
@@ -108,12 +138,8 @@ Result<std::string> fetchImage(const std::string& source, const std::string& scr
                   "--retry-times=2",
                   from,
                   "dir:" + dir};
-  const auto copied = runSubprocess(request, Deadline::in(kLongestFetch), options.cancel);
+  const auto copied = runSkopeo(request, kLongestFetch, options.cancel);
   ::unlink(archive.c_str());
-  if (options.cancel != nullptr && options.cancel->cancelled())
-    return fail(Code::kCancelled, "interrupted");
-  if (!copied && copied.error().code == Code::kNotFound)
-    return fail(Code::kError, "this machine has no skopeo: install the package skopeo");
   if (!copied) return fail(copied.error());
   if (copied->exit_status == 0) return dir;
   return fail(from.starts_with("docker://") ? Code::kError : Code::kBadInput, "skopeo failed: {}",

@@ -6,6 +6,7 @@
 
 #include "base/cancel.h"
 #include "base/result.h"
+#include "model/core/image_config.h"
 #include "model/core/image_layout.h"
 
 namespace cctl::release {
@@ -20,5 +21,9 @@ struct ImageOptions {
 // registry. Returns a directory below `scratch`, in skopeo's format "dir".
 [[nodiscard]] Result<std::string> fetchImage(const std::string& source, const std::string& scratch,
                                              const ImageOptions& options);
+
+// Reads only the config of an image in a registry. Thread-safe.
+[[nodiscard]] Result<ImageConfig> fetchImageConfig(const std::string& name,
+                                                   const CancelToken& cancel);
 
 }  // namespace cctl::release

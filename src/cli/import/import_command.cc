@@ -1,0 +1,187 @@
+#include "cli/import/import_command.h"
+
+#include <CLI/CLI.hpp>
+#include <cstdlib>
+#include <filesystem>
+#include <future>
+#include <nlohmann/json.hpp>
+
+#include "base/file.h"
+#include "cli/exit_codes.h"
+#include "cli/format/report.h"
+#include "cli/import/import_report.h"
+#include "cli/import/new_files.h"
+#include "model/compose/read_project.h"
+#include "model/core/utf8.h"
+#include "model/parse/disk_files.h"
+#include "release/image/fetch.h"
+#include "release/release_store.h"
+
+namespace cctl::cli {
+namespace {
+
+namespace fs = std::filesystem;
+
+struct ImportOptions {
+  compose::Sources sources;
+  std::string host;
+};
+
+std::optional<std::string> ownVariable(const std::string& name) {
+  const char* value = std::getenv(name.c_str());
+  return value != nullptr ? std::optional<std::string>(value) : std::nullopt;
+}
+
+compose::LocalPath surveyPath(const std::string& path) {
+  using Kind = compose::LocalPath::Kind;
+  std::error_code error;
+  const fs::file_status top = fs::status(path, error);
+  if (top.type() == fs::file_type::not_found) return {};
+  const auto is_executable = [](fs::file_status status) {
+    return (status.permissions() & fs::perms::owner_exec) != fs::perms::none;
+  };
+  compose::LocalPath found{Kind::kDirectory};
+  if (fs::is_symlink(path, error)) found.link_target = fs::canonical(path, error);
+  if (fs::exists(top) && !fs::is_directory(top)) {
+    found.kind = Kind::kFile;
+    found.files[path] = is_executable(top);
+    return found;
+  }
+  for (fs::recursive_directory_iterator entry(path, error);
+       !error && !found.has_more && entry != fs::end(entry); entry.increment(error)) {
+    const fs::file_status status = entry->symlink_status(error);
+    if (fs::is_directory(status)) continue;
+    found.files[entry->path()] = is_executable(status);
+    found.has_more = !fs::is_regular_file(status) || found.files.size() > compose::kMostConfigFiles;
+  }
+  if (error) found.has_more = true;
+  return found;
+}
+
+// Empty if the inventory has a cluster file.
+Result<NewFiles> newClusterFile(const std::string& dir, const std::string& name,
+                                const std::string& host) {
+  for (const char* file : {"/cluster.yaml", "/cluster.yml", "/cluster.json"})
+    if (exists(dir + file)) return NewFiles();
+  CCTL_TRY(const HostName first, asUsage(parseHostName(host.empty() ? "localhost" : host)));
+  return NewFiles{
+      {"cluster.yaml",
+       fmt::format("cluster: {}\nroot: /opt/clusterctl\nreleases: ../releases\nkeep_releases: "
+                   "10\nssh: {{become: sudo}}\nhosts:\n  {}: {{}}\n",
+                   name, first)}};
+}
+
+Result<ImageConfig> storedImageConfig(const Inventory& inventory, const compose::Service& service) {
+  const std::string dir = release::ReleaseStore(inventory.releases)
+                              .filesDirectory(ServiceName(compose::plainName(service.name)),
+                                              Version(service.release.version));
+  for (const ImageArchitecture& one : kImageArchitectures)
+    if (const auto text = readFile(fmt::format("{}/{}", dir, one.config), kMaxImageConfig))
+      return parseImageConfig(*text);
+  return fail(Code::kNotFound, "not stored");
+}
+
+// Returns the services whose version is in the release store. Registries are asked side by side.
+Result<std::set<std::string>> readImageConfigs(Context& context, const Inventory& inventory,
+                                               compose::Project& project) {
+  std::set<std::string> stored;
+  std::map<std::string, ImageConfig> configs;
+  for (const auto& [name, service] : project.services)
+    if (const auto config = storedImageConfig(inventory, service)) {
+      stored.insert(name);
+      configs[service.image] = *config;
+    }
+  std::map<std::string, std::future<Result<ImageConfig>>> asked;
+  for (const auto& [name, service] : project.services)
+    if (!service.build && service.refusals.empty() && !configs.contains(service.image) &&
+        !asked.contains(service.image))
+      asked[service.image] = std::async(std::launch::async, release::fetchImageConfig,
+                                        service.image, std::cref(context.cancel()));
+  for (auto& [image, answer] : asked) {
+    const Result<ImageConfig> config = answer.get();
+    if (config)
+      configs[image] = *config;
+    else if (config.error().code == Code::kCancelled)
+      return fail(config.error());
+    else
+      context.progress().warning(
+          "", fmt::format("cannot read {}: {}", printable(image), config.error().message));
+  }
+  for (auto& [name, service] : project.services) {
+    if (configs.contains(service.image))
+      service.image_config = configs[service.image];
+    else if (service.refusals.empty())
+      project.notes.add(service.where,
+                        fmt::format("the image {}, so its own ports and volumes are unknown",
+                                    service.build ? "is not built yet" : "could not be read"),
+                        "check `ports` and `volumes` in the manifest");
+  }
+  return stored;
+}
+
+// A new file would hide that of an inventory which this one extends.
+Result<void> checkNothingIsHidden(const Inventory& inventory, const NewFiles& files) {
+  const auto check = [&](const std::string& name, const Location& where) -> Result<void> {
+    if (!files.contains(name) || exists(fmt::format("{}/{}", inventory.directory, name))) return {};
+    return fail(Code::kUsage,
+                "nothing was written, because {} would replace {}; rename the service", name,
+                where.file);
+  };
+  for (const auto& [name, manifest] : inventory.services)
+    CCTL_CHECK(
+        check(fmt::format("services/{}.yaml", inventory.applicationOf(name)), manifest.where));
+  for (const auto& [name, source] : inventory.templates)
+    CCTL_CHECK(check("templates/" + name, source.where));
+  return {};
+}
+
+compose::Destination destinationIn(const Inventory& inventory, const Host& host) {
+  compose::Destination destination{inventory.cluster, host.name.str(),
+                                   host.publishedAddress().value_or("")};
+  for (const auto& [name, source] : inventory.secret_sources) destination.secret_names.insert(name);
+  return destination;
+}
+
+Result<int> runImport(Context& context, const ImportOptions& options) {
+  const std::string& dir = context.globals().inventory;
+  const DiskFiles disk;
+  std::error_code error;
+  const compose::Machine machine{disk, ownVariable, fs::current_path(error), surveyPath};
+  CCTL_TRY(compose::Project project, compose::readProject(options.sources, machine));
+  CCTL_TRY(NewFiles files, newClusterFile(dir, project.name, options.host));
+  CCTL_TRY(const Inventory inventory, loadClusterWith(dir, files));
+  const Host* host = inventory.findHost(options.host.empty() ? inventory.host_order.front()
+                                                             : HostName(options.host));
+  if (host == nullptr)
+    return fail(Code::kUsage, "--host: the inventory has no host \"{}\"; see 'clusterctl hosts'",
+                printable(options.host));
+
+  ImportReport report;
+  report.inventory = dir;
+  report.host = *host;
+  report.dry_run = context.globals().dry_run;
+  report.ignored = project.ignored.sorted();
+  CCTL_TRY(report.stored, readImageConfigs(context, inventory, project));
+  report.conversion =
+      compose::convertProject(std::move(project), destinationIn(inventory, *host), machine);
+  if (!report.conversion.services.empty()) {
+    files.merge(report.conversion.files);
+    CCTL_CHECK(checkNothingIsHidden(inventory, files));
+    CCTL_TRY(report.written, writeNewFiles(dir, files, report.dry_run));
+  }
+  context.printEither(importJson(report), importText(report));
+  return report.conversion.refused.empty() ? kExitOk : kExitBadInput;
+}
+
+}  // namespace
+
+Run defineImport(CLI::App& app) {
+  auto options = std::make_shared<ImportOptions>();
+  app.add_option("FILE", options->sources.files);
+  app.add_option("--host", options->host);
+  app.add_option("--profile", options->sources.profiles)->allow_extra_args(false);
+  app.add_option("--env-file", options->sources.env_files)->allow_extra_args(false);
+  return [options](Context& context) { return runImport(context, *options); };
+}
+
+}  // namespace cctl::cli

@@ -1,0 +1,33 @@
+// Turns a Compose project into the files of an inventory. Pure.
+#pragma once
+
+#include <map>
+#include <set>
+#include <string>
+#include <vector>
+
+#include "model/compose/storage.h"
+
+namespace cctl::compose {
+
+struct Destination {
+  std::string cluster;
+  std::string host;
+  std::string host_address{};
+  std::set<std::string> secret_names{};  // that the cluster defines
+};
+
+struct Conversion {
+  std::map<std::string, std::string> files;  // by path in the inventory; "secrets/" is private
+  Services services;                         // those that have a manifest
+  std::map<std::string, std::vector<Problem>> refused;
+  Problems notes;
+  DataToCopy data;
+  // A service that uses another without `depends_on` may not get ready before it, and so comes in a
+  // later round.
+  std::vector<Words> rounds;
+};
+
+Conversion convertProject(Project project, const Destination& destination, const Machine& machine);
+
+}  // namespace cctl::compose

@@ -1,0 +1,45 @@
+// Gives services ports and links.
+//
+// In Compose, a name leads to every port of its service. A link needs a number, so the ports are
+// gathered from the image, and from the addresses in the settings of other services.
+#pragma once
+
+#include <map>
+#include <string>
+#include <vector>
+
+#include "model/compose/project.h"
+
+namespace cctl::compose {
+
+struct NamedPort {
+  PortMapping mapping;
+  bool is_optional = false;
+  std::string name{};
+};
+
+class Network {
+ public:
+  // `services` must outlive it.
+  explicit Network(const Services& services);
+
+  void addPorts(const Service& service, const std::string& host_address, Node& manifest,
+                Problems& notes) const;
+  void addLinks(const Service& client, Node& manifest, Problems& notes) const;
+  // Whether the settings of `client` have an address of `target`.
+  bool uses(const std::string& client, const std::string& target) const {
+    return used_.contains({client, target});
+  }
+
+ private:
+  std::vector<NamedPort> gatherPorts(const Service& service) const;
+  bool isUsed(const Service& service) const;
+  void addLinksTo(const Service& target, const Service& client, std::set<std::string>& taken,
+                  Node& manifest, Problems& notes) const;
+
+  const Services& services_;
+  std::map<std::pair<std::string, std::string>, std::set<int>> used_;  // by client and target
+  std::map<std::string, std::vector<NamedPort>> ports_;
+};
+
+}  // namespace cctl::compose

@@ -1,0 +1,113 @@
+// A Compose project after its files are merged, with every key in one form.
+#pragma once
+
+#include <functional>
+#include <map>
+#include <optional>
+#include <set>
+#include <string>
+#include <vector>
+
+#include "model/compose/words.h"
+#include "model/core/image_config.h"
+#include "model/core/node.h"
+#include "model/parse/dotenv.h"
+#include "model/parse/file_source.h"
+
+namespace cctl::compose {
+
+// A directory with more files does not become config.
+inline constexpr size_t kMostConfigFiles = 32;
+
+struct LocalPath {
+  enum class Kind { kMissing, kFile, kDirectory };
+  Kind kind = Kind::kMissing;
+  std::map<std::string, bool> files{};  // at or below it, by absolute path; true if executable
+  bool has_more = false;                // too many files, or something unreadable
+  std::string link_target{};            // if it is a symbolic link
+};
+
+// All that an import reads of this machine.
+struct Machine {
+  const FileSource& files;
+  EnvironmentLookup environment;
+  std::string working_dir;
+  std::function<LocalPath(const std::string& path)> survey;
+};
+
+struct Mount {
+  enum class Kind {
+    kVolume,     // `source` is Docker's name for it, or empty
+    kLocalPath,  // written as a relative path, so it is on this machine
+    kHostPath,
+    kTmpfs,
+    kConfig,  // `source` is the content
+    kSecret,  // the same
+  };
+  Kind kind = Kind::kVolume;
+  std::string source{};
+  bool read_only = false;
+  uint64_t size = 0;
+  Location where{};
+  bool is_executable = false;
+};
+
+struct Dependency {
+  bool must_complete = false;
+  bool is_required = true;
+  Location where{};
+};
+
+struct ImageBuild {
+  std::string context;
+  Words options;  // of `docker build`
+  std::map<std::string, std::string> arguments;
+  bool operator==(const ImageBuild&) const = default;
+};
+
+struct HealthCheck {
+  Words command;
+  bool is_disabled = false;
+  Millis timeout{30'000};
+  Millis fails_after{0};  // from the start
+};
+
+struct Service {
+  std::string name;  // in Compose
+  Location where;
+  std::string image;
+  ImageName release;
+  std::optional<ImageBuild> build;
+  std::optional<ImageConfig> image_config;  // nullopt: unknown
+
+  std::optional<Words> entrypoint;
+  Words command;
+  Words hook;
+  std::map<std::string, std::string> env;
+  HealthCheck health;
+  std::string restart;  // the manifest's policy; empty if Compose has none
+  int replicas = 1;
+  Node settings;  // the keys of the manifest that depend on nothing else
+
+  bool host_network = false;
+  std::vector<PortMapping> ports;
+  Words built_ports;                       // EXPOSE in its Dockerfile
+  std::map<std::string, Words> networks;   // its names in each
+  std::map<std::string, Words> nicknames;  // for other services, from `links`
+  std::map<std::string, Dependency> depends_on;
+  std::map<std::string, Mount> mounts;  // by the path inside
+
+  std::vector<Problem> refusals;
+};
+
+using Services = std::map<std::string, Service>;
+
+struct Project {
+  std::string name;
+  Services services;
+  std::map<std::string, std::string> variables;  // those that were substituted
+  Problems ignored;
+  Problems notes;
+};
+
+}  // namespace cctl::compose

@@ -1,0 +1,237 @@
+#include "model/compose/storage.h"
+
+#include <algorithm>
+
+#include "model/compose/nodes.h"
+#include "model/core/utf8.h"
+
+namespace cctl::compose {
+namespace {
+
+using MountMap = std::map<std::string, Mount>;
+
+constexpr size_t kMostConfigBytes = 256U << 10;  // of one mount; it may become a secret
+
+bool isStored(const Mount& mount) {
+  return mount.kind == Mount::Kind::kVolume || mount.kind == Mount::Kind::kLocalPath;
+}
+
+bool overlap(const Mount& a, const Mount& b) {
+  return a.kind == b.kind && !a.source.empty() && !b.source.empty() &&
+         (isAtOrBelow(a.source, b.source) || isAtOrBelow(b.source, a.source));
+}
+
+// Including itself, unless it is anonymous.
+std::vector<const Mount*> mountsOfSameFiles(const Services& services, const Mount& mount) {
+  std::vector<const Mount*> all;
+  for (const auto& [name, service] : services)
+    for (const auto& [inside, other] : service.mounts)
+      if (overlap(mount, other)) all.push_back(&other);
+  return all;
+}
+
+// Empty if they cannot be config. An empty file is there to be written to.
+MountMap asConfigFiles(const std::string& inside, const Mount& mount, const LocalPath& found,
+                       const Machine& machine) {
+  MountMap files;
+  size_t bytes = 0;
+  for (const auto& [path, is_executable] : found.files) {
+    const Result<std::string> text = machine.files.read(path);
+    if (!text || findBadByte(*text)) return {};
+    bytes += text->size();
+    files[inside + path.substr(mount.source.size())] = {.kind = Mount::Kind::kConfig,
+                                                        .source = *text,
+                                                        .read_only = true,
+                                                        .where = mount.where,
+                                                        .is_executable = is_executable};
+  }
+  if (found.has_more || bytes == 0 || bytes > kMostConfigBytes) return {};
+  files.emplace(inside,
+                Mount{.kind = Mount::Kind::kTmpfs, .where = mount.where});  // hides the image's
+  return files;
+}
+
+// `data import` needs a deployed instance, so it comes too late for these.
+bool isNeededToStart(const Service& service, const std::string& inside, const Mount& mount,
+                     const Machine& machine) {
+  if (isAtOrBelow(machine.working_dir, mount.source) ||
+      isAtOrBelow(memberOf(service.settings, "workdir").text(), inside))
+    return true;
+  for (const Words& words : {service.command, service.entrypoint.value_or(Words()), service.hook})
+    for (const std::string& word : words)
+      if (const size_t at = word.find(inside + "/"); at != std::string::npos) {
+        const std::string rest = word.substr(at + inside.size());
+        if (machine.survey(mount.source + rest.substr(0, rest.find(' '))).kind ==
+            LocalPath::Kind::kFile)
+          return true;
+      }
+  return false;
+}
+
+bool looksLikeFile(const std::string& path) {
+  const std::string name = baseName(path);
+  return (name.find('.', 1) != std::string::npos && !name.ends_with(".d")) ||
+         name.ends_with("file") || isOneOf(name, ".env localtime timezone");
+}
+
+class ServiceStorage {
+ public:
+  ServiceStorage(const Service& service, Storage& storage, Node& manifest)
+      : service_(service), storage_(storage), manifest_(manifest) {}
+
+  void addAll() {
+    for (const auto& [inside, mount] : service_.mounts) add(inside, mount);
+    const ImageConfig image = service_.image_config.value_or(ImageConfig());
+    for (const std::string& inside : image.volumes)
+      if (std::ranges::none_of(service_.mounts,
+                               [&](const auto& one) { return isAtOrBelow(inside, one.first); }))
+        addVolume(inside, {.where = service_.where});
+    const bool is_stateful = !volumes_.empty() && service_.replicas == 1;
+    if (!volumes_.empty())
+      setMember(manifest_, "stateful", textNode(service_.where, is_stateful ? "true" : "false"));
+    if (!is_stateful && (writes_to_host_ || !volumes_.empty()))
+      setMember(manifest_, "upgrade", "order", textNode(service_.where, "stop-first"));
+  }
+
+ private:
+  void add(const std::string& inside, const Mount& mount) {
+    if (isStored(mount)) return addStored(inside, mount);
+    if (mount.kind == Mount::Kind::kHostPath) {
+      storage_.notes.add(mount.where,
+                         "an absolute path is mounted from the host as it is; if that is another "
+                         "machine, copy its files there");
+      return addHostMount(inside, mount, mount.source, !mount.read_only && !looksLikeFile(inside));
+    }
+    if (mount.kind != Mount::Kind::kTmpfs) return addConfig(inside, mount);
+    appendItem(manifest_, "tmpfs",
+               mount.size == 0
+                   ? textNode(mount.where, inside)
+                   : mapNode(mount.where, {{"inside", inside}, {"size", exactSize(mount.size)}}));
+  }
+
+  void addStored(const std::string& inside, const Mount& mount) {
+    const auto same = mountsOfSameFiles(storage_.project.services, mount);
+    const bool is_shared = same.size() > 1 || (!same.empty() && service_.replicas > 1);
+    if (mount.kind == Mount::Kind::kLocalPath) return addLocal(inside, mount, is_shared);
+    std::string place = joinPath(storage_.host_dir, plainName(mount.source, 200));
+    if (is_shared || (mount.read_only && !same.empty()))
+      addHostMount(inside, mount, place, true);
+    else
+      place =
+          fmt::format("the volume {} of {}/0", addVolume(inside, mount), plainName(service_.name));
+    if (!mount.source.empty()) storage_.data.docker_volumes[mount.source] = place;
+  }
+
+  void addLocal(const std::string& inside, const Mount& mount, bool is_shared) {
+    const LocalPath found = storage_.machine.survey(mount.source);
+    const bool has_files = found.has_more || !found.files.empty();
+    const bool is_absent_file = found.kind == LocalPath::Kind::kMissing && looksLikeFile(inside) &&
+                                looksLikeFile(mount.source);
+    const bool is_file = is_absent_file || found.kind == LocalPath::Kind::kFile;
+    if (found.kind == LocalPath::Kind::kMissing)
+      storage_.notes.add(
+          mount.where,
+          is_absent_file
+              ? "the mounted file does not exist; create it, and import again"
+              : "the mounted directory does not exist, so it starts with the image's files");
+    if (!is_shared && !is_file && !mount.read_only &&
+        !(has_files && isNeededToStart(service_, inside, mount, storage_.machine))) {
+      const std::string name = addVolume(inside, mount);
+      if (has_files) storage_.data.to_volumes[plainName(service_.name)][name] = mount.source;
+      return;
+    }
+    const std::string path = hostPathOf(mount.source);
+    if (has_files || is_file) storage_.data.to_host[path] = mount.source;
+    addHostMount(inside, mount, path, !has_files && !is_file);
+  }
+
+  // Paths keep their relation below the deepest directory that has them all.
+  std::string hostPathOf(const std::string& source) const {
+    std::string top = parentPath(source);
+    for (const auto& [name, service] : storage_.project.services)
+      for (const auto& [inside, mount] : service.mounts)
+        while (mount.kind == Mount::Kind::kLocalPath && top != "/" &&
+               !isAtOrBelow(parentPath(mount.source), top))
+          top = parentPath(top);
+    return joinPath("/", fmt::format("{}/{}/{}", storage_.host_dir, storage_.project.name,
+                                     source.substr(top.size())));
+  }
+
+  std::string addVolume(const std::string& inside, const Mount& mount) {
+    std::string name = baseName(mount.source.empty() ? inside : mount.source);
+    if (const std::string prefix = storage_.project.name + "_"; name.starts_with(prefix))
+      name.erase(0, prefix.size());
+    name = unusedName(plainName(name, 60), volumes_);
+    volumes_.insert(name);
+    setMember(manifest_, "volumes", name, textNode(mount.where, inside));
+    return name;
+  }
+
+  void addHostMount(const std::string& inside, const Mount& mount, const std::string& path,
+                    bool create) {
+    writes_to_host_ |= !mount.read_only;
+    appendItem(manifest_, "mounts",
+               mapNode(mount.where, {{"host", path},
+                                     {"inside", inside},
+                                     {"read_only", mount.read_only ? "true" : ""},
+                                     {"create", create ? "true" : ""}}));
+  }
+
+  void addConfig(const std::string& inside, const Mount& mount) {
+    const std::string path = unusedName(baseName(inside), config_paths_);
+    config_paths_.insert(path);
+    const bool is_secret =
+        mount.kind == Mount::Kind::kSecret || storage_.secrets.appearIn(mount.source);
+    if (is_secret && mount.kind != Mount::Kind::kSecret)
+      storage_.notes.add(
+          mount.where,
+          fmt::format("{} may contain a password, so the whole file is a secret", path));
+    const std::string name =
+        unusedName(fmt::format("{}-{}", plainName(service_.name), path), storage_.templates);
+    storage_.templates[name] =
+        is_secret ? storage_.secrets.wholeFile(path, mount.source) : mount.source;
+    appendItem(manifest_, "config",
+               mapNode(mount.where, {{is_secret ? "template" : "file", name},
+                                     {"path", path},
+                                     {"mount", inside},
+                                     {"mode", mount.is_executable ? "0755" : ""}}));
+  }
+
+  const Service& service_;
+  Storage& storage_;
+  Node& manifest_;
+  std::set<std::string> volumes_;
+  std::set<std::string> config_paths_;
+  bool writes_to_host_ = false;
+};
+
+}  // namespace
+
+void readMountedFiles(Project& project, const Machine& machine) {
+  for (auto& [name, service] : project.services)
+    for (auto& [inside, mount] : service.mounts)
+      mount.read_only |= inside.starts_with("/docker-entrypoint");
+  const Services written = project.services;
+  for (const auto& [name, service] : written)
+    for (const auto& [inside, mount] : service.mounts) {
+      if (mount.kind != Mount::Kind::kLocalPath) continue;
+      const LocalPath found = machine.survey(mount.source);
+      if (found.kind != LocalPath::Kind::kFile &&
+          !std::ranges::all_of(mountsOfSameFiles(written, mount), &Mount::read_only))
+        continue;
+      MountMap files = asConfigFiles(inside, mount, found, machine);
+      if (files.empty()) continue;
+      if (!mount.read_only)
+        project.notes.add(mount.where,
+                          "the mounted file becomes config, which the program cannot change");
+      MountMap& mounts = project.services.at(name).mounts;
+      mounts.erase(inside);
+      mounts.merge(files);
+    }
+}
+
+void addStorage(const Service& service, Storage& storage, Node& manifest) {
+  ServiceStorage(service, storage, manifest).addAll();
+}
+
+}  // namespace cctl::compose
