@@ -131,9 +131,12 @@ def wait_for(condition, seconds=60, what="the condition"):
         time.sleep(min(max(0.05, time.monotonic() - begun), 1))
 
 
+IS_FULL = os.environ.get("TEST_VARIANTS") == "all"
+
+
 def variants(*every, least=1):
     """What a test is repeated with: all of it in `./dev test --full`, else the first ones, as a run must stay short."""
-    return every if os.environ.get("TEST_VARIANTS") == "all" else every[:least]
+    return every if IS_FULL else every[:least]
 
 
 @contextlib.contextmanager

@@ -3,7 +3,7 @@
 import os
 import unittest
 
-from harness import SharedCluster, variants, wait_for
+from harness import IS_FULL, SharedCluster, variants, wait_for
 
 # It writes its file only when it stops.
 REDIS = """
@@ -115,6 +115,24 @@ class MoveTest(RedisCluster):
 
 
 class InterruptedMoveTest(RedisCluster):
+    OPTIONS = {"real_disks": IS_FULL}
+
+    def test_a_blackout_during_a_move_loses_no_write(self):
+        c = self.c
+        self.redis("saved")
+        for count, step in enumerate(("copy data", "install data", "start", "commit move", "publish", "forget", "record")):
+            with self.subTest(step):
+                source, _ = self.ask("saved", "incr", "n")
+                _, done = c.run_faulty(1, "kill", "migrate", "saved/0", "--to", f"host{source % 3 + 1}", name=step)
+                self.assertEqual(done.returncode, -9)
+                for change in c.bed.kill, c.bed.boot, c.await_host:
+                    for host in 1, 2, 3:
+                        change(host)
+                wait_for(lambda: c.run("sync", check=None).returncode == 0, what="a sync")
+                wait_for(lambda: c.run("status", "--strict", check=None).returncode == 0, what="the instance")
+                owner, value = self.ask("saved", "get", "n")
+                self.assertEqual((self.running(), value), ([owner], str(count + 1)))
+
     def test_a_killed_move_loses_no_write(self):
         c = self.c
         self.redis("kv")

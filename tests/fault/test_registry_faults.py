@@ -15,7 +15,7 @@ import unittest
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.dirname(os.path.abspath(__file__))), "e2e"))
 
-from harness import BUILD_DIR, Cluster, namespaces_permitted, wait_for  # noqa: E402
+from harness import BUILD_DIR, IS_FULL, Cluster, namespaces_permitted, wait_for  # noqa: E402
 
 SECONDS = float(os.environ.get("FAULT_SECONDS", "15"))
 SEED = int(os.environ.get("FAULT_SEED", "0")) or random.randrange(1, 1 << 30)
@@ -86,6 +86,8 @@ class Faults:
     def run(self, seconds):
         end = time.monotonic() + seconds
         faults = [self.kill_acceptor, self.power_loss, self.cut, self.loss, self.full_disk, self.kill_writer]
+        if IS_FULL:
+            faults.append(self.blackout)
         while time.monotonic() < end or len(self.done) < len(faults):  # each at least once
             fault = faults[len(self.done) % len(faults)] if len(self.done) < len(faults) else self.random.choice(faults)
             fault()
@@ -115,6 +117,13 @@ class Faults:
         self.bed.kill(host)
         self.progress()
         self.bed.boot(host)
+
+    def blackout(self):
+        """No member keeps in memory what another has failed to sync."""
+        self.note("power loss of all members")
+        for change in self.bed.kill, self.bed.boot:
+            for host in HOSTS:
+                change(host)
 
     def cut(self):
         hosts = self.random.sample(HOSTS, self.random.choice([1, 2]))
@@ -154,7 +163,7 @@ class Faults:
 
 class RealHistory(unittest.TestCase):
     def test_what_rival_writers_saw_is_linearizable_whatever_fails(self):
-        cluster = Cluster(6, disk_size={SMALL: "64M"})
+        cluster = Cluster(6, disk_size={SMALL: "64M"}, real_disks=IS_FULL)
         self.addCleanup(cluster.close)
         self.name_members(cluster, HOSTS)
         cluster.run("bootstrap")

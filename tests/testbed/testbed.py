@@ -49,13 +49,14 @@ class Testbed:
     __test__ = False  # not a test class, whatever its name says to collectors
 
     def __init__(self, count=0, *, name=None, directory=None, disk_size=None, no_forward=(), sshd=None,
-                 force_plain=False, fast=False, containers=False):
+                 force_plain=False, fast=False, containers=False, real_disks=False):
         """count, disk_size {index: "64M"}, no_forward [index…], sshd {index: ["Key value"…]}: for `up`.
 
         Without name and directory a name of its own is made: parallel tests never meet.
         `fast` saves CPU time where realistic timing does not matter: the disks are in memory, and sshd uses
         a cheap key exchange and does not re-execute itself for each connection.
         `containers` gives each host a tree of control groups and /dev/net/tun.
+        With `real_disks`, `kill` loses all that was not synced.
         """
         if count and not name and not directory:
             name = f"t{os.getpid()}-{uuid.uuid4().hex[:6]}"
@@ -64,6 +65,7 @@ class Testbed:
         self.force_plain = force_plain
         self.fast = fast
         self.containers = containers
+        self.real_disks = real_disks
         self.state = State(directory_for(name, directory))
 
     def __enter__(self):
@@ -98,7 +100,7 @@ class Testbed:
                  for i in range(1, count + 1)}
         mode = "namespaces" if not self.force_plain and namespaced.permitted() else "plain"
         config = {"mode": mode, "hosts": hosts, "subnet": None, "fast": self.fast, "containers": self.containers,
-                  "owner": [os.getpid(), proc.start_time(os.getpid())]}
+                  "real_disks": self.real_disks, "owner": [os.getpid(), proc.start_time(os.getpid())]}
         self.state.hosts_dir.mkdir()
         if self.fast and mode == "namespaces":
             net.run(["mount", "-t", "tmpfs", "-o", "mode=755", "testbed-hosts", self.state.hosts_dir])

@@ -8,7 +8,7 @@ import time
 import uuid
 from concurrent.futures import ThreadPoolExecutor
 
-from . import cgroups, disk, net, proc
+from . import cgroups, disk, net, proc, real_disk
 from .errors import TestbedError
 
 SSHD_TIMEOUT = 30  # seconds from the start of a host until its sshd listens
@@ -78,7 +78,9 @@ class Backend:
     def _make_disk(self, template, index, host):
         root = self.state.disk(index)
         root.mkdir(parents=True)
-        if host["disk_size"]:
+        if self.config.get("real_disks"):
+            real_disk.create(root, host["disk_size"] or "1G")
+        elif host["disk_size"]:
             net.run(["mount", "-t", "tmpfs", "-o", f"size={host['disk_size']},mode=755",
                      f"testbed-disk{index}", root])
         key = disk.fill(root, template, self.config["subnet"], index, host["forward"], host["sshd"])
@@ -86,7 +88,12 @@ class Backend:
             (root / "etc/testbed.containers").touch()  # read by tbinit
         if self.config["fast"]:
             (root / "etc/ssh/testbed.no-reexec").touch()  # read by tbinit
+        self._sync(index)
         return key
+
+    def _sync(self, index):
+        if self.config.get("real_disks"):
+            real_disk.sync(self.state.disk(index))
 
     # ---- starts
 
@@ -146,6 +153,8 @@ class Backend:
         switch.drop(index)  # first: the sockets of killed processes would say goodbye
         proc.kill_recorded(self.state.pid_file(index))
         switch.unplug(index)
+        if self.config.get("real_disks"):
+            real_disk.cut_power(self.state.disk(index))
 
     def shutdown(self, index):
         identity = proc.running(self.state.pid_file(index))
@@ -156,6 +165,7 @@ class Backend:
                 proc.wait_gone(fd, identity[0])
             finally:
                 os.close(fd)
+        self._sync(index)
         self.kill(index)
 
     def boot(self, index):

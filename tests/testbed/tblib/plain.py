@@ -53,8 +53,8 @@ class Backend:
             os.makedirs("/run/sshd", exist_ok=True)  # sshd as root wants it, and no boot has made it here
         known = []
         for index, host in self.config["hosts"].items():
-            if host["disk_size"]:
-                raise Unsupported("a limited disk needs root and namespaces")
+            if host["disk_size"] or self.config["real_disks"]:
+                raise Unsupported("a limited or real disk needs root and namespaces")
             host["address"] = "127.0.0.1"
             self._lay(int(index))
             self._start(int(index), host)
