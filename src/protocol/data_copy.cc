@@ -10,7 +10,7 @@ CCTL_DESCRIBE(DataReadRequest) {
 }
 CCTL_DESCRIBE(DataWriteRequest) {
   v("instance", m.instance), v("caller", m.caller), v.maybe("imports", m.imports);
-  v.maybe("compressed", m.compressed);
+  v.maybe("compressed", m.compressed), v.maybe("account", m.account);
 }
 CCTL_DESCRIBE(DataSummary) { v("digest", m.digest), v("entries", m.entries), v("bytes", m.bytes); }
 CCTL_DESCRIBE(DataCommitRequest) {

@@ -38,6 +38,7 @@ struct DataWriteRequest {
   // The instance may run. All files get the owner of its data directory, unless that is root.
   bool imports = false;
   bool compressed = false;
+  std::string account{};  // of `user: auto`; it is created first, so that it can own its files
 };
 struct DataSummary {
   std::string digest;    // SHA-256 of paths, types, modes, times, links and contents

@@ -41,6 +41,12 @@ struct CoreReadRequest {
 
 // What a host is like, for `clusterctl doctor`. What cannot be read is empty or 0.
 struct DoctorRequest {};
+struct TcpListener {
+  std::string address;  // "0.0.0.0" and "::" stand for all
+  int port = 0;
+  bool operator==(const TcpListener&) const = default;
+};
+
 struct DoctorReply {
   WallTime now{};
   std::string boot_hook;  // "systemd", "cron.d", "crontab"; empty: none
@@ -63,6 +69,7 @@ struct DoctorReply {
   std::string cgroup_problem;    // why not
   std::string registry_problem;  // why this host cannot serve its registers
   std::vector<std::string> problems;  // damaged files and the like, in words
+  std::vector<TcpListener> listeners{};
 };
 
 // ---- connections -------------------------------------------------------------------------------

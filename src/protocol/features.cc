@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <array>
 
+#include "model/core/auto_account.h"
 #include "protocol/containers.h"
 #include "protocol/generation_spec.h"
 #include "protocol/links.h"
@@ -21,6 +22,8 @@ constexpr auto kFeatures = std::to_array<Feature>({
     {"check", [](const auto& spec) { return spec.check.has_value(); },
      [](const auto& request) { return request.check.has_value(); }},
     {kConnectFeature, [](const auto& spec) { return !spec.links.empty(); }},
+    {kLocalLinkFeature,
+     [](const auto& spec) { return std::ranges::any_of(spec.links, &Link::to_loopback); }},
     {"hooks.pre_start", [](const auto& spec) { return spec.pre_start.has_value(); },
      [](const auto& request) { return request.pre_start.has_value(); }},
     {kImageFeature, [](const auto& spec) { return spec.container.has_value(); }},
@@ -36,6 +39,7 @@ constexpr auto kFeatures = std::to_array<Feature>({
     {"shared", [](const auto& spec) { return !spec.shared.empty(); }},
     {"stateful", [](const auto& spec) { return spec.stateful; }},
     {"stop.target", [](const auto& spec) { return spec.stop_main_only; }},
+    {"user: auto", [](const auto& spec) { return isAutoAccount(spec.user); }},
     {"workdir", [](const auto& spec) { return !spec.workdir.empty(); }},
 });
 

@@ -4,7 +4,8 @@
 
 namespace cctl::protocol {
 
-CCTL_DESCRIBE(TcpAddress) { v("ip", m.ip), v("port", m.port); }
+CCTL_DESCRIBE(TcpAddress) { v("ip", m.ip), v("port", m.port), v.maybe("source", m.source); }
+CCTL_DESCRIBE(SuspectMessage) { v("ip", m.ip); }
 CCTL_DESCRIBE(RouteMessage) { v("link", m.link), v("ready", m.ready); }
 CCTL_DESCRIBE(UnrouteMessage) { v("local_port", m.local_port); }
 CCTL_DESCRIBE(RetireMessage) {}
@@ -28,5 +29,6 @@ CCTL_DEFINE_REQUEST(RetireMessage, "retire")
 CCTL_DEFINE_REQUEST(SurveyMessage, "survey")
 CCTL_DEFINE_REQUEST(GreetingMessage, "greeting")
 CCTL_DEFINE_REQUEST(ReportMessage, "report")
+CCTL_DEFINE_REQUEST(SuspectMessage, "suspect")
 
 }  // namespace cctl::protocol

@@ -17,6 +17,7 @@ constexpr int kForwarderFormat = 1;
 struct TcpAddress {
   std::string ip;
   int port = 0;
+  std::string source{};  // for a loopback `ip`: the host's published address
   auto operator<=>(const TcpAddress&) const = default;
 };
 
@@ -51,6 +52,11 @@ struct GreetingMessage {
   bool retired = false;
 };
 
+// An attempt to connect to this address has failed, or is late. At most once a second.
+struct SuspectMessage {
+  std::string ip;
+};
+
 struct LinkCounts {
   int local_port = 0;
   int open = 0;
@@ -77,5 +83,6 @@ CCTL_DECLARE_REQUEST(RetireMessage);
 CCTL_DECLARE_REQUEST(SurveyMessage);
 CCTL_DECLARE_REQUEST(GreetingMessage);
 CCTL_DECLARE_REQUEST(ReportMessage);
+CCTL_DECLARE_REQUEST(SuspectMessage);
 
 }  // namespace cctl::protocol

@@ -97,7 +97,7 @@ struct GenerationSpec {
   int stop_signal = 15;
   Millis stop_grace{10'000};
   // The endpoints that its files were made with, "SERVICE ADDRESS PORT=NUMBER…", and of those that
-  // had none the SERVICE alone; nothing: not known. Only for clusterctl.
+  // had none the SERVICE alone; nothing: not known. A shutdown is ordered by them.
   std::vector<std::string> needs;
   std::optional<uint64_t> limit_nofile;  // of setrlimit(2), as the next four; UINT64_MAX: unlimited
   std::optional<uint64_t> limit_nproc;

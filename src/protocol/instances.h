@@ -62,6 +62,7 @@ struct ExitReport {
   Millis cpu_system{0};
   uint64_t max_rss = 0;
   std::vector<std::string> last_lines;  // of this run's output, oldest first, at most 50
+  bool out_of_memory = false;           // the kernel has killed it
   bool operator==(const ExitReport&) const = default;
 };
 
@@ -148,6 +149,16 @@ struct CrashSeries {
   bool operator==(const CrashSeries&) const = default;
 };
 
+// A published endpoint to which a link or the proxy of this host cannot connect.
+struct BlockedEndpoint {
+  std::string service;
+  int index = 0;
+  std::string host;
+  std::string text;  // "cannot reach db/0 on host1 at 10.0.0.1:5432: no answer in time"
+  WallTime since{};
+  bool operator==(const BlockedEndpoint&) const = default;
+};
+
 struct InstanceStatus {
   std::string service;
   int index = 0;
@@ -183,7 +194,8 @@ struct InstanceStatus {
   std::string stopped_by{};         // the caller whose request holds it stopped; see stoppedBy()
   std::vector<std::string> runs{};  // the IDs of hooks and one-off commands in progress
   std::optional<CrashSeries> crashes{};
-  bool awaits_data = false;  // its data directory is absent, as `note` says
+  bool awaits_data = false;                // its data directory is absent, as `note` says
+  std::vector<BlockedEndpoint> blocked{};  // a few, for its service on this host
 };
 
 // Items InstanceStatus, reply HostStatus.

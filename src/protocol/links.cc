@@ -6,7 +6,7 @@ namespace cctl::protocol {
 
 bool isSameLink(const Link& a, const Link& b) {
   return a.service == b.service && a.name == b.name && a.target == b.target && a.port == b.port &&
-         a.instance == b.instance;
+         a.instance == b.instance && a.to_loopback == b.to_loopback;
 }
 
 CCTL_DESCRIBE(LinksReserveRequest) {

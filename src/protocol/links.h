@@ -18,6 +18,8 @@ struct Link {
   int local_port = 0;             // 0: not chosen yet
   int inside_port = 0;            // in the private network of a container; 0: the same number
 
+  bool to_loopback = false;  // the target's port is `local`, so only this host's endpoints count
+
   int programPort() const { return inside_port != 0 ? inside_port : local_port; }
   bool operator==(const Link&) const = default;
 };
@@ -38,6 +40,7 @@ struct LinkStatus {
 
 // Listed in HelloReply::features by a shim that serves these requests and GenerationSpec::links.
 constexpr char kConnectFeature[] = "connect";
+constexpr char kLocalLinkFeature[] = "connect to a local port";
 
 // Gives each link its loopback port: the one that it already has on this host, or else a free one
 // of the pool, which is held for a minute. A link forwards once a generation or a run has it.

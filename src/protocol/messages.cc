@@ -163,6 +163,7 @@ CCTL_FIELDS(Link) {
   v("service", m.service), v("name", m.name), v("target", m.target), v("port", m.port);
   v.maybe("instance", m.instance), v("wait", m.wait), v.maybe("local_port", m.local_port);
   v.maybe("inside_port", m.inside_port);
+  v.maybe("to_loopback", m.to_loopback);
 }
 CCTL_FIELDS(GenerationSpec) {
   v("service", m.service), v("index", m.index), v("generation", m.generation);
@@ -206,6 +207,7 @@ CCTL_FIELDS(ExitReport) {
   v.maybe("restarts", m.restarts), v("uptime", m.uptime);
   v.maybe("cpu_user", m.cpu_user), v.maybe("cpu_system", m.cpu_system);
   v.maybe("max_rss", m.max_rss), v.maybe("last_lines", m.last_lines);
+  v.maybe("out_of_memory", m.out_of_memory);
 }
 CCTL_FIELDS(StartRequest) {
   v("instance", m.instance), v.maybe("generation", m.generation), v("caller", m.caller);
@@ -249,6 +251,10 @@ CCTL_FIELDS(JobStatus) {
   v.maybe("last_run", m.last_run), v.maybe("missed_run", m.missed_run);
 }
 CCTL_FIELDS(CrashSeries) { v("count", m.count), v("since", m.since); }
+CCTL_FIELDS(BlockedEndpoint) {
+  v("service", m.service), v("index", m.index), v("host", m.host), v("text", m.text),
+      v("since", m.since);
+}
 CCTL_FIELDS(InstanceStatus) {
   v("service", m.service), v("index", m.index), v("generation", m.generation);
   v("version", m.version), v("release_digest", m.release_digest), v("spec_digest", m.spec_digest);
@@ -263,7 +269,7 @@ CCTL_FIELDS(InstanceStatus) {
   v.maybe("note", m.note), v.maybe("last_exit", m.last_exit);
   v.maybe("job", m.job), v.maybe("stateful", m.stateful), v.maybe("has_data", m.has_data);
   v.maybe("stopped_by", m.stopped_by), v.maybe("runs", m.runs), v.maybe("crashes", m.crashes);
-  v.maybe("awaits_data", m.awaits_data);
+  v.maybe("awaits_data", m.awaits_data), v.maybe("blocked", m.blocked);
 }
 CCTL_FIELDS(LinkStatus) {
   v("service", m.service), v("name", m.name), v("target", m.target), v("local_port", m.local_port);
@@ -305,8 +311,9 @@ CCTL_FIELDS(Core) {
 }
 CCTL_FIELDS(CoreReadRequest) { v("instance", m.instance), v("name", m.name); }
 CCTL_FIELDS(DoctorRequest) {}
+CCTL_FIELDS(TcpListener) { v("address", m.address), v("port", m.port); }
 CCTL_FIELDS(DoctorReply) {
-  v("now", m.now), v.maybe("boot_hook", m.boot_hook);
+  v("now", m.now), v.maybe("listeners", m.listeners), v.maybe("boot_hook", m.boot_hook);
   v.maybe("boot_hook_problem", m.boot_hook_problem), v.maybe("core_pattern", m.core_pattern);
   v.maybe("core_uses_pid", m.core_uses_pid), v.maybe("local_port_low", m.local_port_low);
   v.maybe("local_port_high", m.local_port_high);

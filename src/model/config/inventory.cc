@@ -4,6 +4,7 @@
 
 #include <algorithm>
 
+#include "model/core/auto_account.h"
 #include "model/core/node_set.h"
 #include "model/core/utf8.h"
 
@@ -118,6 +119,11 @@ Result<std::vector<ServiceName>> Inventory::processes(std::string_view name) con
   const ServiceName wanted{std::string(name)};
   if (!hasService(wanted)) CCTL_CHECK(service(name));
   return processesOf(wanted);
+}
+
+std::string Inventory::userOf(const Manifest& manifest) const {
+  return manifest.hasAutoAccount() ? autoAccount(cluster, applicationOf(manifest.service).str())
+                                   : manifest.user;
 }
 
 ServiceName Inventory::applicationOf(const ServiceName& name) const {

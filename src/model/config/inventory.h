@@ -151,6 +151,8 @@ struct Inventory {
   [[nodiscard]] Result<std::vector<ServiceName>> processes(std::string_view name) const;
   // The application of a process; otherwise `name`. The release store uses this name.
   ServiceName applicationOf(const ServiceName& name) const;
+  // Its `user`, with the account's name in place of `auto`.
+  std::string userOf(const Manifest& manifest) const;
 };
 
 // The hosts that a --limit or a HOSTS argument means: a comma list of host names, node sets, group

@@ -44,6 +44,8 @@ struct Port {
   bool local = false;             // the service listens on loopback only, on purpose
   bool udp = false;               // `protocol: udp`; a TCP port may have the same number
 
+  bool is_public = false;  // `public: true`: it may listen on a public address
+
   bool isAuto() const { return !fixed; }
   // Two generations of an instance can have it at once.
   bool isShareable() const { return socket || isAuto(); }
@@ -244,8 +246,9 @@ struct Manifest {
 
   bool isJob() const { return schedule.has_value(); }
   bool hasPrivateNetwork() const { return container && !container->host_network; }
-  // Empty if it needs no account on its hosts.
-  std::string hostUser() const { return container ? "" : user; }
+  bool hasAutoAccount() const { return !container && user == kAutoUser; }
+  // The account that its hosts must already have; empty if it needs none.
+  std::string hostUser() const { return container || hasAutoAccount() ? "" : user; }
   const Port* findPort(std::string_view name) const;
   bool allPortsShareable() const;
 };

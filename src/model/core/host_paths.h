@@ -217,6 +217,10 @@ inline std::string shimStateDir(std::string_view root) { return join(shimDir(roo
 inline std::string stateFile(std::string_view root) {
   return join(shimStateDir(root), "state.json");
 }
+// `half` is 0 or 1.
+inline std::string endpointLog(std::string_view root, size_t half) {
+  return join(shimStateDir(root), half == 0 ? "endpoints.0" : "endpoints.1");
+}
 // The programs that alerts run.
 inline std::string dataNoteFile(std::string_view root, std::string_view service, int index) {
   return join(shimStateDir(root),

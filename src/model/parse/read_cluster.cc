@@ -168,7 +168,8 @@ class ClusterReader {
         ssh.port = static_cast<uint16_t>(*number);
     ssh.identity_file = file("identity_file");
     ssh.known_hosts = file("known_hosts");
-    ssh.config_file = file("config_file");
+    const Node* config = map.find("config_file");
+    ssh.config_file = config != nullptr && config->text() == "none" ? "none" : file("config_file");
     ssh.proxy_jump = parsed("proxy_jump", parseJump);
     if (const Node* timeout = map.find("connect_timeout"))
       ssh.connect_timeout = readDuration(*timeout, map.nameOf("connect_timeout"), Millis(100),

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "model/config/limits.h"
+#include "model/core/node_set.h"
 #include "model/parse/schema.h"
 #include "model/plan/placement.h"
 #include "model/render/links.h"
@@ -56,9 +57,22 @@ void checkTargetPort(const ServiceLink& link, const Manifest& target, Problems& 
   if (port == nullptr || port->udp)
     reportLink(link, fmt::format("{} has no TCP port \"{}\"", link.target, printable(link.port)),
                spellingHint(link.port, tcp, "it has " + known), problems);
-  else if (port->local)
-    reportLink(link, fmt::format("port {} of {} listens only on loopback", port->name, link.target),
-               "remove `local` from that port, or name another", problems);
+}
+
+// No move and no failover may be able to separate the two.
+void checkSharesHosts(const Inventory& inventory, const Manifest& client, const ServiceLink& link,
+                      Problems& problems) {
+  const Manifest& target = *inventory.findService(link.target);
+  const std::vector<HostName> hosts = eligibleHosts(inventory, target);
+  std::vector<HostName> apart = eligibleHosts(inventory, client);
+  if (hosts.size() == 1 || (!target.place.count && !link.instance))
+    for (const HostName& host : hosts) std::erase(apart, host);
+  if (apart.empty()) return;
+  reportLink(
+      link,
+      fmt::format("the port of {0} listens only on loopback, and {1} may run without {0} on {2}",
+                  link.target, client.service, foldNames(apart)),
+      "give both the same `place.hosts`, or remove `local` from that port", problems);
 }
 
 }  // namespace
@@ -96,6 +110,7 @@ void checkLinkTargets(const Inventory& inventory, const Manifest& manifest, Prob
       continue;
     }
     checkTargetPort(link, *target, problems);
+    if (leadsToLocalPort(inventory, link)) checkSharesHosts(inventory, manifest, link, problems);
     const int count = instanceCount(inventory, *target);
     if (!link.instance && target->stateful && count > 1)
       reportLink(link,

@@ -358,6 +358,12 @@ class ManifestReader {
                           "passed socket to all addresses",
                       "remove one of them");
     }
+    if (const Node* accepted = map.find("public")) {
+      port.is_public = readTruth(*accepted, what + ".public", problems_).value_or(false);
+      if (port.is_public && port.local)
+        problems_.add(accepted->where(), what + ": a port cannot be both local and public",
+                      "remove one of them");
+    }
     if (const Node* protocol = map.find("protocol")) {
       port.udp = readChoice<bool>(*protocol, what + ".protocol", {{"tcp", false}, {"udp", true}},
                                   problems_)

@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "base/append.h"
+#include "model/core/auto_account.h"
 #include "model/core/node_set.h"
 #include "model/plan/classify.h"
 
@@ -166,7 +167,7 @@ class Planner {
 
   bool mustStopFirst(const ObservedInstance& old) const {
     return input_.stateful || old.stateful || old.job || holdsPort(old) ||
-           (old.current && old.user != input_.manifest->user);
+           (old.current && !matchesUser(old.user, input_.manifest->user));
   }
 
   bool isStartedOn(const HostName& host) const {

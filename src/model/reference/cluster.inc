@@ -112,7 +112,7 @@ R"json({
      ]
     },
     "config_file": {
-     "description": "An ssh_config file to read instead of the usual ones, like `ssh -F`. Default: `~/.ssh/config`.",
+     "description": "An ssh_config file to read instead of the usual ones, like `ssh -F`, or `none`. Default: `~/.ssh/config`.",
      "type": [
       "string",
       "number",

@@ -664,6 +664,22 @@ R"json({
          }
         ]
        },
+       "keep_data": {
+        "description": "Passes `--keep-data` to the command. Default: `false`.",
+        "anyOf": [
+         {
+          "type": [
+           "boolean",
+           "string"
+          ],
+          "pattern": "^(true|True|TRUE|false|False|FALSE)$"
+         },
+         {
+          "type": "string",
+          "pattern": "\\{\\{"
+         }
+        ]
+       },
        "skip_unreachable": {
         "description": "Passes `--skip-unreachable` to the command. Default: `false`.",
         "anyOf": [
@@ -696,6 +712,22 @@ R"json({
          "string",
          "number",
          "boolean"
+        ]
+       },
+       "keep_data": {
+        "description": "Passes `--keep-data` to the command. Default: `false`.",
+        "anyOf": [
+         {
+          "type": [
+           "boolean",
+           "string"
+          ],
+          "pattern": "^(true|True|TRUE|false|False|FALSE)$"
+         },
+         {
+          "type": "string",
+          "pattern": "\\{\\{"
+         }
         ]
        },
        "back": {

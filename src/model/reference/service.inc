@@ -583,6 +583,14 @@ R"json({
         ],
         "pattern": "^(true|True|TRUE|false|False|FALSE)$"
        },
+       "public": {
+        "description": "Accepts that the port listens on a public address, although links or routes lead to the service. It only ends the warning of `doctor` and of the first deploy. Default: `false`.",
+        "type": [
+         "boolean",
+         "string"
+        ],
+        "pattern": "^(true|True|TRUE|false|False|FALSE)$"
+       },
        "protocol": {
         "description": "The protocol of the port. A TCP and a UDP port can have the same number. Default: `tcp`.",
         "enum": [
@@ -1016,7 +1024,7 @@ R"json({
    }
   },
   "user": {
-   "description": "The user that runs the service. Users from NSS, such as LDAP users, are accepted. Default: the shim's user.",
+   "description": "The user that runs the service. `auto` is a system account of the service or application, which a root shim creates. Users from NSS, such as LDAP users, are accepted. Default: the shim's user.",
    "type": [
     "string",
     "number",
@@ -1529,7 +1537,7 @@ R"json({
      "pattern": "^(0|[1-9][0-9]*)$"
     },
     "mode": {
-     "description": "The permissions of the current and the rotated log files, including existing ones. Default: `\"0644\"` for new files.",
+     "description": "The permissions of the current and the rotated log files, including existing ones. Default: `\"0644\"` for new files, or `\"0640\"` with `user: auto`.",
      "type": [
       "integer",
       "string"

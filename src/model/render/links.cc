@@ -1,5 +1,7 @@
 #include "model/render/links.h"
 
+#include <algorithm>
+
 namespace cctl {
 
 std::vector<std::string> tcpPortNames(const Manifest& manifest) {
@@ -7,6 +9,13 @@ std::vector<std::string> tcpPortNames(const Manifest& manifest) {
   for (const Port& port : manifest.ports)
     if (!port.udp) names.push_back(port.name);
   return names;
+}
+
+bool leadsToLocalPort(const Inventory& inventory, const ServiceLink& link) {
+  const Manifest* target = inventory.findService(link.target);
+  return target != nullptr && std::ranges::any_of(target->ports, [&](const Port& port) {
+           return port.local && !port.udp && (link.port.empty() || link.port == port.name);
+         });
 }
 
 int wellKnownPort(const Inventory& inventory, const ServiceLink& resolved) {

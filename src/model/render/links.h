@@ -15,6 +15,8 @@ inline constexpr char kLinkHost[] = "127.0.0.1";
 
 std::vector<std::string> tcpPortNames(const Manifest& manifest);
 
+bool leadsToLocalPort(const Inventory& inventory, const ServiceLink& link);
+
 // The number on which the target's program listens on every host; 0 if its hosts choose one.
 int wellKnownPort(const Inventory& inventory, const ServiceLink& resolved);
 

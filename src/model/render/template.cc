@@ -156,9 +156,12 @@ class Context final : public mustache::basic_context<std::string> {
 
   const mustache::data* variable(const Tag& tag, const TemplateValue& value) const {
     if (!checkPrintable(tag, value, problems_)) return &false_;
-    const std::string& text = value.text() != nullptr ? *value.text() : value.flag()->text;
+    std::string text = value.text() != nullptr ? *value.text() : value.flag()->text;
     charge(tag, text.size() + 1);
-    printed_ = std::make_unique<mustache::data>(tag.url_encoded ? percentEncoded(text) : text);
+    if (tag.filter == TagFilter::kUrlEncode) text = percentEncoded(text);
+    if (tag.filter == TagFilter::kUrlHost && text.find(':') != text.rfind(':') && text[0] != '[')
+      text = fmt::format("[{}]", text);
+    printed_ = std::make_unique<mustache::data>(text);
     return printed_.get();
   }
 

@@ -52,7 +52,7 @@ class TemplateValue {
 // The names in scope: an object.
 using TemplateContext = TemplateValue;
 
-// Renders `text`. Tags: {{name}}, {{{name}}}, {{&name}} (all print as is), {{name | urlencode}},
+// Renders `text`. Tags: {{name}}, {{{name}}}, {{&name}} (all print as is), {{name | FILTER}},
 // {{#name}}…{{/name}},
 // {{^name}}…{{/name}}, {{.}}, {{! comment}}, {{=<% %>=}} (sets other delimiters); a line with
 // nothing but section tags disappears. Names are dotted paths; the first part is looked up from the

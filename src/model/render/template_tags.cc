@@ -108,11 +108,12 @@ class TagScanner {
     if (sign == '^') tag.kind = TagKind::kInverted;
     if (sign == '/') tag.kind = TagKind::kClose;
     if (sign == '&' || tag.kind != TagKind::kVariable) content = trimmed(content.substr(1));
-    if (const size_t bar = content.find('|'); tag.kind == TagKind::kVariable &&
-                                              bar != std::string_view::npos &&
-                                              trimmed(content.substr(bar + 1)) == "urlencode") {
-      tag.url_encoded = true;
-      content = trimmed(content.substr(0, bar));
+    if (const size_t bar = content.find('|');
+        tag.kind == TagKind::kVariable && bar != std::string_view::npos) {
+      const std::string_view filter = trimmed(content.substr(bar + 1));
+      if (filter == "urlencode") tag.filter = TagFilter::kUrlEncode;
+      if (filter == "urlhost") tag.filter = TagFilter::kUrlHost;
+      if (tag.filter != TagFilter::kNone) content = trimmed(content.substr(0, bar));
     }
     tag.name = std::string(content);
     if (!isName(content))
@@ -177,9 +178,9 @@ std::vector<std::string> splitName(std::string_view name) {
   return parts;
 }
 
-bool usesUrlEncoding(std::string_view text) {
+bool usesFilter(std::string_view text, TagFilter filter) {
   Problems syntax;
-  return std::ranges::any_of(scanTags(text, {}, syntax), &Tag::url_encoded);
+  return std::ranges::count(scanTags(text, {}, syntax), filter, &Tag::filter) > 0;
 }
 
 std::vector<Tag> scanTags(std::string_view text, const Location& where, Problems& problems) {

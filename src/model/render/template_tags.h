@@ -12,6 +12,9 @@ namespace cctl {
 
 enum class TagKind { kVariable, kSection, kInverted, kClose, kComment };
 
+// {{name | urlencode}} and {{name | urlhost}}
+enum class TagFilter { kNone, kUrlEncode, kUrlHost };
+
 struct Tag {
   TagKind kind = TagKind::kVariable;
   std::string name;
@@ -19,7 +22,7 @@ struct Tag {
   size_t begin = 0;  // offsets of the tag in the text
   size_t end = 0;
   size_t partner = 0;        // index of the closing tag, and the inverse; of others: itself
-  bool url_encoded = false;  // {{name | urlencode}}
+  TagFilter filter = TagFilter::kNone;
 };
 
 // In the order of the text. What is wrong (unclosed tags, partials, invalid
@@ -27,7 +30,7 @@ struct Tag {
 // `problems`; the tags are then of no use.
 std::vector<Tag> scanTags(std::string_view text, const Location& where, Problems& problems);
 
-bool usesUrlEncoding(std::string_view text);
+bool usesFilter(std::string_view text, TagFilter filter);
 
 // "a.b-c.d" → a, b-c, d; "." → nothing.
 std::vector<std::string> splitName(std::string_view name);

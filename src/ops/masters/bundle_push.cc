@@ -5,6 +5,7 @@
 #include "base/build.h"
 #include "model/config/master_service.h"
 #include "model/core/schedule.h"
+#include "model/render/links.h"
 #include "model/render/render.h"
 #include "model/render/template_tags.h"
 #include "ops/core/checkout.h"
@@ -20,6 +21,26 @@
 namespace cctl::ops {
 namespace {
 
+bool manifestUsesFilter(const Inventory& inventory, const Manifest& manifest, TagFilter filter) {
+  return std::ranges::any_of(templateTexts(manifest, inventory.templates, DeployHooks::kInclude),
+                             [&](const TemplateText& one) { return usesFilter(one.text, filter); });
+}
+
+// What a master of release 0.3.0 would reject or misread, or "".
+std::string firstKeyAfter030(const Inventory& inventory, const Manifest& manifest) {
+  if (manifest.container) return "image";
+  if (manifest.hasAutoAccount()) return "`user: auto`";
+  if (manifestUsesFilter(inventory, manifest, TagFilter::kUrlHost)) return "urlhost";
+  for (const ServiceLink& link : manifest.links)
+    if (leadsToLocalPort(inventory, link)) return "link to a local port";
+  if (const Node* ports = manifest.source.find("ports"))
+    for (const Node::Member& port : ports->members())
+      if (port.value.find("public") != nullptr) return fmt::format("ports.{}.public", port.key);
+  if (manifest.secrets_from && manifest.secrets_from->format != SecretFormat::kGuessed)
+    return "secrets_from.format";
+  return ingressKeyAfter030(inventory, manifest);
+}
+
 // What a master of release 0.2.0 would reject, or "".
 std::string_view firstKeyAfter020(const Inventory& inventory, const Manifest& manifest) {
   if (manifest.source.find("connect") != nullptr) return "connect";
@@ -27,18 +48,10 @@ std::string_view firstKeyAfter020(const Inventory& inventory, const Manifest& ma
   if (inventory.isIngress(manifest.service)) return "ingress";
   if (manifest.secrets_from || inventory.secrets_from) return "secrets_from";
   if (inventory.applicationOf(manifest.service) != manifest.service) return "processes";
-  for (const TemplateText& text :
-       templateTexts(manifest, inventory.templates, DeployHooks::kInclude))
-    if (usesUrlEncoding(text.text)) return "urlencode";
+  if (manifestUsesFilter(inventory, manifest, TagFilter::kUrlEncode)) return "urlencode";
   const auto* upgrade = manifest.source.find("upgrade");
   if (upgrade != nullptr && upgrade->find("min_drain") != nullptr) return "upgrade.min_drain";
   return manifest.isJob() && isCronNewerThan020(manifest.schedule->cron) ? "schedule" : "";
-}
-
-Result<void> checkSecretFormatIsKnown(Operation& operation, const std::string& subject,
-                                      const std::optional<SecretSource>& from) {
-  if (!from || from->format == SecretFormat::kGuessed) return {};
-  return checkMastersKnow(operation, subject, "secrets_from.format", "0.4.0");
 }
 
 Result<void> checkClusterKeysAreKnown(Operation& operation) {
@@ -46,7 +59,9 @@ Result<void> checkClusterKeysAreKnown(Operation& operation) {
   for (const char* key : {"keep_releases", "require_committed"})
     if (inventory.source.find(key) != nullptr)
       CCTL_CHECK(checkMastersKnow(operation, "cluster.yaml", key, "0.4.0"));
-  return checkSecretFormatIsKnown(operation, "cluster.yaml", inventory.secrets_from);
+  if (!inventory.secrets_from || inventory.secrets_from->format == SecretFormat::kGuessed)
+    return {};
+  return checkMastersKnow(operation, "cluster.yaml", "secrets_from.format", "0.4.0");
 }
 
 // The masters must keep watching a host that has instances.
@@ -76,14 +91,17 @@ Result<void> checkInventoryIsKnown(Operation& operation) {
   for (const LeaderAlert& rule : inventory.leader_alerts) {
     if (rule.on.contains(LeaderEvent::kProblem))
       CCTL_CHECK(checkMastersKnow(operation, "cluster.yaml", "alert event `problem`"));
-    if (const auto* webhook = std::get_if<WebhookTarget>(&rule.target);
-        webhook != nullptr && usesUrlEncoding(webhook->url.text))
+    const auto* webhook = std::get_if<WebhookTarget>(&rule.target);
+    if (webhook != nullptr && usesFilter(webhook->url.text, TagFilter::kUrlEncode))
       CCTL_CHECK(checkMastersKnow(operation, "cluster.yaml", "urlencode"));
+    if (webhook != nullptr && usesFilter(webhook->url.text, TagFilter::kUrlHost))
+      CCTL_CHECK(checkMastersKnow(operation, "cluster.yaml", "urlhost", "0.4.0"));
   }
   return {};
 }
 
-// Authorizes the masters on new and changed hosts.
+// Authorizes the masters on new and changed hosts. One that no master watches may have lost their
+// keys by `unbootstrap`.
 Result<void> updateRoutes(Operation& operation, const MasterRecord& record, MasterRoutes& routes) {
   const Inventory& inventory = operation.inventory();
   CCTL_CHECK(checkNoHostIsDropped(operation, routes));
@@ -93,7 +111,7 @@ Result<void> updateRoutes(Operation& operation, const MasterRecord& record, Mast
   std::vector<HostConnection*> changed = connectedOf(operation.fleet, operation.fleet.inUse());
   std::erase_if(changed, [&](const HostConnection* host) {
     const auto route = routes.find(host->name);
-    return route != routes.end() &&
+    return route != routes.end() && host->hello.watched &&
            route->second.stamp == routeStamp(*inventory.findHost(host->name), *host, record.keys);
   });
   for (const auto& [host, error] : authorizeOn(operation, changed, record.keys, routes))
@@ -197,12 +215,8 @@ Result<MasterRoutes> knownRoutes(Operation& operation, const MasterRecord& recor
 Result<void> checkMastersUnderstand(Operation& operation, const Manifest& manifest) {
   if (manifest.service.str() == kMasterService) return {};  // this deploy replaces them
   CCTL_CHECK(checkClusterKeysAreKnown(operation));
-  for (const auto* from : {&manifest.secrets_from, &operation.inventory().secrets_from})
-    CCTL_CHECK(checkSecretFormatIsKnown(operation, manifest.service.str(), *from));
-  if (const std::string key = ingressKeyAfter030(operation.inventory(), manifest); !key.empty())
-    CCTL_CHECK(checkMastersKnow(operation, manifest.service.str(), key, "0.4.0"));
-  if (manifest.container)
-    return checkMastersKnow(operation, manifest.service.str(), "image", "0.4.0");
+  if (const std::string key = firstKeyAfter030(operation.inventory(), manifest); !key.empty())
+    return checkMastersKnow(operation, manifest.service.str(), key, "0.4.0");
   const std::string_view newer = firstKeyAfter020(operation.inventory(), manifest);
   return newer.empty() ? Result<void>()
                        : checkMastersKnow(operation, manifest.service.str(), newer);

@@ -75,6 +75,15 @@ TEST_CASE("links: a wrong one is one error on its line") {
   }
 }
 
+TEST_CASE("urlhost puts only an IPv6 address in brackets") {
+  const LoadedInventory loaded = loadWith("env: {URL: 'http://{{host.address | urlhost}}:80'}");
+  RenderInput input = sampleInput(*loaded.inventory, appOf(loaded));
+  input.host_address = "fd00::1";
+  CHECK(renderInstance(input)->env.at("URL") == "http://[fd00::1]:80");
+  input.host_address = "10.0.0.1";
+  CHECK(renderInstance(input)->env.at("URL") == "http://10.0.0.1:80");
+}
+
 TEST_CASE("links: an instance beyond the count is a warning") {
   const LoadedInventory loaded = loadWith("connect: {x: {service: shards, instance: 3}}");
   CHECK(loaded.problems.empty());

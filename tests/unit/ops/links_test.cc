@@ -109,6 +109,15 @@ TEST_CASE("links: installed masters of 0.2.0 are not sent a manifest with connec
   CHECK_FALSE(checkWith("0.3.0-0123456789ab"));
   CHECK(checkWith("0.4.0-0123456789ab"));
 
+  Manifest with_account;
+  with_account.user = "auto";
+  Manifest with_filter;
+  with_filter.env["URL"].text = "http://{{host.address | urlhost}}";
+  for (const Manifest* newer : {&with_account, &with_filter}) {
+    app.input.manifest = newer;
+    CHECK_FALSE(checkWith("0.3.0-0123456789ab"));
+  }
+
   Manifest with_image;
   with_image.container.emplace();
   app.input.manifest = &with_image;
