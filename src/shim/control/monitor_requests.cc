@@ -51,7 +51,8 @@ class MonitorRequests::Stream final : public Request, public std::enable_shared_
         observer_(host_.journal.observe([this](const protocol::Event& event) { onEvent(event); })) {
     owner_.streams_.insert(this);
     owner_.sampler_.setRecording(true);
-    for (std::string& service : owner_.names_.services()) changed_names_.insert(std::move(service));
+    for (const std::string& service : owner_.names_.services())
+      changed_names_[service] = owner_.names_.revisionOf(service);
   }
   ~Stream() override {
     host_.journal.unobserve(observer_);
@@ -63,8 +64,8 @@ class MonitorRequests::Stream final : public Request, public std::enable_shared_
     state_changed_ = true;
     sendAtTurnEnd();
   }
-  void onNamesChange(const std::string& service) {
-    changed_names_.insert(service);
+  void onNamesChange(const std::string& service, uint64_t revision) {
+    changed_names_[service] = std::max(changed_names_[service], revision);
     sendAtTurnEnd();
   }
   void onSample(const protocol::HostSample& sample) {
@@ -126,10 +127,8 @@ class MonitorRequests::Stream final : public Request, public std::enable_shared_
 
   std::map<std::string, uint64_t> takeNameChanges() {
     std::map<std::string, uint64_t> revisions;
-    for (const std::string& service : std::exchange(changed_names_, {})) {
-      const uint64_t revision = owner_.names_.revisionOf(service);
-      if (std::exchange(revisions_[service], revision) != revision) revisions[service] = revision;
-    }
+    for (const auto& [service, revision] : std::exchange(changed_names_, {}))
+      if (revisions_[service] < revision) revisions[service] = revisions_[service] = revision;
     return revisions;
   }
 
@@ -155,7 +154,7 @@ class MonitorRequests::Stream final : public Request, public std::enable_shared_
   // What the next item has to cover.
   bool send_due_ = false;
   bool state_changed_ = false;
-  std::set<std::string> changed_names_;
+  std::map<std::string, uint64_t> changed_names_;
   std::deque<protocol::Event> events_;
   std::vector<protocol::LeaderQuestion> questions_;
   std::optional<protocol::HostSample> sample_;
@@ -175,7 +174,11 @@ MonitorRequests::MonitorRequests(Router& router, const Parts& parts, Names& name
         return is_taken;
       }) {
   names.onChange([this](const std::string& service) {
-    for (Stream* stream : streams_) stream->onNamesChange(service);
+    if (streams_.empty()) return;
+    // A master takes the revision as an acknowledgement.
+    names_.whenDurable([this, service, revision = names_.revisionOf(service)](const Result<void>&) {
+      for (Stream* stream : streams_) stream->onNamesChange(service, revision);
+    });
   });
   router.addRaw(protocol::opOf<protocol::PingRequest>(),
                 [](const Json&, const Responder& responder) {

@@ -8,6 +8,7 @@
 #include <nlohmann/json.hpp>
 
 #include "base/file.h"
+#include "base/split.h"
 #include "model/core/host_paths.h"
 #include "model/core/names.h"
 
@@ -162,6 +163,13 @@ void Names::loadServices() {
   }
 }
 
+void Names::loadLog() {
+  const std::string text = log_.load();
+  for (const std::string_view line : cctl::splitAt(text, "\n"))
+    if (const auto json = formatted(line, ""); json && isService(*json) && isText(*json, "service"))
+      learn((*json)["service"], (*json)["revision"].get<uint64_t>(), (*json)["endpoints"]);
+}
+
 Result<void> Names::makePlaces() const {
   CCTL_CHECK(makeDirs(paths::registryServicesDir(root_)));
   return makeDirs(paths::viewsDir(root_));
@@ -182,6 +190,7 @@ Result<void> Names::writeFirst() {
 void Names::load() {
   loadRegistry();
   loadServices();
+  loadLog();
   if (const auto written = writeFirst(); !written) problems_.push_back(written.error().message);
   if (services_.empty() && problems_.empty()) return;
   scheduleRegistry();
@@ -229,6 +238,7 @@ Result<std::vector<std::string>> Names::apply(const std::vector<protocol::NamedS
     if (entry.here) judgeEntry(entry, std::move(ours[i]));
     services_[service.service] = std::move(entry);
     if (revision < service.revision) applied.push_back(service.service);
+    log_.add(service.service);
     changed(service.service);
   }
   restoreFiles(services);
@@ -376,7 +386,7 @@ const std::string* Names::shown(const std::string& service) const {
 Result<void> Names::writeService(const std::string& service, Entry& entry) {
   const std::string text =
       fmt::format("{{\"format\":{},\"service\":\"{}\",{}\n", kFormat, service, tailOf(entry));
-  // Not synced: registry.json is, and a torn one is noticed.
+  // Not synced: the log and registry.json are, and a torn one is noticed.
   const std::string path = paths::registryServiceFile(root_, service);
   CCTL_CHECK(replaceFile(path, text, 0644, Sync::kNo));
   entry.stamp = hashedStamp(path);
@@ -441,6 +451,7 @@ void Names::beginRegistry() {
   const auto made = makePlaces();  // they may have been missing at the start, on a full disk
   auto file = openFile(newRegistryFile(root_), O_WRONLY | O_CREAT | O_TRUNC, 0644);
   if (!made || !file) return registryFailed();
+  log_.beginSnapshot();
   writing_ = std::make_unique<Writing>();
   writing_->file = std::move(*file);
   writing_->began = loop_.now();
@@ -467,8 +478,7 @@ void Names::writeSlice() {
   write_timer_ = loop_.after(Millis(0), [this] { writeSlice(); });
 }
 
-// The disk is waited for beside the loop. That the new name is on it is not: after a loss of power
-// the old file is as good, as the files of services are newer.
+// The disk is waited for beside the loop.
 void Names::finishRegistry() {
   Fd copy(::fcntl(writing_->file.get(), F_DUPFD_CLOEXEC, 3));
   disk_.begin(std::move(copy), [this](bool well) {
@@ -484,6 +494,15 @@ void Names::putInPlace() {
   registry_stamp_ = stampOf(paths::registryFile(root_));
   const auto took = std::chrono::ceil<Millis>(loop_.now() - writing_->began);
   next_write_ = loop_.now() + std::max(kLeastApart, took * (kShareOfTime - 1));
+  auto dir = openFile(paths::registryDir(root_), O_RDONLY | O_DIRECTORY);
+  if (!dir) return endRegistry();
+  disk_.begin(std::move(*dir), [this](bool is_synced) {
+    if (is_synced) log_.endSnapshot();
+    endRegistry();
+  });
+}
+
+void Names::endRegistry() {
   writing_.reset();
   if (write_again_) scheduleRegistry();
 }

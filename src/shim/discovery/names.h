@@ -17,6 +17,7 @@
 #include <vector>
 
 #include "protocol/names.h"
+#include "shim/discovery/endpoint_log.h"
 #include "shim/os/disk_sync.h"
 #include "shim/os/event_loop.h"
 
@@ -51,6 +52,8 @@ class Names {
   // could not be replaced; that is tried again every second, and when somebody asks here.
   using Written = std::function<void(const Result<void>&)>;
   void whenWritten(Written done);
+  // Calls `done` once all that is known now would survive a power loss.
+  void whenDurable(Written done) { log_.whenDurable(std::move(done)); }
   // Writes those files now, before an end of this process.
   void finish();
 
@@ -96,6 +99,7 @@ class Names {
   void loadRegistry();
   bool loadRegistryLines(std::string_view text);
   void loadServices();
+  void loadLog();
   [[nodiscard]] Result<void> makePlaces() const;
   [[nodiscard]] Result<void> writeFirst();
   void learn(const std::string& service, uint64_t revision, const Json& endpoints);
@@ -116,6 +120,7 @@ class Names {
   void writeSlice();
   void finishRegistry();
   void putInPlace();
+  void endRegistry();
   void registryFailed();
 
   std::string root_;
@@ -154,6 +159,8 @@ class Names {
   std::string to_mark_;  // the service from which on files are not marked yet
   Timer mark_timer_;
   DiskSync disk_;
+  EndpointLog log_{root_, loop_, disk_,
+                   [this](const std::string& service) { return lineFor(service); }};
   // Outlived by callbacks that are posted to the loop.
   std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
 };

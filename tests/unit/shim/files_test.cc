@@ -737,6 +737,38 @@ void untilWritten(Disk& disk, Names& names) {
   turnUntil(disk.loop, [&] { return done; });
 }
 
+TEST_CASE("names: the log keeps an acknowledged revision until registry.json has it") {
+  Disk disk;
+  const auto logs = [&] {
+    return readFile(disk.dir / "shim/state/endpoints.0").value_or("") +
+           readFile(disk.dir / "shim/state/endpoints.1").value_or("");
+  };
+  {
+    Names names(disk.dir.path(), "demo", disk.loop);
+    names.load();
+    for (const uint64_t revision : {1U, 2U}) {
+      REQUIRE(names.apply({named("a", revision, "[]")}));
+      bool is_durable = false;
+      names.whenDurable([&](const Result<void>& done) { is_durable = done.has_value(); });
+      CHECK_FALSE(is_durable);
+      disk.clock.advance(Millis(1));
+      turnUntil(disk.loop, [&] { return is_durable; });
+    }
+  }
+  REQUIRE(replaceFile(disk.dir / "registry/services/a.json", ""));
+  REQUIRE(replaceFile(disk.dir / "shim/state/endpoints.0",
+                      logs() + R"({"format":1,"service":"a","revision":3,"end)"));
+  Names again(disk.dir.path(), "demo", disk.loop);
+  again.load();
+  CHECK(again.revisionOf("a") == 2);
+  uint64_t revision = 2;
+  turnUntil(disk.loop, [&] {
+    REQUIRE(again.apply({named("a", ++revision, "[]")}));
+    disk.clock.advance(Millis(100));
+    return logs().find("\"revision\":2,") == std::string::npos;
+  });
+}
+
 TEST_CASE(
     "names: only rising revisions count; files hold what is known; a restart knows it again") {
   Disk disk;
