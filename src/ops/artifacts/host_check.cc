@@ -90,6 +90,10 @@ HostCheck::HostCheck(const ReleaseInfo& release, const Manifest& manifest)
       names_(
           release::factsToProbe(release::releaseNeeds(release).value_or(release::ReleaseNeeds{}))) {
   if (!user_.empty()) names_.push_back("user:" + user_);
+  if (manifest.hasAutoAccount())
+    requirements_.push_back(
+        {release::Requirement::Kind::kProgram, release::inDefaultPath("useradd"),
+         "`user: auto` needs useradd: install the package passwd or shadow-utils"});
   for (const release::Requirement& requirement : requirements_)
     for (std::string& name : requirement.factNames()) names_.push_back(std::move(name));
 }

@@ -4,6 +4,7 @@
 
 #include "base/append.h"
 #include "base/text.h"
+#include "model/core/auto_account.h"
 #include "ops/artifacts/stage.h"
 #include "ops/artifacts/store_use.h"
 #include "ops/commands/deploy_checks.h"
@@ -150,8 +151,14 @@ Result<std::vector<InstanceFailure>> runCommandsBefore(const Deployment& d, cons
                                                        const Effects& effects) {
   const Intent& intent = planned.intent;
   std::vector<InstanceFailure> failures;
-  // If nothing runs, the shim's own check before each start comes early enough.
-  if (std::ranges::any_of(planned.snapshot.compared, &ObservedInstance::running)) {
+  // If nothing runs, the shim's own check before each start comes early enough. A new user cannot
+  // enter the data directory before that.
+  const std::vector<ObservedInstance>& observed = planned.snapshot.compared;
+  const auto changes_user = [&](const ObservedInstance& one) {
+    return one.current && !d.manifest.container && !matchesUser(one.user, d.manifest.user);
+  };
+  if (std::ranges::any_of(observed, &ObservedInstance::running) &&
+      std::ranges::none_of(observed, changes_user)) {
     CCTL_TRY(failures, checkRenderings(effects, intent.setting, renewedBy(planned.plan)));
   }
   if (!failures.empty() || !d.hasHooks() || intent.instances.empty()) return failures;

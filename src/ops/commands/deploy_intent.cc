@@ -142,11 +142,18 @@ Result<void> checkUser(const Deployment& d, const Intent& intent) {
   std::vector<std::string> unable;
   std::string login;
   for (const HostConnection* host : d.targets(intent)) {
-    if (user.empty() || host->hello.uid == 0 || user == host->hello.user) continue;
+    if ((user.empty() && !d.manifest.hasAutoAccount()) || host->hello.uid == 0 ||
+        user == host->hello.user)
+      continue;
     unable.push_back(host->name.str());
     login = host->hello.user;
   }
   if (unable.empty()) return {};
+  if (user.empty())
+    return fail(Code::kBadInput,
+                "{} has `user: auto`, and the shim of {} runs as {}, which cannot create accounts: "
+                "bootstrap with `become: sudo`, or remove `user`",
+                d.request.service, foldNodeSet(unable), login);
   return fail(Code::kBadInput,
               "{} is to run as {}, and the shim of {} runs as {}, which cannot become another "
               "user: bootstrap with `become: sudo`, log in as {}, or remove `user`",

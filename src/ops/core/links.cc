@@ -37,6 +37,7 @@ Result<LinkList> linksInManifest(const LinkSources& from) {
              resolveLink(written, from.inventory, targetEndpoints(from, written.target)));
     links.push_back({from.manifest.service.str(), link.name, link.target.str(), link.port,
                      link.instance, link.wait});
+    links.back().to_loopback = leadsToLocalPort(from.inventory, link);
     if (from.manifest.hasPrivateNetwork())
       links.back().inside_port = wellKnownPort(from.inventory, link);
   }

@@ -7,6 +7,7 @@
 #include "model/config/spec.h"
 #include "model/core/host_paths.h"
 #include "model/core/secrets.h"
+#include "model/render/links.h"
 #include "model/render/secret_uses.h"
 #include "ops/core/difference.h"
 #include "ops/core/links.h"
@@ -45,8 +46,9 @@ protocol::Probe encodeProbe(const Probe& probe, const std::vector<std::string>& 
   return {};
 }
 
-void encodeManifest(const Manifest& manifest, protocol::GenerationSpec& spec) {
-  spec.user = manifest.user;
+void encodeManifest(const Inventory& inventory, const Manifest& manifest,
+                    protocol::GenerationSpec& spec) {
+  spec.user = inventory.userOf(manifest);
   for (const Port& port : manifest.ports)
     if (port.socket) spec.sockets.push_back(port.name);
   for (const Port& port : manifest.ports)
@@ -75,6 +77,7 @@ void encodeManifest(const Manifest& manifest, protocol::GenerationSpec& spec) {
   spec.log_max_size = manifest.logs.max_size;
   spec.log_keep = manifest.logs.keep;
   spec.log_mode = manifest.logs.mode;
+  if (!spec.log_mode && manifest.user == kAutoUser) spec.log_mode = 0640;
   if (const auto& schedule = manifest.schedule)
     spec.schedule = protocol::JobSchedule{schedule->cron, schedule->timezone, schedule->timeout};
   spec.shared = manifest.shared;
@@ -211,7 +214,7 @@ static Result<OneOffRendering> renderWithHooks(const HostConnection& host,
   if (const auto& live = input.manifest->health.live)
     spec.live = protocol::Liveness{encodeProbe(live->probe, rendered.live_exec), live->interval,
                                    live->timeout, live->failures};
-  encodeManifest(*input.manifest, spec);
+  encodeManifest(*input.inventory, *input.manifest, spec);
   encodeCommands(*input.manifest, rendered, spec);
   spec.workdir = std::move(rendered.workdir);
   if (input.manifest->hasPrivateNetwork() && !spec.ports.empty())
@@ -249,11 +252,12 @@ Result<OneOffRendering> renderOneOff(const HostConnection& host, GenerationReque
 
 std::vector<std::string> featuresOf(const Inventory& inventory, const Manifest& manifest) {
   protocol::GenerationSpec spec;
-  encodeManifest(manifest, spec);
+  encodeManifest(inventory, manifest, spec);
   encodeCommands(manifest, {}, spec);
   if (manifest.workdir) spec.workdir = manifest.workdir->text;
   spec.private_files = !neededSecrets(inventory, manifest).empty();
-  spec.links.resize(manifest.links.size());
+  for (const ServiceLink& link : manifest.links)
+    spec.links.emplace_back().to_loopback = leadsToLocalPort(inventory, link);
   return protocol::requiredFeatures(spec);
 }
 

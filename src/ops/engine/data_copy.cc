@@ -51,7 +51,7 @@ Result<std::string> installData(const Effects& effects, HostConnection& host, co
   return std::move(installed.set_aside);
 }
 
-Result<void> copyData(const Effects& effects, const Move& move) {
+Result<void> copyData(const Effects& effects, const Move& move, const std::string& user) {
   Operation& operation = effects.operation();
   const protocol::InstanceRef ref = operation.ref(move.id);
   CCTL_TRY(const auto source, copyConnection(operation, move.from));
@@ -73,7 +73,7 @@ Result<void> copyData(const Effects& effects, const Move& move) {
   // The first deadline also bounds the upload, whose size is unknown. A dead link ends it.
   const auto staged = target->shim->call<protocol::DataSummary>(
       protocol::DataWriteRequest{
-          .instance = ref, .caller = effects.caller(), .compressed = compressed},
+          .instance = ref, .caller = effects.caller(), .compressed = compressed, .account = user},
       Deadline::never(), operation.cancel, on_item, kCopySilence);
   if (sent && !*sent && sent->error().code == Code::kNotFound) {
     operation.events.warning(

@@ -24,6 +24,7 @@ constexpr Millis kCopySilence{120'000};
 
 // The target verifies the copy and sets its own data aside. The source is only read. It is no error
 // if the source has no data directory. Blocks until the copy is in place.
-[[nodiscard]] Result<void> copyData(const Effects& effects, const Move& move);
+[[nodiscard]] Result<void> copyData(const Effects& effects, const Move& move,
+                                    const std::string& user);
 
 }  // namespace cctl::ops

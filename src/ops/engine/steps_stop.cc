@@ -146,8 +146,9 @@ StepResult perform(const Execution& run, const DiscardStep& step, const Progress
 }
 
 StepResult perform(const Execution& run, const CopyDataStep& step, const Progress& /*progress*/) {
+  const std::string user = run.setting.inventory->userOf(run.manifest());
   for (const Move& move : step.items)
-    if (const Result<void> copied = copyData(run.effects, move); !copied)
+    if (const Result<void> copied = copyData(run.effects, move, user); !copied)
       return {.error = copied.error().context(fmt::format("cannot copy the data of {}", move.id))};
   return {};
 }

@@ -14,6 +14,7 @@
 #include "shim/data/copies.h"
 #include "shim/data/data_notes.h"
 #include "shim/data/frame_compression.h"
+#include "shim/data/own_account.h"
 #include "shim/data/staging.h"
 #include "shim/data/volumes_mark.h"
 #include "shim/runs/in_progress.h"
@@ -198,6 +199,7 @@ KeptRequest beginDataWrite(const Parts& parts, Workers& workers,
                            const protocol::DataWriteRequest& request, const Responder& responder) {
   if (auto may = checkMayCopy(parts, request.instance, request.caller, request.imports); !may)
     return reject(responder, may.error());
+  if (auto made = ensureAutoAccount(request.account); !made) return reject(responder, made.error());
   const auto write = std::make_shared<DataWrite>(parts.host, responder, request.compressed);
   const auto begun = write->begin(
       workers, [root = parts.host.root, request](int in) { return stageData(root, request, in); });

@@ -143,7 +143,7 @@ std::unique_ptr<Command> startTool(EventLoop& loop, std::vector<std::string> arg
                                        std::move(done));
 }
 
-CommandResult runLookup(std::vector<std::string> argv, Millis timeout) {
+static CommandResult runBlocking(const Launch& launch, Millis timeout) {
   CommandResult result;
   // EventLoop aborts if there is no descriptor left for it.
   if (const auto spare = makePipe(); !spare) {
@@ -153,13 +153,21 @@ CommandResult runLookup(std::vector<std::string> argv, Millis timeout) {
   const SystemClock clock;
   EventLoop loop(clock);
   result.timed_out_after = timeout;  // unless it ends first
-  const auto command = startCommand(loop, Launcher(), planLookup(std::move(argv)), std::nullopt,
+  const auto command = startCommand(loop, Launcher(), launch, std::nullopt,
                                     [&](const CommandResult& ended) { result = ended; });
   for (const SteadyTime end = loop.now() + timeout; result.timed_out_after && loop.now() < end;) {
     loop.turn(kLookupPoll);
     loop.childrenChanged();  // this loop gets no SIGCHLD
   }
   return result;
+}
+
+CommandResult runTool(std::vector<std::string> argv, Millis timeout) {
+  return runBlocking(planTool(std::move(argv)), timeout);
+}
+
+CommandResult runLookup(std::vector<std::string> argv, Millis timeout) {
+  return runBlocking(planLookup(std::move(argv)), timeout);
 }
 
 }  // namespace cctl::shim

@@ -42,6 +42,9 @@ using CommandStarter =
 // Purpose::kTool. `input` is its standard input.
 std::unique_ptr<Command> startTool(EventLoop& loop, std::vector<std::string> argv,
                                    std::string_view input, Millis timeout, Command::Done done);
+// The same, but it blocks.
+CommandResult runTool(std::vector<std::string> argv, Millis timeout);
+
 // Purpose::kLookup. It blocks, and discards the standard error.
 CommandResult runLookup(std::vector<std::string> argv, Millis timeout);
 

@@ -14,9 +14,11 @@
 #include "base/file.h"
 #include "base/stored_format.h"
 #include "base/temporary.h"
+#include "model/core/auto_account.h"
 #include "model/core/host_paths.h"
 #include "model/core/names.h"
 #include "shim/container/config_files.h"
+#include "shim/data/own_account.h"
 #include "shim/data/volumes_mark.h"
 #include "shim/links/link_rules.h"
 #include "shim/os/spawn.h"
@@ -289,7 +291,15 @@ Result<void> makeSharedDirs(const std::string& root, const GenerationSpec& spec,
                             const std::optional<User>& user) {
   CCTL_CHECK(makeDirs(paths::generationsDir(root, spec.service, spec.index)));
   const Owner owner = serviceOwner(user);
-  CCTL_CHECK(makeOwnedDir(paths::logDir(root, spec.service, spec.index), 0755, owner));
+  const std::string logs = paths::logDir(root, spec.service, spec.index);
+  if (user) {
+    CCTL_CHECK(passFilesOn(paths::dataDir(root, spec.service, spec.index), *user));
+    // The shim's own log files must stay root's.
+    if (struct stat info{}; ::lstat(logs.c_str(), &info) == 0 && info.st_uid != 0)
+      CCTL_CHECK(passFilesOn(logs, *user));
+  }
+  const bool has_private_logs = isAutoAccount(spec.user) && (spec.log_mode.value_or(0) & 0004) == 0;
+  CCTL_CHECK(makeOwnedDir(logs, has_private_logs ? 0750 : 0755, owner));
   CCTL_CHECK(makeOwnedDir(paths::coreDir(root, spec.service, spec.index), 0750, owner));
   CCTL_CHECK(markVolumes(root, {spec.service, spec.index}, spec.container.has_value()));
   // The owners in a volume are not the host's users.
@@ -359,6 +369,7 @@ Result<void> checkSpec(const GenerationSpec& spec) {
 
 Result<std::optional<User>> userOf(const GenerationSpec& spec) {
   if (spec.user.empty() || spec.container) return std::nullopt;
+  CCTL_CHECK(ensureAutoAccount(spec.user));
   CCTL_TRY(User user, lookUpUser(spec.user));
   if (::geteuid() == 0) return user;
   if (user.uid == ::geteuid()) return std::nullopt;
