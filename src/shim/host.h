@@ -5,18 +5,19 @@
 #include <string>
 
 #include "base/clock.h"
+#include "protocol/instances.h"
 #include "protocol/messages.h"
-#include "shim/os/cgroup.h"
-#include "shim/os/event_loop.h"
 #include "shim/handover/exit_log.h"
 #include "shim/handover/fd_store.h"
+#include "shim/handover/survivors.h"
 #include "shim/launch/launcher.h"
-#include "shim/persist/journal.h"
 #include "shim/logs/log_mover.h"
-#include "shim/supervise/sockets.h"
+#include "shim/os/cgroup.h"
+#include "shim/os/event_loop.h"
+#include "shim/persist/journal.h"
 #include "shim/persist/state.h"
 #include "shim/releases/store.h"
-#include "shim/handover/survivors.h"
+#include "shim/supervise/sockets.h"
 
 namespace cctl::shim {
 
@@ -50,6 +51,7 @@ struct Host {
   std::function<uint64_t()> names_revision = {};
   // The shim's own sockets that could not be bound.
   std::function<std::vector<std::string>()> socket_problems = {};
+  std::function<std::vector<protocol::BlockedEndpoint>(const std::string& service)> blocked = {};
   // A container is about to start.
   std::function<void()> on_container = {};
 

@@ -59,9 +59,11 @@ Ops::Ops(Host& host, Supervisor& supervisor, Acceptor& acceptor, Names& names, S
       views_(host.root, host.identity, host.loop, host.journal, names),
       monitor_(router_, parts_, names),
       runs_(host),
-      links_(host, supervisor, names, runs_, facts_.digest),
-      ingress_(router_, parts_, names),
+      reach_(host.loop, std::bind_front(&Ops::onReachChange, this)),
+      links_(host, supervisor, names, runs_, reach_, facts_.digest),
+      ingress_(router_, parts_, names, reach_),
       workers_(host.loop) {
+  host.blocked = std::bind_front(&ReachWatch::blocked, &reach_);
   host.state.onTouch([this] { onStateChange(); });
   add(&Ops::hello);
   add(&Ops::status);
@@ -166,7 +168,21 @@ Kept Ops::hello(const HelloRequest& request, const Responder& responder) {
   return nullptr;
 }
 
+void Ops::onReachChange(const std::string& service, bool is_blocked, std::string text) {
+  Event event;
+  event.kind = is_blocked ? EventKind::kLost : EventKind::kHealthy;
+  event.service = service;
+  event.text = std::move(text);
+  host_.journal.append(std::move(event));
+  monitor_.onStateChange();
+}
+
 Kept Ops::status(const StatusRequest& request, const Responder& responder) {
+  reach_.refresh([=, this] { sendStatus(request, responder); });
+  return nullptr;
+}
+
+void Ops::sendStatus(const StatusRequest& request, const Responder& responder) {
   std::map<std::string, std::vector<RunInProgress>> runs;
   for (InstanceStatus& status : supervisor_.status(request.service)) {
     const auto [of_service, is_new] = runs.try_emplace(status.service);
@@ -195,7 +211,6 @@ Kept Ops::status(const StatusRequest& request, const Responder& responder) {
     reply.links = std::move(links);
     responder.reply(encodeReply(reply));
   });
-  return nullptr;
 }
 
 Kept Ops::events(const EventsRequest& request, const Responder& responder) {
@@ -205,6 +220,7 @@ Kept Ops::events(const EventsRequest& request, const Responder& responder) {
 Kept Ops::doctor(const DoctorRequest&, const Responder& responder) {
   DoctorReply reply = examineHost(host_);
   examineNames(names_, reply);
+  reply.listeners = tcpListeners();
   for (const std::string& problem : views_.problems())
     reply.problems.push_back(
         problem + "; fix that: the shim tries again by itself, and at once at clusterctl sync");
@@ -348,15 +364,19 @@ void Ops::applyNames(const std::vector<NamedService>& services, const Responder&
           fmt::format("names of {} are now at revision {}", service, names_.revisionOf(service));
       host_.journal.append(std::move(event));
     }
-    if (written)
-      responder.reply(reply());
-    else
-      responder.error(written.error());
+    if (!written) return responder.error(written.error());
+    names_.whenDurable([responder, reply](const Result<void>& durable) {
+      durable ? responder.reply(reply()) : responder.error(durable.error());
+    });
   });
 }
 
 Kept Ops::names(const NamesRequest& request, const Responder& responder) {
-  responder.reply(encodeReply(names_.tell(request)));
+  const auto send = [responder, reply = encodeReply(names_.tell(request))](const Result<void>&) {
+    responder.reply(reply);
+  };
+  // The caller will not push a revision that is listed.
+  request.revisions ? names_.whenDurable(send) : send({});
   return nullptr;
 }
 

@@ -38,7 +38,10 @@ class Ops {
   // All must outlive it. `acceptor` may be the reason why this host cannot serve the registry.
   using Acceptor = Result<std::unique_ptr<registry::AcceptorStore>>;
   Ops(Host& host, Supervisor& supervisor, Acceptor& acceptor, Names& names, ShimFacts facts);
-  ~Ops() { host_.state.onTouch({}); }
+  ~Ops() {
+    host_.state.onTouch({});
+    host_.blocked = {};
+  }
 
   std::shared_ptr<Request> begin(std::string_view payload, const Responder& responder);
 
@@ -75,8 +78,10 @@ class Ops {
   std::shared_ptr<Request> names(const protocol::NamesRequest&, const Responder&);
   std::shared_ptr<Request> shutdown(const protocol::ShutdownRequest&, const Responder&);
 
+  void sendStatus(const protocol::StatusRequest&, const Responder&);
+  void onReachChange(const std::string& service, bool is_blocked, std::string text);
   void addRetired();
-  // Answers with `reply` once the services' files are written.
+  // Answers with `reply` once the services' files are written, and the endpoints are on the disk.
   void applyNames(const std::vector<protocol::NamedService>& services, const Responder& responder,
                   const std::function<std::string()>& reply);
   // Why this host cannot serve the registry; empty: it does.
@@ -95,6 +100,7 @@ class Ops {
   Router router_;
   MonitorRequests monitor_;
   Runs runs_;
+  ReachWatch reach_;
   Links links_;
   Ingress ingress_;
   Workers workers_;

@@ -22,6 +22,7 @@ constexpr Millis kLeastWaitAfterAdoption{1'000};
 constexpr Millis kWallClockPoll{20'000};  // deadlines use the steady clock, and schedules do not
 constexpr Millis kStandbyPoll{1'000};
 constexpr Millis kDataPoll{2'000};
+constexpr Millis kLeastSlowRetry{5'000};
 constexpr size_t kLongestStatusText = 500;
 constexpr char kRunInterrupted[] = "interrupted; its exit status is not known";
 constexpr char kRunOverlaps[] = "the previous run had not finished";
@@ -50,7 +51,7 @@ class LifecycleStep {
   }
 
   void handle(const on::Restart&) {
-    state_.on_schedule = false;
+    state_.on_schedule = record_.booting = false;
     if (isIdle()) return handle(on::Start{});
     state_.start_request = {.at = in_.now, .is_restart = true};
     record_.up = true;
@@ -59,7 +60,7 @@ class LifecycleStep {
   }
 
   void handle(const on::Stop& stop) {
-    if (!stop.until_next_shim) record_.up = false;
+    if (!stop.until_next_shim) record_.up = record_.booting = false;
     state_.on_schedule = false;
     if (state_.start_request) state_.start_request->is_restart = false;
     if (!state_.isEnding()) attempt_.stopped_for = stop.reason;
@@ -291,8 +292,8 @@ class LifecycleStep {
     const bool clean = by_itself && report.exit_status == 0;
     const bool is_hook = process_->pre_start;
     std::string end = (is_hook ? "pre_start: " : "") + describeExit(report);
-    if (by_itself && exit.out_of_memory)
-      end += fmt::format(", out of memory (limit {})", humanSize(spec_.limit_memory.value_or(0)));
+    if (report.out_of_memory && spec_.limit_memory)
+      end += fmt::format(" (limit {})", humanSize(*spec_.limit_memory));
     const char* advice = clean && exit.left_processes
                              ? "; the background processes that it left were killed: the program "
                                "must stay in the foreground"
@@ -355,12 +356,9 @@ class LifecycleStep {
         journal(EventKind::kBackoff, attempt_.problem + "; tried again until it is free");
       return backOff(state_.backoff.pause());
     }
-    const std::optional<Millis> delay = state_.backoff.next(in_.now);
-    if (!delay)
-      return failWith(
-          fmt::format("crash loop: more than {} restarts in {}; last: {}", policy.limit_count,
-                      formatDuration(policy.limit_window), attempt_.problem),
-          AlertKind::kCrashLoop);
+    std::optional<Millis> delay = state_.backoff.next(in_.now);
+    if (!delay && !record_.booting) return failWith(crashLoopText(), AlertKind::kCrashLoop);
+    if (!delay || (record_.booting && state_.retries_slowly)) delay = retrySlowly();
     ++record_.restarts;
     if (attempt_.exited && state_.last_exit->uptime >= protocol::CrashSeries::kStableAfter)
       record_.crashes = 0;
@@ -371,6 +369,21 @@ class LifecycleStep {
                           humanDuration(*delay)));
     backOff(*delay);
     if (*delay == Millis(0)) prepare(StartCause::kCrash);  // in this turn of the loop
+  }
+
+  std::string crashLoopText() const {
+    return fmt::format("crash loop: more than {} restarts in {}; last: {}",
+                       spec_.restart.limit_count, formatDuration(spec_.restart.limit_window),
+                       attempt_.problem);
+  }
+
+  // After a boot, its address or a service that it needs may arrive at any time.
+  Millis retrySlowly() {
+    if (!std::exchange(state_.retries_slowly, true))
+      journal(EventKind::kBackoff, crashLoopText() + "; it ran before the boot, so it is retried",
+              state_.last_exit)
+          .alert = AlertKind::kCrashLoop;
+    return std::max(spec_.restart.backoff_max, kLeastSlowRetry);
   }
 
   void backOff(Millis delay) {
@@ -573,11 +586,15 @@ class LifecycleStep {
   }
 
   void countReadyTime() {
-    state_.backoff.wasReadyFor(std::chrono::duration_cast<Millis>(in_.now - attempt_.ready_at));
+    const auto time = std::chrono::duration_cast<Millis>(in_.now - attempt_.ready_at);
+    // The crashes of the boot no longer count.
+    if (time >= Backoff::kStable && std::exchange(record_.booting, false)) forgetBackoff();
+    state_.backoff.wasReadyFor(time);
   }
 
   void forgetBackoff() {
     state_.backoff.reset();
+    state_.retries_slowly = false;
     record_.backoff = {};
   }
 
@@ -596,6 +613,7 @@ class LifecycleStep {
     report.at = in_.wall;
     report.uptime = uptime();
     report.restarts = record_.restarts;
+    report.out_of_memory &= state_.stop_reason == StopReason::kNone;
     report.stopped_for = redacted(attempt_.stopped_for);
     for (std::string& line : report.last_lines) line = redacted(line);
     return report;

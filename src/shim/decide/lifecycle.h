@@ -71,6 +71,7 @@ struct Lifecycle {
   bool on_schedule = false;              // a job that is scheduled again after this run
   bool awaits_port = false;              // the journal already says so
   bool awaits_data = false;              // likewise
+  bool retries_slowly = false;           // likewise
 };
 
 // All else that a step depends on.

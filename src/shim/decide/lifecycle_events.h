@@ -14,7 +14,6 @@ namespace cctl::shim {
 // How a main process ended.
 struct ProcessExit {
   protocol::ExitReport report;  // only its status, usage, core and last lines
-  bool out_of_memory = false;   // the kernel has killed a process of its control group
   bool left_processes = false;  // others were still running
   bool adopted = false;         // it was no child of this supervisor
   bool journaled = false;       // by an earlier supervisor

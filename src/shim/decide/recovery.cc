@@ -94,6 +94,7 @@ std::vector<Event> resetAfterBoot(StateData& state, Boot boot) {
       if (boot == Boot::kNew && record.process) events.push_back(endWithHost(instance.ref, record));
       record.process.reset();
       record.backoff = {};  // its times are of the last boot's clock
+      record.booting = boot == Boot::kNew && record.was_ready && (record.up || record.waits);
       record.up = record.generation == instance.current && !instance.held;
       if (record.up) record.failure.clear();
     }

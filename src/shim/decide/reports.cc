@@ -38,6 +38,7 @@ std::string describeExit(const protocol::ExitReport& report) {
     end = fmt::format("signal {} ({}){}", *report.signal, name ? name : "?",
                       report.core ? ", core dumped" : "");
   }
+  if (report.out_of_memory) end += ", out of memory";
   return report.stopped_for.empty() ? end : end + ", stopped by the shim: " + report.stopped_for;
 }
 

@@ -42,6 +42,7 @@ std::optional<BackendUse> Balancer::pick(uint64_t since, std::span<const Backend
 }
 
 void Balancer::record(Backend& backend, DialOutcome outcome, SteadyTime now) {
+  if (outcome != DialOutcome::kAccepted && on_failure_) on_failure_(backend.address);
   if (outcome == DialOutcome::kRefused || outcome == DialOutcome::kUnreachable)
     backend.failed = ++mark_;
   if (outcome == DialOutcome::kAccepted || outcome == DialOutcome::kRefused)

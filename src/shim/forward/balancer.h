@@ -2,6 +2,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <memory>
 #include <optional>
@@ -52,6 +53,9 @@ class Balancer {
  public:
   static constexpr Millis kAvoidFor{10'000};
 
+  using OnFailure = std::function<void(const protocol::TcpAddress&)>;
+  explicit Balancer(OnFailure on_failure = {}) : on_failure_(std::move(on_failure)) {}
+
   void setReady(const std::vector<protocol::TcpAddress>& addresses);
   bool hasReady() const { return !ready_.empty(); }
 
@@ -68,6 +72,7 @@ class Balancer {
   std::map<protocol::TcpAddress, std::shared_ptr<Backend>> known_;  // ready, or still connected
   std::vector<std::shared_ptr<Backend>> ready_;
   uint64_t mark_ = 0;
+  OnFailure on_failure_;
 };
 
 }  // namespace cctl::shim

@@ -5,6 +5,7 @@
 #include <cerrno>
 
 #include "shim/forward/tcp_options.h"
+#include "shim/os/addresses.h"
 #include "shim/os/socket_address.h"
 
 namespace cctl::shim {
@@ -13,6 +14,20 @@ namespace {
 DialOutcome outcomeOfErrno(int error) {
   return error == ECONNREFUSED || error == ECONNRESET ? DialOutcome::kRefused
                                                       : DialOutcome::kUnreachable;
+}
+
+// Servers trust connections from 127.0.0.1. Behind NAT, or with IPv6, the published address cannot
+// be the source, and another of the host's is.
+bool bindSource(const Fd& socket, const std::string& published) {
+  const int on = 1;
+  ::setsockopt(socket.get(), IPPROTO_IP, IP_BIND_ADDRESS_NO_PORT, &on, sizeof on);
+  const auto binds = [&](const std::string& ip) {
+    Result<SocketAddress> address = socketAddress(ip, 1);
+    if (!address || address->any.sa_family != AF_INET) return false;
+    address->v4.sin_port = 0;
+    return ::bind(socket.get(), &address->any, sizeof *address) == 0;
+  };
+  return binds(published) || std::ranges::any_of(localAddresses(), binds);
 }
 
 }  // namespace
@@ -93,6 +108,9 @@ int Dialer::dial(BackendUse& backend) {
   if (!address) return EINVAL;
   Fd socket(::socket(address->any.sa_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0));
   if (!socket) return errno;
+  if (const std::string& source = backend->address.source;
+      !source.empty() && !bindSource(socket, source))
+    return EADDRNOTAVAIL;
   sendWithoutDelay(socket);
   if (::connect(socket.get(), &address->any, sizeof *address) != 0 && errno != EINPROGRESS)
     return errno;

@@ -28,6 +28,7 @@ constexpr size_t kMostWaitingPerLink = 4'096;
 constexpr size_t kSpareDescriptors = 128;  // for listening sockets and parallel attempts
 constexpr size_t kMostReported = 10'000;
 constexpr size_t kTrimAfterConnections = 500;
+constexpr Millis kSuspectsApart{1'000};
 constexpr unsigned kNobodyId = 65534;  // the kernel's overflow ID, which owns no file
 
 }  // namespace
@@ -67,7 +68,9 @@ class Forwarder {
       : control_(std::move(control)),
         digest_(std::move(digest)),
         shim_user_(shim_user),
-        control_watch_(loop_.watch(control_.get(), EPOLLIN, [this](uint32_t) { admit(); })) {}
+        control_watch_(loop_.watch(control_.get(), EPOLLIN, [this](uint32_t) { admit(); })) {
+    shared_.on_failure = [this](const protocol::TcpAddress& address) { suspect(address.ip); };
+  }
 
   void run() {
     size_t peak = 0;
@@ -109,6 +112,12 @@ class Forwarder {
     if (message.as<protocol::RetireMessage>()) retire();
     if (const auto survey = message.as<protocol::SurveyMessage>())
       supervisor_->send(report(*survey));
+  }
+
+  void suspect(const std::string& ip) {
+    if (!supervisor_ || supervisor_->isCongested() || loop_.now() < next_suspicion_[ip]) return;
+    next_suspicion_[ip] = loop_.now() + kSuspectsApart;
+    supervisor_->send(protocol::SuspectMessage{ip});
   }
 
   void setRoute(const protocol::RouteMessage& message, Fd listener) {
@@ -153,6 +162,7 @@ class Forwarder {
   std::map<int, std::unique_ptr<Route>> routes_;  // by local port
   std::list<std::unique_ptr<Route>> closed_;      // until their connections have ended
   std::optional<MessageChannel> supervisor_;
+  std::map<std::string, SteadyTime> next_suspicion_;  // by IP address
   bool supervisor_left_ = false;
   bool retired_ = false;
   Watch control_watch_;

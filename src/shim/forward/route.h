@@ -18,6 +18,7 @@ struct RouteResources {
   size_t most_connections = 0;
   size_t most_waiting = 0;  // per route
   size_t connections = 0;   // open and waiting
+  Balancer::OnFailure on_failure{};
 };
 
 class Route {
@@ -25,7 +26,7 @@ class Route {
   static constexpr Millis kCheckEvery{250};
 
   // `shared` must outlive it.
-  explicit Route(RouteResources& shared) : shared_(shared) {}
+  explicit Route(RouteResources& shared) : shared_(shared), balancer_(shared.on_failure) {}
   Route(const Route&) = delete;
   Route& operator=(const Route&) = delete;
 

@@ -25,8 +25,8 @@ Result<protocol::IngressTable> readIngressTable(const std::string& root) {
 
 }  // namespace
 
-Ingress::Ingress(Router& router, const Parts& parts, Names& names)
-    : parts_(parts), names_(names), table_(readIngressTable(parts.host.root)) {
+Ingress::Ingress(Router& router, const Parts& parts, Names& names, ReachWatch& reach)
+    : parts_(parts), names_(names), reach_(reach), table_(readIngressTable(parts.host.root)) {
   names.onChange([this](const std::string& service) {
     if (proxy_) proxy_->onEndpoints(service);
   });
@@ -58,7 +58,8 @@ void Ingress::followInstances() {
                       return one.ref.service == kIngressService;
                     }));
   if (has_instance_ && !proxy_ && table_)
-    proxy_ = std::make_unique<ProxyKeeper>(host, names_, *table_, [this] { return mainPid(); });
+    proxy_ =
+        std::make_unique<ProxyKeeper>(host, names_, reach_, *table_, [this] { return mainPid(); });
   if (had_instance && !has_instance_) {
     proxy_.reset();
     (void)removeTree(paths::ingressDir(host.root));  // put() tries again

@@ -3,13 +3,14 @@
 
 #include "shim/control/router.h"
 #include "shim/ingress/proxy_keeper.h"
+#include "shim/links/reach_watch.h"
 
 namespace cctl::shim {
 
 class Ingress {
  public:
   // Adds its requests to the router. All arguments must outlive it.
-  Ingress(Router& router, const Parts& parts, Names& names);
+  Ingress(Router& router, const Parts& parts, Names& names, ReachWatch& reach);
 
   // Call it before the supervisor resumes, so that HAProxy finds its files.
   void followInstances();
@@ -26,6 +27,7 @@ class Ingress {
 
   const Parts& parts_;
   const Names& names_;
+  ReachWatch& reach_;
   Result<protocol::IngressTable>
       table_;  // while it is unreadable, the proxy's files stay as they are
   std::unique_ptr<ProxyKeeper> proxy_;

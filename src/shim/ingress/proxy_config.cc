@@ -200,10 +200,13 @@ RouteTargets targetsOfRoute(const IngressRoute& route, const std::vector<Endpoin
                                   route.port);
     else if (!parseNetwork(one.address) || one.address.find('/') != std::string::npos)
       found.problem = fmt::format("{} has no IP address", one.instance);
-    else if (one.state != EndpointState::kDraining)
-      (one.state == EndpointState::kReady ? found.targets : unhealthy)
-          .insert(hostPort(one.address, port));
+    else if (one.state == EndpointState::kReady)
+      found.ready.push_back({one.instance, one.host, {one.address, port}});
+    else if (one.state == EndpointState::kUnhealthy)
+      unhealthy.insert(hostPort(one.address, port));
   }
+  for (const Destination& one : found.ready)
+    found.targets.insert(hostPort(one.address.ip, static_cast<uint16_t>(one.address.port)));
   if (found.targets.empty()) found.targets = std::move(unhealthy);
   return found;
 }

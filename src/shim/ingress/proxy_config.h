@@ -9,6 +9,7 @@
 #include "model/core/endpoint.h"
 #include "protocol/ingress.h"
 #include "shim/ingress/proxy_backends.h"
+#include "shim/links/link_rules.h"
 
 namespace cctl::shim {
 
@@ -20,6 +21,7 @@ std::string proxyCertificateFile(const std::string& host);  // relative to paths
 struct RouteTargets {
   std::set<std::string> targets;  // the ready endpoints, or else the unhealthy ones
   std::string problem;            // an endpoint lacks the route's port
+  std::vector<Destination> ready;
 };
 RouteTargets targetsOfRoute(const protocol::IngressRoute& route,
                             const std::vector<Endpoint>& endpoints);

@@ -24,9 +24,9 @@ std::string rejectionBy(const CommandResult& check) {
 
 }  // namespace
 
-ProxyKeeper::ProxyKeeper(Host& host, const Names& names, protocol::IngressTable table,
-                         std::function<int()> main_pid)
-    : host_(host), names_(names), main_pid_(std::move(main_pid)) {
+ProxyKeeper::ProxyKeeper(Host& host, const Names& names, ReachWatch& reach,
+                         protocol::IngressTable table, std::function<int()> main_pid)
+    : host_(host), names_(names), reach_(reach), main_pid_(std::move(main_pid)) {
   setTable(std::move(table));
   beginRound();
   noteChange();  // a new shim has not adopted the process yet
@@ -79,6 +79,7 @@ void ProxyKeeper::beginRound() {
 ProxyServers ProxyKeeper::selectServers() {
   ProxyServers servers;
   port_problems_.clear();
+  std::vector<ReachWatch::Trials> trials;
   for (const protocol::IngressRoute& route : table_.routes) {
     const auto [pool, is_new] = servers.try_emplace(proxyPoolName(route));
     pool->second.is_stopped = std::ranges::count(table_.stopped, route.service) > 0;
@@ -87,7 +88,9 @@ ProxyServers ProxyKeeper::selectServers() {
     RouteTargets found = targetsOfRoute(route, parseShownEndpoints(*shown));
     pool->second.targets = std::move(found.targets);
     if (!found.problem.empty()) port_problems_[route.service] = found.problem;
+    trials.push_back(reach_.watch(kIngressService, found.ready, ReachWatch::When::kRegularly));
   }
+  trials_ = std::move(trials);
   return servers;
 }
 

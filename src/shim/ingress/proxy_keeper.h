@@ -8,14 +8,15 @@
 #include "shim/host.h"
 #include "shim/ingress/proxy_update.h"
 #include "shim/launch/command.h"
+#include "shim/links/reach_watch.h"
 
 namespace cctl::shim {
 
 class ProxyKeeper {
  public:
-  // `host` and `names` must outlive it. `main_pid` returns HAProxy's PID, or 0. HAProxy can start
+  // The references must outlive it. `main_pid` returns HAProxy's PID, or 0. HAProxy can start
   // as soon as this returns.
-  ProxyKeeper(Host& host, const Names& names, protocol::IngressTable table,
+  ProxyKeeper(Host& host, const Names& names, ReachWatch& reach, protocol::IngressTable table,
               std::function<int()> main_pid);
 
   void setTable(protocol::IngressTable table);
@@ -39,6 +40,8 @@ class ProxyKeeper {
 
   Host& host_;
   const Names& names_;
+  ReachWatch& reach_;
+  std::vector<ReachWatch::Trials> trials_;  // for each pool
   const std::function<int()> main_pid_;
   protocol::IngressTable table_;
   ProxyCertificates certificates_;

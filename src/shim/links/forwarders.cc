@@ -55,6 +55,8 @@ void Forwarders::onMessage(Peer& peer, ChannelMessage message) {
       accepting_ = &peer;
     callbacks_.on_change();
   }
+  if (const auto suspect = message.as<protocol::SuspectMessage>())
+    callbacks_.on_suspect(suspect->ip);
   if (auto report = message.as<protocol::ReportMessage>()) onReport(peer, std::move(*report));
 }
 

@@ -4,6 +4,7 @@
 #include <nlohmann/json.hpp>
 
 #include "model/core/endpoint.h"
+#include "model/render/links.h"
 
 namespace cctl::shim {
 
@@ -26,19 +27,24 @@ std::map<int, protocol::Link> mergeLinks(const std::vector<protocol::Link>& link
   return merged;
 }
 
-std::vector<protocol::TcpAddress> readyAddresses(const protocol::Link& link,
-                                                 std::string_view endpoints) {
-  std::vector<protocol::TcpAddress> ready;
+std::vector<Destination> readyDestinations(const protocol::Link& link, std::string_view host,
+                                           std::string_view endpoints) {
+  std::vector<Destination> ready;
+  bool is_here = false;
   const auto list = parseJson(endpoints);
   if (!list) return ready;
   for (const Json& item : *list) {
     const auto endpoint = parseEndpoint(item);
-    if (!endpoint || endpoint->state != EndpointState::kReady ||
-        (link.instance && *link.instance != endpoint->instance.index))
-      continue;
-    if (const auto port = endpoint->ports.find(link.port); port != endpoint->ports.end())
-      ready.push_back({endpoint->address, port->second});
+    if (!endpoint || (link.instance && *link.instance != endpoint->instance.index)) continue;
+    is_here |= endpoint->host.str() == host;
+    const auto port = endpoint->ports.find(link.port);
+    if (endpoint->state == EndpointState::kReady && port != endpoint->ports.end())
+      ready.push_back({endpoint->instance, endpoint->host, {endpoint->address, port->second}});
   }
+  // The target may have dropped `local` and moved, before this link's service is deployed again.
+  if (!link.to_loopback || !is_here) return ready;
+  std::erase_if(ready, [&](const Destination& one) { return one.host.str() != host; });
+  for (Destination& one : ready) one.address.source = std::exchange(one.address.ip, kLinkHost);
   return ready;
 }
 

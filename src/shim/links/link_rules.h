@@ -5,6 +5,7 @@
 #include <string_view>
 #include <vector>
 
+#include "model/core/names.h"
 #include "protocol/forwarder.h"
 
 namespace cctl::shim {
@@ -15,8 +16,14 @@ namespace cctl::shim {
 // By local port. Generations that share a link may differ in `wait`, and the longest applies.
 std::map<int, protocol::Link> mergeLinks(const std::vector<protocol::Link>& links);
 
-// Where new connections of the link may go. `endpoints` is the target's list in JSON.
-std::vector<protocol::TcpAddress> readyAddresses(const protocol::Link& link,
-                                                 std::string_view endpoints);
+struct Destination {
+  InstanceId instance;
+  HostName host;
+  protocol::TcpAddress address;
+};
+
+// Where new connections of a link on `host` may go. `endpoints` is the target's list in JSON.
+std::vector<Destination> readyDestinations(const protocol::Link& link, std::string_view host,
+                                           std::string_view endpoints);
 
 }  // namespace cctl::shim

@@ -28,11 +28,13 @@ Result<Fd> listenOnLoopback(int port) {
 
 }  // namespace
 
-Links::Links(Host& host, Supervisor& supervisor, Names& names, const Runs& runs, std::string digest)
+Links::Links(Host& host, Supervisor& supervisor, Names& names, const Runs& runs, ReachWatch& reach,
+             std::string digest)
     : host_(host),
       supervisor_(supervisor),
       names_(names),
       runs_(runs),
+      reach_(reach),
       forwarders_(
           host.loop, host.root, std::move(digest),
           {[this](const protocol::Link& link, Fd listener) { onFound(link, std::move(listener)); },
@@ -40,7 +42,7 @@ Links::Links(Host& host, Supervisor& supervisor, Names& names, const Runs& runs,
              record(protocol::EventKind::kLost, "",
                     "the forwarder ended, and its connections with it; starting another");
            },
-           [this] { updateSoon(); }}) {
+           [this] { updateSoon(); }, [this](const std::string& ip) { reach_.suspect(ip); }}) {
   names.onChange([this](const std::string& service) {
     for (auto& [port, entry] : entries_)
       if (entry.served.route.link.target == service) {
@@ -164,7 +166,11 @@ void Links::refresh(Entry& entry) {
   entry.problem = bound ? "" : bound.error().message;
   if (std::exchange(entry.has_endpoints, true)) return;
   const std::string* endpoints = names_.shown(link.target);
-  entry.served.route.ready = readyAddresses(link, endpoints != nullptr ? *endpoints : "[]");
+  const std::vector<Destination> ready =
+      readyDestinations(link, host_.identity.host, endpoints != nullptr ? *endpoints : "[]");
+  entry.trials = reach_.watch(link.service, ready, ReachWatch::When::kOnSuspicion);
+  entry.served.route.ready.clear();
+  for (const Destination& one : ready) entry.served.route.ready.push_back(one.address);
   entry.served.route_serial = ++serial_;
 }
 

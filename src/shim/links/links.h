@@ -13,6 +13,7 @@
 #include "protocol/links.h"
 #include "shim/discovery/names.h"
 #include "shim/links/forwarders.h"
+#include "shim/links/reach_watch.h"
 #include "shim/runs/runs.h"
 #include "shim/supervise/supervisor.h"
 
@@ -21,7 +22,8 @@ namespace cctl::shim {
 class Links {
  public:
   // All must outlive it. `digest` is that of this executable.
-  Links(Host& host, Supervisor& supervisor, Names& names, const Runs& runs, std::string digest);
+  Links(Host& host, Supervisor& supervisor, Names& names, const Runs& runs, ReachWatch& reach,
+        std::string digest);
 
   // Call once, before services start: takes over from earlier supervisors, and binds the ports.
   void resume();
@@ -48,6 +50,7 @@ class Links {
     bool has_endpoints = false;  // `served.route.ready` is current
     SteadyTime reserved_until{};
     std::string problem{};  // why the port is not bound
+    ReachWatch::Trials trials{};
   };
 
   Entry& entryFor(const protocol::Link& link);
@@ -63,6 +66,7 @@ class Links {
   Supervisor& supervisor_;
   const Names& names_;
   const Runs& runs_;
+  ReachWatch& reach_;
   std::map<int, Entry> entries_;  // by local port
   uint64_t serial_ = 0;
   Forwarders forwarders_;

@@ -268,6 +268,14 @@ std::vector<TcpSocket> parseTcpTable(std::string_view text) {
   return sockets;
 }
 
+std::vector<protocol::TcpListener> tcpListeners() {
+  std::vector<protocol::TcpListener> listeners;
+  for (const TcpSocket& socket : tcpSockets())
+    if (socket.state == TcpState::kListen)
+      listeners.push_back({socket.local_address, socket.local_port});
+  return listeners;
+}
+
 std::vector<TcpConnection> connectionsToServices(const protocol::ConnectionsRequest& request,
                                                  const std::vector<Running>& running) {
   // The kernel walks its whole hash table to list the sockets, and a drain asks every 50 ms.

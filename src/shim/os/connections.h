@@ -50,6 +50,8 @@ struct TcpSocket {
 // appears once in the result, with its last row.
 std::vector<TcpSocket> parseTcpTable(std::string_view text);
 
+std::vector<protocol::TcpListener> tcpListeners();
+
 // To the ports of these services. A port that generations share counts for the one whose process
 // has accepted the connection.
 std::vector<protocol::TcpConnection> connectionsToServices(

@@ -44,6 +44,7 @@ struct GenerationRecord {
   bool up = false;         // should run now, on this boot
   bool was_ready = false;  // since it was prepared
   bool waits = false;      // since the boot, for a command that says that it belongs here
+  bool booting = false;    // it ran before the boot, and has not been stable since
   int restarts = 0;
   int crashes = 0;  // see protocol::CrashSeries
   WallTime crashing_since{};

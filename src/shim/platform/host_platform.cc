@@ -21,7 +21,11 @@ HostPlatform::HostPlatform(Host& host)
       .advertise = host.identity.advertise,
       .seed = std::random_device()(),
       .on_state_change = on_state_change,
-      .names_revision = [&host] { return host.names_revision ? host.names_revision() : 0; }});
+      .names_revision = [&host] { return host.names_revision ? host.names_revision() : 0; },
+      .blocked =
+          [&host](const std::string& service) {
+            return host.blocked ? host.blocked(service) : std::vector<protocol::BlockedEndpoint>();
+          }});
 }
 
 HostPlatform::~HostPlatform() = default;

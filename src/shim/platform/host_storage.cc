@@ -23,7 +23,7 @@ using protocol::GenerationSpec;
 using protocol::InstanceRef;
 
 constexpr uint64_t kRecentEvents = 1'000;  // the state is behind by a fifth of a second
-constexpr char kDiscarded[] = ".discarded-";
+constexpr char kDiscardedRelease[] = ".discarded-";
 
 // Reads no more of a large directory than it has to.
 bool hasEntries(const std::string& path) {
@@ -129,12 +129,12 @@ class HostStorage final : public Storage {
     const std::string dir = paths::generationDir(host_.root, ref.service, ref.index,
                                                  static_cast<uint64_t>(id.generation));
     const std::string home = paths::instanceDir(host_.root, ref.service, ref.index);
-    const std::string aside = paths::join(home, kDiscarded + randomHex(6));
+    const std::string aside = paths::join(home, kDiscardedRelease + randomHex(6));
     if (::rename(paths::join(dir, "release").c_str(), aside.c_str()) == 0)
       archiver_.begin([home] {
         bool removed_all = true;
         for (const std::string& name : listDir(home).value_or(std::vector<std::string>()))
-          if (name.starts_with(kDiscarded) && !removeTree(paths::join(home, name)))
+          if (name.starts_with(kDiscardedRelease) && !removeTree(paths::join(home, name)))
             removed_all = false;
         return removed_all;
       });

@@ -12,6 +12,7 @@
 #include "shim/launch/host_plans.h"
 #include "shim/os/connections.h"
 #include "shim/os/listener_owner.h"
+#include "shim/os/oom_kill.h"
 #include "shim/os/proc.h"
 #include "shim/platform/generation_output.h"
 #include "shim/platform/tree_members.h"
@@ -223,7 +224,7 @@ class HostTree final : public ProcessTree {
   GenerationId id() const { return GenerationId::of(spec_); }
   bool hasCgroup() const { return spec_.limit_memory || spec_.limit_cpu; }
   uint64_t oomKills() const {
-    return spec_.limit_memory ? host_.cgroups.killedForMemory(id().name()) : 0;
+    return spec_.limit_memory || spec_.container ? host_.cgroups.killedForMemory(id().name()) : 0;
   }
 
   void track(const ProcessRecord& process) {
@@ -362,7 +363,10 @@ class HostTree final : public ProcessTree {
         .report = readStatus(), .left_processes = run_.left_processes, .adopted = !main_.own_child};
     ExitReport& report = exit.report;
     report.last_lines = output_.drain();
-    exit.out_of_memory = report.signal == SIGKILL && oomKills() != run_.earlier_oom_kills;
+    // A shell or an init passes its child's signal on as an exit status.
+    if (report.signal == SIGKILL || report.exit_status == 128 + SIGKILL)
+      report.out_of_memory =
+          oomKills() > run_.earlier_oom_kills || wasOomKilled(main_.pid, main_.start_ticks);
     if (exit.hasStatus() && !report.core) return exit;
     report.core_file = collectCore(host_.root, readCorePattern(),
                                    {.ref = id().ref,

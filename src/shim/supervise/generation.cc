@@ -46,6 +46,7 @@ void Generation::onNotification(const std::map<std::string, std::string>& messag
 
 void Generation::rerender(protocol::GenerationSpec spec) {
   spec_ = std::move(spec);
+  health_.followAddress();
   for (const std::string& secret : spec_.secrets)
     if (std::ranges::count(secrets_, secret) == 0) secrets_.push_back(secret);
 }
@@ -129,6 +130,9 @@ void Generation::perform(LifecycleAction& action) {
       },
       [&](act::Promote&) { owner_.promote(id_); },
       [&](act::AnswerStarts& answer) {
+        if (!answer.reply.problem.empty())
+          for (const protocol::BlockedEndpoint& one : platform_.blocked(spec_.service))
+            answer.reply.problem += "; it " + one.text;
         for (OnStarted& done : std::exchange(starters_, {}))
           answers_.emplace_back(std::bind_front(std::move(done), answer.reply));
       },

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <charconv>
+#include <nlohmann/json.hpp>
 
 namespace cctl::shim {
 namespace {
@@ -19,7 +20,18 @@ T notifiedNumber(const std::string& text) {
   return std::from_chars(text.data(), end, number).ptr == end ? number : 0;
 }
 
+std::string renderedAddress(const protocol::GenerationSpec& spec) {
+  const Json facts = Json::parse(spec.facts, nullptr, false);
+  if (!facts.contains("host") || !facts["host"].contains("address")) return "";
+  const Json& address = facts["host"]["address"];
+  return address.is_string() ? address.get<std::string>() : "";
+}
+
 }  // namespace
+
+void Health::followAddress() {
+  if (renderedAddress(spec_) != address_) run(checks_);
+}
 
 void Health::run(HealthChecks checks) {
   checks_ = checks;
@@ -29,6 +41,7 @@ void Health::run(HealthChecks checks) {
   memory_.reset();
   watchdog_.reset();
   if (checks == HealthChecks::kNone) return;
+  address_ = renderedAddress(spec_);
   if (checks == HealthChecks::kReadiness) return checkReadiness();
   checkMemory();
   if (checks == HealthChecks::kLivenessAndMemory) checkLiveness();
@@ -41,7 +54,9 @@ Result<ProbeTarget> Health::targetOf(const protocol::Probe& probe) const {
     target.port = port->second;
   if (probe.timeout) target.attempt_timeout = *probe.timeout;
   target.addresses = {"127.0.0.1", "::1"};
-  if (!platform_.advertise.empty()) target.addresses.push_back(platform_.advertise);
+  for (const std::string& address : {address_, platform_.advertise})
+    if (!address.empty() && std::ranges::count(target.addresses, address) == 0)
+      target.addresses.push_back(address);
   if (std::ranges::count(spec_.sockets, probe.port) > 0)
     target.taker = [this, probe](const std::string& address, int port) {
       return tree_.takerOf(probe, address, port);

@@ -18,6 +18,8 @@ class Health {
 
   // Replaces the checks in progress.
   void run(HealthChecks checks);
+  // Starts the checks again if the spec was rendered for another address of the host.
+  void followAddress();
   void onNotification(const std::map<std::string, std::string>& message);
   // What the readiness probe last saw.
   std::string lastAnswer() const { return readiness_ ? readiness_->lastAnswer() : probe_problem_; }
@@ -36,6 +38,7 @@ class Health {
   ProcessTree& tree_;
   const EventSink sink_;
   HealthChecks checks_ = HealthChecks::kNone;
+  std::string address_;        // {{host.address}} in the spec that is being checked
   std::string probe_problem_;  // why the readiness probe cannot run
   std::unique_ptr<ReadinessProbe> readiness_;
   std::unique_ptr<LivenessProbe> liveness_;

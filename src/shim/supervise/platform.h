@@ -125,6 +125,7 @@ struct Platform {
   unsigned seed = 0;
   std::function<void(const protocol::InstanceRef&)> on_state_change;
   std::function<uint64_t()> names_revision;  // the highest that was pushed to this host
+  std::function<std::vector<protocol::BlockedEndpoint>(const std::string& service)> blocked;
 };
 
 }  // namespace cctl::shim

@@ -5,6 +5,7 @@
 #include "model/core/names.h"
 #include "shim/decide/host_shutdown.h"
 #include "shim/decide/status.h"
+#include "shim/supervise/ordered_stop.h"
 #include "shim/supervise/port_allocator.h"
 #include "shim/supervise/renderings.h"
 #include "shim/supervise/takeover.h"
@@ -30,7 +31,7 @@ void answerStop(Storage& storage, bool in_handover, const ReplyTo<StopReply>& do
   in_handover ? done(reply) : answerDurably(storage, done, reply);
 }
 
-void stopAll(const std::vector<Generation*>& generations, const on::Stop& request,
+void stopAll(const std::vector<Generation*>& generations,
              const std::function<void(const StopReply&)>& done) {
   if (generations.empty()) return done({});
   struct Progress {
@@ -43,7 +44,7 @@ void stopAll(const std::vector<Generation*>& generations, const on::Stop& reques
     const bool ran = generation->hasProcess();
     progress->reply.stopped += ran ? 1 : 0;
     progress->reply.ended_run |= ran && generation->spec().schedule;
-    generation->stop(request, [progress, done](bool killed) {
+    generation->stop({}, [progress, done](bool killed) {
       progress->reply.killed |= killed;
       if (--progress->left == 0) done(progress->reply);
     });
@@ -164,6 +165,9 @@ Result<void> Supervisor::setHandover(InstanceRecord& instance, bool in_handover)
 
 Result<Generation*> Supervisor::admitStart(const protocol::StartRequest& request) {
   const InstanceRef& ref = request.instance;
+  if (!shutdowns_.empty())
+    return fail(Code::kRefused, "{} cannot start while its shim stops all services",
+                instanceName(ref));
   CCTL_TRY(InstanceRecord * instance, admit(ref, request.caller));
   CCTL_TRY(const GenerationId id, generations_->resolve({ref, request.generation}));
   CCTL_TRY(Generation * chosen, generations_->load(id));
@@ -269,7 +273,7 @@ void Supervisor::stop(const protocol::StopRequest& request, Done<StopReply> done
   storage_.touch();
   generations_->passOnCurrent(instance, request.back_to);
   journalRequest(storage_, id, request.caller, request.hold ? "stop" : "stop this generation");
-  stopAll(stopping, {}, [this, in_handover = request.in_handover, done](const StopReply& reply) {
+  stopAll(stopping, [this, in_handover = request.in_handover, done](const StopReply& reply) {
     answerStop(storage_, in_handover, done, reply);
   });
 }
@@ -290,7 +294,7 @@ void Supervisor::forget(const protocol::ForgetRequest& request, Done<StopReply> 
     generations_->removeInstance(ref);
     answerStop(storage_, in_handover, done, *reply);
   };
-  stopAll(generations_->of(ref), {},
+  stopAll(generations_->of(ref),
           [=, this](const StopReply& reply) { answerStop(storage_, in_handover, remove, reply); });
 }
 
@@ -298,9 +302,9 @@ void Supervisor::stopEverything(const Caller& caller, std::function<void()> done
   takeover_->retryAll();
   const on::Stop request{.until_next_shim = true,
                          .reason = caller.reason == kHostShutsDown ? kStoppedForShutdown : ""};
-  stopAll(generations_->all(), request, [this, done](const StopReply&) {
-    storage_.whenDurable([done](const Result<void>&) { done(); });
-  });
+  shutdowns_.push_back(std::make_unique<OrderedStop>(
+      platform_.loop, *generations_, request,
+      [this, done] { storage_.whenDurable([done](const Result<void>&) { done(); }); }));
 }
 
 void Supervisor::endLines() {
@@ -357,6 +361,7 @@ std::vector<protocol::InstanceStatus> Supervisor::status(const std::string& serv
           is_current ? generations_->load(id).value_or(nullptr) : generations_->find(id);
       if (!loaded || (!is_current && loaded->state().phase == Phase::kStopped)) continue;
       protocol::InstanceStatus& status = found.emplace_back(statusIn(instance, *loaded));
+      if (!instance.held) status.blocked = platform_.blocked(status.service);
       if (!with_figures) continue;
       status.has_data = storage_.hasData(instance.ref);
       if (status.pid != 0) loaded->tree().addUsage(status);

@@ -18,6 +18,7 @@ namespace cctl::shim {
 class Generation;
 class Generations;
 class LogFile;
+class OrderedStop;
 struct Platform;
 class PortAllocator;
 class Renderings;
@@ -108,6 +109,7 @@ class Supervisor {
   const std::unique_ptr<Takeover> takeover_;
   const std::unique_ptr<PortAllocator> ports_;
   const std::unique_ptr<Renderings> renderings_;
+  std::vector<std::unique_ptr<OrderedStop>> shutdowns_;
 };
 
 }  // namespace cctl::shim

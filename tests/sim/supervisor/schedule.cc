@@ -174,15 +174,17 @@ class Session {
   Sockets sockets_{fds_};
   const std::unique_ptr<Storage> storage_ = makeFakeStorage(machine_, loop_);
   const std::unique_ptr<Driver> driver_ = makeFakeDriver(machine_, loop_);
-  const Platform platform_{.loop = loop_,
-                           .storage = *storage_,
-                           .driver = *driver_,
-                           .sockets = sockets_,
-                           .host = "host1",
-                           .advertise = "",
-                           .seed = static_cast<unsigned>(machine_.random()),
-                           .on_state_change = [](const InstanceRef&) {},
-                           .names_revision = [] { return uint64_t{0}; }};
+  const Platform platform_{
+      .loop = loop_,
+      .storage = *storage_,
+      .driver = *driver_,
+      .sockets = sockets_,
+      .host = "host1",
+      .advertise = "",
+      .seed = static_cast<unsigned>(machine_.random()),
+      .on_state_change = [](const InstanceRef&) {},
+      .names_revision = [] { return uint64_t{0}; },
+      .blocked = [](const std::string&) { return std::vector<protocol::BlockedEndpoint>(); }};
   Supervisor supervisor_{platform_};
 };
 

@@ -77,7 +77,7 @@ TEST_CASE("balancer: an endpoint that returns still has its connections") {
 TEST_CASE("links: only ready endpoints with the port and the instance are used") {
   const auto endpoint = [](int index, const char* state, const char* port) {
     return fmt::format(
-        R"({{"instance":"db/{0}","host":"h","address":"10.0.0.{0}","version":"1","state":"{1}",)"
+        R"({{"instance":"db/{0}","host":"h{0}","address":"10.0.0.{0}","version":"1","state":"{1}",)"
         R"("ports":{{"{2}":7}}}})",
         index, state, port);
   };
@@ -85,9 +85,18 @@ TEST_CASE("links: only ready endpoints with the port and the instance are used")
       "[{},{},{},{},{}]", endpoint(0, "ready", "sql"), endpoint(1, "draining", "sql"),
       endpoint(2, "unhealthy", "sql"), endpoint(3, "ready", "other"), endpoint(4, "ready", "sql"));
   protocol::Link link{"app", "db", "db", "sql"};
-  CHECK(readyAddresses(link, list) == std::vector<TcpAddress>{{"10.0.0.0", 7}, {"10.0.0.4", 7}});
+  const auto ready_on = [&](const char* host) {
+    std::vector<TcpAddress> addresses;
+    for (const Destination& one : readyDestinations(link, host, list))
+      addresses.push_back(one.address);
+    return addresses;
+  };
+  CHECK(ready_on("h0") == std::vector<TcpAddress>{{"10.0.0.0", 7}, {"10.0.0.4", 7}});
+  link.to_loopback = true;
+  CHECK(ready_on("h0") == std::vector<TcpAddress>{{"127.0.0.1", 7, "10.0.0.0"}});
+  CHECK(ready_on("h2").empty());
   link.instance = 4;
-  CHECK(readyAddresses(link, list) == std::vector<TcpAddress>{{"10.0.0.4", 7}});
+  CHECK(ready_on("h9") == std::vector<TcpAddress>{{"10.0.0.4", 7}});
 }
 
 TEST_CASE("links: generations share a link with the longest wait, and bad links are refused") {

@@ -1,4 +1,5 @@
 #include "shim/decide/lifecycle.h"
+#include "shim/decide/host_shutdown.h"
 
 #include <doctest/doctest.h>
 
@@ -8,6 +9,7 @@
 #include <set>
 
 #include "shim/decide/recovery.h"
+#include "shim/os/oom_kill.h"
 
 namespace cctl::shim {
 namespace {
@@ -160,6 +162,28 @@ TEST_CASE("lifecycle: what follows the end of a ready process") {
     one.sendAll({on::Deadline{}, on::StartFailed{"broken"}});
     CHECK(one.last.record.failure == "crash loop: more than 2 restarts in 1m; last: broken");
   }
+  SUBCASE("after a boot, a crash loop is retried until the process has been stable") {
+    const auto crash_loop = [&] {
+      one.sendAll({on::MainEnded{}, on::Exited{exitWith(1)}});
+      for (int i = 0; i < 5; ++i) one.sendAll({on::Deadline{}, on::StartFailed{"no address"}});
+    };
+    one.last.record.booting = true;
+    crash_loop();
+    REQUIRE(one.phase() == Phase::kBackoff);
+    CHECK(*one.last.state.deadline - one.clock.steady() == spec.restart.backoff_max);
+    one.sendAll({on::Deadline{}, on::Prepared{}, on::Spawned{kSomeProcess}, on::Healthy{}});
+    one.clock.advance(Backoff::kStable);
+    crash_loop();
+    CHECK(one.phase() == Phase::kFailed);
+  }
+  SUBCASE("an out-of-memory kill is named") {
+    ProcessExit exit = exitWith(137);
+    exit.report.out_of_memory = true;
+    one.sendAll({on::MainEnded{}, on::Exited{exit}});
+    CHECK(std::get<act::Journal>(one.last.actions[0]).event.text ==
+          "exit status 137, out of memory");
+    CHECK(one.last.state.last_exit->out_of_memory);
+  }
   SUBCASE("a clean exit is final") {
     one.sendAll({on::MainEnded{}, on::Exited{exitWith(0)}});
     CHECK(one.phase() == Phase::kStopped);
@@ -183,6 +207,21 @@ TEST_CASE("lifecycle: what follows the end of a ready process") {
     one.send(on::Deadline{});
     CHECK(std::get<act::Signal>(one.last.actions.back()).number == SIGKILL);
   }
+}
+
+TEST_CASE("an out-of-memory kill of another process, or of an earlier one, does not count") {
+  const char* record =
+      "3,812,90514023,-;Out of memory: Killed process 4711 (java) total-vm:9kB, anon-rss:8kB";
+  CHECK(reportsOomKill(record, 4711, Millis(90'000)));
+  CHECK_FALSE(reportsOomKill(record, 471, Millis(90'000)));
+  CHECK_FALSE(reportsOomKill(record, 4711, Millis(91'000)));
+}
+
+TEST_CASE("shutdown: a service waits for those that depend on it, but not for its own cycle") {
+  using Services = std::set<std::string>;
+  CHECK(nextToStop({{"web", {"api", "remote"}}, {"api", {"db"}}, {"db", {}}, {"job", {}}}) ==
+        Services{"job", "web"});
+  CHECK(nextToStop({{"a", {"b"}}, {"b", {"a", "db"}}, {"db", {}}}) == Services{"a", "b"});
 }
 
 TEST_CASE("recovery: a process that only the slot knows is remembered before the slot is freed") {
