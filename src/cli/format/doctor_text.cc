@@ -281,6 +281,8 @@ FindingText findingText(const Inventory& inventory, const Finding& finding) {
     case Trouble::kContainers:
       return inItsWords("containers", finding.detail,
                         "see the hosts' requirements in docs/containers.md");
+    case Trouble::kExposedPort:
+      return inItsWords("ports", finding.detail, "");
     case Trouble::kProblem:
       return {finding.names.front().empty() ? "alert" : "service",
               about(finding.names.front(), finding.detail), finding.names.back()};

@@ -107,6 +107,7 @@ Json instanceStatusJson(const protocol::InstanceStatus& status, const HostName& 
                         const std::string& address, const ServiceRecords& records) {
   Json json = protocol::encode(status);
   json.erase("stopped_by");  // `note` has it
+  json.erase("blocked");     // `problems` has it
   json["instance"] = fmt::format("{}/{}", status.service, status.index);
   json["host"] = host.str();
   if (status.pid == 0) json["pid"] = nullptr;  // kill(1) would take 0 for its own process group

@@ -16,6 +16,7 @@ std::string exitText(const protocol::ExitReport& exit) {
   if (exit.exit_status) text = fmt::format("exit status {}", *exit.exit_status);
   if (exit.signal) text = fmt::format("signal {} ({})", *exit.signal, signalName(*exit.signal));
   if (exit.core) text += ", core dumped";
+  if (exit.out_of_memory) text += ", out of memory";
   return exit.stopped_for.empty() ? text : text + ", by the shim: " + exit.stopped_for;
 }
 

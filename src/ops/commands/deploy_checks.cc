@@ -5,6 +5,7 @@
 
 #include "base/text.h"
 #include "ops/artifacts/specs.h"
+#include "ops/commands/deploy_network.h"
 #include "ops/commands/deploy_origin.h"
 #include "ops/core/observe.h"
 #include "ops/engine/data_copy.h"
@@ -85,9 +86,9 @@ void warnOfHosts(const Deployment& d, const Planned& planned) {
       d.operation.warnOnce(host->name.str(), host->hello.logout_risk);
     if (host->hello.uid == 0 && d.manifest.user.empty() && !d.manifest.container &&
         planned.snapshot.desired.version.empty() && !d.inventory.isIngress(d.request.service))
-      d.operation.warnOnce(
-          d.request.service.str(),
-          "runs as root because its manifest has no `user`; set `user: root` if that is intended");
+      d.operation.warnOnce(d.request.service.str(),
+                           "runs as root because its manifest has no `user`; set `user: auto`, or "
+                           "`user: root` if that is intended");
   }
 }
 
@@ -132,12 +133,15 @@ Result<void> checkBeforeCopies(const Deployment& d, const Planned& planned) {
   return checkCopies(copies, d.request.accept_links);
 }
 
-// `apply` checks the routes only in its plan, and not if it applies all services: it then also
-// changes the service that gives a route up.
+// `apply` compares with other services only in its plan, and not if it applies all of them: it then
+// also changes the other side.
+Result<void> checkOtherServices(const Deployment& d, const Planned& planned) {
+  if (d.request.dry_run ? d.request.needs_come_first : d.request.ports_checked) return {};
+  CCTL_CHECK(checkRoutesFree(d.operation, d.manifest));
+  return checkLocalLinksHold(d, planned.intent);
+}
+
 Result<void> checkRoutesOf(const Deployment& d, const Planned& planned) {
-  const DeployRequest& request = d.request;
-  if (!(request.dry_run ? request.needs_come_first : request.ports_checked))
-    CCTL_CHECK(checkRoutesFree(d.operation, d.manifest));
   CCTL_CHECK(checkProxiesFit(d.operation, d.manifest, d.targets(planned.intent)));
   return checkIngressValues(d.operation, d.manifest, planned.intent.setting.context->secrets);
 }
@@ -177,6 +181,7 @@ Result<void> checkPlanned(const Deployment& d, const Planned& planned) {
   warnOfData(d, planned);
   CCTL_CHECK(warnOfOrigin(d, planned));
   CCTL_CHECK(checkBeforeCopies(d, planned));
+  if (!d.isMove()) CCTL_CHECK(checkOtherServices(d, planned));
   if (!d.isMove()) CCTL_CHECK(checkRoutesOf(d, planned));
   if (!d.isMove() && !planned.plan.waves.empty()) CCTL_CHECK(checkPortsKept(d.operation, planned));
   if (d.request.dry_run && d.request.ports_checked) return {};
@@ -185,6 +190,7 @@ Result<void> checkPlanned(const Deployment& d, const Planned& planned) {
 
 void warnAfterRollout(const Deployment& d, const Planned& planned) {
   const ServiceName& service = d.request.service;
+  if (planned.snapshot.desired.version.empty()) warnOfExposedPorts(d, planned.intent);
   // Some programs, such as Redis, write their first file only when they stop.
   const Placement overlapping = overlappingIn(planned.plan);
   if (!overlapping.empty() && d.manifest.source.find("stateful") == nullptr)

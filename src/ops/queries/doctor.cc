@@ -11,6 +11,7 @@
 #include "ops/core/probe.h"
 #include "ops/fleet/fleet_acceptors.h"
 #include "ops/ingress/ingress_checks.h"
+#include "ops/plan/exposure.h"
 #include "ops/queries/container_trial.h"
 #include "registry/refused_login.h"
 #include "transport/fan_out.h"
@@ -183,8 +184,9 @@ class Judge {
   void judgeUser() {
     if (exam_.hello.uid == 0) return judgeUsers();
     const std::string& login = exam_.hello.user;
-    auto names = servicesWith(
-        [&](const Manifest& one) { return !one.hostUser().empty() && one.user != login; });
+    auto names = servicesWith([&](const Manifest& one) {
+      return one.hasAutoAccount() || (!one.hostUser().empty() && one.user != login);
+    });
     if (!names.empty()) add(Trouble::kCannotBecome, Level::kBad, login).names = std::move(names);
     const Host* host = inventory_.findHost(exam_.host);
     if (host != nullptr && host->ssh.become == Become::kSudo)
@@ -209,6 +211,7 @@ class Judge {
     judgeCores(reply);
     judgeCoreSize(reply);
     judgePorts(reply);
+    addExposedPorts({exam_.hello.addresses, reply.listeners});
     judgeLimits(reply);
     for (const std::string& problem : reply.problems)
       add(Trouble::kDamaged, Level::kWarning, problem);
@@ -282,6 +285,15 @@ class Judge {
     Finding& finding = add(Trouble::kPortsOverlap, Level::kWarning, reply.local_ports_reserved);
     finding.amount = static_cast<uint64_t>(reply.local_port_low);
     finding.limit = static_cast<uint64_t>(reply.local_port_high);
+  }
+
+  void addExposedPorts(const HostSockets& sockets) {
+    for (const protocol::InstanceStatus& one : exam_.instances) {
+      const Manifest* manifest = inventory_.findService(ServiceName(one.service));
+      if (manifest == nullptr || one.pid == 0 || !isInternal(inventory_, *manifest)) continue;
+      for (std::string& text : describeExposedPorts(*manifest, one.ports, sockets))
+        add(Trouble::kExposedPort, Level::kWarning, std::move(text));
+    }
   }
 
   void judgeLimit(const std::string& name, uint64_t hard) {

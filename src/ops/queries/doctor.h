@@ -69,6 +69,7 @@ enum class Trouble {
   kNotRoot,           // become: sudo, but the shim is not root; detail: whom it runs as
   kNoProxy,           // an ingress host lacks HAProxy, or has the old version in `detail`
   kContainers,        // detail: what a trial start showed, in the shim's words
+  kExposedPort,       // detail: the problem and its remedy
   kProblem,  // of the common list; names: its subject and the next command; detail: its cause
   kDamaged,  // detail: what, in the shim's words
 };

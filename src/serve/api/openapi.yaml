@@ -567,7 +567,7 @@ components:
         kind:
           anyOf:
             - enum: [no-quorum, no-leader, brake, failover-paused, inventory, host, disk, registry, service-down, rollout,
-                     canary, instance, crashing, missed-run, difference, certificate, route, data]
+                     canary, instance, crashing, missed-run, difference, certificate, route, data, blocked]
             - {type: string, pattern: ^alert/, description: "alert/EVENT, an open alert that no other problem explains"}
         severity: {enum: [critical, warning]}
         service: {type: string, description: Empty if the problem is not about a service}

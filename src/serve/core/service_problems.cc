@@ -19,6 +19,7 @@ std::string crashText(const protocol::InstanceStatus& status) {
   if (!status.last_exit) return text;
   const protocol::ExitReport& exit = *status.last_exit;
   const std::string how = !exit.stopped_for.empty() ? exit.stopped_for
+                          : exit.out_of_memory      ? "out of memory"
                           : exit.signal             ? fmt::format("signal {}", *exit.signal)
                           : exit.exit_status ? fmt::format("exit status {}", *exit.exit_status)
                                              : "";
@@ -74,6 +75,7 @@ class ServiceProblems {
     const auto& differences = summary_.snapshot->differences;
     if (const auto lasting = differences.find(name_); lasting != differences.end())
       for (const LastingDifference& one : *lasting->second) addDifference(one);
+    addBlocked();
     if (hasLeftInventory() && !desired().isRetired())
       for (ClusterProblem& one : found_) adviseRemoval(one);
     return std::move(found_);
@@ -191,6 +193,37 @@ class ServiceProblems {
         {"service-down", true,
          fmt::format("0 of {} ready", counted(static_cast<size_t>(service_.desired), "instance")),
          "", name_.str(), std::nullopt, since, stepsAfterFailure(std::nullopt)});
+  }
+
+  // An endpoint stays published until a master or a command notices that it is gone.
+  bool hasOwnProblem(const protocol::BlockedEndpoint& endpoint) const {
+    const std::optional<HostState> host = summary_.snapshot->stateOf(endpoint.host);
+    if (host != HostState::kUp && host != HostState::kConnecting) return true;
+    const auto target = summary_.services.find(ServiceName(endpoint.service));
+    return target != summary_.services.end() &&
+           std::ranges::any_of(target->second.instances, [&](const InstanceRow& row) {
+             return row.index == endpoint.index && row.status != nullptr &&
+                    row.condition != Condition::kReady;
+           });
+  }
+
+  // One problem for each host from which the service connects.
+  void addBlocked() {
+    std::set<std::string_view> hosts;
+    for (const InstanceRow& row : service_.instances) {
+      if (row.status == nullptr || row.condition == Condition::kUnknown) continue;
+      std::vector<protocol::BlockedEndpoint> blocked = row.status->blocked;
+      std::erase_if(blocked, [&](const auto& one) { return hasOwnProblem(one); });
+      if (blocked.empty() || !hosts.insert(row.host).second) continue;
+      std::string text;
+      for (const protocol::BlockedEndpoint& one : blocked) text += one.text + "; ";
+      found_.push_back(
+          {"blocked", false,
+           text + "check the firewall, and the address that the program listens on",
+           std::string(row.host), name_.str(), std::nullopt, blocked.front().since,
+           std::vector{commandStep("List the open ports",
+                                   fmt::format("exec {} -- ss -ltn", blocked.front().host))}});
+    }
   }
 
   // One problem for each instance and host.

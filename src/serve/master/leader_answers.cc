@@ -8,7 +8,7 @@
 namespace cctl::serve {
 namespace {
 
-using HostSet = std::set<HostName>;
+using AnsweredHosts = std::set<HostName>;
 
 // Both count from the question, and leave time for the answer's way back.
 constexpr Millis kPushesWithin{1'000};
@@ -22,8 +22,8 @@ class Inquiry {
 
   // Each returns those of `hosts` for which the leader cannot vouch.
 
-  HostSet push(HostSet hosts, const std::map<std::string, uint64_t>& revisions) const {
-    HostSet failed;
+  AnsweredHosts push(AnsweredHosts hosts, const std::map<std::string, uint64_t>& revisions) const {
+    AnsweredHosts failed;
     const auto is_over = [&] {
       std::erase_if(hosts, [&](const HostName& host) {
         const Delivery delivery = context_.pusher.deliveryTo(host, revisions);
@@ -40,9 +40,9 @@ class Inquiry {
     return failed;
   }
 
-  HostSet checkViews(HostSet hosts, const ServiceName& service) const {
+  AnsweredHosts checkViews(AnsweredHosts hosts, const ServiceName& service) const {
     // The command's manifest may have a route that the leader's lacks.
-    const HostSet showing = inventory_.hostsWithViews();
+    const AnsweredHosts showing = inventory_.hostsWithViews();
     std::erase_if(hosts, [&](const HostName& host) { return !showing.contains(host); });
     pollUntil(kChecksWithin, [&] {
       bool is_any_busy = false;
@@ -56,7 +56,7 @@ class Inquiry {
     return hosts;
   }
 
-  HostSet checkSettings(HostSet hosts) const {
+  AnsweredHosts checkSettings(AnsweredHosts hosts) const {
     for (const auto& [host, has] :
          askEach<protocol::SettingsReply>(hosts, protocol::SettingsRequest{}))
       if (has.view_problems.empty() && ops::settingsBehind(inventory_, host, has).empty())
@@ -73,7 +73,7 @@ class Inquiry {
 
   // The replies that come in time.
   template <typename Reply, typename Request>
-  std::map<HostName, Reply> askEach(const HostSet& hosts, const Request& request) const {
+  std::map<HostName, Reply> askEach(const AnsweredHosts& hosts, const Request& request) const {
     struct Replies {
       std::mutex mutex;
       std::map<HostName, Reply> by_host;
@@ -106,8 +106,8 @@ protocol::LeaderAnswer findAnswer(const MasterContext& context, const InstanceRe
   if (!context.model.master().loaded || ops::clusterDigest(*inventory) != question.cluster_digest)
     return {.declined = true};
   protocol::LeaderAnswer answer{.revisions = question.revisions};
-  HostSet rest(inventory->host_order.begin(), inventory->host_order.end());
-  const auto name = [&rest](const HostSet& hosts, std::vector<std::string>& list) {
+  AnsweredHosts rest(inventory->host_order.begin(), inventory->host_order.end());
+  const auto name = [&rest](const AnsweredHosts& hosts, std::vector<std::string>& list) {
     for (const HostName& host : hosts)
       if (rest.erase(host) != 0) list.push_back(host.str());
   };
