@@ -249,7 +249,8 @@ class Connector {
       const std::string command = expandProxyTokens(host_.proxy_command, host_, target_);
       return startProxy({"/bin/sh", "-c", "exec " + command});
     }
-    return connectTcp(host_.host_name, host_.port, host_.address_family, deadline_, cancel_);
+    return connectTcp(host_.host_name, host_.port, host_.address_family, deadline_, cancel_,
+                      target_.other_address);
   }
 
   Result<Fd> startProxy(const std::vector<std::string>& argv) {

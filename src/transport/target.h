@@ -30,6 +30,9 @@ struct SshTarget {
   std::optional<Millis> connect_timeout;
   Become become = Become::kNone;
   Engine engine = Engine::kAuto;
+  // Another IP address of the same sshd, for direct connections of the built-in engine. The host
+  // must show the key that is known for `address`.
+  std::string other_address{};
 };
 
 }  // namespace cctl::ssh

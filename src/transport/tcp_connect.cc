@@ -21,6 +21,7 @@ namespace cctl::ssh {
 namespace {
 
 constexpr Millis kStagger{250};
+constexpr Millis kAfterRefusal{1'500};  // enough for one lost packet
 constexpr int kDeadAfterMs = 15'000;
 
 struct AddrinfoDeleter {
@@ -89,8 +90,11 @@ void tune(int fd) {
 // The attempts under way.
 class Race {
  public:
-  Race(Addresses addresses, std::string where)
-      : addresses_(std::move(addresses)), next_(addresses_.get()), where_(std::move(where)) {}
+  Race(Addresses addresses, Addresses other, std::string where)
+      : addresses_(std::move(addresses)),
+        other_(std::move(other)),
+        next_(addresses_.get()),
+        where_(std::move(where)) {}
 
   Result<Fd> run(Deadline deadline, const CancelToken* cancel) {
     auto stagger = Deadline::in(Millis(0));
@@ -101,6 +105,13 @@ class Race {
         continue;
       }
       if (pending_.empty()) return fail(lastError());
+      // A refusal shows that the host is up, and a firewall on the other address must not hide
+      // that.
+      if (other_ && error_ == ECONNREFUSED) {
+        if (deadline.passed()) return fail(lastError());
+        if (const auto soon = Deadline::in(kAfterRefusal); soon.time() < deadline.time())
+          deadline = soon;
+      }
       if (deadline.passed()) return fail(Code::kUnreachable, "{}: no answer", where_);
       if (cancel != nullptr && cancel->cancelled()) return fail(Code::kCancelled, "interrupted");
       if (auto fd = await(deadline, stagger, cancel)) return std::move(*fd);
@@ -111,7 +122,7 @@ class Race {
   // nullopt unless it is connected at once.
   std::optional<Fd> begin() {
     const addrinfo& address = *next_;
-    next_ = next_->ai_next;
+    next_ = next_->ai_next != nullptr || next_ == other_.get() ? next_->ai_next : other_.get();
     Fd fd(::socket(address.ai_family, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0));
     if (!fd) return note(errno);
     tune(fd.get());
@@ -122,7 +133,7 @@ class Race {
   }
 
   std::optional<Fd> note(int error) {
-    error_ = error;
+    if (error_ != ECONNREFUSED) error_ = error;
     return std::nullopt;
   }
 
@@ -140,9 +151,8 @@ class Race {
       ::getsockopt(fds[i].fd, SOL_SOCKET, SO_ERROR, &error, &size);
       // Cut off at once: as if right after, so that the caller tries again.
       if (error == 0 || error == ECONNRESET) return std::move(pending_[i]);
-      error_ = error;
       pending_.erase(pending_.begin() + static_cast<ptrdiff_t>(i));
-      return std::nullopt;
+      return note(error);
     }
     return std::nullopt;
   }
@@ -157,6 +167,7 @@ class Race {
   }
 
   const Addresses addresses_;
+  const Addresses other_;  // at most one
   const addrinfo* next_;
   const std::string where_;
   std::vector<Fd> pending_;
@@ -168,9 +179,14 @@ class Race {
 void armQuickAck(int fd) { setOption(fd, IPPROTO_TCP, TCP_QUICKACK, 1); }
 
 Result<Fd> connectTcp(const std::string& host, int port, int address_family, Deadline deadline,
-                      const CancelToken* cancel) {
+                      const CancelToken* cancel, const std::string& other_address) {
   CCTL_TRY(auto addresses, lookUp(host, port, address_family, deadline, cancel));
-  return Race(std::move(addresses), fmt::format("{} port {}", host, port)).run(deadline, cancel);
+  const bool has_other = !other_address.empty() && other_address != host;
+  CCTL_TRY(auto other,
+           has_other ? lookUp(other_address, port, AF_UNSPEC, deadline, cancel) : Addresses());
+  std::string where =
+      fmt::format("{}{} port {}", host, has_other ? " or " + other_address : "", port);
+  return Race(std::move(addresses), std::move(other), std::move(where)).run(deadline, cancel);
 }
 
 }  // namespace cctl::ssh

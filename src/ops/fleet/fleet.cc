@@ -193,7 +193,10 @@ void Fleet::connectOne(const HostName& name, Slot& slot) {
 
 Result<std::unique_ptr<ssh::HostLink>> Fleet::openLink(const Host& host,
                                                        const CancelToken* cancel) {
-  auto link = ssh::HostLink::connect(targetOf(host), context_, Deadline::in(kWayTimeout), cancel);
+  ssh::SshTarget target = targetOf(host);
+  // An installed master is on the hosts' private network.
+  if (!inventory_.bundle.empty()) target.other_address = host.advertise.value_or("");
+  auto link = ssh::HostLink::connect(target, context_, Deadline::in(kWayTimeout), cancel);
   if (!link) return fail(asUnreachable(link.error()));
   return link;
 }
