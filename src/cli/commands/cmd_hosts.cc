@@ -13,6 +13,7 @@
 #include "ops/commands/withdraw.h"
 #include "ops/core/probe.h"
 #include "ops/engine/change.h"
+#include "ops/masters/installation.h"
 #include "transport/bootstrap.h"
 #include "transport/fan_out.h"
 #include "transport/shell_quote.h"
@@ -388,6 +389,14 @@ Result<int> runUnbootstrap(Context& context, const UnbootstrapOptions& options) 
     return cleared;
   };
   if (!leaving.empty()) CCTL_CHECK(withdrawAndTakeOff(context, leaving, options.purge, take_off));
+  std::vector<ops::HostConnection*> without_shim;
+  for (const Leaving& one : leaving)
+    if (one.host.empty() || results.at(one.connection->name))
+      without_shim.push_back(one.connection);
+  CCTL_TRY(ops::Operation * operation, context.operation());
+  if (!without_shim.empty())
+    for (const auto& [host, error] : ops::revokeMastersOn(*operation, without_shim))
+      results.at(host) = fail(error);
   return reportUnbootstrap(context, results);
 }
 

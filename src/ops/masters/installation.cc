@@ -336,4 +336,26 @@ Result<MastersOutcome> uninstallMasters(Operation& operation, const MastersReque
   return outcome;
 }
 
+HostErrors revokeMastersOn(Operation& operation, const std::vector<HostConnection*>& hosts) {
+  MasterRoutes unused;
+  HostErrors errors = authorizeOn(operation, hosts, {}, unused);
+  std::vector<HostName> staying = allHosts(operation.inventory());
+  for (const HostConnection* host : hosts) std::erase(staying, host->name);
+  operation.fleet.begin(staying, Need::kShim);
+  Connections watched = connectedOf(operation.fleet, staying);
+  std::erase_if(watched, [](const HostConnection* host) { return !host->hello.watched; });
+  if (watched.empty()) return errors;
+  const MasterKeys keys = readMasterRecord(operation.registers).value_or(MasterRecord()).keys;
+  if (keys.empty()) return errors;
+  // They may share their home directory with one of `hosts`.
+  for (const auto& [host, error] : authorizeOn(operation, watched, keys, unused))
+    operation.events.warning(host.str(), withoutHost(host, error.message));
+  for (const HostConnection* host : hosts)
+    if (keys.contains(host->name))
+      operation.events.warning(host->name.str(),
+                               "the other hosts still accept the key of its master; name other "
+                               "`serve.hosts`, and run 'clusterctl serve --install'");
+  return errors;
+}
+
 }  // namespace cctl::ops

@@ -34,4 +34,8 @@ struct MastersOutcome {
 [[nodiscard]] Result<MastersOutcome> uninstallMasters(Operation& operation,
                                                       const MastersRequest& request);
 
+// For `unbootstrap`: removes the masters' keys from these hosts. It needs no quorum, and no shim
+// there. Returns the hosts that failed.
+HostErrors revokeMastersOn(Operation& operation, const std::vector<HostConnection*>& hosts);
+
 }  // namespace cctl::ops
