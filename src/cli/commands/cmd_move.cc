@@ -173,7 +173,8 @@ Run defineMigrate(CLI::App& app) {
 
 struct DrainOptions {
   std::string host;
-  bool stop = false, leave = false, skip_unreachable = false, without_data = false;
+  bool stop = false, leave = false, keep_data = false, skip_unreachable = false,
+       without_data = false;
   bool accept_links = false;
 };
 
@@ -223,9 +224,10 @@ std::string drainResult(const ops::DrainRequest& request, const ops::DrainOutcom
   if (request.dry_run) return fmt::format("{}: dry run, nothing was changed\n", request.host);
   if (outcome.error && !outcome.marked)
     return fmt::format("{}: not drained; all is as before\n", request.host);
-  const std::string_view option = request.on_stuck == ops::OnStuck::kStop    ? " --stop"
-                                  : request.on_stuck == ops::OnStuck::kLeave ? " --leave"
-                                                                             : "";
+  std::string option = request.on_stuck == ops::OnStuck::kStop    ? " --stop"
+                       : request.on_stuck == ops::OnStuck::kLeave ? " --leave"
+                                                                  : "";
+  if (request.keep_data) option += " --keep-data";
   if (outcome.error)
     return fmt::format(
         "{0}: drained in part; run 'clusterctl drain {0}{1}' again to go on, or 'clusterctl "
@@ -245,6 +247,7 @@ Result<int> runDrain(Context& context, const DrainOptions& options) {
   CCTL_TRY(request.host, hostNamed(context, options.host));
   if (options.stop) request.on_stuck = ops::OnStuck::kStop;
   if (options.leave) request.on_stuck = ops::OnStuck::kLeave;
+  request.keep_data = options.keep_data;
   CCTL_TRY(request.lock_wait, context.lockWait());
   request.skip_unreachable = options.skip_unreachable;
   request.without_data = options.without_data;
@@ -273,6 +276,7 @@ Run defineDrain(CLI::App& app) {
   app.add_option("HOST", options->host)->required();
   app.add_flag("--stop", options->stop);
   app.add_flag("--leave", options->leave);
+  app.add_flag("--keep-data", options->keep_data);
   app.add_flag("--skip-unreachable", options->skip_unreachable);
   app.add_flag("--without-data", options->without_data);
   app.add_flag("--accept-links", options->accept_links);
@@ -340,11 +344,8 @@ std::string undrainResult(const ops::UndrainRequest& request, const ops::Undrain
   return text + "\n";
 }
 
-Result<int> runUndrain(Context& context, const std::string& name, bool back, bool accept_links) {
-  ops::UndrainRequest request;
+Result<int> runUndrain(Context& context, const std::string& name, ops::UndrainRequest request) {
   CCTL_TRY(request.host, hostNamed(context, name));
-  request.back = back;
-  request.accept_links = accept_links;
   CCTL_TRY(request.lock_wait, context.lockWait());
   request.dry_run = context.globals().dry_run;
   CCTL_TRY(ops::Operation * operation, context.operation());
@@ -362,8 +363,8 @@ Result<int> runUndrain(Context& context, const std::string& name, bool back, boo
     text += fmt::format("{}: {}\n", id, request.dry_run ? "would start" : "started");
   text += dependantsText(outcome.dependants);
   for (const auto& failure : outcome.failures) text += failureText(failure);
-  text += back ? movesText(outcome.back, request.dry_run, context.painter())
-               : couldComeBackText(outcome.back);
+  text += request.back ? movesText(outcome.back, request.dry_run, context.painter())
+                       : couldComeBackText(outcome.back);
   for (const auto& error : {outcome.error, outcome.back.error})
     if (error) text += error->message + "\n";
   context.print(text + undrainResult(request, outcome));
@@ -372,13 +373,12 @@ Result<int> runUndrain(Context& context, const std::string& name, bool back, boo
 
 Run defineUndrain(CLI::App& app) {
   auto host = std::make_shared<std::string>();
-  auto back = std::make_shared<bool>(false);
-  auto links = std::make_shared<bool>(false);
+  auto request = std::make_shared<ops::UndrainRequest>();
   app.add_option("HOST", *host)->required();
-  app.add_flag("--back", *back);
-  app.add_flag("--accept-links", *links);
-  return
-      [host, back, links](Context& context) { return runUndrain(context, *host, *back, *links); };
+  app.add_flag("--back", request->back);
+  app.add_flag("--keep-data", request->keep_data);
+  app.add_flag("--accept-links", request->accept_links);
+  return [host, request](Context& context) { return runUndrain(context, *host, *request); };
 }
 
 }  // namespace

@@ -24,6 +24,8 @@ void chooseMoves(const DrainRequest& request, const HostMark& mark, MoveInput& i
       outcome.stuck.push_back({id, fmt::format("{} was to be stopped before", id)});
     else if (desired.held.contains(id.index))
       outcome.held.push_back(id);
+    else if (request.keep_data && input.manifest->stateful)
+      outcome.stuck.push_back({id, fmt::format("{} stays with its data", id)});
     else if (const Result<Move> move = planMove(input, {id, host}))
       moves.moves.push_back(*move);
     else

@@ -27,6 +27,7 @@ enum class OnStuck {
 struct DrainRequest : ChangeOptions {
   HostName host{};
   OnStuck on_stuck = OnStuck::kRefuse;
+  bool keep_data = false;  // stateful instances count as stuck
 };
 
 struct Stuck {
@@ -50,6 +51,7 @@ struct DrainOutcome : MigrateOutcome {
 struct UndrainRequest : ChangeOptions {
   HostName host{};
   bool back = false;  // moves instances there until their services are spread as well as can be
+  bool keep_data = false;  // but no stateful ones
 };
 
 struct UndrainOutcome : ChangeOutcome {

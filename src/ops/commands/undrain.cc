@@ -102,7 +102,9 @@ Result<void> openHost(Operation& operation, const UndrainRequest& request,
 }
 
 // Of each service that is spread over hosts by number. What an operator stopped is left alone.
-Result<void> findMovesBack(Operation& operation, const HostName& host, MigrateOutcome& back) {
+Result<void> findMovesBack(Operation& operation, const UndrainRequest& request,
+                           MigrateOutcome& back) {
+  const HostName& host = request.host;
   const Inventory& inventory = operation.inventory();
   CCTL_TRY(std::set<HostName> closed, readDrained(operation.registers));
   closed.erase(host);
@@ -110,6 +112,7 @@ Result<void> findMovesBack(Operation& operation, const HostName& host, MigrateOu
   Placements placements = placementsOf(all);
   for (const ServiceName& service : startOrder(inventory.services)) {
     if (!all.contains(service) || all.at(service).version.empty()) continue;
+    if (request.keep_data && inventory.services.at(service).stateful) continue;
     std::set<int> held;
     for (const auto& [index, hold] : all.at(service).held) held.insert(index);
     auto moves = movesTowards(
@@ -132,7 +135,7 @@ Result<UndrainOutcome> undrain(Operation& operation, const UndrainRequest& reque
   outcome.was_drained = mark.drained;
   if (mark.drained) CCTL_CHECK(openHost(operation, request, settings, mark, outcome));
   if (outcome.error || !outcome.failures.empty() || !(mark.drained || request.back)) return outcome;
-  Result<void> back = findMovesBack(operation, request.host, outcome.back);
+  Result<void> back = findMovesBack(operation, request, outcome.back);
   if (!request.back) return outcome;  // they are only named
   if (back) back = carryOutMoves(operation, settings, outcome.back);
   if (!back && !mark.drained) return fail(back.error());

@@ -36,7 +36,7 @@ constexpr std::array<RemoteShape, 8> kRemoteShapes = {{
     {"migrate", true, OperandShape::kTarget,
      "--from= --to= --skip-unreachable --without-data --accept-links", true},
     {"drain", true, OperandShape::kHost,
-     "--stop --leave --skip-unreachable --without-data --accept-links", true},
+     "--stop --leave --keep-data --skip-unreachable --without-data --accept-links", true},
     {"status", false, OperandShape::kTarget, "--strict"},
     {"logs", false, OperandShape::kTarget, "--host= --lines= --since= --until= --grep= --follow"},
     {"history", false, OperandShape::kTarget, "--number="},
