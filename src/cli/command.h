@@ -55,6 +55,7 @@ std::vector<Command> playCommands();       // play
 std::vector<Command> statusCommands();     // status, top
 std::vector<Command> watchCommands();      // logs, events, resolve
 std::vector<Command> nameCommands();       // watch
+std::vector<Command> tunnelCommands();     // tunnel
 std::vector<Command> coreCommands();       // cores
 std::vector<Command> recordCommands();     // deps, history, lock …
 std::vector<Command> retireCommands();     // clients, retire

@@ -5,6 +5,7 @@
 
 #include "cli/exit_codes.h"
 #include "cli/format/report.h"
+#include "model/config/master_service.h"
 #include "ops/masters/installation.h"
 #include "serve/alerts/alert_targets.h"
 
@@ -51,9 +52,9 @@ int showInstalled(Context& context, const ServeSettings& settings,
   else
     text += fmt::format(
         "masters {} run on {}; {} leads\neach listens on {}://{}; 'clusterctl token add NAME' "
-        "creates a token to log in\n",
+        "creates a token to log in\nto open the dashboard from here: clusterctl tunnel {}\n",
         outcome.version, foldHosts(outcome.masters), outcome.leader,
-        settings.tls ? "https" : "http", settings.listen.text());
+        settings.tls ? "https" : "http", settings.listen.text(), kMasterService);
   context.printEither(json, text + skippedHostsLine(outcome));
   return exit_code;
 }

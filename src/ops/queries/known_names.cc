@@ -8,9 +8,6 @@
 #include "protocol/names.h"
 
 namespace cctl::ops {
-namespace {
-
-constexpr Millis kLook{200};  // between looks at who is late
 
 Result<ServiceEndpoints> endpointsIn(const Result<protocol::NamesReply>& names,
                                      const ServiceName& service) {
@@ -22,6 +19,10 @@ Result<ServiceEndpoints> endpointsIn(const Result<protocol::NamesReply>& names,
   }
   return ServiceEndpoints{};
 }
+
+namespace {
+
+constexpr Millis kLook{200};  // between looks at who is late
 
 // What hosts say, from any thread; late answers find nobody who reads them.
 class Answers {

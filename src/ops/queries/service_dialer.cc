@@ -1,0 +1,100 @@
+#include "ops/queries/service_dialer.h"
+
+#include <algorithm>
+
+#include "base/append.h"
+#include "model/render/links.h"
+#include "ops/queries/known_names.h"
+
+namespace cctl::ops {
+namespace {
+
+constexpr Millis kTunnelStepTimeout{10'000};
+
+// Ready ones first. An operator may well want to look into an unhealthy instance.
+Result<std::vector<Endpoint>> rankForTunnel(std::vector<Endpoint> endpoints,
+                                            const ServicePort& target, const HostName& current) {
+  std::erase_if(endpoints, [&](const Endpoint& one) {
+    return !one.ports.contains(target.port) ||
+           (target.index && *target.index != one.instance.index);
+  });
+  if (endpoints.empty())
+    return fail(Code::kNotFound, "{} has no endpoint with the port {}; see 'clusterctl status {}'",
+                Target{target.service, target.index}.text(), target.port, target.service);
+  std::ranges::stable_sort(endpoints, {}, [&](const Endpoint& one) {
+    return std::pair(one.state != EndpointState::kReady, one.host != current);
+  });
+  return endpoints;
+}
+
+}  // namespace
+
+Result<std::shared_ptr<HostConnection>> ServiceDialer::sessionTo(const HostName& host) {
+  CCTL_CHECK(hosts_.inventory().host(host.str()));
+  const std::lock_guard lock(mutex_);
+  std::shared_ptr<HostConnection>& session = sessions_[host];
+  if (!session || session->linkFailure() || session->shim->failure()) {
+    CCTL_TRY(session, hosts_.connectAgain(host, hosts_.cancel()));
+  }
+  return session;
+}
+
+Result<std::vector<Endpoint>> ServiceDialer::findCandidates() {
+  std::unique_lock lock(mutex_);
+  const HostName current = current_;
+  lock.unlock();
+  std::vector<HostName> order{current};
+  appendTo(order, hosts_.inventory().registry_hosts);
+  appendTo(order, hosts_.inventory().host_order);
+  constexpr size_t kMostHostsAsked = 8;
+  HostErrors errors;
+  for (const HostName& host : order) {
+    if (host.empty() || errors.contains(host) || errors.size() == kMostHostsAsked) continue;
+    const auto ask = [&](const std::shared_ptr<HostConnection>& session) {
+      return session->shim->call<protocol::NamesReply>(
+          protocol::NamesRequest{target_.service.str()}, Deadline::in(kTunnelStepTimeout),
+          hosts_.cancel());
+    };
+    auto known = endpointsIn(sessionTo(host).and_then(ask), target_.service);
+    if (known) return rankForTunnel(std::move(known->endpoints), target_, current);
+    if (known.error().code == Code::kCancelled) return fail(known.error());
+    errors.emplace(host, known.error());
+  }
+  return fail(describeHostErrors(errors));
+}
+
+// Loopback comes last, because servers trust it. Behind NAT, it may be the only way.
+Result<ServiceDialer::Dialed> ServiceDialer::dialEndpoint(const Endpoint& endpoint) {
+  CCTL_TRY(const std::shared_ptr<HostConnection> session, sessionTo(endpoint.host));
+  std::vector<std::string> addresses{kLinkHost, "::1"};
+  if (!target_.is_local && std::ranges::count(session->hello.addresses, endpoint.address) > 0)
+    addresses.insert(addresses.begin(), endpoint.address);
+  const int port = endpoint.ports.at(target_.port);
+  std::string refusal;
+  for (const std::string& address : addresses) {
+    auto stream =
+        session->link->openTcp(address, port, Deadline::in(kTunnelStepTimeout), hosts_.cancel());
+    if (stream) return Dialed{endpoint, session, std::move(*stream)};
+    if (stream.error().code != Code::kFailed) return fail(stream.error());
+    if (refusal.empty()) refusal = stream.error().message;
+  }
+  return fail(Code::kFailed,
+              "cannot connect to port {} of {} on {}: {}; the instance must run, and sshd must "
+              "have AllowTcpForwarding on",
+              port, endpoint.instance, endpoint.host, refusal);
+}
+
+Result<ServiceDialer::Dialed> ServiceDialer::dial() {
+  CCTL_TRY(const std::vector<Endpoint> candidates, findCandidates());
+  std::optional<Error> first_error;
+  for (const Endpoint& endpoint : candidates) {
+    Result<Dialed> dialed = dialEndpoint(endpoint);
+    const std::lock_guard lock(mutex_);
+    current_ = dialed ? endpoint.host : HostName();
+    if (dialed || dialed.error().code == Code::kCancelled) return dialed;
+    if (!first_error) first_error = dialed.error();
+  }
+  return fail(*first_error);
+}
+
+}  // namespace cctl::ops
