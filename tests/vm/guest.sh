@@ -20,6 +20,14 @@ lives_on() {  # the shim answers, and the services are those that were there
 }
 limited() { [ "$(cat /sys/fs/cgroup/clusterctl-demo-*/limited.0.*/memory.max)" = 67108864 ]; }
 other_main_pid() { [ "$(systemctl show -P MainPID $unit)" != "$1" ] && systemctl -q is-active $unit; }
+. ./postgresql.sh
+
+if [ -d inventory ]; then  # the second boot
+  postgresql_after_reboot
+  check "the services are back" cluster status --strict
+  echo "ok - the end"
+  exec systemctl poweroff
+fi
 
 ssh-keygen -q -t ed25519 -N '' -f .ssh/id_ed25519 && cp .ssh/id_ed25519.pub .ssh/authorized_keys
 mkdir -p inventory/services release/bin
@@ -62,7 +70,15 @@ check "systemd has a standby after the anchor alone was killed" other_main_pid "
 check "the services are those from before" lives_on
 check "the limited service is replaced" cluster deploy limited 1.0 --force
 check "memory is limited as before" limited
+
+printf '%s\n' 'service: greedy' 'place: {hosts: [localhost]}' 'release: none' 'user: auto' 'run: [sleep, "300000"]' \
+  >inventory/services/greedy.yaml
+check "a service gets its own account" cluster deploy greedy
+echo 1000 >"/proc/$(pgrep -u "$(grep -o '^cc-greedy-[^:]*' /etc/passwd)")/oom_score_adj" && echo f >/proc/sysrq-trigger
+check "status names a kill for the host's memory" sh -c './clusterctl status greedy | grep "out of memory"'
+
 . ./containers.sh
 . ./rootless.sh
-echo "ok - the end"
-systemctl poweroff
+postgresql_before_reboot
+echo "ok - the host reboots"
+systemctl reboot
