@@ -1,6 +1,6 @@
 service: app
 place: {group: apps, count: 1}
-user: nobody
+user: auto
 env:
   REDIS_ADDRESS: "{{connect.redis.host}}:{{connect.redis.port}}"
   REDIS_PASSWORD: "{{secret.redis_password}}"

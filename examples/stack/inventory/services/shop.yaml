@@ -1,5 +1,5 @@
 service: shop
-user: nobody
+user: auto
 place: {group: app, count: 1}
 connect: {db: postgres}
 env:
