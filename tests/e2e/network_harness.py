@@ -1,6 +1,7 @@
 """Services that tell a client its own address, for the tests of networks and boots."""
 
 import json
+import re
 import socket
 import unittest
 
@@ -41,7 +42,7 @@ class NetworkCase(unittest.TestCase):
                      env={"LINK": "{{connect.db.port}}"}, **keys)
 
     def link_port(self):
-        return int(self.c.run("run", "app", "--", "printenv", "LINK").stdout)
+        return int(re.search(r"127\.0\.0\.1:(\d+)", self.c.run("status", "app").stdout)[1])
 
     def greeting(self, host, port, address="127.0.0.1", timeout=30):
         """Host 0 is this machine. None if the connection fails."""

@@ -14,12 +14,17 @@ std::string linksText(const std::map<HostName, Result<ops::HostReport>>& reports
   for (const auto& [host, report] : reports)
     if (report)
       for (const protocol::LinkStatus& link : report->status.links) rows.emplace_back(&link, host);
+  const std::string only_link =
+      rows.size() != 1 ? ""
+                       : fmt::format(", {}.{} at {}:{}", rows[0].first->service,
+                                     rows[0].first->name, kLinkHost, rows[0].first->local_port);
   const size_t folded = std::erase_if(rows, [&](const auto& row) {
     return !all && row.first->problem.empty() && row.first->endpoints > 0 &&
            row.first->waiting == 0;
   });
-  std::string summary =
-      folded == 0 ? "" : fmt::format("{}; -v lists all links\n", counted(folded, "healthy link"));
+  std::string summary = folded == 0 ? ""
+                                    : fmt::format("{}{}; -v lists all links\n",
+                                                  counted(folded, "healthy link"), only_link);
   if (rows.empty()) return summary;
   std::stable_sort(rows.begin(), rows.end(), [](const auto& a, const auto& b) {
     return std::tie(a.first->service, a.first->name) < std::tie(b.first->service, b.first->name);
