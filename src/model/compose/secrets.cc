@@ -96,8 +96,9 @@ bool isPassword(std::string_view name, std::string_view value) {
   return containsAny(
              lower,
              "password passwd passphrase secret credential masterauth basicauth basic_auth") ||
-         words.back() == "auth" || std::ranges::any_of(words, [](std::string_view word) {
-           return isOneOf(word, "pw psk salt pepper cookie keys") || word.ends_with("pwd") ||
+         isOneOf(words.back(), "auth cookie") ||
+         std::ranges::any_of(words, [](std::string_view word) {
+           return isOneOf(word, "pw psk salt pepper keys") || word.ends_with("pwd") ||
                   word.ends_with("token") || (word.ends_with("pass") && word != "bypass") ||
                   (word.ends_with("key") && word != "valkey");
          });

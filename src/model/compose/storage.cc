@@ -57,7 +57,10 @@ bool isNeededToStart(const Service& service, const std::string& inside, const Mo
   if (isAtOrBelow(machine.working_dir, mount.source) ||
       isAtOrBelow(memberOf(service.settings, "workdir").text(), inside))
     return true;
-  for (const Words& words : {service.command, service.entrypoint.value_or(Words()), service.hook})
+  if (service.build && joinPath(machine.working_dir, service.build->context) == mount.source)
+    return true;
+  for (const Words& words : {service.command, service.entrypoint.value_or(Words()), service.hook,
+                             service.health.command})
     for (const std::string& word : words)
       if (const size_t at = word.find(inside + "/"); at != std::string::npos) {
         const std::string rest = word.substr(at + inside.size());
