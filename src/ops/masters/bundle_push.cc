@@ -33,6 +33,9 @@ std::string firstKeyAfter030(const Inventory& inventory, const Manifest& manifes
   if (manifestUsesFilter(inventory, manifest, TagFilter::kUrlHost)) return "urlhost";
   for (const ServiceLink& link : manifest.links)
     if (leadsToLocalPort(inventory, link)) return "link to a local port";
+  if (const Node* links = manifest.source.find("connect"))
+    for (const Node::Member& link : links->members())
+      if (link.value.find("ordered") != nullptr) return fmt::format("connect.{}.ordered", link.key);
   if (const Node* ports = manifest.source.find("ports"))
     for (const Node::Member& port : ports->members())
       if (port.value.find("public") != nullptr) return fmt::format("ports.{}.public", port.key);
