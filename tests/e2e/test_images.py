@@ -7,6 +7,7 @@ import os
 import pty
 import select
 import shutil
+import signal
 import socket
 import subprocess
 import tarfile
@@ -18,6 +19,7 @@ import images
 from harness import CLUSTERCTL, SharedCluster, wait_for
 from images import Image, directory, file, layer, link, needs_containers
 from proxy_load import get_from_proxy, requests_to_proxy
+from reserved_port import reserved_port
 from serve_harness import Master
 from test_remote import Runner
 
@@ -112,6 +114,27 @@ class ImageTest(SharedCluster):
             one = self.c.instances(service, check=None).get(f"{service}/0", {})
             return one.get("state") == "ready" and one["pid"] != after_pid and one
         return wait_for(ready, what=service)
+
+    def tool(self, *words):
+        subprocess.run(words, env=self.c.environment(), check=True, stdout=subprocess.DEVNULL)
+
+    def start_registry(self):
+        home, port = Path(self.c.directory), reserved_port()
+        address = f"127.0.0.1:{port}"
+        self.tool("htpasswd", "-Bbc", home / "htpasswd", "ci", "sesame")
+        (home / "registry.yaml").write_text(json.dumps({
+            "version": "0.1", "http": {"addr": address},
+            "storage": {"filesystem": {"rootdirectory": f"{home}/registry"}},
+            "auth": {"htpasswd": {"realm": "test", "path": f"{home}/htpasswd"}}}))
+        (home / ".config/containers").mkdir(parents=True)
+        (home / ".config/containers/registries.conf").write_text(
+            f'[[registry]]\nlocation = "{address}"\ninsecure = true\n')
+        server = self.enterContext(subprocess.Popen(["docker-registry", "serve", home / "registry.yaml"],
+                                                    env=self.c.environment(),
+                                                    stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL))
+        self.addCleanup(server.kill)
+        wait_for(lambda: self.enterContext(socket.socket()).connect_ex(("127.0.0.1", port)) == 0, what="the registry")
+        return address, server
 
     def remains(self, host=1):
         root = self.c.bed.live_root(host)
@@ -326,6 +349,36 @@ class Features(ImageTest):
             self.assertIn("--allow-privileged", ci.run("deploy", service, "1", "--image", source, check=77).stderr)
         ci.run("deploy", "by-number", "1", "--image", source)
         self.assertEqual(self.shell("by-number", "id -u"), "4000")
+
+
+class Failover(ImageTest):
+    HOSTS = 3
+
+    def test_installed_masters_replace_a_container_after_an_interrupted_deploy(self):
+        self.c.run("serve", "--install", timeout=400)
+        self.manifest("web", place={"group": "all"}, ports={"main": {"inside": 80}}, failover={"after": "1s"},
+                      health={"start_timeout": "5m"})
+        self.deploy("web", images.nginx("1"))
+        host = int(self.await_ready("web")["host"][-1])
+
+        never_ready = images.shell(Cmd=["sh", "-c", f"echo second version; {images.IDLE}"])
+        with self.c.start("deploy", "web", "2", "--image", self.source(never_ready)) as deploy:
+            try:
+                self.await_log("web", "second version")
+            finally:
+                deploy.send_signal(signal.SIGINT)
+            output = deploy.communicate(timeout=180)
+        self.assertEqual(deploy.returncode, 130, output)
+        self.assertEqual(self.c.versions("web"), ["1"])
+        wait_for(lambda: len(os.listdir(self.c.live_path(host, "containers"))) == 1, what="the new container's end")
+
+        self.c.bed.kill(host)
+        wait_for(lambda: {one["host"] for one in self.c.endpoints("web")} - {f"host{host}"}, timeout=180,
+                 what="the replacement")
+        self.assertEqual(self.c.versions("web"), ["1"])
+        self.c.bed.boot(host)
+        wait_for(lambda: not self.remains(host) and self.c.run("status", check=None).returncode == 0, timeout=180,
+                 what="the removal of the old container")
 
 
 class Runtimes(ImageTest):

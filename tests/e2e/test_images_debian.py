@@ -12,7 +12,6 @@ from pathlib import Path
 
 import debian_image
 from harness import TOP, wait_for
-from reserved_port import reserved_port
 from test_images import ImageTest
 
 
@@ -35,27 +34,6 @@ def describe_tree(top):
 
 
 class Postgresql(ImageTest):
-    def tool(self, *words):
-        subprocess.run(words, env=self.c.environment(), check=True, stdout=subprocess.DEVNULL)
-
-    def start_registry(self):
-        home, port = Path(self.c.directory), reserved_port()
-        address = f"127.0.0.1:{port}"
-        self.tool("htpasswd", "-Bbc", home / "htpasswd", "ci", "sesame")
-        (home / "registry.yaml").write_text(json.dumps({
-            "version": "0.1", "http": {"addr": address},
-            "storage": {"filesystem": {"rootdirectory": f"{home}/registry"}},
-            "auth": {"htpasswd": {"realm": "test", "path": f"{home}/htpasswd"}}}))
-        (home / ".config/containers").mkdir(parents=True)
-        (home / ".config/containers/registries.conf").write_text(
-            f'[[registry]]\nlocation = "{address}"\ninsecure = true\n')
-        server = self.enterContext(subprocess.Popen(["docker-registry", "serve", home / "registry.yaml"],
-                                                    env=self.c.environment(),
-                                                    stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL))
-        self.addCleanup(server.kill)
-        wait_for(lambda: self.enterContext(socket.socket()).connect_ex(("127.0.0.1", port)) == 0, what="the registry")
-        return address, server
-
     def test_the_recipe(self):
         home = self.c.directory
         registry, server = self.start_registry()
