@@ -1,0 +1,170 @@
+"""`import` of Compose projects, and the commands that it prints."""
+
+import json
+import os
+import subprocess
+import tempfile
+import unittest
+from pathlib import Path
+
+import images
+from harness import CLUSTERCTL, wait_for
+from images import Image, directory, file, layer, programs
+from proxy_load import get_from_proxy
+from test_images import ImageTest
+
+PASSWORD = "s3same{{x}}"
+SHOP = """
+name: shop
+x-app: &app
+  image: ${REGISTRY}/app:1.4
+  environment: {REDISCLI_AUTH: "${DB_PASSWORD}", log.level: "{{debug}}"}
+  volumes: ["pages:/pages"]
+services:
+  web:
+    image: ${REGISTRY}/nginx
+    ports: ["8080:80"]
+    volumes: ["./sites:/etc/nginx/conf.d:ro", "pages:/pages:ro"]
+    depends_on: [worker]
+  migrate:
+    <<: *app
+    command: redis-cli -h db incr schema
+    depends_on: {db: {condition: service_healthy}}
+  worker:
+    <<: *app
+    command:
+      - bash
+      - -c
+      - |
+        trap exit TERM
+        redis-cli -h store.internal get schema >/pages/schema
+        socat UDP4-RECVFROM:7,fork EXEC:cat &
+        until read answer < <(exec 3<>/dev/tcp/web/80; echo GET /seed >&3; cat <&3); do sleep 1; done
+        echo "web says $$answer"; wait
+    ports: ["7007:7/udp"]
+    hostname: hand
+    read_only: true
+    tmpfs: /scratch:size=1m
+    shm_size: 2mb
+    depends_on: {migrate: {condition: service_completed_successfully}}
+  db:
+    image: ${REGISTRY}/app:1.4
+    command: redis-server --dir /data --requirepass ${DB_PASSWORD}
+    healthcheck: {test: redis-cli ping}
+    volumes: ["./db files:/data"]
+    networks: {default: {aliases: [store.internal]}}
+volumes:
+  pages:
+"""
+
+
+def write_files(top, files):
+    for name, text in files.items():
+        Path(top, name).parent.mkdir(parents=True, exist_ok=True)
+        Path(top, name).write_text(text)
+
+
+class Files(unittest.TestCase):
+    def setUp(self):
+        self.home = Path(self.enterContext(tempfile.TemporaryDirectory()))
+
+    def clusterctl(self, *args, check=0):
+        """Without skopeo, so that no registry is asked."""
+        done = subprocess.run([CLUSTERCTL, *args], cwd=self.home, env={"PATH": "/nonexistent"}, capture_output=True,
+                              text=True, timeout=60)
+        self.assertEqual(done.returncode, check, done.stdout + done.stderr)
+        return done.stdout + done.stderr
+
+    def test_a_new_inventory_is_valid_and_keeps_passwords_out_of_git(self):
+        write_files(self.home, {"compose.yaml": SHOP, ".env": f"REGISTRY=r.test\nDB_PASSWORD={PASSWORD}\n"})
+        self.clusterctl("--dry-run", "import")
+        self.assertFalse((self.home / "inventory").exists())
+        output = self.clusterctl("import")
+        self.assertIn("ports and volumes are unknown", output)
+        self.clusterctl("validate")
+        tracked = subprocess.check_output("git init -q; git add inventory; git diff --cached", shell=True,
+                                          cwd=self.home, text=True)
+        self.assertIn("secret.db_password", tracked)
+        self.assertNotIn("s3same", tracked + output)
+        self.assertEqual((self.home / "inventory/secrets/shop/values.yaml").stat().st_mode & 0o777, 0o600)
+
+        self.assertNotIn("Wrote", self.clusterctl("import"))
+        web, db = (self.home / f"inventory/services/{name}.yaml" for name in ("web", "db"))
+        web.write_text(web.read_text() + "# mine\n")
+        db.unlink()
+        self.assertIn("services/web.yaml", self.clusterctl("import", check=64))
+        self.assertEqual((web.read_text()[-7:], db.exists()), ("# mine\n", False))
+
+    def test_a_refused_service_leaves_the_others(self):
+        write_files(self.home, {"c.yml": "name: p\nservices:\n  vpn: {image: vpn, privileged: true}\n"
+                                         "  app: {build: {context: src, args: [NPM_TOKEN=hush-hush]}, tty: true}\n"})
+        output = self.clusterctl("import", "c.yml", check=65)
+        for text in ["c.yml:3: privileged", "c.yml:4: tty", 'build -t p-app --build-arg NPM_TOKEN="${NPM_TOKEN:?}" src',
+                     "docker save p-app:latest | clusterctl release add app 1 --image -"]:
+            self.assertIn(text, output)
+        self.assertEqual(os.listdir(self.home / "inventory/services"), ["app.yaml"])
+
+
+class ComposeTest(ImageTest):
+    def run_project(self, files):
+        home = self.c.directory
+        registry, _ = self.start_registry()
+        self.tool("skopeo", "login", "--authfile", f"{home}/.config/containers/auth.json", "-u", "ci", "-p", "sesame",
+                  registry)
+        app = Image([*images.base(), programs("redis-server", "redis-cli", "socat"),
+                     layer(directory("pages"), file("pages/seed", "42\n"))], ExposedPorts={"6379/tcp": {}})
+        for name, image in ("app:1.4", app), ("nginx:latest", images.nginx("1")):
+            self.tool("skopeo", "copy", image.oci(tempfile.mkdtemp(dir=home), 1), f"docker://{registry}/{name}")
+        write_files(f"{home}/shop", {".env": f"REGISTRY={registry}\nDB_PASSWORD={PASSWORD}\n", **files})
+        for command in json.loads(self.c.run("-o", "json", "import", f"{home}/shop/compose.yaml").stdout)["commands"]:
+            done = self.c.execute(["bash", "-o", "pipefail", "-c",
+                                   f'clusterctl() {{ "$0" --yes "$@"; }}; sudo() {{ "$@"; }}; {command}', CLUSTERCTL], 400)
+            self.assertEqual(done.returncode, 0, command + done.stdout + done.stderr)
+
+
+class Shop(ComposeTest):
+    def test_it_runs_unedited_with_the_printed_commands(self):
+        self.run_project({"compose.yaml": SHOP, "db files/old": "brought along",
+                          "sites/shop.conf": "server { listen 127.0.0.1:3000; root /pages; }"})
+        [web], [db] = self.c.endpoints("web"), self.c.endpoints("db")
+        self.assertEqual((web["ports"], self.c.get(web, "/schema")), ({"main": 8080}, (200, 1)))
+        self.await_log("worker", "web says 42")
+        self.assertEqual(self.shell("db", "cat /data/old"), "brought along")
+        with self.c.bed.tcp_socket(1) as client:
+            self.assertNotEqual(client.connect_ex((db["address"], db["ports"]["main"])), 0)
+        echo = f"exec 3<>/dev/udp/{web['address']}/7007; echo ping >&3; head -n1 <&3"
+        self.assertEqual(self.c.bed.exec(1, "bash", "-c", echo).stdout, "ping\n")
+        seen = self.shell("worker", "cat /proc/mounts; env")
+        for pattern in ["overlay / overlay ro", "/scratch tmpfs rw.*size=1024k", "/dev/shm tmpfs .*size=2048k",
+                        "HOSTNAME=hand", r"log.level=\{\{debug}}"]:
+            self.assertRegex(seen, pattern)
+
+
+class ThreeHosts(ComposeTest):
+    HOSTS = 3
+
+    def test_the_manual_spreads_a_project_under_installed_masters(self):
+        self.c.run("serve", "--install", timeout=400)
+        self.run_project({"compose.yaml": """
+            services:
+              web:
+                image: ${REGISTRY}/nginx
+                ports: ["80:80"]
+                depends_on: [db]
+                healthcheck: {test: [CMD, bash, -c, "exec 3<>/dev/tcp/db/6379; echo ping >&3; read -u3"]}
+              db: {image: "${REGISTRY}/app:1.4", command: redis-server --requirepass $DB_PASSWORD, volumes: [/data]}
+            """})
+        self.c.edit("web", "{hosts: [host1]}", "{group: all, count: 3}\nfailover: true")
+        self.c.edit("web", "port: 80, inside: 80, public: true", "inside: 80")
+        self.assertIn("remove `local`", self.c.run("validate", check=65).stderr)
+        self.c.edit("db", ", local: true", "")
+        self.c.run("apply", "--yes", timeout=400)
+        self.c.append("cluster.yaml", '\ningress: {hosts: "host[1-3]"}\n')
+        self.c.append("services/web.yaml", "route: {host: shop.example.com}\n")
+        self.c.run("apply", "--yes", timeout=400)
+        self.assertEqual(self.c.versions("web"), ["1"] * 3)
+        wait_for(lambda: get_from_proxy(self.c)[0] == 200)
+
+
+if __name__ == "__main__":
+    unittest.main()
