@@ -2,6 +2,7 @@
 
 import json
 import os
+import re
 import subprocess
 import tempfile
 import unittest
@@ -38,7 +39,7 @@ services:
       - |
         trap exit TERM
         redis-cli -h store.internal get schema >/pages/schema
-        socat UDP4-RECVFROM:7,fork EXEC:cat &
+        perl -e 'socket S, 2, 2, 0; bind S, pack "Snx12", 2, 7; send S, $$m, 0, $$a while $$a = recv S, $$m, 99, 0' &
         until read answer < <(exec 3<>/dev/tcp/web/80; echo GET /seed >&3; cat <&3); do sleep 1; done
         echo "web says $$answer"; wait
     ports: ["7007:7/udp"]
@@ -111,7 +112,7 @@ class ComposeTest(ImageTest):
         registry, _ = self.start_registry()
         self.tool("skopeo", "login", "--authfile", f"{home}/.config/containers/auth.json", "-u", "ci", "-p", "sesame",
                   registry)
-        app = Image([*images.base(), programs("redis-server", "redis-cli", "socat"),
+        app = Image([*images.base(), programs("redis-server", "redis-cli", "perl"),
                      layer(directory("pages"), file("pages/seed", "42\n"))], ExposedPorts={"6379/tcp": {}})
         for name, image in ("app:1.4", app), ("nginx:latest", images.nginx("1")):
             self.tool("skopeo", "copy", image.oci(tempfile.mkdtemp(dir=home), 1), f"docker://{registry}/{name}")
@@ -144,6 +145,9 @@ class ThreeHosts(ComposeTest):
     HOSTS = 3
 
     def test_the_manual_spreads_a_project_under_installed_masters(self):
+        cluster = Path(self.c.inventory, "cluster.yaml")
+        three_hosts = re.sub(r"(?m)^(registry|groups):.*\n( .*\n)*", "", cluster.read_text())
+        cluster.write_text(re.sub(r"(?m)^ +host[23]:.*\n", "", three_hosts))
         self.c.run("serve", "--install", timeout=400)
         self.run_project({"compose.yaml": """
             services:
@@ -154,6 +158,8 @@ class ThreeHosts(ComposeTest):
                 healthcheck: {test: [CMD, bash, -c, "exec 3<>/dev/tcp/db/6379; echo ping >&3; read -u3"]}
               db: {image: "${REGISTRY}/app:1.4", command: redis-server --requirepass $DB_PASSWORD, volumes: [/data]}
             """})
+        cluster.write_text(three_hosts)
+        self.c.run("registry", "members", "add", "host[2-3]", "--yes")
         self.c.edit("web", "{hosts: [host1]}", "{group: all, count: 3}\nfailover: true")
         self.c.edit("web", "port: 80, inside: 80, public: true", "inside: 80")
         self.assertIn("remove `local`", self.c.run("validate", check=65).stderr)
@@ -162,6 +168,7 @@ class ThreeHosts(ComposeTest):
         self.c.append("cluster.yaml", '\ningress: {hosts: "host[1-3]"}\n')
         self.c.append("services/web.yaml", "route: {host: shop.example.com}\n")
         self.c.run("apply", "--yes", timeout=400)
+        self.assertEqual(len(self.c.json("serve", "--install")["masters"]), 3)
         self.assertEqual(self.c.versions("web"), ["1"] * 3)
         wait_for(lambda: get_from_proxy(self.c)[0] == 200)
 

@@ -373,11 +373,11 @@ class Failover(ImageTest):
         wait_for(lambda: len(os.listdir(self.c.live_path(host, "containers"))) == 1, what="the new container's end")
 
         self.c.bed.kill(host)
-        wait_for(lambda: {one["host"] for one in self.c.endpoints("web")} - {f"host{host}"}, timeout=180,
+        wait_for(lambda: {one["host"] for one in self.c.endpoints("web")} - {f"host{host}"}, seconds=180,
                  what="the replacement")
         self.assertEqual(self.c.versions("web"), ["1"])
         self.c.bed.boot(host)
-        wait_for(lambda: not self.remains(host) and self.c.run("status", check=None).returncode == 0, timeout=180,
+        wait_for(lambda: not self.remains(host) and self.c.run("status", check=None).returncode == 0, seconds=180,
                  what="the removal of the old container")
 
 
