@@ -146,7 +146,7 @@ class ThreeHosts(ComposeTest):
 
     def test_the_manual_spreads_a_project_under_installed_masters(self):
         cluster = Path(self.c.inventory, "cluster.yaml")
-        three_hosts = re.sub(r"(?m)^(registry|groups):.*\n( .*\n)*", "", cluster.read_text())
+        three_hosts = cluster.read_text()
         cluster.write_text(re.sub(r"(?m)^ +host[23]:.*\n", "", three_hosts))
         self.c.run("serve", "--install", timeout=400)
         self.run_project({"compose.yaml": """

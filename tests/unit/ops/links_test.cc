@@ -104,6 +104,12 @@ TEST_CASE("links: installed masters of 0.2.0 are not sent a manifest with connec
             .message.ends_with("would reject its connect; run 'clusterctl serve --install' first"));
 
   Manifest with_format = *app.input.manifest;
+  Manifest unordered = with_format;
+  Problems problems;
+  REQUIRE(parseYaml("connect: {db: {ordered: false}}", "", unordered.source, problems));
+  app.input.manifest = &unordered;
+  CHECK_FALSE(checkWith("0.3.0-0123456789ab"));
+
   with_format.secrets_from = SecretSource{.format = SecretFormat::kYaml};
   app.input.manifest = &with_format;
   CHECK_FALSE(checkWith("0.3.0-0123456789ab"));
