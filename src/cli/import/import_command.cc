@@ -12,7 +12,6 @@
 #include "cli/import/import_report.h"
 #include "cli/import/new_files.h"
 #include "model/compose/read_project.h"
-#include "model/core/utf8.h"
 #include "model/parse/disk_files.h"
 #include "release/image/fetch.h"
 #include "release/release_store.h"

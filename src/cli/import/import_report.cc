@@ -3,7 +3,7 @@
 #include <nlohmann/json.hpp>
 
 #include "cli/format/file_problems.h"
-#include "model/core/utf8.h"
+#include "cli/terminal/escape.h"
 #include "transport/shell_quote.h"
 
 namespace cctl::cli {
@@ -129,8 +129,7 @@ std::string importText(const ImportReport& report) {
   const auto section = [&](const std::string& heading, const Words& lines) {
     if (!lines.empty())
       text += fmt::format("{}{}:\n", text.empty() ? "" : "\n", printable(heading));
-    for (const std::string& line : lines)
-      text += fmt::format("  {}\n", printable(line, line.size()));
+    for (const std::string& line : lines) text += fmt::format("  {}\n", printable(line));
   };
   section(report.dry_run ? "Would write" : "Wrote", report.written);
   section("Ignored", findingLines(report.ignored));
