@@ -1,5 +1,7 @@
 #include "model/compose/read_service.h"
 
+#include <cstdlib>
+
 #include "base/split.h"
 #include "model/compose/read_mounts.h"
 #include "model/compose/read_network.h"
@@ -7,18 +9,18 @@
 namespace cctl::compose {
 namespace {
 
-// YAML reads 022, 1.10 and True as numbers and a flag, which Compose writes anew.
-std::string variableText(const Node& value, const Reading& r) {
+// YAML reads 022, 1.10 and True as numbers and a flag, which Compose passes as 18, 1.1 and true.
+std::string variableText(const Node& value) {
   const std::string& text = value.text();
-  if (value.quoted()) return text;
-  if (isOneOf(text, "True TRUE False FALSE")) return toLowerAscii(text);
-  const auto dots = std::ranges::count(text, '.');
-  if (text.size() > 1 && text.find_first_not_of("0123456789.") == std::string::npos &&
-      ((dots == 0 && text[0] == '0') || (dots == 1 && text.back() == '0')))
-    r.project.notes.add(
-        value.where(),
-        "this number is kept as it is written, although Compose passes 1.10 as 1.1 and 022 as 18");
-  return text;
+  if (!value.quoted() && isOneOf(text, "True TRUE False FALSE")) return toLowerAscii(text);
+  if (value.quoted() || text.size() > 15 || text.find_first_of("0123456789") != 0) return text;
+  std::string digits = text;
+  std::erase(digits, '_');
+  char* end = nullptr;
+  if (const int64_t whole = std::strtoll(digits.c_str(), &end, 0); *end == 0)
+    return std::to_string(whole);
+  const double number = std::strtod(digits.c_str(), &end);
+  return *end == 0 && !containsAny(digits, "e E x X") ? fmt::format("{}", number) : text;
 }
 
 // A name without a value takes that of the environment, or is removed.
@@ -30,7 +32,7 @@ void addVariables(const Node::Map& entries, std::map<std::string, std::string>& 
                      "quote it");
     values.erase(name);
     if (!value.isNull())
-      values[name] = variableText(value, r);
+      values[name] = variableText(value);
     else if (const auto inherited = r.document.scopeOf(value).variables(name))
       values[name] = *inherited;
   }

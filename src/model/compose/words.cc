@@ -43,6 +43,11 @@ std::vector<int> portRange(std::string_view text) {
   return ports;
 }
 
+char unescapedChar(char c) {
+  if (c == 'n') return '\n';
+  return c == 't' ? '\t' : c;
+}
+
 std::string_view takeLastField(std::string_view& text) {
   const size_t colon = text.rfind(':');
   const std::string_view field = text.substr(colon + 1);
@@ -101,7 +106,7 @@ Result<Words> splitCommand(std::string_view text) {
           c);
     if (!std::exchange(in_word, true)) words.emplace_back();
     if (c == '\\' && quote != '\'' && i + 1 < text.size())
-      words.back() += text[++i];
+      words.back() += unescapedChar(text[++i]);
     else if (c == quote)
       quote = 0;
     else if (quote == 0 && (c == '"' || c == '\''))

@@ -147,7 +147,7 @@ class DotenvParser {
     std::string_view line = takeRestOfLine(text);
     if (isStrict() && follows_blank && line.starts_with('#'))
       return fail(Code::kBadInput, "the '#' may start a comment or the value; quote the value");
-    line = line.substr(0, std::min(line.find(" #"), line.find("\t#")));
+    line = line.substr(0, std::min(line.find(" #"), isStrict() ? line.find("\t#") : line.size()));
     return substitute(line.substr(0, line.find_last_not_of(" \t") + 1), 0);
   }
 

@@ -93,6 +93,15 @@ TEST_CASE("compose: variables come from the shell, .env, env_file and environmen
   project.reports("NONE is not set");
 }
 
+TEST_CASE("compose: numbers, escapes and comments mean what they do in Compose") {
+  const Imported project(
+      "services: {a: {image: a, command: 'a\\nb', env_file: e, environment: {A: 022, B: 1.10, C: "
+      "'022'}}}",
+      {{"e", "D=a\t#b"}});
+  project.has("a", "A: 18\n  B: 1.1\n  C: 022\n  D: \"a\\t#b\"");
+  CHECK(project.render("a").argv == Words{"a\nb"});
+}
+
 TEST_CASE("compose: files are extended, included and merged") {
   const Imported project(
       R"(include: [sub/more.yaml]
