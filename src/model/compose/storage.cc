@@ -30,6 +30,14 @@ std::vector<const Mount*> mountsOfSameFiles(const Services& services, const Moun
   return all;
 }
 
+// Such a file may have nothing but the password.
+bool isNamedLikeSecret(const std::string& path) {
+  return containsAny(baseName(parentPath(path)), "secret private") ||
+         containsAny(plainName(baseName(path)),
+                     "secret pass pw token credential key auth userlist cookie") ||
+         path.ends_with(".env");
+}
+
 // Empty if they cannot be config. An empty file is there to be written to.
 MountMap asConfigFiles(const std::string& inside, const Mount& mount, const LocalPath& found,
                        const Machine& machine) {
@@ -39,11 +47,13 @@ MountMap asConfigFiles(const std::string& inside, const Mount& mount, const Loca
     const Result<std::string> text = machine.files.read(path);
     if (!text || findBadByte(*text)) return {};
     bytes += text->size();
-    files[inside + path.substr(mount.source.size())] = {.kind = Mount::Kind::kConfig,
-                                                        .source = *text,
-                                                        .read_only = true,
-                                                        .where = mount.where,
-                                                        .is_executable = is_executable};
+    const std::string target = inside + path.substr(mount.source.size());
+    const bool is_secret = isNamedLikeSecret(path) || isNamedLikeSecret(target);
+    files[target] = {.kind = is_secret ? Mount::Kind::kSecret : Mount::Kind::kConfig,
+                     .source = *text,
+                     .read_only = true,
+                     .where = mount.where,
+                     .is_executable = is_executable};
   }
   if (found.has_more || bytes == 0 || bytes > kMostConfigBytes) return {};
   files.emplace(inside,
@@ -224,6 +234,9 @@ void readMountedFiles(Project& project, const Machine& machine) {
         continue;
       MountMap files = asConfigFiles(inside, mount, found, machine);
       if (files.empty()) continue;
+      for (const auto& [variable, value] : service.env)
+        if (value == inside && found.kind == LocalPath::Kind::kFile && isNamedLikeSecret(variable))
+          files.at(value).kind = Mount::Kind::kSecret;
       if (!mount.read_only)
         project.notes.add(mount.where,
                           "the mounted file becomes config, which the program cannot change");

@@ -152,11 +152,15 @@ TEST_CASE("compose: passwords render unchanged, and are only in the private file
     image: a
     entrypoint: [serve, --requirepass, hush1 x, -phush2]
     healthcheck: {test: "check --token=hush3"}
-    environment: {DB_PASS: hush2, URL: "pg://me:hush4%40@db/x?password=hush5", X: "{$API_KEY}", DB_USER: shop, DB_PASSWORD: shop}
-    volumes: [./app.ini:/app.ini]
+    environment: {DB_PASS: hush2, KEY_FILE: /y, URL: "pg://me:hush4%40@db/x?password=hush5", X: "{$API_KEY}", DB_USER: shop, DB_PASSWORD: shop}
+    volumes: [./app.ini:/app.ini, ./t:/y, ./db_password:/z]
     secrets: [s]
 secrets: {s: {file: s.txt}})",
-                         {{".env", "API_KEY=hush6"}, {"app.ini", config}, {"s.txt", "hush8\n"}});
+                         {{".env", "API_KEY=hush6"},
+                          {"app.ini", config},
+                          {"t", "hush9"},
+                          {"db_password", "hush0"},
+                          {"s.txt", "hush8\n"}});
   for (const auto& file : project.result().files)
     CHECK_MESSAGE(containsAny(file.second, "hush") == (file.first == "secrets/p/values.yaml"),
                   file.second);
