@@ -181,6 +181,10 @@ class ContainerReader {
     if (const Node* flag = map.find("create"))
       mount.create = readTruth(*flag, "mounts.create", problems_).value_or(false);
     map.finish();
+    if (mount.create && manifest_.place.hosts.size() != 1)
+      problems_.add(
+          node.where(), "mounts.create: each host would get a directory of its own",
+          "name one host in `place.hosts`, or provide shared storage and remove `create`");
     if ((mount.host + "/").starts_with("/dev/") || mount.host.ends_with("/docker.sock"))
       problems_.add(node.where(), "mounts: a container gets no devices and no Docker socket",
                     "run this program on the host, without `image`");

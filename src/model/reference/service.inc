@@ -261,7 +261,7 @@ R"json({
       "pattern": "^(true|True|TRUE|false|False|FALSE)$"
      },
      "create": {
-      "description": "Creates a missing directory as a copy of the image's, like a new volume. Only root can enter the parents that it creates. Default: `false`.",
+      "description": "Creates a missing directory as a copy of the image's, like a new volume. Only root can enter the parents that it creates. It needs exactly one host in `place.hosts`. Default: `false`.",
       "type": [
        "boolean",
        "string"
