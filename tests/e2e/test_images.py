@@ -375,10 +375,10 @@ class Failover(ImageTest):
         self.c.bed.kill(host)
         wait_for(lambda: {one["host"] for one in self.c.endpoints("web")} - {f"host{host}"}, seconds=180,
                  what="the replacement")
-        self.assertEqual(self.c.versions("web"), ["1"])
         self.c.bed.boot(host)
         wait_for(lambda: not self.remains(host) and self.c.run("status", check=None).returncode == 0, seconds=180,
                  what="the removal of the old container")
+        self.assertEqual(self.c.versions("web"), ["1"])
 
 
 class Runtimes(ImageTest):

@@ -22,9 +22,10 @@ std::vector<Requirement> containerRequirements(const ContainerSettings& settings
          "the host has no /dev/net/tun: load the module tun, or use `network: host`"});
   }
   for (const HostMount& mount : settings.mounts)
-    required.push_back({Kind::kLinkTarget,
-                        {mount.host},
-                        fmt::format("`mounts` names {}: create it on the host", mount.host)});
+    if (!mount.create)
+      required.push_back({Kind::kLinkTarget,
+                          {mount.host},
+                          fmt::format("`mounts` names {}: create it on the host", mount.host)});
   return required;
 }
 
