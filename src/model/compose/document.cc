@@ -20,6 +20,12 @@ EnvironmentLookup withFallback(const EnvironmentLookup& first, const SecretValue
   };
 }
 
+std::string withLineFeeds(std::string_view text) {
+  std::string lines = plainLines(text);
+  if (!containsAny(lines, "\n")) std::ranges::replace(lines, '\r', '\n');
+  return lines;
+}
+
 // Any other name may be the part of a password after a '$'.
 void noteUnset(const std::set<std::string>& names, const Location& where, Problems& notes) {
   for (const std::string& name : names) {
@@ -147,7 +153,7 @@ class DocumentLoader {
     const Result<std::string> text = machine_.files.read(file);
     Node root;
     if (!text) reportFile(file, named_at, text.error().message);
-    if (!text || !parseYaml(*text, file, root, problems_, &tags_)) return {};
+    if (!text || !parseYaml(withLineFeeds(*text), file, root, problems_, &tags_)) return {};
     if (!root.isMap())
       problems_.add(root.where(), "this is not a Compose file", "expected a map with `services`");
     return root;
@@ -290,7 +296,7 @@ Result<void> addEnvFile(const std::string& path, std::string_view text,
   if (text.find('\0') != std::string_view::npos)
     return fail(Code::kBadInput, "{}: it is not UTF-8 text", path);
   std::set<std::string> unset;
-  const auto added = parseComposeEnv(plainLines(text), withFallback(outer, values), unset);
+  const auto added = parseComposeEnv(withLineFeeds(text), withFallback(outer, values), unset);
   if (!added) return fail(added.error().context(path));
   for (const auto& [name, value] : *added) {
     if (findBadByte(value))
