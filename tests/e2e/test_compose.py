@@ -118,8 +118,8 @@ class ComposeTest(ImageTest):
             self.tool("skopeo", "copy", image.oci(tempfile.mkdtemp(dir=home), 1), f"docker://{registry}/{name}")
         write_files(f"{home}/shop", {".env": f"REGISTRY={registry}\nDB_PASSWORD={PASSWORD}\n", **files})
         for command in json.loads(self.c.run("-o", "json", "import", f"{home}/shop/compose.yaml").stdout)["commands"]:
-            done = self.c.execute(["bash", "-o", "pipefail", "-c",
-                                   f'clusterctl() {{ "$0" --yes "$@"; }}; sudo() {{ "$@"; }}; {command}', CLUSTERCTL], 400)
+            script = 'clusterctl() { "$0" --yes "$@"; }; sudo() { "$@"; }; ' + command
+            done = self.c.execute(["bash", "-o", "pipefail", "-c", script, CLUSTERCTL], 400)
             self.assertEqual(done.returncode, 0, command + done.stdout + done.stderr)
 
 

@@ -1,17 +1,14 @@
 """The recipe for PostgreSQL's image, with a whole Debian system from a registry that needs a password."""
 
 import hashlib
-import json
 import os
 import re
-import socket
 import stat
-import subprocess
 import unittest
 from pathlib import Path
 
 import debian_image
-from harness import TOP, wait_for
+from harness import TOP
 from test_images import ImageTest
 
 
