@@ -54,7 +54,7 @@ struct GreetingMessage {
 
 // An attempt to connect to this address has failed, or is late. At most once a second.
 struct SuspectMessage {
-  std::string ip;
+  TcpAddress address;
 };
 
 struct LinkCounts {

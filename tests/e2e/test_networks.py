@@ -90,6 +90,17 @@ class FirewallTest(NetworkCase):
         port = self.link_port()  # from now on, only a failed connection starts a trial
         self.check_problem("app", lambda: self.greeting(2, port))
 
+    def test_a_closed_port_is_a_problem_only_once_it_is_used(self):
+        c = self.cluster(2)
+        self.service("db", 1, ["/bin/sleep", "9999"], ports={"main": 5432, "other": 5433})
+        self.service("app", 2, ["/bin/sleep", "9999"], env={"LINK": "{{connect.main.port}}"},
+                     connect={port: {"service": "db", "port": port, "wait": "1s"} for port in ("main", "other")})
+        self.drop(1, "tcp dport 5433")  # its trials take longer than those of the closed port
+        c.run("apply", "--yes", "--set", "db=system")
+        self.assertNotIn(":5432", wait_for(self.blocked, what="the silent port")[0]["text"])
+        c.run("run", "app", "--", "/bin/bash", "-c", "! cat </dev/tcp/127.0.0.1/$LINK")
+        wait_for(lambda: ":5432: Connection refused" in self.blocked()[0]["text"], what="the closed port")
+
     def test_a_proxy_that_is_blocked_is_a_problem(self):
         c = self.cluster(2)
         c.append("cluster.yaml", "ingress: {hosts: [host2]}\n")

@@ -69,7 +69,7 @@ class Forwarder {
         digest_(std::move(digest)),
         shim_user_(shim_user),
         control_watch_(loop_.watch(control_.get(), EPOLLIN, [this](uint32_t) { admit(); })) {
-    shared_.on_failure = [this](const protocol::TcpAddress& address) { suspect(address.ip); };
+    shared_.on_failure = [this](const protocol::TcpAddress& address) { suspect(address); };
   }
 
   void run() {
@@ -114,10 +114,11 @@ class Forwarder {
       supervisor_->send(report(*survey));
   }
 
-  void suspect(const std::string& ip) {
-    if (!supervisor_ || supervisor_->isCongested() || loop_.now() < next_suspicion_[ip]) return;
-    next_suspicion_[ip] = loop_.now() + kSuspectsApart;
-    supervisor_->send(protocol::SuspectMessage{ip});
+  void suspect(const protocol::TcpAddress& address) {
+    if (!supervisor_ || supervisor_->isCongested() || !suspected_.insert(address).second) return;
+    if (suspected_.size() == 1)
+      suspicion_ends_ = loop_.after(kSuspectsApart, [this] { suspected_.clear(); });
+    supervisor_->send(protocol::SuspectMessage{address});
   }
 
   void setRoute(const protocol::RouteMessage& message, Fd listener) {
@@ -162,7 +163,8 @@ class Forwarder {
   std::map<int, std::unique_ptr<Route>> routes_;  // by local port
   std::list<std::unique_ptr<Route>> closed_;      // until their connections have ended
   std::optional<MessageChannel> supervisor_;
-  std::map<std::string, SteadyTime> next_suspicion_;  // by IP address
+  std::set<protocol::TcpAddress> suspected_;
+  Timer suspicion_ends_;
   bool supervisor_left_ = false;
   bool retired_ = false;
   Watch control_watch_;

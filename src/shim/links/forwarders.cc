@@ -56,7 +56,7 @@ void Forwarders::onMessage(Peer& peer, ChannelMessage message) {
     callbacks_.on_change();
   }
   if (const auto suspect = message.as<protocol::SuspectMessage>())
-    callbacks_.on_suspect(suspect->ip);
+    callbacks_.on_suspect(suspect->address);
   if (auto report = message.as<protocol::ReportMessage>()) onReport(peer, std::move(*report));
 }
 

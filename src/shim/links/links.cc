@@ -42,7 +42,8 @@ Links::Links(Host& host, Supervisor& supervisor, Names& names, const Runs& runs,
              record(protocol::EventKind::kLost, "",
                     "the forwarder ended, and its connections with it; starting another");
            },
-           [this] { updateSoon(); }, [this](const std::string& ip) { reach_.suspect(ip); }}) {
+           [this] { updateSoon(); },
+           [this](const protocol::TcpAddress& address) { reach_.suspect(address); }}) {
   names.onChange([this](const std::string& service) {
     for (auto& [port, entry] : entries_)
       if (entry.served.route.link.target == service) {

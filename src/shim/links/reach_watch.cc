@@ -1,5 +1,6 @@
 #include "shim/links/reach_watch.h"
 
+#include <cstring>
 #include <set>
 
 #include "shim/discovery/view_text.h"
@@ -29,8 +30,13 @@ class ReachWatch::Trial : public std::enable_shared_from_this<Trial> {
 
   const std::optional<protocol::BlockedEndpoint>& blocked() const { return blocked_; }
 
-  void tryIn(Millis delay) {
-    if (!attempt_ && !timer_.pending()) timer_ = owner_.loop_.after(delay, [this] { tryNow(); });
+  // Its own endpoint, or another on the same host.
+  void standFor(const protocol::TcpAddress& address) { covered_.insert(address); }
+
+  void suspect(const protocol::TcpAddress& address) {
+    if (!covered_.contains(address)) return;
+    is_suspect_ = true;
+    tryIn(kTrialDelay);
   }
 
   void tryNow() {
@@ -40,17 +46,23 @@ class ReachWatch::Trial : public std::enable_shared_from_this<Trial> {
     target.port = to_.address.port;
     timer_.reset();
     attempt_ = ProbeAttempt::begin(
-        owner_.loop_, target,
-        [this](Verdict verdict, const std::string& answer) { onAnswer(verdict, answer); });
+        owner_.loop_, target, [this](Verdict verdict, const std::string& answer) {
+          onAnswer(verdict, answer.substr(0, answer.find(" from ")));  // without the address
+        });
   }
 
  private:
+  void tryIn(Millis delay) {
+    if (!attempt_ && !timer_.pending()) timer_ = owner_.loop_.after(delay, [this] { tryNow(); });
+  }
+
   void onAnswer(Verdict verdict, const std::string& answer) {
     attempt_.reset();
+    const bool may_refuse = when_ == When::kOnSuspicion && !is_suspect_;
     const std::string endpoint =
         fmt::format("{} on {} at {}", to_.instance, to_.host,
                     hostPort(to_.address.ip, static_cast<uint16_t>(to_.address.port)));
-    if (verdict == Verdict::kGood) {
+    if (verdict == Verdict::kGood || (may_refuse && answer == std::strerror(ECONNREFUSED))) {
       failures_ = 0;
       if (when_ == When::kRegularly) tryIn(kTrialsApart);
       if (std::exchange(blocked_, std::nullopt))
@@ -68,7 +80,9 @@ class ReachWatch::Trial : public std::enable_shared_from_this<Trial> {
   const std::string client_;
   const Destination to_;
   const When when_;
-  int failures_ = 0;  // in a row
+  std::set<protocol::TcpAddress> covered_;
+  bool is_suspect_ = false;  // a real connection has failed
+  int failures_ = 0;         // in a row
   std::optional<protocol::BlockedEndpoint> blocked_;
   std::unique_ptr<ProbeAttempt> attempt_;
   Timer timer_;
@@ -77,19 +91,22 @@ class ReachWatch::Trial : public std::enable_shared_from_this<Trial> {
 ReachWatch::Trials ReachWatch::watch(const std::string& client,
                                      const std::vector<Destination>& destinations, When when) {
   Trials trials;
-  std::set<HostName> hosts;
+  std::map<HostName, Trial*> by_host;
   for (const Destination& one : destinations) {
-    if (!hosts.insert(one.host).second) continue;
-    const auto known = trials_.find({client, one.address});
-    trials.push_back(known != trials_.end() ? known->second->shared_from_this()
-                                            : std::make_shared<Trial>(*this, client, one, when));
+    Trial*& trial = by_host[one.host];
+    if (trial == nullptr) {
+      const auto known = trials_.find({client, one.address});
+      trials.push_back(known != trials_.end() ? known->second->shared_from_this()
+                                              : std::make_shared<Trial>(*this, client, one, when));
+      trial = trials.back().get();
+    }
+    trial->standFor(one.address);
   }
   return trials;
 }
 
-void ReachWatch::suspect(const std::string& ip) {
-  for (const auto& [key, trial] : trials_)
-    if (key.second.ip == ip) trial->tryIn(kTrialDelay);
+void ReachWatch::suspect(const protocol::TcpAddress& address) {
+  for (const auto& [key, trial] : trials_) trial->suspect(address);
 }
 
 void ReachWatch::refresh(std::function<void()> done) {

@@ -1,7 +1,8 @@
 // Finds the endpoints that this host's links and proxy cannot reach, as behind a firewall.
 //
 // Trial connections can fill a server's log. So a link tries one endpoint on each host when that is
-// new, and again only after a real connection has failed.
+// new, and again only after a real connection has failed. Until then a refusal is no problem,
+// because a link may lead to a port that nobody opens or uses.
 #pragma once
 
 #include <functional>
@@ -31,7 +32,7 @@ class ReachWatch {
   // `client` is the service that connects. An endpoint that it already watches keeps its result.
   [[nodiscard]] Trials watch(const std::string& client,
                              const std::vector<Destination>& destinations, When when);
-  void suspect(const std::string& ip);
+  void suspect(const protocol::TcpAddress& address);
   // Gives blocked endpoints a moment to show that they are back. Without any, `done` runs at once.
   void refresh(std::function<void()> done);
   std::vector<protocol::BlockedEndpoint> blocked(const std::string& client) const;
