@@ -590,6 +590,10 @@ void expandFiles(const SshTarget& target, const std::string& home, ResolvedHost&
   for (auto* file : {&host.identity_agent, &host.revoked_host_keys}) {
     *file = expandTokens(*file, host, target, home);
   }
+  // Newer versions of ssh expand this one too.
+  std::string& revoked = host.revoked_host_keys;
+  if (const std::string ours = underHome(revoked, home); exists(ours) || !exists(revoked))
+    revoked = ours;
 }
 
 }  // namespace
