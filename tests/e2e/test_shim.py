@@ -2113,6 +2113,16 @@ class OldKernel(Survival):
         time.sleep(1)
         return wake_ups(shim) - before <= 2
 
+    def test_the_stop_of_an_adopted_process_spares_the_commands_of_its_handler(self):
+        script = (b"#!/bin/sh\ntrap 'sleep 1; echo cleanup ended with $?; exit' TERM\n"
+                  b"for i in $(seq 100); do sleep 1000 & done\necho up\nwait\n")
+        self.deploy(self.client, {"bin/w": (script, True)}, ["bin/w"], stop_grace=30000)
+        wait_until(lambda: "up" in self.log_text(), what="its children")
+        self.kill_one("pid")
+        with self.connect() as client:
+            client.ask("stop", instance={"service": "svc", "index": 0}, hold=True, caller=CALLER)
+        self.assertIn("cleanup ended with 0", self.log_text())
+
     def test_an_exit_is_seen_without_polling(self):
         _, reply = self.deploy(self.client, {"bin/w": (WAITER, True)}, ["bin/w"])
         for kill in (None, "pid", "anchor"):

@@ -24,6 +24,7 @@ other_main_pid() { [ "$(systemctl show -P MainPID $unit)" != "$1" ] && systemctl
 
 if [ -d inventory ]; then  # the second boot
   postgresql_after_reboot
+  check "bob's other service had got its stop.signal" test "$(wc -l </home/bob/stops)" = 2
   check "the services are back" cluster status --strict
   echo "ok - the end"
   exec systemctl poweroff

@@ -6,12 +6,11 @@ printf '%s\n' '[Login]' RemoveIPC=yes KillUserProcesses=yes KillOnlyUsers=bob Us
 echo 'polkit.addRule(function(action, subject) { if (subject.user == "alice") return polkit.Result.NO; });' \
   >/etc/polkit-1/rules.d/10-test.rules
 systemctl restart systemd-logind
-chmod 666 /dev/ttyS0
 
 mkdir -p keeper/bin
 cat >keeper/bin/server <<'SERVER'
 #!/bin/bash
-trap 'touch "/tmp/$USER-stopped"; echo "ok - $USER gets stop.signal" >/dev/ttyS0; exit' USR1
+trap 'date >>~/stops; exit' USR1
 touch "/dev/shm/$USER"
 sleep 200000 & wait
 SERVER
@@ -43,7 +42,7 @@ check "his service and its memory survive" is_kept bob "$kept"
 systemctl --user -M bob@ restart clusterctl-bob || echo "not ok - his unit restarts"
 check "they survive a restart of his unit" is_kept bob "$kept"
 systemctl stop "user@$(id -u bob)"
-check "his service stops with his manager" test -e /tmp/bob-stopped
+check "his service stops with his manager" test -s /home/bob/stops
 systemctl start "user@$(id -u bob)"
 check "it starts with his manager, as at boot" keeper_of bob
 

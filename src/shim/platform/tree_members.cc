@@ -117,7 +117,12 @@ void TreeMembers::signalMainGroup(int number) const {
   const auto main = aliveProcess(main_.pid, main_.start_ticks);
   const int group = main ? main->group : main_.pid;  // after MAINPID it may not be the leader
   if (group == main_.pid && signalGroup(main_.pidfd, number)) return;
-  std::set<int> signalled;
+  // At once, or a command that the program's signal handler starts would get the signal too.
+  if (main && group > 1) {
+    signalOwnGroup(group, number);
+    return;
+  }
+std::set<int> signalled;
   for (int round = 0; round < kMostRounds; ++round) {
     std::vector<int> due;
     for (const int pid : sessionMembers(main_.pid, main_.start_ticks))
