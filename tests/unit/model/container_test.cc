@@ -23,7 +23,9 @@ TEST_CASE("image: a wrong key is one error at its place") {
       {"image: true\nshm_size: 1G\ntmpfs: [^/dev/shm]", "mounted twice"},
       {"image: true\nhostname: ^a b", "not a host name"},
       {"image: true\nmounts: [^{host: /a, inside: /a, create: true}]", "name one host"},
-      {"image: true\nconnect: {a: x, b: {service: y, aliases: [^a]}}", "leads elsewhere"},
+      {"image: true\nports: {main: 80}\nconnect: {a: {service: s, ordered: false}, b: {service: s, "
+       "ordered: false, instance: 0, aliases: [^a]}}",
+       "leads elsewhere"},
       {"image: true\nvolumes: ^{a: /a}", "needs `stateful`"},
       {"image: true\nstateful: true\nvolumes: {a: /a, b: ^/a}", "mounted twice"},
       {"image: true\nstateful: true\nvolumes: {a: ^/a/../b}", "not an absolute path"},
