@@ -13,9 +13,11 @@ std::vector<std::string> tcpPortNames(const Manifest& manifest) {
 
 bool leadsToLocalPort(const Inventory& inventory, const ServiceLink& link) {
   const Manifest* target = inventory.findService(link.target);
-  return target != nullptr && std::ranges::any_of(target->ports, [&](const Port& port) {
-           return port.local && !port.udp && (link.port.empty() || link.port == port.name);
-         });
+  if (target == nullptr) return false;
+  const std::vector<std::string> names = tcpPortNames(*target);
+  const Port* port =
+      target->findPort(link.port.empty() && names.size() == 1 ? names[0] : link.port);
+  return port != nullptr && port->local && !port->udp;
 }
 
 int wellKnownPort(const Inventory& inventory, const ServiceLink& resolved) {
