@@ -282,7 +282,7 @@ FindingText findingText(const Inventory& inventory, const Finding& finding) {
       return inItsWords("containers", finding.detail,
                         "see the hosts' requirements in docs/containers.md");
     case Trouble::kExposedPort:
-      return inItsWords("ports", finding.detail, "");
+      return inItsWords("ports", finding.detail, "see docs/networks.md");
     case Trouble::kProblem:
       return {finding.names.front().empty() ? "alert" : "service",
               about(finding.names.front(), finding.detail), finding.names.back()};

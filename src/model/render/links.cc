@@ -1,7 +1,5 @@
 #include "model/render/links.h"
 
-#include <algorithm>
-
 namespace cctl {
 
 std::vector<std::string> tcpPortNames(const Manifest& manifest) {

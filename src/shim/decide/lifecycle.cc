@@ -380,8 +380,7 @@ class LifecycleStep {
   // After a boot, its address or a service that it needs may arrive at any time.
   Millis retrySlowly() {
     if (!std::exchange(state_.retries_slowly, true))
-      journal(EventKind::kBackoff, crashLoopText() + "; it ran before the boot, so it is retried",
-              state_.last_exit)
+      journal(EventKind::kBackoff, crashLoopText() + "; it ran before the boot, so it is retried")
           .alert = AlertKind::kCrashLoop;
     return std::max(spec_.restart.backoff_max, kLeastSlowRetry);
   }
