@@ -13,11 +13,6 @@ std::string autoAccount(std::string_view cluster, std::string_view application) 
                      sha256Hex(fmt::format("{}/{}", cluster, application)));
 }
 
-bool isAutoAccount(std::string_view name) {
-  const size_t dash = name.find_last_not_of("0123456789abcdef");
-  return name.starts_with("cc-") && dash > 3 && name[dash] == '-' && name.size() == dash + 9;
-}
-
 bool matchesUser(std::string_view account, std::string_view user) {
   return account == user || (user == kAutoUser && isAutoAccount(account));
 }

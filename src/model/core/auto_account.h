@@ -8,7 +8,11 @@ namespace cctl {
 
 // "cc-shop-1f0c93ab". It is the same on every host, and differs between clusters that share one.
 std::string autoAccount(std::string_view cluster, std::string_view application);
-bool isAutoAccount(std::string_view name);
+// Inline, because the protocol layer does not link the model.
+inline bool isAutoAccount(std::string_view name) {
+  const size_t dash = name.find_last_not_of("0123456789abcdef");
+  return name.starts_with("cc-") && dash > 3 && name[dash] == '-' && name.size() == dash + 9;
+}
 // Whether a generation that runs as `account` has the user that a manifest's `user` asks for.
 bool matchesUser(std::string_view account, std::string_view user);
 
