@@ -135,6 +135,13 @@ class TunnelTest(TunnelCase):
                 self.assertEqual(answer.readline().decode(), f"host1 {c.bed.addr(1)}\n")
                 self.assertTrue(answer.read() == data)
 
+        late = self.second_address(1)  # the tunnel's session is older than this address
+        self.add_address(1, late)
+        self.advertise(1, late)
+        c.run("apply", "--yes")
+        with socket.create_connection(("127.0.0.1", port), 60) as connection:
+            self.assertEqual(connection.recv(100).decode(), f"host1 {late}\n")
+
         self.server(2)
         c.run("apply", "--yes")
         with socket.create_connection(("127.0.0.1", port), 60) as connection:

@@ -63,12 +63,14 @@ Result<std::vector<Endpoint>> ServiceDialer::findCandidates() {
   return fail(describeHostErrors(errors));
 }
 
-// Loopback comes last, because servers trust it. Behind NAT, it may be the only way.
+// The published address comes before loopback, which servers trust. It comes last if the host did
+// not have it at login: it is then behind NAT, or has arrived since.
 Result<ServiceDialer::Dialed> ServiceDialer::dialEndpoint(const Endpoint& endpoint) {
   CCTL_TRY(const std::shared_ptr<HostConnection> session, sessionTo(endpoint.host));
   std::vector<std::string> addresses{kLinkHost, "::1"};
-  if (!target_.is_local && std::ranges::count(session->hello.addresses, endpoint.address) > 0)
-    addresses.insert(addresses.begin(), endpoint.address);
+  const bool is_own = std::ranges::count(session->hello.addresses, endpoint.address) > 0;
+  if (!target_.is_local)
+    addresses.insert(is_own ? addresses.begin() : addresses.end(), endpoint.address);
   const int port = endpoint.ports.at(target_.port);
   std::string refusal;
   for (const std::string& address : addresses) {
