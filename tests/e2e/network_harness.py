@@ -65,5 +65,6 @@ class NetworkCase(unittest.TestCase):
         self.c.edit("../cluster", old, f"advertise: {address}, {old}")
 
     def drop(self, host, rule):
-        self.c.bed.exec(host, "nft", "add table inet test; add chain inet test in { type filter hook input priority 0; };"
-                                     f"add rule inet test in iif != lo {rule} drop")
+        self.c.bed.exec(host, "nft",
+                        "add table inet test; add chain inet test in { type filter hook input priority 0; };"
+                        f"add rule inet test in iif != lo {rule} drop")

@@ -23,7 +23,8 @@ class AutoUserTest(NetworkCase):
         self.assertRegex(self.user("db"), "^cc-db-[0-9a-f]{8}$")
         self.assertEqual(self.user("shop-web"), self.user("shop-worker"))
         self.assertIn("private", c.run("logs", "db").stdout)
-        for path in f"{INSTANCE}/log/current", f"{INSTANCE}/data/sub/starts", f"/proc/{c.instances()['db/0']['pid']}/environ":
+        pid = c.instances()["db/0"]["pid"]
+        for path in f"{INSTANCE}/log/current", f"{INSTANCE}/data/sub/starts", f"/proc/{pid}/environ":
             c.run("run", "db", "--", "cat", path)
             self.assertIn("Permission denied", c.run("run", "shop-web", "--", "cat", path, check=None).stderr)
         self.assertTrue(c.json("plan")["empty"])
@@ -31,7 +32,8 @@ class AutoUserTest(NetworkCase):
 
     def test_files_follow_a_change_of_user_its_rollback_and_a_move(self):
         c = self.cluster(2)
-        keys = {"stateful": True, "check": ["/bin/true"], "health": {"ready": {"exec": ["/usr/bin/test", "-w", "sub/starts"]}}}
+        keys = {"stateful": True, "check": ["/bin/true"],
+                "health": {"ready": {"exec": ["/usr/bin/test", "-w", "sub/starts"]}}}
         self.service("db", 1, WRITER, user="nobody", **keys)
         c.run("deploy", "db")
         c.bed.exec(1, "install -o nobody /dev/null /srv/outside")

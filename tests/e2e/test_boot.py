@@ -1,4 +1,4 @@
-"""The order of a shutdown, and what a host knows and does after a boot."""
+"""The order of a shutdown, and the endpoints and instances of a host after a boot."""
 
 import json
 import unittest
@@ -13,11 +13,13 @@ class BootTest(NetworkCase):
     def test_a_service_stops_before_its_dependency(self):
         c = self.cluster(1)
         self.server(1)
-        self.client(1, ["/bin/bash", "-c", "trap 'head -1 </dev/tcp/127.0.0.1/$LINK >last; exit' TERM; >last; sleep 9999 & wait"],
+        self.client(1, ["/bin/bash", "-c",
+                        "trap 'head -1 </dev/tcp/127.0.0.1/$LINK >last; exit' TERM; >last; sleep 9999 & wait"],
                     health={"ready": {"exec": ["/usr/bin/test", "-e", "last"]}})
         c.run("apply", "--yes", "--set", "db=system")
         c.bed.exec(1, "sh", "-ec", EXEC_STOP)
-        self.assertEqual(Path(c.root_path(1, "services/app/instances/0/data/last")).read_text(), f"host1 {c.bed.addr(1)}\n")
+        self.assertEqual(Path(c.root_path(1, "services/app/instances/0/data/last")).read_text(),
+                         f"host1 {c.bed.addr(1)}\n")
         self.assertEqual(c.processes(1, "socketserver"), [])
 
     def test_an_instance_is_retried_until_its_address_arrives(self):

@@ -26,8 +26,9 @@ class RecipeCase(NetworkCase):
             script = script.replace(f"203.0.113.1{host}", self.c.bed.addr(host))
         self.output = Path(self.c.directory, "output")
         with self.output.open("w") as output:
-            return subprocess.Popen(["sh", "-ec", script], cwd=self.c.directory, stdin=subprocess.DEVNULL, stdout=output,
-                                    stderr=output, env={**self.c.environment(), "PATH": f"{BUILD_DIR}:{os.environ['PATH']}"})
+            return subprocess.Popen(["sh", "-ec", script], cwd=self.c.directory, stdin=subprocess.DEVNULL,
+                                    stdout=output, stderr=output,
+                                    env={**self.c.environment(), "PATH": f"{BUILD_DIR}:{os.environ['PATH']}"})
 
     def deploy_site(self, ingress_hosts):
         self.c.append("cluster.yaml", f"ingress: {{hosts: {ingress_hosts}}}\n")
@@ -53,7 +54,8 @@ class PublicAddressesTest(RecipeCase):
         for host in 1, 2, 3:
             self.install(host, "systemctl", SYSTEMCTL)
             self.advertise(host, f"10.99.0.{host}")
-        for heading in "Connect the hosts", "Connect the hosts", "Publish the private addresses", "Close the public ports":
+        for heading in ("Connect the hosts", "Connect the hosts", "Publish the private addresses",
+                        "Close the public ports"):
             self.follow(heading)
 
         self.assertEqual(self.greeting(2, self.link_port()), "host1 10.99.0.2")
@@ -92,7 +94,8 @@ class PatchAndRebootTest(RecipeCase):
             self.assertTrue(c.json("registry", "status", check=4)["quorum"])
             c.bed.boot(host)
         self.assertEqual(play.wait(180), 0, self.output.read_text())
-        self.assertEqual([os.path.exists(c.root_path(host, "services/db/instances")) for host in (1, 2, 3)].count(True), 1)
+        self.assertEqual([os.path.exists(c.root_path(host, "services/db/instances"))
+                          for host in (1, 2, 3)].count(True), 1)
         self.assertEqual({name for name, one in c.instances().items() if one["state"] != "ready"}, {"app/0"})
 
         (c.bed.root(1) / "var/reboot").unlink()

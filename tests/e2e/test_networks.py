@@ -129,7 +129,8 @@ class TunnelTest(TunnelCase):
         self.assertIn("--port: main", c.run("tunnel", "db", "--port", "sql", check=64).stderr)
 
         data = os.urandom(12 << 20)
-        with socket.create_connection(("127.0.0.1", port), 60) as connection, concurrent.futures.ThreadPoolExecutor() as pool:
+        with (socket.create_connection(("127.0.0.1", port), 60) as connection,
+              concurrent.futures.ThreadPoolExecutor() as pool):
             pool.submit(lambda: (connection.sendall(data), connection.shutdown(socket.SHUT_WR)))
             with connection.makefile("rb") as answer:
                 self.assertEqual(answer.readline().decode(), f"host1 {c.bed.addr(1)}\n")

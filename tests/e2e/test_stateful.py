@@ -120,7 +120,8 @@ class InterruptedMoveTest(RedisCluster):
     def test_a_blackout_during_a_move_loses_no_write(self):
         c = self.c
         self.redis("saved")
-        for count, step in enumerate(("copy data", "install data", "start", "commit move", "publish", "forget", "record")):
+        for count, step in enumerate(("copy data", "install data", "start", "commit move", "publish", "forget",
+                                      "record")):
             with self.subTest(step):
                 source, _ = self.ask("saved", "incr", "n")
                 _, done = c.run_faulty(1, "kill", "migrate", "saved/0", "--to", f"host{source % 3 + 1}", name=step)

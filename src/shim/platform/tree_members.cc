@@ -122,7 +122,7 @@ void TreeMembers::signalMainGroup(int number) const {
     signalOwnGroup(group, number);
     return;
   }
-std::set<int> signalled;
+  std::set<int> signalled;
   for (int round = 0; round < kMostRounds; ++round) {
     std::vector<int> due;
     for (const int pid : sessionMembers(main_.pid, main_.start_ticks))
