@@ -1,6 +1,7 @@
 #include "model/compose/secrets.h"
 
 #include <algorithm>
+#include <array>
 
 #include "base/split.h"
 #include "model/core/secrets.h"
@@ -61,6 +62,39 @@ void findAfterNames(const std::string& text, std::map<size_t, size_t>& spans) {
     if (!is_reference &&
         isPassword(toLowerAscii(name) == "by" && is_quoted ? "password" : name, value))
       spans[start] = value.size();
+  }
+}
+
+// Text that announces a password, but only after certain words of the same command.
+struct PasswordMarker {
+  std::string_view after;
+  std::string_view text;
+  bool has_user = false;  // USER:PASSWORD follows
+};
+
+constexpr auto kPasswordMarkers = std::to_array<PasswordMarker>({
+    {"mysql mariadb", " -p"},
+    {"mongo sshpass cypher-shell cqlsh", " -p "},
+    {"sqlcmd mosquitto_", " -P "},
+    {"redis-cli valkey-cli", " -a "},
+    {"curl", " -u ", true},
+    {"curl", " --user ", true},
+    {"Authorization authorization", "Bearer "},
+    {"Authorization authorization", "Basic "},
+});
+
+void findAfterMarker(std::string_view text, const PasswordMarker& marker,
+                     std::map<size_t, size_t>& spans) {
+  for (size_t at = text.find(marker.text); at != kNone; at = text.find(marker.text, at + 1)) {
+    const size_t command = text.find_last_of("\n;|&", at) + 1;
+    if (!containsAny(text.substr(command, at - command), marker.after)) continue;
+    std::string_view value = text.substr(at + marker.text.size());
+    value = value.starts_with('"') || value.starts_with('\'')
+                ? value.substr(1, value.find(value[0], 1) - 1)
+                : value.substr(0, value.find_first_of(" \t\r\n\"';"));
+    if (marker.has_user) value.remove_prefix(value.find(':') + 1);
+    if (!value.empty() && value[0] != '$')
+      spans[static_cast<size_t>(value.data() - text.data())] = value.size();
   }
 }
 
@@ -137,6 +171,7 @@ Secrets::Spans Secrets::find(const std::string& text, size_t from) const {
   Spans spans;
   findAfterNames(text, spans);
   findInUrls(text, spans);
+  for (const PasswordMarker& marker : kPasswordMarkers) findAfterMarker(text, marker, spans);
   for (const auto& [value, name] : known_) {
     if (value.size() < kShortestSecret) continue;
     for (size_t at = text.find(value); at != kNone; at = text.find(value, at + value.size())) {
@@ -190,14 +225,14 @@ Words Secrets::command(const Words& words) {
   for (const std::string& word : words) {
     const size_t equals = word.find('=');
     const std::string name = word.substr(0, equals);
+    const std::string context = fmt::format("{} -- {} ", baseName(words[0]), option);
     if (!word.starts_with('-') && isPassword(option, word))
       templates.push_back(tagFor(option, word));
     else if (equals != kNone && std::ranges::all_of(name, isSettingChar) &&
              isPassword(name, word.substr(equals + 1)))
       templates.push_back(fmt::format("{}={}", name, tagFor(name, word.substr(equals + 1))));
     else
-      templates.push_back(
-          replace("argument", fmt::format("{} {}", option, word), option.size() + 1));
+      templates.push_back(replace("argument", context + word, context.size()));
     option = word.starts_with('-') && equals == kNone ? word : "";
   }
   return templates;

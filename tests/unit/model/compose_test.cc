@@ -178,6 +178,21 @@ secrets: {s: {file: s.txt}})",
   project.has("a", "DB_USER: shop");
 }
 
+TEST_CASE("compose: a short option takes a password only in the clients that define it so") {
+  const Imported project(R"(services:
+  a: {image: a, command: [curl, -s, -u, "me:hush1", -H, "Authorization: Bearer hush2"]}
+  b: {image: a, command: [mysqladmin, ping, -uroot, -phush3]}
+  c: {image: a, command: [sh, -c, "sqlcmd -P 'x hush4'; redis-cli -a hush5 && cp -a /from /to"]}
+  d: {image: a, command: [sh, -c, "mysql -p$$FROM_ENV"], healthcheck: {test: "probe -p 8080"}})");
+  for (const auto& file : project.result().files)
+    CHECK_MESSAGE(containsAny(file.second, "hush") == (file.first == "secrets/p/values.yaml"),
+                  file.second);
+  CHECK(project.render("b").argv == Words{"mysqladmin", "ping", "-uroot", "-phush3"});
+  project.has("c", "cp -a /from /to");
+  project.has("d", "mysql -p$FROM_ENV");
+  project.has("d", "probe -p 8080");
+}
+
 TEST_CASE("compose: names lead to the services of a common network, and only depends_on orders") {
   const Imported project(R"(services:
   api: {image: a, environment: {URL: "pg://db:1234@db/x"}, networks: [default, back]}
