@@ -13,6 +13,7 @@ import time
 
 import surface
 from compat_cluster import HERE, RELEASES, CompatCluster, namespaces_permitted, wait_for
+from images import shell
 from ingress_upgrade import upgrade_ingress
 
 TOP = HERE.parent.parent
@@ -175,6 +176,7 @@ class Comparison:
         """Masters of the old build supervise the new shims and what the new build deploys, and are then upgraded."""
         say("== old masters beside the new command and shims")
         self.run("old", "serve --install")
+        self.check_new_keys_are_refused()
         c = self.using("new")
         c.web("movable", place="{group: all, count: 1}", start_timeout="60s", more="failover: {after: 4s}\n")
         c.release("movable", "1")
@@ -221,6 +223,17 @@ class Comparison:
                                                      if one["host"] != "host3"], seconds=120, what="the failover")
             _, answer = c.get(moved)
             expect(f"what {service} runs", (answer["version"], answer["env"]["TOKEN"]), (version, "second-token"))
+
+    def check_new_keys_are_refused(self):
+        c = self.using("new")
+        image = pathlib.Path(c.directory, "image.tar")
+        image.write_bytes(shell().saved())
+        for keys, arguments in (("image: true", f"1 --image {image}"),
+                                ("user: auto\nrelease: none\nrun: [/bin/sleep, '9999']", "")):
+            c.manifest("novel", f"service: novel\nplace: {{hosts: [host1]}}\n{keys}\n")
+            done = self.run("new", f"deploy novel {arguments}", check=77)
+            expect(f"the remedy in {done.stderr}", "serve --install" in done.stderr, True)
+        pathlib.Path(c.inventory, "services/novel.yaml").unlink()
 
     def check_shims_are_new(self):
         expect("shim versions", self.shim_versions(), {self.using("new").json("version")["version"]})
