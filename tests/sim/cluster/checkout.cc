@@ -3,6 +3,7 @@
 #include <cstdlib>
 
 #include "protocol/runs.h"
+#include "sim/ops/fake_release.h"
 #include "sim/ops/scenarios.h"
 
 namespace cctl::opsim {
@@ -13,6 +14,18 @@ constexpr int kValuesOfEach = 3;
 constexpr char kUsesValues[] =
     "env: {TOKEN: \"{{secret.token}}\", COLOR: \"{{vars.color}}\", SETTING: value0}\n";
 constexpr char kSiteRoute[] = "route: {host: shop.example.com}";
+
+void deployFirstVersion(World& world, const std::string& service) {
+  if (releasesAreImages()) {
+    const std::string manifest = "services/" + service + ".yaml";
+    if (service == "job")
+      world.editFile(manifest, "run:", "image: true\nrun:");
+    else
+      world.editFile(manifest, "{main: auto}", "{main: {inside: 80}}\nimage: true");
+    if (service == "db") world.editFile(manifest, "run:", "volumes: {rows: /data}\nrun:");
+  }
+  mustRun(world, deploy(service, "1"));
+}
 
 World makeBasicWorld() {
   for (int i = 0; i < kValuesOfEach; ++i)
@@ -32,7 +45,7 @@ World makeBasicWorld() {
   world.putFile("services/job.yaml",
                 "service: job\nplace: {group: back, count: 1}\nrun: [bin/server]\n"
                 "schedule: \"30 2 * * *\"\n");
-  for (const char* service : {"web", "front", "db", "job"}) mustRun(world, deploy(service, "1"));
+  for (const char* service : {"web", "front", "db", "job"}) deployFirstVersion(world, service);
   world.hosts.at(world.desired("db").placement.at(0)).data[{"db", 0}] = "rows";
   return world;
 }
@@ -50,7 +63,7 @@ World withShop(World world) {
                   kUsesValues, kSiteRoute));
   world.editFile("services/shop.yaml", "health: {", "health: {start_timeout: 8s, ");
   mustRun(world, deploy(kIngressService, kSystemVersion));
-  mustRun(world, deploy("shop", "1"));
+  deployFirstVersion(world, "shop");
   return world;
 }
 

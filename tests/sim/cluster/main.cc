@@ -5,6 +5,7 @@
 //   cluster_sim play EVENTS     one schedule, with its trace; semicolons separate the events
 //   cluster_sim mutants         checks that the schedules fail without any one row of the repairs
 //   cluster_sim regressions     the fixed schedules of regressions.cc, and the mutants of commands
+//   cluster_sim images ...      any of these, with every service as a container image
 #include <fmt/format.h>
 
 #include <chrono>
@@ -15,6 +16,7 @@
 #include "sim/cluster/mutants.h"
 #include "sim/cluster/regressions.h"
 #include "sim/cluster/schedule.h"
+#include "sim/ops/fake_release.h"
 
 namespace cctl::opsim {
 namespace {
@@ -32,7 +34,7 @@ int runSchedules(const Options& options) {
     if (found.empty()) continue;
     std::cout << fmt::format("FAILED: --seed {}\n  {}\n", seed, fmt::join(found, "\n  "));
     if (failed++ < options.at("--shrink"))
-      std::cout << fmt::format("  cluster_sim play '{}'\n",
+      std::cout << fmt::format("  cluster_sim {}play '{}'\n", releasesAreImages() ? "images " : "",
                                fmt::join(shrink(schedule, found.front()), "; "));
     std::cout << std::flush;
   }
@@ -48,7 +50,11 @@ int playEvents(const std::string& text) {
   return played.violations.empty() ? 0 : 1;
 }
 
-int simulateCluster(const std::vector<std::string>& words) {
+int simulateCluster(std::vector<std::string> words) {
+  if (!words.empty() && words.front() == "images") {
+    useImageReleases();
+    words.erase(words.begin());
+  }
   const std::string mode = words.empty() ? "" : words.front();
   if (mode == "play" && words.size() == 2) return playEvents(words[1]);
   if (mode == "mutants") return catchRepairMutants() == 0 ? 0 : 1;

@@ -15,6 +15,7 @@
 #include "protocol/runs.h"
 #include "protocol/staging.h"
 #include "protocol/watch.h"
+#include "sim/ops/fake_release.h"
 
 namespace cctl::opsim {
 namespace {
@@ -281,13 +282,14 @@ class Handler {
   Result<ReleaseContents> serve(const ReleaseShowRequest& request) const {
     const auto release = host_.releases.find({request.service, request.version});
     if (release == host_.releases.end()) return fail(Code::kNotFound, "it is not there");
-    const std::string program = programOf(request.version);
-    return ReleaseContents{release->second,
-                           {{"bin/server", sha256Hex(program), program.size(), true, ""}}};
+    ReleaseContents contents{release->second, {}};
+    for (const auto& [path, content] : releaseFilesOf(request.version))
+      contents.files.push_back({path, sha256Hex(content), content.size(), true, ""});
+    return contents;
   }
 
   Result<Empty> serve(const ReleaseReadRequest& request) {
-    answer_.data = programOf(request.version);
+    answer_.data = releaseFilesOf(request.version).at(request.path);
     return {};
   }
 
@@ -618,8 +620,6 @@ std::string Answer::frames(uint32_t id) const {
   for (const std::string& item : items) all += encodeFrame(FrameKind::kItem, id, item);
   return all + encodeFrame(FrameKind::kReply, id, reply);
 }
-
-std::string programOf(const std::string& version) { return "#!/bin/sh\n# " + version + "\n"; }
 
 std::vector<std::string> currentFeatures() {
   std::vector<std::string> features = supervisorFeatures();

@@ -180,9 +180,6 @@ struct FakeHost {
   int next_pid = 100;
 };
 
-// A release has only the file bin/server, with this content.
-std::string programOf(const std::string& version);
-
 // What the current shim lists, except `run` and `ingress`, which fake hosts only pretend.
 std::vector<std::string> currentFeatures();
 

@@ -8,6 +8,7 @@
 #include "ops/artifacts/release_source.h"
 #include "registry/membership.h"
 #include "release/release_store.h"
+#include "sim/ops/fake_release.h"
 
 namespace cctl::opsim {
 namespace {
@@ -101,8 +102,11 @@ const ops::ReleaseSource& World::release(const std::string& service, const std::
   static std::map<std::string, ops::ReleaseSource> added;
   const std::string source = fmt::format("{}/{}-{}", scratchDirectory(), service, version);
   if (const auto found = added.find(source); found != added.end()) return found->second;
-  must(makeDirs(source + "/bin"));
-  must(replaceFile(source + "/bin/server", programOf(version), 0755, Sync::kNo));
+  for (const auto& [path, content] : releaseFilesOf(version)) {
+    const std::string file = fmt::format("{}/{}", source, path);
+    must(makeDirs(file.substr(0, file.rfind('/'))));
+    must(replaceFile(file, content, 0755, Sync::kNo));
+  }
   Inventory inventory;
   inventory.releases = scratchDirectory() + "/releases";
   must(release::ReleaseStore(inventory.releases)
