@@ -52,6 +52,15 @@ Result<DeployedRoutes> recordWithInventory(Operation& operation,
   return recordRoutes(operation);
 }
 
+// Without --set, `apply` skips a service that is not deployed.
+std::string applyCommandIncluding(Operation& operation, const Manifest& manifest) {
+  const Result<Desired> desired = readDesired(operation.registers, manifest.service);
+  if (desired && !desired->version.empty()) return "clusterctl apply";
+  return fmt::format("clusterctl apply --set {}={}",
+                     operation.inventory().applicationOf(manifest.service),
+                     manifest.has_release ? "VERSION" : kSystemVersion);
+}
+
 // `only` is null for all services.
 void warnOfRoutes(Operation& operation, const IngressRecord& record, bool has_leader,
                   const std::set<ServiceName>* only) {
@@ -76,8 +85,9 @@ Result<void> checkRoutesFree(Operation& operation, const Manifest& manifest) {
             inventory.applicationOf(manifest.service))
       return fail(Code::kBadInput,
                   "{}: nothing was changed: {} is a route of the deployed service {}; to move it, "
-                  "run 'clusterctl apply' for all services",
-                  manifest.service, route.address(), owner->service);
+                  "run '{}' for all services",
+                  manifest.service, route.address(), owner->service,
+                  applyCommandIncluding(operation, manifest));
   return {};
 }
 

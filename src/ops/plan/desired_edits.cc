@@ -150,9 +150,13 @@ bool provesSpec(const Planned& planned, const PlanOutcome& outcome) {
 
 void commitRollout(const Planned& planned, const PlanOutcome& outcome, WallTime now,
                    Desired& desired) {
+  const auto was_asked = [&](const HostName& host) {
+    return planned.snapshot.hosts.contains(host) && !outcome.lost.contains(host);
+  };
   if (planned.intent.canary_only && !outcome.error) {
-    if (planned.leavesCanary()) commitCanaries(planned, outcome, desired);
-    return;
+    if (!planned.leavesCanary()) return;
+    commitCanaries(planned, outcome, desired);
+    return endMoves(desired, was_asked);
   }
   const bool has_ended = !outcome.error || isUndone(planned, outcome);
   if (has_ended) closeMarks(planned, outcome.error.has_value(), desired);
@@ -165,9 +169,7 @@ void commitRollout(const Planned& planned, const PlanOutcome& outcome, WallTime 
   } else if (has_ended) {
     restorePlaces(planned, outcome, desired);
   }
-  endMoves(desired, [&](const HostName& host) {
-    return planned.snapshot.hosts.contains(host) && !outcome.lost.contains(host);
-  });
+  endMoves(desired, was_asked);
   if (desired.version.empty() && desired.rolling_to.empty()) desired.placement.clear();
 }
 

@@ -25,7 +25,8 @@ std::vector<std::string> quotedIn(const Cluster& cluster, std::string text) {
   for (size_t at = 0; (at = text.find(start, at)) != std::string::npos;) {
     at += start.size();
     std::string command = text.substr(at, text.find('\'', at) - at);
-    if (command.ends_with(" VERSION")) command.replace(command.rfind(' '), std::string::npos, " 1");
+    if (command.ends_with("VERSION"))
+      command.replace(command.rfind("VERSION"), std::string::npos, "1");
     if (wouldRun(cluster, command)) commands.push_back(std::move(command));
   }
   return commands;

@@ -26,6 +26,8 @@ CommandLine::CommandLine(const std::string& text) {
   for (std::string one; stream >> one;)
     if (one.starts_with("--"))
       options.insert(one);
+    else if (const size_t equals = one.find('='); equals != std::string::npos)
+      set_versions[one.substr(0, equals)] = one.substr(equals + 1);
     else
       words.push_back(one);
 }
@@ -52,6 +54,8 @@ std::optional<Command> CommandLine::command() const {
     return applyWith([&](ops::ApplyRequest& request) {
       common(request);
       if (!word(1).empty()) request.service = ServiceName(word(1));
+      for (const auto& [service, version] : set_versions)
+        request.versions[ServiceName(service)] = Version(version);
     });
   if (name == "rollback") return rollback(word(1));
   if (name == "migrate" && words.size() == 3 && !has("--from"))

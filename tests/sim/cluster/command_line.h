@@ -17,6 +17,7 @@ struct CommandLine {
 
   std::vector<std::string> words;
   std::set<std::string> options;
+  std::map<std::string, std::string> set_versions;
 };
 
 }  // namespace cctl::opsim

@@ -86,6 +86,10 @@ constexpr Regression kRegressions[] = {
 // The oracle of the random schedules judges these.
 constexpr const char* kMustConverge[] = {
     "$ retire db --outdated",
+    ("with no-masters; $ migrate web/0 host5; wait 3700; kill-command; wait 12000; "
+     "$ deploy web 1 --canary-only"),
+    ("with shop; edit process; shutdown host5; $ retire web; wait 6000; "
+     "$ deploy web 1 --skip-unreachable; wait 6000; kill-command; edit route"),
     "$ deploy db 1 --outdated --without-data; wait 700; cut host3 master1",
     "wait 12000; $ deploy web 1 --outdated",
     "fill host1; power-off host3",

@@ -90,9 +90,13 @@ Command apply(bool skip_unreachable) {
 }
 
 Command applyWith(const Adjust<ops::ApplyRequest>& adjust) {
-  ops::ApplyRequest request;
-  adjust(request);
+  ops::ApplyRequest given;
+  adjust(given);
   return {"apply", [=](ops::Operation& operation) {
+            ops::ApplyRequest request = given;
+            for (const auto& [name, version] : std::exchange(request.versions, {}))
+              for (const ServiceName& process : operation.inventory().processesOf(name))
+                request.versions[process] = version;
             const auto plan = ops::planCluster(operation, request);
             if (!plan) return refused(plan.error());
             const bool is_whole = std::ranges::all_of(
