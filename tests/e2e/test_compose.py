@@ -52,7 +52,7 @@ services:
     image: ${REGISTRY}/app:1.4
     command: redis-server --dir /data --requirepass ${DB_PASSWORD}
     healthcheck: {test: redis-cli ping}
-    volumes: ["./db files:/data"]
+    volumes: ["./db files:/data", "./geo.bin:/geo.bin:ro"]
     networks: {default: {aliases: [store.internal]}}
 volumes:
   pages:
@@ -118,19 +118,20 @@ class ComposeTest(ImageTest):
             self.tool("skopeo", "copy", image.oci(tempfile.mkdtemp(dir=home), 1), f"docker://{registry}/{name}")
         write_files(f"{home}/shop", {".env": f"REGISTRY={registry}\nDB_PASSWORD={PASSWORD}\n", **files})
         for command in json.loads(self.c.run("-o", "json", "import", f"{home}/shop/compose.yaml").stdout)["commands"]:
-            script = 'clusterctl() { "$0" --yes "$@"; }; sudo() { "$@"; }; ' + command
+            script = ('clusterctl() { "$0" --yes "$@"; }; sudo() { "$@"; }; '
+                      f'ssh() {{ command ssh -F {self.c.bed.ssh_config} "$@"; }}; {command}')
             done = self.c.execute(["bash", "-o", "pipefail", "-c", script, CLUSTERCTL], 400)
             self.assertEqual(done.returncode, 0, command + done.stdout + done.stderr)
 
 
 class Shop(ComposeTest):
     def test_it_runs_unedited_with_the_printed_commands(self):
-        self.run_project({"compose.yaml": SHOP, "db files/old": "brought along",
+        self.run_project({"compose.yaml": SHOP, "db files/old": "brought along", "geo.bin": "\0binary",
                           "sites/shop.conf": "server { listen 127.0.0.1:3000; root /pages; }"})
         [web], [db] = self.c.endpoints("web"), self.c.endpoints("db")
         self.assertEqual((web["ports"], self.c.get(web, "/schema")), ({"main": 8080}, (200, 1)))
         self.await_log("worker", "web says 42")
-        self.assertEqual(self.shell("db", "cat /data/old"), "brought along")
+        self.assertEqual(self.shell("db", "cat /data/old /geo.bin"), "brought along\0binary")
         with self.c.bed.tcp_socket(1) as client:
             self.assertNotEqual(client.connect_ex((db["address"], db["ports"]["main"])), 0)
         echo = f"exec 3<>/dev/udp/{web['address']}/7007; echo ping >&3; head -n1 <&3"
