@@ -140,8 +140,7 @@ class TunnelTest(TunnelCase):
         self.add_address(1, late)
         self.advertise(1, late)
         c.run("apply", "--yes")
-        with socket.create_connection(("127.0.0.1", port), 60) as connection:
-            self.assertEqual(connection.recv(100).decode(), f"host1 {late}\n")
+        self.assertEqual(self.greeting(0, port, timeout=60), f"host1 {late}")
 
         self.server(2)
         c.run("apply", "--yes")

@@ -2,13 +2,12 @@
 
 import os
 import re
-import shlex
 import unittest
-from pathlib import Path
 
 from harness import Cluster
+from recipe_steps import follow_steps, read_recipe
 
-PAGE = (Path(__file__).resolve().parents[2] / "docs/recipes/postgresql.md").read_text("utf-8")
+PAGE = read_recipe("postgresql.md")
 SECTIONS = dict(re.findall(r"^## (.*?)\n(.*?)(?=^## |\Z)", PAGE, re.M | re.S))
 
 
@@ -20,13 +19,7 @@ class ClusterWithPasswords(Cluster):
 @unittest.skipUnless(os.environ.get("TEST_VARIANTS") == "all", "runs with --full")
 class RecipeTest(unittest.TestCase):
     def follow(self, heading, exits=(0,)):
-        for language, block in re.findall(r"```(\w+)\n(.*?)```", SECTIONS[heading], re.S):
-            if language != "sh":
-                self.c.write(re.search(r"inventory/(\S+)", block)[1], block)
-                continue
-            for line in block.splitlines():
-                done = self.c.run(*shlex.split(line, comments=True)[1:], check=None)
-                self.assertIn(done.returncode, exits, f"{line}\n{done.stdout}{done.stderr}")
+        follow_steps(self.c, SECTIONS[heading], exits)
 
     def query(self, sql):
         return self.c.run("run", "backup", "--", "psql", "-Atc", sql).stdout.strip()

@@ -1,14 +1,10 @@
 """Follows docs/recipes/redis.md and etcd.md with Debian's packages, on hosts that have private addresses."""
 
-import re
-import shlex
 import unittest
-from pathlib import Path
 from unittest import mock
 
 from network_harness import NetworkCase
-
-RECIPES = Path(__file__).resolve().parents[2] / "docs/recipes"
+from recipe_steps import follow_steps, read_recipe
 
 
 class StoreRecipesTest(NetworkCase):
@@ -21,25 +17,17 @@ class StoreRecipesTest(NetworkCase):
         self.enterContext(mock.patch.object(c, "environment",
                                             return_value={**c.environment(), "REDIS_PASSWORD": "sesame"}))
 
-    def follow(self, page):
-        for language, block in re.findall(r"```(\w+)\n(.*?)```", (RECIPES / page).read_text("utf-8"), re.S):
-            if language == "sh":
-                for line in block.splitlines():
-                    self.c.run("--yes", *shlex.split(line, comments=True)[1:])
-            elif path := re.search(r"inventory/(\S+)", block):
-                self.c.write(path[1], block)
-
     def check_only_private(self, port):
         with self.c.bed.tcp_socket(1) as client:
             self.assertRaises(ConnectionRefusedError, client.connect, (self.c.bed.addr(3), port))
 
     def test_redis(self):
-        self.follow("redis.md")
+        follow_steps(self.c, read_recipe("redis.md").partition("Clients reach it")[0])
         self.assertEqual(self.c.bed.exec(1, f"redis-cli -h {self.second_address(3)} -a sesame ping").stdout, "PONG\n")
         self.check_only_private(6379)
 
     def test_etcd(self):
-        self.follow("etcd.md")
+        follow_steps(self.c, read_recipe("etcd.md"))
         members = self.c.bed.exec(1, f"etcdctl --endpoints {self.second_address(3)}:2379 member list").stdout
         self.assertEqual(members.count(", started,"), 3, members)
         self.check_only_private(2379)
