@@ -1,8 +1,8 @@
 # Shorter builds: precompiled headers, unity builds, and less optimization where speed does not matter.
 
 # clang can generate the inline functions of a precompiled header once, instead of in every unit. They can then no
-# longer be inlined, so only sanitized builds do this. It saves them a quarter of their compile time.
-if(CLUSTERCTL_SANITIZE AND CMAKE_CXX_COMPILER_ID STREQUAL "Clang" AND NOT CMAKE_DISABLE_PRECOMPILE_HEADERS)
+# longer be inlined, so only unoptimized builds do this. It saves them a quarter of their compile time.
+if(CMAKE_BUILD_TYPE STREQUAL "Debug" AND CMAKE_CXX_COMPILER_ID STREQUAL "Clang" AND NOT CMAKE_DISABLE_PRECOMPILE_HEADERS)
   set(SHARE_INSTANCES ON)
 endif()
 
