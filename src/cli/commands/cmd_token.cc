@@ -87,8 +87,9 @@ Result<int> runTokenAdd(Context& context, const TokenOptions& options) {
                             operation->identity.text(),
                             limits};
   if (token.isLimited())
-    CCTL_CHECK(ops::checkMastersKnow(*operation, "token " + token.name,
-                                     limits.services.empty() ? "expiry" : "role"));
+    CCTL_CHECK(ops::checkMastersKnow(
+        *operation,
+        {{"token " + token.name, limits.services.empty() ? "expiry" : "role", "0.3.0"}}));
   CCTL_CHECK(ops::addApiToken(operation->registers, token, context.globals().dry_run));
   if (context.globals().dry_run) {
     context.printDryRun(fmt::format("add the token {} with the role {}", token.name, options.role));

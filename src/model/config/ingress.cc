@@ -21,15 +21,6 @@ std::string proxySetting(const Manifest& manifest, const char* variable) {
   return found->second.text();
 }
 
-std::string routeKeyAfter030(const Node& route) {
-  for (const char* key :
-       {"basic_auth", "sticky", "redirect_from", "timeout", "protocol", "unavailable_page"})
-    if (route.find(key) != nullptr) return fmt::format("route.{}", key);
-  for (const Node& item : route.items())
-    if (std::string key = routeKeyAfter030(item); !key.empty()) return key;
-  return "";
-}
-
 Node nodeAt(const Location& where, const Json& json) {
   if (json.is_string()) return {where, Node::Scalar{json.get<std::string>(), true}};
   if (json.is_primitive()) return {where, Node::Scalar{dumpJson(json)}};
@@ -93,15 +84,6 @@ std::vector<std::string> ingressSecretsOf(const Manifest& manifest) {
     names.insert(names.end(), {route.cert_secret, route.key_secret, route.auth_secret});
   std::erase(names, "");
   return names;
-}
-
-std::string ingressKeyAfter030(const Inventory& inventory, const Manifest& manifest) {
-  if (const Node* route = manifest.source.find("route")) return routeKeyAfter030(*route);
-  if (!inventory.isIngress(manifest.service)) return "";
-  for (const char* key : {"health_path", "proxy_protocol"})
-    if (inventory.source.find("ingress")->find(key) != nullptr)
-      return fmt::format("ingress.{}", key);
-  return proxySetting(manifest, kHmacSecretVar).empty() ? "" : "ingress.acme.external_account";
 }
 
 }  // namespace cctl

@@ -41,7 +41,4 @@ bool usesProxyProtocol(const Manifest& ingress);
 // The names of the secrets that the ingress reads from this service.
 std::vector<std::string> ingressSecretsOf(const Manifest& manifest);
 
-// A key of its routes, or of `ingress`, that version 0.3.0 rejects; or "".
-std::string ingressKeyAfter030(const Inventory& inventory, const Manifest& manifest);
-
 }  // namespace cctl

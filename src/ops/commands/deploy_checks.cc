@@ -4,6 +4,7 @@
 #include <nlohmann/json.hpp>
 
 #include "base/text.h"
+#include "model/config/master_service.h"
 #include "ops/artifacts/specs.h"
 #include "ops/commands/deploy_network.h"
 #include "ops/commands/deploy_origin.h"
@@ -149,7 +150,10 @@ Result<void> checkRoutesOf(const Deployment& d, const Planned& planned) {
 }  // namespace
 
 Result<void> checkFeaturesFor(const Deployment& d, const Intent& intent) {
-  CCTL_CHECK(checkMastersUnderstand(d.operation, d.manifest));
+  if (d.request.service.str() != kMasterService) {
+    CCTL_CHECK(checkMastersKnow(d.operation, versionedUsesOf(d.inventory, d.manifest)));
+    CCTL_CHECK(checkMastersKnow(d.operation, versionedUsesOfCluster(d.inventory)));
+  }
   Texts required = featuresOf(d.inventory, d.manifest);
   if (d.hasHooks() || d.manifest.check) required.emplace_back(protocol::kRunFeature);
   if (d.inventory.isIngress(d.request.service)) required.emplace_back(protocol::kIngressFeature);

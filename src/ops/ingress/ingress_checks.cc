@@ -3,6 +3,7 @@
 #include <charconv>
 
 #include "model/core/route_users.h"
+#include "model/reference/key_versions.h"
 #include "ops/acme/keys.h"
 #include "ops/ingress/ingress_hosts.h"
 #include "ops/ingress/ingress_rules.h"
@@ -28,6 +29,15 @@ Result<void> checkOwnCertificate(Operation& operation, const HttpRoute& route,
   return fail(Code::kBadInput,
               "{}: nothing was changed: route.tls: {}; check the secrets {} and {}", route.service,
               usable.error().message, route.cert_secret, route.key_secret);
+}
+
+// A key that a shim with an older format of the ingress table would ignore, or "".
+std::string keyOfNewestTable(const Inventory& inventory, const Manifest& manifest) {
+  for (const VersionedUse& use : inventory.isIngress(manifest.service)
+                                     ? versionedUsesOfCluster(inventory)
+                                     : versionedUsesOf(inventory, manifest))
+    if (use.what.starts_with("route.") || use.what.starts_with("ingress.")) return use.what;
+  return "";
 }
 
 }  // namespace
@@ -61,7 +71,7 @@ Result<void> checkProxiesFit(Operation& operation, const Manifest& manifest,
       if (const std::string version = findOutdatedProxy(*host, operation.cancel); !version.empty())
         return fail(Code::kBadInput, "{}: nothing was changed: HAProxy {} on {} is too old; {}",
                     manifest.service, version, host->name, kInstallIngressProgram);
-  const std::string key = ingressKeyAfter030(inventory, manifest);
+  const std::string key = keyOfNewestTable(inventory, manifest);
   if (key.empty()) return {};
   for (const HostName& host : inventory.ingress->hosts)
     if (const auto status = statusOfKeeper(operation, host.str());

@@ -2,12 +2,7 @@
 
 #include <algorithm>
 
-#include "base/build.h"
 #include "model/config/master_service.h"
-#include "model/core/schedule.h"
-#include "model/render/links.h"
-#include "model/render/render.h"
-#include "model/render/template_tags.h"
 #include "ops/core/checkout.h"
 #include "ops/core/command_snapshot.h"
 #include "ops/masters/authorized_keys.h"
@@ -20,52 +15,6 @@
 
 namespace cctl::ops {
 namespace {
-
-bool manifestUsesFilter(const Inventory& inventory, const Manifest& manifest, TagFilter filter) {
-  return std::ranges::any_of(templateTexts(manifest, inventory.templates, DeployHooks::kInclude),
-                             [&](const TemplateText& one) { return usesFilter(one.text, filter); });
-}
-
-// What a master of release 0.3.0 would reject or misread, or "".
-std::string firstKeyAfter030(const Inventory& inventory, const Manifest& manifest) {
-  if (manifest.container) return "image";
-  if (manifest.hasAutoAccount()) return "`user: auto`";
-  if (manifestUsesFilter(inventory, manifest, TagFilter::kUrlHost)) return "urlhost";
-  for (const ServiceLink& link : manifest.links)
-    if (leadsToLocalPort(inventory, link)) return "link to a local port";
-  if (const Node* links = manifest.source.find("connect"))
-    for (const Node::Member& link : links->members())
-      if (link.value.find("ordered") != nullptr) return fmt::format("connect.{}.ordered", link.key);
-  if (const Node* ports = manifest.source.find("ports"))
-    for (const Node::Member& port : ports->members())
-      if (port.value.find("public") != nullptr) return fmt::format("ports.{}.public", port.key);
-  if (manifest.secrets_from && manifest.secrets_from->format != SecretFormat::kGuessed)
-    return "secrets_from.format";
-  return ingressKeyAfter030(inventory, manifest);
-}
-
-// What a master of release 0.2.0 would reject, or "".
-std::string_view firstKeyAfter020(const Inventory& inventory, const Manifest& manifest) {
-  if (manifest.source.find("connect") != nullptr) return "connect";
-  if (manifest.source.find("route") != nullptr) return "route";
-  if (inventory.isIngress(manifest.service)) return "ingress";
-  if (manifest.secrets_from || inventory.secrets_from) return "secrets_from";
-  if (inventory.applicationOf(manifest.service) != manifest.service) return "processes";
-  if (manifestUsesFilter(inventory, manifest, TagFilter::kUrlEncode)) return "urlencode";
-  const auto* upgrade = manifest.source.find("upgrade");
-  if (upgrade != nullptr && upgrade->find("min_drain") != nullptr) return "upgrade.min_drain";
-  return manifest.isJob() && isCronNewerThan020(manifest.schedule->cron) ? "schedule" : "";
-}
-
-Result<void> checkClusterKeysAreKnown(Operation& operation) {
-  const Inventory& inventory = operation.inventory();
-  for (const char* key : {"keep_releases", "require_committed"})
-    if (inventory.source.find(key) != nullptr)
-      CCTL_CHECK(checkMastersKnow(operation, "cluster.yaml", key, "0.4.0"));
-  if (!inventory.secrets_from || inventory.secrets_from->format == SecretFormat::kGuessed)
-    return {};
-  return checkMastersKnow(operation, "cluster.yaml", "secrets_from.format", "0.4.0");
-}
 
 // The masters must keep watching a host that has instances.
 Result<void> checkNoHostIsDropped(Operation& operation, const MasterRoutes& routes) {
@@ -83,23 +32,6 @@ Result<void> checkNoHostIsDropped(Operation& operation, const MasterRoutes& rout
                     "this inventory lacks {}, where {} is placed; update your checkout, or run "
                     "'clusterctl apply {}' to move it",
                     placed.host, placed.instance, service);
-  return {};
-}
-
-Result<void> checkInventoryIsKnown(Operation& operation) {
-  const Inventory& inventory = operation.inventory();
-  for (const auto& [name, manifest] : inventory.services)
-    CCTL_CHECK(checkMastersUnderstand(operation, manifest));
-  CCTL_CHECK(checkClusterKeysAreKnown(operation));
-  for (const LeaderAlert& rule : inventory.leader_alerts) {
-    if (rule.on.contains(LeaderEvent::kProblem))
-      CCTL_CHECK(checkMastersKnow(operation, "cluster.yaml", "alert event `problem`"));
-    const auto* webhook = std::get_if<WebhookTarget>(&rule.target);
-    if (webhook != nullptr && usesFilter(webhook->url.text, TagFilter::kUrlEncode))
-      CCTL_CHECK(checkMastersKnow(operation, "cluster.yaml", "urlencode"));
-    if (webhook != nullptr && usesFilter(webhook->url.text, TagFilter::kUrlHost))
-      CCTL_CHECK(checkMastersKnow(operation, "cluster.yaml", "urlhost", "0.4.0"));
-  }
   return {};
 }
 
@@ -137,7 +69,9 @@ Result<void> pushInventory(Operation& live, const MasterRecord& record) {
       connectedMasters(operation.fleet, record.keys, unreachable);
   if (masters.empty()) return fail(Code::kUnreachable, "none of their hosts is reachable");
   CCTL_CHECK(checkCommitted(operation));
-  CCTL_CHECK(checkInventoryIsKnown(operation));
+  CCTL_CHECK(checkMastersKnow(operation, versionedUsesOfCluster(operation.inventory())));
+  for (const auto& [name, manifest] : operation.inventory().services)
+    CCTL_CHECK(checkMastersKnow(operation, versionedUsesOf(operation.inventory(), manifest)));
   CCTL_TRY(const Bundle current, fetchBundle(operation.fleet, record));
   CCTL_TRY(MasterRoutes routes, routesOf(current));
   const bool is_current = mayApplyClusterFile(operation);
@@ -215,25 +149,10 @@ Result<MasterRoutes> knownRoutes(Operation& operation, const MasterRecord& recor
   return fetchBundle(operation.fleet, record).and_then(routesOf);
 }
 
-Result<void> checkMastersUnderstand(Operation& operation, const Manifest& manifest) {
-  if (manifest.service.str() == kMasterService) return {};  // this deploy replaces them
-  CCTL_CHECK(checkClusterKeysAreKnown(operation));
-  if (const std::string key = firstKeyAfter030(operation.inventory(), manifest); !key.empty())
-    return checkMastersKnow(operation, manifest.service.str(), key, "0.4.0");
-  const std::string_view newer = firstKeyAfter020(operation.inventory(), manifest);
-  return newer.empty() ? Result<void>()
-                       : checkMastersKnow(operation, manifest.service.str(), newer);
-}
-
-Result<void> checkMastersKnow(Operation& operation, const std::string& subject,
-                              std::string_view what, const std::string& since) {
+Result<void> checkMastersKnow(Operation& operation, const VersionedUses& uses) {
+  if (uses.empty()) return {};
   CCTL_TRY(const Desired masters, readDesired(operation.registers, ServiceName(kMasterService)));
-  const Build installed{masters.version.substr(0, masters.version.find('-'))};
-  if (masters.version.empty() || installed >= Build{since}) return {};
-  return fail(
-      Code::kRefused,
-      "{}: the installed masters ({}) would reject its {}; run 'clusterctl serve --install' first",
-      subject, masters.version, what);
+  return checkMastersAccept(masters.version, uses);
 }
 
 Result<void> storeBundle(HostConnection& host, const Bundle& bundle,

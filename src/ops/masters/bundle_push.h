@@ -4,6 +4,7 @@
 #include <string>
 #include <vector>
 
+#include "model/reference/key_versions.h"
 #include "ops/core/operation.h"
 #include "ops/masters/bundle.h"
 #include "ops/state/master_record.h"
@@ -39,11 +40,7 @@ void updateMasters(Operation& operation, Operation& observer);
 // Makes updateMasters() do nothing for the rest of the command. False if that was so already.
 bool claimMastersUpdate(Operation& operation);
 
-// kRefused if the installed masters are too old for `what`, which came with version `since`.
-[[nodiscard]] Result<void> checkMastersKnow(Operation& operation, const std::string& subject,
-                                            std::string_view what,
-                                            const std::string& since = "0.3.0");
-// kRefused if the manifest has a key that the installed masters would reject.
-[[nodiscard]] Result<void> checkMastersUnderstand(Operation& operation, const Manifest& manifest);
+// kRefused if the installed masters are too old for one of the uses.
+[[nodiscard]] Result<void> checkMastersKnow(Operation& operation, const VersionedUses& uses);
 
 }  // namespace cctl::ops

@@ -77,15 +77,6 @@ TEST_CASE("ingress: mistakes are reported at their place") {
       kWithIngress, fixture::kManifest + std::string("route: ^{host: a.test}"), "several ports");
 }
 
-TEST_CASE("ingress: a new key is new even with its default value") {
-  const auto key_in = [](const std::string& route) {
-    const Inventory inventory = fixture::mustLoad(kWithIngress, kWeb + route);
-    return ingressKeyAfter030(inventory, inventory.services.at(ServiceName("web")));
-  };
-  CHECK(key_in("route: {host: a.test}").empty());
-  CHECK(key_in("route: [{host: a.test}, {host: b.test, sticky: false}]") == "route.sticky");
-}
-
 TEST_CASE("ingress: users need cheap, salted hashes, and an error quotes none") {
   const std::string tail(53, 'x'), hash = "$2y$05$" + tail;
   CHECK(

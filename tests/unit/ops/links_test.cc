@@ -3,10 +3,8 @@
 
 #include <doctest/doctest.h>
 
-#include "model/config/master_service.h"
 #include "ops/core/difference.h"
 #include "ops/core/render.h"
-#include "ops/masters/bundle_push.h"
 #include "protocol/features.h"
 #include "sim/ops/process.h"
 #include "unit/model/inventory_fixture.h"
@@ -84,51 +82,6 @@ TEST_CASE("links: a deployed link cannot be rendered once its port is gone") {
   renamed.input.facts = running.facts;
   CHECK(renderGeneration(renamed.host, renamed.input).error().message ==
         "connect.db: no endpoint of db has the port sql");
-}
-
-TEST_CASE("links: installed masters of 0.2.0 are not sent a manifest with connect") {
-  opsim::World world(4);
-  LinkedApp app;
-  const opsim::RunOptions options;
-  const auto process = opsim::openProcess(world, {app.inventory, {}, options});
-  FencedRegisters registers(*process);
-  Operation operation{*process, registers, process->events(), nullptr, {}, "deploy"};
-  const auto checkWith = [&](const std::string& version) {
-    REQUIRE(updateDesired(*process, ServiceName(kMasterService),
-                          [&](Desired& masters) { masters.version = version; }));
-    return checkMastersUnderstand(operation, *app.input.manifest);
-  };
-  CHECK(checkWith("0.3.0-0123456789ab"));
-  CHECK(checkWith("0.2.0-0123456789ab")
-            .error()
-            .message.ends_with("would reject its connect; run 'clusterctl serve --install' first"));
-
-  Manifest with_format = *app.input.manifest;
-  Manifest unordered = with_format;
-  Problems problems;
-  REQUIRE(parseYaml("connect: {db: {ordered: false}}", "", unordered.source, problems));
-  app.input.manifest = &unordered;
-  CHECK_FALSE(checkWith("0.3.0-0123456789ab"));
-
-  with_format.secrets_from = SecretSource{.format = SecretFormat::kYaml};
-  app.input.manifest = &with_format;
-  CHECK_FALSE(checkWith("0.3.0-0123456789ab"));
-  CHECK(checkWith("0.4.0-0123456789ab"));
-
-  Manifest with_account;
-  with_account.user = "auto";
-  Manifest with_filter;
-  with_filter.env["URL"].text = "http://{{host.address | urlhost}}";
-  for (const Manifest* newer : {&with_account, &with_filter}) {
-    app.input.manifest = newer;
-    CHECK_FALSE(checkWith("0.3.0-0123456789ab"));
-  }
-
-  Manifest with_image;
-  with_image.container.emplace();
-  app.input.manifest = &with_image;
-  CHECK_FALSE(checkWith("0.3.0-0123456789ab"));
-  CHECK(checkWith("0.4.0-0123456789ab"));
 }
 
 }  // namespace

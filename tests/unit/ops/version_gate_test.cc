@@ -1,0 +1,52 @@
+// What installed masters of older releases are not sent.
+#include <doctest/doctest.h>
+
+#include "model/config/master_service.h"
+#include "model/reference/key_versions.h"
+#include "sim/ops/scenarios.h"
+
+namespace cctl::opsim {
+namespace {
+
+TEST_CASE("version gate: each key, filter and value needs the release that brought it") {
+  struct Row {
+    std::string lines, what, too_old, since;
+  };
+  const std::vector<Row> rows = {
+      {"connect: {db: db}", "connect", "0.2.0", "0.3.0"},
+      {"processes: {one: {}}", "processes", "0.2.0", "0.3.0"},
+      {"connect: {db: {service: db, ordered: false}}", "connect.db.ordered", "0.3.0", "0.4.0"},
+      {"secrets_from: {env: ALL, format: yaml}", "secrets_from.format", "0.3.0", "0.4.0"},
+      {"route: [{host: a.test}, {host: b.test, sticky: false}]", "route.sticky", "0.3.0", "0.4.0"},
+      {"user: auto", "`user: auto`", "0.3.0", "0.4.0"},
+      {"env: {URL: \"{{host.address | urlhost}}\"}", "urlhost", "0.3.0", "0.4.0"},
+      {"image: true\nnetwork: host", "image", "0.3.0", "0.4.0"},
+  };
+  for (const Row& row : rows) {
+    INFO(row.lines);
+    World world(1, "ingress: {hosts: host1}\n");
+    world.putService("db", "{hosts: [host1]}");
+    world.putService("web", "{hosts: [host1]}", row.lines + "\n");
+    const auto inventory = world.inventory();
+    const VersionedUses uses = versionedUsesOf(*inventory, inventory->services.rbegin()->second);
+    CHECK(checkMastersAccept("", uses));
+    CHECK(checkMastersAccept(row.since + "-0123456789ab", uses));
+    const Result<void> refused = checkMastersAccept(row.too_old + "-0123456789ab", uses);
+    REQUIRE_FALSE(refused);
+    CHECK(refused.error().message.ends_with(row.what + "; run 'clusterctl serve --install' first"));
+  }
+}
+
+TEST_CASE("version gate: a key of cluster.yaml stops a deploy before its first change") {
+  World world(1, "keep_releases: 3\n");
+  world.putService("web", "{hosts: [host1]}");
+  ops::Desired masters;
+  masters.version = "0.3.0-0123456789ab";
+  world.registers[std::string("desired/") + kMasterService] = {1, ops::encodeDesired(masters), {}};
+  const Outcome outcome = run(world, deploy("web", "1"));
+  CHECK(outcome.error.value().message.find("reject its keep_releases") != std::string::npos);
+  CHECK(outcome.writes == 0);
+}
+
+}  // namespace
+}  // namespace cctl::opsim
