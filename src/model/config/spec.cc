@@ -20,9 +20,6 @@ Result<Manifest> parseManifest(const Json& json, const VariablePaths& false_vars
   return fail(toError(problems.sorted()));
 }
 
-// Of how many there are and how they are replaced, not of what they are.
-constexpr const char* kOfPlacement[] = {"place", "upgrade", "stateful", "failover", "tags"};
-
 Json manifestOf(const Manifest& manifest) {
   return Json::parse(manifest.source.canonical(), nullptr, false);
 }
@@ -59,12 +56,6 @@ std::string specText(const Spec& spec, Json manifest) {
                   falseVarsOf(spec.manifest, spec.templates));
 }
 
-std::string withoutPlacement(const Spec& spec) {
-  Json manifest = manifestOf(spec.manifest);
-  for (const char* key : kOfPlacement) manifest.erase(key);
-  return specText(spec, std::move(manifest));
-}
-
 }  // namespace
 
 std::string canonicalSpec(const Inventory& inventory, const Manifest& manifest,
@@ -85,19 +76,8 @@ std::string specDigest(const Spec& spec) {
   return sha256Hex(specText(spec, manifestOf(spec.manifest)));
 }
 
-Result<Spec> placedAsNow(const Spec& then, const Manifest& now) {
-  Json manifest = manifestOf(then.manifest);
-  const Json today = manifestOf(now);
-  for (const char* key : kOfPlacement) {
-    manifest.erase(key);
-    if (today.contains(key)) manifest[key] = today[key];
-  }
-  if (then.manifest.isJob()) manifest.erase("failover");
-  return parseSpec(specText(then, std::move(manifest)));
-}
-
-bool runsTheSame(const Spec& a, const Spec& b) {
-  return withoutPlacement(a) == withoutPlacement(b);
+Result<Spec> withManifest(const Spec& spec, const Json& manifest) {
+  return parseSpec(specText(spec, manifest));
 }
 
 std::string specDigest(const Inventory& inventory, const Manifest& manifest,

@@ -5,6 +5,7 @@
 #include <string>
 #include <string_view>
 
+#include "base/json.h"
 #include "model/config/inventory.h"
 
 namespace cctl {
@@ -31,11 +32,7 @@ struct Spec {
 
 std::string specDigest(const Spec& spec);
 
-// The same service as it was `then`, in as many instances and on the hosts, and replaced in the
-// way, as it is `now`: `place`, `upgrade`, `stateful`, `failover` and `tags` are of now. A
-// rollback to a spec from before `stateful` was set thus still protects the data.
-[[nodiscard]] Result<Spec> placedAsNow(const Spec& then, const Manifest& now);
-// Whether their processes are the same: no more than these keys differ.
-bool runsTheSame(const Spec& a, const Spec& b);
+// `manifest` has the form of Node::canonical().
+[[nodiscard]] Result<Spec> withManifest(const Spec& spec, const Json& manifest);
 
 }  // namespace cctl

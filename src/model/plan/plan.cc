@@ -143,7 +143,8 @@ class Planner {
     addWaves(creates_, serving ? batch : creates_.size(), &Planner::addCreate);
     addWaves(replacements_, batch, &Planner::addReplacement);
     addWaves(reloads_, batch, &Planner::addReload);
-    if (input_.is_upgrade && isUnchecked(*input_.manifest)) observeFirstBatch(plan_);
+    if (input_.is_upgrade && !input_.is_known_good && isUnchecked(*input_.manifest))
+      observeFirstBatch(plan_);
     if (!canaries_left_) addRemovals();
     return std::move(plan_);
   }
@@ -310,7 +311,7 @@ class Planner {
     ReloadStep reload;
     for (const Change& change : changes) reload.items.push_back(*change.reloads);
     wave.steps = {reload, ObserveStep{instancesOf(reload.items),
-                                      std::max(kLeastWatch, input_.manifest->upgrade.observe)}};
+                                      std::max(kLeastWatch, observe({}).duration)}};
   }
 
   // A service that becomes a job is still published.
@@ -321,7 +322,7 @@ class Planner {
   }
 
   ObserveStep observe(std::vector<InstanceId> ids) const {
-    return {std::move(ids), input_.manifest->upgrade.observe};
+    return {std::move(ids), input_.is_known_good ? Millis(0) : input_.manifest->upgrade.observe};
   }
 
   // Before an old one goes, the new one must also have kept up with its clients.

@@ -160,7 +160,7 @@ using Step = std::variant<StartStep, ObserveStep, PublishStep, WithdrawStep, Dra
                           RecordStep, SwapStep, DiscardStep, RestoreStep, ResumeStep, RevertStep>;
 
 std::vector<OldGeneration> currentGenerations(const Placement& placement);  // as generation 0
-std::vector<HostName> hostsOf(const Placement& placement);  // sorted, each once
+std::vector<HostName> hostsOf(const Placement& placement);                  // sorted, each once
 // Of placements, generations or moves.
 template <typename Item>
 std::vector<InstanceId> instancesOf(const std::vector<Item>& items) {
@@ -223,7 +223,8 @@ struct PlanInput {
   std::map<InstanceId, Handover> handovers{};
   // If set, the plan has only canary waves, which change at most so many instances.
   std::optional<size_t> canary_only{};
-  bool is_upgrade = false;  // a deploy that replaces instances with different ones
+  bool is_upgrade = false;     // a deploy that replaces instances with different ones
+  bool is_known_good = false;  // new instances need only become ready
 };
 
 // `upgrade.canary` first of all. Creates (all at once when nothing of the service runs, else batch

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <deque>
 
+#include "model/config/rollback_spec.h"
 #include "ops/artifacts/release_source.h"
 #include "ops/artifacts/specs.h"
 #include "ops/core/contacts.h"

@@ -119,6 +119,7 @@ PlanInput planInputOf(const Snapshot& snapshot, const Intent& intent) {
       !intent.isMove() && std::ranges::any_of(snapshot.compared, [](const auto& one) {
         return one.current && !one.up_to_date;
       });
+  input.is_known_good = intent.is_rollback;
   input.canary_only = intent.canary_only;
   if (input.canary_only && !intent.force && !snapshot.desired.rolling_to.empty())
     for (const ObservedInstance& one : snapshot.compared)

@@ -3,6 +3,7 @@
 #include <doctest/doctest.h>
 
 #include "inventory_fixture.h"
+#include "model/config/rollback_spec.h"
 #include "model/render/render.h"
 
 using namespace cctl;

@@ -5,6 +5,7 @@
 
 #include "inventory_fixture.h"
 #include "marked_problem.h"
+#include "model/config/rollback_spec.h"
 #include "model/config/spec.h"
 #include "model/core/host_paths.h"
 #include "model/plan/placement.h"

@@ -1,0 +1,135 @@
+#include "model/config/rollback_spec.h"
+
+#include <algorithm>
+#include <set>
+
+namespace cctl {
+namespace {
+
+Json keysOfManifest(const Manifest& manifest) { return Json::parse(manifest.source.canonical()); }
+
+// For a key that takes one value or a list.
+Json listUnder(const Json& map, const char* key) {
+  const Json value = map.value(key, Json::array());
+  return value.is_array() ? value : Json::array({value});
+}
+
+void copyKey(const Json& from, const char* key, Json& to) {
+  to.erase(key);
+  if (from.contains(key)) to[key] = from.at(key);
+}
+
+void keepPlacement(const Manifest& then, const Manifest& now, Json& keys) {
+  const Json today = keysOfManifest(now);
+  for (const char* key : {"upgrade", "failover", "tags"}) copyKey(today, key, keys);
+  if (!then.isJob() || now.isJob()) copyKey(today, "place", keys);
+  const bool keeps_own_data =
+      then.container && !then.container->volumes.empty() && !today.contains("stateful");
+  if (!keeps_own_data) copyKey(today, "stateful", keys);
+
+  const bool runs_alone = then.isJob() || (keeps_own_data ? then.stateful : now.stateful);
+  if (runs_alone && now.failover) keys.erase("failover");
+  if ((runs_alone || !then.allPortsShareable()) && now.upgrade.order == UpgradeOrder::kStartFirst &&
+      keys.contains("upgrade"))
+    keys["upgrade"].erase("order");
+}
+
+// The routes whose passwords count for a host name. A name that the service no longer has leads to
+// the same program, so it gets the passwords of all names.
+std::vector<HttpRoute> routesGuarding(const Manifest& now, const std::string& host) {
+  std::vector<HttpRoute> own;
+  std::vector<HttpRoute> others;
+  for (HttpRoute route : now.routes) {
+    if (!route.redirect_to.empty()) continue;
+    if (std::exchange(route.host, host) == host)
+      own.push_back(std::move(route));
+    else if (!route.auth_secret.empty())
+      others.push_back(std::move(route));
+  }
+  return own.empty() ? others : own;
+}
+
+using PathSecrets = std::map<std::string, std::string>;  // "": no password
+
+// The paths into which an earlier route must be split, with their secrets. It has its own path.
+PathSecrets passwordsFor(const HttpRoute& route, const Manifest& then, const Manifest& now) {
+  const std::vector<HttpRoute> guards = routesGuarding(now, route.host);
+  const auto secret_at = [&](const std::string& path) {
+    const HttpRoute* guard = routeServing(guards, route.host, path);
+    return guard != nullptr && !guard->auth_secret.empty() ? guard->auth_secret : route.auth_secret;
+  };
+  PathSecrets all{{route.path, secret_at(route.path)}};
+  for (const HttpRoute& guard : guards)
+    if (routeServing(then.routes, route.host, guard.path) == &route)
+      all[guard.path] = secret_at(guard.path);
+  const bool is_uniform =
+      std::ranges::all_of(all, [&](const auto& one) { return one.second == all.at(route.path); });
+  return is_uniform ? PathSecrets{{route.path, all.at(route.path)}} : all;
+}
+
+void keepSecretSource(const std::string& name, const Manifest& then, const Manifest& now,
+                      Json& keys) {
+  const Json today = keysOfManifest(now);
+  if (then.secret_sources.contains(name)) return;
+  if (!now.secret_sources.contains(name) && !then.secrets_from)
+    copyKey(today, "secrets_from", keys);
+  for (const Json& sources : listUnder(today, "secrets")) {
+    if (!sources.contains(name)) continue;
+    Json& own = keys["secrets"];
+    (own.is_array() ? own.emplace_back() : own)[name] = sources.at(name);
+  }
+}
+
+void keepPasswords(const Manifest& then, const Manifest& now, Json& keys) {
+  Json entries = Json::array();
+  std::set<std::string> added;
+  for (Json entry : listUnder(keys, "route")) {
+    const std::string own_path = parseRoutePath(entry.value("path", "/")).value();
+    for (const Json& host : listUnder(entry, "host")) {
+      const HttpRoute& route =
+          *routeServing(then.routes, parseRouteHost(host.get<std::string>()).value(), own_path);
+      for (const auto& [path, secret] : passwordsFor(route, then, now)) {
+        Json& part = entries.emplace_back(entry);
+        entry.erase("redirect_from");  // it leads to the first host
+        part.update({{"host", host}, {"path", path}});
+        if (secret == route.auth_secret) continue;
+        part["basic_auth"] = "{{secret." + secret + "}}";
+        added.insert(secret);
+      }
+    }
+  }
+  if (!added.empty()) keys["route"] = std::move(entries);
+  for (const std::string& name : added) keepSecretSource(name, then, now, keys);
+}
+
+}  // namespace
+
+const HttpRoute* routeServing(const std::vector<HttpRoute>& routes, const std::string& host,
+                              const std::string& path) {
+  const HttpRoute* best = nullptr;
+  for (const HttpRoute& one : routes)
+    if (one.host == host && (one.path == "/" || (path + "/").starts_with(one.path + "/")) &&
+        (best == nullptr || one.path.size() > best->path.size()))
+      best = &one;
+  return best;
+}
+
+Result<Spec> placedAsNow(const Spec& then, const Manifest& now) {
+  Json keys = keysOfManifest(then.manifest);
+  keepPlacement(then.manifest, now, keys);
+  keepPasswords(then.manifest, now, keys);
+  CCTL_TRY(Spec merged, withManifest(then, keys));
+  if (merged.manifest.routes == then.manifest.routes ||
+      !std::ranges::is_permutation(merged.manifest.routes, now.routes))
+    return merged;
+  // In today's spelling, the spec can equal the inventory's.
+  copyKey(keysOfManifest(now), "route", keys);
+  return withManifest(then, keys).value_or(merged);
+}
+
+bool runsTheSame(const Spec& then, const Spec& now) {
+  const Result<Spec> merged = placedAsNow(then, now.manifest);
+  return merged && specDigest(*merged) == specDigest(now);
+}
+
+}  // namespace cctl
