@@ -88,19 +88,23 @@ Result<void> executeSteps(const Execution& run, const Wave& wave, Progress& prog
 }
 
 // A removal cannot be undone, so nothing is rolled back after one.
-Result<void> containCrashes(const Execution& run, Progress& progress) {
+Result<void> containCrashes(const Execution& run, Progress& progress,
+                            std::optional<size_t> sample = {}) {
   if (!run.limits.vetoable) return {};
-  const std::vector<InstanceFailure> crashed = findCrashed(run, progress);
+  const std::vector<InstanceFailure> crashed = findCrashed(run, progress, sample);
   const bool is_late = !progress.results.removed.empty();
   appendTo(is_late ? progress.results.late_failures : progress.results.failures, crashed);
   return crashed.empty() || is_late ? Result<void>() : containFailures(run, crashed, progress);
 }
 
-Result<void> executeWave(const Execution& run, const Wave& wave, Progress& progress) {
+// All started instances are verified before and after the last wave, which has the removals.
+Result<void> executeWave(const Execution& run, const Plan& plan, size_t index, Progress& progress) {
+  const Wave& wave = plan.waves[index];
   if (!wave.title.empty()) run.operation.events.phase((wave.canary ? "canary: " : "") + wave.title);
   beginWave(progress, wave);
   CCTL_CHECK(executeSteps(run, wave, progress));
-  return containCrashes(run, progress);
+  const bool is_near_end = index + 2 >= plan.waves.size();
+  return containCrashes(run, progress, is_near_end ? std::nullopt : std::optional(index));
 }
 
 // An earlier run of the rollout may not have observed its instances to the end.
@@ -128,8 +132,8 @@ Result<void> executeAll(const Execution& run, const Plan& plan, Progress& progre
   advance(progress, adopted);
   progress.is_undoable = !adopted.error;
   if (adopted.error) return fail(*adopted.error);
-  for (const Wave& wave : plan.waves)
-    if (!progress.spent) CCTL_CHECK(executeWave(run, wave, progress));
+  for (size_t i = 0; i < plan.waves.size() && !progress.spent; ++i)
+    CCTL_CHECK(executeWave(run, plan, i, progress));
   advance(progress, findLostSince(run, progress));
   return {};
 }

@@ -23,7 +23,9 @@ StepResult perform(const Execution& run, const ReconfigureStep& step, const Prog
 // steps_observe.cc
 StepResult perform(const Execution& run, const ObserveStep& step, const Progress& progress);
 // The started instances, of any wave, that have crashed and are not known to have failed.
-std::vector<InstanceFailure> findCrashed(const Execution& run, const Progress& progress);
+// With `sample`, the number of a wave, it asks only a few of many hosts.
+std::vector<InstanceFailure> findCrashed(const Execution& run, const Progress& progress,
+                                         std::optional<size_t> sample);
 // The started instances whose hosts were lost during later waves.
 StepResult findLostSince(const Execution& run, const Progress& progress);
 

@@ -57,6 +57,21 @@ std::vector<InstanceFailure> verifyAll(const Execution& run, const std::vector<I
   return failures;
 }
 
+// A sample has the first instances, which have had the most time to crash, the last ones, and
+// others in turn.
+std::set<HostName> hostsToVerify(const std::map<InstanceId, Running>& started,
+                                 std::optional<size_t> sample) {
+  constexpr size_t kOfEachKind = 3;
+  std::vector<HostName> all;
+  for (const auto& [id, running] : started) all.push_back(running.host);
+  std::set<HostName> hosts(all.begin(), all.end());
+  if (!sample || hosts.size() <= 3 * kOfEachKind) return hosts;
+  hosts.clear();
+  for (size_t i = 0; i < kOfEachKind; ++i)
+    hosts.insert({all[i], all[all.size() - 1 - i], all[(*sample / 2 + i) % all.size()]});
+  return hosts;
+}
+
 }  // namespace
 
 StepResult perform(const Execution& run, const ObserveStep& step, const Progress& progress) {
@@ -80,15 +95,16 @@ StepResult perform(const Execution& run, const ObserveStep& step, const Progress
 }
 
 // A lost host, a boot and a stop without a quorum say nothing against the new generation.
-std::vector<InstanceFailure> findCrashed(const Execution& run, const Progress& progress) {
+std::vector<InstanceFailure> findCrashed(const Execution& run, const Progress& progress,
+                                         std::optional<size_t> sample) {
   std::map<InstanceId, Running> started = progress.results.started;
   for (const auto* failures : {&progress.results.failures, &progress.results.late_failures})
     for (const InstanceFailure& one : *failures) started.erase(one.id);
   std::erase_if(started, [&](const auto& one) {
     return one.second.is_job || run.operation.deaf.contains(one.second.host);
   });
-  std::set<HostName> hosts;
-  for (const auto& [id, running] : started) hosts.insert(running.host);
+  const std::set<HostName> hosts = hostsToVerify(started, sample);
+  std::erase_if(started, [&](const auto& one) { return !hosts.contains(one.second.host); });
   const auto reports =
       probeHosts(run.operation.fleet, {hosts.begin(), hosts.end()}, run.service().str(), nullptr);
   std::vector<InstanceFailure> crashed;

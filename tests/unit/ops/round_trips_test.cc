@@ -75,5 +75,22 @@ TEST_CASE("round trips: commands keep their budgets, whatever other services the
   }
 }
 
+TEST_CASE("round trips: the status requests of a rollout grow in proportion to its instances") {
+  const auto requests_for = [](int hosts) {
+    World world(hosts);
+    world.putService("web", "{group: all}");
+    mustRun(world, deploy("web", "1"));
+    int requests = 0;
+    const auto count = [&](Process&, const Effect& effect) {
+      requests += effect.op == "status" ? 1 : 0;
+    };
+    REQUIRE(run(world, deploy("web", "2"), {.before_effect = count}).done());
+    return requests;
+  };
+  const int of_few = requests_for(20);
+  CHECK(of_few >= 20);
+  CHECK(requests_for(40) <= of_few * 9 / 4);
+}
+
 }  // namespace
 }  // namespace cctl::opsim
