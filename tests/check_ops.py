@@ -24,6 +24,11 @@ RESERVED = {
     r"\bupdateDesired\(": r"ops/(engine/effects|state/records)",
     r"\bDesiredEdit\s*\{|DesiredEdit \w+\s*[={]": r"ops/plan/desired_edits",
 }
+# What the key matches may not appear in the modules that its value matches.
+FORBIDDEN = {
+    r"\bOperation\b|\bRegisters\b|->(shim|link|exec)\b|\.action\b": r"ops/change/decide\w*",
+    r"\bdry_run\b": r"ops/change/(observe|decide|carry_out)\w*",
+}
 METHOD = re.compile(r"^\w[^(\n]*\b([A-Z]\w+)::~?\w+\(", re.M)
 
 
@@ -41,6 +46,9 @@ def problems(source: pathlib.Path) -> list[str]:
         for pattern, allowed in RESERVED.items():
             if (use := re.search(pattern, text)) and not re.fullmatch(allowed, module):
                 found.append(f"src/{name}:1: only {allowed} may use {use[0]}")
+        for pattern, modules in FORBIDDEN.items():
+            if re.fullmatch(modules, module) and (use := re.search(pattern, text)):
+                found.append(f"src/{name}:1: this stage may not use {use[0]}")
         if module.startswith("ops/"):
             for owner in set(METHOD.findall(text)):
                 if homes.setdefault(owner, module) != module:

@@ -8,8 +8,9 @@
 #include "registry/register.h"
 
 namespace cctl::ops {
+struct Operation;
 struct ReleaseSource;
-}
+}  // namespace cctl::ops
 
 namespace cctl::cli {
 
@@ -29,6 +30,8 @@ class Backend {
   virtual ops::Identity identity() = 0;
   // A master runs no secret sources, and deploys releases that only a host has.
   virtual bool isMaster() const { return false; }
+  // See Operation::on_locked.
+  [[nodiscard]] virtual Result<void> onLocked(ops::Operation& /*operation*/) { return {}; }
   // For a dry run in a master: the release that the client would upload, if any.
   virtual const ops::ReleaseSource* offeredRelease() const { return nullptr; }
   // In a master: what its client says of its checkout (remote/job_checkout.h).

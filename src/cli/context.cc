@@ -244,6 +244,7 @@ Result<ops::Operation*> Context::operation() {
       *pool, *fenced_registers_, progress_, &cancel_,
       backend_ != nullptr ? backend_->identity() : ops::currentIdentity(), typed_, on_step_});
   operation_->secrets.runs_sources = !inMaster();
+  if (inMaster()) operation_->on_locked = [this] { return backend_->onLocked(*operation_); };
   if (backend_ == nullptr)
     operation_->secrets.on_prompt = [this](bool begins) { progress_.pause(begins); };
   return operation_.get();

@@ -4,6 +4,7 @@
 
 #include "cli/app.h"
 #include "cli/format/instance_status.h"
+#include "ops/masters/bundle_loading.h"
 
 namespace cctl::cli {
 namespace {
@@ -25,7 +26,17 @@ class MasterBackend final : public Backend {
   const ops::ReleaseSource* offeredRelease() const override { return call_.release.get(); }
   std::string jobCheckout() const override { return call_.checkout; }
 
+  // A command that has begun runs to its end. Only a deploy needs the current manifest, so the
+  // others also work while the master cannot load it.
+  Result<void> onLocked(ops::Operation& operation) override {
+    if (std::exchange(has_begun_, true)) return {};
+    operation.fleet.renewInventory();
+    if (call_.words.front() == "deploy") CCTL_CHECK(ops::adoptCurrentInventory(operation));
+    return call_.authorize ? call_.authorize(operation.inventory()) : Result<void>();
+  }
+
  private:
+  bool has_begun_ = false;
   serve::ClusterAccess& cluster_;
   const serve::CommandCall& call_;
   const std::string token_;

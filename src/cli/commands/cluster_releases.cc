@@ -10,28 +10,17 @@
 #include "model/core/node_set.h"
 #include "ops/artifacts/host_releases.h"
 #include "ops/artifacts/release_source.h"
+#include "ops/change/resolve_release.h"
 #include "release/release_store.h"
 
 namespace cctl::cli {
 namespace {
 
-// If the cluster cannot be asked, the local error stands.
 Result<ops::ReleaseSource> fetchFromCluster(Context& context, const ServiceName& name,
                                             const Version& version, Error local) {
-  CCTL_TRY(const Inventory* inventory, context.inventory());
   if (context.lacksInventory() || isServerSet()) return fail(std::move(local));
   CCTL_TRY(ops::Operation * operation, context.operation());
-  operation->fleet.begin(inventory->registry_hosts, ops::Need::kShim);
-  for (const ServiceName& process : inventory->processesOf(name)) {
-    const auto digest = ops::readReleaseDigest(operation->registers, process, version);
-    if (digest && *digest)
-      return ops::bringRelease(*operation, process, version, context.globals().dry_run);
-    if (digest) continue;
-    if (digest.error().code == Code::kCancelled) return fail(digest.error());
-    local.message += "\nthe hosts were not searched, because the registry does not answer";
-    break;
-  }
-  return fail(std::move(local));
+  return ops::resolveRelease(*operation, name, version, {}, context.globals().dry_run);
 }
 
 }  // namespace
@@ -42,7 +31,6 @@ Result<ops::ReleaseSource> obtainRelease(Context& context, const ServiceName& na
   Result<ops::ReleaseSource> local =
       ops::loadRelease(*inventory, name, version, SystemClock().wall());
   if (local || local.error().code != Code::kNotFound) return local;
-  CCTL_CHECK(ops::checkLocalCopy(*inventory, name, version));
   return fetchFromCluster(context, name, version, local.error());
 }
 

@@ -3,9 +3,9 @@
 
 #include "base/temp_dir.h"
 #include "cli/command.h"
-#include "cli/commands/cluster_releases.h"
 #include "cli/commands/release_add.h"
 #include "cli/commands/release_image.h"
+#include "cli/commands/release_sources.h"
 #include "cli/format/deploy_report.h"
 #include "cli/format/report.h"
 #include "cli/remote/job_checkout.h"
@@ -49,68 +49,6 @@ Result<Version> versionToDeploy(const ServiceName& service, const Manifest& mani
               "{0} has `release: none`, and so no versions; run 'clusterctl deploy {0}'", service);
 }
 
-// A dry run adds the release to a temporary store, and only compares it with the real one.
-Result<ops::ReleaseSource> releaseFromSource(Context& context, const ops::DeployRequest& request,
-                                             const SourceOptions& from) {
-  CCTL_TRY(const Inventory* own, context.inventory());
-  if (request.version.str() == kSystemVersion)
-    return fail(Code::kUsage, "{} has `release: none`, so it takes no --from or --image",
-                request.service);
-  const ServiceName name = own->applicationOf(request.service);
-  const bool is_stored =
-      release::ReleaseStore(own->releases).load(name, request.version).has_value();
-  Inventory inventory = *own;
-  std::shared_ptr<TempDir> temporary;
-  if (request.dry_run && !is_stored) {
-    CCTL_TRY(TempDir directory, TempDir::create("clusterctl-dry-run"));
-    temporary = std::make_shared<TempDir>(std::move(directory));
-    inventory.releases = temporary->path();
-  }
-  CCTL_TRY(const release::AddOutcome added,
-           addRelease(context, release::ReleaseStore(inventory.releases), name, request.version,
-                      from, request.dry_run && is_stored));
-  context.progress().phase(fmt::format("{} {} {}, with {}", name, request.version,
-                                       added.already     ? "is in the store already"
-                                       : request.dry_run ? "would be added"
-                                                         : "is added",
-                                       counted(added.release.files.size(), "file")));
-  if (!temporary) return obtainRelease(context, name, request.version);
-  CCTL_TRY(ops::ReleaseSource release,
-           ops::loadRelease(inventory, name, request.version, SystemClock().wall()));
-  release.open = [temporary, open = release.open](const FileEntry& file) { return open(file); };
-  return release;
-}
-
-// A master never initializes the registry.
-Result<ops::ReleaseSource> releaseToDeploy(Context& context, const ops::DeployRequest& request,
-                                           const SourceOptions& from) {
-  CCTL_TRY(const Inventory* inventory, context.inventory());
-  if (context.inMaster()) {
-    if (const ops::ReleaseSource* offered = context.backend()->offeredRelease()) return *offered;
-    CCTL_TRY(ops::Operation * operation, context.operation());
-    return ops::findRelease(*operation, inventory->processesOf(request.service).front(),
-                            request.version, request.dry_run);
-  }
-  context.foundAnew();
-  if (from.isGiven()) return releaseFromSource(context, request, from);
-  auto stored = obtainRelease(context, request.service, request.version);
-  if (stored || stored.error().code != Code::kNotFound ||
-      !inventory->services.at(inventory->processesOf(request.service).front()).container)
-    return stored;
-  SourceOptions tag = from;
-  tag.image = imageOfManifest(*inventory, request.service, request.version);
-  if (!tag.isGiven())
-    return fail(Code::kNotFound, "{} {} is not in the store; name its image with --image",
-                request.service, request.version);
-  return releaseFromSource(context, request, tag);
-}
-
-Result<void> checkUnlockedForDryRun(ops::Operation& operation, const ops::DeployRequest& request) {
-  if (!request.dry_run) return {};
-  const std::vector<ServiceName> processes = operation.inventory().processesOf(request.service);
-  return ops::checkUnlocked(operation, {processes.begin(), processes.end()}, request.lock_wait);
-}
-
 // A master has other threads, so it cannot switch to a job's time zone.
 JobTimes jobTimesOf(const Context& context, const Inventory& inventory,
                     std::vector<ServiceName> processes) {
@@ -147,12 +85,12 @@ Result<int> runDeploy(Context& context, DeployOptions options) {
   if (context.inMaster())
     adoptJobCheckout(context.backend()->jobCheckout(), *inventory, request, context.progress());
   const JobTimes jobs = jobTimesOf(context, *inventory, processes);
-  CCTL_TRY(const ops::ReleaseSource release, releaseToDeploy(context, request, options.from));
+  request.sources = releaseSources(context, options.from);
+  if (!context.inMaster()) context.foundAnew();  // a master never initializes the registry
   CCTL_TRY(const ops::Operation* of_context, context.operation());
   ops::Operation operation = *of_context;  // the context's outlives `timings`
   if (options.timings) timings.follow(operation);
-  CCTL_TRY(const ops::DeployOutcomes outcomes, ops::deployProcesses(operation, request, release));
-  CCTL_CHECK(checkUnlockedForDryRun(operation, request));
+  CCTL_TRY(const ops::DeployOutcomes outcomes, ops::deploy(operation, request));
   return showDeploy(context, request, outcomes, &jobs, options.timings ? &timings : nullptr);
 }
 
@@ -165,7 +103,6 @@ Result<int> runRollback(Context& context, const DeployOptions& options) {
   CCTL_TRY(ops::Operation * operation, context.operation());
   CCTL_TRY(const ops::RollbackOutcome outcome, ops::rollback(*operation, request, version));
   request.version = outcome.version;
-  CCTL_CHECK(checkUnlockedForDryRun(*operation, request));
   if (outcome.differs && !ops::combineOutcomes(outcome.processes).error)
     context.progress().warning(
         request.service.str(),

@@ -4,17 +4,15 @@
 
 #include "base/file.h"
 #include "cli/command.h"
-#include "cli/commands/release_image.h"
+#include "cli/commands/release_sources.h"
 #include "cli/exit_codes.h"
 #include "cli/format/failure_summary.h"
 #include "cli/format/plan_text.h"
 #include "cli/format/report.h"
 #include "cli/terminal/wrap.h"
+#include "ops/commands/apply_inventory.h"
 #include "ops/commands/saved_plan.h"
 #include "ops/engine/change.h"
-#include "ops/engine/sync.h"
-#include "ops/ingress/ingress_steps.h"
-#include "ops/masters/inventory_commit.h"
 
 namespace cctl::cli {
 namespace {
@@ -37,14 +35,14 @@ std::string leftoverText(const ops::ServicePlan& plan, const Painter& painter) {
     text +=
         painter.paint(Style::kWarn, printable(fmt::format("{}: {}", plan.service, what))) + "\n";
   };
-  if (!plan.left_behind.empty())
+  if (!plan.stale_lock.empty())
     line(fmt::format("an interrupted operation left a stale lock: {}; 'apply' takes it over",
-                     plan.left_behind));
-  if (plan.edited && !plan.is_set)
+                     plan.stale_lock));
+  if (plan.edited && !plan.names_version)
     line("its manifest was edited, and no instance is replaced for that; 'apply' takes it up");
   if (plan.secrets_behind)
     line("a host lacks the current values of its secrets or variables; 'apply' stores them");
-  if (plan.canary_waits)
+  if (plan.keepsCanary())
     line(fmt::format("the canary of {} is waiting, so 'apply' leaves this service as it is{}",
                      plan.unfinished,
                      plan.is_blocked ? ", although it differs from the inventory" : ""));
@@ -62,22 +60,34 @@ std::string leftoverText(const ops::ServicePlan& plan, const Painter& painter) {
   return text;
 }
 
+std::string workText(const std::vector<PlannedChange>& changes, bool has_other_work) {
+  return changes.empty() && has_other_work ? "no instance changes" : countsText(changes);
+}
+
 std::string serviceText(const ops::ServicePlan& plan, bool diff, const Painter& painter) {
   std::string text = wrapped(leftoverText(plan, painter), painter.tableColumns());
-  if (plan.canary_waits) return text;
-  if (plan.version.empty() && !plan.gone) {
+  if (plan.keepsCanary()) return text;
+  if (plan.version.empty() && !plan.isGone()) {
     if (!plan.unfinished.empty()) return text;
     if (!plan.retired.empty()) return text + fmt::format("{}: {}\n", plan.service, plan.retired);
     return text + fmt::format("{}: never deployed; '{}' does\n", plan.service, plan.deploy_command);
   }
   const std::string name =
       plan.version.empty() ? plan.service.str() : fmt::format("{} {}", plan.service, plan.version);
-  if (plan.gone)
+  if (plan.isGone())
     text += painter.paint(Style::kBold, name + ": no longer in the inventory") + "\n";
   else
     text +=
-        painter.paint(Style::kBold, fmt::format("{}: {}", name, countsText(plan.changes()))) + "\n";
-  text += planText(plan.planned, plan.plan, painter) + dependantsText(plan.dependants);
+        painter.paint(
+            Style::kBold,
+            fmt::format("{}: {}", name,
+                        workText(plan.changes(), !plan.hooks.empty() || !plan.routes.empty()))) +
+        "\n";
+  text += planText(plan.planned, plan.plan, painter);
+  for (const ops::DeployHook hook : plan.hooks)
+    text += fmt::format("    hook {} runs\n", ops::hookName(hook));
+  for (const std::string& route : plan.routes) text += "    " + route + "\n";
+  text += dependantsText(plan.dependants);
   text = wrapped(text, painter.tableColumns());
   if (diff) text += diffText(plan.changes(), painter);
   for (const HostName& host : plan.skipped)
@@ -85,7 +95,7 @@ std::string serviceText(const ops::ServicePlan& plan, bool diff, const Painter& 
   return text;
 }
 
-std::vector<PlannedChange> allChanges(const ops::ClusterPlan& plan) {
+std::vector<PlannedChange> allChanges(const ops::Proposal& plan) {
   std::vector<PlannedChange> all;
   for (const ops::ServicePlan& service : plan.services)
     for (PlannedChange& change : service.changes()) all.push_back(std::move(change));
@@ -94,12 +104,12 @@ std::vector<PlannedChange> allChanges(const ops::ClusterPlan& plan) {
 
 // Whether there is nothing to say about it beyond "nothing to do".
 bool isUnchanged(const ops::ServicePlan& plan) {
-  return !plan.version.empty() && !plan.gone && plan.plan.empty() && plan.plan.held.empty() &&
-         plan.dependants.empty() && plan.skipped.empty() &&
-         leftoverText(plan, Painter(false)).empty();
+  return !plan.version.empty() && !plan.isGone() && plan.plan.empty() && plan.plan.held.empty() &&
+         plan.dependants.empty() && plan.hooks.empty() && plan.routes.empty() &&
+         plan.skipped.empty() && leftoverText(plan, Painter(false)).empty();
 }
 
-std::string clusterText(const Context& context, const ops::ClusterPlan& plan) {
+std::string clusterText(const Context& context, const ops::Proposal& plan) {
   std::string text;
   for (const ops::ServicePlan& service : plan.services)
     if (context.globals().verbose > 0 || !isUnchanged(service))
@@ -118,26 +128,33 @@ Json serviceJson(const ops::ServicePlan& plan, bool diff) {
   for (const HostName& host : plan.skipped) skipped.push_back(host.str());
   json["service"] = plan.service.str();
   json["version"] = plan.version.str();
-  json["gone"] = plan.gone;
-  json["canary"] = plan.canary_waits;
+  json["gone"] = plan.isGone();
+  json["canary"] = plan.keepsCanary();
   json["edited"] = plan.edited;
   json["secrets_behind"] = plan.secrets_behind;
   json["unfinished"] = plan.unfinished;
   json["under_way"] = plan.under_way.empty() ? Json() : Json(plan.under_way);
-  json["left_behind"] = plan.left_behind.empty() ? Json() : Json(plan.left_behind);
+  json["left_behind"] = plan.stale_lock.empty() ? Json() : Json(plan.stale_lock);
   json["dependants"] = dependantsJson(plan.dependants);
   json["skipped_hosts"] = skipped;
+  json["routes"] = plan.routes;
+  json["hooks"] = Json::array();
+  for (const ops::DeployHook hook : plan.hooks) json["hooks"].push_back(ops::hookName(hook));
   return json;
 }
 
-Json clusterJson(const Context& context, const ops::ClusterPlan& plan) {
+Json clusterJson(const Context& context, const ops::Proposal& plan) {
   Json services = Json::array(), drained = Json::array(), settings = Json::object();
   for (const ops::ServicePlan& service : plan.services)
     services.push_back(serviceJson(service, context.globals().diff));
   for (const HostName& host : plan.drained) drained.push_back(host.str());
   for (const auto& [host, what] : plan.settings) settings[host.str()] = what;
-  return {{"format", 1},          {"services", services},  {"drained", drained},
-          {"settings", settings}, {"empty", plan.empty()}, {"removals", plan.hasRemovals()}};
+  return {{"format", 1},
+          {"services", services},
+          {"drained", drained},
+          {"settings", settings},
+          {"empty", !plan.changesInstances()},
+          {"removals", plan.hasRemovals()}};
 }
 
 // ---- plan ------------------------------------------------------------------------------------
@@ -152,26 +169,9 @@ Result<void> addVersion(const Inventory& inventory, const std::string& text,
     return fail(Code::kUsage, "--set {}: expected SERVICE=VERSION, or SERVICE with `release: none`",
                 text);
   CCTL_TRY(const Version version, asUsage(parseVersion(given)));
-  for (const ServiceName& process : processes)
-    if (versions.emplace(process, version).first->second != version)
-      return fail(Code::kUsage, "--set gives {} two versions", process);
-  return {};
-}
-
-// A service without a release has only one version, so it needs no --set of its own. The ingress
-// needs none at all, because cluster.yaml asks for it.
-Result<void> addNewServices(ops::Operation& operation, ops::ApplyRequest& request) {
-  const Inventory& inventory = operation.inventory();
-  const bool adds_all = !request.versions.empty() && !request.service;
-  for (const auto& [one, manifest] : inventory.services) {
-    const bool is_ingress = inventory.isIngress(one) && request.service.value_or(one) == one;
-    if (manifest.has_release || !(adds_all || is_ingress)) continue;
-    operation.fleet.begin(inventory.registry_hosts, ops::Need::kPlaced);
-    CCTL_TRY(const ops::Desired desired, ops::readDesired(operation.registers, one));
-    CCTL_TRY(const bool is_retired, ops::isRetired(operation.registers, one));
-    if (desired.version.empty() && (is_ingress || !is_retired))
-      request.versions.emplace(one, kSystemVersion);
-  }
+  const ServiceName name(text.substr(0, equals));
+  if (versions.emplace(name, version).first->second != version)
+    return fail(Code::kUsage, "--set gives {} two versions", name);
   return {};
 }
 
@@ -184,6 +184,8 @@ Result<ops::ApplyRequest> applyRequest(Context& context, const PlanOptions& opti
   for (const std::string& text : options.versions)
     CCTL_CHECK(addVersion(*inventory, text, request.versions));
   CCTL_TRY(request.lock_wait, context.lockWait());
+  request.dry_run = context.globals().dry_run;
+  request.sources = releaseSources(context);
   request.skip_unreachable = options.skip_unreachable;
   request.without_data = options.without_data;
   request.accept_links = options.accept_links;
@@ -197,7 +199,7 @@ ops::PlanOrigin originOf(const ops::Operation& operation, const ops::ApplyReques
           SystemClock().wall()};
 }
 
-bool leavesOut(const ops::ClusterPlan& plan) {
+bool leavesOut(const ops::Proposal& plan) {
   return std::any_of(plan.services.begin(), plan.services.end(),
                      [](const ops::ServicePlan& service) { return !service.skipped.empty(); });
 }
@@ -206,10 +208,7 @@ Result<int> runPlan(Context& context, const PlanOptions& options) {
   CCTL_TRY(ops::ApplyRequest request, applyRequest(context, options));
   context.onlyLook();
   CCTL_TRY(ops::Operation * operation, context.operation());
-  CCTL_CHECK(addNewServices(*operation, request));
-  CCTL_TRY(const ops::ClusterPlan plan, ops::planCluster(*operation, request));
-  if (const auto fits = ops::checkPlan(*operation, plan); !fits)
-    context.progress().warning("", "'clusterctl apply' would refuse this: " + fits.error().message);
+  CCTL_TRY(const ops::Proposal plan, ops::planCluster(*operation, request));
   const bool dry_run = context.globals().dry_run;
   if (!options.out.empty() && !dry_run) {
     auto written =
@@ -255,8 +254,8 @@ Result<std::string> loadSaved(PlanOptions& options) {
   return saved;
 }
 
-Result<void> checkHolds(const std::string& file, const std::string& saved,
-                        const ops::ClusterPlan& now, const ops::PlanOrigin& origin) {
+Result<void> checkHolds(const std::string& file, const std::string& saved, const ops::Proposal& now,
+                        const ops::PlanOrigin& origin) {
   CCTL_TRY(const std::vector<std::string> changed, ops::changedSince(saved, now, origin));
   if (changed.empty()) return {};
   return fail(Code::kStalePlan,
@@ -266,7 +265,7 @@ Result<void> checkHolds(const std::string& file, const std::string& saved,
 }
 
 Json appliedJson(const Context& context, const ops::ApplyOutcome& outcome,
-                 const ops::ClusterPlan& plan, int exit_code) {
+                 const ops::Proposal& plan, int exit_code) {
   Json services = Json::array(), missed = Json::array();
   for (const ops::AppliedService& one : outcome.services) {
     Json failures = Json::array();
@@ -315,7 +314,7 @@ std::string appliedText(const ops::AppliedService& one) {
 }
 
 // Of all services: of those that were passed over the hosts that could not be looked at.
-LeftOut leftOut(const ops::ApplyOutcome& outcome, const ops::ClusterPlan& plan) {
+LeftOut leftOut(const ops::ApplyOutcome& outcome, const ops::Proposal& plan) {
   LeftOut left_out;
   for (const ops::AppliedService& one : outcome.services) left_out.add(one.outcome);
   for (const ops::ServicePlan& one : plan.services)
@@ -324,7 +323,7 @@ LeftOut leftOut(const ops::ApplyOutcome& outcome, const ops::ClusterPlan& plan) 
 }
 
 // What one service's end means when it was the first; after others were changed it is "partly".
-int applyExitCode(const ops::ApplyOutcome& outcome, const ops::ClusterPlan& plan) {
+int applyExitCode(const ops::ApplyOutcome& outcome, const ops::Proposal& plan) {
   if (!outcome.error) return leftOut(outcome, plan).exitCode();
   if (outcome.error->code == Code::kCancelled) return kExitInterrupted;
   const bool first = !outcome.any_applied;
@@ -332,7 +331,7 @@ int applyExitCode(const ops::ApplyOutcome& outcome, const ops::ClusterPlan& plan
 }
 
 Result<int> reportApplied(Context& context, const ops::ApplyOutcome& outcome,
-                          const ops::ClusterPlan& plan) {
+                          const ops::Proposal& plan) {
   const int applied = applyExitCode(outcome, plan);
   const int exit_code = withPropagation(outcome.propagation, applied);
   warnMissed(context, outcome.propagation.missed);
@@ -351,12 +350,12 @@ Result<int> reportApplied(Context& context, const ops::ApplyOutcome& outcome,
     text += outcome.error->message + "\n";
   const bool all_deployed =
       std::none_of(plan.services.begin(), plan.services.end(),
-                   [](const ops::ServicePlan& one) { return one.version.empty() && !one.gone; });
+                   [](const ops::ServicePlan& one) { return one.goal == ops::Goal::kNone; });
   text += fmt::format(
       "apply: {} in {}{}\n",
       outcome.error        ? "ended early"
       : applied != kExitOk ? "done in part"
-      : all_deployed && std::ranges::none_of(plan.services, &ops::ServicePlan::canary_waits)
+      : all_deployed && std::ranges::none_of(plan.services, &ops::ServicePlan::keepsCanary)
           ? "all is as the inventory says"
           : "done",
       humanDuration(outcome.took),
@@ -367,8 +366,9 @@ Result<int> reportApplied(Context& context, const ops::ApplyOutcome& outcome,
   return exit_code;
 }
 
-int reportNothing(Context& context, const ops::Propagation& propagation,
-                  const ops::ClusterPlan& plan) {
+int reportNothing(Context& context, const ops::Propagation& propagation, ops::Proposal plan) {
+  warnMissed(context, propagation.missed);
+  if (!context.globals().dry_run) plan.settings.clear();  // they have been pushed
   const int exit_code = withPropagation(propagation, leavesOut(plan) ? kExitUnreachable : kExitOk);
   if (context.json()) {
     context.printJson(withPropagation(propagation, appliedJson(context, {}, plan, exit_code)));
@@ -376,6 +376,20 @@ int reportNothing(Context& context, const ops::Propagation& propagation,
   }
   std::string text = clusterText(context, plan);
   context.print(text + "apply: nothing to do\n");
+  return exit_code;
+}
+
+int reportDryApply(Context& context, const ops::Proposal& plan) {
+  const int exit_code = leavesOut(plan) ? kExitUnreachable : kExitOk;
+  const bool completes = std::ranges::any_of(plan.services, [](const ops::ServicePlan& one) {
+    return !one.stale_lock.empty() || (one.goal == ops::Goal::kRollOut && !one.unfinished.empty());
+  });
+  context.printEither(
+      appliedJson(context, {}, plan, exit_code),
+      clusterText(context, plan) +
+          fmt::format("apply: {}{}; dry run, nothing was changed\n",
+                      workText(allChanges(plan), !completes),
+                      completes ? ", interrupted operations would be completed" : ""));
   return exit_code;
 }
 
@@ -387,43 +401,21 @@ Result<int> runApply(Context& context, PlanOptions options) {
   CCTL_TRY(ops::ApplyRequest request, applyRequest(context, options));
   if (!request.versions.empty()) context.foundAnew();
   CCTL_TRY(ops::Operation * operation, context.operationOnInventory());
-  CCTL_CHECK(ops::checkCommitted(*operation));
-  for (const auto& [service, version] : request.versions)
-    CCTL_CHECK(addImageIfMissing(context, service, version));
-  CCTL_CHECK(addNewServices(*operation, request));
-  CCTL_TRY(ops::ClusterPlan plan, ops::planCluster(*operation, request));
-  if (!options.file.empty())
-    CCTL_CHECK(checkHolds(options.file, saved, plan, originOf(*operation, request)));
-  if (request.service == ServiceName(kIngressService) && !context.globals().dry_run)
-    CCTL_CHECK(ops::retryOrdersNow(*operation));
-  if (plan.empty() && !plan.hasLeftovers()) {
-    // Hosts that were away before may have missed names. Settings come with them.
-    ops::Propagation propagation;
-    if (!context.globals().dry_run) {
-      propagation = ops::syncAfterChange(*operation);
-      ops::syncIngress(*operation, propagation);
-      warnMissed(context, propagation.missed);
-      plan.settings.clear();
-    }
-    return reportNothing(context, propagation, plan);
-  }
-  if (context.globals().dry_run) {
-    CCTL_CHECK(ops::checkApply(*operation, request, plan));
-    const int exit_code = leavesOut(plan) ? kExitUnreachable : kExitOk;
-    if (context.json())
-      context.printJson(appliedJson(context, {}, plan, exit_code));
-    else
-      context.print(
-          clusterText(context, plan) +
-          fmt::format("apply: {}{}; dry run, nothing was changed\n", countsText(allChanges(plan)),
-                      plan.hasLeftovers() ? ", interrupted operations would be completed" : ""));
-    return exit_code;
-  }
-  if (!context.json()) context.print(clusterText(context, plan));
-  if (plan.hasRemovals())
-    CCTL_CHECK(context.confirm("This takes instances away for good. Carry it out?"));
-  CCTL_TRY(const ops::ApplyOutcome outcome, ops::applyPlan(*operation, request, plan));
-  return reportApplied(context, outcome, plan);
+  const auto verify = [&](const ops::Proposal& plan) {
+    return saved.empty() ? Result<void>()
+                         : checkHolds(options.file, saved, plan, originOf(*operation, request));
+  };
+  const auto confirm = [&](const ops::Proposal& plan) {
+    if (!context.json()) context.print(clusterText(context, plan));
+    return plan.hasRemovals() ? context.confirm("This takes instances away for good. Carry it out?")
+                              : Result<void>();
+  };
+  CCTL_TRY(const ops::ApplyOutcome outcome,
+           ops::applyInventory(*operation, request, {verify, confirm}));
+  if (outcome.proposal.empty())
+    return reportNothing(context, outcome.propagation, outcome.proposal);
+  return request.dry_run ? reportDryApply(context, outcome.proposal)
+                         : reportApplied(context, outcome, outcome.proposal);
 }
 
 Run defineApply(CLI::App& app) {

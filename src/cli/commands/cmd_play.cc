@@ -4,7 +4,7 @@
 
 #include "cli/app.h"
 #include "cli/command.h"
-#include "cli/commands/cluster_releases.h"
+#include "cli/commands/release_sources.h"
 #include "cli/exit_codes.h"
 #include "cli/format/report.h"
 #include "model/config/playbook.h"
@@ -80,16 +80,18 @@ Result<Playbook> loadPlaybook(Context& context, const PlayOptions& options) {
 
 // What a later step would be refused for is refused before the first one: releases that are
 // missing, changed or not signed off.
-Result<void> checkReleases(Context& context, const Playbook& playbook) {
-  CCTL_TRY(const Inventory* inventory, context.inventory());
+Result<void> resolveSteps(Context& context, const Playbook& playbook) {
+  CCTL_TRY(ops::Operation * operation, context.operation());
   Result<void> checked;
   forEachStep(playbook.steps, [&](const PlayStep& step) {
     if (!checked || !step.release_service || !step.release_version) return;
     // A roll-back can bring from the hosts what the store lacks, the release or its signatures.
     const Result<void> release =
         step.operation == "rollback"
-            ? ops::checkLocalCopy(*inventory, *step.release_service, *step.release_version)
-            : obtainRelease(context, *step.release_service, *step.release_version)
+            ? ops::checkLocalCopy(operation->inventory(), *step.release_service,
+                                  *step.release_version)
+            : ops::resolveRelease(*operation, *step.release_service, *step.release_version,
+                                  releaseSources(context), context.globals().dry_run)
                   .map([](const auto&) {});
     if (!release) checked = fail(release.error().context(step.where.text()));
   });
@@ -284,8 +286,7 @@ class Player {
 
 Result<int> runPlay(Context& context, const PlayOptions& options) {
   CCTL_TRY(const Playbook playbook, loadPlaybook(context, options));
-  CCTL_CHECK(checkReleases(context, playbook));
-  CCTL_CHECK(context.hosts());  // a --limit that steps would refuse is refused before the first
+  CCTL_CHECK(resolveSteps(context, playbook));
   CCTL_CHECK(confirmPlay(context, playbook));
   Player player(context, playbook);
   const int code = player.play();

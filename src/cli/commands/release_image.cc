@@ -2,7 +2,6 @@
 
 #include "base/clock.h"
 #include "base/temp_dir.h"
-#include "cli/commands/cluster_releases.h"
 #include "cli/context.h"
 #include "cli/format/report.h"
 #include "release/image/flatten.h"
@@ -52,24 +51,6 @@ Result<release::AddOutcome> addImage(Context& context, const release::ReleaseSto
       });
   if (!flattened) return fail(flattened.error().context("nothing was added: " + name));
   return store.add(service, version, files, {SystemClock().wall(), &context.cancel(), dry_run});
-}
-
-Result<void> addImageIfMissing(Context& context, const ServiceName& service,
-                               const Version& version) {
-  CCTL_TRY(const Inventory* inventory, context.inventory());
-  const ServiceName name = inventory->applicationOf(service);
-  SourceOptions from;
-  from.image = imageOfManifest(*inventory, name, version);
-  if (!from.isGiven() || context.inMaster()) return {};
-  const auto stored = obtainRelease(context, name, version);
-  if (stored || stored.error().code != Code::kNotFound) return {};
-  if (context.globals().dry_run)
-    return fail(Code::kNotFound,
-                "a dry run fetches no image; run 'clusterctl release add {} {}' first", name,
-                version);
-  CCTL_CHECK(
-      addRelease(context, release::ReleaseStore(inventory->releases), name, version, from, false));
-  return {};
 }
 
 }  // namespace cctl::cli

@@ -18,8 +18,4 @@ std::string imageOfManifest(const Inventory& inventory, const ServiceName& servi
                                                    const Version& version,
                                                    const SourceOptions& options, bool dry_run);
 
-// Adds the tag of the manifest's repository, unless the store or the cluster has that version.
-[[nodiscard]] Result<void> addImageIfMissing(Context& context, const ServiceName& service,
-                                             const Version& version);
-
 }  // namespace cctl::cli

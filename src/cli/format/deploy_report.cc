@@ -136,8 +136,9 @@ std::string deployPlanText(const ServiceName& service, const ops::DeployOutcome&
     text = fmt::format(
         "{}: a roll-out of {} is incomplete; this one continues from its current state\n", service,
         outcome.unfinished);
-  return text + planText(outcome.planned, outcome.plan, painter) +
-         dependantsText(outcome.dependants) + downtimeText(outcome.downtime);
+  text += planText(outcome.planned, outcome.plan, painter);
+  for (const std::string& route : outcome.routes) text += "    " + route + "\n";
+  return text + dependantsText(outcome.dependants) + downtimeText(outcome.downtime);
 }
 
 int deployExitCode(const ops::DeployOutcome& outcome) {

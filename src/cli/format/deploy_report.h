@@ -4,7 +4,7 @@
 #include "cli/context.h"
 #include "cli/format/job_times.h"
 #include "cli/format/timings.h"
-#include "ops/commands/application.h"
+#include "ops/commands/roll_out.h"
 
 namespace cctl::cli {
 

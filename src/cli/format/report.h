@@ -8,7 +8,7 @@
 #include "base/text.h"
 #include "cli/context.h"
 #include "model/core/names.h"
-#include "ops/commands/deploy.h"
+#include "ops/commands/roll_out.h"
 #include "ops/core/operation.h"
 
 namespace cctl::cli {

@@ -6,7 +6,7 @@
 #include <string>
 
 #include "model/config/inventory.h"
-#include "ops/commands/deploy_request.h"
+#include "ops/commands/roll_out.h"
 
 namespace cctl::cli {
 

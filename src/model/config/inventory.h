@@ -97,6 +97,9 @@ struct Application {
   Node source;                         // with its overrides merged
 };
 
+// See pinned_inputs.h.
+using PinnedInputs = std::map<std::string, std::optional<std::string>>;
+
 struct Inventory {
   std::string directory;  // as the user named it
   std::string digest;     // sha256 over the files it was read from; empty: made by hand
@@ -111,6 +114,7 @@ struct Inventory {
   size_t keep_releases = 0;              // 0: deploys prune nothing
   bool require_committed = false;
   std::string bundle;  // the digest of the masters' bundle, if it was unpacked from one
+  std::map<ServiceName, PinnedInputs> pinned;  // of that bundle, by service or application
   SshSettings ssh;
   std::vector<HostName> registry_hosts;  // 1, 3, 5 or 7; has its default with etcd too
   RegistryEngine registry_engine = RegistryEngine::kBuiltin;

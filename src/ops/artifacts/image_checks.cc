@@ -20,7 +20,7 @@ Result<void> checkReleaseKind(const Manifest& manifest, const ReleaseInfo& relea
 Result<void> checkImageConfig(const Manifest& manifest, const ReleaseSource& release) {
   const std::vector<FileEntry>& files = release.info.files;
   const ImageArchitecture* architecture = imageArchitectureOf(files);
-  if (!manifest.container || architecture == nullptr || release.isDigestOnly()) return {};
+  if (!manifest.container || architecture == nullptr) return {};
   const auto file = release.open(*std::ranges::find(files, architecture->config, &FileEntry::path));
   if (!file) return {};
   CCTL_TRY(const ImageConfig image,

@@ -36,8 +36,6 @@ struct ReleaseSource {
 
   const ReleaseInfo& asStored() const { return stored ? *stored : info; }
   ReleaseSource forService(const ServiceName& process) const;
-  // Enough to plan with: what it holds and needs is not known.
-  bool isDigestOnly() const { return !open; }
   // It stands in for the release of a service with `release: none`.
   bool isNone() const { return open && info.files.empty(); }
 };

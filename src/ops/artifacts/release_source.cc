@@ -163,10 +163,15 @@ Result<ReleaseSource> findRelease(Operation& operation, const ServiceName& servi
                                   const Version& version, bool dry_run) {
   auto found = bringRelease(operation, service, version, dry_run);
   if (found || found.error().code != Code::kNotFound) return found;
-  return fail(Code::kNotFound,
-              "{0} {1} is neither in the local store nor on a reachable host: run 'clusterctl "
-              "release push {0} {1}' on a machine that has it",
-              operation.inventory().applicationOf(service), version);
+  return fail(releaseIsNowhere(operation.inventory().applicationOf(service), version));
+}
+
+Error releaseIsNowhere(const ServiceName& application, const Version& version) {
+  return {
+      Code::kNotFound,
+      fmt::format("{0} {1} is neither in the local store nor on a reachable host: run 'clusterctl "
+                  "release push {0} {1}' on a machine that has it",
+                  application, version)};
 }
 
 Result<ReleaseSource> offeredRelease(const Inventory& inventory, const ReleaseInfo& info,

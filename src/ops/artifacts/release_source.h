@@ -37,6 +37,7 @@ ServiceName storedName(const Inventory& inventory, const ServiceName& service,
 // pushed, and the kNotFound error says how to push one.
 [[nodiscard]] Result<ReleaseSource> findRelease(Operation& operation, const ServiceName& service,
                                                 const Version& version, bool dry_run);
+Error releaseIsNowhere(const ServiceName& application, const Version& version);
 
 // A release that is offered to the store, if it is signed off by `offered` and the signatures that
 // the store has. Its files can be opened once they are in the store.

@@ -78,7 +78,7 @@ class Stager {
       CCTL_TRY(staged.pushed, pusher_.push(host, offer));
     }
     if (staged.pushed.installed) {
-      if (!warning.empty()) operation_.events.warning(host.name.str(), warning);
+      if (!warning.empty()) operation_.warnOnce(host.name.str(), warning);
       operation_.events.step(host.name.str(), installedText(info_, staged.pushed));
     }
     if (!staged.pushed.installed && spread_.contains(host.name))
@@ -202,6 +202,20 @@ void stageOnStandbys(Operation& operation, const Staging& staging,
   stageOrWarn(operation, stored, operation.inventory().registry_hosts, "the skipped hosts");
 }
 
+void storeSpareSpec(Operation& operation, const ServiceName& service, const std::string& spec,
+                    const std::vector<HostName>& placed) {
+  std::vector<HostName> members = operation.inventory().registry_hosts;
+  for (const HostName& host : placed) std::erase(members, host);
+  if (members.empty() || members.size() + 2 <= operation.inventory().registry_hosts.size()) return;
+  const auto spare = connectedOf(operation.fleet, {operation.fleet.awaitFirst(members)});
+  if (!pushSpec(operation, service, spec, spare) && !operation.isCancelled())
+    operation.events.warning(
+        spare.front()->name.str(),
+        fmt::format(
+            "has not stored a copy of the spec of {}, so a rollback needs the service's own hosts",
+            service));
+}
+
 Result<void> checkHostsFit(Operation& operation, const ReleaseInfo& info, const Manifest& manifest,
                            const std::vector<HostConnection*>& hosts) {
   const HostCheck check(info, manifest);
@@ -209,7 +223,7 @@ Result<void> checkHostsFit(Operation& operation, const ReleaseInfo& info, const 
       hosts, doForEach(operation.fleet, hosts, [&](HostConnection* host) -> Result<void> {
         CCTL_TRY(const auto probed, askFacts(*host, check.factNames(), operation.cancel));
         CCTL_TRY(const std::string warning, check.judge(*host, probed));
-        if (!warning.empty()) operation.events.warning(host->name.str(), warning);
+        if (!warning.empty()) operation.warnOnce(host->name.str(), warning);
         return {};
       }));
 }

@@ -2,6 +2,7 @@
 
 #include "ops/artifacts/data_to_tar.h"
 #include "ops/artifacts/tar_to_data.h"
+#include "ops/change/finish.h"
 #include "ops/commands/service_action.h"
 #include "ops/core/contacts.h"
 #include "ops/core/observe.h"
@@ -10,7 +11,6 @@
 #include "ops/engine/executor.h"
 #include "ops/engine/intents.h"
 #include "ops/engine/renewals.h"
-#include "ops/engine/sync.h"
 #include "ops/plan/work_in_progress.h"
 #include "ops/state/data_owners.h"
 
@@ -67,7 +67,7 @@ Result<Placed> findData(Operation& operation, const InstanceId& id, bool must_be
   CCTL_TRY(const HostName host, hostOfData(operation, id, must_be_placed));
   CCTL_CHECK(operation.inventory().host(host.str()));
   operation.fleet.begin({host}, Need::kPlaced);
-  CCTL_CHECK(awaitConcerned(operation, {host}, 0));
+  CCTL_CHECK(requireHosts(operation, {host}));
   return Placed{id, host};
 }
 

@@ -2,10 +2,10 @@
 #include <algorithm>
 
 #include "model/config/master_service.h"
+#include "ops/change/finish.h"
 #include "ops/commands/migrate.h"
 #include "ops/core/observe.h"
 #include "ops/engine/effects.h"
-#include "ops/engine/sync.h"
 
 namespace cctl::ops {
 namespace {
@@ -93,6 +93,7 @@ Result<void> awaitArrivals(Operation& operation, const DrainRequest& request) {
 // They are noted before they stop, so that an undrain starts what an interrupted drain had stopped.
 Result<void> stopStuck(Operation& operation, const DrainRequest& request, DrainOutcome& outcome) {
   LifecycleRequest stop{request, Action::kStop, {}, request.host, 0, true};
+  stop.is_step = true;
   for (const Stuck& one : outcome.stuck) stop.targets.push_back({one.id.service, one.id.index});
   if (!request.dry_run) {
     operation.reached("note what is stopped");
@@ -177,8 +178,11 @@ Result<DrainOutcome> drain(Operation& operation, const DrainRequest& request) {
   if (!outcome.error)
     if (const auto removed = removeOrphansOn(operation, settings, request.host); !removed)
       outcome.error = removed.error();
-  if (!request.dry_run && outcome.services.empty() && outcome.stopped.empty())
-    outcome.propagation = syncAfterChange(operation);
+  CommandEnd end{outcome.propagation};
+  if (!outcome.services.empty() || !outcome.stopped.empty()) end.unsynced.reset();
+  const bool was_refused =
+      was_in_vain && !outcome.services.empty() && !outcome.services.front().outcome;
+  if (!request.dry_run && !was_refused) outcome.propagation = finish(operation, end);
   return outcome;
 }
 

@@ -3,10 +3,10 @@
 #include <algorithm>
 
 #include "ops/artifacts/release_source.h"
+#include "ops/change/finish.h"
 #include "ops/core/contacts.h"
 #include "ops/core/host_settings.h"
 #include "ops/engine/deployed.h"
-#include "ops/engine/sync.h"
 
 namespace cctl::ops {
 namespace {
@@ -175,7 +175,7 @@ Result<void> actOnAll(Operation& operation, const LifecycleRequest& request, Cha
   };
   CCTL_TRY(const Changed changed, runTransaction(operation, wanted, work));
   if (!only_signals || !changed.taken_over.empty())
-    outcome.propagation = syncAfterChange(operation, changed);
+    outcome.propagation = finishOrSync(operation, request, {.unsynced = changed});
   return {};
 }
 

@@ -1,7 +1,7 @@
 #include "ops/commands/migrate.h"
 
+#include "ops/change/finish.h"
 #include "ops/core/contacts.h"
-#include "ops/engine/sync.h"
 
 namespace cctl::ops {
 namespace {
@@ -75,12 +75,14 @@ Result<MigrateOutcome> migrate(Operation& operation, const MigrateRequest& reque
     for (const std::string& host : desired.left_on)
       if (inventory.findHost(HostName(host)))
         CCTL_CHECK(removeOrphansOn(operation, settings, HostName(host), manifest->service.str()));
-    if (!request.dry_run) outcome.propagation = syncAfterChange(operation);
+    if (!request.dry_run) outcome.propagation = finish(operation);
     return outcome;
   }
   outcome.services = {moves};
   CCTL_CHECK(carryOutMoves(operation, settings, outcome));
   if (outcome.error && !outcome.services.front().outcome) return fail(*outcome.error);
+  if (!request.dry_run)
+    outcome.propagation = finish(operation, {outcome.propagation, std::nullopt});
   return outcome;
 }
 

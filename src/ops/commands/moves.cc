@@ -58,15 +58,29 @@ Result<bool> redirect(Operation& operation, ServiceMoves& moves) {
 }
 
 // One service's moves, as a rollout of what is deployed to other places.
+Result<WantedService> resolveMoves(Operation& operation, const MoveSettings& settings,
+                                   const ServiceMoves& moves) {
+  CCTL_TRY(const RunSetting deployed, asDeployed(operation, moves));
+  WantedService wanted = wantedFromInventory(operation, moves.service, settings.action, {settings});
+  wanted.options.is_step = true;
+  wanted.inventory = {deployed.owner, deployed.inventory};
+  wanted.version = moves.version;
+  wanted.stateful |= deployed.manifest->stateful;
+  CCTL_CHECK(resolveDeployedRelease(operation, wanted));
+  return wanted;
+}
+
+Wanted withMoves(WantedService service, const ServiceMoves& moves) {
+  for (const Move& move : moves.moves) service.moves[move.id.index] = move.to;
+  Wanted wanted;
+  wanted.add(std::move(service));
+  return wanted;
+}
+
 Result<DeployOutcome> moveOne(Operation& operation, const MoveSettings& settings,
-                              ServiceMoves& moves, const ReleaseSource& release,
-                              const RunSetting& deployed) {
-  DeployRequest request{settings, settings.action, moves.service, moves.version};
-  request.purpose = Purpose::kOther;
-  request.inventory = deployed.inventory;
+                              ServiceMoves& moves, const WantedService& wanted) {
   for (;;) {
-    for (const Move& move : moves.moves) request.moves[move.id.index] = move.to;
-    Result<DeployOutcome> moved = deploy(operation, request, release);
+    Result<DeployOutcome> moved = rollOut(operation, withMoves(wanted, moves)).map(combineOutcomes);
     if (moved || moved.error().code != Code::kConflict || settings.only_there) return moved;
     CCTL_TRY(const bool is_redirected, redirect(operation, moves));
     if (!is_redirected) return moved;
@@ -126,14 +140,15 @@ Result<void> carryOutMoves(Operation& operation, const MoveSettings& settings,
                            MigrateOutcome& outcome) {
   const Timer timer(operation.runtime());
   CCTL_CHECK(splitByTarget(operation, outcome.services));
-  std::vector<ReleaseSource> releases;
-  std::vector<RunSetting> deployed;
+  std::vector<WantedService> wanted;
   for (const ServiceMoves& moves : outcome.services) {
-    CCTL_TRY(deployed.emplace_back(), asDeployed(operation, moves));
-    CCTL_TRY(releases.emplace_back(),
-             bringRelease(operation, moves.service, moves.version, settings.dry_run));
-    if (settings.dry_run) CCTL_CHECK(checkUnlocked(operation, {moves.service}, settings.lock_wait));
+    CCTL_TRY(wanted.emplace_back(), resolveMoves(operation, settings, moves));
   }
+  // The first rollout checks itself before it changes anything.
+  for (size_t i = 1; i < wanted.size() && !outcome.error; ++i)
+    if (const auto checked = checkRollout(operation, withMoves(wanted[i], outcome.services[i]));
+        !checked)
+      outcome.error = checked.error();
   for (size_t i = 0; i < outcome.services.size() && !outcome.error; ++i) {
     ServiceMoves& moves = outcome.services[i];
     if (settings.only_from) {
@@ -142,8 +157,7 @@ Result<void> carryOutMoves(Operation& operation, const MoveSettings& settings,
                     [&](const Move& move) { return !isPlacedOn(now, move.id.index, move.from); });
       if (moves.moves.empty()) continue;
     }
-    const Result<DeployOutcome> moved =
-        moveOne(operation, settings, moves, releases[i], deployed[i]);
+    const Result<DeployOutcome> moved = moveOne(operation, settings, moves, wanted[i]);
     outcome.error = moved ? moved->error : moved.error();
     if (!moved) break;
     outcome.propagation.add(moved->propagation);

@@ -1,7 +1,7 @@
 // Carries out moves of instances, for `migrate`, `drain` and `undrain`.
 #pragma once
 
-#include "ops/commands/deploy.h"
+#include "ops/commands/roll_out.h"
 
 namespace cctl::ops {
 
@@ -41,8 +41,8 @@ Result<std::set<HostName>> closedHosts(Operation& operation);
 Result<std::unique_ptr<Lease>> lockHost(Operation& operation, const HostName& host,
                                         const MoveSettings& settings);
 
-// Those of `outcome`, one service after the other, until one fails. Releases and specs are looked
-// at before the first is begun.
+// Those of `outcome`, one service after the other, until one fails. A refusal of any comes before
+// the first is begun. The caller runs `finish`.
 Result<void> carryOutMoves(Operation& operation, const MoveSettings& settings,
                            MigrateOutcome& outcome);
 

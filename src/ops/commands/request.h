@@ -15,6 +15,7 @@ struct ChangeOptions {
   bool without_data = false;  // a stateful instance may leave a host that is unreachable
   std::string evidence{};     // the directory for the evidence of a failure; empty: none is kept
   bool accept_links = false;  // that lead out of a data directory which is moved
+  bool is_step = false;       // of a larger command, which runs `finish` itself
 
   size_t mayMiss() const { return skip_unreachable ? kAnyNumber : 0; }  // hosts
 };

@@ -1,10 +1,10 @@
 #include "ops/commands/retire.h"
 
+#include "ops/change/finish.h"
 #include "ops/core/observe.h"
 #include "ops/engine/deployed.h"
 #include "ops/engine/intents.h"
 #include "ops/engine/predictions.h"
-#include "ops/engine/sync.h"
 #include "ops/state/supervision.h"
 
 namespace cctl::ops {
@@ -94,8 +94,12 @@ Result<RetireOutcome> retire(Operation& operation, const RetireRequest& request)
   const auto work = [&](Change& change) {
     return retireLocked(operation, change, intent, outcome);
   };
-  CCTL_TRY(outcome.propagation,
-           runChange(operation, {"retire", {request.service}, request.lock_wait, ""}, work));
+  CCTL_TRY(const Changed changed,
+           runTransaction(operation, {"retire", {request.service}, request.lock_wait, ""}, work));
+  // The masters drop a manifest that has left the inventory.
+  Sent sent;
+  if (!operation.inventory().hasService(request.service)) sent.services = {request.service};
+  outcome.propagation = finishOrSync(operation, request, {.unsynced = changed, .sent = sent});
   outcome.took = timer.elapsed();
   return outcome;
 }

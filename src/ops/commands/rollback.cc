@@ -1,9 +1,9 @@
 #include "ops/commands/rollback.h"
 
 #include <algorithm>
-#include <deque>
 
 #include "model/config/rollback_spec.h"
+#include "model/render/render.h"
 #include "ops/artifacts/release_source.h"
 #include "ops/artifacts/specs.h"
 #include "ops/core/contacts.h"
@@ -63,12 +63,22 @@ Result<std::string> triedInVain(Operation& operation, const Desired& desired,
   return in_vain ? last->to : std::string();
 }
 
+// The inventory may still have the same manifest.
+Result<Spec> findSpec(Operation& operation, const ServiceName& service, const GoodSpec& wanted,
+                      const std::vector<HostName>& hosts) {
+  const Inventory& inventory = operation.inventory();
+  if (const Manifest* today = inventory.findService(service);
+      today != nullptr && specDigest(inventory, *today, Version(wanted.version)) == wanted.spec)
+    return parseSpec(canonicalSpec(inventory, *today, Version(wanted.version)));
+  return fetchSpec(operation, service, wanted.spec, hosts);
+}
+
 // What is deployed now; nullopt where nobody has it any more.
 Result<std::optional<Spec>> deployedSpec(Operation& operation, const ServiceName& service,
                                          const Desired& desired,
                                          const std::vector<HostName>& hosts) {
   if (desired.spec_digest.empty()) return std::nullopt;
-  auto spec = fetchSpec(operation, service, desired.spec_digest, hosts);
+  auto spec = findSpec(operation, service, {desired.version, desired.spec_digest}, hosts);
   if (spec) return std::optional(std::move(*spec));
   if (spec.error().code != Code::kNotFound) return fail(spec.error());
   return std::nullopt;
@@ -81,7 +91,7 @@ Result<std::map<std::string, Spec>> goodSpecsOf(Operation& operation, const Serv
   std::map<std::string, Spec> specs;
   for (const GoodSpec& good : desired.good) {
     if (good.version != version || good.spec == desired.spec_digest) continue;
-    auto spec = fetchSpec(operation, service, good.spec, hosts);
+    auto spec = findSpec(operation, service, good, hosts);
     if (!spec && waitsForNext(spec.error().code)) return fail(spec.error());
     if (spec) specs.emplace(good.spec, std::move(*spec));
   }
@@ -180,17 +190,9 @@ void warnOfChoice(Operation& operation, const std::vector<Earlier>& processes,
                   desired.rolling_to, desired.last_good, name));
 }
 
-// `request` points to `inventory`, so it must not move.
-struct RollbackPart {
-  DeployRequest request;
-  Inventory inventory;
-  ReleaseSource release;
-  std::string spec_digest;
-};
-
-Result<void> preparePart(Operation& operation, const DeployRequest& request, const Earlier& earlier,
-                         const GoodSpec& good, RollbackPart& part) {
-  auto fetched = fetchSpec(operation, earlier.service, good.spec, earlier.hosts);
+Result<WantedService> resolveProcess(Operation& operation, const DeployRequest& request,
+                                     const Earlier& earlier, const GoodSpec& good) {
+  auto fetched = findSpec(operation, earlier.service, good, earlier.hosts);
   if (!fetched && fetched.error().code == Code::kNotFound)
     fetched.error().message +=
         fmt::format("; 'clusterctl deploy {} {}' returns to that version with today's manifest",
@@ -199,18 +201,27 @@ Result<void> preparePart(Operation& operation, const DeployRequest& request, con
   if (earlier.now) {
     CCTL_TRY(spec, placedAsNow(spec, earlier.now->manifest));
   }
-  part.request = request;
-  part.request.service = earlier.service;
-  part.request.version = spec.version;
-  part.request.action = ChangeRecord::kGoesBack;
-  part.request.purpose = Purpose::kRollback;
-  part.request.inventory = &part.inventory;
+  WantedService wanted =
+      wantedFromInventory(operation, earlier.service, ChangeRecord::kGoesBack, request);
+  wanted.version = spec.version;
+  wanted.is_known_good = true;
+  wanted.stateful |= spec.manifest.stateful;
   keepKnownHosts(operation, spec.manifest);
-  part.spec_digest = specDigest(spec);
-  part.inventory = withSpec(operation.inventory(), std::move(spec));
-  CCTL_TRY(part.release,
-           bringRelease(operation, earlier.service, part.request.version, request.dry_run));
-  return {};
+  wanted.inventory =
+      std::make_shared<const Inventory>(withSpec(*wanted.inventory, std::move(spec)));
+  CCTL_CHECK(resolveDeployedRelease(operation, wanted));
+  return wanted;
+}
+
+// The inventory's variables apply only if it may take effect, and a master has not replaced it
+// since the command began.
+std::vector<WantedService> chooseVariables(const Inventory* first, Operation& operation,
+                                           std::vector<WantedService> services) {
+  for (WantedService& one : services)
+    one.keeps_variables =
+        !usedVariables(*one.inventory, one.manifest()).empty() &&
+        (&operation.inventory() != first || !checkoutApplies(operation, CheckoutUse::kIfCurrent));
+  return services;
 }
 
 // Under the lock: it would make the same choice again.
@@ -264,24 +275,22 @@ Result<RollbackOutcome> rollback(Operation& operation, const DeployRequest& requ
     CCTL_TRY(processes.emplace_back(), findEarlier(operation, service, version));
   }
   CCTL_TRY(const auto targets, chooseTargets(processes, version));
-  std::deque<RollbackPart> parts;
+  Wanted wanted{.renew = std::bind_front(chooseVariables, &inventory)};
+  RollbackOutcome outcome;
   for (size_t i = 0; i < processes.size(); ++i) {
     if (!targets[i]) continue;
-    CCTL_CHECK(preparePart(operation, request, processes[i], *targets[i], parts.emplace_back()));
+    CCTL_TRY(WantedService one, resolveProcess(operation, request, processes[i], *targets[i]));
+    const std::string digest = specDigest(*one.inventory, one.manifest(), one.version);
     // While this waited for the lock, say, another version may have come to a good end.
-    if (!version)
-      parts.back().request.approve =
-          std::bind_front(checkStillDue, std::cref(processes[i]), parts.back().spec_digest);
+    if (!version) one.approve = std::bind_front(checkStillDue, std::cref(processes[i]), digest);
+    const Manifest* today = inventory.findService(one.service);
+    outcome.differs |= !today || specDigest(inventory, *today, one.version) != digest;
+    wanted.add(std::move(one));
   }
-  RollbackOutcome outcome{{}, parts.front().request.version};
+  wanted.services = chooseVariables(&inventory, operation, std::move(wanted.services));
+  outcome.version = wanted.services.front().version;
   warnOfChoice(operation, processes, targets, outcome.version);
-  std::vector<ServiceRelease> services;
-  for (const RollbackPart& part : parts) {
-    services.push_back({&part.request, &part.release});
-    const Manifest* today = inventory.findService(part.request.service);
-    outcome.differs |= !today || specDigest(inventory, *today, outcome.version) != part.spec_digest;
-  }
-  auto deployed = deployTogether(operation, services);
+  auto deployed = rollOut(operation, wanted);
   const bool is_of_then = !deployed && deployed.error().code == Code::kBadInput &&
                           deployed.error().cause != Cause::kPortInUse;
   if (is_of_then)  // and names files of then

@@ -4,7 +4,7 @@
 #include <optional>
 #include <set>
 
-#include "ops/commands/application.h"
+#include "ops/commands/roll_out.h"
 
 namespace cctl::ops {
 

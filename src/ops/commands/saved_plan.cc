@@ -47,7 +47,7 @@ Json serviceJson(const ServicePlan& plan) {
   for (const auto& [service, revision] : plan.needs) needs[service.str()] = revision;
   return {{"service", plan.service.str()},
           {"version", plan.version.str()},
-          {"gone", plan.gone},
+          {"gone", plan.isGone()},
           {"release", plan.release_digest},
           {"desired_revision", plan.desired_revision},
           {"endpoints_revision", plan.endpoints_revision},
@@ -58,7 +58,7 @@ Json serviceJson(const ServicePlan& plan) {
           {"changes", changesJson(plan)}};
 }
 
-Json planJson(const ClusterPlan& plan, const PlanOrigin& origin) {
+Json planJson(const Proposal& plan, const PlanOrigin& origin) {
   Json services = Json::array(), drained = Json::array();
   for (const ServicePlan& one : plan.services) services.push_back(serviceJson(one));
   for (const HostName& host : plan.drained) drained.push_back(host.str());
@@ -115,7 +115,7 @@ void compareServices(const Json& then, const Json& now, std::vector<std::string>
 
 }  // namespace
 
-std::string encodePlan(const ClusterPlan& plan, const PlanOrigin& origin) {
+std::string encodePlan(const Proposal& plan, const PlanOrigin& origin) {
   return dumpJsonPretty(planJson(plan, origin)) + "\n";
 }
 
@@ -124,7 +124,7 @@ Result<std::string> scopeOfSaved(const std::string& saved) {
   return json.at("scope").get<std::string>();
 }
 
-Result<std::vector<std::string>> changedSince(const std::string& saved, const ClusterPlan& now_plan,
+Result<std::vector<std::string>> changedSince(const std::string& saved, const Proposal& now_plan,
                                               const PlanOrigin& origin) {
   CCTL_TRY(const Json then, parseSaved(saved));
   const Json now = planJson(now_plan, origin);

@@ -3,7 +3,7 @@
 #pragma once
 
 #include "base/json.h"
-#include "ops/commands/apply.h"
+#include "ops/change/proposal.h"
 
 namespace cctl::ops {
 
@@ -16,7 +16,7 @@ struct PlanOrigin {
 };
 
 // One JSON object, {"format":1,"kind":"clusterctl-plan",…}.
-std::string encodePlan(const ClusterPlan& plan, const PlanOrigin& origin);
+std::string encodePlan(const Proposal& plan, const PlanOrigin& origin);
 
 // What `scope` was when the plan was made. kBadInput for a file that is no saved plan.
 [[nodiscard]] Result<std::string> scopeOfSaved(const std::string& saved);
@@ -24,7 +24,7 @@ std::string encodePlan(const ClusterPlan& plan, const PlanOrigin& origin);
 // What is no longer as it was when `saved` was made, one line each; empty: the plan holds. Who made
 // it and when does not count.
 [[nodiscard]] Result<std::vector<std::string>> changedSince(const std::string& saved,
-                                                            const ClusterPlan& now,
+                                                            const Proposal& now,
                                                             const PlanOrigin& origin);
 
 }  // namespace cctl::ops

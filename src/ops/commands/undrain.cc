@@ -1,9 +1,9 @@
 // `undrain`: starts the instances that a drain stopped and opens the host again.
 #include <algorithm>
 
+#include "ops/change/finish.h"
 #include "ops/commands/migrate.h"
 #include "ops/core/observe.h"
-#include "ops/engine/sync.h"
 #include "ops/plan/handovers.h"
 
 namespace cctl::ops {
@@ -58,6 +58,7 @@ Result<void> startReturning(Operation& operation, const MoveSettings& settings,
   if (stays_down) return {};
   LifecycleRequest start{settings, Action::kStart};
   start.renewal_action = "undrain";
+  start.is_step = true;
   for (const auto& [id, host] : all) start.targets.push_back({id.service, id.index});
   CCTL_TRY(const LifecycleOutcome started, lifecycle(operation, start));
   for (const InstanceId& id : settings.dry_run ? instancesOf(started.selected) : started.done)
@@ -93,7 +94,8 @@ Result<void> openHost(Operation& operation, const UndrainRequest& request,
         updateHostMark(operation.registers, request.host, [](HostMark& now) { now = {}; });
     outcome.opened = opened.has_value();
     if (!opened) outcome.error = opened.error();
-    if (opened && !starts_any) outcome.propagation = syncAfterChange(operation);
+    if (opened && !starts_any)
+      outcome.propagation = syncAfterChange(operation, {}, CheckoutUse::kIfCurrent);
   }
   const bool nothing_done = outcome.started.empty() && outcome.failures.size() == down;
   if (outcome.error && outcome.error->code != Code::kCancelled && nothing_done)
@@ -124,9 +126,7 @@ Result<void> findMovesBack(Operation& operation, const UndrainRequest& request,
   return {};
 }
 
-}  // namespace
-
-Result<UndrainOutcome> undrain(Operation& operation, const UndrainRequest& request) {
+Result<UndrainOutcome> openAndRefill(Operation& operation, const UndrainRequest& request) {
   const MoveSettings settings{request, "undrain", true};
   operation.fleet.begin(allHosts(operation.inventory()), Need::kPlaced);
   CCTL_TRY(const auto lease, lockHost(operation, request.host, settings));
@@ -140,6 +140,16 @@ Result<UndrainOutcome> undrain(Operation& operation, const UndrainRequest& reque
   if (back) back = carryOutMoves(operation, settings, outcome.back);
   if (!back && !mark.drained) return fail(back.error());
   if (!back) outcome.back.error = back.error();
+  return outcome;
+}
+
+}  // namespace
+
+Result<UndrainOutcome> undrain(Operation& operation, const UndrainRequest& request) {
+  CCTL_TRY(UndrainOutcome outcome, openAndRefill(operation, request));
+  outcome.propagation.routed.merge(outcome.back.propagation.routed);
+  if (!request.dry_run && (outcome.was_drained || !outcome.back.services.empty()))
+    outcome.propagation = finish(operation, {outcome.propagation, std::nullopt});
   return outcome;
 }
 

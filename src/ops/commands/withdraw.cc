@@ -3,9 +3,9 @@
 #include <algorithm>
 #include <deque>
 
+#include "ops/change/finish.h"
 #include "ops/engine/deployed.h"
 #include "ops/engine/executor.h"
-#include "ops/engine/sync.h"
 
 namespace cctl::ops {
 namespace {

@@ -2,9 +2,13 @@
 
 #include <algorithm>
 
+#include "model/config/pinned_inputs.h"
 #include "model/parse/flatten.h"
+#include "model/parse/merge.h"
 #include "model/render/render.h"
 #include "ops/core/digest_keys.h"
+#include "ops/core/git.h"
+#include "ops/masters/inventory_commit.h"
 #include "ops/state/superseded.h"
 
 namespace cctl::ops {
@@ -15,27 +19,56 @@ constexpr std::string_view kInventoryFolder = "inventory/";
 bool hasCheckout(const Operation& operation) { return operation.secrets.runs_sources; }
 
 // Each operator may have their own login and release store.
+Node::Map sharedSettings(const Inventory& inventory) {
+  return withoutKeys(inventory.source, {"ssh", "releases"}).members();
+}
+
 CheckoutFiles filesOfCheckout(const Inventory& inventory) {
   CheckoutFiles files;
   for (auto& [path, text] : flattenInventory(inventory))
     files[std::string(kInventoryFolder) + path] = std::move(text);
-  Node::Map shared = inventory.source.members();
-  std::erase_if(shared,
-                [](const Node::Member& one) { return one.key == "ssh" || one.key == "releases"; });
-  files[kClusterFile] = writeYaml(Node(inventory.source.where(), std::move(shared)));
+  files[kClusterFile] = writeYaml(Node(inventory.source.where(), sharedSettings(inventory)));
   return files;
 }
 
+// A process may have had a manifest of its own.
 std::set<std::string> filesOfServices(const Inventory& inventory,
                                       const std::set<ServiceName>& services) {
   std::set<std::string> names;
   for (const ServiceName& service : services) {
-    names.insert(fmt::format("inventory/services/{}.yaml", inventory.applicationOf(service)));
-    if (const Manifest* manifest = inventory.findService(service))
-      for (const ConfigFile& file : manifest->config)
-        names.insert("inventory/templates/" + file.template_name);
+    const ServiceName application = inventory.applicationOf(service);
+    names.insert(manifestFileOf(application));
+    for (const ServiceName& process : inventory.processesOf(application))
+      names.insert(manifestFileOf(process));
+    for (const std::string& file : templatesOf(inventory, application))
+      names.insert("inventory/templates/" + file);
   }
   return names;
+}
+
+// A checkout that descends from the commit of a change has reverted it on purpose.
+bool hasSeenChange(Operation& operation, const std::string& name, const ContentHistory& known) {
+  if (known.commit.empty() || !name.starts_with(kInventoryFolder)) return false;
+  const Result<GitCommit>& own = inventoryCommit(operation);
+  if (!own || own->id == known.commit) return own && own->uncommitted;
+  CheckoutState& state = *operation.checkout;
+  const std::lock_guard lock(state.mutex);
+  const auto [answer, is_new] = state.ancestors.try_emplace(known.commit);
+  if (is_new) answer->second = gitContains(operation.inventory(), known.commit, operation.cancel);
+  return answer->second;
+}
+
+ContentHistories findUnseenChanges(Operation& operation, const ContentMemory& memory,
+                                   const ContentDigests& digests) {
+  ContentHistories found = findSuperseded(memory, digests);
+  std::erase_if(found,
+                [&](const auto& one) { return hasSeenChange(operation, one.first, one.second); });
+  return found;
+}
+
+std::string cleanCommit(Operation& operation) {
+  const Result<GitCommit>& own = inventoryCommit(operation);
+  return own && !own->uncommitted ? own->id : "";
 }
 
 // The absence of a manifest or a template is a version of it too.
@@ -55,25 +88,46 @@ Result<ContentHistories> findOutdated(Operation& operation, const ServiceName& o
   CCTL_TRY(const ContentMemory memory, readContentMemory(operation.registers, owner));
   CCTL_TRY(const DigestKey key, findDigestKey(operation, memory.key_id));
   if (key.id != memory.key_id) return ContentHistories();
-  return findSuperseded(memory, digestsOf(contents, key, memory));
+  return findUnseenChanges(operation, memory, digestsOf(contents, key, memory));
 }
 
 // `select` removes the digests that do not take effect. Every change stores the key again, so that
 // a new member of the registry gets it.
 Result<void> recordContents(
     Operation& operation, const ServiceName& owner, const CheckoutFiles& contents,
-    const std::function<void(const ContentMemory&, ContentDigests&)>& select) {
+    const std::function<void(const DigestKey&, const ContentMemory&, ContentDigests&)>& select) {
   return updateContentMemory(
       operation.registers, owner, [&](ContentMemory& memory) -> Result<void> {
         CCTL_TRY(const DigestKey key, findDigestKey(operation, memory.key_id));
         ContentMemory next = key.id == memory.key_id ? memory : ContentMemory{key.id};
         ContentDigests digests = digestsOf(contents, key, next);
-        select(next, digests);
-        rememberContents(next, digests, operation.identity.text(), operation.runtime().wall());
+        select(key, next, digests);
+        rememberContents(next, digests, operation.identity.text(), operation.runtime().wall(),
+                         [&] { return owner.empty() ? cleanCommit(operation) : ""; });
         if (next != memory && (storeDigestKey(operation, key) || key.id == memory.key_id))
           memory = std::move(next);
         return {};
       });
+}
+
+// The record also has a digest for each key of cluster.yaml, only to name those that change.
+constexpr std::string_view kSettingPrefix = "setting/";
+
+std::vector<std::string> addSettingDigests(const Inventory& inventory, const DigestKey& key,
+                                           const ContentMemory& memory, ContentDigests& digests) {
+  ContentDigests settings;
+  for (const auto& [name, known] : memory.entries)
+    if (name.starts_with(kSettingPrefix)) settings[name] = "";
+  const bool is_first = settings.empty();
+  for (const Node::Member& one : sharedSettings(inventory))
+    settings[std::string(kSettingPrefix) + one.key] =
+        keyedDigest(key.secret, one.key, one.value.canonical());
+  std::vector<std::string> changed;
+  for (const auto& [name, digest] : settings)
+    if (!is_first && (!memory.entries.contains(name) || memory.entries.at(name).digest != digest))
+      changed.push_back(name.substr(kSettingPrefix.size()));
+  digests.merge(settings);
+  return changed;
 }
 
 std::string changeText(const std::string& name, const ContentHistory& known) {
@@ -102,6 +156,21 @@ bool isServiceFile(const std::string& name) {
   return name.starts_with(kInventoryFolder) && name != kClusterFile;
 }
 
+std::string manifestFileOf(const ServiceName& application) {
+  return fmt::format("inventory/services/{}.yaml", application);
+}
+
+FileFilter sentFiles(const Inventory& inventory, const Sent& sent) {
+  const std::set<ServiceName> failed = sent.all_except.value_or(std::set<ServiceName>());
+  std::set<std::string> own = filesOfServices(inventory, sent.services);
+  for (const ServiceName& service : failed)
+    own.erase(manifestFileOf(inventory.applicationOf(service)));
+  return [own, withheld = filesOfServices(inventory, failed),
+          sends_all = sent.all_except.has_value()](const std::string& name) {
+    return own.contains(name) || (sends_all && !withheld.contains(name));
+  };
+}
+
 void prefetchDigestKey(Operation& operation) {
   if (!hasCheckout(operation)) return;
   if (const auto memory = readContentMemory(operation.registers, {}))
@@ -109,14 +178,14 @@ void prefetchDigestKey(Operation& operation) {
 }
 
 Result<void> warnOfUndoing(Operation& operation, const ServiceName& service,
-                           const SecretValues& secrets) {
+                           const SecretValues& secrets, CheckoutUse use) {
   if (!hasCheckout(operation)) return {};
   const Inventory& inventory = operation.inventory();
   const std::set<std::string> own = filesOfServices(inventory, {service});
   CCTL_TRY(const ContentHistories files, findOutdated(operation, {}, filesOfCheckout(inventory)));
   for (const auto& [name, known] : files) {
     const Manifest* manifest = inventory.findService(service);
-    if (own.contains(name) || (name == kClusterFile && operation.checkout->restores_all))
+    if (own.contains(name) || (name == kClusterFile && use == CheckoutUse::kRestore))
       warnOfUndone(operation, name, known);
     else if (name == kClusterFile && manifest != nullptr &&
              (inventory.isIngress(service) || !usedVariables(inventory, *manifest).empty()))
@@ -129,8 +198,14 @@ Result<void> warnOfUndoing(Operation& operation, const ServiceName& service,
   return {};
 }
 
-bool mayApplyClusterFile(Operation& operation) {
-  if (!hasCheckout(operation) || operation.checkout->restores_all) return true;
+bool checkoutApplies(Operation& operation, CheckoutUse use) {
+  if (use == CheckoutUse::kNone) return false;
+  if (const Result<void> committed = checkCommitted(operation); !committed) {
+    operation.warnOnce(
+        "", "the cluster keeps its settings and variables: " + committed.error().message);
+    return false;
+  }
+  if (!hasCheckout(operation) || use == CheckoutUse::kRestore) return true;
   const Result<ContentHistories> outdated =
       findOutdated(operation, {}, filesOfCheckout(operation.inventory()));
   if (!outdated) {
@@ -143,44 +218,61 @@ bool mayApplyClusterFile(Operation& operation) {
   return file == outdated->end();
 }
 
-Result<std::set<std::string>> recordCheckout(Operation& operation,
+Result<bool> hasRecordedSettings(Operation& operation) {
+  CCTL_TRY(const ContentMemory memory, readContentMemory(operation.registers, {}));
+  if (!memory.entries.contains(kClusterFile)) return false;
+  CCTL_TRY(const DigestKey key, findDigestKey(operation, memory.key_id));
+  return memory.entries.at(kClusterFile).digest ==
+         keyedDigest(key.secret, kClusterFile,
+                     filesOfCheckout(operation.inventory()).at(kClusterFile));
+}
+
+Result<std::set<std::string>> recordCheckout(Operation& operation, const Sent& sent,
                                              const CheckoutFiles* for_masters) {
-  const CheckoutState& state = *operation.checkout;
   CheckoutFiles files = filesOfCheckout(operation.inventory());
   if (for_masters != nullptr) files.insert(for_masters->begin(), for_masters->end());
-  const std::set<std::string> rolled_out = filesOfServices(operation.inventory(), state.rolled_out);
-  ContentHistories undone;
+  // Without masters, an edit of a service takes effect only with its rollout.
+  const FileFilter is_sent = sentFiles(
+      operation.inventory(), for_masters != nullptr ? sent : Sent{.services = sent.services});
+  ContentHistories outdated;
   ContentHistories kept;
-  CCTL_CHECK(recordContents(
-      operation, {}, files, [&](const ContentMemory& memory, ContentDigests& digests) {
-        // Without masters, an edit of a service takes effect only with its rollout.
-        std::erase_if(digests, [&](const auto& one) {
-          return for_masters == nullptr && isServiceFile(one.first) &&
-                 memory.entries.contains(one.first) && !rolled_out.contains(one.first);
-        });
-        kept = undone = findSuperseded(memory, digests);
-        std::erase_if(kept, [&](const auto& one) {
-          return state.restores_all || rolled_out.contains(one.first);
-        });
-        std::erase_if(digests, [&](const auto& one) {
-          return kept.contains(one.first) ||
-                 (kept.contains(kClusterFile) && !isServiceFile(one.first));
-        });
-      }));
+  std::vector<std::string> changed;
+  const auto select = [&](const DigestKey& key, const ContentMemory& memory,
+                          ContentDigests& digests) {
+    const auto stays = [&](const auto& one) {
+      if (isServiceFile(one.first)) return !is_sent(one.first);
+      return sent.settings == CheckoutUse::kNone ||
+             (sent.settings == CheckoutUse::kIfCurrent &&
+              (outdated.contains(kClusterFile) || outdated.contains(one.first)));
+    };
+    if (for_masters == nullptr)
+      std::erase_if(digests,
+                    [&](const auto& one) { return isServiceFile(one.first) && stays(one); });
+    kept = outdated = findUnseenChanges(operation, memory, digests);
+    std::erase_if(kept, std::not_fn(stays));
+    std::erase_if(digests, stays);
+    changed = digests.contains(kClusterFile)
+                  ? addSettingDigests(operation.inventory(), key, memory, digests)
+                  : std::vector<std::string>();
+  };
+  CCTL_CHECK(recordContents(operation, {}, files, select));
+  if (!changed.empty())
+    operation.events.step("cluster.yaml",
+                          fmt::format("changed settings: {}", fmt::join(changed, ", ")));
   std::set<std::string> names;
-  for (const auto& [name, known] : undone)
+  for (const auto& [name, known] : outdated)
     if (kept.contains(name))
       names.insert(name);
     else
       warnOfUndone(operation, name, known);
-  warnOfOutdated(operation, kept);
+  if (sent.settings == CheckoutUse::kIfCurrent) warnOfOutdated(operation, kept);
   return names;
 }
 
 Result<void> recordSecrets(Operation& operation, const ServiceName& service,
                            const SecretValues& secrets) {
   if (!hasCheckout(operation) || secrets.empty()) return {};
-  return recordContents(operation, service, secrets, [](const ContentMemory&, ContentDigests&) {});
+  return recordContents(operation, service, secrets, [](const auto&...) {});
 }
 
 Result<void> checkSecretsCurrent(Operation& operation, const ServiceName& service,

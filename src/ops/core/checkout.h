@@ -19,19 +19,46 @@ inline constexpr char kClusterFile[] = "inventory/cluster.yaml";
 // Whether it is a manifest or a template. All other files belong to cluster.yaml.
 bool isServiceFile(const std::string& name);
 
+// What a command does with cluster.yaml and the files that it names.
+enum class CheckoutUse {
+  kNone,
+  kIfCurrent,
+  kRestore,  // the command is about the whole inventory, so an earlier version comes back
+};
+
+// The part of its checkout that a command puts into effect.
+struct Sent {
+  CheckoutUse settings = CheckoutUse::kIfCurrent;
+  std::set<ServiceName> services{};  // that run as the checkout says
+  // If set, installed masters also get the files of all services except these.
+  std::optional<std::set<ServiceName>> all_except{};
+};
+inline Sent wholeCheckout() { return {CheckoutUse::kRestore, {}, std::set<ServiceName>()}; }
+
+std::string manifestFileOf(const ServiceName& application);
+// Pure. Tells by its name whether a manifest or template is sent. It may be absent from the
+// checkout.
+using FileFilter = std::function<bool(const std::string& name)>;
+FileFilter sentFiles(const Inventory& inventory, const Sent& sent);
+
 // Fetches the key that the following functions need, for a caller that waits for hosts anyway.
 void prefetchDigestKey(Operation& operation);
 
 // Before a deploy or a removal: warns of each change that it undoes.
 [[nodiscard]] Result<void> warnOfUndoing(Operation& operation, const ServiceName& service,
-                                         const SecretValues& secrets);
+                                         const SecretValues& secrets, CheckoutUse use);
 
-// False, with a warning, if the command must leave the settings of a newer cluster.yaml in force.
-bool mayApplyClusterFile(Operation& operation);
+// Whether the checkout's settings and variables may take effect: it is current or restored on
+// purpose, and committed if that is required. Otherwise it warns. The answer can change while a
+// command waits for a lock.
+bool checkoutApplies(Operation& operation, CheckoutUse use);
+// For a master: whether its cluster.yaml is the one that a command has last put into effect.
+[[nodiscard]] Result<bool> hasRecordedSettings(Operation& operation);
 
-// Records the files that take effect: all of them with `for_masters`, which has the local files of
-// the bundle. Returns the names of those that must not, and warns of them.
-[[nodiscard]] Result<std::set<std::string>> recordCheckout(Operation& operation,
+// Records the files that take effect. `for_masters` has the local files of the bundle, and is null
+// without installed masters. Returns the names of the outdated files that must not, and warns of
+// them.
+[[nodiscard]] Result<std::set<std::string>> recordCheckout(Operation& operation, const Sent& sent,
                                                            const CheckoutFiles* for_masters);
 
 [[nodiscard]] Result<void> recordSecrets(Operation& operation, const ServiceName& service,

@@ -89,4 +89,10 @@ Result<GitCommit> gitCommitOf(const std::string& source, const CancelToken* canc
   return commit;
 }
 
+bool gitContains(const Inventory& inventory, const std::string& commit, const CancelToken* cancel) {
+  return commit.find_first_not_of("0123456789abcdef") == std::string::npos &&
+         Git{resolvedPath(inventory.directory), cancel}.run(
+             {"merge-base", "--is-ancestor", commit, "HEAD"});
+}
+
 }  // namespace cctl::ops

@@ -17,4 +17,7 @@ namespace cctl::ops {
 // any tracked file of the repository counts.
 [[nodiscard]] Result<GitCommit> gitCommitOf(const std::string& source, const CancelToken* cancel);
 
+// Whether HEAD is this commit or descends from it. False if git does not know it.
+bool gitContains(const Inventory& inventory, const std::string& commit, const CancelToken* cancel);
+
 }  // namespace cctl::ops

@@ -80,8 +80,8 @@ std::vector<Result<protocol::SettingsReply>> settingsOf(Operation& operation,
 
 }  // namespace
 
-void pushHostSettings(Operation& operation, const std::vector<HostName>& hosts) {
-  if (hosts.empty() || !mayApplyClusterFile(operation)) return;
+void pushHostSettings(Operation& operation, const std::vector<HostName>& hosts, CheckoutUse use) {
+  if (hosts.empty() || !checkoutApplies(operation, use)) return;
   const std::vector<HostConnection*> connections = connectedOf(operation.fleet, hosts);
   const Inventory& inventory = operation.inventory();
   protocol::HooksRequest hooks = encodeHooks(inventory.alerts);
@@ -104,14 +104,14 @@ void pushHostSettings(Operation& operation, const std::vector<HostName>& hosts) 
 }
 
 std::map<HostName, std::vector<std::string>> settingsBehind(
-    Operation& operation, const std::vector<HostConnection*>& hosts) {
-  auto behind = settingsToPush(operation, hosts);
+    Operation& operation, const std::vector<HostConnection*>& hosts, CheckoutUse use) {
+  auto behind = settingsToPush(operation, hosts, use);
   std::erase_if(behind, [](const auto& one) { return one.second.empty(); });
   return behind;
 }
 
 std::map<HostName, std::vector<std::string>> settingsToPush(
-    Operation& operation, const std::vector<HostConnection*>& hosts) {
+    Operation& operation, const std::vector<HostConnection*>& hosts, CheckoutUse use) {
   const auto replies = settingsOf(operation, hosts);
   std::map<HostName, std::vector<std::string>> due;
   for (size_t i = 0; i < hosts.size(); ++i) {
@@ -122,7 +122,7 @@ std::map<HostName, std::vector<std::string>> settingsToPush(
         replies[i]->views_busy)
       due[name] = std::move(what);
   }
-  if (!due.empty() && !mayApplyClusterFile(operation)) due.clear();
+  if (!due.empty() && !checkoutApplies(operation, use)) due.clear();
   return due;
 }
 

@@ -1,6 +1,7 @@
 // Alerts and views on hosts: pushing them, and asking whether proxies are up to date.
 #pragma once
 
+#include "ops/core/checkout.h"
 #include "ops/core/operation.h"
 #include "protocol/host_settings.h"
 
@@ -9,16 +10,19 @@ namespace cctl::ops {
 // Gives the hosts that are connected what the inventory wants of their shims beside services: the
 // programs of `alerts`, and `views`. A shim that has them already does nothing. A warning for each
 // that did not take them: they never fail an operation.
-void pushHostSettings(Operation& operation, const std::vector<HostName>& hosts);
+void pushHostSettings(Operation& operation, const std::vector<HostName>& hosts,
+                      CheckoutUse use = CheckoutUse::kIfCurrent);
 
 // What of them these hosts have not as the inventory wants it: "alerts", "views". A host that
 // cannot tell is left out.
 std::map<HostName, std::vector<std::string>> settingsBehind(
-    Operation& operation, const std::vector<HostConnection*>& hosts);
+    Operation& operation, const std::vector<HostConnection*>& hosts,
+    CheckoutUse use = CheckoutUse::kIfCurrent);
 // The same, and with an empty list each host that cannot tell, or has a view that a push would
 // retry.
 std::map<HostName, std::vector<std::string>> settingsToPush(
-    Operation& operation, const std::vector<HostConnection*>& hosts);
+    Operation& operation, const std::vector<HostConnection*>& hosts,
+    CheckoutUse use = CheckoutUse::kIfCurrent);
 std::vector<std::string> settingsBehind(const Inventory& inventory, const HostName& host,
                                         const protocol::SettingsReply& has);
 

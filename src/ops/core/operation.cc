@@ -65,4 +65,16 @@ Result<ConcernedHosts> awaitConcerned(Operation& operation, const std::vector<Ho
   return concerned;
 }
 
+Result<std::vector<HostConnection*>> requireHosts(Operation& operation,
+                                                  const std::vector<HostName>& hosts) {
+  HostErrors errors;
+  std::vector<HostConnection*> connected = connectedOf(operation.fleet, hosts, errors);
+  if (errors.empty()) return connected;
+  const Error error = describeHostErrors(errors);
+  return fail(
+      error.code,
+      "nothing was changed: {}\nbring them back; 'clusterctl status' shows what else can be done",
+      error.message);
+}
+
 }  // namespace cctl::ops

@@ -50,11 +50,10 @@ class ReportedOnce {
 
 // What a command knows of the operator's checkout (core/checkout.h).
 struct CheckoutState {
-  bool restores_all = false;         // the command is about the whole inventory
-  std::set<ServiceName> rolled_out;  // from this checkout's files, by this command
   std::optional<Result<GitCommit>> commit;
   std::mutex mutex;                                // guards what follows
   std::map<std::string, std::string> digest_keys;  // by ID
+  std::map<std::string, bool> ancestors;  // by commit: whether the checkout descends from it
 };
 
 struct HostAnswers;
@@ -82,6 +81,8 @@ struct Operation {
   std::function<bool(const std::string& question)> confirm_sign_off = {};
   std::shared_ptr<CheckoutState> checkout = std::make_shared<CheckoutState>();
   const HostAnswers* answers = nullptr;  // set only in the operation of a CommandSnapshot
+  // In a master: called once a transaction has its locks. An error ends it before any change.
+  std::function<Result<void>()> on_locked = {};
 
   const Inventory& inventory() const { return fleet.inventory(); }
   Runtime& runtime() const { return fleet.runtime(); }
@@ -103,7 +104,7 @@ struct Operation {
   Operation with(EventSink& listener, std::string text, FencedRegisters& source) const {
     return {fleet,   source,   listener,         cancel,   identity, command,
             on_step, deaf,     std::move(text),  deployed, starting, failed_dependents,
-            secrets, reported, confirm_sign_off, checkout, answers};
+            secrets, reported, confirm_sign_off, checkout, answers,  on_locked};
   }
 };
 
@@ -150,6 +151,9 @@ struct ConcernedHosts {
 [[nodiscard]] Result<ConcernedHosts> awaitConcerned(Operation& operation,
                                                     const std::vector<HostName>& hosts,
                                                     size_t may_miss);
+// The same for hosts that no option can skip.
+[[nodiscard]] Result<std::vector<HostConnection*>> requireHosts(Operation& operation,
+                                                                const std::vector<HostName>& hosts);
 // What --skip-unreachable allows.
 constexpr size_t kAnyNumber = SIZE_MAX;
 

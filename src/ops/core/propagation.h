@@ -14,12 +14,15 @@ struct Propagation {
   std::set<ServiceName> unfit{};  // dependent services that failed with them
   std::string stale_view{};       // a view that still sends clients to the previous ones
 
+  std::set<ServiceName> routed{};  // the changed services, if the proxies got new routes
+
   bool hasFailed() const { return !unfit.empty() || !stale_view.empty(); }
   // For a command with several transactions. Each pushes all that the hosts lack.
   void add(Propagation later) {
     missed = std::move(later.missed);
     unpushed = std::move(later.unpushed);
     unfit.merge(later.unfit);
+    routed.merge(later.routed);
     if (!later.stale_view.empty()) stale_view = std::move(later.stale_view);
   }
 };

@@ -20,6 +20,7 @@ Result<std::unique_ptr<Change>> Change::begin(Operation& operation, const Change
     const std::string id = randomHex(8);
     for (const ServiceName& service : request.services)  // a set: in name order
       CCTL_CHECK(change->lock(request, service, id));
+    if (operation.on_locked) CCTL_CHECK(operation.on_locked());
     // Once all are there: one that is let go before is left to whoever comes next, as it was.
     for (const auto& [service, lease] : change->leases_)
       if (lease->leftBehind()) CCTL_CHECK(change->takeOver(service, *lease));

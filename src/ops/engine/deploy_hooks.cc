@@ -89,9 +89,10 @@ void reportSkippedHooks(Operation& operation, const Planned& planned,
       operation.events.onEvent(
           {returns ? OpEventKind::kWarning : OpEventKind::kStep,
            planned.intent.service().str(),
-           fmt::format("{} is skipped, because it runs once for each version; --run-hooks runs it "
-                       "again for {}",
-                       hookName(hook), version),
+           fmt::format("{} is skipped, because it runs once for each version; 'clusterctl deploy "
+                       "{} {} --run-hooks' runs it again",
+                       hookName(hook),
+                       operation.inventory().applicationOf(planned.intent.service()), version),
            {}});
 }
 
@@ -189,22 +190,16 @@ HookResult runPostDeploy(const Effects& effects, const RunSetting& setting, cons
   return runHook(effects, setting, where, DeployHook::kPostDeploy);
 }
 
-Result<void> predictHooks(Operation& operation, const Planned& planned, bool repeat) {
+void reportUnplannedHooks(Operation& operation, const Planned& planned, const HookRecord& record,
+                          bool repeat) {
   const Intent& intent = planned.intent;
-  if (intent.reachable().empty()) return {};
-  CCTL_TRY(const HookRecord record, readHookRecord(operation.registers, intent.service()));
   if (const auto& run = record.running)
     operation.events.warning(
         intent.service().str(),
         fmt::format("would wait for {} of {} on {}", hookName(run->hook), run->version, run->host));
-  const std::vector<DeployHook> due = dueHooks(intent.manifest().hooks, planned.snapshot.desired,
-                                               record, intent.setting.version.str(), repeat);
-  reportSkippedHooks(operation, planned, due);
-  for (const DeployHook hook : due)
-    if (hook == DeployHook::kPreDeploy || !intent.canary_only)
-      operation.events.phase(
-          fmt::format("would run {} on {}", hookName(hook), intent.reachable().front().host));
-  return {};
+  reportSkippedHooks(operation, planned,
+                     dueHooks(intent.manifest().hooks, planned.snapshot.desired, record,
+                              intent.setting.version.str(), repeat));
 }
 
 Result<void> removeHooksAndSecrets(const Effects& effects) {

@@ -20,8 +20,9 @@ using HookResult = Result<std::optional<InstanceFailure>>;
 [[nodiscard]] HookResult runPostDeploy(const Effects& effects, const RunSetting& setting,
                                        const Placed& where);
 
-// For dry runs: reports the hooks that would run.
-[[nodiscard]] Result<void> predictHooks(Operation& operation, const Planned& planned, bool repeat);
+// For dry runs: reports the hooks that would be awaited or skipped.
+void reportUnplannedHooks(Operation& operation, const Planned& planned, const HookRecord& record,
+                          bool repeat);
 
 // Pure: the hooks that a deploy of this version has to run, in order.
 std::vector<DeployHook> dueHooks(const ServiceHooks& hooks, const Desired& desired,

@@ -35,18 +35,21 @@ Result<void> compareWith(Operation& operation, const Intent& intent,
   return {};
 }
 
-Result<void> compareInstances(Operation& operation, const Intent& intent, Snapshot& snapshot) {
-  CCTL_TRY(const EndpointsByService now, endpointsFor(operation.registers, intent.manifest()));
-  EndpointsByService soon = now;
-  const std::vector<ServiceName> coming = addComingPorts(operation.inventory(), soon);
-  if (intent.needs_come_first) return compareWith(operation, intent, soon, snapshot);
-  for (const auto& [needed, list] : now)
-    if (list.empty() && !intent.isMove())
-      operation.events.warning(
+Result<void> compareInstances(Operation& operation, const Intent& intent,
+                              const std::set<ServiceName>& earlier, Snapshot& snapshot) {
+  CCTL_TRY(EndpointsByService endpoints, endpointsFor(operation.registers, intent.manifest()));
+  EndpointsByService predicted = endpoints;
+  std::vector<ServiceName> coming = addComingPorts(operation.inventory(), predicted);
+  std::erase_if(coming, [&](const ServiceName& one) { return earlier.contains(one); });
+  for (auto& [needed, list] : endpoints)
+    if (earlier.contains(needed))
+      list = predicted.at(needed);
+    else if (list.empty() && !intent.isMove())
+      operation.warnOnce(
           intent.service().str(),
           fmt::format("depends on {0}, of which nothing serves: see 'clusterctl status {0}'",
                       needed));
-  Result<void> compared = compareWith(operation, intent, now, snapshot);
+  Result<void> compared = compareWith(operation, intent, endpoints, snapshot);
   if (compared || compared.error().code != Code::kBadInput || coming.empty()) return compared;
   return fail(Code::kBadInput,
               "{0}\n  {1} has ports in the inventory that it does not run with yet: 'clusterctl "
@@ -198,10 +201,6 @@ PlanOutcome commit(const Execution& run, const Planned& part, PlanOutcome outcom
         "its secrets were not stored on the hosts: " + std::exchange(recorded, {}).error().message);
   const auto edit = commitChange(part, outcome, run.operation.runtime().wall());
   if (recorded && edit) recorded = recordOutcome(run, part, *edit);
-  const Action action = part.intent.action;
-  if (outcome.went_through &&
-      (action == Action::kRemove || (action == Action::kDeploy && !part.intent.is_rollback)))
-    run.operation.checkout->rolled_out.insert(run.service());
   outcome.unrecorded = !recorded && !outcome.error;
   if (outcome.unrecorded)
     outcome.error = {Code::kPartial, "the registry was not updated: " + recorded.error().message};
@@ -238,14 +237,15 @@ void commitAllOrNone(std::span<const Planned> parts, std::vector<PlanOutcome>& o
 
 }  // namespace
 
-Result<Planned> planIntent(Operation& operation, Intent intent) {
+Result<Planned> planIntent(Operation& operation, Intent intent,
+                           const std::set<ServiceName>& earlier) {
   std::set<HostName> hosts(intent.hosts.begin(), intent.hosts.end());
   for (const HostName& host : intent.other_hosts)
     if (!intent.skips(host)) hosts.insert(host);
   CCTL_TRY(Snapshot snapshot,
            observeService(operation, intent.service(), std::vector(hosts.begin(), hosts.end())));
   for (const HostName& host : intent.hosts) CCTL_CHECK(checkAnswered(operation, snapshot, host));
-  if (intent.isRollout()) CCTL_CHECK(compareInstances(operation, intent, snapshot));
+  if (intent.isRollout()) CCTL_CHECK(compareInstances(operation, intent, earlier, snapshot));
   Plan plan = planChange(snapshot, intent);
   for (const DisturbedWork& work : findDisturbedWork(snapshot.generations(), plan))
     operation.warnOnce(work.where.instance.text(), disturbanceText(work, intent.manifest()));

@@ -9,8 +9,10 @@
 
 namespace cctl::ops {
 
-// Changes nothing.
-[[nodiscard]] Result<Planned> planIntent(Operation& operation, Intent intent);
+// Changes nothing. The same command changes the `earlier` services first, so their endpoints are
+// predicted.
+[[nodiscard]] Result<Planned> planIntent(Operation& operation, Intent intent,
+                                         const std::set<ServiceName>& earlier = {});
 
 // Called with the index of a part before anything of it is undone.
 using BeforeUndo = std::function<void(size_t, const Progress&, const Error&)>;

@@ -74,8 +74,9 @@ Result<void> checkNoStranger(HostConnection& host, const InstanceId& id,
 
 }  // namespace
 
-Result<void> checkPortsFree(Operation& operation, const Manifest& manifest, const Plan& plan,
-                            const PortsOnHosts& given_up) {
+Result<TakenPorts> findTakenPorts(Operation& operation, const Manifest& manifest,
+                                  const Plan& plan) {
+  TakenPorts taken;
   std::map<HostName, InstanceId> starts;  // the first on each host speaks for all
   for (const Placed& one : itemsOf<StartStep>(plan)) starts.emplace(one.host, one.instance);
   std::vector<Port> ports = manifest.ports;
@@ -93,14 +94,18 @@ Result<void> checkPortsFree(Operation& operation, const Manifest& manifest, cons
                                        });
       if (holder == report.instances.end()) {
         (declared.udp ? ours_have_not.udp : ours_have_not.ports).push_back(port);
-      } else if (holder->service != manifest.service.str() && !given_up.contains({name, port})) {
-        return fail(Code::kBadInput, "{} is to have port {} on {}, and {}/{} has it, {}", id, port,
-                    name, holder->service, holder->index, wayOut(operation, name, port, *holder));
+      } else if (holder->service != manifest.service.str()) {
+        taken[{name, port}] = {
+            Code::kBadInput,
+            fmt::format("{} is to have port {} on {}, and {}/{} has it, {}", id, port, name,
+                        holder->service, holder->index, wayOut(operation, name, port, *holder))};
       }
     }
-    CCTL_CHECK(checkNoStranger(*host, id, ours_have_not));
+    // No service can give such a port up, so its number does not matter.
+    if (const Result<void> free = checkNoStranger(*host, id, ours_have_not); !free)
+      taken[{name, 0}] = free.error();
   }
-  return {};
+  return taken;
 }
 
 Result<std::set<HostName>> hostsUsingFixedPorts(registry::Registers& registers,

@@ -11,11 +11,11 @@ namespace cctl::ops {
 
 using PortsOnHosts = std::set<std::pair<HostName, int>>;
 
-// kBadInput where the plan would start an instance with a fixed port that another service's has on
-// that host, running or stopped, or that a process which is no service listens on; says who, and
-// what helps. `given_up`: those that are free by then.
-[[nodiscard]] Result<void> checkPortsFree(Operation& operation, const Manifest& manifest,
-                                          const Plan& plan, const PortsOnHosts& given_up = {});
+// The fixed ports of the plan's new instances that another service has, running or stopped, or that
+// another process listens on. Each error says who has the port, and what helps.
+using TakenPorts = std::map<std::pair<HostName, int>, Error>;
+[[nodiscard]] Result<TakenPorts> findTakenPorts(Operation& operation, const Manifest& manifest,
+                                                const Plan& plan);
 
 // The hosts on which another of `services` is placed that has one of the manifest's fixed ports.
 [[nodiscard]] Result<std::set<HostName>> hostsUsingFixedPorts(registry::Registers& registers,

@@ -177,7 +177,7 @@ Result<void> repairSettings(Operation& operation, const RepairRound& round) {
   std::vector<HostName> hosts;
   hosts.reserve(round.differences.size());
   for (const StateDifference& one : round.differences) hosts.push_back(one.host);
-  pushHostSettings(operation, hosts);
+  pushHostSettings(operation, hosts, CheckoutUse::kRestore);
   return {};
 }
 

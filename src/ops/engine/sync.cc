@@ -10,7 +10,7 @@
 #include "ops/engine/deployed.h"
 #include "ops/fleet/fleet_acceptors.h"
 #include "ops/ingress/ingress_steps.h"
-#include "ops/masters/bundle_push.h"
+#include "ops/masters/checkout_push.h"
 #include "ops/state/registry_care.h"
 #include "protocol/names.h"
 #include "registry/seal.h"
@@ -159,59 +159,93 @@ Propagation warnUnpushed(Operation& operation, const Error& error) {
   return propagation;
 }
 
-}  // namespace
+// `sync` and the end of a command take the same steps, to a different extent.
+struct SyncRun {
+  Operation& operation;
+  Extent extent;
+  CheckoutUse use;
+  std::vector<HostName> hosts;
+  Changed changed{};
+  SyncOutcome outcome{};
+  // Set by syncEndpoints().
+  std::vector<HostConnection*> connections{};
+  std::unique_ptr<CommandSnapshot> snapshot{};  // null after a repair
+  std::map<HostName, std::vector<std::string>> due_settings{};
+};
 
-Propagation syncAfterChange(Operation& operation, const Changed& changed) {
-  operation.reached("tell hosts");
-  std::vector<HostName> hosts =
-      hostsToPush(operation, {changed.services.begin(), changed.services.end()});
-  operation.fleet.begin(hosts, Need::kShim);
-  const auto connections = connectedOf(operation.fleet, hosts);
-  warnOfMembers(operation);
-  warnOfMemberChange(operation);
-  sealUnusedMembers(operation);
-  endOlderRegistry(operation, connections);
-
-  ServicesSynced synced;
-  Result<ObservedCluster> cluster;
+// A command pushes while it observes, and again only after a repair. `sync` first counts what the
+// hosts lack. Only a lost quorum ends a command's run, because all that follows would wait for it
+// too.
+Result<void> syncEndpoints(SyncRun& run) {
+  Operation& operation = run.operation;
+  const bool is_sync = run.extent != Extent::kCommand;
   Result<HostErrors> pushed;
-  std::map<HostName, std::vector<std::string>> settings;
-  runTogether(operation, {[&] { cluster = observeCluster(operation, connections); },
-                          [&] { pushed = pushMissingNames(operation, hosts); },
-                          [&] { settings = settingsToPush(operation, connections); }});
+  run.connections = connectedOf(operation.fleet, run.hosts, *pushed);
+  warnOfMembers(operation);
+  if (run.extent != Extent::kDrySync) {
+    sealUnusedMembers(operation);
+    endOlderRegistry(operation, run.connections);
+  }
+  Result<ObservedCluster> cluster;
+  runTogether(operation,
+              {[&] { cluster = observeCluster(operation, run.connections); },
+               [&] {
+                 if (!is_sync) pushed = pushMissingNames(operation, run.hosts);
+               },
+               [&] { run.due_settings = settingsToPush(operation, run.connections, run.use); }});
   const Result<void> reconciled = cluster.and_then([&](ObservedCluster& seen) {
-    return reconcileServices(operation, seen, Extent::kCommand, synced, changed);
+    return reconcileServices(operation, seen, run.extent, run.outcome, run.changed);
   });
-  // All that follows would wait for the registry as well, and say the same.
-  if (!reconciled && reconciled.error().code == Code::kNoQuorum)
-    return warnUnpushed(operation, reconciled.error());
+  if (!reconciled && (is_sync || reconciled.error().code == Code::kNoQuorum))
+    return fail(reconciled.error());
   if (!reconciled)
     operation.events.warning(
         "", "the health of the running instances was not committed to the registry: " +
                 reconciled.error().message);
-  for (const std::string& line : synced.reconciled) operation.events.warning("", line);
-
-  CommandSnapshot* const snapshot = cluster ? cluster->whole.get() : nullptr;
-  if (cluster && snapshot == nullptr) pushed = pushMissingNames(operation, hosts);
-  Propagation propagation = pushed ? Propagation{*pushed} : warnUnpushed(operation, pushed.error());
-  if (pushed) operation.deaf.clear();
-  for (const auto& [host, error] : propagation.missed) operation.deaf.insert(host);
-  std::erase_if(hosts, [&](const HostName& host) {
-    return operation.deaf.contains(host) || !settings.contains(host);
-  });
-  reconcileSettings(operation, hosts, Extent::kCommand);
-  updateMasters(operation, snapshot != nullptr ? snapshot->operation() : operation);
-  propagation.stale_view = checkViews(operation, connections, changed.services);
-  updateIngress(operation, changed.services, propagation);
-  reconcileDetails(operation, connections, Extent::kCommand, synced, snapshot, changed);
-  propagation.unfit = findUnfit(operation, changed, synced.propagation.unfit);
-  return propagation;
+  if (cluster) run.snapshot = std::move(cluster->whole);
+  if (is_sync) CCTL_CHECK(findBehind(operation, run.connections, run.outcome));
+  if (is_sync ? run.extent == Extent::kSync : cluster && !run.snapshot)
+    pushed = pushMissingNames(operation, run.hosts);
+  if (!pushed && is_sync) return fail(pushed.error());
+  run.outcome.propagation = pushed ? Propagation{*pushed} : warnUnpushed(operation, pushed.error());
+  return {};
 }
 
-Result<Propagation> runChange(Operation& operation, const ChangeRequest& request,
-                              const Work& work) {
-  CCTL_TRY(const Changed changed, runTransaction(operation, request, work));
-  return syncAfterChange(operation, changed);
+void syncSettings(SyncRun& run) {
+  std::vector<HostName> hosts;
+  for (const auto& [host, what] : run.due_settings)
+    if (!run.operation.deaf.contains(host)) hosts.push_back(host);
+  run.outcome.settings = reconcileSettings(run.operation, hosts, run.extent);
+}
+
+void syncDetails(SyncRun& run) {
+  reconcileDetails(run.operation, run.connections, run.extent, run.outcome, run.snapshot.get(),
+                   run.changed);
+}
+
+}  // namespace
+
+Propagation syncAfterChange(Operation& operation, const Changed& changed, CheckoutUse use,
+                            const std::optional<Sent>& sent) {
+  operation.reached("tell hosts");
+  SyncRun run{operation, Extent::kCommand, use,
+              hostsToPush(operation, {changed.services.begin(), changed.services.end()}), changed};
+  operation.fleet.begin(run.hosts, Need::kShim);
+  warnOfMemberChange(operation);
+  if (const Result<void> synced = syncEndpoints(run); !synced)
+    return warnUnpushed(operation, synced.error());
+  for (const std::string& line : run.outcome.reconciled) operation.events.warning("", line);
+  Propagation& propagation = run.outcome.propagation;
+  if (propagation.unpushed.empty()) operation.deaf.clear();
+  for (const auto& [host, error] : propagation.missed) operation.deaf.insert(host);
+  if (sent)
+    sendCheckoutOrWarn(operation, run.snapshot ? run.snapshot->operation() : operation, *sent);
+  syncSettings(run);
+  propagation.stale_view = checkViews(operation, run.connections, changed.services);
+  updateIngress(operation, changed.services, propagation);
+  syncDetails(run);
+  propagation.unfit = findUnfit(operation, changed, propagation.unfit);
+  return propagation;
 }
 
 Result<SyncOutcome> syncAll(Operation& operation, registry::QuorumRegisters& registers,
@@ -236,36 +270,27 @@ Result<SyncOutcome> syncAll(Operation& operation, registry::QuorumRegisters& reg
 }
 
 Result<SyncOutcome> syncServices(Operation& operation, bool dry_run, SyncOutcome outcome) {
-  const std::vector<HostName> hosts = allHosts(operation.inventory());
-  operation.fleet.begin(hosts, Need::kStarted);
-  operation.checkout->restores_all = true;
-  if (!dry_run) updateMasters(operation, operation);
+  SyncRun run{operation,
+              dry_run ? Extent::kDrySync : Extent::kSync,
+              CheckoutUse::kRestore,
+              allHosts(operation.inventory()),
+              {},
+              std::move(outcome)};
+  operation.fleet.begin(run.hosts, Need::kStarted);
+  if (!dry_run) sendCheckoutOrWarn(operation, operation, wholeCheckout());
   CCTL_TRY(const auto marks, readHostMarks(operation.registers));
   for (const auto& [host, mark] : marks)
     if (mark.draining) operation.events.warning(host.str(), mark.unfinished(host));
-  HostErrors unreachable;
-  const auto connections = connectedOf(operation.fleet, hosts, unreachable);
-  warnOfMembers(operation);
-  if (!dry_run) sealUnusedMembers(operation);
-  if (!dry_run) endOlderRegistry(operation, connections);
-  const Extent extent = dry_run ? Extent::kDrySync : Extent::kSync;
   operation.reached("reconcile");
-  CCTL_TRY(ObservedCluster cluster, observeCluster(operation, connections));
-  CCTL_CHECK(reconcileServices(operation, cluster, extent, outcome));
-  CCTL_CHECK(findBehind(operation, connections, outcome));
-  if (dry_run) {
-    outcome.propagation.missed = std::move(unreachable);
-  } else {
-    CCTL_TRY(outcome.propagation.missed, pushMissingNames(operation, hosts));
-  }
-  outcome.settings = reconcileSettings(operation, hosts, extent);
-  reconcileDetails(operation, connections, extent, outcome, cluster.whole.get());
-  if (!dry_run) syncIngress(operation, outcome.propagation);
-  outcome.views = failingViews(operation, connections);
+  CCTL_CHECK(syncEndpoints(run));
+  syncSettings(run);
+  syncDetails(run);
+  if (!dry_run) syncIngress(operation, run.outcome.propagation);
+  run.outcome.views = failingViews(operation, run.connections);
   // What was not asked any more looks like nothing to do.
   if (operation.isCancelled())
     return fail(Code::kCancelled, "interrupted: not everything was looked at; run it again");
-  return outcome;
+  return std::move(run.outcome);
 }
 
 }  // namespace cctl::ops

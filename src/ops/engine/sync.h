@@ -3,6 +3,7 @@
 
 #include <vector>
 
+#include "ops/core/checkout.h"
 #include "ops/engine/sync_services.h"
 #include "ops/engine/transaction.h"
 #include "registry/quorum_registers.h"
@@ -30,12 +31,10 @@ struct SyncOutcome : ServicesSynced {
 [[nodiscard]] Result<SyncOutcome> syncServices(Operation& operation, bool dry_run,
                                                SyncOutcome outcome = {});
 
-// How every changing command ends: the reconciler runs over all services, and every host gets the
-// endpoints and settings that it lacks. It never fails the command: what went wrong is a warning.
-Propagation syncAfterChange(Operation& operation, const Changed& changed = {});
-
-// A whole command: the transaction and, if that succeeds, syncAfterChange().
-[[nodiscard]] Result<Propagation> runChange(Operation& operation, const ChangeRequest& request,
-                                            const Work& work);
+// After a transaction: the reconciler runs over all services, and every host gets the endpoints and
+// settings that it lacks. `sent`, if any, takes effect before the settings. It never fails the
+// command: what went wrong is a warning.
+Propagation syncAfterChange(Operation& operation, const Changed& changed, CheckoutUse use,
+                            const std::optional<Sent>& sent = {});
 
 }  // namespace cctl::ops

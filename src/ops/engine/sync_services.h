@@ -29,7 +29,8 @@ enum class Extent {
                                              Extent extent, ServicesSynced& synced,
                                              const Changed& changed = {});
 
-// Returns what each host lacked of its alerts and views.
+// Returns what each host lacked of its alerts and views. The caller has made sure that its
+// inventory is not outdated.
 std::map<HostName, std::vector<std::string>> reconcileSettings(Operation& operation,
                                                                const std::vector<HostName>& hosts,
                                                                Extent extent);

@@ -98,6 +98,8 @@ class HostPool {
   virtual bool isNews(const HostName& host) = 0;
 
   virtual const Inventory& inventory() const = 0;
+  // In a master: inventory() is its newest one from now on. The earlier ones stay valid.
+  virtual void renewInventory() {}
   virtual EventSink& events() = 0;
   virtual const CancelToken* cancel() const = 0;
   virtual size_t forks() const = 0;  // how many hosts may be worked on at a time

@@ -15,15 +15,13 @@ namespace {
 
 constexpr std::pair kOldestProxy{2, 6};
 
-Result<void> checkOwnCertificate(Operation& operation, const HttpRoute& route,
+Result<void> checkOwnCertificate(const IngressRecord& record, WallTime now, const HttpRoute& route,
                                  const SecretValues& secrets) {
   if (!secrets.contains(route.cert_secret) || !secrets.contains(route.key_secret)) return {};
-  CCTL_TRY(const IngressRecord record, readIngressRecord(operation.registers));
   const auto usable =
       certifyKey(secrets.at(route.cert_secret), secrets.at(route.key_secret), route.host)
           .and_then([&](const CertifiedKey& pair) {
-            return checkReplacement(record, route.host, {"", pair.not_before, pair.not_after},
-                                    operation.runtime().wall());
+            return checkReplacement(record, route.host, {"", pair.not_before, pair.not_after}, now);
           });
   if (usable) return {};
   return fail(Code::kBadInput,
@@ -42,8 +40,9 @@ std::string keyOfNewestTable(const Inventory& inventory, const Manifest& manifes
 
 }  // namespace
 
-Result<void> checkIngressValues(Operation& operation, const Manifest& manifest,
-                                const SecretValues& secrets) {
+Result<void> checkIngressValues(const Inventory& inventory, const Manifest& manifest,
+                                const SecretValues& secrets, const IngressRecord& record,
+                                WallTime now) {
   const auto check = [&](const char* key, const std::string& name,
                          const auto& parse) -> Result<void> {
     if (!secrets.contains(name)) return {};
@@ -53,10 +52,9 @@ Result<void> checkIngressValues(Operation& operation, const Manifest& manifest,
                 manifest.service, key, parsed.error().message, name);
   };
   for (const HttpRoute& route : manifest.routes) {
-    CCTL_CHECK(checkOwnCertificate(operation, route, secrets));
+    CCTL_CHECK(checkOwnCertificate(record, now, route, secrets));
     CCTL_CHECK(check("route.basic_auth", route.auth_secret, parseRouteUsers));
   }
-  const Inventory& inventory = operation.inventory();
   if (!inventory.isIngress(manifest.service) || !inventory.ingress->acme) return {};
   return check("ingress.acme.external_account", inventory.ingress->acme->hmac_secret, parseHmacKey);
 }

@@ -2,12 +2,14 @@
 #pragma once
 
 #include "ops/core/operation.h"
+#include "ops/ingress/ingress_record.h"
 
 namespace cctl::ops {
 
 // kBadInput if the proxy could not use a secret of `route.tls`, `basic_auth` or `external_account`.
-[[nodiscard]] Result<void> checkIngressValues(Operation& operation, const Manifest& manifest,
-                                              const SecretValues& secrets);
+[[nodiscard]] Result<void> checkIngressValues(const Inventory& inventory, const Manifest& manifest,
+                                              const SecretValues& secrets,
+                                              const IngressRecord& record, WallTime now);
 
 // kRefused if the shim of a proxy would ignore a key of the manifest. For the ingress itself,
 // kBadInput if one of the `targets` has too old an HAProxy.

@@ -2,7 +2,6 @@
 
 #include <algorithm>
 
-#include "ops/artifacts/release_source.h"
 #include "ops/ingress/certificate_orders.h"
 #include "ops/ingress/deployed_routes.h"
 #include "ops/ingress/ingress_report.h"
@@ -14,8 +13,6 @@
 
 namespace cctl::ops {
 namespace {
-
-constexpr char kIngressReportKey[] = "ingress report";
 
 bool isLed(Operation& operation) {
   const Result<Supervision> supervision = readSupervision(operation.registers);
@@ -52,15 +49,6 @@ Result<DeployedRoutes> recordWithInventory(Operation& operation,
   return recordRoutes(operation);
 }
 
-// Without --set, `apply` skips a service that is not deployed.
-std::string applyCommandIncluding(Operation& operation, const Manifest& manifest) {
-  const Result<Desired> desired = readDesired(operation.registers, manifest.service);
-  if (desired && !desired->version.empty()) return "clusterctl apply";
-  return fmt::format("clusterctl apply --set {}={}",
-                     operation.inventory().applicationOf(manifest.service),
-                     manifest.has_release ? "VERSION" : kSystemVersion);
-}
-
 // `only` is null for all services.
 void warnOfRoutes(Operation& operation, const IngressRecord& record, bool has_leader,
                   const std::set<ServiceName>* only) {
@@ -72,24 +60,6 @@ void warnOfRoutes(Operation& operation, const IngressRecord& record, bool has_le
 }
 
 }  // namespace
-
-Result<void> checkRoutesFree(Operation& operation, const Manifest& manifest) {
-  if (manifest.routes.empty()) return {};
-  CCTL_TRY(const IngressRecord record, readIngressRecord(operation.registers));
-  const Inventory& inventory = operation.inventory();
-  // The processes of an application are deployed together, and may pass a route on.
-  for (const HttpRoute& route : manifest.routes)
-    if (const HttpRoute* owner = ownerOf(record, route);
-        owner != nullptr && !record.passing.contains(route.address()) &&
-        inventory.applicationOf(ServiceName(owner->service)) !=
-            inventory.applicationOf(manifest.service))
-      return fail(Code::kBadInput,
-                  "{}: nothing was changed: {} is a route of the deployed service {}; to move it, "
-                  "run '{}' for all services",
-                  manifest.service, route.address(), owner->service,
-                  applyCommandIncluding(operation, manifest));
-  return {};
-}
 
 Result<void> reserveRoutes(Operation& operation, const Inventory& inventory,
                            const ServiceName& service) {
@@ -106,15 +76,7 @@ Result<void> checkRoutesPassed(Operation& operation, const ServiceName& service,
   const Inventory& inventory = operation.inventory();
   if (!inventory.ingress) return {};
   CCTL_TRY(const DeployedRoutes now, recordRoutes(operation));
-  for (const HttpRoute& route : now.record.routes) {
-    if (route.service != service.str() || ownerOf(now.record, route) != &route) continue;
-    if (const ServiceName successor(successorOf(route, inventory.services));
-        !successor.empty() && !coming.contains(successor))
-      return fail(Code::kRefused,
-                  "{} was not removed, because it serves {} until {} is ready; run '{}' first",
-                  service, route.address(), successor, deployCommandFor(inventory, successor));
-  }
-  return {};
+  return checkRoutesHaveSuccessors(now.record, inventory, service, coming);
 }
 
 Result<void> prepareProxies(Operation& operation, const ServiceName& service,
@@ -181,8 +143,7 @@ void updateIngress(Operation& operation, const std::set<ServiceName>& changed,
       !concerns(routes->record))
     return;
   const Result<IngressPush> push = pushIngress(operation, routes->record, routes->keepers);
-  if (push && operation.reported->isNew(kIngressReportKey))
-    warnOfRoutes(operation, push->record, isLed(operation), is_proxy_changed ? nullptr : &changed);
+  if (push) propagation.routed.insert(changed.begin(), changed.end());
   reportPush(operation, push, propagation);
 }
 
@@ -216,6 +177,11 @@ void syncIngress(Operation& operation, Propagation& propagation) {
   reportPush(operation, push, propagation);
 }
 
-void deferIngressReport(Operation& operation) { operation.reported->isNew(kIngressReportKey); }
+void reportRoutes(Operation& operation, const std::set<ServiceName>& services) {
+  if (services.empty()) return;
+  if (const Result<IngressRecord> record = readIngressRecord(operation.registers))
+    warnOfRoutes(operation, *record, isLed(operation),
+                 services.contains(ServiceName(kIngressService)) ? nullptr : &services);
+}
 
 }  // namespace cctl::ops

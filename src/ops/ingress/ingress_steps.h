@@ -5,9 +5,6 @@
 
 namespace cctl::ops {
 
-// kBadInput if another deployed service has one of the manifest's routes.
-[[nodiscard]] Result<void> checkRoutesFree(Operation& operation, const Manifest& manifest);
-
 // Before a deploy: a route that `inventory` moves from or to this service stays with its owner
 // until the other service is ready. An empty name only cancels the moves that `inventory` no longer
 // has.
@@ -36,7 +33,7 @@ void updateIngress(Operation& operation, const std::set<ServiceName>& changed,
 // order is only a warning.
 void syncIngress(Operation& operation, Propagation& propagation);
 
-// For a command that calls syncIngress() later, so that a missing certificate is no news before.
-void deferIngressReport(Operation& operation);
+// Warns of the problems of these services' routes, such as a missing certificate.
+void reportRoutes(Operation& operation, const std::set<ServiceName>& services);
 
 }  // namespace cctl::ops

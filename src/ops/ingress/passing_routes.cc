@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "ops/artifacts/release_source.h"
 #include "ops/ingress/ingress_rules.h"
 
 namespace cctl::ops {
@@ -64,6 +65,20 @@ void passRoutes(IngressRecord& record, const std::set<std::string>& ready) {
     endPassing(record, *owner);
     std::iter_swap(owner, next);
   }
+}
+
+Result<void> checkRoutesHaveSuccessors(const IngressRecord& record, const Inventory& inventory,
+                                       const ServiceName& service,
+                                       const std::set<ServiceName>& coming) {
+  for (const HttpRoute& route : record.routes) {
+    if (route.service != service.str() || ownerOf(record, route) != &route) continue;
+    if (const ServiceName successor(successorOf(route, inventory.services));
+        !successor.empty() && !coming.contains(successor))
+      return fail(Code::kRefused,
+                  "{} was not removed, because it serves {} until {} is ready; run '{}' first",
+                  service, route.address(), successor, deployCommandFor(inventory, successor));
+  }
+  return {};
 }
 
 }  // namespace cctl::ops

@@ -18,4 +18,10 @@ void notePassingRoutes(IngressRecord& record, const ServiceMap& services,
 // Gives the `ready` services the noted routes that their deployed specs have.
 void passRoutes(IngressRecord& record, const std::set<std::string>& ready);
 
+// kRefused if the service owns a route that the inventory gives to one that is not `coming`.
+[[nodiscard]] Result<void> checkRoutesHaveSuccessors(const IngressRecord& record,
+                                                     const Inventory& inventory,
+                                                     const ServiceName& service,
+                                                     const std::set<ServiceName>& coming);
+
 }  // namespace cctl::ops

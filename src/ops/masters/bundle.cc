@@ -9,7 +9,6 @@
 #include "model/core/host_paths.h"
 #include "model/parse/flatten.h"
 #include "model/parse/load.h"
-#include "ops/core/checkout.h"
 #include "ops/etcd/etcd_cluster.h"
 #include "protocol/frame.h"
 #include "transport/known_hosts.h"
@@ -129,17 +128,15 @@ Bundle localEntriesOf(Bundle bundle) {
   return bundle;
 }
 
-Result<Bundle> mergeBundles(const Bundle& current, Bundle own, const std::set<std::string>& kept) {
-  if (kept.empty()) return own;
-  const auto is_kept = [&](const Bundle::value_type& one) {
-    if (isServiceFile(one.first)) return kept.contains(one.first);
-    return kept.contains(kClusterFile) || (kept.contains(one.first) && current.contains(one.first));
-  };
-  std::erase_if(own, is_kept);
-  std::ranges::copy_if(current, std::inserter(own, own.end()), is_kept);
-  if (own == current || loadInventoryOrError(MemoryFiles(own), "inventory")) return own;
-  return fail(Code::kRefused,
-              "this checkout's edits do not fit their newer files; update it first");
+Result<Inventory> inventoryOfBundle(const Bundle& bundle) {
+  CCTL_TRY(Inventory inventory, loadInventoryOrError(MemoryFiles(bundle), "inventory"));
+  inventory.bundle = bundleDigest(bundle);
+  CCTL_TRY(const Json pinned, parseJson(bundleEntry(bundle, kBundledPins).value_or("{}")));
+  for (const auto& [name, pins] : pinned.items())
+    for (const auto& [key, text] : pins.items())
+      inventory.pinned[ServiceName(name)][key] =
+          text.is_string() ? std::optional(text.get<std::string>()) : std::nullopt;
+  return inventory;
 }
 
 Result<MasterRoutes> routesOf(const Bundle& bundle) {
@@ -176,7 +173,7 @@ Result<void> checkReachesRegistry(const Inventory& inventory, const MasterRoutes
 Result<Inventory> unpackBundle(const Bundle& bundle, const std::string& directory,
                                const std::string& key_file) {
   CCTL_TRY(const MasterRoutes routes, routesOf(bundle));
-  CCTL_TRY(Inventory inventory, loadInventoryOrError(MemoryFiles(bundle), "inventory"));
+  CCTL_TRY(Inventory inventory, inventoryOfBundle(bundle));
   CCTL_CHECK(checkReachesRegistry(inventory, routes));
   CCTL_CHECK(makeDirs(directory, 0700));
   for (const auto& [name, path] : localFilesOf(inventory)) {
@@ -193,7 +190,6 @@ Result<Inventory> unpackBundle(const Bundle& bundle, const std::string& director
   if (readFile(known_hosts) != lines) CCTL_CHECK(replaceFile(known_hosts, lines, 0600));
   applyRoutes(inventory, routes, known_hosts, key_file);
   inventory.directory = directory;
-  inventory.bundle = bundleDigest(bundle);
   inventory.releases = paths::join(directory, "releases");
   return inventory;
 }

@@ -23,8 +23,8 @@ struct MasterRoute {
 };
 using MasterRoutes = std::map<HostName, MasterRoute>;
 
-// Content by name: "format", "routes", "inventory/PATH", "etcd-password", and "files/NAME" for
-// each local file that cluster.yaml names.
+// Content by name: "format", "routes", "inventory/PATH", "etcd-password", "pinned", and
+// "files/NAME" for each local file that cluster.yaml names.
 using Bundle = std::map<std::string, std::string>;
 
 inline constexpr char kBundledTlsCert[] = "tls-cert";
@@ -34,15 +34,14 @@ inline constexpr char kBundledTlsKey[] = "tls-key";
 // too large.
 [[nodiscard]] Result<Bundle> makeBundle(const Inventory& inventory, const MasterRoutes& routes,
                                         const CancelToken* cancel = nullptr);
+inline constexpr char kBundledPins[] = "pinned";  // see model/config/pinned_inputs.h
+// With its pins. The local files and routes are not set up.
+[[nodiscard]] Result<Inventory> inventoryOfBundle(const Bundle& bundle);
 std::string bundleDigest(const Bundle& bundle);
 
 // The entries that come from outside the inventory's directories.
 Bundle localEntriesOf(Bundle bundle);
 
-// `own`, but with these entries as `current` has them. The routes and the local files go with
-// cluster.yaml. kRefused if the result is no valid inventory.
-[[nodiscard]] Result<Bundle> mergeBundles(const Bundle& current, Bundle own,
-                                          const std::set<std::string>& kept);
 [[nodiscard]] Result<MasterRoutes> routesOf(const Bundle& bundle);
 
 // kRefused if a master with these routes could not use the registry, and so could never be given a

@@ -43,4 +43,18 @@ Result<void> awaitBundleLoaded(Operation& operation, std::vector<HostName> hosts
   return {};
 }
 
+Result<void> adoptCurrentInventory(Operation& operation) {
+  for (const Timer timer(operation.runtime(), 2 * kSilentMastersLoadWithin); !timer.passed();) {
+    operation.fleet.renewInventory();
+    if (operation.inventory().bundle.empty()) return {};
+    CCTL_TRY(const MasterRecord record, readMasterRecord(operation.registers));
+    if (record.bundle == operation.inventory().bundle) return {};
+    CCTL_CHECK(operation.runtime().sleep(kAskMastersEvery, operation.cancel));
+  }
+  return fail(Code::kStalePlan,
+              "nothing was changed: this master has not loaded the current inventory; see "
+              "'clusterctl logs {}'",
+              kMasterService);
+}
+
 }  // namespace cctl::ops

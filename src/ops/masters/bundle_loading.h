@@ -15,4 +15,8 @@ std::string loadedBundleStatus(const std::string& digest);
 // others.
 [[nodiscard]] Result<void> awaitBundleLoaded(Operation& operation, std::vector<HostName> hosts);
 
+// For a command in a master that has got its locks: the holder before it may have sent a new
+// inventory. The operation gets the master's newest. kStalePlan if that is not the registry's.
+[[nodiscard]] Result<void> adoptCurrentInventory(Operation& operation);
+
 }  // namespace cctl::ops

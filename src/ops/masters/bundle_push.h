@@ -33,13 +33,6 @@ HostErrors authorizeOn(Operation& operation, const std::vector<HostConnection*>&
 void pruneMasterFiles(Operation& operation, const std::vector<HostConnection*>& hosts,
                       const std::string& bundle_digest);
 
-// Records the checkout's files (core/checkout.h), pushes those that changed to the installed
-// masters, and authorizes them on new hosts. It acts once per command, and only warns of failures.
-// `observer` may be that of a snapshot with clusterRegisters().
-void updateMasters(Operation& operation, Operation& observer);
-// Makes updateMasters() do nothing for the rest of the command. False if that was so already.
-bool claimMastersUpdate(Operation& operation);
-
 // kRefused if the installed masters are too old for one of the uses.
 [[nodiscard]] Result<void> checkMastersKnow(Operation& operation, const VersionedUses& uses);
 

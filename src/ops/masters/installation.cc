@@ -10,8 +10,8 @@
 #include "model/core/host_paths.h"
 #include "ops/artifacts/specs.h"
 #include "ops/artifacts/stage.h"
-#include "ops/commands/deploy.h"
 #include "ops/commands/retire.h"
+#include "ops/commands/roll_out.h"
 #include "ops/core/checkout.h"
 #include "ops/masters/authorized_keys.h"
 #include "ops/masters/bundle_loading.h"
@@ -150,7 +150,7 @@ Result<std::string> supplyMasters(Operation& operation, const Connections& hosts
       checkAllSucceeded(masters, doForEach(operation.fleet, masters, [&](HostConnection* host) {
                           return storeBundle(*host, bundle, operation.caller(0));
                         })));
-  CCTL_CHECK(recordBundleCommit(operation, bundleDigest(bundle), true));
+  CCTL_CHECK(recordBundleCommit(operation, bundleDigest(bundle), ""));
   return bundleDigest(bundle);
 }
 
@@ -196,19 +196,20 @@ Result<void> checkReach(Operation& operation, const Connections& hosts, const Co
 
 Result<DeployOutcome> deployMasters(Operation& operation, const MastersRequest& request, Spec spec,
                                     const ReleaseSource& release) {
-  const Inventory inventory = withSpec(operation.inventory(), std::move(spec));
-  DeployRequest deploy_request;
-  deploy_request.action = "install";
-  deploy_request.purpose = Purpose::kOther;
-  deploy_request.service = release.info.service;
-  deploy_request.version = release.info.version;
-  deploy_request.lock_wait = request.lock_wait;
-  deploy_request.skip_unreachable = request.skip_unreachable;
-  deploy_request.evidence = request.evidence;
-  deploy_request.inventory = &inventory;
-  CCTL_TRY(DeployOutcome outcome, deploy(operation, deploy_request, release));
-  outcome.planned.manifest = nullptr;  // it belongs to `inventory`
-  return outcome;
+  const ChangeOptions options{.lock_wait = request.lock_wait,
+                              .skip_unreachable = request.skip_unreachable,
+                              .evidence = request.evidence,
+                              .is_step = true};
+  WantedService masters{.service = release.info.service,
+                        .action = "install",
+                        .options = {options},
+                        .inventory = std::make_shared<const Inventory>(
+                            withSpec(operation.inventory(), std::move(spec))),
+                        .version = release.info.version};
+  CCTL_CHECK(setRelease(release, masters));
+  Wanted wanted{.settings = CheckoutUse::kRestore};
+  wanted.add(std::move(masters));
+  return rollOut(operation, wanted).map(combineOutcomes);
 }
 
 Result<std::string> awaitLeader(Operation& operation) {
@@ -247,8 +248,6 @@ Result<MastersOutcome> installMasters(Operation& operation, const MastersRequest
   CCTL_CHECK(checkMasterNameIsFree(inventory));
   CCTL_TRY(const Bundle without_routes, makeBundle(inventory, {}, operation.cancel));
   CCTL_CHECK(checkCommitted(operation));
-  operation.checkout->restores_all = true;
-  claimMastersUpdate(operation);
   operation.events.phase("connecting to " + counted(inventory.hosts.size(), "host"));
   operation.fleet.begin(inventory.registry_hosts, Need::kPlaced);
   operation.fleet.begin(allHosts(inventory), Need::kPlaced);
@@ -262,8 +261,7 @@ Result<MastersOutcome> installMasters(Operation& operation, const MastersRequest
                                                     request.skip_unreachable ? kAnyNumber : 0));
   outcome.skipped = all.skipped;
   CCTL_TRY(outcome.masters, chooseMasterHosts(operation));
-  CCTL_TRY(const ConcernedHosts own, awaitConcerned(operation, outcome.masters, 0));
-  const Connections& masters = own.connected;
+  CCTL_TRY(const Connections masters, requireHosts(operation, outcome.masters));
   const bool as_root = std::all_of(masters.begin(), masters.end(),
                                    [](const HostConnection* host) { return host->hello.uid == 0; });
   CCTL_TRY(Spec spec, masterSpec(inventory.serve, outcome.masters, outcome.version, as_root,
@@ -286,7 +284,7 @@ Result<MastersOutcome> installMasters(Operation& operation, const MastersRequest
   operation.events.phase("checking that each master reaches every host");
   CCTL_CHECK(checkReach(operation, all.connected, masters, outcome.version, during.bundle, keys));
   const Bundle local = localEntriesOf(without_routes);
-  CCTL_CHECK(recordCheckout(operation, &local));
+  CCTL_CHECK(recordCheckout(operation, wholeCheckout(), &local));
   CCTL_CHECK(replaceMasterRecord(operation.registers, before, during));
 
   CCTL_TRY(outcome.deployed, deployMasters(operation, request, std::move(spec), release));
@@ -312,7 +310,6 @@ Result<MastersOutcome> uninstallMasters(Operation& operation, const MastersReque
   const Inventory& inventory = operation.inventory();
   const ServiceName service(kMasterService);
   CCTL_CHECK(checkMasterNameIsFree(inventory));
-  claimMastersUpdate(operation);
   operation.fleet.begin(allHosts(inventory), Need::kStarted);
   CCTL_TRY(const ConcernedHosts all, awaitConcerned(operation, allHosts(inventory),
                                                     request.skip_unreachable ? kAnyNumber : 0));
@@ -322,7 +319,10 @@ Result<MastersOutcome> uninstallMasters(Operation& operation, const MastersReque
   CCTL_TRY(const Desired desired, readDesired(operation.registers, service));
   if (!desired.placement.empty() || !desired.version.empty()) {
     CCTL_TRY(const RetireOutcome retired,
-             retire(operation, {{request.lock_wait, request.skip_unreachable}, service}));
+             retire(operation, {{.lock_wait = request.lock_wait,
+                                 .skip_unreachable = request.skip_unreachable,
+                                 .is_step = true},
+                                service}));
     if (!retired.failed.empty()) return fail(describeHostErrors(retired.failed));
     for (const Placed& one : retired.removed) outcome.masters.push_back(one.host);
   }

@@ -4,7 +4,7 @@
 #include <string>
 #include <vector>
 
-#include "ops/commands/deploy.h"
+#include "ops/commands/roll_out.h"
 
 namespace cctl::ops {
 

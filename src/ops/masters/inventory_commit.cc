@@ -44,10 +44,13 @@ Result<void> checkCommitted(Operation& operation) {
 }
 
 // The first commit with this content stays, so that most commands write nothing.
-Result<void> recordBundleCommit(Operation& operation, const std::string& bundle, bool is_whole) {
+Result<void> recordBundleCommit(Operation& operation, const std::string& bundle,
+                                const std::string& base) {
   Result<GitCommit> own = inventoryCommit(operation);
   if (!own) return {};
-  own->uncommitted |= !is_whole;
+  if (!base.empty())
+    own->uncommitted |=
+        commitOfBundle(operation, base).value_or(GitCommit{.uncommitted = true}).uncommitted;
   const Result<GitCommit> known = commitOfBundle(operation, bundle);
   if (!known && known.error().code != Code::kNotFound) return fail(known.error());
   if (known && (!known->uncommitted || own->uncommitted)) return {};

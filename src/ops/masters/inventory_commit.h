@@ -13,8 +13,9 @@ const Result<GitCommit>& inventoryCommit(Operation& operation);
 // kRefused if cluster.yaml has `require_committed`, and the inventory is not known to be committed.
 [[nodiscard]] Result<void> checkCommitted(Operation& operation);
 
-// Call it before the masters get this bundle. `is_whole`: all of it comes from this checkout.
+// Call it before the masters get this bundle. `base` is the bundle from which it keeps files, or
+// "".
 [[nodiscard]] Result<void> recordBundleCommit(Operation& operation, const std::string& bundle,
-                                              bool is_whole);
+                                              const std::string& base);
 
 }  // namespace cctl::ops

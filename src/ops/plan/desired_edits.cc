@@ -119,6 +119,8 @@ void commitPlaces(const Intent& intent, const PlanOutcome& outcome, Desired& des
   std::erase_if(desired.held, [&](const auto& one) { return !placed.contains(one.first); });
   desired.version = intent.setting.version.str();
   desired.spec_digest = intent.setting.digest();
+  const ServiceName application = intent.setting.inventory->applicationOf(intent.service());
+  desired.application = application == intent.service() ? "" : application.str();
 }
 
 // An instance that failed where it belongs has had its try, so its host is not recorded.

@@ -39,8 +39,7 @@ struct Intent {
   bool is_rollback = false;
   std::string application{};  // if its other processes are part of the same rollout
   bool stateful = false;
-  bool needs_come_first = false;  // the same command changes its dependencies before
-  std::set<int> released{};       // were stopped for a drained host, which they now leave
+  std::set<int> released{};  // were stopped for a drained host, which they now leave
   std::map<InstanceId, Handover> handovers{};
   // If set, it ends once so many instances have the new spec, and leaves the rollout open.
   std::optional<size_t> canary_only{};

@@ -3,8 +3,10 @@
 namespace cctl::ops {
 
 bool wasProcessOf(const Inventory& inventory, const ServiceName& application,
-                  const ServiceName& service) {
-  return service.str().starts_with(application.str() + "-") && !inventory.hasService(service);
+                  const ServiceName& service, const Desired& desired) {
+  if (inventory.hasService(service)) return false;
+  return desired.application ? *desired.application == application.str()
+                             : service.str().starts_with(application.str() + "-");
 }
 
 std::optional<ServiceName> findLeadingSibling(const Inventory& inventory,
@@ -17,7 +19,8 @@ std::optional<ServiceName> findLeadingSibling(const Inventory& inventory,
   if (!is_new && (!own.targets.open || own.targets.open->application.empty())) return std::nullopt;
   std::vector<ServiceName> siblings = inventory.processesOf(application);
   for (const auto& [service, desired] : all)
-    if (is_new && (service == application || wasProcessOf(inventory, application, service)))
+    if (is_new &&
+        (service == application || wasProcessOf(inventory, application, service, desired)))
       siblings.push_back(service);
   for (const ServiceName& sibling : siblings)
     if (const auto other = all.find(sibling); other != all.end() &&

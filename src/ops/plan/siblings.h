@@ -6,10 +6,10 @@
 
 namespace cctl::ops {
 
-// Whether the service has left the inventory, and may have been a process of this application. No
-// record says to which application a service belonged, so this goes by its name.
+// Whether the service has left the inventory, and was a process of this application. Only for the
+// record of a build before 0.5.0 does this go by the name.
 bool wasProcessOf(const Inventory& inventory, const ServiceName& application,
-                  const ServiceName& service);
+                  const ServiceName& service, const Desired& desired);
 
 // The deployed process whose version this one takes, because it is new, or because their common
 // rollout was interrupted during its commit.

@@ -40,14 +40,14 @@ registry::ReadSet clusterRegisters(const Inventory& inventory) {
 }
 
 registry::ReadSet serviceRegisters(const Inventory& inventory, const ServiceName& service) {
-  registry::ReadSet set{
-      .keys = {std::string("desired/") + kMasterService, supersededKey({}), supersededKey(service)},
-      .prefixes = {"host/"}};
-  for (const char* prefix : {"desired/", "endpoints/", "secrets/"})
+  registry::ReadSet set{.keys = {std::string("desired/") + kMasterService, supersededKey({}),
+                                 supersededKey(service), "masters", "ingress"},
+                        .prefixes = {"host/"}};
+  for (const char* prefix : {"desired/", "endpoints/", "secrets/", "hooks/"})
     set.keys.insert(prefix + service.str());
   if (const Manifest* manifest = inventory.findService(service))
     for (const ServiceName& needed : manifest->depends_on)
-      set.keys.insert("endpoints/" + needed.str());
+      set.keys.insert({"desired/" + needed.str(), "endpoints/" + needed.str()});
   return set;
 }
 

@@ -69,6 +69,8 @@ Desired desiredFrom(const Json& json) {
   desired.refused_by = json.value("refused_by", std::set<int>());
   desired.rolling_back_to = json.value("rolling_back_to", "");
   desired.canary = json.value("canary", "");
+  if (const Json name = json.value("application", Json()); !name.is_null())
+    desired.application = name.get<std::string>();
   desired.rolling_to = json.at("rolling_to");
   desired.rolling_by = json.at("rolling_by");
   desired.targets = decodeTargets(json.value("targets", Json()), sealsOf(desired));
@@ -176,6 +178,7 @@ JsonText encodeDesired(const Desired& desired) {
                         {"refused_by", desired.refused_by},
                         {"rolling_back_to", desired.rolling_back_to},
                         {"canary", desired.canary},
+                        {"application", desired.application ? Json(*desired.application) : Json()},
                         {"targets", encodeTargets(desired.targets, sealsOf(desired))},
                         {"rolling_to", desired.rolling_to},
                         {"rolling_by", desired.rolling_by}})};

@@ -56,6 +56,8 @@ struct Desired {
   // unfinished() of a rollout that `--canary-only` has left open. An older build keeps this value.
   std::string canary;
   TargetRecord targets;
+  // That it was last deployed as a process of; "": none. Builds before 0.5.0 do not record it.
+  std::optional<std::string> application;
 
   bool isRetired() const { return spec_digest.empty() && !version.empty(); }  // in part
   bool waitsAfterCanary() const { return !canary.empty() && canary == unfinished(); }

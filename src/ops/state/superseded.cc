@@ -18,13 +18,23 @@ constexpr int kSupersededFormat = 1;
 constexpr size_t kMostEarlierContents = 50;
 constexpr size_t kKeyedDigestBytes = 9;
 
+// An older build changes the digest and keeps the commit, so the commit is stored with its digest.
+std::string commitSeal(const std::string& digest) { return digest + " "; }
+
+std::string sealedCommit(const Json& entry) {
+  const std::string seal = commitSeal(entry.at("digest"));
+  const std::string text = entry.value("commit", "");
+  return text.starts_with(seal) ? text.substr(seal.size()) : "";
+}
+
 JsonText encodeContentMemory(const ContentMemory& memory) {
   Json entries = Json::object();
   for (const auto& [name, one] : memory.entries)
     entries[name] = {{"digest", one.digest},
                      {"by", one.by},
                      {"at", formatTime(one.at)},
-                     {"earlier", one.earlier}};
+                     {"earlier", one.earlier},
+                     {"commit", one.commit.empty() ? "" : commitSeal(one.digest) + one.commit}};
   return {dumpJson({{"format", kSupersededFormat}, {"key", memory.key_id}, {"entries", entries}})};
 }
 
@@ -37,7 +47,7 @@ Result<ContentMemory> decodeContentMemory(const protocol::RegisterValue& stored)
     for (const auto& [name, one] : json.at("entries").items())
       memory.entries[name] = {one.at("digest"), one.at("by"),
                               parseTime(one.at("at").get<std::string>()).value_or(WallTime()),
-                              one.at("earlier").get<std::vector<std::string>>()};
+                              one.at("earlier").get<std::vector<std::string>>(), sealedCommit(one)};
     return memory;
   } catch (const Json::exception& error) {
     return fail(Code::kCorrupt, "register superseded: {}", jsonProblem(error));
@@ -65,13 +75,14 @@ ContentHistories findSuperseded(const ContentMemory& memory, const ContentDigest
 }
 
 void rememberContents(ContentMemory& memory, const ContentDigests& digests, const std::string& by,
-                      WallTime at) {
+                      WallTime at, const std::function<std::string()>& commit) {
   for (const auto& [name, digest] : digests) {
     ContentHistory& known = memory.entries[name];
     if (known.digest == digest) continue;
     std::erase(known.earlier, digest);
     known.earlier.insert(known.earlier.begin(), std::exchange(known.digest, digest));
     known.earlier.resize(std::min(known.earlier.size(), kMostEarlierContents));
+    known.commit = commit();
     known.by = by;
     known.at = at;
   }

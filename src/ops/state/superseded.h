@@ -17,6 +17,7 @@ struct ContentHistory {
   std::string by{};
   WallTime at{};
   std::vector<std::string> earlier{};  // newest first
+  std::string commit{};                // a git commit that has the current content, if one is known
 
   bool operator==(const ContentHistory&) const = default;
 };
@@ -38,7 +39,7 @@ std::string keyedDigest(const std::string& key, const std::string& name,
 ContentHistories findSuperseded(const ContentMemory& memory, const ContentDigests& digests);
 // Pure. Makes them the current contents.
 void rememberContents(ContentMemory& memory, const ContentDigests& digests, const std::string& by,
-                      WallTime at);
+                      WallTime at, const std::function<std::string()>& commit);
 
 // The empty name stands for the inventory's files.
 std::string supersededKey(const ServiceName& service);

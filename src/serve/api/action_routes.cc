@@ -46,6 +46,13 @@ Answer startOperation(const Call& call, ActionRequest request) {
   if (request.idempotency_key.size() > kLongestIdempotencyKey)
     return fail(Code::kUsage, "the idempotency key is longer than {} bytes",
                 kLongestIdempotencyKey);
+  request.command.authorize = [&api = call.api, secret = call.secret,
+                               demand = call.demand](const Inventory& inventory) -> Result<void> {
+    const std::optional<Principal> principal = api.authenticator.find(secret);
+    const auto refusal = principal ? refusalOfDemand(*principal, demand, inventory)
+                                   : "the token is revoked or expired";
+    return refusal ? fail(Code::kRefused, "nothing was changed: {}", *refusal) : Result<void>();
+  };
   CCTL_TRY(const auto id, call.api.operations.start(std::move(request)));
   if (!id)
     return errorResponse(

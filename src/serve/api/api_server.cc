@@ -139,9 +139,9 @@ Answer runRoute(const Route& route, const http::RequestTarget& target, Call& cal
   if (!reads_query)
     for (const auto& [name, value] : target.query) CCTL_CHECK(call.parameters.add(name, value));
   if (route.access != Access::kOpen && route.access != Access::kLoginCode) {
-    CCTL_TRY(const Demand demand, demandOf(route, call));
+    CCTL_TRY(call.demand, demandOf(route, call));
     if (const auto refusal =
-            refusalOfDemand(call.principal, demand, *call.api.cluster.model().inventory()))
+            refusalOfDemand(call.principal, call.demand, *call.api.cluster.model().inventory()))
       return errorResponse(403, *refusal);
   }
   if (reads_query) return route.handler(call);

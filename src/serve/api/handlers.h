@@ -52,6 +52,7 @@ struct Call {
   Filter filter{};
   std::string secret{};
   Principal principal{};
+  Demand demand{};                          // that the principal was authorized for
   std::shared_ptr<void> slot{};             // counts it among the requests that contact hosts
   std::shared_ptr<PostedCommand> posted{};  // set by readPostedCommand()
 

@@ -6,19 +6,12 @@
 #include <string>
 
 #include "model/core/names.h"
+#include "ops/core/next_step.h"
 
 namespace cctl::serve {
 
-struct NextStep {
-  std::string label;
-  std::string command;
-  std::string path{};  // of the same action below /api/v1/; empty: the API has none
-  std::map<std::string, std::string> parameters{};
-};
-
-inline NextStep commandStep(std::string label, const std::string& arguments) {
-  return {std::move(label), "clusterctl " + arguments};
-}
+using ops::commandStep;
+using ops::NextStep;
 
 // `parameters` are those of the API. A flag has the value "true".
 NextStep serviceStep(std::string label, const std::string& action, const Target& target,

@@ -27,6 +27,9 @@ class BorrowedHosts final : public ops::HostPool {
   bool isNews(const HostName& host) override;
 
   const Inventory& inventory() const override { return *inventory_; }
+  void renewInventory() override {
+    earlier_inventories_.insert(std::exchange(inventory_, sessions_.inventory()));
+  }
   ops::EventSink& events() override { return events_; }
   const CancelToken* cancel() const override { return cancel_; }
   size_t forks() const override { return kForks; }
@@ -43,7 +46,8 @@ class BorrowedHosts final : public ops::HostPool {
   [[nodiscard]] Result<ops::HostConnection*> borrow(const HostName& host);
 
   SessionPool& sessions_;
-  const std::shared_ptr<const Inventory> inventory_;
+  std::shared_ptr<const Inventory> inventory_;
+  std::set<std::shared_ptr<const Inventory>> earlier_inventories_;
   ops::EventSink& events_;
   const CancelToken* const cancel_;
 

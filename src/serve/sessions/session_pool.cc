@@ -214,4 +214,9 @@ void SessionPool::close() {
   closer_->stop();
 }
 
+std::shared_ptr<const Inventory> SessionPool::inventory() {
+  const std::lock_guard lock(mutex_);
+  return inventory_;
+}
+
 }  // namespace cctl::serve

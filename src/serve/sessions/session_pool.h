@@ -34,6 +34,7 @@ class SessionPool {
   void listen(SessionListener& listener) { listener_ = &listener; }
   // Connects to new hosts and to those whose SSH settings changed, and leaves the removed ones.
   void setInventory(std::shared_ptr<const Inventory> inventory);
+  std::shared_ptr<const Inventory> inventory();
 
   // kUnreachable at once if there is no session.
   [[nodiscard]] Result<Session> find(const HostName& host) const;

@@ -1,13 +1,12 @@
 #include "sim/ops/commands.h"
 
 #include "ops/artifacts/release_source.h"
-#include "ops/commands/application.h"
-#include "ops/commands/apply.h"
+#include "ops/commands/apply_inventory.h"
 #include "ops/commands/retire.h"
+#include "ops/commands/roll_out.h"
 #include "ops/commands/rollback.h"
 #include "ops/commands/withdraw.h"
 #include "ops/engine/sync.h"
-#include "ops/ingress/ingress_steps.h"
 #include "sim/ops/world.h"
 
 namespace cctl::opsim {
@@ -28,6 +27,17 @@ Report ended(const ops::Propagation& after, const std::optional<Error>& error, b
 template <typename Outcome>
 bool isComplete(const Outcome& outcome) {
   return outcome.failures.empty() && outcome.skipped.empty();
+}
+
+bool isComplete(const ops::DeployOutcome& outcome) {
+  return isComplete<ops::ChangeOutcome>(outcome) && !outcome.post_deploy;
+}
+
+bool isComplete(const ops::ApplyOutcome& outcome) {
+  return std::ranges::all_of(outcome.proposal.services,
+                             [](const auto& one) { return one.skipped.empty(); }) &&
+         std::ranges::all_of(outcome.services,
+                             [](const auto& one) { return isComplete(one.outcome); });
 }
 
 bool isComplete(const ops::MigrateOutcome& outcome) {
@@ -60,18 +70,13 @@ Command deploy(const std::string& service, const std::string& version,
   if (adjust) adjust(request);
   const ops::ReleaseSource* stored =
       version == kSystemVersion ? nullptr : &World::release(service, version);
-  return {
-      fmt::format("deploy {} {}", service, version), [=](ops::Operation& operation) {
-        const Inventory& inventory = operation.inventory();
-        const bool is_local = stored != nullptr && stored->store->directory() == inventory.releases;
-        const auto release =
-            is_local ? *stored
-                     : ops::findRelease(operation, inventory.processesOf(request.service).front(),
-                                        request.version, false);
-        if (!release) return refused(release.error());
-        return reportOf(
-            ops::deployProcesses(operation, request, *release).map(ops::combineOutcomes));
-      }};
+  return {fmt::format("deploy {} {}", service, version), [=](ops::Operation& operation) {
+            ops::DeployRequest own = request;
+            // Reading the store again would take most of a simulation's time.
+            if (stored != nullptr && stored->store->directory() == operation.inventory().releases)
+              own.sources.given = [&](const ServiceName&, const Version&) { return *stored; };
+            return reportOf(ops::deploy(operation, own).map(ops::combineOutcomes));
+          }};
 }
 
 Command rollback(const std::string& service, const std::string& version) {
@@ -90,28 +95,10 @@ Command apply(bool skip_unreachable) {
 }
 
 Command applyWith(const Adjust<ops::ApplyRequest>& adjust) {
-  ops::ApplyRequest given;
-  adjust(given);
+  ops::ApplyRequest request;
+  adjust(request);
   return {"apply", [=](ops::Operation& operation) {
-            ops::ApplyRequest request = given;
-            for (const auto& [name, version] : std::exchange(request.versions, {}))
-              for (const ServiceName& process : operation.inventory().processesOf(name))
-                request.versions[process] = version;
-            const auto plan = ops::planCluster(operation, request);
-            if (!plan) return refused(plan.error());
-            const bool is_whole = std::ranges::all_of(
-                plan->services, [](const auto& one) { return one.skipped.empty(); });
-            if (plan->empty() && !plan->hasLeftovers()) {
-              ops::Propagation propagation = ops::syncAfterChange(operation);
-              ops::syncIngress(operation, propagation);
-              return ended(propagation, std::nullopt, is_whole);
-            }
-            const auto outcome = ops::applyPlan(operation, request, *plan);
-            if (!outcome) return refused(outcome.error());
-            return ended(
-                outcome->propagation, outcome->error,
-                is_whole && std::all_of(outcome->services.begin(), outcome->services.end(),
-                                        [](const auto& one) { return isComplete(one.outcome); }));
+            return reportOf(ops::applyInventory(operation, request));
           }};
 }
 

@@ -5,10 +5,10 @@
 #include <optional>
 #include <string>
 
-#include "ops/commands/apply.h"
-#include "ops/commands/deploy.h"
+#include "ops/commands/apply_inventory.h"
 #include "ops/commands/lifecycle.h"
 #include "ops/commands/migrate.h"
+#include "ops/commands/roll_out.h"
 
 namespace cctl::opsim {
 

@@ -1,6 +1,6 @@
 #include <doctest/doctest.h>
 
-#include "ops/commands/deploy.h"
+#include "ops/commands/roll_out.h"
 #include "sim/ops/invariants.h"
 #include "sim/ops/scenarios.h"
 
@@ -20,15 +20,13 @@ World worldOfTwoServices() {
 
 Command deployBoth(const std::string& api, const std::string& web) {
   return {"deploy both", [=](ops::Operation& operation) -> Report {
-            ops::DeployRequest first;
-            first.service = ServiceName("api");
-            first.version = Version(api);
-            ops::DeployRequest second;
-            second.service = ServiceName("web");
-            second.version = Version(web);
-            const auto outcomes = ops::deployTogether(
-                operation,
-                {{&first, &World::release("api", api)}, {&second, &World::release("web", web)}});
+            ops::Wanted both;
+            for (const auto& [name, version] : {std::pair{"api", api}, {"web", web}}) {
+              World::release(name, version);
+              const ops::DeployRequest request{{}, ServiceName(name), Version(version)};
+              both.add(ops::resolve(operation, request).value().services.front());
+            }
+            const auto outcomes = ops::rollOut(operation, both);
             const std::optional<Error> error =
                 outcomes ? outcomes->front().error : outcomes.error();
             return {error ? Verdict::kFailed : Verdict::kDone, error};

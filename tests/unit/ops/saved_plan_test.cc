@@ -8,7 +8,7 @@ using Lines = std::vector<std::string>;
 
 namespace {
 
-ClusterPlan planOf(int generation = 1) {
+Proposal planOf(int generation = 1) {
   ServicePlan service;
   service.service = ServiceName("s");
   service.version = Version("1");
@@ -21,14 +21,14 @@ ClusterPlan planOf(int generation = 1) {
   one.running = one.current = true;
   service.planned.observed = {one};
   service.planned.placement = {{one.id, one.host}};
-  ClusterPlan plan;
+  Proposal plan;
   plan.services = {service};
   return plan;
 }
 
 const PlanOrigin kOrigin{"demo", "digest", "", "alice@ws1", {}};
 
-Lines changed(const ClusterPlan& now, const PlanOrigin& origin = kOrigin) {
+Lines changed(const Proposal& now, const PlanOrigin& origin = kOrigin) {
   return changedSince(encodePlan(planOf(), kOrigin), now, origin).value();
 }
 
@@ -42,7 +42,7 @@ TEST_CASE("a saved plan holds while nothing changes, whoever carries it out and 
 }
 
 TEST_CASE("history on a host is no change of it") {
-  ClusterPlan now = planOf();
+  Proposal now = planOf();
   ObservedInstance old = now.services[0].planned.observed[0];
   old.running = old.current = false;
   now.services[0].planned.observed.push_back(old);
@@ -54,7 +54,7 @@ TEST_CASE("each thing that a plan rests on makes it stale") {
   PlanOrigin edited = kOrigin;
   edited.inventory_digest = "other";
   CHECK(changed(planOf(), edited) == Lines{"the files of the inventory"});
-  ClusterPlan now = planOf();
+  Proposal now = planOf();
   now.services[0].desired_revision = 4;
   CHECK(changed(now) == Lines{"s: what should run was changed"});
   now = planOf();

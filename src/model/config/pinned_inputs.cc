@@ -1,0 +1,95 @@
+#include "model/config/pinned_inputs.h"
+
+#include <algorithm>
+#include "model/parse/flatten.h"
+#include "model/render/render.h"
+
+namespace cctl {
+namespace {
+
+constexpr std::string_view kPinnedTemplate = "templates/";
+
+std::map<std::string, const Vars*> variableLayers(const Inventory& inventory) {
+  static const Vars none;
+  std::map<std::string, const Vars*> layers{{"vars/", &inventory.vars}};
+  for (const auto& [group, hosts] : inventory.groups) layers["groups/" + group + "/"] = &none;
+  for (const auto& [group, vars] : inventory.group_vars) layers["groups/" + group + "/"] = &vars;
+  for (const auto& [name, host] : inventory.hosts) layers["hosts/" + name.str() + "/"] = &host.vars;
+  return layers;
+}
+
+// Null if the inventory has no such host.
+Vars* layerOfPin(Inventory& inventory, const std::string& key) {
+  if (key.starts_with("vars/")) return &inventory.vars;
+  const size_t begin = key.find('/') + 1;
+  const std::string owner = key.substr(begin, key.rfind('/') - begin);
+  if (key.starts_with("groups/")) return &inventory.group_vars[owner];
+  const auto host = inventory.hosts.find(HostName(owner));
+  return host == inventory.hosts.end() ? nullptr : &host->second.vars;
+}
+
+std::optional<std::string> variableText(const Vars& vars, const std::string& name) {
+  return vars.contains(name) ? std::optional(flowYaml(vars.at(name))) : std::nullopt;
+}
+
+// A variable whose name is not in this text is not used.
+std::string allTemplateText(const Inventory& inventory, const ServiceName& name) {
+  std::string text;
+  for (const ServiceName& process : inventory.processesOf(name))
+    for (const TemplateText& one :
+         templateTexts(inventory.services.at(process), inventory.templates, DeployHooks::kInclude))
+      text += one.text;
+  return text;
+}
+
+}  // namespace
+
+std::set<std::string> templatesOf(const Inventory& inventory, const ServiceName& name) {
+  std::set<std::string> names;
+  for (const ServiceName& process : inventory.processesOf(name))
+    if (const Manifest* manifest = inventory.findService(process)) {
+      for (const ConfigFile& file : manifest->config) names.insert(file.template_name);
+      for (const HttpRoute& route : manifest->routes) names.insert(route.page);
+    }
+  names.erase("");
+  return names;
+}
+
+PinnedInputs findPins(const Inventory& source, const Inventory& shared, const ServiceName& name) {
+  if (source.pinned.contains(name)) return findPins(withPins(source, name), shared, name);
+  PinnedInputs pins;
+  for (const std::string& file : templatesOf(source, name))
+    if (const std::string& text = source.templates.at(file).text;
+        !shared.templates.contains(file) || shared.templates.at(file).text != text)
+      pins[std::string(kPinnedTemplate) + file] = text;
+  const std::string text = allTemplateText(source, name);
+  const auto shared_layers = variableLayers(shared);
+  for (const auto& [prefix, own] : variableLayers(source)) {
+    const auto other = shared_layers.find(prefix);
+    if (other == shared_layers.end()) continue;
+    for (const Vars* vars : {own, other->second})
+      for (const auto& [variable, node] : *vars)
+        if (text.find(variable) != std::string::npos &&
+            variableText(*own, variable) != variableText(*other->second, variable))
+          pins[prefix + variable] = variableText(*own, variable);
+  }
+  return pins;
+}
+
+Inventory withPins(Inventory inventory, const ServiceName& name) {
+  const PinnedInputs pins = std::exchange(inventory.pinned, {})[name];
+  for (const auto& [key, text] : pins) {
+    if (key.starts_with(kPinnedTemplate)) {
+      inventory.templates[key.substr(kPinnedTemplate.size())].text = text.value_or("");
+    } else if (Vars* layer = layerOfPin(inventory, key)) {
+      const std::string variable = key.substr(key.rfind('/') + 1);
+      layer->erase(variable);
+      Node map;
+      if (Problems problems; text && parseYaml("value: " + *text, key, map, problems))
+        layer->emplace(variable, *map.find("value"));
+    }
+  }
+  return inventory;
+}
+
+}  // namespace cctl

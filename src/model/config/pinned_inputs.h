@@ -1,0 +1,22 @@
+// Variables and templates are shared between services, but a command about one service must not
+// change what a pipeline deploys for another. The masters' bundle therefore pins, for each service,
+// the inputs that differ from the shared ones.
+//
+// An input is named "templates/FILE", "vars/NAME", "groups/GROUP/NAME" or "hosts/HOST/NAME". Its
+// value is the file's text or the variable's YAML, and nullopt if the variable is not set there.
+#pragma once
+
+#include "model/config/inventory.h"
+
+namespace cctl {
+
+// What a service or application needs pinned in `shared` to have the inputs that it has in
+// `source`. Hosts and groups that `source` lacks have their shared variables.
+PinnedInputs findPins(const Inventory& source, const Inventory& shared, const ServiceName& name);
+// The inventory as this service or application sees it.
+Inventory withPins(Inventory inventory, const ServiceName& name);
+
+// The files in templates/ that a service or application uses.
+std::set<std::string> templatesOf(const Inventory& inventory, const ServiceName& name);
+
+}  // namespace cctl

@@ -1,0 +1,81 @@
+#include "ops/change/carry_out.h"
+
+#include <span>
+#include "ops/artifacts/release_source.h"
+#include "ops/change/carry_out_group.h"
+#include "ops/engine/reconcile.h"
+#include "ops/masters/checkout_push.h"
+#include "ops/state/master_record.h"
+
+namespace cctl::ops {
+namespace {
+
+// A pipeline that waits for the lock must find the new files. If they fit only together with those
+// of a later group, `finish` sends them.
+void storeForPipelines(Operation& operation, Operation& observer, CommandEnd& end) {
+  end.is_stored = false;
+  if (readMasterRecord(observer.registers).value_or(MasterRecord()).keys.empty()) return;
+  const Result<void> stored =
+      sendCheckout(operation, operation, {end.sent.settings, end.sent.services});
+  end.is_stored = stored && !end.sent.all_except;
+  if (!stored && operation.isCancelled()) operation.warnOnce("", stored.error().message);
+}
+
+Result<Changed> runGroup(GroupRun& run, std::span<const Wanted> later) {
+  const WantedService& first = run.wanted.services.front();
+  if (first.goal == Goal::kRollOut) return rollOutGroup(run);
+  if (first.goal == Goal::kRemove) {
+    std::set<ServiceName> coming;
+    for (const Wanted& group : later)
+      for (const WantedService& one : group.services)
+        if (one.goal == Goal::kRollOut) coming.insert(one.service);
+    return removeGroup(run, coming);
+  }
+  // It has only a stale lock.
+  CCTL_CHECK(lockAndReconcile(run.operation, first.service,
+                              recoveryPolicy(first.action, first.options.lock_wait)));
+  run.outcomes.emplace_back().service = first.service;
+  return Changed();
+}
+
+// Returns whether the next group may follow.
+bool carryOutFirst(Operation& caller, std::span<const Wanted> groups, CarriedOut& done) {
+  const std::optional<ReleaseSource>& release = groups.front().services.front().release;
+  Timeline timeline(caller.events, caller.runtime().wall());
+  Operation operation = caller.with(timeline, release ? signedOffText(*release) : "");
+  Sent& sent = done.end.sent;
+  GroupRun run{operation, timeline, groups.front(),
+               [&](const std::set<ServiceName>& services, Operation& observer) {
+                 sent.services.insert(services.begin(), services.end());
+                 storeForPipelines(operation, observer, done.end);
+               }};
+  const Result<Changed> changed = runGroup(run, groups.subspan(1));
+  for (const WantedService& one : run.wanted.services)
+    if (sent.all_except && run.wanted.scope.contains(one.service) &&
+        !sent.services.contains(one.service))
+      sent.all_except->insert(one.service);
+  done.operation.emplace(operation.with(caller.events, operation.remark));
+  done.end.unsynced = changed ? std::optional(*changed) : std::nullopt;
+  done.needs_finish |= changed || (run.has_acted && changed.error().code != Code::kNoQuorum);
+  if (!changed) {
+    done.refusal = changed.error();
+    return false;
+  }
+  return !combineOutcomes(done.groups.emplace_back(std::move(run.outcomes))).error;
+}
+
+}  // namespace
+
+CarriedOut carryOutGroups(Operation& operation, const std::vector<Wanted>& groups,
+                          const Sent& sent) {
+  CarriedOut done{.needs_finish = groups.empty(), .operation = operation, .end = {.sent = sent}};
+  for (size_t i = 0; i < groups.size(); ++i) {
+    // The next group renders from the endpoints and routes of the one before.
+    if (i > 0)
+      done.end.so_far.add(syncAfterChange(*done.operation, *done.end.unsynced, sent.settings));
+    if (!carryOutFirst(operation, std::span(groups).subspan(i), done)) break;
+  }
+  return done;
+}
+
+}  // namespace cctl::ops

@@ -1,0 +1,335 @@
+#include "ops/change/carry_out_group.h"
+
+#include <algorithm>
+#include "base/text.h"
+#include "model/core/auto_account.h"
+#include "ops/artifacts/stage.h"
+#include "ops/artifacts/store_use.h"
+#include "ops/change/decide.h"
+#include "ops/change/first_deploy.h"
+#include "ops/change/observe.h"
+#include "ops/change/observe_intent.h"
+#include "ops/change/origin.h"
+#include "ops/commands/retention.h"
+#include "ops/core/contacts.h"
+#include "ops/core/host_settings.h"
+#include "ops/core/observe.h"
+#include "ops/engine/data_presence.h"
+#include "ops/engine/deploy_hooks.h"
+#include "ops/engine/intents.h"
+#include "ops/engine/one_off.h"
+#include "ops/engine/reconcile.h"
+#include "ops/ingress/ingress_steps.h"
+
+namespace cctl::ops {
+namespace {
+
+const Intent& intentOf(const Seen& seen, const WantedService& wanted) {
+  return seen.services.at(wanted.service).placement->intent;
+}
+
+Result<Seen> observeAndCheck(const GroupRun& run, Operation& observer, Depth depth) {
+  CCTL_TRY(Seen seen, observe(observer, run.wanted, depth));
+  CCTL_CHECK(acceptProposal(run.operation, decide(run.wanted, seen)));
+  return seen;
+}
+
+Result<void> pushRelease(GroupRun& run, const WantedService& wanted, const Intent& intent) {
+  Operation& operation = run.operation;
+  const std::string spec = intent.setting.spec();
+  const std::vector<HostConnection*> targets = targetHosts(operation, intent);
+  const bool again =
+      run.staged.contains(wanted.service) && run.staged.at(wanted.service) == targets;
+  run.staged[wanted.service] = targets;
+  if (!again && !targets.empty())
+    operation.events.phase(fmt::format("pushing {} {} to {}", wanted.service, wanted.version,
+                                       counted(targets.size(), "host")));
+  operation.reached("push");
+  CCTL_CHECK(stageRelease(operation, {*wanted.release, wanted.manifest(), spec, again}, targets));
+  if (!again && !wanted.isMove() && !intent.instances.empty())
+    stageOnStandbys(operation, {*wanted.release, wanted.manifest(), spec}, targets);
+  return {};
+}
+
+// A host that is lost meanwhile is skipped if the limits allow that, which changes the placement.
+Result<Seen> pushReleases(GroupRun& run, Seen seen) {
+  for (const WantedService& wanted : run.wanted.services) {
+    const Intent& intent = intentOf(seen, wanted);
+    const std::vector<HostConnection*> hosts = connectedOf(run.operation.fleet, intent.hosts);
+    const Result<void> pushed = pushRelease(run, wanted, intent);
+    if (pushed) continue;
+    const bool may_skip = wanted.options.skip_unreachable || intent.limits.most_unreachable > 0;
+    if (!may_skip || !run.operation.fleet.noteLost(hosts)) return fail(pushed.error());
+    CCTL_TRY(Seen again, observeAndCheck(run, run.operation, Depth::kPlacement));
+    return pushReleases(run, std::move(again));
+  }
+  return seen;
+}
+
+// Uploads take no lock, and what is refused here leaves nothing in the history.
+Result<ChangeRequest> prepareBeforeLock(GroupRun& run) {
+  run.operation.events.phase("connecting to the hosts");
+  CCTL_TRY(const auto snapshot, connectFor(run.operation, run.wanted));
+  Operation& observer = snapshot->operation();
+  CCTL_TRY(Seen seen, observeAndCheck(run, observer, Depth::kPlacement));
+  const auto lacks_view = [&](const WantedService& one) {
+    return !one.options.skip_unreachable && !unreachableViews(observer, one.service).empty();
+  };
+  if (std::ranges::any_of(run.wanted.services, lacks_view))
+    CCTL_CHECK(observeAndCheck(run, observer, Depth::kPreview));
+  for (const WantedService& one : run.wanted.services) {
+    run.operation.reached("fix digest");
+    CCTL_CHECK(fixReleaseDigest(observer.registers, one.service, one.version, one.release_digest));
+  }
+  CCTL_TRY(const Seen placed, pushReleases(run, std::move(seen)));
+
+  const WantedService& first = run.wanted.services.front();
+  ChangeRequest request{first.action, {}, first.options.lock_wait, first.version.str()};
+  std::set<HostName> hosts;
+  for (const WantedService& one : run.wanted.services) {
+    const Intent& intent = intentOf(placed, one);
+    request.services.insert(one.service);
+    request.rollouts[one.service] = {placed.desired.at(one.service).version, one.version.str(),
+                                     one.release->signers};
+    hosts.insert(intent.hosts.begin(), intent.hosts.end());
+    appendTo(request.other_hosts, intent.other_hosts);
+  }
+  request.hosts.assign(hosts.begin(), hosts.end());
+  return request;
+}
+
+// A rollout continues an interrupted one. A move first recovers from any other interrupted move,
+// and from an interrupted handover, which starts over.
+Result<void> recoverMoves(Operation& operation, const WantedService& wanted, const Desired& desired,
+                          Lease& lease) {
+  const auto is_other = [&](const auto& one) {
+    return !wanted.moves.contains(one.first) || wanted.stateful || wanted.manifest().isJob();
+  };
+  if (!wanted.isMove() && !desired.rolling_to.empty())
+    CCTL_CHECK(reconcileLocked(operation, lease, {{{Wrong::kUnrecordedMove}, true}}));
+  if (wanted.isMove() && std::any_of(desired.moving.begin(), desired.moving.end(), is_other))
+    CCTL_CHECK(reconcileLocked(operation, lease, recoveryPolicy(wanted.action)));
+  return {};
+}
+
+Result<void> renewWanted(GroupRun& run, Change& change) {
+  if (!run.wanted.renew) return {};
+  CCTL_TRY(auto renewed, run.wanted.renew(change.observer(), run.wanted.services));
+  if (renewed.front().inventory != run.wanted.services.front().inventory) run.staged.clear();
+  run.wanted.services = std::move(renewed);
+  return {};
+}
+
+// Places and pushes again, because a move or a prune may have come before the lock.
+Result<Seen> observeUnderLock(GroupRun& run, Change& change) {
+  constexpr Millis kSnapshotLasts{3'000};
+  CCTL_CHECK(renewWanted(run, change));
+  for (const WantedService& one : run.wanted.services) {
+    CCTL_TRY(const Desired desired, readDesired(change.observer().registers, one.service));
+    change.note(one.service, {desired.version, one.version.str(), one.release->signers});
+    recordStoreUse(run.operation, one.service, desired, one.version);
+    if (!desired.rolling_to.empty() || !desired.moving.empty()) change.dropSnapshot();
+    CCTL_CHECK(recoverMoves(run.operation, one, desired, change.lease(one.service)));
+  }
+  const Timer timer(run.operation.runtime(), kSnapshotLasts);
+  CCTL_TRY(const Seen placed, observeAndCheck(run, change.observer(), Depth::kPlacement));
+  Result<Seen> pushed;
+  const auto record_commits = [&] {
+    for (const WantedService& one : run.wanted.services)
+      recordDeployCommits(change.observer(), one, change.lease(one.service).holder().id);
+  };
+  const auto store_specs = [&] {
+    for (const WantedService& one : run.wanted.services)
+      if (const Intent& intent = intentOf(placed, one); one.from_checkout || one.is_known_good)
+        storeSpareSpec(run.operation, one.service, intent.setting.spec(),
+                       hostsOf(intent.reachable()));
+  };
+  runTogether(run.operation,
+              {[&] { pushed = pushReleases(run, placed); }, record_commits, store_specs});
+  CCTL_TRY(Seen seen, std::move(pushed));
+  if (timer.passed()) change.dropSnapshot();  // it has uploaded a release, or waited for a host
+  run.operation.reached("plan");
+  return observe(change.observer(), run.wanted, Depth::kPlan, std::move(seen));
+}
+
+// What must be in place before the first instance changes. Without the settings, views would use
+// the previous ports, and crashes the previous alerts.
+Result<void> prepareHosts(GroupRun& run, Change& change, const WantedService& wanted,
+                          const Planned& planned) {
+  Operation& operation = run.operation;
+  std::set<HostName> hosts = operation.inventory().hostsWithViews();
+  hosts.insert(planned.intent.hosts.begin(), planned.intent.hosts.end());
+  if (!planned.plan.empty())
+    pushHostSettings(change.observer(), inUseAmong(operation.fleet, hosts), run.wanted.settings);
+  CCTL_CHECK(checkViewsFor(operation, planned));
+  CCTL_CHECK(requireData(Effects(operation, change.lease(wanted.service)), planned));
+  if (!wanted.isMove()) {
+    CCTL_CHECK(reserveRoutes(operation, *wanted.inventory, wanted.service));
+    CCTL_CHECK(guardRoutes(operation, wanted.manifest(), planned.intent.setting.context->secrets,
+                           wanted.options.skip_unreachable));
+  }
+  return prepareProxies(operation, wanted.service, namesOf(targetHosts(operation, planned.intent)));
+}
+
+// Puts the services into the proposal's order, and gives each an outcome.
+Result<std::vector<Planned>> decideUnderLock(GroupRun& run, const Seen& seen) {
+  const Proposal proposal = decide(run.wanted, seen);
+  CCTL_CHECK(acceptProposal(run.operation, proposal));
+  run.has_acted = true;
+  std::vector<Planned> plans;
+  std::vector<WantedService>& services = run.wanted.services;
+  for (const ServicePlan& plan : proposal.services) {
+    std::iter_swap(services.begin() + std::ssize(plans),
+                   std::ranges::find(services, plan.service, &WantedService::service));
+    const SeenPlan& own = *seen.services.at(plan.service).plan;
+    plans.push_back(own.planned);
+    run.outcomes.push_back(plannedOutcome(plan, own));
+  }
+  return plans;
+}
+
+// Runs `check` on each new rendering, and then pre_deploy. Returns their failures.
+Result<std::vector<InstanceFailure>> runCommandsBefore(const WantedService& wanted,
+                                                       const Planned& planned,
+                                                       const Effects& effects) {
+  const Intent& intent = planned.intent;
+  std::vector<InstanceFailure> failures;
+  // If nothing runs, the shim's own check before each start comes early enough. A new user cannot
+  // enter the data directory before that.
+  const std::vector<ObservedInstance>& observed = planned.snapshot.compared;
+  const auto changes_user = [&](const ObservedInstance& one) {
+    return one.current && !wanted.manifest().container &&
+           !matchesUser(one.user, wanted.manifest().user);
+  };
+  if (std::ranges::any_of(observed, &ObservedInstance::running) &&
+      std::ranges::none_of(observed, changes_user)) {
+    CCTL_TRY(failures, checkRenderings(effects, intent.setting, renewedBy(planned.plan)));
+  }
+  if (!failures.empty() || !wanted.hasHooks() || intent.instances.empty()) return failures;
+
+  CCTL_TRY(const auto failure, runPreDeploy(effects, planned, wanted.options.repeat_hooks));
+  if (failure) failures.push_back(*failure);
+  return failures;
+}
+
+void runCommandsAfter(GroupRun& run, const Change& change, const std::vector<Planned>& plans) {
+  const std::vector<WantedService>& services = run.wanted.services;
+  if (services.front().options.canary_only) return;
+  for (size_t i = 0; i < plans.size(); ++i) {
+    DeployOutcome& outcome = run.outcomes[i];
+    if (!services[i].hasHooks() || outcome.planned.placement.empty()) continue;
+    const Placed& where = outcome.planned.placement.front();
+    const HookResult result = runPostDeploy(Effects(run.operation, change.lease(outcome.service)),
+                                            plans[i].intent.setting, where);
+    outcome.post_deploy = result ? *result : failureOf(where.instance, where.host, result.error());
+  }
+  for (size_t i = 0; i < plans.size(); ++i)
+    if (services[i].names_version && !run.outcomes[i].post_deploy)
+      pruneAfterDeploy(Effects(run.operation, change.lease(services[i].service)));
+}
+
+void warnAfterRollout(Operation& operation, const WantedService& wanted, const Planned& planned) {
+  const ServiceName& service = wanted.service;
+  if (planned.snapshot.desired.version.empty())
+    warnOfExposedPorts(operation, wanted, planned.intent);
+  // Some programs, such as Redis, write their first file only when they stop.
+  const Placement overlapping = overlappingIn(planned.plan);
+  if (!overlapping.empty() && wanted.manifest().source.find("stateful") == nullptr)
+    if (const auto now = observeService(operation, service, hostsOf(overlapping)))
+      for (const DataWarning& one :
+           overlapWarnings(wanted.manifest(), overlapping, now->generations()))
+        operation.warnOnce(one.id.text(), one.text);
+  if (planned.intent.setting.context->peers.size() > planned.intent.instances.size() &&
+      !planned.moves().empty())
+    operation.events.warning(service.str(),
+                             fmt::format("its other instances still list the old host in `peers`; "
+                                         "'clusterctl apply {}' updates them",
+                                         service));
+}
+
+// `observer` is that of the snapshot that the plans were made from.
+Result<void> executePlans(GroupRun& run, const Change& change, const std::vector<Planned>& plans,
+                          Operation& observer) {
+  Operation& operation = run.operation;
+  const auto keep_evidence = [&](size_t i, const Progress& progress, const Error& cause) {
+    const std::string& parent = run.wanted.services[i].options.evidence;
+    if (parent.empty()) return;
+    if (const auto written =
+            writeEvidence(operation, plans[i], progress.results, cause, run.timeline, parent))
+      run.outcomes[i].evidence.push_back(*written);
+    else
+      operation.events.warning("", "no evidence was kept: " + written.error().message);
+  };
+  CCTL_TRY(const auto done, carryOutIntents(operation, change, plans, keep_evidence));
+  std::set<ServiceName> committed;
+  for (size_t i = 0; i < plans.size(); ++i) {
+    const WantedService& wanted = run.wanted.services[i];
+    run.outcomes[i].takeResult(plans[i], done[i]);
+    if (!done[i].went_through) continue;
+    for (const std::string& route : run.outcomes[i].routes)
+      operation.events.step(wanted.service.str(), route);
+    warnAfterRollout(operation, wanted, plans[i]);
+    recordDeployedSecrets(operation, wanted, plans[i]);
+    if (wanted.from_checkout) committed.insert(wanted.service);
+  }
+  if (!committed.empty()) run.on_commit(committed, observer);
+  if (std::ranges::none_of(done,
+                           [](const auto& one) { return one.error || !one.failures.empty(); }))
+    runCommandsAfter(run, change, plans);
+  return {};
+}
+
+Result<void> rollOutLocked(GroupRun& run, Change& change) {
+  CCTL_TRY(const Seen seen, observeUnderLock(run, change));
+  CCTL_TRY(const std::vector<Planned> plans, decideUnderLock(run, seen));
+  const std::vector<WantedService>& services = run.wanted.services;
+  for (size_t i = 0; i < plans.size(); ++i)
+    CCTL_CHECK(prepareHosts(run, change, services[i], plans[i]));
+  Operation& observer = change.observer();
+  change.dropSnapshot();
+  for (size_t i = 0; i < plans.size(); ++i) {
+    std::vector<InstanceFailure>& failures = run.outcomes[i].failures;
+    CCTL_TRY(failures,
+             runCommandsBefore(services[i], plans[i],
+                               Effects(run.operation, change.lease(services[i].service))));
+    if (failures.empty()) continue;
+    for (DeployOutcome& any : run.outcomes) {
+      any.error = {Code::kRolledBack, failures.front().text()};
+      any.not_begun = true;
+    }
+    return {};
+  }
+  return executePlans(run, change, plans, observer);
+}
+
+}  // namespace
+
+Result<Changed> rollOutGroup(GroupRun& run) {
+  CCTL_TRY(const ChangeRequest request, prepareBeforeLock(run));
+  return runTransaction(run.operation, request, [&](Change& change) -> Result<ChangeEnd> {
+    CCTL_CHECK(rollOutLocked(run, change));
+    for (const DeployOutcome& one : run.outcomes) change.finish(one.service, one.end());
+    return ChangeEnd();
+  });
+}
+
+// A removal comes before a rollout only if it must free a fixed port for it.
+Result<Changed> removeGroup(GroupRun& run, const std::set<ServiceName>& later) {
+  Operation& operation = run.operation;
+  const WantedService wanted = run.wanted.services.front();
+  CCTL_CHECK(reserveRoutes(operation, operation.inventory(), wanted.service));
+  CCTL_CHECK(checkRoutesPassed(operation, wanted.service, later));
+  const auto work = [&](Change& change) -> Result<ChangeEnd> {
+    CCTL_TRY(const Seen seen, observe(operation, run.wanted, Depth::kPlan));
+    CCTL_TRY(const std::vector<Planned> plans, decideUnderLock(run, seen));
+    change.note(wanted.service, {plans.front().snapshot.desired.version, "", {}});
+    CCTL_TRY(const PlanOutcome done, carryOutIntent(operation, change, plans.front()));
+    run.outcomes.front().takeResult(plans.front(), done);
+    if (done.went_through) run.on_commit({wanted.service}, operation);
+    return run.outcomes.front().end();
+  };
+  return runTransaction(operation, {wanted.action, {wanted.service}, wanted.options.lock_wait, ""},
+                        work);
+}
+
+}  // namespace cctl::ops

@@ -1,0 +1,27 @@
+// Carries out one group of services, in one transaction.
+#pragma once
+
+#include "ops/change/outcome.h"
+#include "ops/engine/evidence.h"
+#include "ops/engine/transaction.h"
+
+namespace cctl::ops {
+
+struct GroupRun {
+  Operation& operation;  // reports to `timeline`
+  const Timeline& timeline;
+  Wanted wanted;
+  // Called under the locks, with the services that now run as the checkout says.
+  std::function<void(const std::set<ServiceName>&, Operation& observer)> on_commit;
+
+  DeployOutcomes outcomes{};
+  bool has_acted = false;                                        // it has passed all checks
+  std::map<ServiceName, std::vector<HostConnection*>> staged{};  // the hosts that have each release
+};
+
+// After an error, no instance was changed. What goes wrong later is in the outcomes.
+[[nodiscard]] Result<Changed> rollOutGroup(GroupRun& run);
+// `later` has the services of the groups that follow.
+[[nodiscard]] Result<Changed> removeGroup(GroupRun& run, const std::set<ServiceName>& later);
+
+}  // namespace cctl::ops

@@ -1,0 +1,235 @@
+#include "ops/change/decide.h"
+
+#include <algorithm>
+#include "ops/artifacts/release_source.h"
+#include "ops/change/decide_checks.h"
+#include "ops/change/decide_ports.h"
+#include "ops/engine/deploy_hooks.h"
+#include "ops/plan/targets.h"
+
+namespace cctl::ops {
+namespace {
+
+const WantedService& wantedOf(const Wanted& wanted, const ServiceName& service) {
+  return *std::ranges::find(wanted.services, service, &WantedService::service);
+}
+
+// Whether anything but the canary's version differs from the inventory.
+bool differsBesideCanary(const WantedService& wanted, const SeenPlan& seen) {
+  const Planned& planned = seen.planned;
+  const Desired& desired = planned.snapshot.desired;
+  const auto differs = [&](const RolloutTarget& target) {
+    return specDigest(*wanted.inventory, wanted.manifest(), Version(target.version)) != target.spec;
+  };
+  const auto is_working_canary = [&](const Placed& changed) {
+    return std::ranges::any_of(planned.snapshot.compared, [&](const ObservedInstance& one) {
+      return one.id == changed.instance && one.ready && one.version.str() == desired.rolling_to &&
+             desired.rolling_to != desired.version;
+    });
+  };
+  return seen.values.is_changed || differs(deployedTarget(desired)) ||
+         (desired.targets.open && differs(desired.targets.open->target)) ||
+         !std::ranges::all_of(renewedBy(planned.plan), is_working_canary) ||
+         !itemsOf<ForgetStep>(planned.plan).empty();
+}
+
+// What runs may be right although the registry does not know it: an instance kept running on an
+// unreachable host, and belongs there again.
+bool isMisrecorded(const ServicePlan& plan, const Snapshot& snapshot) {
+  const Desired& desired = snapshot.desired;
+  const auto is_behind = [&](const InstanceId& id) {
+    return desired.targets.behind.contains(id.index);
+  };
+  const auto has_old_address = [&](const Endpoint& one) {
+    return snapshot.hosts.contains(one.host) && snapshot.hosts.at(one.host).address != one.address;
+  };
+  const bool has_become_process =
+      desired.application == "" && plan.inventory->applicationOf(plan.service) != plan.service;
+  return has_become_process || std::ranges::any_of(plan.plan.kept, is_behind) ||
+         (plan.skipped.empty() && (plan.planned.placement != placementOf(plan.service, desired) ||
+                                   std::ranges::any_of(snapshot.published, has_old_address)));
+}
+
+std::vector<std::string> routeChanges(const ServiceName& service, std::vector<HttpRoute> before,
+                                      const std::vector<HttpRoute>& after) {
+  std::erase_if(before, [&](const HttpRoute& one) { return one.service != service.str(); });
+  std::vector<std::string> changes;
+  const auto add = [&](const HttpRoute& route, const char* what) {
+    changes.push_back(fmt::format("route {} {}", route.address(), what));
+  };
+  for (const HttpRoute& route : after) {
+    const bool is_open = route.auth_secret.empty();
+    if (const auto old = std::ranges::find(before, route.address(), &HttpRoute::address);
+        old == before.end())
+      add(route, is_open ? "is added" : "is added, with a password");
+    else if (old->auth_secret.empty() != is_open)
+      add(route, is_open ? "loses its password" : "gets a password");
+    else if (*old != route)
+      add(route, "changes");
+  }
+  for (const HttpRoute& route : before)
+    if (std::ranges::count(after, route.address(), &HttpRoute::address) == 0)
+      add(route, route.auth_secret.empty() ? "is removed" : "is removed, with its password");
+  return changes;
+}
+
+// The work that replaces no instance.
+void addOtherWork(const WantedService& wanted, const SeenPlan& seen, ServicePlan& plan) {
+  const Desired& desired = seen.planned.snapshot.desired;
+  if (wanted.hasHooks() && !seen.planned.intent.instances.empty())
+    plan.hooks = dueHooks(wanted.manifest().hooks, desired, seen.hooks, wanted.version.str(),
+                          wanted.options.repeat_hooks);
+  if (wanted.options.canary_only) std::erase(plan.hooks, DeployHook::kPostDeploy);
+  if (!plan.plan.empty()) return;
+  // Only a skipped host may know the variables that it runs with.
+  plan.secrets_behind =
+      seen.values.is_changed || seen.values.is_lacking ||
+      (!plan.skipped.empty() && seen.values.revision != deployedTarget(desired).values);
+  plan.edited =
+      plan.unfinished.empty() && (isMisrecorded(plan, seen.planned.snapshot) ||
+                                  seen.planned.intent.setting.digest() != desired.spec_digest);
+}
+
+void addPlan(const WantedService& wanted, const SeenPlan& seen, const IngressRecord& ingress,
+             ServicePlan& plan) {
+  const Planned& planned = seen.planned;
+  plan.endpoints_revision = planned.snapshot.endpoints_revision;
+  plan.skipped = planned.intent.limits.skipped;
+  if (plan.keepsCanary()) {
+    plan.planned.manifest = &wanted.manifest();
+    plan.is_blocked = differsBesideCanary(wanted, seen);
+    return;
+  }
+  plan.planned = planInputOf(planned.snapshot, planned.intent);
+  plan.plan = planned.plan;
+  if (wanted.isMove()) return;
+  // A canary leaves the routes as they are.
+  if (!wanted.options.canary_only &&
+      (plan.isGone() || planned.intent.setting.digest() != plan.spec_digest))
+    plan.routes = routeChanges(plan.service, ingress.routes, planned.intent.manifest().routes);
+  if (!plan.isGone()) addOtherWork(wanted, seen, plan);
+}
+
+ServicePlan planService(const WantedService& wanted, const Seen& all) {
+  ServicePlan plan;
+  plan.service = wanted.service;
+  plan.goal = wanted.goal;
+  plan.version = wanted.version;
+  plan.names_version = wanted.names_version;
+  plan.retired = wanted.retired;
+  plan.inventory = wanted.inventory;
+  plan.release_digest = wanted.release_digest;
+  if (all.services.empty()) return plan;
+
+  const SeenService& seen = all.services.at(wanted.service);
+  const Desired& desired = all.desired.at(wanted.service);
+  plan.deployed = desired.version;
+  plan.spec_digest = desired.spec_digest;
+  plan.desired_revision = desired.revision;
+  if (plan.isGone()) plan.version = Version(desired.version);
+  if (plan.goal == Goal::kNone)
+    plan.deploy_command = deployCommandFor(*wanted.inventory, plan.service);
+  if (!plan.isGone() && plan.retired.empty()) plan.unfinished = desired.rolling_to;
+  if (seen.lock) (seen.is_lock_stale ? plan.stale_lock : plan.under_way) = describeLock(*seen.lock);
+  if (seen.placement) plan.load = seen.placement->load;
+  if (seen.plan) addPlan(wanted, *seen.plan, all.ingress, plan);
+  if (seen.preview) {
+    plan.dependants = seen.preview->dependants;
+    plan.needs = seen.preview->needs;
+  }
+  return plan;
+}
+
+bool hasWork(const ServicePlan& plan) {
+  if (plan.isGone() || !plan.stale_lock.empty()) return true;
+  return plan.goal == Goal::kRollOut &&
+         (plan.planned.manifest == nullptr || !plan.plan.empty() || !plan.hooks.empty() ||
+          plan.edited || plan.secrets_behind || !plan.unfinished.empty());
+}
+
+// The processes of an application form one group. If there is any work, each service whose version
+// is named takes part, so that the result lists it.
+std::vector<std::vector<size_t>> groupsOf(const std::vector<ServicePlan>& plans) {
+  std::vector<std::vector<size_t>> groups;
+  if (std::ranges::none_of(plans, hasWork)) return groups;
+  ServiceName open;
+  for (size_t i = 0; i < plans.size(); ++i) {
+    const ServicePlan& plan = plans[i];
+    if (!hasWork(plan) && !plan.names_version) continue;
+    const ServiceName application =
+        plan.goal == Goal::kRollOut ? plan.inventory->applicationOf(plan.service) : ServiceName();
+    if (std::exchange(open, application) != application || application.empty())
+      groups.emplace_back();
+    groups.back().push_back(i);
+  }
+  return groups;
+}
+
+Error blockedByCanary(const ServicePlan& plan) {
+  return {
+      Code::kPartial,
+      fmt::format("{0} differs from the inventory, and was not changed because its canary is "
+                  "waiting; 'clusterctl deploy {1} {2}' finishes the rollout with those changes, "
+                  "and 'clusterctl rollback {1}' ends it",
+                  plan.service, plan.inventory->applicationOf(plan.service), plan.unfinished)};
+}
+
+// Under the lock: the plan stays within the one that was approved.
+Result<void> approveWithin(const ServicePlan& approved, const Planned& now) {
+  const Desired& desired = now.snapshot.desired;
+  if (!approved.isGone() &&
+      (desired.version != approved.deployed || desired.spec_digest != approved.spec_digest))
+    return fail(Code::kStalePlan,
+                "{}: nothing was changed: {} since the plan was made; make the plan again",
+                approved.service,
+                desired.version.empty() ? "it was retired" : desired.version + " was deployed");
+  const auto more =
+      beyond(planInputOf(now.snapshot, now.intent), now.plan, approved.planned, approved.plan);
+  if (more.empty()) return {};
+  return fail(Code::kStalePlan,
+              "{}: things changed since the plan was made, and it would now also {}; make the plan "
+              "again",
+              approved.service, fmt::join(more, ", "));
+}
+
+}  // namespace
+
+Proposal decide(const Wanted& wanted, const Seen& seen) {
+  Proposal proposal;
+  for (const WantedService& one : wanted.services)
+    proposal.services.push_back(planService(one, seen));
+  if (const Result<void> ordered = orderByPorts(proposal.services); !ordered)
+    proposal.objections.push_back({.severity = Severity::kInvalid, .error = ordered.error()});
+  proposal.groups = groupsOf(proposal.services);
+  const SeenService unseen;
+  PortsOnHosts freed;
+  for (const ServicePlan& plan : proposal.services) {
+    appendTo(proposal.objections,
+             runChecks({.command = wanted,
+                        .cluster = seen,
+                        .wanted = wantedOf(wanted, plan.service),
+                        .seen = seen.services.empty() ? unseen : seen.services.at(plan.service),
+                        .plan = plan,
+                        .freed_ports = freed,
+                        .has_work = hasWork(plan) || plan.names_version}));
+    freed.merge(givenUpPorts(plan));
+    if (plan.is_blocked && !proposal.blocked) proposal.blocked = blockedByCanary(plan);
+  }
+  return proposal;
+}
+
+std::vector<Wanted> approvedGroups(const Wanted& wanted, const Proposal& proposal) {
+  std::vector<Wanted> groups;
+  for (const std::vector<size_t>& indexes : proposal.groups) {
+    Wanted& group = groups.emplace_back(Wanted{.scope = wanted.scope, .settings = wanted.settings});
+    for (const size_t index : indexes) {
+      const ServicePlan& plan = proposal.services[index];
+      WantedService& one = group.services.emplace_back(wantedOf(wanted, plan.service));
+      one.load = plan.load;
+      one.approve = std::bind_front(approveWithin, plan);
+    }
+  }
+  return groups;
+}
+
+}  // namespace cctl::ops

@@ -1,0 +1,400 @@
+#include "ops/change/decide_checks.h"
+
+#include <algorithm>
+#include "base/text.h"
+#include "model/config/master_service.h"
+#include "model/config/rollback_spec.h"
+#include "model/core/node_set.h"
+#include "model/reference/key_versions.h"
+#include "model/render/links.h"
+#include "model/render/shadowed.h"
+#include "ops/artifacts/preflight.h"
+#include "ops/artifacts/release_source.h"
+#include "ops/ingress/deployed_routes.h"
+#include "ops/ingress/ingress_checks.h"
+#include "ops/ingress/ingress_rules.h"
+#include "ops/ingress/passing_routes.h"
+#include "ops/plan/ownership.h"
+#include "ops/plan/work_in_progress.h"
+#include "protocol/ingress.h"
+#include "protocol/runs.h"
+
+namespace cctl::ops {
+namespace {
+
+struct Check : CheckInput {
+  Severity severity = Severity::kWarning;  // of the current row's refusals
+  std::vector<Objection> found{};
+
+  const Manifest& manifest() const { return wanted.manifest(); }
+  const Inventory& inventory() const { return *wanted.inventory; }
+  const Intent& intent() const { return seen.placement->intent; }
+  const Planned& planned() const { return seen.plan->planned; }
+  ServiceName application() const { return inventory().applicationOf(wanted.service); }
+
+  void warn(std::string subject, std::string text, std::optional<NextStep> next = {}) {
+    found.push_back(
+        {Severity::kWarning, std::move(subject), {Code::kError, std::move(text)}, std::move(next)});
+  }
+  void refuse(Code code, std::string text, std::optional<NextStep> next = {}) {
+    found.push_back({severity, "", {code, std::move(text)}, std::move(next)});
+  }
+  void require(const Result<void>& holds) {
+    if (!holds) found.push_back({severity, "", holds.error()});
+  }
+};
+
+// ---- the spec and its release
+
+void programsExist(Check& c) {
+  if (!c.wanted.files || c.wanted.isMove()) return;
+  c.require(checkProgram(c.manifest(), *c.wanted.files));
+  if (c.wanted.hasHooks()) c.require(checkHookPrograms(c.manifest(), *c.wanted.files));
+}
+
+void nothingIsShadowed(Check& c) {
+  if (c.wanted.from_checkout)
+    for (const Problem& one : findShadowedSettings(c.inventory(), c.manifest()))
+      c.warn("", one.text());
+}
+
+// A rollout of the masters themselves replaces them.
+void mastersUnderstand(Check& c) {
+  if (c.wanted.service.str() == kMasterService) return;
+  const std::string& masters = c.cluster.desired.at(ServiceName(kMasterService)).version;
+  if (masters.empty()) return;
+  c.require(checkMastersAccept(masters, versionedUsesOf(c.inventory(), c.manifest())));
+  if (c.wanted.from_checkout)
+    c.require(checkMastersAccept(masters, versionedUsesOfCluster(c.inventory())));
+}
+
+// A deploy from an outdated checkout would silently undo what colleagues have changed.
+void onlyVersionChanges(Check& c) {
+  const auto& changes = c.seen.plan->other_changes;
+  if (!changes && c.wanted.options.version_only) c.require(fail(changes.error()));
+  if (!changes || changes->empty()) return;
+  const std::string text =
+      fmt::format("besides the version, this inventory changes: {}", fmt::join(*changes, "; "));
+  if (!c.wanted.options.version_only) return c.warn(c.wanted.service.str(), text);
+  c.refuse(
+      Code::kStalePlan,
+      fmt::format(
+          "{}: nothing was changed: {}; update your checkout, or deploy without --version-only",
+          c.wanted.service, text));
+}
+
+void releaseIsNewer(Check& c) {
+  if (c.seen.plan->is_older_release)
+    c.warn(c.application().str(),
+           fmt::format("{} is older than the running {}", c.wanted.version, c.plan.deployed));
+}
+
+void hooksCanRun(Check& c) {
+  if (c.wanted.hasHooks() && !c.intent().instances.empty() && c.intent().reachable().empty())
+    c.refuse(Code::kUnreachable,
+             fmt::format("{}: nothing was changed: no host of it can be reached to run its hooks",
+                         c.wanted.service));
+}
+
+void hooksHaveRun(Check& c) {
+  if (!c.wanted.names_version && c.manifest().hooks.post_deploy &&
+      c.seen.plan->hooks.post_due == c.wanted.version.str())
+    c.warn(c.wanted.service.str(),
+           fmt::format("post_deploy has not succeeded for {}", c.wanted.version),
+           commandStep("runs it again",
+                       fmt::format("deploy {} {}", c.application(), c.wanted.version)));
+}
+
+// ---- placement and hosts
+
+void fixedPortsFit(Check& c) {
+  for (const std::string& clash : checkFixedPorts(c.inventory(), c.intent().instances))
+    c.refuse(Code::kBadInput, clash);
+}
+
+// So that a rollback has only instances to replace.
+void canaryKeepsPlacement(Check& c) {
+  if (!c.wanted.options.canary_only || !c.wanted.has_canary) return;
+  const ServiceName& service = c.wanted.service;
+  if (c.plan.spec_digest.empty() || c.seen.placement->before.empty())
+    c.refuse(Code::kUsage,
+             fmt::format("{} is not deployed yet; deploy it without --canary-only", service));
+  else if (c.seen.placement->before != c.intent().instances)
+    c.refuse(
+        Code::kUsage,
+        fmt::format("{}: nothing was changed: --canary-only cannot add, move or remove instances",
+                    service),
+        commandStep("does that first", "apply " + service.str()));
+}
+
+// A shim that is not root can start services only as itself.
+void shimsCanBecomeUser(Check& c) {
+  const std::string user = c.manifest().hostUser();
+  if (user.empty() && !c.manifest().hasAutoAccount()) return;
+  std::vector<std::string> unable;
+  std::string login;
+  for (const HostConnection* host : c.seen.placement->targets) {
+    if (host->hello.uid == 0 || user == host->hello.user) continue;
+    unable.push_back(host->name.str());
+    login = host->hello.user;
+  }
+  if (unable.empty()) return;
+  if (user.empty())
+    return c.refuse(
+        Code::kBadInput,
+        fmt::format(
+            "{} has `user: auto`, and the shim of {} runs as {}, which cannot create accounts: "
+            "bootstrap with `become: sudo`, or remove `user`",
+            c.wanted.service, foldNodeSet(unable), login));
+  c.refuse(
+      Code::kBadInput,
+      fmt::format("{} is to run as {}, and the shim of {} runs as {}, which cannot become another "
+                  "user: bootstrap with `become: sudo`, log in as {}, or remove `user`",
+                  c.wanted.service, user, foldNodeSet(unable), login, user));
+}
+
+// A preview may see a shim that the command would install or upgrade first.
+void shimsHaveFeatures(Check& c) {
+  if (c.seen.preview) return;
+  std::vector<std::string> required = featuresOf(c.inventory(), c.manifest());
+  if (c.wanted.hasHooks() || c.manifest().check) required.emplace_back(protocol::kRunFeature);
+  if (c.inventory().isIngress(c.wanted.service)) required.emplace_back(protocol::kIngressFeature);
+  for (const HostConnection* host : c.seen.placement->targets)
+    c.require(checkFeatures(*host, required));
+  if (c.intent().stateful && !c.intent().handovers.empty())
+    for (const HostConnection* host : c.seen.placement->hosts)
+      c.require(checkFeatures(*host, {protocol::kHandoverFeature}));
+}
+
+void hostsAreSetUp(Check& c) {
+  if (!c.wanted.release) return;
+  for (const HostConnection* host : c.seen.placement->targets) {
+    if (!host->placed && !host->hello.boot_hook_problem.empty())
+      c.warn(host->name.str(),
+             "services will not start after a reboot: " + host->hello.boot_hook_problem);
+    if (!host->hello.logout_risk.empty()) c.warn(host->name.str(), host->hello.logout_risk);
+    if (host->hello.uid == 0 && c.manifest().user.empty() && !c.manifest().container &&
+        c.plan.deployed.empty() && !c.inventory().isIngress(c.wanted.service))
+      c.warn(c.wanted.service.str(),
+             "runs as root because its manifest has no `user`; set `user: auto`, or `user: root` "
+             "if that is intended");
+  }
+}
+
+void portsAreFree(Check& c) {
+  for (const auto& [port, error] : c.seen.plan->taken_ports)
+    if (!c.freed_ports.contains(port)) c.require(fail(error));
+}
+
+// ---- data
+
+void dataIsKept(Check& c) {
+  const Planned& planned = c.planned();
+  if (!planned.intent.stateful) {
+    auto warnings =
+        overlapWarnings(c.manifest(), overlappingIn(planned.plan), planned.snapshot.compared);
+    appendTo(warnings, leftDataWarnings(c.manifest(), planned.moves(), planned.snapshot.compared));
+    for (const DataWarning& one : warnings) c.warn(one.id.text(), one.text);
+    return;
+  }
+  for (const auto& [id, handover] : planned.intent.handovers)
+    if (!handover.copies_data)
+      c.warn(id.text(),
+             fmt::format("moves without its data on {}: {}", handover.from, kWhatIsLost));
+}
+
+void dataCanBeCopied(Check& c) {
+  constexpr uint64_t kLargeCopy = 100U << 20U;  // 40 s at 20 Mbit/s
+  for (const auto& [move, source, target] : c.seen.plan->copies) {
+    for (const HostName& host : {move.from, move.to})
+      c.require(checkDataUnused(c.planned().snapshot.compared, {move.id, host}));
+    if (source.space >= kLargeCopy)
+      c.warn(move.id.text(),
+             fmt::format("is down while its {} of data pass through {}", humanSize(source.space),
+                         c.cluster.in_master
+                             ? "the master"
+                             : "this machine; with CLUSTERCTL_SERVER and a token of the role "
+                               "operate, 'migrate' and 'drain' copy through a master"));
+    if (c.wanted.options.accept_links && !source.outside_links.empty())
+      c.warn(move.id.text(), fmt::format("what these links lead to stays on {}: {}", move.from,
+                                         fmt::join(source.outside_links, ", ")));
+  }
+  c.require(checkCopies(c.seen.plan->copies, c.wanted.options.accept_links));
+}
+
+// ---- other services
+
+// A dependency may have been renamed. The config would then come without its addresses, while the
+// service that it uses now is removed.
+void dependenciesAreDeployed(Check& c) {
+  const bool removes_any =
+      std::ranges::count(c.command.services, Goal::kRemove, &WantedService::goal) > 0;
+  if (!c.wanted.hasSpec() || !c.wanted.requires_dependencies ||
+      (c.plan.plan.waves.empty() && !removes_any))
+    return;
+  for (const ServiceName& needed : c.manifest().depends_on)
+    if (c.cluster.desired.at(needed).version.empty() && !c.command.scope.contains(needed))
+      c.refuse(Code::kBadInput,
+               fmt::format("nothing was changed: {} depends on {}, which is not deployed",
+                           c.wanted.service, needed),
+               NextStep{"must come first", deployCommandFor(c.inventory(), needed)});
+}
+
+// The inventory keeps both ends of a link to a `local` port together, so both must move.
+void localLinksHold(Check& c) {
+  if (c.wanted.isMove()) return;
+  const auto hosts_after = [&](const ServiceName& service) {
+    return hostsOf(service == c.wanted.service
+                       ? c.intent().instances
+                       : placementOf(service, c.cluster.desired.at(service)));
+  };
+  for (const auto& [client, manifest] : c.inventory().services)
+    for (const ServiceLink& link : manifest.links) {
+      if ((client != c.wanted.service && link.target != c.wanted.service) ||
+          !leadsToLocalPort(c.inventory(), link) ||
+          (c.command.scope.contains(client) && c.command.scope.contains(link.target)))
+        continue;
+      std::vector<HostName> apart = hosts_after(client);
+      const std::vector<HostName> served = hosts_after(link.target);
+      for (const HostName& host : served) std::erase(apart, host);
+      if (!served.empty() && !apart.empty())
+        c.refuse(Code::kRefused,
+                 fmt::format("nothing was changed: {} links to a local port of {}, and would run "
+                             "without it on {}",
+                             client, link.target, foldNames(apart)),
+                 commandStep("changes both", "apply"));
+    }
+}
+
+// ---- routes
+
+// A route passes to another service if the change has both, or the whole inventory.
+void routesAreFree(Check& c) {
+  if (c.wanted.isMove() || c.command.settings == CheckoutUse::kRestore) return;
+  // Without --set, `apply` skips a service that is not deployed.
+  const std::string apply =
+      !c.plan.deployed.empty()
+          ? "apply"
+          : fmt::format("apply --set {}={}", c.application(), c.wanted.version);
+  for (const HttpRoute& route : c.manifest().routes)
+    if (const HttpRoute* owner = ownerOf(c.cluster.ingress, route);
+        owner != nullptr && !c.cluster.ingress.passing.contains(route.address()) &&
+        !c.command.scope.contains(ServiceName(owner->service)) &&
+        c.inventory().applicationOf(ServiceName(owner->service)) != c.application())
+      c.refuse(Code::kBadInput,
+               fmt::format("{}: nothing was changed: {} is a route of the deployed service {}",
+                           c.wanted.service, route.address(), owner->service),
+               commandStep("changes all services, and moves it", apply));
+}
+
+void routesHaveSuccessors(Check& c) {
+  if (!c.plan.isGone()) return;
+  std::set<ServiceName> coming = c.command.scope;
+  for (const HttpRoute& route : c.cluster.ingress.routes)
+    if (ownerOf(c.cluster.ingress, route) != &route) coming.emplace(route.service);
+  c.require(checkRoutesHaveSuccessors(c.cluster.ingress, c.inventory(), c.wanted.service, coming));
+}
+
+void routeSecretsAreValid(Check& c) {
+  if (!c.wanted.isMove())
+    c.require(checkIngressValues(c.inventory(), c.manifest(), c.intent().setting.context->secrets,
+                                 c.cluster.ingress, c.cluster.now));
+}
+
+// Only an edit of the manifest removes a password. An earlier spec gets the deployed passwords,
+// unless the deployed spec is lost or has just changed.
+void passwordsStay(Check& c) {
+  if (c.wanted.from_checkout || c.wanted.isMove() ||
+      !hasRoutesOf(c.cluster.ingress, c.wanted.service, c.plan.spec_digest))
+    return;
+  for (const HttpRoute& route : c.cluster.ingress.routes)
+    if (const HttpRoute* next = routeServing(c.manifest().routes, route.host, route.path);
+        route.service == c.wanted.service.str() && !route.auth_secret.empty() &&
+        !c.cluster.ingress.passing.contains(route.address()) && next != nullptr &&
+        next->auth_secret.empty() && next->redirect_to.empty())
+      c.refuse(Code::kRefused,
+               fmt::format("{}: nothing was changed: {} would lose its password", c.wanted.service,
+                           route.address()),
+               commandStep("returns to that version with today's manifest",
+                           fmt::format("deploy {} {}", c.application(), c.wanted.version)));
+}
+
+// ---- the moment of the change
+
+void lockIsFree(Check& c) {
+  const std::optional<LockState>& lock = c.seen.lock;
+  if (lock && !c.seen.is_lock_stale &&
+      patienceFor(*lock, c.cluster.identity, c.wanted.options.lock_wait) == Millis(0))
+    c.require(fail(heldBySomebody(*lock)));
+}
+
+void staysApproved(Check& c) {
+  if (c.wanted.approve && !c.seen.preview) c.require(c.wanted.approve(c.planned()));
+}
+
+enum class Facts { kNone, kPlacement, kPlan, kPreview, kReadiness };  // the part of SeenService
+enum class Applies { kAlways, kToSpec, kToWork };  // the last two only to Goal::kRollOut
+
+struct CheckRow {
+  Facts needs;
+  Applies applies;
+  Severity severity;
+  void (*run)(Check&);
+};
+
+// The first refusal is the one that the operator sees.
+// clang-format off
+constexpr CheckRow kChecks[] = {
+    {Facts::kNone,       Applies::kToWork,  Severity::kRefusal,  programsExist},
+    {Facts::kNone,       Applies::kToSpec,  Severity::kWarning,  nothingIsShadowed},
+    {Facts::kPlacement,  Applies::kToSpec,  Severity::kInvalid,  fixedPortsFit},
+    {Facts::kPlacement,  Applies::kToSpec,  Severity::kInvalid,  canaryKeepsPlacement},
+    {Facts::kPlacement,  Applies::kToSpec,  Severity::kInvalid,  shimsCanBecomeUser},
+    {Facts::kPlacement,  Applies::kToWork,  Severity::kRefusal,  mastersUnderstand},
+    {Facts::kPlacement,  Applies::kToWork,  Severity::kRefusal,  shimsHaveFeatures},
+    {Facts::kPlan,       Applies::kAlways,  Severity::kRefusal,  dependenciesAreDeployed},
+    {Facts::kReadiness,  Applies::kToSpec,  Severity::kRefusal,  [](Check& c) { c.require(c.seen.readiness->digest_agrees); }},
+    {Facts::kReadiness,  Applies::kToSpec,  Severity::kRefusal,  [](Check& c) { c.require(c.seen.readiness->hosts_fit); }},
+    {Facts::kReadiness,  Applies::kAlways,  Severity::kRefusal,  lockIsFree},
+    {Facts::kPlan,       Applies::kToSpec,  Severity::kRefusal,  onlyVersionChanges},
+    {Facts::kPlan,       Applies::kToSpec,  Severity::kWarning,  hostsAreSetUp},
+    {Facts::kPlan,       Applies::kToSpec,  Severity::kWarning,  dataIsKept},
+    {Facts::kPlan,       Applies::kToSpec,  Severity::kWarning,  releaseIsNewer},
+    {Facts::kPlan,       Applies::kToSpec,  Severity::kWarning,  hooksHaveRun},
+    {Facts::kPlan,       Applies::kToSpec,  Severity::kInvalid,  dataCanBeCopied},
+    {Facts::kPlan,       Applies::kToSpec,  Severity::kInvalid,  routesAreFree},
+    {Facts::kPlan,       Applies::kToSpec,  Severity::kInvalid,  localLinksHold},
+    {Facts::kPlan,       Applies::kToSpec,  Severity::kInvalid,  [](Check& c) { c.require(c.seen.plan->proxies_fit); }},
+    {Facts::kPlan,       Applies::kToSpec,  Severity::kInvalid,  routeSecretsAreValid},
+    {Facts::kPlan,       Applies::kToSpec,  Severity::kRefusal,  passwordsStay},
+    {Facts::kPlan,       Applies::kAlways,  Severity::kRefusal,  routesHaveSuccessors},
+    {Facts::kPlan,       Applies::kToSpec,  Severity::kInvalid,  [](Check& c) { c.require(c.seen.plan->dependents_render); }},
+    {Facts::kPlan,       Applies::kToSpec,  Severity::kInvalid,  portsAreFree},
+    {Facts::kPlan,       Applies::kAlways,  Severity::kRefusal,  staysApproved},
+    {Facts::kPreview,    Applies::kToSpec,  Severity::kInvalid,  [](Check& c) { c.require(c.seen.preview->data_present); }},
+    {Facts::kPreview,    Applies::kToSpec,  Severity::kRefusal,  [](Check& c) { c.require(c.seen.preview->views_follow); }},
+    {Facts::kPlan,       Applies::kToWork,  Severity::kRefusal,  hooksCanRun},
+};
+// clang-format on
+
+bool isDue(const CheckRow& row, const CheckInput& input) {
+  const SeenService& seen = input.seen;
+  const bool is_known[] = {true, seen.placement.has_value(), seen.plan.has_value(),
+                           seen.preview.has_value(), seen.readiness.has_value()};
+  if (!is_known[static_cast<size_t>(row.needs)]) return false;
+  return row.applies == Applies::kAlways || (input.wanted.goal == Goal::kRollOut &&
+                                             (row.applies == Applies::kToSpec || input.has_work));
+}
+
+}  // namespace
+
+std::vector<Objection> runChecks(const CheckInput& input) {
+  Check check{input};
+  for (const CheckRow& row : kChecks) {
+    check.severity = row.severity;
+    if (isDue(row, input)) row.run(check);
+  }
+  return std::move(check.found);
+}
+
+}  // namespace cctl::ops

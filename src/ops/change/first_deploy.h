@@ -1,0 +1,17 @@
+// Advice and warnings for the first deploy of a service.
+#pragma once
+
+#include "ops/change/wanted.h"
+
+namespace cctl::ops {
+
+// Names the one command that brings up the service with its dependencies. Empty if each of those is
+// deployed, or in `scope`.
+[[nodiscard]] Result<std::string> adviseOnDependencies(Operation& operation,
+                                                       const WantedService& wanted,
+                                                       const std::set<ServiceName>& scope);
+
+// After the rollout: about the service, and about those that it links to.
+void warnOfExposedPorts(Operation& operation, const WantedService& wanted, const Intent& intent);
+
+}  // namespace cctl::ops

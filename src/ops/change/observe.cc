@@ -1,0 +1,210 @@
+#include "ops/change/observe.h"
+
+#include <algorithm>
+#include "model/config/master_service.h"
+#include "model/render/links.h"
+#include "ops/artifacts/stage.h"
+#include "ops/change/first_deploy.h"
+#include "ops/change/observe_intent.h"
+#include "ops/change/origin.h"
+#include "ops/commands/retire.h"
+#include "ops/core/contacts.h"
+#include "ops/core/host_settings.h"
+#include "ops/engine/data_copy.h"
+#include "ops/engine/data_presence.h"
+#include "ops/engine/intents.h"
+#include "ops/engine/predictions.h"
+#include "ops/ingress/ingress_checks.h"
+#include "ops/state/read_sets.h"
+
+namespace cctl::ops {
+namespace {
+
+std::set<ServiceName> relatedServices(const WantedService& wanted) {
+  std::set<ServiceName> names{wanted.service};
+  if (!wanted.hasSpec()) return names;
+  names.emplace(kMasterService);
+  names.insert(wanted.manifest().depends_on.begin(), wanted.manifest().depends_on.end());
+  for (const auto& [client, manifest] : wanted.inventory->services)
+    for (const ServiceLink& link : manifest.links)
+      if ((client == wanted.service || link.target == wanted.service) &&
+          leadsToLocalPort(*wanted.inventory, link))
+        names.insert({client, link.target});
+  return names;
+}
+
+Result<Seen> observePlacements(Operation& operation, const Wanted& wanted) {
+  Seen seen{.identity = operation.identity,
+            .now = operation.runtime().wall(),
+            .in_master = !operation.secrets.runs_sources};
+  Placements earlier;
+  for (const WantedService& one : wanted.services) {
+    std::optional<SeenPlacement>& placement = seen.services[one.service].placement;
+    for (const ServiceName& name : relatedServices(one)) {
+      CCTL_TRY(seen.desired[name], readDesired(operation.registers, name));
+    }
+    if (!one.hasSpec()) continue;
+    CCTL_TRY(placement, observeIntent(operation, one, earlier));
+    if (wanted.services.size() > 1)
+      placement->intent.application = one.inventory->applicationOf(one.service).str();
+    if (one.goal == Goal::kRollOut) earlier[one.service] = placement->intent.instances;
+  }
+  if (operation.inventory().ingress &&
+      !std::ranges::all_of(wanted.services, &WantedService::isMove)) {
+    CCTL_TRY(seen.ingress, readIngressRecord(operation.registers));
+  }
+  return seen;
+}
+
+// Unlike `retire`, it is rolled back if a host or a dependent service fails.
+Result<SeenPlan> observeRemoval(Operation& operation, const Wanted& all,
+                                const WantedService& wanted) {
+  CCTL_TRY(Intent intent, removalOf(operation, {wanted.options, wanted.service}));
+  intent.limits = {intent.limits.skipped, intent.limits.skipped.size()};
+  CCTL_TRY(Planned planned, planIntent(operation, std::move(intent)));
+  CCTL_CHECK(warnOfUndoing(operation, wanted.service, {}, all.settings));
+  return SeenPlan{std::move(planned)};
+}
+
+// A config may not render, and a program may not start, without a dependency.
+Result<void> planWithAdvice(Operation& operation, const Wanted& all, const WantedService& wanted,
+                            const Intent& intent, SeenPlan& seen) {
+  std::set<ServiceName> earlier;
+  for (auto one = all.services.begin(); one->service != wanted.service; ++one)
+    earlier.insert(one->service);
+  Result<Planned> planned = planIntent(operation, intent, earlier);
+  if (planned ? planned->snapshot.desired.version.empty()
+              : planned.error().code == Code::kBadInput) {
+    CCTL_TRY(seen.advice, adviseOnDependencies(operation, wanted, all.scope));
+  }
+  if (!planned && !seen.advice.empty()) planned.error().message += "\n" + seen.advice;
+  CCTL_TRY(seen.planned, std::move(planned));
+  return {};
+}
+
+Result<void> observeOrigin(Operation& operation, const Wanted& all, const WantedService& wanted,
+                           SeenPlan& seen) {
+  const Intent& intent = seen.planned.intent;
+  CCTL_TRY(seen.hooks, readHookRecord(operation.registers, wanted.service));
+  if (const auto warned =
+          warnOfUndoing(operation, wanted.service, intent.setting.context->secrets, all.settings);
+      !warned)
+    operation.warnOnce("",
+                       "cannot tell whether this checkout is outdated: " + warned.error().message);
+  if (!wanted.names_version) return {};
+  seen.other_changes = changesBesideVersion(operation, wanted, intent);
+  CCTL_TRY(seen.is_older_release,
+           isOlderThanDeployed(operation, wanted, seen.planned.snapshot.desired));
+  return {};
+}
+
+Result<SeenPlan> observeRollout(Operation& operation, const Wanted& all,
+                                const WantedService& wanted, Intent intent) {
+  SeenPlan seen;
+  if (!wanted.isMove()) {
+    CCTL_TRY(const Desired desired, readDesired(operation.registers, wanted.service));
+    CCTL_TRY(seen.values, surveyValues(operation, intent.setting, intent.instances, desired));
+    intent.setting.values = seen.values.revision;
+  }
+  CCTL_CHECK(planWithAdvice(operation, all, wanted, intent, seen));
+  if (wanted.from_checkout) CCTL_CHECK(observeOrigin(operation, all, wanted, seen));
+  const Plan& plan = seen.planned.plan;
+  for (const Move& move : itemsOf<CopyDataStep>(plan)) {
+    PlannedCopy& copy = seen.copies.emplace_back(PlannedCopy{move, {}, {}});
+    CCTL_TRY(copy.source, inspectData(operation, move.from, {operation.ref(move.id), true}));
+    CCTL_TRY(copy.target, inspectData(operation, move.to, {operation.ref(move.id)}));
+  }
+  CCTL_TRY(seen.taken_ports, findTakenPorts(operation, wanted.manifest(), plan));
+  if (wanted.isMove()) return seen;
+  seen.proxies_fit = checkProxiesFit(operation, wanted.manifest(), targetHosts(operation, intent));
+  if (!plan.waves.empty()) seen.dependents_render = checkPortsKept(operation, seen.planned);
+  return seen;
+}
+
+// A rollout first pushes the inventory's views, which may repair a broken one.
+Result<void> tryViews(Operation& operation, const Wanted& all, const Planned& planned) {
+  Result<void> views = checkViewsFor(operation, planned);
+  if (views || views.error().code != Code::kFailed) return views;
+  const auto hosts = connectedOf(
+      operation.fleet,
+      inUseAmong(operation.fleet, operation.inventory().hostsWithViews(&planned.intent.service())));
+  for (const auto& [host, what] : settingsBehind(operation, hosts, all.settings))
+    if (std::ranges::count(what, "views") > 0) return {};
+  return views;
+}
+
+Result<void> observePreview(Operation& operation, const Wanted& all, const WantedService& wanted,
+                            SeenService& seen) {
+  CCTL_TRY(seen.lock, readLock(operation.registers, wanted.service.str()));
+  seen.is_lock_stale = seen.lock && isLeftBehind(*seen.lock, operation.identity);
+  if (wanted.goal != Goal::kRollOut) return {};
+  const Planned& planned = seen.plan->planned;
+  SeenPreview& preview = seen.preview.emplace();
+  preview.data_present = checkDataPresent(operation, planned).map([](const auto&) {});
+  preview.views_follow = tryViews(operation, all, planned);
+  for (const ServiceName& needed : wanted.manifest().depends_on) {
+    CCTL_TRY(const ServiceEndpoints published, readEndpoints(operation.registers, needed));
+    preview.needs[needed] = published.revision;
+  }
+  if (!seen.plan->dependents_render) return {};
+  CCTL_CHECK(predictDowntime(operation, planned, preview.downtime));
+  return predictDependents(operation, planned, preview.dependants);
+}
+
+}  // namespace
+
+Result<std::unique_ptr<CommandSnapshot>> connectFor(Operation& operation, const Wanted& wanted) {
+  const Inventory& inventory = operation.inventory();
+  std::vector<ServiceName> services;
+  std::vector<HostName> hosts = inventory.registry_hosts;
+  registry::ReadSet registers;
+  for (const WantedService& one : wanted.services) {
+    if (!one.hasSpec()) continue;
+    // A source may ask for a passphrase, or fail.
+    if (one.from_checkout && operation.secrets.runs_sources)
+      CCTL_CHECK(loadSecrets(operation, one));
+    services.push_back(one.service);
+    if (!one.manifest().place.count) appendTo(hosts, eligibleHosts(inventory, one.manifest()));
+    addRegisters(registers, serviceRegisters(*one.inventory, one.service));
+    registers.keys.insert({releaseKey(one.service, one.version), "lock/" + one.service.str()});
+  }
+  for (const HostName& host : hosts) operation.fleet.begin({host}, Need::kPlaced);
+  // The snapshot of a plan has asked the leader about all of its services.
+  if (operation.answers == nullptr && !services.empty())
+    connectForChange(operation, services, Need::kPlaced);
+  return CommandSnapshot::read(operation, registers);
+}
+
+Result<Seen> observe(Operation& operation, const Wanted& wanted, Depth depth, Seen known) {
+  if (known.services.empty()) {
+    CCTL_TRY(known, observePlacements(operation, wanted));
+  }
+  if (depth == Depth::kPlacement) return known;
+  for (const WantedService& one : wanted.services) {
+    SeenService& seen = known.services.at(one.service);
+    if (one.goal != Goal::kNone) {
+      CCTL_TRY(seen.plan, one.hasSpec()
+                              ? observeRollout(operation, wanted, one, seen.placement->intent)
+                              : observeRemoval(operation, wanted, one));
+    }
+    if (depth == Depth::kPreview) CCTL_CHECK(observePreview(operation, wanted, one, seen));
+  }
+  return known;
+}
+
+SeenReadiness observeReadiness(Operation& operation, const WantedService& wanted,
+                               const SeenService& seen) {
+  if (wanted.goal != Goal::kRollOut) return {};
+  const std::vector<HostConnection*> targets = targetHosts(operation, seen.placement->intent);
+  SeenReadiness readiness{
+      checkReleaseDigest(operation.registers, wanted.service, wanted.version,
+                         wanted.release_digest),
+      checkHostsFit(operation, wanted.release->info, wanted.manifest(), targets)};
+  // The rollout skips a host that was lost just now, if its limits allow that.
+  if (!readiness.hosts_fit && seen.placement->intent.limits.most_unreachable > 0 &&
+      operation.fleet.noteLost(targets))
+    readiness.hosts_fit = {};
+  return readiness;
+}
+
+}  // namespace cctl::ops

@@ -1,0 +1,203 @@
+#include "ops/change/observe_intent.h"
+
+#include <algorithm>
+#include <nlohmann/json.hpp>
+#include "model/render/variables.h"
+#include "ops/change/observe_placement.h"
+#include "ops/core/contacts.h"
+#include "ops/core/observe.h"
+#include "ops/core/render_context.h"
+#include "ops/plan/desired_edits.h"
+#include "ops/plan/targets.h"
+
+namespace cctl::ops {
+namespace {
+
+// The manifest's own variables return with it.
+VariableSet withDeployedValues(VariableSet own, const VariableSet& deployed,
+                               const Manifest& manifest) {
+  Json facts = Json::parse(own.facts);
+  const Json theirs = Json::parse(deployed.facts);
+  for (const auto& [name, value] : theirs.at("vars").items())
+    if (!manifest.vars.contains(name) && facts.at("vars").contains(name))
+      copyVariable(theirs, name, facts);
+  own.facts = dumpJson(facts);
+  appendTo(own.hidden, deployed.hidden);
+  return own;
+}
+
+// Empty if the inventory's values apply.
+Result<std::vector<VariableSet>> keptVariables(Operation& operation, const WantedService& wanted,
+                                               const Desired& desired, const Intent& intent) {
+  std::vector<VariableSet> merged;
+  const std::vector<VariableSet> own =
+      wanted.keeps_variables ? usedVariables(*wanted.inventory, wanted.manifest()) : merged;
+  if (own.empty()) return merged;
+  RunSetting setting = intent.setting;
+  setting.values = deployedTarget(desired).values;
+  CCTL_TRY(const RolloutValues deployed,
+           recordedValues(operation, setting, hostsOf(intent.instances)));
+  for (VariableSet rest : own) {
+    for (const VariableSet& theirs : deployed.variables) {
+      VariableSet both = withDeployedValues(rest, theirs, wanted.manifest());
+      std::erase_if(both.hosts, [&](const HostName& host) { return !theirs.hosts.contains(host); });
+      std::erase_if(rest.hosts, [&](const HostName& host) { return theirs.hosts.contains(host); });
+      if (!both.hosts.empty()) merged.push_back(std::move(both));
+    }
+    if (!rest.hosts.empty()) merged.push_back(std::move(rest));
+  }
+  return merged;
+}
+
+// A master reads no source, so it finishes an open rollout with the secrets that were staged for
+// it.
+Result<SecretValues> secretsOfDeploy(Operation& operation, const WantedService& wanted,
+                                     const Desired& desired, RunSetting setting) {
+  if (operation.secrets.runs_sources || !wanted.names_version ||
+      desired.rolling_to != wanted.version.str())
+    return loadSecrets(operation, wanted);
+  setting.values = stagedRevision(desired);
+  CCTL_TRY(RolloutValues staged, recordedValues(operation, setting, {}, DeployHooks::kInclude));
+  return std::move(staged.secrets);
+}
+
+Result<void> addContext(Operation& operation, const WantedService& wanted, const Desired& desired,
+                        Intent& intent) {
+  if (wanted.isMove()) {
+    intent.setting.values = targetOf(desired, wanted.moves.begin()->first).values;
+    CCTL_TRY(intent.setting, withDeployedContext(operation, intent.setting, intent.instances));
+    return {};
+  }
+  const auto context = std::make_shared<RenderContext>();
+  CCTL_TRY(context->secrets, secretsOfDeploy(operation, wanted, desired, intent.setting));
+  CCTL_TRY(context->peers,
+           peersFor(operation, *wanted.inventory, wanted.manifest(), intent.instances));
+  CCTL_TRY(context->variables, keptVariables(operation, wanted, desired, intent));
+  intent.setting.context = context;
+  return {};
+}
+
+// The desired state as it will be once interrupted moves are recorded.
+Result<Desired> readFollowed(Operation& operation, const WantedService& wanted) {
+  CCTL_TRY(Desired desired, readDesired(operation.registers, wanted.service));
+  if (desired.rolling_to.empty() || wanted.isMove()) return desired;
+  CCTL_TRY(const Snapshot snapshot,
+           observeService(operation, wanted.service, allHosts(operation.inventory())));
+  std::vector<StateDifference> moves = findDifferences(snapshot, nullptr);
+  std::erase_if(moves,
+                [](const StateDifference& one) { return one.kind != Wrong::kUnrecordedMove; });
+  desired = snapshot.desired;
+  recordDifferences(std::move(moves), snapshot).apply(desired);
+  return desired;
+}
+
+// Adds what follows from instances that change their host: a stopped one runs again if a move names
+// it, or if it leaves the host whose drain had stopped it. `--without-data` abandons unreachable
+// hosts.
+Result<void> addMoves(Operation& operation, const WantedService& wanted, const Desired& desired,
+                      const std::vector<Move>& moves, Intent& intent) {
+  for (const auto& [index, host] : wanted.moves) intent.released.insert(index);
+  std::set<HostName> lost;
+  for (const Move& move : moves) {
+    if (desired.held.contains(move.id.index)) {
+      CCTL_TRY(const HostMark mark, readHostMark(operation.registers, move.from));
+      if (std::ranges::count(mark.stopped, move.id) > 0) intent.released.insert(move.id.index);
+    }
+    if (!intent.stateful) continue;
+    if (operation.inventory().findHost(move.from) == nullptr) {
+      lost.insert(move.from);
+    } else if (const auto host = operation.fleet.await(move.from); !host) {
+      if (host.error().code == Code::kCancelled) return fail(host.error());
+      if (!lost.insert(move.from).second) continue;
+      if (!wanted.options.skip_unreachable) ++intent.limits.most_unreachable;
+      // It may have taken new writes while the command waited for the lock.
+      if (wanted.options.without_data && operation.registers.leaseOn(move.id.service) != nullptr &&
+          operation.fleet.connectAgain(move.from, operation.cancel, Need::kPlaced))
+        return fail(Code::kRefused, "{} was not moved: {} is back; run the same command again",
+                    move.id, move.from);
+    }
+  }
+  CCTL_TRY(
+      intent.handovers,
+      findHandovers(
+          moves, {intent.stateful, wanted.manifest().isJob(), wanted.options.without_data}, lost));
+  return {};
+}
+
+// Orphans on other hosts are removed too. Nothing belongs there, so none has to be reachable.
+Result<void> addHosts(Operation& operation, const WantedService& wanted, const Desired& desired,
+                      const Placement& before, Intent& intent) {
+  const Inventory& inventory = operation.inventory();
+  Placement concerned = intent.instances;
+  for (const Placed& one : before)
+    if ((!wanted.isMove() || wanted.moves.contains(one.instance.index)) &&
+        inventory.findHost(one.host) != nullptr)
+      concerned.push_back(one);
+  CCTL_TRY(ConcernedHosts usable,
+           awaitConcerned(operation, hostsOf(concerned), intent.limits.most_unreachable));
+  intent.hosts = namesOf(usable.connected);
+  intent.limits.skipped = std::move(usable.skipped);
+  if (wanted.isMove()) intent.limits.most_unreachable = intent.limits.skipped.size();
+  for (const auto& [id, host] : intent.instances)
+    if (wanted.isMove() && intent.skips(host))
+      return fail(Code::kUnreachable, "nothing was moved: {} cannot go to {}, which is unreachable",
+                  id, host);
+  std::vector<HostName> others = eligibleHosts(*wanted.inventory, wanted.manifest());
+  for (const std::string& host : desired.left_on) others.emplace_back(host);
+  others = inUseAmong(operation.fleet, {others.begin(), others.end()});
+  intent.other_hosts = namesOf(connectedOf(operation.fleet, others));
+  return {};
+}
+
+// A move has no budgets: it is done or not.
+Limits limitsOf(const WantedService& wanted, const Desired& desired) {
+  const auto budget =
+      static_cast<size_t>(wanted.isMove() ? 0 : wanted.manifest().upgrade.max_unreachable);
+  return {.most_unreachable = std::max(wanted.options.mayMiss(), budget),
+          .tolerates_stale_views = wanted.options.skip_unreachable,
+          .budgeted = !wanted.isMove(),
+          .roll_back = wanted.options.roll_back,
+          .resumes = !wanted.isMove() && !wanted.is_known_good &&
+                     desired.rolling_to == wanted.version.str()};
+}
+
+}  // namespace
+
+Result<SecretValues> loadSecrets(Operation& operation, const WantedService& wanted) {
+  return secretsFor(operation, *wanted.inventory, wanted.manifest(),
+                    wanted.from_checkout ? SecretsFrom::kSources : SecretsFrom::kHosts,
+                    wanted.hasHooks() ? DeployHooks::kInclude : DeployHooks::kSkip);
+}
+
+Result<SeenPlacement> observeIntent(Operation& operation, const WantedService& wanted,
+                                    const Placements& earlier) {
+  CCTL_TRY(const Desired desired, readFollowed(operation, wanted));
+  CCTL_TRY(const NewPlacement placement, placeAll(operation, wanted, desired, earlier));
+  Intent intent{.action = wanted.isMove() ? Action::kMove : Action::kDeploy,
+                .setting = {wanted.inventory.get(), &wanted.manifest(), wanted.version,
+                            wanted.release_digest, nullptr, wanted.inventory},
+                .instances = placement.after,
+                .limits = limitsOf(wanted, desired),
+                .without_data = wanted.options.without_data,
+                .force = wanted.options.force,
+                .is_rollback = wanted.is_known_good,
+                .stateful = wanted.stateful};
+  if (wanted.options.canary_only) {
+    const Batch canary = wanted.manifest().upgrade.canary.value_or(Batch());
+    intent.canary_only =
+        wanted.has_canary ? canary.of(static_cast<int>(placement.after.size())) : 0;
+  }
+  CCTL_CHECK(addMoves(operation, wanted, desired, movesBetween(placement.before, placement.after),
+                      intent));
+  CCTL_CHECK(addHosts(operation, wanted, desired, placement.before, intent));
+  CCTL_CHECK(addContext(operation, wanted, desired, intent));
+  const std::vector<HostConnection*> targets = targetHosts(operation, intent);
+  const std::vector<HostConnection*> hosts = connectedOf(operation.fleet, intent.hosts);
+  return SeenPlacement{std::move(intent),
+                       placement.before,
+                       placement.load,
+                       {targets.begin(), targets.end()},
+                       {hosts.begin(), hosts.end()}};
+}
+
+}  // namespace cctl::ops

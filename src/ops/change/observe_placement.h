@@ -1,0 +1,17 @@
+// Places the instances of a rollout. A stateful instance returns to its data.
+#pragma once
+
+#include "ops/change/wanted.h"
+
+namespace cctl::ops {
+
+struct NewPlacement {
+  Placement before;                // where the instances are, or else their data
+  Placement after;                 // of a move: only the instances that move
+  std::optional<HostLoad> load{};  // if it has decided anything
+};
+// `earlier` has the services that the same command rolls out before this one.
+[[nodiscard]] Result<NewPlacement> placeAll(Operation& operation, const WantedService& wanted,
+                                            const Desired& desired, const Placements& earlier);
+
+}  // namespace cctl::ops

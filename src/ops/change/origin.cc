@@ -1,0 +1,106 @@
+#include "ops/change/origin.h"
+
+#include <nlohmann/json.hpp>
+#include "ops/artifacts/source_commit.h"
+#include "ops/artifacts/specs.h"
+#include "ops/core/observe.h"
+#include "ops/masters/inventory_commit.h"
+#include "ops/plan/release_order.h"
+
+namespace cctl::ops {
+namespace {
+
+using Texts = std::vector<std::string>;
+
+// It shows no value except `place`, because values can be secrets.
+Texts changedKeys(const Spec& before, const Inventory& inventory, const Manifest& after) {
+  const Json old_keys = Json::parse(before.manifest.source.canonical(), nullptr, false);
+  const Json new_keys = Json::parse(after.source.canonical(), nullptr, false);
+  Texts changes;
+  for (const auto& [key, value] : old_keys.items()) {
+    if (!new_keys.contains(key))
+      changes.push_back(fmt::format("`{}` is removed", key));
+    else if (new_keys[key] != value)
+      changes.push_back(key == "place" ? fmt::format("`place` was {}", dumpJson(value))
+                                       : fmt::format("`{}` differs", key));
+  }
+  for (const auto& [key, value] : new_keys.items())
+    if (!old_keys.contains(key)) changes.push_back(fmt::format("`{}` is added", key));
+  for (const auto& [name, old] : before.templates)
+    if (inventory.templates.contains(name) && inventory.templates.at(name).text != old.text)
+      changes.push_back(fmt::format("template {} differs", name));
+  return changes;
+}
+
+std::optional<GitCommit> sourceCommitOf(const WantedService& wanted) {
+  if (wanted.options.source_commit || !wanted.release->store) return wanted.options.source_commit;
+  return readSourceCommit(*wanted.release->store, wanted.release->asStored());
+}
+
+}  // namespace
+
+Result<Texts> changesBesideVersion(Operation& operation, const WantedService& wanted,
+                                   const Intent& intent) {
+  const ServiceName& service = intent.service();
+  const Inventory& inventory = *wanted.inventory;
+  CCTL_TRY(const Desired desired, readDesired(operation.registers, service));
+  if (desired.spec_digest.empty()) return Texts();
+  RunSetting setting{&inventory, &wanted.manifest(), Version(desired.version), "",
+                     intent.setting.context};
+  if (setting.digest() != desired.spec_digest)
+    return fetchSpec(operation, service, desired.spec_digest, hostsToAsk(inventory, desired))
+        .map([&](const Spec& deployed) {
+          return changedKeys(deployed, inventory, wanted.manifest());
+        });
+  // The same spec can still render differently: variables and hosts are not part of it.
+  CCTL_TRY(const auto digest, readReleaseDigest(operation.registers, service, setting.version));
+  setting.release_digest = digest.value_or("");
+  CCTL_TRY(const EndpointsByService endpoints,
+           endpointsFor(operation.registers, wanted.manifest()));
+  CCTL_TRY(const Snapshot snapshot, observeService(operation, service, intent.hosts));
+  std::vector<ObservedInstance> observed = snapshot.generations();
+  std::erase_if(observed, [&](const auto& one) { return one.version != setting.version; });
+  CCTL_CHECK(compareWithToday(operation, setting, endpoints, observed));
+  std::set<std::string> reasons;
+  for (const ObservedInstance& one : observed)
+    reasons.insert(one.difference.reasons.begin(), one.difference.reasons.end());
+  Texts changes(reasons.begin(), reasons.end());
+  if (intent.instances.size() < desired.placement.size())
+    changes.push_back(fmt::format("{} instances instead of {}", intent.instances.size(),
+                                  desired.placement.size()));
+  return changes;
+}
+
+void recordDeployCommits(Operation& operation, const WantedService& wanted,
+                         const std::string& operation_id) {
+  if (!wanted.from_checkout) return;
+  DeployCommits commits{
+      .operation = operation_id, .version = wanted.version.str(), .source = sourceCommitOf(wanted)};
+  if (const Result<GitCommit>& own = inventoryCommit(operation)) commits.inventory = *own;
+  if (!commits.inventory && !commits.source) return;
+  if (const auto recorded = recordCommits(operation.registers, wanted.service, commits); !recorded)
+    operation.events.warning(wanted.service.str(),
+                             "its commits were not recorded: " + recorded.error().message);
+}
+
+void recordDeployedSecrets(Operation& operation, const WantedService& wanted,
+                           const Planned& planned) {
+  if (!wanted.from_checkout) return;
+  if (const auto recorded =
+          recordSecrets(operation, wanted.service, planned.intent.setting.context->secrets);
+      !recorded)
+    operation.events.warning(
+        wanted.service.str(),
+        "a return to its previous secrets will not be noticed: " + recorded.error().message);
+}
+
+Result<bool> isOlderThanDeployed(Operation& operation, const WantedService& wanted,
+                                 const Desired& desired) {
+  if (desired.version == wanted.version.str()) return false;
+  const Result<CommitLog> commits = readCommits(operation.registers, wanted.service);
+  if (!commits && commits.error().code != Code::kCorrupt) return fail(commits.error());
+  return isOlderRelease(wanted.version.str(), sourceCommitOf(wanted), desired,
+                        commits.value_or(CommitLog()));
+}
+
+}  // namespace cctl::ops

@@ -1,0 +1,22 @@
+// Where a rollout comes from: its checkout and its commits, against those of earlier rollouts.
+#pragma once
+
+#include "ops/change/wanted.h"
+
+namespace cctl::ops {
+
+// What the checkout changes besides the version, one text for each change.
+[[nodiscard]] Result<std::vector<std::string>> changesBesideVersion(Operation& operation,
+                                                                    const WantedService& wanted,
+                                                                    const Intent& intent);
+[[nodiscard]] Result<bool> isOlderThanDeployed(Operation& operation, const WantedService& wanted,
+                                               const Desired& desired);
+
+// Before the rollout, so that the history of a failed one has them too. A failure is a warning.
+void recordDeployCommits(Operation& operation, const WantedService& wanted,
+                         const std::string& operation_id);
+// After the rollout. A failure is a warning.
+void recordDeployedSecrets(Operation& operation, const WantedService& wanted,
+                           const Planned& planned);
+
+}  // namespace cctl::ops

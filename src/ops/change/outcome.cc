@@ -1,0 +1,83 @@
+#include "ops/change/outcome.h"
+
+#include <algorithm>
+#include <span>
+
+namespace cctl::ops {
+namespace {
+
+int severityOf(const std::optional<Error>& error) {
+  if (!error) return 0;
+  if (error->code == Code::kRolledBack) return 1;
+  if (error->code == Code::kCancelled) return 2;
+  return error->code == Code::kFailed ? 3 : 4;
+}
+
+}  // namespace
+
+DeployOutcome plannedOutcome(const ServicePlan& plan, const SeenPlan& seen) {
+  DeployOutcome outcome;
+  outcome.service = plan.service;
+  outcome.owner = plan.inventory;
+  outcome.planned = plan.planned;
+  outcome.plan = plan.plan;
+  outcome.routes = plan.routes;
+  outcome.dependants = plan.dependants;
+  outcome.skipped = plan.skipped;
+  outcome.previous_version = plan.deployed;
+  outcome.unfinished = seen.planned.snapshot.desired.unfinished();
+  outcome.canary_waits = seen.planned.leavesCanary();
+  outcome.instances = static_cast<int>(seen.planned.intent.instances.size());
+  outcome.advice = seen.advice;
+  return outcome;
+}
+
+void DeployOutcome::takeResult(const Planned& of, const PlanOutcome& done) {
+  error = done.error;
+  failures = done.failures;
+  unrecorded = done.unrecorded;
+  ended_runs = done.results.ended_runs;
+  interrupted_as_before = done.ended_as_before && unfinished.empty();
+  ready = countReady(of, done);
+  skipped.insert(skipped.end(), done.lost.begin(), done.lost.end());
+}
+
+ChangeEnd DeployOutcome::end() const {
+  if (error) return ChangeEnd::of(error);
+  std::vector<std::string> parts;
+  for (const InstanceFailure& one : failures) parts.push_back(one.text());
+  if (planned.canary_only) parts.emplace_back("stopped after the canary");
+  if (post_deploy) parts.push_back(post_deploy->problem);
+  for (const HostName& host : skipped) parts.push_back(fmt::format("left out: {}", host));
+  return parts.empty() ? ChangeEnd()
+                       : ChangeEnd{Ending::kPartial, fmt::format("{}", fmt::join(parts, "; "))};
+}
+
+DeployOutcome combineOutcomes(const DeployOutcomes& outcomes) {
+  DeployOutcome all = outcomes.front();
+  for (const DeployOutcome& one : std::span(outcomes).subspan(1)) {
+    appendTo(all.failures, one.failures);
+    addForeseen(one.dependants, all.dependants);
+    all.downtime.insert(one.downtime.begin(), one.downtime.end());
+    for (const HostName& host : one.skipped)
+      if (std::ranges::count(all.skipped, host) == 0) all.skipped.push_back(host);
+    appendTo(all.planned.observed, one.planned.observed);
+    appendTo(all.plan.waves, one.plan.waves);
+    appendTo(all.plan.held, one.plan.held);
+    appendTo(all.evidence, one.evidence);
+    appendTo(all.ended_runs, one.ended_runs);
+    if (all.advice.empty()) all.advice = one.advice;
+    if (!all.post_deploy) all.post_deploy = one.post_deploy;
+    all.instances += one.instances;
+    all.ready += one.ready;
+    all.canary_waits |= one.canary_waits;
+    if (all.unfinished.empty()) all.unfinished = one.unfinished;
+    if (severityOf(one.error) <= severityOf(all.error)) continue;
+    all.error = one.error;
+    all.unrecorded = one.unrecorded;
+    all.interrupted_as_before = one.interrupted_as_before;
+  }
+  return all;
+}
+
+}  // namespace cctl::ops

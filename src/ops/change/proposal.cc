@@ -1,0 +1,34 @@
+#include "ops/change/proposal.h"
+
+#include <algorithm>
+
+namespace cctl::ops {
+
+Error Objection::withAdvice() const {
+  Error whole = error;
+  if (next) whole.message += fmt::format("; '{}' {}", next->command, next->label);
+  return whole;
+}
+
+bool Proposal::changesInstances() const {
+  return std::ranges::any_of(
+      services, [](const ServicePlan& one) { return one.isGone() || !one.plan.empty(); });
+}
+
+bool Proposal::hasRemovals() const {
+  return std::ranges::any_of(services, [](const ServicePlan& one) {
+    return one.isGone() ||
+           std::ranges::count(one.changes(), ChangeKind::kRemove, &PlannedChange::kind) > 0;
+  });
+}
+
+Result<void> acceptProposal(const Operation& operation, const Proposal& proposal, Severity least) {
+  for (const Objection& one : proposal.objections) {
+    if (one.severity >= least) return fail(one.withAdvice());
+    if (one.severity == Severity::kWarning)
+      operation.warnOnce(one.subject, one.withAdvice().message);
+  }
+  return {};
+}
+
+}  // namespace cctl::ops

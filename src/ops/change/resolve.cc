@@ -1,0 +1,214 @@
+#include "ops/change/resolve.h"
+
+#include <algorithm>
+#include "base/file.h"
+#include "model/config/dependency_graph.h"
+#include "model/config/master_service.h"
+#include "model/config/pinned_inputs.h"
+#include "ops/masters/inventory_commit.h"
+#include "ops/plan/siblings.h"
+#include "ops/state/hook_record.h"
+#include "release/release_store.h"
+
+namespace cctl::ops {
+namespace {
+
+// The processes with `upgrade.canary` get a canary, or else the first process does.
+Result<std::vector<WantedService>> wantedProcesses(Operation& operation,
+                                                   const DeployRequest& request,
+                                                   const ReleaseSource& release) {
+  CCTL_TRY(const auto processes, operation.inventory().processes(request.service.str()));
+  std::vector<WantedService> all;
+  for (const ServiceName& process : processes) {
+    WantedService& one =
+        all.emplace_back(wantedFromInventory(operation, process, "deploy", request));
+    one.version = request.version;
+    one.from_checkout = one.names_version = true;
+    one.has_canary = one.manifest().upgrade.canary.has_value();
+    CCTL_CHECK(setRelease(release, one));
+  }
+  all.front().has_canary |= std::ranges::none_of(all, &WantedService::has_canary);
+  CCTL_CHECK(checkCommitted(operation));
+  return all;
+}
+
+void addInOrder(const Inventory& inventory, const ServiceName& service, std::set<ServiceName>& seen,
+                std::vector<ServiceName>& order) {
+  const ServiceName application = inventory.applicationOf(service);
+  if (!seen.insert(application).second) return;
+  const std::vector<ServiceName> processes = inventory.processesOf(application);
+  for (const ServiceName& process : processes)
+    for (const ServiceName& needed : inventory.services.at(process).depends_on)
+      addInOrder(inventory, needed, seen, order);
+  order.insert(order.end(), processes.begin(), processes.end());
+}
+
+// Dependencies first, and the processes of an application side by side.
+std::vector<ServiceName> deployOrder(const Inventory& inventory) {
+  std::set<ServiceName> seen;
+  std::vector<ServiceName> order;
+  for (const ServiceName& service : startOrder(inventory.services))
+    addInOrder(inventory, service, seen, order);
+  return order;
+}
+
+bool isAppliedBy(const ApplyRequest& request, const Inventory& inventory,
+                 const ServiceName& service) {
+  return !request.service || *request.service == service ||
+         *request.service == inventory.applicationOf(service);
+}
+
+// A service without a release has only one version, so it needs no --set of its own. The ingress
+// needs none at all, because cluster.yaml asks for it.
+Result<bool> isNamedImplicitly(Operation& operation, const ApplyRequest& request,
+                               const Manifest& manifest, const Desired& desired) {
+  if (operation.inventory().isIngress(manifest.service)) return desired.version.empty();
+  if (manifest.has_release || request.versions.empty() || request.service) return false;
+  if (desired.version.empty())
+    return isRetired(operation.registers, manifest.service).map(std::logical_not());
+  CCTL_TRY(const HookRecord hooks, readHookRecord(operation.registers, manifest.service));
+  return hooks.post_due == kSystemVersion && !desired.waitsAfterCanary() && !desired.isRetired();
+}
+
+// The processes of an application run one version. A service with a release under its own name was
+// no process, also if its record is too old to say so.
+Result<void> followApplication(Operation& operation, WantedService& wanted) {
+  const Inventory& inventory = operation.inventory();
+  if (inventory.applicationOf(wanted.service) == wanted.service) return {};
+  CCTL_TRY(auto all, readAllDesired(operation.registers));
+  for (auto& [service, desired] : all)
+    if (!desired.application && exists(release::ReleaseStore(inventory.releases)
+                                           .filesDirectory(service, Version(desired.version))))
+      desired.application = "";
+  const auto sibling = findLeadingSibling(inventory, all, wanted.service);
+  if (!sibling) return {};
+  CCTL_TRY(const bool stays_retired, staysRetired(operation.registers, wanted.service));
+  if (stays_retired && wanted.version.empty()) return {};
+  wanted.version = Version(all.at(*sibling).version);
+  wanted.sibling = *sibling;
+  return {};
+}
+
+Result<void> keepDeployedVersion(Operation& operation, const Desired& desired,
+                                 WantedService& wanted) {
+  wanted.goal = Goal::kNone;
+  wanted.retired = retiredInPart(wanted.service, desired);
+  if (!wanted.retired.empty()) return {};
+  wanted.version = Version(desired.version);
+  if (!desired.waitsAfterCanary()) CCTL_CHECK(followApplication(operation, wanted));
+  if (wanted.version.empty()) {
+    CCTL_TRY(const bool is_retired, isRetired(operation.registers, wanted.service));
+    if (is_retired && desired.rolling_to.empty())
+      wanted.retired = fmt::format("retired; '{}' brings it back",
+                                   deployCommandFor(*wanted.inventory, wanted.service));
+    return {};
+  }
+  wanted.goal = desired.waitsAfterCanary() ? Goal::kKeepCanary : Goal::kRollOut;
+  CCTL_TRY(
+      const auto digest,
+      readReleaseDigest(operation.registers,
+                        wanted.sibling.empty() ? wanted.service : wanted.sibling, wanted.version));
+  wanted.release_digest = digest.value_or("");
+  return {};
+}
+
+Result<void> chooseVersion(Operation& operation, const ApplyRequest& request,
+                           const NamedReleases& named, WantedService& wanted) {
+  CCTL_TRY(const Desired desired, readDesired(operation.registers, wanted.service));
+  const auto release = named.find(wanted.service);
+  CCTL_TRY(wanted.names_version,
+           release != named.end()
+               ? true
+               : isNamedImplicitly(operation, request, wanted.manifest(), desired));
+  if (!wanted.names_version) return keepDeployedVersion(operation, desired, wanted);
+  wanted.action = "deploy";
+  wanted.version = release != named.end() ? release->second.info.version : Version(kSystemVersion);
+  return release != named.end() ? setRelease(release->second, wanted)
+                                : resolveDeployedRelease(operation, wanted);
+}
+
+}  // namespace
+
+WantedService wantedFromInventory(const Operation& operation, const ServiceName& service,
+                                  std::string action, const RolloutOptions& options) {
+  const Inventory& own = operation.inventory();
+  const ServiceName application = own.applicationOf(service);
+  const Manifest* manifest = own.findService(service);
+  return {.service = service,
+          .action = std::move(action),
+          .options = options,
+          .inventory = own.pinned.contains(application)
+                           ? std::make_shared<const Inventory>(withPins(own, application))
+                           : std::shared_ptr<const Inventory>(std::shared_ptr<void>(), &own),
+          .stateful = manifest != nullptr && manifest->stateful};
+}
+
+Result<Wanted> resolve(Operation& operation, const DeployRequest& request) {
+  CCTL_TRY(const ReleaseSource release, resolveRelease(operation, request.service, request.version,
+                                                       request.sources, request.dry_run));
+  CCTL_TRY(std::vector<WantedService> processes, wantedProcesses(operation, request, release));
+  Wanted wanted;
+  for (WantedService& one : processes) wanted.add(std::move(one));
+  wanted.renew = [request, first = &operation.inventory()](
+                     Operation& locked,
+                     std::vector<WantedService> before) -> Result<std::vector<WantedService>> {
+    if (&locked.inventory() == first) return before;
+    locked.checkout->commit.reset();
+    CCTL_TRY(auto now, wantedProcesses(locked, request, *before.front().release));
+    if (std::ranges::is_permutation(now, before, {}, &WantedService::service,
+                                    &WantedService::service))
+      return now;
+    return fail(
+        Code::kStalePlan,
+        "{}: nothing was changed: its processes have changed meanwhile; run the same command again",
+        request.service);
+  };
+  return wanted;
+}
+
+Result<NamedReleases> resolveNamedReleases(Operation& operation, const ApplyRequest& request) {
+  const Inventory& inventory = operation.inventory();
+  std::map<ServiceName, Version> versions;
+  for (const auto& [name, version] : request.versions)
+    for (const ServiceName& process : inventory.processesOf(name)) {
+      if (!isAppliedBy(request, inventory, process))
+        return fail(Code::kUsage, "--set names {}, but this command applies only {}", process,
+                    *request.service);
+      if (versions.emplace(process, version).first->second != version)
+        return fail(Code::kUsage, "--set gives {} two versions", process);
+    }
+  NamedReleases releases;
+  for (const auto& [name, version] : request.versions) {
+    CCTL_TRY(const ReleaseSource release,
+             resolveRelease(operation, name, version, request.sources, request.dry_run));
+    for (const ServiceName& process : inventory.processesOf(name))
+      releases.emplace(process, release);
+  }
+  return releases;
+}
+
+Result<Wanted> resolve(Operation& operation, const ApplyRequest& request,
+                       const NamedReleases& named) {
+  const Inventory& inventory = operation.inventory();
+  Wanted wanted{.settings = request.service ? CheckoutUse::kIfCurrent : CheckoutUse::kRestore};
+  std::vector<ServiceName> services = deployOrder(inventory);
+  CCTL_TRY(const std::vector<ServiceName> deployed, deployedServices(operation.registers));
+  for (const ServiceName& service : deployed)
+    if (inventory.findService(service) == nullptr && !isMasterService(inventory, service))
+      services.push_back(service);
+  for (const ServiceName& service : services) {
+    if (!isAppliedBy(request, inventory, service)) continue;
+    WantedService one = wantedFromInventory(operation, service, "apply", {request});
+    one.from_checkout = one.requires_dependencies = true;
+    if (inventory.findService(service) == nullptr)
+      one.goal = Goal::kRemove;
+    else
+      CCTL_CHECK(chooseVersion(operation, request, named, one));
+    wanted.add(std::move(one));
+  }
+  if (wanted.services.empty() && request.service)
+    CCTL_CHECK(inventory.service(request.service->str()));
+  return wanted;
+}
+
+}  // namespace cctl::ops

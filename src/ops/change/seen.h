@@ -1,0 +1,72 @@
+// The result of `observe`: all that `decide` knows of the cluster.
+#pragma once
+
+#include "ops/change/wanted.h"
+#include "ops/core/value_keepers.h"
+#include "ops/engine/port_holders.h"
+#include "ops/engine/view_checks.h"
+#include "ops/ingress/ingress_record.h"
+#include "ops/plan/handovers.h"
+#include "ops/state/hook_record.h"
+#include "ops/state/lock.h"
+
+namespace cctl::ops {
+
+struct SeenPlacement {
+  Intent intent{};
+  Placement before{};                            // where the instances are, or else their data
+  std::optional<HostLoad> load{};                // that new instances were placed by
+  std::vector<const HostConnection*> targets{};  // that are to have an instance
+  std::vector<const HostConnection*> hosts{};    // and those that have one
+};
+
+// Most of these questions depend on the plan. A Result is the answer of a trial on the hosts.
+struct SeenPlan {
+  Planned planned{};
+  HookRecord hooks{};
+  ValueSurvey values{};
+  std::vector<PlannedCopy> copies{};
+  TakenPorts taken_ports{};
+  Result<void> dependents_render{};  // without the ports that the plan drops
+  Result<void> proxies_fit{};
+  Result<std::vector<std::string>> other_changes{};  // besides a named version
+  bool is_older_release = false;
+  std::string advice{};  // on dependencies that are not deployed
+};
+
+// Under the lock, `carry out` finds these out as it acts.
+struct SeenPreview {
+  Result<void> data_present{};
+  Result<void> views_follow{};
+  std::vector<DependantChange> dependants{};
+  Downtime downtime{};
+  std::map<ServiceName, uint64_t> needs{};  // the revision of each dependency's endpoints
+};
+
+// Only for a service that the command is about to change.
+struct SeenReadiness {
+  Result<void> digest_agrees{};
+  Result<void> hosts_fit{};
+};
+
+struct SeenService {
+  std::optional<LockState> lock{};  // only in a preview
+  bool is_lock_stale = false;
+  std::optional<SeenPlacement> placement{};
+  std::optional<SeenPlan> plan{};
+  std::optional<SeenPreview> preview{};
+  std::optional<SeenReadiness> readiness{};
+};
+
+// Empty before any host is contacted.
+struct Seen {
+  std::map<ServiceName, SeenService> services{};
+  // Of those services, their dependencies, the other ends of their local links, and the masters.
+  std::map<ServiceName, Desired> desired{};
+  IngressRecord ingress{};
+  Identity identity{};
+  WallTime now{};
+  bool in_master = false;
+};
+
+}  // namespace cctl::ops

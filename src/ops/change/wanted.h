@@ -1,0 +1,81 @@
+// The result of `resolve`: what a command wants, in terms that do not name the command.
+#pragma once
+
+#include "ops/artifacts/push.h"
+#include "ops/commands/request.h"
+#include "ops/core/checkout.h"
+#include "ops/plan/host_load.h"
+#include "ops/plan/intent.h"
+
+namespace cctl::ops {
+
+struct RolloutOptions : ChangeOptions {
+  bool force = false;         // replaces also what is up to date
+  bool version_only = false;  // kStalePlan if the inventory changes more than the version
+  bool roll_back = true;      // false: stop where it failed, and leave what was done
+  bool canary_only = false;   // leaves the rollout open after the canary
+  bool repeat_hooks = false;  // also if they have succeeded for this version
+  std::optional<GitCommit> source_commit{};  // in a master: as its client says
+};
+
+enum class Goal {
+  kRollOut,
+  kRemove,
+  kKeepCanary,  // the service is compared with the inventory, and stays as it is
+  kNone,        // it has no version to run
+};
+
+struct WantedService {
+  ServiceName service{};
+  Goal goal = Goal::kRollOut;
+  std::string action{};  // for the history
+  RolloutOptions options{};
+
+  // The spec. Hosts and other services are those of the operation's inventory.
+  std::shared_ptr<const Inventory> inventory{};
+  Version version{};
+  bool stateful = false;         // also if only today's manifest says so
+  bool from_checkout = false;    // today's manifest, with the secrets of their sources
+  bool names_version = false;    // the operator has asked for this version, so its hooks are due
+  bool is_known_good = false;    // a spec that has run before
+  bool keeps_variables = false;  // as they are deployed
+
+  // The release. Planning needs only its digest.
+  std::string release_digest{};
+  std::shared_ptr<const ReleaseInfo> files{};  // as the store has them, if it does
+  std::optional<ReleaseSource> release{};      // verified, and ready to be pushed
+  ServiceName sibling{};  // of a new process: the one whose version and release it takes
+
+  // The placement. With `moves`, only those instances change, and only their host.
+  std::map<int, HostName> moves{};
+  std::optional<HostLoad> load{};      // for new instances; nullopt: as the registry says
+  bool has_canary = true;              // with `canary_only`; false: no instance changes
+  bool requires_dependencies = false;  // otherwise one that is not deployed only causes advice
+
+  std::string retired{};  // for Goal::kNone: that it was, and what brings it back
+  // Pure. Whether a plan stays within what the operator has seen.
+  std::function<Result<void>(const Planned&)> approve{};
+
+  const Manifest& manifest() const { return inventory->services.at(service); }
+  bool hasSpec() const { return goal == Goal::kRollOut || goal == Goal::kKeepCanary; }
+  bool isMove() const { return !moves.empty(); }
+  bool hasHooks() const {
+    return names_version && (manifest().hooks.pre_deploy || manifest().hooks.post_deploy);
+  }
+};
+
+struct Wanted {
+  std::vector<WantedService> services{};  // dependencies first
+  // All that the command rolls out or removes, also if `services` is only one group of them.
+  std::set<ServiceName> scope{};
+  CheckoutUse settings = CheckoutUse::kIfCurrent;
+  // Resolves again what may have changed while the command waited for its locks.
+  std::function<Result<std::vector<WantedService>>(Operation&, std::vector<WantedService>)> renew{};
+
+  void add(WantedService one) {
+    if (one.goal == Goal::kRollOut || one.goal == Goal::kRemove) scope.insert(one.service);
+    services.push_back(std::move(one));
+  }
+};
+
+}  // namespace cctl::ops

@@ -1,0 +1,37 @@
+// `plan` and `apply`: the inventory against what runs, for one service or all.
+#pragma once
+
+#include "ops/change/outcome.h"
+#include "ops/change/resolve.h"
+
+namespace cctl::ops {
+
+// Changes nothing, and fetches no release. What `apply` would refuse is a warning, unless there is
+// no valid plan.
+[[nodiscard]] Result<Proposal> planCluster(Operation& operation, const ApplyRequest& request);
+
+// An error of either ends the command before its first change.
+struct ApplyQuestions {
+  using Ask = std::function<Result<void>(const Proposal&)>;
+  Ask verify{};   // once the plan is known
+  Ask confirm{};  // once it has passed all checks, if there is work
+};
+
+struct AppliedService {
+  ServiceName service;
+  Version version;
+  bool gone = false;
+  DeployOutcome outcome;
+};
+
+struct ApplyOutcome : ChangeOutcome {
+  Proposal proposal;
+  std::vector<AppliedService> services;  // those that were begun; the last one may have failed
+  bool any_applied = false;              // a service was changed, and its change has ended
+};
+
+// An error means that no instance was changed.
+[[nodiscard]] Result<ApplyOutcome> applyInventory(Operation& operation, const ApplyRequest& request,
+                                                  const ApplyQuestions& questions = {});
+
+}  // namespace cctl::ops

@@ -1,0 +1,89 @@
+#include "ops/commands/roll_out.h"
+
+#include "ops/change/carry_out.h"
+#include "ops/change/decide.h"
+#include "ops/change/observe.h"
+#include "ops/engine/deploy_hooks.h"
+#include "ops/plan/siblings.h"
+
+namespace cctl::ops {
+namespace {
+
+Result<Seen> observeWithoutLock(Operation& operation, const Wanted& wanted) {
+  CCTL_TRY(const auto snapshot, connectFor(operation, wanted));
+  CCTL_TRY(Seen seen, observe(snapshot->operation(), wanted, Depth::kPreview));
+  for (const WantedService& one : wanted.services) {
+    SeenService& own = seen.services.at(one.service);
+    own.readiness = observeReadiness(snapshot->operation(), one, own);
+  }
+  return seen;
+}
+
+Result<DeployOutcomes> showRollout(Operation& operation, const Wanted& wanted) {
+  const RolloutOptions& options = wanted.services.front().options;
+  CCTL_TRY(const Seen seen, observeWithoutLock(operation, wanted));
+  const Proposal proposal = decide(wanted, seen);
+  CCTL_CHECK(acceptProposal(operation, proposal));
+  CCTL_CHECK(checkUnlocked(operation, wanted.scope, options.lock_wait));
+  DeployOutcomes outcomes;
+  for (const ServicePlan& plan : proposal.services) {
+    const SeenService& own = seen.services.at(plan.service);
+    DeployOutcome& outcome = outcomes.emplace_back(plannedOutcome(plan, *own.plan));
+    outcome.ready = static_cast<int>(plan.plan.kept.size());
+    outcome.downtime = own.preview->downtime;
+    if (plan.names_version)
+      reportUnplannedHooks(operation, own.plan->planned, own.plan->hooks, options.repeat_hooks);
+    for (const DeployHook hook : plan.hooks)
+      operation.events.phase(
+          fmt::format("would run {} on {}", hookName(hook), plan.planned.placement.front().host));
+  }
+  return outcomes;
+}
+
+Result<DeployOutcomes> performRollout(Operation& operation, const Wanted& wanted) {
+  CarriedOut done = carryOutGroups(operation, {wanted}, {wanted.settings});
+  const Propagation propagation =
+      done.needs_finish ? finishOrSync(*done.operation, wanted.services.front().options, done.end)
+                        : Propagation();
+  if (done.refusal) return fail(*done.refusal);
+  for (DeployOutcome& one : done.groups.front()) one.propagation = propagation;
+  return std::move(done.groups.front());
+}
+
+void warnOfRemovedProcesses(Operation& operation, const ServiceName& application) {
+  const auto all = readAllDesired(operation.registers);
+  if (!all) return;  // the deploy's result stands
+  for (const auto& [service, desired] : *all)
+    if (wasProcessOf(operation.inventory(), application, service, desired))
+      operation.warnOnce(
+          service.str(),
+          fmt::format("is deployed, but not in the inventory; 'clusterctl apply {}' removes it",
+                      service));
+}
+
+}  // namespace
+
+Result<DeployOutcomes> rollOut(Operation& operation, const Wanted& wanted) {
+  const Timer timer(operation.runtime());
+  CCTL_CHECK(acceptProposal(operation, decide(wanted, Seen())));  // before any host is contacted
+  CCTL_TRY(DeployOutcomes outcomes, wanted.services.front().options.dry_run
+                                        ? showRollout(operation, wanted)
+                                        : performRollout(operation, wanted));
+  for (DeployOutcome& one : outcomes) one.took = timer.elapsed();
+  return outcomes;
+}
+
+Result<void> checkRollout(Operation& operation, const Wanted& wanted) {
+  CCTL_TRY(const Seen seen, observeWithoutLock(operation, wanted));
+  return acceptProposal(operation, decide(wanted, seen));
+}
+
+Result<DeployOutcomes> deploy(Operation& operation, const DeployRequest& request) {
+  CCTL_TRY(const Wanted wanted, resolve(operation, request));
+  CCTL_TRY(DeployOutcomes outcomes, rollOut(operation, wanted));
+  if (operation.inventory().applications.contains(request.service))
+    warnOfRemovedProcesses(operation, request.service);
+  return outcomes;
+}
+
+}  // namespace cctl::ops

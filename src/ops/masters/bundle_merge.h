@@ -1,0 +1,23 @@
+// Merges what a command sends into the masters' bundle. Pure.
+#pragma once
+
+#include "ops/core/checkout.h"
+#include "ops/masters/bundle.h"
+
+namespace cctl::ops {
+
+struct BundleUpdate {
+  const Inventory& checkout;
+  Bundle own;  // all of the checkout
+  FileFilter is_sent;
+  // Those of cluster.yaml and the local files that the masters keep. The routes and all local files
+  // go with cluster.yaml.
+  std::set<std::string> kept;
+};
+// kRefused if the result is no valid inventory.
+[[nodiscard]] Result<Bundle> mergeBundles(const Bundle& current, const BundleUpdate& update);
+
+// The names of the files that differ, such as "services/web.yaml".
+std::vector<std::string> changesBetween(const Bundle& before, const Bundle& after);
+
+}  // namespace cctl::ops

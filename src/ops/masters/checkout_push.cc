@@ -1,0 +1,150 @@
+#include "ops/masters/checkout_push.h"
+
+#include <algorithm>
+#include "model/config/master_service.h"
+#include "ops/core/command_snapshot.h"
+#include "ops/masters/authorized_keys.h"
+#include "ops/masters/bundle_loading.h"
+#include "ops/masters/bundle_merge.h"
+#include "ops/masters/bundle_push.h"
+#include "ops/masters/inventory_commit.h"
+#include "ops/masters/sign_off_guard.h"
+#include "ops/state/superseded.h"
+
+namespace cctl::ops {
+namespace {
+
+// The masters must keep watching a host that has instances.
+Result<void> checkNoHostIsDropped(Operation& operation, const MasterRoutes& routes) {
+  const auto is_dropped = [&](const HostName& host) {
+    return routes.contains(host) && operation.inventory().findHost(host) == nullptr;
+  };
+  if (std::none_of(routes.begin(), routes.end(),
+                   [&](const auto& one) { return is_dropped(one.first); }))
+    return {};
+  CCTL_TRY(const auto all, readAllDesired(operation.registers));
+  for (const auto& [service, desired] : all)
+    for (const Placed& placed : placementOf(service, desired))
+      if (is_dropped(placed.host) && service.str() != kMasterService)
+        return fail(Code::kRefused,
+                    "this inventory lacks {}, where {} is placed; update your checkout, or run "
+                    "'clusterctl apply {}' to move it",
+                    placed.host, placed.instance, service);
+  return {};
+}
+
+// Authorizes the masters on new and changed hosts. One that no master watches may have lost their
+// keys by `unbootstrap`.
+Result<void> updateRoutes(Operation& operation, const MasterRecord& record, MasterRoutes& routes) {
+  const Inventory& inventory = operation.inventory();
+  CCTL_CHECK(checkNoHostIsDropped(operation, routes));
+  for (const HostName& host : inventory.host_order)
+    if (!routes.contains(host)) operation.fleet.begin({host}, Need::kShim);
+  // The leader reaches the other hosts, and has the same settings for them.
+  std::vector<HostConnection*> changed = connectedOf(operation.fleet, operation.fleet.inUse());
+  std::erase_if(changed, [&](const HostConnection* host) {
+    const auto route = routes.find(host->name);
+    return route != routes.end() && host->hello.watched &&
+           route->second.stamp == routeStamp(*inventory.findHost(host->name), *host, record.keys);
+  });
+  for (const auto& [host, error] : authorizeOn(operation, changed, record.keys, routes))
+    operation.events.warning(
+        host.str(), "the masters were not authorized: " + withoutHost(host, error.message));
+
+  return checkReachesRegistry(inventory, routes);
+}
+
+// A command records its files before it replaces the bundle, and reads the record of the files
+// after that of the bundle. So it either sees a colleague's change, or fails with kConflict.
+Result<Bundle> nextBundle(Operation& operation, const MasterRecord& record, const Bundle& current,
+                          const Sent& sent) {
+  const Inventory& inventory = operation.inventory();
+  BundleUpdate update{inventory, {}, sentFiles(inventory, sent), {}};
+  for (const auto& [name, manifest] : inventory.services)
+    if (update.is_sent(manifestFileOf(inventory.applicationOf(name))))
+      CCTL_CHECK(checkMastersKnow(operation, versionedUsesOf(inventory, manifest)));
+  CCTL_TRY(MasterRoutes routes, routesOf(current));
+  const bool sends_settings = checkoutApplies(operation, sent.settings);
+  if (sends_settings) {
+    CCTL_CHECK(checkMastersKnow(operation, versionedUsesOfCluster(inventory)));
+    CCTL_CHECK(updateRoutes(operation, record, routes));
+  }
+  CCTL_TRY(update.own, makeBundle(inventory, routes, operation.cancel));
+  const Bundle local = localEntriesOf(update.own);
+  CCTL_TRY(update.kept, recordCheckout(operation, sent, &local));
+  if (!sends_settings) update.kept.insert(kClusterFile);
+  CCTL_TRY(Bundle bundle, mergeBundles(current, update));
+  const bool is_whole = bundle == update.own;
+  if (!update.kept.contains(kClusterFile)) {
+    CCTL_TRY(bundle, guardSignOff(operation, current, std::move(bundle)));
+  }
+  if (is_whole || bundle != current)
+    CCTL_CHECK(recordBundleCommit(operation, bundleDigest(bundle), is_whole ? "" : record.bundle));
+  return bundle;
+}
+
+Result<void> pushInventory(Operation& live, const MasterRecord& record, const Sent& sent) {
+  const ServiceName own_service(kMasterService);
+  CCTL_TRY(const auto snapshot,
+           CommandSnapshot::read(live, {.keys = {supersededKey({}), "desired/" + own_service.str(),
+                                                 commitsKey(own_service)}}));
+  Operation& operation = snapshot->operation();
+  HostErrors unreachable;
+  const std::vector<HostConnection*> masters =
+      connectedMasters(operation.fleet, record.keys, unreachable);
+  if (masters.empty()) return fail(Code::kUnreachable, "none of their hosts is reachable");
+  CCTL_CHECK(checkCommitted(operation));
+  CCTL_TRY(const Bundle current, fetchBundle(operation.fleet, record));
+  CCTL_TRY(const Bundle bundle, nextBundle(operation, record, current, sent));
+  if (bundle == current) return {};
+  // A master whose host misses the bundle fetches it from the others.
+  const auto stored = doForEach(operation.fleet, masters, [&](HostConnection* host) {
+    return storeBundle(*host, bundle, operation.caller(0));
+  });
+  if (std::ranges::none_of(stored, [](const auto& one) { return one.has_value(); }))
+    return stored.front();
+  const std::string digest = bundleDigest(bundle);
+  CCTL_CHECK(replaceBundle(operation.registers, record, digest));
+  const std::vector<std::string> changes = changesBetween(current, bundle);
+  operation.events.step("", fmt::format("pushed the inventory to the masters{}{}",
+                                        changes.empty() ? "" : ": ", fmt::join(changes, ", ")));
+  pruneMasterFiles(live, masters, digest);
+  return awaitBundleLoaded(operation, namesOf(masters));
+}
+
+Result<void> sendOnce(Operation& operation, Operation& observer, const Sent& sent) {
+  CCTL_TRY(const MasterRecord record, readMasterRecord(observer.registers));
+  if (!record.keys.empty())
+    return pushInventory(operation, record, sent).map_error([](const Error& error) {
+      return error.context(
+          "the masters keep their previous inventory until 'clusterctl sync' succeeds");
+    });
+  // A write would initialize the registry of a cluster that has none.
+  CCTL_TRY(const std::vector<std::string> deployed, observer.registers.list("desired/"));
+  if (deployed.empty() || !checkCommitted(operation)) return {};
+  const auto recorded = recordCheckout(observer, sent, nullptr);
+  return recorded ? Result<void>()
+                  : fail(recorded.error().context("the inventory's changes were not recorded"));
+}
+
+}  // namespace
+
+Result<void> sendCheckout(Operation& operation, Operation& observer, const Sent& sent) {
+  constexpr int kMostAttempts = 5;
+  if (!operation.secrets.runs_sources) return {};
+  Result<void> done = sendOnce(operation, observer, sent);
+  for (int i = 1; i < kMostAttempts && !done && done.error().code == Code::kConflict; ++i)
+    done = sendOnce(operation, operation, sent);
+  if (!done && done.error().code == Code::kRefused && sent.settings != CheckoutUse::kNone &&
+      !sent.services.empty())
+    std::ignore = sendCheckout(operation, operation, {CheckoutUse::kNone, sent.services});
+  return done;
+}
+
+void sendCheckoutOrWarn(Operation& operation, Operation& observer, const Sent& sent) {
+  if (operation.isCancelled()) return;
+  if (const Result<void> done = sendCheckout(operation, observer, sent); !done)
+    operation.warnOnce("", done.error().message);
+}
+
+}  // namespace cctl::ops
