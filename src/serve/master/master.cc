@@ -5,6 +5,7 @@
 #include "serve/master/ingress_monitor.h"
 #include "serve/master/leader_answers.h"
 #include "serve/master/service_monitor.h"
+#include "serve/master/settings_monitor.h"
 
 namespace cctl::serve {
 namespace {
@@ -51,6 +52,7 @@ class RunningMaster final : public Master, private SessionListener {
     hosts_.configure(*inventory);
     registers_.setInventory(inventory);
     watch_.setInventory(*inventory);
+    settings_.suspect(inventory->host_order);
     sessions_.setInventory(std::move(inventory));
   }
 
@@ -131,6 +133,7 @@ class RunningMaster final : public Master, private SessionListener {
     for (const auto snapshot = model_.snapshot(); const auto& [name, service] : snapshot->services)
       services_.revisit(name, Millis(0));
     repairs_.sweep();
+    settings_.suspect(model_.inventory()->host_order);
   }
 
   void onOpen(const Session& session) override {
@@ -139,6 +142,7 @@ class RunningMaster final : public Master, private SessionListener {
       host.shim_version = session->hello.version;
     });
     hosts_.onSession(*session);
+    settings_.suspect({session->name});
     pusher_.flush();
   }
 
@@ -189,6 +193,7 @@ class RunningMaster final : public Master, private SessionListener {
   Repairs repairs_{context_, hosts_, reports_};
   ServiceMonitor services_{context_, repairs_};
   IngressMonitor ingress_{context_};
+  SettingsMonitor settings_{context_};
   RegistryWatch watch_{
       [this](const ServiceName& service) { services_.revisit(service, Millis(0)); },
       [this] { refresh(); }};
