@@ -356,6 +356,7 @@ int reportResult(Context& context, const Result<int>& code) {
   // Members that were not waited for any more are not missing.
   if (error.code == Code::kNoQuorum && context.cancel().cancelled())
     error = {Code::kCancelled, "interrupted"};
+  error.message = context.advice().in(error.message);
   context.progress().finish();
   tell(stderr,
        context.painter().paint(Style::kBad, "clusterctl: " + printable(error.message)) + "\n");
@@ -381,6 +382,7 @@ int runCommandLine(const std::vector<std::string>& arguments, const ops::ShimIma
     setLastWords(dumpJson(errorJson({Code::kCancelled, "interrupted again, and left at once"})) +
                  "\n");
   Context context(parsed->globals, typedText(arguments), shim, cancel, on_step, backend);
+  context.setAdviceIn(adviceInResultsOf(parsed->words.front()));
   return reportResult(context, limitUploads(parsed->globals.bwlimit).and_then([&] {
     return backend == nullptr && isServerSet() ? runWithServer(context, *parsed)
                                                : parsed->run(context);

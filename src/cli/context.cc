@@ -83,7 +83,9 @@ Context::Context(Globals globals, std::string typed, ops::ShimImage shim, Cancel
       painter_(wantsColour(globals_.colour), !globals_.wide, globals_.columns),
       progress_(stderr,
                 backend == nullptr && ::isatty(STDERR_FILENO) != 0 && ::isatty(STDOUT_FILENO) != 0,
-                painter_, verbosityOf(globals_)) {}
+                painter_, verbosityOf(globals_)) {
+  progress_.setAdvice(advice_);
+}
 
 Result<const Inventory*> Context::inventory() {
   if (!inventory_ && backend_ != nullptr) inventory_ = backend_->inventory();
@@ -275,7 +277,8 @@ Result<void> Context::ask(const std::string& question, int terminal) {
   return fail(Code::kCancelled, "nothing was changed");
 }
 
-void Context::print(const std::string& text) {
+void Context::print(const std::string& result) {
+  const std::string text = json() ? result : advice_.in(result, advice_in_);
   progress_.finish();
   if (output_)
     output_(text);
@@ -285,7 +288,8 @@ void Context::print(const std::string& text) {
     putResult(::isatty(STDOUT_FILENO) != 0 ? withoutC1(text) : text);
 }
 
-void Context::printJson(const Json& result) {
+void Context::printJson(const Json& plain) {
+  const Json result = advice_in_ == AdviceIn::kAnything ? advice_.inJson(plain) : plain;
   if (collect_) return collect_(result);
   if (globals_.output == OutputFormat::kJsonLines) return printJsonLine(result);
   print(dumpJsonPretty(result) + "\n");

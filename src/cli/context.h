@@ -62,6 +62,8 @@ class Context {
   Remote* remote() const { return remote_.get(); }
   void setRemote(std::shared_ptr<Remote> remote) { remote_ = std::move(remote); }
   const Painter& painter() const { return painter_; }
+  const Advice& advice() const { return advice_; }
+  void setAdviceIn(AdviceIn results) { advice_in_ = results; }
   Progress& progress() { return progress_; }
 
   // Loaded and checked once; kBadInput with every problem otherwise.
@@ -140,6 +142,8 @@ class Context {
   const StepHook on_step_;
   Backend* const backend_;
   const Painter painter_;
+  const Advice advice_ = inMaster() ? Advice() : Advice(globals_.inventory);
+  AdviceIn advice_in_ = AdviceIn::kAnything;
   Progress progress_;
   bool only_looks_ = false;
   bool may_leave_out_ = false;

@@ -19,6 +19,8 @@ import textwrap
 import time
 import unittest
 
+import advice
+
 HERE = os.path.dirname(os.path.abspath(__file__))
 TOP = os.path.dirname(os.path.dirname(HERE))
 BUILD_DIR = os.path.abspath(os.environ.get("BUILD_DIR", os.path.join(TOP, "build", "release")))
@@ -27,6 +29,8 @@ FAULTS = os.path.join(BUILD_DIR, "tests", "drivers", "clusterctl_faults")
 sys.path.insert(0, os.path.join(TOP, "tests", "testbed"))
 
 from testbed import Testbed, TestbedError, namespaces_permitted  # noqa: E402
+
+advice.check_all_of(CLUSTERCTL, FAULTS)
 
 # A service in one script: answers with its version, its arguments and its config; ready at
 # /healthz. MODE decides how it misbehaves. It does without http.server, whose import would

@@ -12,7 +12,8 @@ import shlex
 import signal
 import subprocess
 
-from harness import BUILD_DIR, Cluster, ClusterTest, TestbedError, namespaces_permitted
+import advice
+from harness import BUILD_DIR, CLUSTERCTL, Cluster, ClusterTest, TestbedError, namespaces_permitted
 
 DRIVER = os.path.join(BUILD_DIR, "tests", "sim", "cli", "clusterctl_sim")
 ALL_REAL = os.environ.get("TEST_HOSTS") == "real" or os.environ.get("TEST_VARIANTS") == "all"
@@ -158,7 +159,7 @@ class SimCommand:
 
     def communicate(self, timeout=None):
         self.wait(timeout)
-        return self.stdout.text, self.stderr.text
+        return advice.checked(CLUSTERCTL, self.args, self.stdout.text, self.stderr.text)
 
     def send_signal(self, number):
         self.bed.ask("signal", job=self.job, signal=number)

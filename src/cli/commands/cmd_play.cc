@@ -202,6 +202,7 @@ class Player {
     auto own = std::make_unique<Context>(
         globals, fmt::format("{}: {}", context_.typed(), step.name), context_.shim(),
         context_.cancel(), StepHook(), context_.backend());
+    own->setAdviceIn(adviceInResultsOf(step.operation));
     if (context_.json()) own->capture(&result.output);
     return own;
   }

@@ -354,8 +354,8 @@ void showLive(Context& context, const Look& look, const Shower& shower, Millis i
   if (number != 1) {
     LiveScreen screen;
     for (int i = 1; i != number; ++i) {
-      screen.draw(shower.text(look()) + context.painter().paint(Style::kDim, "q or Ctrl-C to end") +
-                  "\n");
+      screen.draw(context.advice().in(shower.text(look())) +
+                  context.painter().paint(Style::kDim, "q or Ctrl-C to end") + "\n");
       if (!screen.wait(interval, context.cancel())) return;
     }
   }

@@ -137,7 +137,7 @@ void Progress::print(const ops::OpEvent& event) {
   using Kind = ops::OpEventKind;
   const bool matters = event.kind == Kind::kWarning || event.kind == Kind::kFailure;
   if (verbosity_ == Verbosity::kQuiet && !matters) return;
-  const std::string words = printable(about(event.subject, event.text));
+  const std::string words = printable(advice_.in(about(event.subject, event.text)));
   std::string text;
   switch (event.kind) {
     case Kind::kPhase:

@@ -9,6 +9,7 @@
 #include <thread>
 #include <vector>
 
+#include "cli/advice.h"
 #include "cli/terminal/escape.h"
 #include "cli/terminal/transfer.h"
 #include "ops/fleet/event.h"
@@ -79,6 +80,7 @@ class Progress final : public ops::EventSink {
   void hush();
   // Passes events to `sink` instead of showing them. Call it before the first event.
   void forwardTo(ops::EventSink& sink) { forward_ = &sink; }
+  void setAdvice(Advice advice) { advice_ = std::move(advice); }  // the same
 
  private:
   void animate();
@@ -91,6 +93,7 @@ class Progress final : public ops::EventSink {
   const Painter painter_;
   const Verbosity verbosity_;
   ops::EventSink* forward_ = nullptr;
+  Advice advice_;
 
   std::mutex mutex_;
   std::condition_variable changed_;

@@ -1,0 +1,69 @@
+#include "cli/advice.h"
+
+#include <algorithm>
+#include <cstdlib>
+#include <nlohmann/json.hpp>
+#include <set>
+#include "cli/command.h"
+#include "transport/shell_quote.h"
+
+namespace cctl::cli {
+namespace {
+
+bool beginsWithCommand(std::string_view text) {
+  static const std::vector<Command> table = commandTable();
+  const size_t begin = text.find_first_not_of(" \n");  // the line may have been wrapped
+  if (begin == 0 || begin == std::string_view::npos) return false;
+  text.remove_prefix(begin);
+  const std::string_view word =
+      text.substr(0, text.find_first_not_of("abcdefghijklmnopqrstuvwxyz-"));
+  return word == "-v" || std::ranges::count(table, word, &Command::name) > 0;
+}
+
+}  // namespace
+
+AdviceIn adviceInResultsOf(const std::string& command) {
+  static const std::set<std::string> records = {"history", "lock", "events", "clients"};
+  static const std::set<std::string> data = {"logs", "render",     "exec",   "run", "watch",
+                                             "help", "completion", "schema", "init"};
+  if (data.contains(command)) return AdviceIn::kNothing;
+  return records.contains(command) ? AdviceIn::kQuotes : AdviceIn::kAnything;
+}
+
+// The variable may have been set for this command alone, or -i may override it.
+Advice::Advice(const std::string& inventory) {
+  const char* variable = std::getenv("CLUSTERCTL_INVENTORY");
+  if (inventory != Globals().inventory ||
+      (variable != nullptr && *variable != 0 && inventory != variable))
+    option_ = " " + ssh::shellJoin({"-i", inventory});
+}
+
+std::string Advice::in(std::string text, AdviceIn where) const {
+  constexpr std::string_view kProgram = "clusterctl";
+  if (option_.empty() || where == AdviceIn::kNothing) return text;
+  const std::string_view openers = where == AdviceIn::kQuotes ? "'`" : "'` \n";
+  for (size_t at = text.find(kProgram); at != std::string::npos; at = text.find(kProgram, at)) {
+    const char before = at == 0 ? '\n' : text[at - 1];
+    at += kProgram.size();
+    if (openers.find(before) == std::string_view::npos ||
+        !beginsWithCommand(std::string_view(text).substr(at)))
+      continue;
+    text.insert(at, option_);
+    at += option_.size();
+  }
+  return text;
+}
+
+Json Advice::inJson(Json json, bool is_next_step) const {
+  static const std::set<std::string> messages = {"error", "problem", "text", "why", "do", "hint"};
+  if (option_.empty() || !json.is_structured()) return json;
+  for (const auto& one : json.items()) {
+    if (one.value().is_string() && (messages.contains(one.key()) || is_next_step))
+      one.value() = in(one.value().get<std::string>());
+    else if (one.key() != "value" && one.key() != "vars")
+      one.value() = inJson(std::move(one.value()), is_next_step || one.key() == "next");
+  }
+  return json;
+}
+
+}  // namespace cctl::cli
