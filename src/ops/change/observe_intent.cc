@@ -7,6 +7,7 @@
 #include "ops/core/contacts.h"
 #include "ops/core/observe.h"
 #include "ops/core/render_context.h"
+#include "ops/masters/inventory_commit.h"
 #include "ops/plan/desired_edits.h"
 #include "ops/plan/targets.h"
 
@@ -26,7 +27,17 @@ VariableSet withDeployedValues(VariableSet own, const VariableSet& deployed,
   return own;
 }
 
-// Empty if the inventory's values apply.
+bool hasAllVariables(const VariableSet& own, const VariableSet* deployed,
+                     const Manifest& manifest) {
+  if (deployed == nullptr) return false;
+  const Json needed = Json::parse(own.facts).at("vars");
+  const Json known = Json::parse(deployed->facts).at("vars");
+  for (const auto& [name, value] : needed.items())
+    if (!manifest.vars.contains(name) && !known.contains(name)) return false;
+  return true;
+}
+
+// Empty if the inventory's values apply. Only a committed one may fill in what is not deployed.
 Result<std::vector<VariableSet>> keptVariables(Operation& operation, const WantedService& wanted,
                                                const Desired& desired, const Intent& intent) {
   std::vector<VariableSet> merged;
@@ -35,8 +46,13 @@ Result<std::vector<VariableSet>> keptVariables(Operation& operation, const Wante
   if (own.empty()) return merged;
   RunSetting setting = intent.setting;
   setting.values = deployedTarget(desired).values;
-  CCTL_TRY(const RolloutValues deployed,
-           recordedValues(operation, setting, hostsOf(intent.instances)));
+  const std::vector<HostName> hosts = hostsOf(intent.reachable());
+  CCTL_TRY(const RolloutValues deployed, recordedValues(operation, setting, hosts));
+  for (const HostName& host : hosts)
+    if (const VariableSet* needed = variablesOf(own, host);
+        needed != nullptr && operation.secrets.runs_sources &&
+        !hasAllVariables(*needed, variablesOf(deployed.variables, host), wanted.manifest()))
+      CCTL_CHECK(checkCommitted(operation));
   for (VariableSet rest : own) {
     for (const VariableSet& theirs : deployed.variables) {
       VariableSet both = withDeployedValues(rest, theirs, wanted.manifest());
@@ -44,7 +60,8 @@ Result<std::vector<VariableSet>> keptVariables(Operation& operation, const Wante
       std::erase_if(rest.hosts, [&](const HostName& host) { return theirs.hosts.contains(host); });
       if (!both.hosts.empty()) merged.push_back(std::move(both));
     }
-    if (!rest.hosts.empty()) merged.push_back(std::move(rest));
+    if (!rest.hosts.empty() && (merged.empty() || checkCommitted(operation)))
+      merged.push_back(std::move(rest));
   }
   return merged;
 }

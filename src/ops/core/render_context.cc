@@ -1,6 +1,7 @@
 #include "ops/core/render_context.h"
 
 #include "ops/core/value_keepers.h"
+#include "ops/masters/inventory_commit.h"
 #include "ops/plan/handovers.h"
 
 namespace cctl::ops {
@@ -47,12 +48,14 @@ Result<RunSetting> withDeployedContext(Operation& operation, RunSetting setting,
   const auto context = std::make_shared<RenderContext>();
   setting.context = context;
   CCTL_TRY(RolloutValues values, recordedValues(operation, setting, hostsOf(instances)));
-  for (const auto& [id, host] : instances)
-    if (values.uses_variables && variablesOf(values.variables, host) == nullptr)
-      operation.warnOnce(
-          id.service.str(),
-          fmt::format("no reachable host keeps its variables for {}, so {} gets the inventory's",
-                      host, id));
+  for (const auto& [id, host] : instances) {
+    if (!values.uses_variables || variablesOf(values.variables, host) != nullptr) continue;
+    if (operation.secrets.runs_sources) CCTL_CHECK(checkCommitted(operation));
+    operation.warnOnce(
+        id.service.str(),
+        fmt::format("no reachable host keeps its variables for {}, so {} gets the inventory's",
+                    host, id));
+  }
   context->secrets = std::move(values.secrets);
   context->variables = std::move(values.variables);
   if (!usesPeers(manifest, inventory.templates)) return setting;
