@@ -186,6 +186,7 @@ Result<ops::ApplyRequest> applyRequest(Context& context, const PlanOptions& opti
   CCTL_TRY(request.lock_wait, context.lockWait());
   request.dry_run = context.globals().dry_run;
   request.sources = releaseSources(context);
+  request.sources.hosts_add_signatures = true;
   request.skip_unreachable = options.skip_unreachable;
   request.without_data = options.without_data;
   request.accept_links = options.accept_links;

@@ -58,7 +58,8 @@ ops::ReleaseSources releaseSources(Context& context, const SourceOptions& from) 
     return {.given = [offered](const ServiceName&, const Version&) { return *offered; }};
   }
   if (from.isGiven()) return {.given = std::bind_front(releaseFromSource, std::ref(context), from)};
-  return {.image = std::bind_front(releaseFromTag, std::ref(context), from)};
+  return {.image = std::bind_front(releaseFromTag, std::ref(context), from),
+          .hosts_add_signatures = false};
 }
 
 }  // namespace cctl::cli

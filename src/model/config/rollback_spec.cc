@@ -22,7 +22,11 @@ void copyKey(const Json& from, const char* key, Json& to) {
 void keepPlacement(const Manifest& then, const Manifest& now, Json& keys) {
   const Json today = keysOfManifest(now);
   for (const char* key : {"upgrade", "failover", "tags"}) copyKey(today, key, keys);
-  if (!then.isJob() || now.isJob()) copyKey(today, "place", keys);
+  const bool creates_mount =
+      then.container &&
+      std::ranges::any_of(then.container->mounts, [](const auto& one) { return one.create; });
+  if ((!then.isJob() || now.isJob()) && (!creates_mount || now.place.hosts.size() == 1))
+    copyKey(today, "place", keys);
   const bool keeps_own_data =
       then.container && !then.container->volumes.empty() && !today.contains("stateful");
   if (!keeps_own_data) copyKey(today, "stateful", keys);

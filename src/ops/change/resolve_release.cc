@@ -40,7 +40,9 @@ Result<ReleaseSource> resolveRelease(Operation& operation, const ServiceName& na
   const ServiceName application = inventory.applicationOf(name);
   if (sources.given) return sources.given(application, version);
   Result<ReleaseSource> found = loadRelease(inventory, name, version, SystemClock().wall());
-  if (found || (found.error().code != Code::kNotFound && found.error().code != Code::kRefused))
+  if (found) return found;
+  const Code lack = found.error().code;
+  if (lack != Code::kNotFound && (lack != Code::kRefused || !sources.hosts_add_signatures))
     return found;
   CCTL_CHECK(checkLocalCopy(inventory, name, version));
   found = releaseFromHosts(operation, name, version, dry_run, found.error());

@@ -10,6 +10,8 @@ struct ReleaseSources {
   using Add = std::function<Result<ReleaseSource>(const ServiceName& application, const Version&)>;
   Add given{};  // the operator has named a source, or a client has offered an upload
   Add image{};  // fetches the tag of the manifest's repository; a master has none
+  bool hosts_add_signatures =
+      true;  // false: a local copy that is not signed off is refused at once
 };
 
 // In this order: the given source, the local store, the hosts, and the image's registry. `name` is
