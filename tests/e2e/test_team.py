@@ -101,6 +101,22 @@ class Operators(TeamCase):
         self.assertIn("2 healthy links", c.run("status", "front").stdout)
         self.assertIn("front.db", c.run("-v", "status", "front").stdout)
 
+    def test_a_revert_is_current_and_its_ancestor_is_not(self):
+        c = self.c
+        c.run("deploy", "reverted", "1", "--from", sleeper(self.service("reverted"), 1))
+        own = self.checkout()
+        before = (own / "cluster.yaml").read_text()
+        commit(own)
+        behind = shutil.copytree(own, own.parent / "behind")
+        for text in (before + "\nalerts: [{on: [crash], host_exec: [/bin/true]}]\n", before):
+            (own / "cluster.yaml").write_text(text)
+            commit(own)
+            said = c.run("restart", "reverted", inventory=own).stderr
+            self.assertIn("changed settings: alerts", said)
+            self.assertNotIn("lacks the change", said)
+            said = c.run("restart", "reverted", inventory=behind).stderr
+            self.assertEqual("lacks the change of cluster.yaml" in said, text != before)
+
     def test_a_refused_login_is_no_lost_quorum(self):
         self.c.run("bootstrap")
         for user in ("plain", "unknown"):
@@ -173,6 +189,33 @@ class Pipelines(TeamCase):
         self.assertEqual(self.m.get("services/queued/releases")["releases"][0]["commit"]["id"], built)
         oldest = self.c.json("release", "list", "queued", "--cluster")["releases"][0]
         self.assertEqual((oldest["version"], oldest["hosts"]), ("1", ["host1"]))  # a past generation holds it there
+
+    def test_one_that_waits_gets_the_new_manifest_and_needs_its_token_still(self):
+        c, source = self.c, self.service("late", "env: {MODE: old}\n"
+                                         "health: {start_timeout: 3m, ready: {exec: [test, -e, /tmp/late]}}\n")
+        c.edit("late", "{group: all, count: 2}", "{hosts: [host1]}")
+        tokens = [c.run("token", "add", name, "--role", "deploy", "--service", "late").stdout.strip() for name in "ab"]
+        holder = c.start("deploy", "late", "1", "--from", sleeper(source, 1, "echo mode=$MODE"))
+        wait_for(lambda: "late" in c.run("lock", "show").stdout)
+        with contextlib.ExitStack() as stack:
+            jobs = []
+            for token in tokens:
+                ci = Runner(c.directory, self.m.url, token)
+                wait_for(lambda ci=ci: ci.run("history", "late", check=None).returncode == 0, what="the manifest")
+                job, said = stack.enter_context(ci.start("--lock-wait", "3m", "deploy", "late", "1"))
+                wait_for(lambda said=said: "waiting for" in said(), what="the job's place in the queue")
+                jobs.append(job)
+            reloads = self.m.log().count("reloaded the inventory")
+            c.edit("late", "MODE: old", "MODE: new")
+            c.run("token", "revoke", "b")
+            wait_for(lambda: self.m.log().count("reloaded the inventory") > reloads and
+                     ci.run("history", "late", check=None).returncode != 0, what="the edit and the revocation")
+            c.bed.exec(1, "touch", "/tmp/late")
+            holder.communicate(timeout=120)
+            self.assertEqual(jobs[0].wait(120), 0)
+            wait_for(lambda: any("revoked" in (one["error"] or "") for one in self.m.get("operations")["operations"]))
+        self.assertIn("mode=new", c.run("logs", "late").stdout)
+        self.assertEqual(len(c.json("history", "late")["entries"]), 2)
 
     @full_only
     def test_twenty_deploys_leave_few_releases_and_a_rollback(self):

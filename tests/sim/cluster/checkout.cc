@@ -58,7 +58,7 @@ World withShop(World world) {
   world.editFile("cluster.yaml", "secrets: {", "secrets: {staff: {env: SIM_STAFF}, ");
   world.putService(
       "shop", "{hosts: [host3, host4]}",
-      fmt::format("{}hooks: {{pre_deploy: [bin/server]}}\n"
+      fmt::format("{}hooks: {{pre_deploy: [bin/server], post_deploy: [bin/server]}}\n"
                   "processes: {{site: {{{}}}, worker: {{place: {{hosts: [host4]}}}}}}\n",
                   kUsesValues, kSiteRoute));
   world.editFile("services/shop.yaml", "health: {", "health: {start_timeout: 8s, ");
@@ -90,6 +90,8 @@ void Checkout::edit(const std::string& subject) {
     web_count = 3;
   else if (subject == "fewer")
     web_count = 1;
+  else if (subject == "alerts")
+    has_alerts = !has_alerts;
   else if (subject == "route")
     moves_route = !moves_route;
   else if (subject == "process")
@@ -115,6 +117,15 @@ const std::shared_ptr<const Inventory>& inventoryOf(const Checkout& checkout, bo
   world.editFile("services/web.yaml", "value0", fmt::format("value{}", checkout.setting));
   world.editFile("services/web.yaml", "count: 2", fmt::format("count: {}", checkout.web_count));
   if (with_shop) editShop(checkout, world);
+  if (checkout.has_alerts || checkout.is_uncommitted)
+    world.editFile("cluster.yaml",
+                   "vars:", "alerts: [{on: [crash], host_exec: [/bin/page]}]\nvars:");
+  if (checkout.is_uncommitted) {
+    world.editFile("cluster.yaml", "vars: {color: ",
+                   fmt::format("require_committed: true\nvars: {{color: {}", kUncommittedText));
+    world.editFile("cluster.yaml", "/bin/page", fmt::format("/bin/{}", kUncommittedText));
+    world.editFile("services/web.yaml", "SETTING: ", fmt::format("SETTING: {}", kUncommittedText));
+  }
   if (checkout.scales_db) world.editFile("services/db.yaml", "count: 1", "count: 2");
   if (checkout.lacks_host5) {
     world.editFile("cluster.yaml", "host[3-5]", "host[3-4]");

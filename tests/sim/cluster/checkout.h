@@ -5,6 +5,8 @@
 
 namespace cctl::opsim {
 
+inline constexpr char kUncommittedText[] = "half-finished";
+
 struct Checkout {
   int secret = 0;    // TOKEN of `web` and `shop`
   int variable = 0;  // their COLOR, from cluster.yaml
@@ -14,6 +16,8 @@ struct Checkout {
   bool renames_process = false;  // `shop-worker` to `shop-mailer`
   bool lacks_host5 = false;
   bool scales_db = false;
+  bool has_alerts = false;
+  bool is_uncommitted = false;  // with `require_committed`; its edits contain kUncommittedText
   auto operator<=>(const Checkout&) const = default;
 
   // Throws std::invalid_argument for an unknown subject.

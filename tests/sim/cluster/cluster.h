@@ -29,6 +29,12 @@ struct Mutant {
   bool drops_pushes = false;
   std::function<void(World&)> sabotage{};  // is called before each effect of a command
   bool splits_applications = false;        // their processes are deployed one after the other
+  bool splits_apply = false;  // `apply` checks the other services only after it has changed `web`
+  bool apply_forgets_hooks = false;
+  bool hides_uncommitted = false;
+  bool hides_ancestors = false;
+  bool sends_everything = false;       // every command sends its whole checkout
+  bool keeps_first_inventory = false;  // a pipeline that has waited for its lock
 };
 
 struct Cluster {

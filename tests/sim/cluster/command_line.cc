@@ -37,6 +37,7 @@ std::optional<Command> CommandLine::command() const {
   const auto common = [&](ops::ChangeOptions& request) {
     request.skip_unreachable = skip;
     request.lock_wait = Millis(has("--lock-wait") ? 120'000 : 0);
+    request.dry_run = has("--dry-run");
     request.without_data = has("--without-data");
   };
   const std::string name = word(0);
@@ -57,7 +58,7 @@ std::optional<Command> CommandLine::command() const {
       for (const auto& [service, version] : set_versions)
         request.versions[ServiceName(service)] = Version(version);
     });
-  if (name == "rollback") return rollback(word(1));
+  if (name == "rollback") return rollback(word(1), "", common);
   if (name == "migrate" && words.size() == 3 && !has("--from"))
     return migrate(word(1), word(2), common);
   if (name == "retire") return retire(word(1), skip);

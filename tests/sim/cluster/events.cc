@@ -8,6 +8,7 @@
 #include "registry/membership.h"
 #include "serve/core/observed_cluster.h"
 #include "sim/cluster/installed_bundle.h"
+#include "sim/cluster/twin_runs.h"
 
 namespace cctl::opsim {
 namespace {
@@ -77,7 +78,7 @@ void Stage::supplyMasters() {
     const auto inventory = cluster_.setup.masters == Masters::kInstalled
                                ? loadInstalledBundle(cluster_, one.name)
                                : cluster_.inventoryWith(cluster_.checkout);
-    if (inventory && inventory->digest != one.master->model().inventory()->digest)
+    if (inventory && inventory != one.master->model().inventory())
       one.master->setInventory(inventory);
   }
   cluster_.fibers.at(cluster_.world.now + Millis(2'000), nullptr, [this] { supplyMasters(); });
@@ -110,6 +111,8 @@ void Stage::play(const std::string& event) {
   const std::string& verb = words.at(0);
   if (verb == "wait") return cluster_.fibers.wait(Millis(std::stoi(words.at(1))));
   cluster_.log("EVENT " + event);
+  if (verb == "compare")
+    return compareTwinRuns(cluster_, CommandLine(event.substr(verb.size())), cluster_.checkout);
   if (verb != "$" && verb != "edit") requests_.onFault();
   if (verb == "$")
     startCommand(CommandLine(event.substr(1)));
@@ -199,12 +202,15 @@ bool Stage::playOnMaster(const Words& words) {
   return true;
 }
 
-void Stage::startCommand(const CommandLine& line) {
+void Stage::startCommand(CommandLine line) {
+  if (cluster_.setup.masters != Masters::kInstalled) line.options.erase("--pipeline");
   const bool is_split =
       cluster_.mutant.splits_applications && line.word(0) == "deploy" && line.word(1) == "shop";
   std::optional<Command> command = is_split ? deployEachProcess(line) : line.command();
   if (!command) throw std::invalid_argument("unknown command " + line.word(0));
   Checkout checkout = line.has("--colleague") ? Checkout() : cluster_.checkout;
+  if (line.has("--branch")) checkout.setting = checkout.variable = 7;
+  checkout.is_uncommitted = line.has("--uncommitted");
   // Installed masters would follow that inventory.
   checkout.lacks_host5 = line.has("--outdated") && cluster_.setup.masters != Masters::kInstalled;
   checkout.scales_db = line.has("--scaled") && !checkout.lacks_host5;
@@ -213,6 +219,7 @@ void Stage::startCommand(const CommandLine& line) {
   RunOptions options;
   options.inventory = cluster_.inventoryWith(checkout);
   options.wait_until = [this](Millis time) { cluster_.fibers.waitUntil(time); };
+  const auto check_sent = sending_.begin(line, checkout, *command, options);
   const auto member = team_.begin(line, *command, options);
   options.before_effect = [this, member](Process& process, const Effect& effect) {
     team_.beforeEffect(*member, process, effect);
@@ -228,12 +235,13 @@ void Stage::startCommand(const CommandLine& line) {
       {without_data || line.has("--skip-unreachable"), without_data, checkout.lacks_host5});
   ++commands_;
   next_effect_ = nullptr;
-  cluster_.fibers.spawn(nullptr, [this, options, waiver, request, member, command] {
+  cluster_.fibers.spawn(nullptr, [this, options, waiver, request, member, command, check_sent] {
     last_outcome_ = run(cluster_.world, *command, options);
     cluster_.log(fmt::format("ended: {}\n{}", command->text, last_outcome_.text()));
     cluster_.report(command->text, last_outcome_.violations);
     requests_.end(request, last_outcome_);
     team_.end(member, last_outcome_);
+    check_sent(last_outcome_);
     --commands_;
     data_checks_.commands.erase(waiver);
   });

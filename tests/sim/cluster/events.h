@@ -5,12 +5,15 @@
 //   crash HOST SERVICE | break HOST SERVICE | hang HOST SERVICE | kill-shim HOST | wipe HOST
 //   freeze MASTER | heal MASTER | restart-master MASTER
 //   back-up-registry | restore-registry | kill-command | interrupt-command | kill-waiter
-//   edit secret|variable|setting|more|fewer|route|process
+//   edit secret|variable|setting|more|fewer|route|process|alerts
+//   compare COMMAND (see twin_runs.h)
 //   $ COMMAND [OPTION...] [--outdated] [--scaled] [--colleague] [--lock-wait]
 //
 // Commands run in the background. `--outdated` uses an inventory that lacks host5, and
 // `--scaled` one with two instances of `db`. `--colleague` has none of the edits, and an empty
-// release store.
+// release store. `--branch` has other settings for `web` and `shop`, and `--uncommitted` has
+// edits that `require_committed` forbids. `--pipeline` runs in an installed master, if there is
+// one.
 #pragma once
 
 #include <list>
@@ -18,6 +21,7 @@
 #include "serve/core/problems.h"
 #include "sim/cluster/data_checks.h"
 #include "sim/cluster/requests.h"
+#include "sim/cluster/sending_checks.h"
 #include "sim/cluster/sim_master.h"
 #include "sim/ops/process.h"
 #include "team_checks.h"
@@ -52,7 +56,7 @@ class Stage {
   using Words = std::vector<std::string>;
   bool playOnHost(const Words& words);
   bool playOnMaster(const Words& words);
-  void startCommand(const CommandLine& line);
+  void startCommand(CommandLine line);
   void supplyMasters();
   void checkRoute();
   void restoreRegistry();
@@ -63,6 +67,7 @@ class Stage {
   DataChecks data_checks_{cluster_};
   Requests requests_{cluster_};
   TeamChecks team_{cluster_};
+  SendingChecks sending_{cluster_};
   Outcome last_outcome_;
   std::string routed_to_;
   std::list<SimMaster> masters_;

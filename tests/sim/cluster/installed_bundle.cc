@@ -3,7 +3,6 @@
 #include <nlohmann/json.hpp>
 
 #include "model/config/master_service.h"
-#include "model/parse/load.h"
 #include "ops/masters/authorized_keys.h"
 #include "ops/masters/bundle_push.h"
 #include "sim/ops/scenarios.h"
@@ -39,15 +38,14 @@ std::shared_ptr<const Inventory> loadInstalledBundle(Cluster& cluster, const std
   const std::string digest = Json::parse(cluster.world.read("masters").value.text).at("bundle");
   for (const auto& [name, host] : cluster.world.hosts) {
     const auto stored = host.secrets.find({kMasterService, digest});
-    if (stored == host.secrets.end() || !cluster.talks(master, host)) continue;
+    if (stored == host.secrets.end() || (!master.empty() && !cluster.talks(master, host))) continue;
     if (loaded.contains(digest)) return loaded.at(digest);
     const ops::Bundle& bundle = stored->second.values;
     if (ops::routesOf(bundle).value().size() < cluster.world.hosts.size()) {
       cluster.reportOnce("bundle", "the masters have lost the route to a host");
       return nullptr;
     }
-    return loaded[digest] = std::make_shared<Inventory>(
-               loadInventoryOrError(MemoryFiles(bundle), "inventory").value());
+    return loaded[digest] = std::make_shared<Inventory>(ops::inventoryOfBundle(bundle).value());
   }
   return nullptr;
 }

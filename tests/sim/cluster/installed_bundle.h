@@ -9,6 +9,7 @@ namespace cctl::opsim {
 void installBundle(World& world);
 // The inventory that the register names; null while the master reaches no host that has it. A
 // bundle that lacks the route to a host is a violation.
+// Without a master's name, any host will do.
 std::shared_ptr<const Inventory> loadInstalledBundle(Cluster& cluster, const std::string& master);
 
 }  // namespace cctl::opsim

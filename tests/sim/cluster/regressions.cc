@@ -219,6 +219,21 @@ int checkSurveyOfLaterTerm() {
                  "a master that leads again surveys all candidates again");
 }
 
+int checkSettingsRepair() {
+  const auto has_alerts = [](Masters masters, const std::string& events) {
+    Stage stage({}, {masters});
+    for (const std::string& event : parseSchedule(events + "; boot host5; wait 30000"))
+      stage.play(event);
+    return !stage.cluster().world.host(5).settings.hooks.empty();
+  };
+  return verdict(
+             has_alerts(Masters::kInstalled, "power-off host5; edit alerts; $ sync; wait 30000"),
+             "the leader gives a returning host the alerts that it has missed") +
+         verdict(has_alerts(Masters::kForeground,
+                            "edit alerts; $ sync; wait 9000; edit alerts; power-off host5"),
+                 "it pushes no settings that no command has put into effect");
+}
+
 int checkSurveyPastDamage() {
   Stage stage;
   World& world = stage.cluster().world;
@@ -232,7 +247,8 @@ int checkSurveyPastDamage() {
 }  // namespace
 
 int runRegressions() {
-  int failed = checkStagingSurvey() + checkSurveyOfLaterTerm() + checkSurveyPastDamage();
+  int failed = checkStagingSurvey() + checkSurveyOfLaterTerm() + checkSurveyPastDamage() +
+               checkSettingsRepair();
   for (const auto& [rule, holds] : checkContacts()) failed += verdict(holds, rule.c_str());
   for (const Regression& one : kRegressions) {
     Stage stage;

@@ -11,6 +11,7 @@ bool asksForValues(const CommandLine& line) {
 
 // A rollback takes the version and the settings from an earlier spec, and keeps the secrets.
 Allowed valuesOf(const CommandLine& line, const Checkout& checkout) {
+  if (line.has("--pipeline")) return {{kVersionVariable, {line.word(2)}}};
   Allowed values{{"COLOR", {fmt::format("color{}", checkout.variable)}}};
   if (line.word(0) == "rollback") return values;
   values["TOKEN"] = {fmt::format("secret{}", checkout.secret)};
@@ -77,6 +78,8 @@ Requests::Handle Requests::begin(const CommandLine& line, const Checkout& checko
       allowToo(values, asked.values);
     if (line.word(0) == "rollback")
       for (const char* variable : {kVersionVariable, "SETTING"}) asked.values.erase(variable);
+    if (line.has("--pipeline"))  // SendingChecks knows what the masters have
+      for (const char* variable : {"COLOR", "SETTING"}) asked.values.erase(variable);
   }
   return request;
 }
@@ -155,7 +158,8 @@ void Requests::checkDone(const OpenRequest& request, const std::string& service)
   if (line.word(0) == "apply" && service.starts_with("shop-") && line.word(1).empty())
     expect(!desired.version.empty(), service + " was not started");
   if (desired.spec_digest.empty()) return;
-  if (service == "web" && (line.word(0) == "deploy" || line.word(0) == "apply"))
+  if (service == "web" && !line.has("--pipeline") &&
+      (line.word(0) == "deploy" || line.word(0) == "apply"))
     expect(std::ssize(desired.placement) == request.checkout.web_count, "web has another count");
   for (const auto& [index, host] : desired.placement)
     if (line.word(1).find('/') == std::string::npos ||

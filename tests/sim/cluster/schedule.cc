@@ -44,6 +44,19 @@ constexpr Pattern kPatterns[] = {
     {1, "$ migrate {s}/0 {h} --colleague"},
     {1, "$ rollback {s} --colleague"},
     {1, "$ apply --colleague"},
+    {2, "$ deploy web {v} --lock-wait --pipeline"},
+    {1, "$ deploy web {v}; wait 300; $ deploy web 2 --lock-wait --pipeline"},
+    {1, "$ restart {t} --branch"},
+    {1, "$ deploy front {v} --branch"},
+    {1, "$ restart {t} --uncommitted"},
+    {1, "$ rollback {s} --uncommitted"},
+    {1, "$ migrate {s}/0 {h} --uncommitted"},
+    {1, "$ sync --uncommitted"},
+    {1, "compare deploy {s} {v}"},
+    {1, "compare apply"},
+    {1, "compare rollback {s}"},
+    {1, "compare migrate db/0 {h}"},
+    {1, "edit alerts"},
     {1, "wipe {b}"},
     {9, "edit {e}"},
     {3, "$ deploy {s} {v}{o} --canary-only"},
@@ -96,7 +109,9 @@ class Dice {
     if (with_shop && below(3) == 0 && !text.starts_with("$ retire") &&
         !text.starts_with("$ migrate")) {
       target = oneOf({"shop-site", "shop-site/0", "shop-worker"});
-      service = text.starts_with('$') ? "shop" : oneOf({"shop-site", "shop-worker"});
+      service = text.starts_with('$') || text.starts_with("compare")
+                    ? "shop"
+                    : oneOf({"shop-site", "shop-worker"});
     }
     const char* edit = with_shop && below(3) == 0
                            ? oneOf({"route", "process"})
@@ -157,9 +172,9 @@ Schedule randomSchedule(uint64_t seed) {
   const size_t backup_at = dice.below(kEventsPerSchedule * 8);
   const size_t restore_at = backup_at + 1 + dice.below(kEventsPerSchedule / 2);
   for (size_t i = 0; i < kEventsPerSchedule; ++i) {
-    schedule.push_back(i == backup_at    ? "back-up-registry"
-                       : i == restore_at ? "restore-registry"
-                                         : dice.event(with_shop));
+    appendTo(schedule, parseSchedule(i == backup_at    ? "back-up-registry"
+                                     : i == restore_at ? "restore-registry"
+                                                       : dice.event(with_shop)));
     schedule.push_back(std::string("wait ") +
                        dice.oneOf({"30", "300", "700", "1500", "3000", "6000", "12000"}));
   }

@@ -16,7 +16,7 @@ std::map<std::string, std::string> bundledInventory(const World& world) {
             {kMasterService, record.is_null() ? "none" : record.value("bundle", "")});
         stored != host.secrets.end())
       files = stored->second.values;
-  files.erase("routes");
+  for (const char* other : {"routes", "pinned"}) files.erase(other);
   return files;
 }
 
@@ -69,7 +69,7 @@ void TeamChecks::checkTurn(const Member& member, const std::string& service) {
 void TeamChecks::end(Handle member, const Outcome& outcome) {
   const CommandLine& line = member->line;
   const std::string name = line.word(0);
-  if (name == "deploy" && line.word(1) == "web" && outcome.done() &&
+  if (name == "deploy" && line.word(1) == "web" && outcome.done() && !line.has("--pipeline") &&
       !outcome.warned("commits were not recorded") &&
       cluster_.world.read("commits/web").value.text.find(member->commit) == std::string::npos)
     cluster_.reportOnce("commit", "that of a deploy is not recorded");

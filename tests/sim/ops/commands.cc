@@ -14,7 +14,7 @@ namespace {
 
 // Of an operation that returned an error instead of an outcome.
 Report refused(const Error& error) {
-  return {error.code == Code::kNoQuorum ? Verdict::kNoQuorum : Verdict::kFailed, error};
+  return {error.code == Code::kNoQuorum ? Verdict::kNoQuorum : Verdict::kFailed, error, "", true};
 }
 
 Report ended(const ops::Propagation& after, const std::optional<Error>& error, bool complete) {
@@ -79,10 +79,12 @@ Command deploy(const std::string& service, const std::string& version,
           }};
 }
 
-Command rollback(const std::string& service, const std::string& version) {
+Command rollback(const std::string& service, const std::string& version,
+                 const Adjust<ops::DeployRequest>& adjust) {
   return {fmt::format("rollback {} {}", service, version), [=](ops::Operation& operation) {
             ops::DeployRequest request;
             request.service = ServiceName(service);
+            if (adjust) adjust(request);
             const auto to = version.empty() ? std::nullopt : std::optional(Version(version));
             const auto outcome = ops::rollback(operation, request, to);
             return reportOf(

@@ -24,6 +24,7 @@ struct Report {
   Verdict verdict = Verdict::kDone;
   std::optional<Error> error = {};
   std::string failures = {};  // of instances
+  bool was_refused = false;   // before any instance was changed
 };
 
 struct Command {
@@ -38,7 +39,8 @@ using Adjust = std::function<void(Request&)>;
 
 Command deploy(const std::string& service, const std::string& version,
                const Adjust<ops::DeployRequest>& adjust = {});
-Command rollback(const std::string& service, const std::string& version = "");
+Command rollback(const std::string& service, const std::string& version = "",
+                 const Adjust<ops::DeployRequest>& adjust = {});
 Command apply(bool skip_unreachable = false);
 Command applyWith(const Adjust<ops::ApplyRequest>& adjust);
 // `target` is SERVICE or SERVICE/INDEX.

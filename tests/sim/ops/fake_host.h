@@ -171,7 +171,8 @@ struct FakeHost {
   // By service and spec. The empty spec has the newest values.
   std::map<std::pair<std::string, std::string>, protocol::StoredSecrets> secrets;
   protocol::IngressTable ingress;
-  std::map<std::string, std::string> runs;  // the version of each hook, by its ID; all succeed
+  std::map<std::string, std::string> runs;            // the version of each hook, by its ID
+  std::string failing_hook;                           // "pre_deploy" or "post_deploy"
   std::map<protocol::InstanceRef, std::string> data;  // a digest of each data directory
   std::set<protocol::InstanceRef> noted;              // stateful instances that have started here
   bool hides_restarts = false;                        // for a mutant

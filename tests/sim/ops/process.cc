@@ -196,6 +196,9 @@ class SimProcess final : public OpenProcess, public ops::EventSink {
 
   bool isNews(const HostName& host) override { return reported_.insert(host).second; }
   const Inventory& inventory() const override { return *inventory_; }
+  void renewInventory() override {
+    if (const Inventory* newest = options_.newest_inventory()) inventory_ = newest;
+  }
   const CancelToken* cancel() const override { return outer_cancel_ ? outer_cancel_ : &cancel_; }
   ops::EventSink& events() override { return events_; }
   // With one fork, code that fans out without the runtime starts no threads, which must not wait.

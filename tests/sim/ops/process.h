@@ -29,6 +29,8 @@ struct RunOptions {
   std::map<std::string, size_t> most_down = {};
   std::function<void(Millis)> wait_until = {};      // see SimRuntime
   std::shared_ptr<const Inventory> inventory = {};  // null: that of the world
+  // For a command in a master: its newest inventory, which must outlive the run. May return null.
+  std::function<const Inventory*()> newest_inventory = {};
 };
 
 struct Outcome : Report {
