@@ -5,7 +5,7 @@ import shutil
 import sys
 
 HERE = pathlib.Path(__file__).resolve().parent
-RELEASES = {"0.1.0": "a9c42f0", "0.2.0": "b30194d", "0.3.0": "99828b47"}
+RELEASES = {"0.1.0": "a9c42f0", "0.2.0": "b30194d", "0.3.0": "99828b47", "0.4.0": "f26b3c12"}
 RECORDED = HERE / "0.1.0"  # also has the inputs that later recordings share
 sys.path.insert(0, str(HERE.parent / "e2e"))
 
@@ -27,8 +27,8 @@ IDLE = "#!/bin/sh\necho started\nexec sleep 100000\n"
 class CompatCluster(Cluster):
     """Three hosts. Commands run `binary` in the cluster's directory, so they can use relative paths."""
 
-    def __init__(self, binary=CLUSTERCTL):
-        super().__init__(3)
+    def __init__(self, binary=CLUSTERCTL, **bed):
+        super().__init__(3, **bed)
         self.binary = str(binary)
         self.wrapper = []
         self.path = pathlib.Path(self.directory)

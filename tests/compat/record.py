@@ -37,7 +37,7 @@ def main():
     if options.part == "surface":
         record_surface(binary, release)
     else:
-        with CompatCluster(binary) as cluster:
+        with CompatCluster(binary, containers=release >= "0.4.0") as cluster:
             (stored_data if options.part == "data" else etcd_data).record(cluster, release)
 
 

@@ -176,7 +176,8 @@ class Comparison:
         """Masters of the old build supervise the new shims and what the new build deploys, and are then upgraded."""
         say("== old masters beside the new command and shims")
         self.run("old", "serve --install")
-        self.check_new_keys_are_refused()
+        if release < "0.4.0":
+            self.check_new_keys_are_refused()
         c = self.using("new")
         c.web("movable", place="{group: all, count: 1}", start_timeout="60s", more="failover: {after: 4s}\n")
         c.release("movable", "1")

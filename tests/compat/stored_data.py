@@ -14,6 +14,7 @@ import subprocess
 import tarfile
 
 from compat_cluster import HERE, IDLE, wait_for
+from images import Image, directory, file, layer, link
 
 HOSTS = (1, 2, 3)
 OPERATOR_FILES = ("inventory", "releases", "web.plan")
@@ -59,6 +60,19 @@ processes:
   site: {place: {hosts: [host1], per_host: 2}, route: {host: shop.example.com}}
   mailer: {place: {hosts: [host1]}, connect: {site: shop-site}, env: {SITE: "{{connect.site.port}}"}}
 """
+
+CONTAINER = """\
+service: box
+image: true
+place: {hosts: [host1]}
+user: auto
+stateful: true
+volumes: {notes: /notes}
+mounts: [{host: /usr, inside: /usr, read_only: true}]
+connect: {site: shop-site}
+env: {SITE: "http://{{connect.site.host}}:{{connect.site.port}}/"}
+"""
+CONTAINER_PROGRAM = "#!/bin/sh\ntrap exit TERM\nid -u >>/notes/starts\nsleep 100000 & wait\n"
 
 # The first run writes enough to rotate and compress its log.
 WORKER_PROGRAM = """\
@@ -120,6 +134,15 @@ def populate_as_of_0_3(c):
     (c.path / "deploy-token").write_text(token)
 
 
+def populate_as_of_0_4(c):
+    """An image with `user: auto`, a volume and a link. It borrows the host's programs, to keep the recording small."""
+    files = layer(*(link(name, f"usr/{name}") for name in ("bin", "lib", "lib64")), directory("notes"),
+                  file("notes/seed", "from the image\n"), file("start", CONTAINER_PROGRAM, 0o755))
+    (c.path / "box.tar").write_bytes(Image([files], Cmd=["/start"]).saved())
+    c.manifest("box", CONTAINER)
+    c.run("deploy", "box", "1", "--image", "box.tar")
+
+
 def populate(c, release):
     """Runs enough commands to create every kind of register and host file."""
     add_fixed_addresses(c)
@@ -151,6 +174,8 @@ def populate(c, release):
     (c.path / "inventory/services/retired.yaml").unlink()
     if release >= "0.3.0":
         populate_as_of_0_3(c)
+    if release >= "0.4.0":
+        populate_as_of_0_4(c)
     if release != "0.1.0":
         populate_as_of_0_2(c)
     c.run("drain", "host3", "--yes")

@@ -9,6 +9,7 @@ import tempfile
 import unittest
 
 from harness import BUILD_DIR, CLUSTERCTL, TOP, namespaces_permitted, wait_for
+from images import needs_containers
 from serve_harness import Master
 
 sys.path.insert(0, os.path.join(TOP, "tests", "compat"))
@@ -105,6 +106,21 @@ class StoredData(unittest.TestCase):
                 token = (self.c.path / "deploy-token").read_text().strip()
                 master.request("GET", "/api/v1/services/shop-site", token=token, check=200)
                 master.request("GET", "/api/v1/services/web", token=token, check=403)
+
+    @needs_containers
+    def test_all_of_0_4_0_opens_and_its_container_has_its_volume_and_link(self):
+        def in_box(script):
+            return self.c.run("run", "box", "--", "sh", "-c", script).stdout
+
+        with CompatCluster(containers=True) as self.c:
+            self.open(stored_data.restore(self.c, HERE / "0.4.0/data.tar.gz"), "worker/0", "db/0", "nightly/0",
+                      "shop-site/0", "shop-site/1", "shop-mailer/0", "clusterctl-ingress/0", "box/0")
+            self.check_changes()
+            self.c.run("serve", "--uninstall")
+            self.assertTrue(self.c.json("plan", "box")["empty"])
+            self.c.run("verify", "box")
+            self.assertEqual(in_box("cat /notes/seed /notes/starts"), "from the image\n" + 2 * in_box("id -u"))
+            self.assertEqual(json.loads(in_box("curl -sf $SITE"))["env"]["CLUSTERCTL_SERVICE"], "shop-site")
 
     def test_the_etcd_engine_of_0_2_0_opens(self):
         with CompatCluster() as self.c, etcd_data.restored(self.c, "0.2.0") as answers:
