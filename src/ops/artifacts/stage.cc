@@ -97,8 +97,9 @@ class Stager {
 
  private:
   Result<std::string> checkHost(HostConnection& host, const protocol::OfferReply* offer) const {
-    if (staging_.only_stores || (offer != nullptr && !offer->facts)) return std::string();
-    if (offer != nullptr) return check_.judge(host, toProbedHost(*offer->facts));
+    if (staging_.only_stores) return std::string();
+    if (offer != nullptr && offer->facts) return check_.judge(host, toProbedHost(*offer->facts));
+    if (offer != nullptr && (staging_.verified || !staging_.has_new_hosts)) return std::string();
     CCTL_TRY(const auto probed, askFacts(host, check_.factNames(), operation_.cancel));
     return check_.judge(host, probed);
   }

@@ -16,6 +16,9 @@ struct Staging {
   // This command has staged it on these hosts before, so their copies need not be hashed again.
   bool verified = false;
   bool only_stores = false;  // the hosts need not be able to run it
+  // A host that has the release and the spec counts as checked, unless it may have got them only
+  // for safekeeping.
+  bool has_new_hosts = false;
 };
 
 // One result for each host. A host that has everything costs one round trip.

@@ -34,8 +34,10 @@ Result<Seen> observeAndCheck(const GroupRun& run, Operation& observer, Depth dep
   return seen;
 }
 
-Result<void> pushRelease(GroupRun& run, const WantedService& wanted, const Intent& intent) {
+Result<void> pushRelease(GroupRun& run, const WantedService& wanted,
+                         const SeenPlacement& placement) {
   Operation& operation = run.operation;
+  const Intent& intent = placement.intent;
   const std::string spec = intent.setting.spec();
   const std::vector<HostConnection*> targets = targetHosts(operation, intent);
   const bool again =
@@ -45,7 +47,13 @@ Result<void> pushRelease(GroupRun& run, const WantedService& wanted, const Inten
     operation.events.phase(fmt::format("pushing {} {} to {}", wanted.service, wanted.version,
                                        counted(targets.size(), "host")));
   operation.reached("push");
-  CCTL_CHECK(stageRelease(operation, {*wanted.release, wanted.manifest(), spec, again}, targets));
+  CCTL_CHECK(stageRelease(operation,
+                          {.release = *wanted.release,
+                           .manifest = wanted.manifest(),
+                           .spec = spec,
+                           .verified = again,
+                           .has_new_hosts = placement.before != intent.instances},
+                          targets));
   if (!again && !wanted.isMove() && !intent.instances.empty())
     stageOnStandbys(operation, {*wanted.release, wanted.manifest(), spec}, targets);
   return {};
@@ -56,7 +64,8 @@ Result<Seen> pushReleases(GroupRun& run, Seen seen) {
   for (const WantedService& wanted : run.wanted.services) {
     const Intent& intent = intentOf(seen, wanted);
     const std::vector<HostConnection*> hosts = connectedOf(run.operation.fleet, intent.hosts);
-    const Result<void> pushed = pushRelease(run, wanted, intent);
+    const Result<void> pushed =
+        pushRelease(run, wanted, *seen.services.at(wanted.service).placement);
     if (pushed) continue;
     const bool may_skip = wanted.options.skip_unreachable || intent.limits.most_unreachable > 0;
     if (!may_skip || !run.operation.fleet.noteLost(hosts)) return fail(pushed.error());

@@ -80,7 +80,7 @@ Result<ssh::ExecResult> FakeConnection::exec(const ssh::ExecRequest&, Deadline,
   result.out =
       "clusterctl-facts 1\nmachine=x86_64\nkernel=6.1.0\nlibc=glibc 2.36\nexists=/bin/sh\n"
       "exists=/usr/bin/runc\nexists=/usr/bin/pasta\npath=/dev/net/tun\n"
-      "user=app\nclusterctl-facts end\n";
+      "exists=/usr/sbin/haproxy\nuser=app\nclusterctl-facts end\n";
   return result;
 }
 

@@ -89,6 +89,15 @@ TEST_CASE("change: a rollback needs neither a dead host nor another observation"
   CHECK(outcome.text().find("observing") == std::string::npos);
 }
 
+TEST_CASE("change: a host that keeps a copy of the spec is checked before it gets an instance") {
+  World world = changeWorld();
+  world.putFile("services/tool.yaml",
+                "service: tool\nrelease: none\nplace: {group: all, count: 1}\nrun: [/opt/tool]\n");
+  mustRun(world, deploy("tool", kSystemVersion));
+  REQUIRE(world.host(2).specs.size() == 1);
+  CHECK(run(world, migrate("tool/0", "host2")).text().find("/opt/tool") != std::string::npos);
+}
+
 TEST_CASE("change: a rollback keeps a password, and names the routes that it changes") {
   ::setenv("CHANGE_STAFF", fmt::format("staff:$2y$05${:a<53}", "").c_str(), 1);
   World world = changeWorld(3, "ingress: {hosts: host2}\n");
