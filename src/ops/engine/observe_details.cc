@@ -176,8 +176,8 @@ Result<Details> observeDetails(Operation& operation, const Snapshot& snapshot,
   }
   if (scope.ingress != nullptr) observeRoutes(of, *scope.ingress, details);
   if (!scope.settings.empty())
-    details.stale_settings = settingsToPush(operation, connectedOf(operation.fleet, scope.settings),
-                                            CheckoutUse::kRestore);
+    details.stale_settings =
+        settingsToPush(operation, connectedOf(operation.fleet, scope.settings), scope.settings_use);
   return details;
 }
 

@@ -1,6 +1,7 @@
 // Adds renderings, staging, routes and host settings to a snapshot. It changes nothing.
 #pragma once
 
+#include "ops/core/checkout.h"
 #include "ops/core/operation.h"
 #include "ops/ingress/ingress_record.h"
 #include "ops/plan/snapshot.h"
@@ -13,6 +14,7 @@ struct DetailScope {
   std::vector<HostName> candidates{};      // for a failover
   const IngressRecord* ingress = nullptr;  // to compare routes and proxies with
   std::vector<HostName> settings{};
+  CheckoutUse settings_use = CheckoutUse::kIfCurrent;
 
   bool needsManifest() const { return renderings || !candidates.empty() || ingress != nullptr; }
 };

@@ -145,7 +145,7 @@ std::map<HostName, std::vector<std::string>> reconcileSettings(Operation& operat
                                                                Extent extent) {
   const RepairPolicy policy{.scope = {{Wrong::kStaleSettings}},
                             .dry_run = extent == Extent::kDrySync,
-                            .details = {.settings = hosts}};
+                            .details = {.settings = hosts, .settings_use = CheckoutUse::kRestore}};
   // All that can fail here is a warning.
   auto lacked = observeAndReconcile(operation, {}, policy).value().details.stale_settings;
   std::erase_if(lacked, [](const auto& one) { return one.second.empty(); });
