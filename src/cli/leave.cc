@@ -14,7 +14,7 @@ namespace {
 
 constexpr std::string_view kNotice =
     "clusterctl: interrupted again, so it exited at once: any change in progress was not rolled "
-    "back; see 'clusterctl status', and run the same command again\n";
+    "back; check the status, and run the same command again\n";
 
 std::atomic<const std::string*> last_words{nullptr};  // never freed: a handler may be reading it
 

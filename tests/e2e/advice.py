@@ -11,8 +11,8 @@ import subprocess
 
 RECOMMENDED = re.compile(r"'clusterctl ([^'\n]+)'|`clusterctl ([^`\n]+)`|next: clusterctl ([^\n\"\\;\x1b]+)")
 WAIVER = re.compile(r"--(?:skip-unreachable|without-data|accept-links|run-hooks)\b")
-PRINT_DATA = {"logs", "render", "exec", "run", "watch", "help", "--help", "-h", "completion", "schema", "init", "import",
-              "serve"}
+PRINT_DATA = {"logs", "render", "exec", "run", "watch", "help", "--help", "-h", "completion", "schema", "init",
+              "import", "serve"}
 PRINT_RECORDS = {"history", "lock", "events", "clients", "show"}
 
 
@@ -53,7 +53,8 @@ def checked(program, arguments, out, err):
     """Returns both outputs without the -i of their advice."""
     arguments = [str(word) for word in arguments]
     inventories = [value for flag, value in zip(arguments, arguments[1:]) if flag == "-i" and value != "inventory"]
-    option = f"-i {shlex.quote(inventories[-1])} " if inventories and "--" not in arguments[:arguments.index("-i")] else ""
+    is_own = inventories and "--" not in arguments[:arguments.index("-i")]
+    option = f"-i {shlex.quote(inventories[-1])} " if is_own else ""
     has_data, has_records = PRINT_DATA & set(arguments), PRINT_RECORDS & set(arguments)
 
     def check(text, is_results):

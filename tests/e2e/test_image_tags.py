@@ -12,6 +12,8 @@ class Tags(ImageTest):
     def test_a_playbook_fetches_a_tag_and_a_dry_run_stores_none(self):
         c = self.c
         registry, _ = self.start_registry()
+        self.tool("skopeo", "login", "--authfile", f"{c.directory}/.config/containers/auth.json",
+                  "-u", "ci", "-p", "sesame", registry)
         self.tool("skopeo", "copy", images.nginx("1").oci(tempfile.mkdtemp(dir=c.directory), 1),
                   f"docker://{registry}/web:1")
         self.manifest("web", image=f"{registry}/web", ports={"main": {"inside": 80}})

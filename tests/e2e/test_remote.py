@@ -46,7 +46,7 @@ class Runner:
     def run(self, *args, check=0, **variables):
         done = subprocess.run([CLUSTERCTL, *args], cwd=self.home, env={**self.variables, **variables}, text=True,
                               capture_output=True, stdin=subprocess.DEVNULL, timeout=2 * TIMEOUT)
-        if done.returncode != check:
+        if check is not None and done.returncode != check:
             raise AssertionError(f"{args}: exit {done.returncode}, not {check}\n{done.stdout}\n{done.stderr}")
         return done
 
