@@ -151,6 +151,28 @@ class InstalledMasters(TeamCase):
         self.assertEqual(self.loaded(), first)
 
 
+class TwoOperators(TeamCase):
+    HOSTS = 1
+
+    def test_a_slow_apply_does_not_send_a_manifest_that_a_colleague_has_replaced(self):
+        c = self.c
+        for name in ("slow", "fixed"):
+            c.run("deploy", name, "1", "--from", sleeper(self.service(name), 1))
+        c.run("serve", "--install")
+        colleague = self.checkout()
+        with open(colleague / "services/fixed.yaml", "a") as file:
+            file.write("env: {FIX: applied}\n")
+        self.service("slow", "health: {start_timeout: 3m, ready: {exec: [test, -e, /tmp/ready]}}\n")
+        slow = c.start("apply", "-y")
+        wait_for(lambda: "slow" in c.run("lock", "show").stdout)
+        self.assertIn("services/fixed.yaml", c.run("apply", "fixed", "-y", inventory=colleague).stderr)
+        c.bed.exec(1, "touch", "/tmp/ready")
+        said = slow.communicate(timeout=120)[1]
+        self.assertEqual(slow.returncode, 0, said)
+        self.assertIn("services/slow.yaml", said)
+        self.assertNotIn("services/fixed.yaml", said)
+
+
 class Pipelines(TeamCase):
     @classmethod
     def setUpClass(cls):

@@ -1,6 +1,7 @@
 #include "ops/change/carry_out.h"
 
 #include <span>
+#include "model/config/spec.h"
 #include "ops/artifacts/release_source.h"
 #include "ops/change/carry_out_group.h"
 #include "ops/engine/reconcile.h"
@@ -10,11 +11,33 @@
 namespace cctl::ops {
 namespace {
 
+// The command holds only the locks of its current group, so a colleague may have changed another
+// service since. That one no longer runs as this checkout says.
+void withholdOvertaken(Operation& operation, const Wanted& group, Sent& sent) {
+  std::set<ServiceName> unlocked = sent.services;
+  for (const WantedService& one : group.services) unlocked.erase(one.service);
+  if (unlocked.empty()) return;
+  const auto all = readAllDesired(operation.registers);
+  if (!all) return;  // sending needs the registry too
+  const Inventory& inventory = operation.inventory();
+  for (const auto& [service, desired] : *all) {
+    const Manifest* manifest = inventory.findService(service);
+    if (!unlocked.contains(service) || manifest == nullptr ||
+        desired.spec_digest == specDigest(inventory, *manifest, Version(desired.version)))
+      continue;
+    for (const ServiceName& process : inventory.processesOf(inventory.applicationOf(service)))
+      sent.services.erase(process);
+    if (sent.all_except) sent.all_except->insert(service);
+  }
+}
+
 // A pipeline that waits for the lock must find the new files. If they fit only together with those
 // of a later group, `finish` sends them.
-void storeForPipelines(Operation& operation, Operation& observer, CommandEnd& end) {
+void storeForPipelines(Operation& operation, Operation& observer, const Wanted& group,
+                       CommandEnd& end) {
   end.is_stored = false;
   if (readMasterRecord(observer.registers).value_or(MasterRecord()).keys.empty()) return;
+  withholdOvertaken(operation, group, end.sent);
   const Result<void> stored =
       sendCheckout(operation, operation, {end.sent.settings, end.sent.services});
   end.is_stored = stored && !end.sent.all_except;
@@ -47,7 +70,7 @@ bool carryOutFirst(Operation& caller, std::span<const Wanted> groups, CarriedOut
   GroupRun run{operation, timeline, groups.front(),
                [&](const std::set<ServiceName>& services, Operation& observer) {
                  sent.services.insert(services.begin(), services.end());
-                 storeForPipelines(operation, observer, done.end);
+                 storeForPipelines(operation, observer, groups.front(), done.end);
                }};
   const Result<Changed> changed = runGroup(run, groups.subspan(1));
   for (const WantedService& one : run.wanted.services)
@@ -73,7 +96,9 @@ CarriedOut carryOutGroups(Operation& operation, const std::vector<Wanted>& group
     // The next group renders from the endpoints and routes of the one before.
     if (i > 0)
       done.end.so_far.add(syncAfterChange(*done.operation, *done.end.unsynced, sent.settings));
-    if (!carryOutFirst(operation, std::span(groups).subspan(i), done)) break;
+    if (carryOutFirst(operation, std::span(groups).subspan(i), done)) continue;
+    if (done.needs_finish) withholdOvertaken(*done.operation, groups[i], done.end.sent);
+    break;
   }
   return done;
 }
