@@ -8,6 +8,8 @@ namespace cctl {
 namespace {
 
 constexpr std::string_view kPinnedTemplate = "templates/";
+constexpr std::string_view kPinnedSecret = "secrets/";
+constexpr std::string_view kPinnedMember = "members/";
 
 std::map<std::string, const Vars*> variableLayers(const Inventory& inventory) {
   static const Vars none;
@@ -42,6 +44,28 @@ std::string allTemplateText(const Inventory& inventory, const ServiceName& name)
   return text;
 }
 
+// A host that has left a group stays in it for this service, so that no pipeline removes an
+// instance. A new member counts at once, because a move may already have used it.
+void pinFormerMembers(const Inventory& source, const Inventory& shared, const ServiceName& name,
+                      PinnedInputs& pins) {
+  for (const ServiceName& process : source.processesOf(name)) {
+    const std::string& group = source.services.at(process).place.group;
+    for (const auto& [host_name, host] : source.hosts)
+      if (const Host* now = shared.findHost(host_name);
+          now != nullptr && host.groups.contains(group) && !now->groups.contains(group))
+        pins[fmt::format("{}{}/{}", kPinnedMember, group, host_name)] = "";
+  }
+}
+
+// `member` is "GROUP/HOST".
+void restoreMember(Inventory& inventory, const std::string& member) {
+  const size_t slash = member.find('/');
+  const std::string group = member.substr(0, slash);
+  const auto host = inventory.hosts.find(HostName(member.substr(slash + 1)));
+  if (host != inventory.hosts.end() && host->second.groups.insert(group).second)
+    inventory.groups[group].push_back(host->first);
+}
+
 }  // namespace
 
 std::set<std::string> templatesOf(const Inventory& inventory, const ServiceName& name) {
@@ -70,9 +94,12 @@ PinnedInputs findPins(const Inventory& source, const Inventory& shared, const Se
     for (const Vars* vars : {own, other->second})
       for (const auto& [variable, node] : *vars)
         if (text.find(variable) != std::string::npos &&
-            variableText(*own, variable) != variableText(*other->second, variable))
+            variableText(*own, variable) != variableText(*other->second, variable)) {
           pins[prefix + variable] = variableText(*own, variable);
+          if (source.secrets.contains(variable)) pins[std::string(kPinnedSecret) + variable] = "";
+        }
   }
+  pinFormerMembers(source, shared, name, pins);
   return pins;
 }
 
@@ -81,6 +108,10 @@ Inventory withPins(Inventory inventory, const ServiceName& name) {
   for (const auto& [key, text] : pins) {
     if (key.starts_with(kPinnedTemplate)) {
       inventory.templates[key.substr(kPinnedTemplate.size())].text = text.value_or("");
+    } else if (key.starts_with(kPinnedSecret)) {
+      inventory.secrets.try_emplace(key.substr(kPinnedSecret.size()));
+    } else if (key.starts_with(kPinnedMember)) {
+      restoreMember(inventory, key.substr(kPinnedMember.size()));
     } else if (Vars* layer = layerOfPin(inventory, key)) {
       const std::string variable = key.substr(key.rfind('/') + 1);
       layer->erase(variable);

@@ -4,6 +4,7 @@
 //
 // An input is named "templates/FILE", "vars/NAME", "groups/GROUP/NAME" or "hosts/HOST/NAME". Its
 // value is the file's text or the variable's YAML, and nullopt if the variable is not set there.
+// "secrets/NAME" keeps a variable hidden, and "members/GROUP/HOST" keeps a host in a group.
 #pragma once
 
 #include "model/config/inventory.h"
