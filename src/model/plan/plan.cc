@@ -106,9 +106,10 @@ bool isUnchecked(const Manifest& manifest) {
          (upgrade == nullptr || upgrade->find("observe") == nullptr);
 }
 
+constexpr Millis kUncheckedObserve{5'000};
+
 // Where the old instances have stopped first, clients do not wait for the observation.
 void observeFirstBatch(Plan& plan) {
-  constexpr Millis kUncheckedObserve{5'000};
   for (Wave& wave : plan.waves) {
     const std::vector<InstanceId> started = instancesOf(itemsOf<StartStep>(planOf(wave.steps)));
     if (started.empty()) continue;
@@ -143,8 +144,7 @@ class Planner {
     addWaves(creates_, serving ? batch : creates_.size(), &Planner::addCreate);
     addWaves(replacements_, batch, &Planner::addReplacement);
     addWaves(reloads_, batch, &Planner::addReload);
-    if (input_.is_upgrade && !input_.is_known_good && isUnchecked(*input_.manifest))
-      observeFirstBatch(plan_);
+    if (input_.is_upgrade && isUnchecked(*input_.manifest)) observeFirstBatch(plan_);
     if (!canaries_left_) addRemovals();
     return std::move(plan_);
   }
@@ -322,7 +322,11 @@ class Planner {
   }
 
   ObserveStep observe(std::vector<InstanceId> ids) const {
-    return {std::move(ids), input_.is_known_good ? Millis(0) : input_.manifest->upgrade.observe};
+    const Millis observe = input_.manifest->upgrade.observe;
+    if (!input_.is_known_good) return {std::move(ids), observe};
+    // Without a readiness check, only time shows that the program still starts.
+    const bool has_check = !std::holds_alternative<NoProbe>(input_.manifest->health.ready);
+    return {std::move(ids), has_check ? Millis(0) : std::min(observe, kUncheckedObserve)};
   }
 
   // Before an old one goes, the new one must also have kept up with its clients.

@@ -301,22 +301,37 @@ void routeSecretsAreValid(Check& c) {
                                  c.cluster.ingress, c.cluster.now));
 }
 
-// Only an edit of the manifest removes a password. An earlier spec gets the deployed passwords,
-// unless the deployed spec is lost or has just changed.
-void passwordsStay(Check& c) {
-  if (c.wanted.from_checkout || c.wanted.isMove() ||
-      !hasRoutesOf(c.cluster.ingress, c.wanted.service, c.plan.spec_digest))
-    return;
+// Those of the command come first, so they win against a deployed route with the same address.
+std::vector<HttpRoute> routesAfterCommand(const Check& c) {
+  std::vector<HttpRoute> routes;
+  for (const WantedService& one : c.command.services)
+    if (one.hasSpec()) appendTo(routes, one.manifest().routes);
   for (const HttpRoute& route : c.cluster.ingress.routes)
-    if (const HttpRoute* next = routeServing(c.manifest().routes, route.host, route.path);
-        route.service == c.wanted.service.str() && !route.auth_secret.empty() &&
-        !c.cluster.ingress.passing.contains(route.address()) && next != nullptr &&
-        next->auth_secret.empty() && next->redirect_to.empty())
+    if (!c.command.scope.contains(ServiceName(route.service))) routes.push_back(route);
+  return routes;
+}
+
+// Only an edit of the manifest removes a password. An earlier spec gets the deployed passwords,
+// unless the deployed spec is lost or has just changed, or the address passes to another service.
+void passwordsStay(Check& c) {
+  if (c.wanted.from_checkout || c.wanted.isMove()) return;
+  const IngressRecord& ingress = c.cluster.ingress;
+  const std::vector<HttpRoute> after = routesAfterCommand(c);
+  for (const HttpRoute& route : ingress.routes) {
+    const ServiceName owner(route.service);
+    const bool is_deployed = owner == c.wanted.service
+                                 ? hasRoutesOf(ingress, owner, c.plan.spec_digest)
+                                 : !c.command.scope.contains(owner);
+    if (!is_deployed || route.auth_secret.empty() || ingress.passing.contains(route.address()))
+      continue;
+    const HttpRoute* next = routeServing(after, route.host, route.path);
+    if (next != nullptr && next->auth_secret.empty() && next->redirect_to.empty())
       c.refuse(Code::kRefused,
                fmt::format("{}: nothing was changed: {} would lose its password", c.wanted.service,
                            route.address()),
                commandStep("returns to that version with today's manifest",
                            fmt::format("deploy {} {}", c.application(), c.wanted.version)));
+  }
 }
 
 // ---- the moment of the change

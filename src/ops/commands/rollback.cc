@@ -199,6 +199,11 @@ Result<WantedService> resolveProcess(Operation& operation, const DeployRequest& 
                     request.service, good.version);
   CCTL_TRY(Spec spec, std::move(fetched));
   if (earlier.now) {
+    // A deployed spec without routes has no passwords to keep, so the manifest's count.
+    if (const Manifest* today = operation.inventory().findService(earlier.service);
+        today != nullptr && earlier.now->manifest.routes.empty() && !spec.manifest.routes.empty()) {
+      CCTL_TRY(spec, placedAsNow(spec, *today));
+    }
     CCTL_TRY(spec, placedAsNow(spec, earlier.now->manifest));
   }
   WantedService wanted =
@@ -213,14 +218,34 @@ Result<WantedService> resolveProcess(Operation& operation, const DeployRequest& 
   return wanted;
 }
 
-// The inventory's variables apply only if it may take effect, and a master has not replaced it
-// since the command began.
-std::vector<WantedService> chooseVariables(const Inventory* first, Operation& operation,
-                                           std::vector<WantedService> services) {
-  for (WantedService& one : services)
-    one.keeps_variables =
-        !usedVariables(*one.inventory, one.manifest()).empty() &&
+// Makes the service's group consist of the hosts that have its instances.
+Result<void> keepGroup(Operation& operation, WantedService& wanted) {
+  const std::string group = wanted.manifest().place.group;
+  CCTL_TRY(const Desired desired, readDesired(operation.registers, wanted.service));
+  std::vector<HostName> hosts = hostsOf(placementOf(wanted.service, desired));
+  Inventory inventory = *wanted.inventory;
+  std::erase_if(hosts, [&](const HostName& host) { return !inventory.hosts.contains(host); });
+  if (hosts.empty()) return {};
+  for (const HostName& host : hosts) inventory.hosts.at(host).groups.insert(group);
+  inventory.groups[group] = std::move(hosts);
+  wanted.inventory = std::make_shared<const Inventory>(std::move(inventory));
+  return {};
+}
+
+// The inventory's variables and groups apply only if it may take effect, and a master has not
+// replaced it since the command began.
+Result<std::vector<WantedService>> chooseSharedInputs(const Inventory* first, Operation& operation,
+                                                      std::vector<WantedService> services) {
+  for (WantedService& one : services) {
+    const bool has_variables = !usedVariables(*one.inventory, one.manifest()).empty();
+    const bool has_group =
+        !one.manifest().place.group.empty() && one.manifest().place.group != "all";
+    const bool keeps =
+        (has_variables || has_group) &&
         (&operation.inventory() != first || !checkoutApplies(operation, CheckoutUse::kIfCurrent));
+    one.keeps_variables = keeps && has_variables;
+    if (keeps && has_group) CCTL_CHECK(keepGroup(operation, one));
+  }
   return services;
 }
 
@@ -275,7 +300,7 @@ Result<RollbackOutcome> rollback(Operation& operation, const DeployRequest& requ
     CCTL_TRY(processes.emplace_back(), findEarlier(operation, service, version));
   }
   CCTL_TRY(const auto targets, chooseTargets(processes, version));
-  Wanted wanted{.renew = std::bind_front(chooseVariables, &inventory)};
+  Wanted wanted{.renew = std::bind_front(chooseSharedInputs, &inventory)};
   RollbackOutcome outcome;
   for (size_t i = 0; i < processes.size(); ++i) {
     if (!targets[i]) continue;
@@ -287,7 +312,7 @@ Result<RollbackOutcome> rollback(Operation& operation, const DeployRequest& requ
     outcome.differs |= !today || specDigest(inventory, *today, one.version) != digest;
     wanted.add(std::move(one));
   }
-  wanted.services = chooseVariables(&inventory, operation, std::move(wanted.services));
+  CCTL_TRY(wanted.services, chooseSharedInputs(&inventory, operation, std::move(wanted.services)));
   outcome.version = wanted.services.front().version;
   warnOfChoice(operation, processes, targets, outcome.version);
   auto deployed = rollOut(operation, wanted);

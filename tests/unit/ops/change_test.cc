@@ -116,6 +116,78 @@ TEST_CASE("change: a rollback keeps a password, and names the routes that it cha
   for (const auto& route : routes) CHECK(route.options.users.empty() == (route.path == "/"));
 }
 
+TEST_CASE("change: a rollback does not pass a protected address to a process without a password") {
+  ::setenv("CHANGE_ADMINS", fmt::format("staff:$2y$05${:a<53}", "").c_str(), 1);
+  for (const std::string processes :
+       {"site: {route: {host: a.test}}, admin: {route: {host: a.test, path: /admin, ",
+        "site: {}, admin: {route: {host: a.test, "}) {
+    World world = changeWorld(3, "ingress: {hosts: host2}\n");
+    world.putService("shop", "{hosts: [host1]}",
+                     "processes: {site: {route: {host: a.test}}, admin: {}}\n");
+    mustRun(world, applyVersion({"shop"}, "1"));
+    world.putService("shop", "{hosts: [host1]}",
+                     "secrets: {staff: {env: CHANGE_ADMINS}}\nprocesses: {" + processes +
+                         "basic_auth: '{{secret.staff}}'}}}\n");
+    mustRun(world, deploy("shop", "2"));
+    const Outcome outcome = run(world, rollback("shop"));
+    CHECK_MESSAGE(outcome.text().find("would lose its password") != std::string::npos,
+                  outcome.text());
+    CHECK(world.serving("shop-site") == std::vector<std::string>{"host1 2"});
+  }
+}
+
+TEST_CASE("change: a password survives a rollback to a version without routes") {
+  ::setenv("CHANGE_ADMINS", fmt::format("staff:$2y$05${:a<53}", "").c_str(), 1);
+  World world = changeWorld(3, "ingress: {hosts: host2}\n");
+  int version = 0;
+  for (const char* route : {"route: {host: a.test}\n", "",
+                            "secrets: {staff: {env: CHANGE_ADMINS}}\n"
+                            "route: {host: a.test, basic_auth: '{{secret.staff}}'}\n"}) {
+    world.putService("shop", "{hosts: [host1]}", route);
+    mustRun(world, applyVersion({"shop"}, std::to_string(++version)));
+  }
+  for (const char* earlier : {"2", "1"}) mustRun(world, rollback("shop", earlier));
+  CHECK_FALSE(world.host(2).ingress.routes.at(0).options.users.empty());
+}
+
+TEST_CASE("change: a rollback without a readiness check is observed briefly") {
+  for (const std::string upgrade : {"", "upgrade: {observe: 2m}\n"}) {
+    World world = changeWorld();
+    world.putFile("services/worker.yaml",
+                  "service: worker\nplace: {hosts: [host1]}\nrun: [/bin/sh]\n" + upgrade);
+    for (const char* version : {"1", "2"}) mustRun(world, deploy("worker", version));
+    const Outcome outcome = run(world, rollback("worker"));
+    CHECK_MESSAGE(outcome.text().find("observing") != std::string::npos, outcome.text());
+  }
+}
+
+TEST_CASE("change: a rollback from an outdated checkout keeps the members of a group") {
+  World world = changeWorld();
+  world.editFile("cluster.yaml", "groups: {", "groups: {front: [host1], ");
+  world.putService("web", "{group: front}");
+  mustRun(world, deploy("web", "1"));
+  world.editFile("cluster.yaml", "front: [host1]", "front: [host1, host2]");
+  mustRun(world, deploy("web", "2"));
+  world.editFile("cluster.yaml", "front: [host1, host2]", "front: [host1]");
+  mustRun(world, rollback("web"));
+  CHECK(world.serving("web") == std::vector<std::string>{"host1 1", "host2 1"});
+}
+
+TEST_CASE("change: pins keep a variable hidden and a host in its group") {
+  World world(2, "vars: {mode: confidential}\nsecrets: [mode]\n");
+  world.editFile("cluster.yaml", "groups: {", "groups: {front: [host1, host2], ");
+  world.putService("web", "{group: front}", "env: {MODE: '{{vars.mode}}'}\n");
+  const Inventory before = *world.inventory();
+  world.editFile("cluster.yaml", "confidential}\nsecrets: [mode]", "plain}");
+  world.editFile("cluster.yaml", "front: [host1, host2]", "front: [host1]");
+  Inventory shared = *world.inventory();
+  const ServiceName web("web");
+  shared.pinned[web] = findPins(before, shared, web);
+  const Inventory seen = withPins(shared, web);
+  CHECK(seen.secrets.contains("mode"));
+  CHECK(seen.groups == before.groups);
+}
+
 TEST_CASE("change: the masters keep the variables and templates of the other services") {
   World world(2, "vars: {color: red}\n");
   world.putFile("templates/shared", "old {{vars.color}}");
