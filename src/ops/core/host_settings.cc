@@ -10,7 +10,7 @@ namespace {
 
 constexpr Millis kViews{5'000};    // what those being written are waited for, to be told of
 constexpr Millis kReload{35'000};  // a reload has 30 s
-constexpr Millis kLookEvery{50};
+constexpr Millis kSettingsPoll{50};
 
 protocol::AlertKind encodeAlert(AlertOn on) {
   switch (on) {
@@ -155,7 +155,7 @@ static std::map<HostName, std::string> viewsThatAre(
   auto replies = ask();
   while ((std::ranges::any_of(replies, is_busy) && !reload.passed()) ||
          (std::ranges::any_of(replies, has_any) && !tries.passed())) {
-    if (!operation.runtime().sleep(kLookEvery, cancel)) break;
+    if (!operation.runtime().sleep(kSettingsPoll, cancel)) break;
     replies = ask();
   }
   for (size_t i = 0; i < hosts.size(); ++i)
@@ -182,7 +182,7 @@ std::map<HostName, std::vector<std::string>> failingViews(
   auto replies = settingsOf(operation, hosts);
   const auto is_busy = [](const auto& reply) { return reply && reply->views_busy; };
   while (std::ranges::any_of(replies, is_busy) && !end.passed() &&
-         operation.runtime().sleep(kLookEvery, operation.cancel))
+         operation.runtime().sleep(kSettingsPoll, operation.cancel))
     replies = settingsOf(operation, hosts);
   for (size_t i = 0; i < hosts.size(); ++i)
     if (replies[i] && !replies[i]->view_problems.empty())
