@@ -34,7 +34,8 @@ CommandLine::CommandLine(const std::string& text) {
 
 std::optional<Command> CommandLine::command() const {
   const bool skip = has("--skip-unreachable");
-  const auto common = [&](ops::ChangeOptions& request) {
+  // A command may call it after this line is gone.
+  const auto common = [*this, skip](ops::ChangeOptions& request) {
     request.skip_unreachable = skip;
     request.lock_wait = Millis(has("--lock-wait") ? 120'000 : 0);
     request.dry_run = has("--dry-run");
