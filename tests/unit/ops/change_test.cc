@@ -91,11 +91,13 @@ TEST_CASE("change: a rollback needs neither a dead host nor another observation"
 
 TEST_CASE("change: a host that keeps a copy of the spec is checked before it gets an instance") {
   World world = changeWorld();
+  // A fake host confirms every fact of an offer, but has no such user when it is probed.
   world.putFile("services/tool.yaml",
-                "service: tool\nrelease: none\nplace: {group: all, count: 1}\nrun: [/opt/tool]\n");
-  mustRun(world, deploy("tool", kSystemVersion));
+                "service: tool\nplace: {group: all, count: 1}\nrun: [/bin/sh]\nuser: absent\n");
+  mustRun(world, deploy("tool", "1"));
+  world.host(2).releases = world.host(1).releases;
   REQUIRE(world.host(2).specs.size() == 1);
-  CHECK(run(world, migrate("tool/0", "host2")).text().find("/opt/tool") != std::string::npos);
+  CHECK(run(world, migrate("tool/0", "host2")).text().find("absent") != std::string::npos);
 }
 
 TEST_CASE("change: a rollback keeps a password, and names the routes that it changes") {
@@ -164,7 +166,7 @@ TEST_CASE("change: a rollback without a readiness check is observed briefly") {
 TEST_CASE("change: a rollback from an outdated checkout keeps the members of a group") {
   World world = changeWorld();
   world.editFile("cluster.yaml", "groups: {", "groups: {front: [host1], ");
-  world.putService("web", "{group: front}");
+  world.putService("web", "{group: front, per_host: 1}");
   mustRun(world, deploy("web", "1"));
   world.editFile("cluster.yaml", "front: [host1]", "front: [host1, host2]");
   mustRun(world, deploy("web", "2"));
