@@ -125,6 +125,7 @@ class RollbackTest(Scenarios):
     @real_hosts
     def test_a_spec_or_release_changed_on_a_host_is_not_believed(self):
         self.deployed("forged", "1.0.0", "1.1.0")
+        self.c.append("services/forged.yaml", "\ntags: [edited]\n")  # so that only the hosts have the specs
         directory = self.c.root_path(1, "services/forged/specs")
         for name in os.listdir(directory):
             path = os.path.join(directory, name, "spec.json")
