@@ -347,11 +347,11 @@ void staysApproved(Check& c) {
   if (c.wanted.approve && !c.seen.preview) c.require(c.wanted.approve(c.planned()));
 }
 
-enum class Facts { kNone, kPlacement, kPlan, kPreview, kReadiness };  // the part of SeenService
+enum class Known { kNone, kPlacement, kPlan, kPreview, kReadiness };  // the part of SeenService
 enum class Applies { kAlways, kToSpec, kToWork };  // the last two only to Goal::kRollOut
 
 struct CheckRow {
-  Facts needs;
+  Known needs;
   Applies applies;
   Severity severity;
   void (*run)(Check&);
@@ -360,35 +360,35 @@ struct CheckRow {
 // The first refusal is the one that the operator sees.
 // clang-format off
 constexpr CheckRow kChecks[] = {
-    {Facts::kNone,       Applies::kToWork,  Severity::kRefusal,  programsExist},
-    {Facts::kNone,       Applies::kToSpec,  Severity::kWarning,  nothingIsShadowed},
-    {Facts::kPlacement,  Applies::kToSpec,  Severity::kInvalid,  fixedPortsFit},
-    {Facts::kPlacement,  Applies::kToSpec,  Severity::kInvalid,  canaryKeepsPlacement},
-    {Facts::kPlacement,  Applies::kToSpec,  Severity::kInvalid,  shimsCanBecomeUser},
-    {Facts::kPlacement,  Applies::kToWork,  Severity::kRefusal,  mastersUnderstand},
-    {Facts::kPlacement,  Applies::kToWork,  Severity::kRefusal,  shimsHaveFeatures},
-    {Facts::kPlan,       Applies::kAlways,  Severity::kRefusal,  dependenciesAreDeployed},
-    {Facts::kReadiness,  Applies::kToSpec,  Severity::kRefusal,  [](Check& c) { c.require(c.seen.readiness->digest_agrees); }},
-    {Facts::kReadiness,  Applies::kToSpec,  Severity::kRefusal,  [](Check& c) { c.require(c.seen.readiness->hosts_fit); }},
-    {Facts::kReadiness,  Applies::kAlways,  Severity::kRefusal,  lockIsFree},
-    {Facts::kPlan,       Applies::kToSpec,  Severity::kRefusal,  onlyVersionChanges},
-    {Facts::kPlan,       Applies::kToSpec,  Severity::kWarning,  hostsAreSetUp},
-    {Facts::kPlan,       Applies::kToSpec,  Severity::kWarning,  dataIsKept},
-    {Facts::kPlan,       Applies::kToSpec,  Severity::kWarning,  releaseIsNewer},
-    {Facts::kPlan,       Applies::kToSpec,  Severity::kWarning,  hooksHaveRun},
-    {Facts::kPlan,       Applies::kToSpec,  Severity::kInvalid,  dataCanBeCopied},
-    {Facts::kPlan,       Applies::kToSpec,  Severity::kInvalid,  routesAreFree},
-    {Facts::kPlan,       Applies::kToSpec,  Severity::kInvalid,  localLinksHold},
-    {Facts::kPlan,       Applies::kToSpec,  Severity::kInvalid,  [](Check& c) { c.require(c.seen.plan->proxies_fit); }},
-    {Facts::kPlan,       Applies::kToSpec,  Severity::kInvalid,  routeSecretsAreValid},
-    {Facts::kPlan,       Applies::kToSpec,  Severity::kRefusal,  passwordsStay},
-    {Facts::kPlan,       Applies::kAlways,  Severity::kRefusal,  routesHaveSuccessors},
-    {Facts::kPlan,       Applies::kToSpec,  Severity::kInvalid,  [](Check& c) { c.require(c.seen.plan->dependents_render); }},
-    {Facts::kPlan,       Applies::kToSpec,  Severity::kInvalid,  portsAreFree},
-    {Facts::kPlan,       Applies::kAlways,  Severity::kRefusal,  staysApproved},
-    {Facts::kPreview,    Applies::kToSpec,  Severity::kInvalid,  [](Check& c) { c.require(c.seen.preview->data_present); }},
-    {Facts::kPreview,    Applies::kToSpec,  Severity::kRefusal,  [](Check& c) { c.require(c.seen.preview->views_follow); }},
-    {Facts::kPlan,       Applies::kToWork,  Severity::kRefusal,  hooksCanRun},
+    {Known::kNone,       Applies::kToWork,  Severity::kRefusal,  programsExist},
+    {Known::kNone,       Applies::kToSpec,  Severity::kWarning,  nothingIsShadowed},
+    {Known::kPlacement,  Applies::kToSpec,  Severity::kInvalid,  fixedPortsFit},
+    {Known::kPlacement,  Applies::kToSpec,  Severity::kInvalid,  canaryKeepsPlacement},
+    {Known::kPlacement,  Applies::kToSpec,  Severity::kInvalid,  shimsCanBecomeUser},
+    {Known::kPlacement,  Applies::kToWork,  Severity::kRefusal,  mastersUnderstand},
+    {Known::kPlacement,  Applies::kToWork,  Severity::kRefusal,  shimsHaveFeatures},
+    {Known::kPlan,       Applies::kAlways,  Severity::kRefusal,  dependenciesAreDeployed},
+    {Known::kReadiness,  Applies::kToSpec,  Severity::kRefusal,  [](Check& c) { c.require(c.seen.readiness->digest_agrees); }},
+    {Known::kReadiness,  Applies::kToSpec,  Severity::kRefusal,  [](Check& c) { c.require(c.seen.readiness->hosts_fit); }},
+    {Known::kReadiness,  Applies::kAlways,  Severity::kRefusal,  lockIsFree},
+    {Known::kPlan,       Applies::kToSpec,  Severity::kRefusal,  onlyVersionChanges},
+    {Known::kPlan,       Applies::kToSpec,  Severity::kWarning,  hostsAreSetUp},
+    {Known::kPlan,       Applies::kToSpec,  Severity::kWarning,  dataIsKept},
+    {Known::kPlan,       Applies::kToSpec,  Severity::kWarning,  releaseIsNewer},
+    {Known::kPlan,       Applies::kToSpec,  Severity::kWarning,  hooksHaveRun},
+    {Known::kPlan,       Applies::kToSpec,  Severity::kInvalid,  dataCanBeCopied},
+    {Known::kPlan,       Applies::kToSpec,  Severity::kInvalid,  routesAreFree},
+    {Known::kPlan,       Applies::kToSpec,  Severity::kInvalid,  localLinksHold},
+    {Known::kPlan,       Applies::kToSpec,  Severity::kInvalid,  [](Check& c) { c.require(c.seen.plan->proxies_fit); }},
+    {Known::kPlan,       Applies::kToSpec,  Severity::kInvalid,  routeSecretsAreValid},
+    {Known::kPlan,       Applies::kToSpec,  Severity::kRefusal,  passwordsStay},
+    {Known::kPlan,       Applies::kAlways,  Severity::kRefusal,  routesHaveSuccessors},
+    {Known::kPlan,       Applies::kToSpec,  Severity::kInvalid,  [](Check& c) { c.require(c.seen.plan->dependents_render); }},
+    {Known::kPlan,       Applies::kToSpec,  Severity::kInvalid,  portsAreFree},
+    {Known::kPlan,       Applies::kAlways,  Severity::kRefusal,  staysApproved},
+    {Known::kPreview,    Applies::kToSpec,  Severity::kInvalid,  [](Check& c) { c.require(c.seen.preview->data_present); }},
+    {Known::kPreview,    Applies::kToSpec,  Severity::kRefusal,  [](Check& c) { c.require(c.seen.preview->views_follow); }},
+    {Known::kPlan,       Applies::kToWork,  Severity::kRefusal,  hooksCanRun},
 };
 // clang-format on
 

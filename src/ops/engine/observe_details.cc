@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include <nlohmann/json.hpp>
 #include "base/append.h"
 #include "base/digest.h"
 #include "ops/core/host_settings.h"
