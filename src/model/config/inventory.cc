@@ -101,9 +101,12 @@ Result<const Manifest*> Inventory::service(std::string_view name) const {
   std::vector<std::string> known;
   for (const auto& [other, application] : applications) known.push_back(other.str());
   for (const auto& [other, manifest] : services) known.push_back(other.str());
+  std::string advice = fmt::format("add {}/services/{}.yaml", directory, printable(name));
+  for (const auto& [other, application] : applications)
+    if (name.starts_with(other.str() + "-"))
+      advice += fmt::format(", or run 'clusterctl apply' if {} no longer has that process", other);
   return fail(Code::kBadInput, "there is no service \"{}\" in {}; {}", printable(name), directory,
-              spellingHint(name, known,
-                           fmt::format("add {}/services/{}.yaml", directory, printable(name))));
+              spellingHint(name, known, advice));
 }
 
 bool Inventory::hasService(const ServiceName& name) const {

@@ -141,6 +141,7 @@ constexpr const char* kMustConverge[] = {
      "20000; boot host4"),
     "with shop; $ deploy shop 2; wait 3000; interrupt-command",
     "with shop; edit process; $ apply",
+    "with installed-masters shop; edit process; break host4 shop-worker",
     "with no-masters shop; $ drain host4; edit route; $ deploy shop 1 --canary-only; edit process",
     ("$ stop web --without-quorum; wait 1500; fill host4; wait 6000; $ retire front "
      "--skip-unreachable"),
