@@ -43,6 +43,8 @@ void chooseBehavior(Machine& machine, Purpose purpose, Process& process) {
   process.exit.exit_status = machine.oneIn(purpose == Purpose::kProgram ? 2 : 8) ? 3 : 0;
   if (!machine.oneIn(6))
     process.ends_at = machine.within(purpose == Purpose::kProgram ? 6'000 : 300);
+  else if (machine.oneIn(2))
+    process.hangs_at = machine.within(6'000);
   if (!machine.oneIn(8)) process.notifies_at = machine.within(400);
   if (!machine.oneIn(3)) return;
   const Process& child =
@@ -56,9 +58,10 @@ void chooseBehavior(Machine& machine, Purpose purpose, Process& process) {
 
 class FakeCommand final : public Command {
  public:
-  FakeCommand(Machine& machine, EventLoop& loop, std::optional<Millis> timeout, const Done& done)
+  FakeCommand(Machine& machine, EventLoop& loop, std::optional<Millis> timeout, const Done& done,
+              bool program_hangs = false)
       : machine_(machine) {
-    const bool hangs = machine.oneIn(8);
+    const bool hangs = program_hangs || machine.oneIn(8);
     const Process& process =
         machine.add({.role = Role::kCommand, .ends_at = hangs ? kNever : machine.within(200)});
     pid_ = process.pid;
@@ -89,6 +92,7 @@ class FakePreparation final : public Preparation {
       : machine_(machine), loop_(loop), id_(std::move(id)), sink_(std::move(sink)) {}
 
   void begin(StartCause cause) override {
+    machine_.progress.onAttempt(id_);
     machine_.due_runs.erase(id_);
     if (cause == StartCause::kJobRun && !machine_.in_request)
       machine_.due_runs[id_] = machine_.now() - machine_.now().time_since_epoch() % kJobPeriod;
@@ -138,10 +142,11 @@ class FakeTree final : public ProcessTree {
   }
 
   std::optional<uint64_t> followMain(int pid) override {
-    const Process* named = machine_.find(pid);
+    Process* named = machine_.find(pid);
     if (!named || named->run != main_.run) return std::nullopt;
     if (Process* first = machine_.find(main_.pid, main_.ticks)) first->parent = Parent::kOther;
     machine_.oracle.allowLostStatus(main_.run);  // no process of the shim is its parent
+    named->became_main = true;
     watch(*named);
     return named->ticks;
   }
@@ -176,9 +181,9 @@ class FakeTree final : public ProcessTree {
   void close() override { start_.reset(); }
 
   Result<CommandStarter> planInside(Purpose, const std::vector<std::string>&) override {
-    return [&machine = machine_, &loop = loop_](std::optional<Millis> timeout,
-                                                const Command::Done& done) {
-      return std::make_unique<FakeCommand>(machine, loop, timeout, done);
+    return [&machine = machine_, &loop = loop_, hangs_at = main_.hangs_at](
+               std::optional<Millis> timeout, const Command::Done& done) {
+      return std::make_unique<FakeCommand>(machine, loop, timeout, done, hangs_at <= machine.now());
     };
   }
 

@@ -19,7 +19,11 @@ class FakeStorage final : public Storage {
       : machine_(machine),
         disk_(machine.disk),
         loop_(loop),
-        state_(machine.anchor.state.value_or(disk_.written)) {}
+        state_(machine.anchor.state.value_or(disk_.written)) {
+    if (machine.mutant != Mutant::kResumesNothing || state_.boot_id == std::to_string(machine.boot))
+      return;
+    for (InstanceRecord& instance : state_.instances) instance.held = true;
+  }
 
   StateData& state() override { return state_; }
   InstanceRecord& findOrAdd(const InstanceRef& ref) override {
@@ -112,6 +116,10 @@ class FakeStorage final : public Storage {
     if (!disk_.specs.contains(id)) return fail(Code::kNotFound, "no spec");
     GenerationSpec spec = disk_.specs.at(id);
     if (machine_.mutant == Mutant::kIgnoresStateful) spec.stateful = false;
+    if (machine_.mutant == Mutant::kNeverRestarts)
+      spec.restart.when = protocol::RestartWhen::kNever;
+    if (machine_.mutant == Mutant::kRunsNoJob && spec.schedule) spec.schedule->cron = "0 0 29 2 *";
+    if (machine_.mutant == Mutant::kIgnoresLiveness) spec.live.reset();
     return spec;
   }
 

@@ -63,8 +63,10 @@ void Machine::tick() {
   std::vector<int> reaped;
   for (auto& [pid, process] : processes) {
     if (process.ends_at > now()) continue;
-    if (std::exchange(process.alive, false) && process.isOfService())
+    if (std::exchange(process.alive, false) && process.isOfService()) {
       trace("ends", std::to_string(pid));
+      if (process.exit.exit_status == 0) progress.onCleanExit(process.id);
+    }
     if (process.parent == Parent::kAnchor) anchor.exits.push_back(process);
     if (process.parent != Parent::kSupervisor) reaped.push_back(pid);
   }

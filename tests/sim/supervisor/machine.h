@@ -9,6 +9,7 @@
 #include "protocol/generation_spec.h"
 #include "shim/persist/records.h"
 #include "sim/supervisor/oracle.h"
+#include "sim/supervisor/progress.h"
 
 namespace cctl::shim::sim {
 
@@ -28,7 +29,11 @@ enum class Mutant {
   kAnswersBeforeSync,
   kNoStateInAnchor,
   kCommandsSurvive,
-  kNoSigkill
+  kNoSigkill,
+  kNeverRestarts,
+  kResumesNothing,
+  kRunsNoJob,
+  kIgnoresLiveness
 };
 
 enum class Fault { kSupervisorDies, kAnchorDies, kBothDie, kPowerFails, kDiskFills };
@@ -53,8 +58,10 @@ struct Process {
 
   bool ignores_signals = false;
   WallTime ends_at = kNever;
+  WallTime hangs_at = kNever;  // from then on, every command inside it times out
   WallTime notifies_at = kNever;
   int names_as_main = 0;
+  bool became_main = false;
   protocol::ExitReport exit{};
 
   bool isOfService() const { return role != Role::kCommand && role != Role::kForeign; }
@@ -115,6 +122,7 @@ struct Machine {
   std::mt19937_64 random;
   ManualClock clock;
   Oracle oracle{*this};
+  Progress progress{*this};
   int boot = 1;
   std::map<int, Process> processes;
   std::map<int, Process> last_with_pid;  // of the services' processes, as they started

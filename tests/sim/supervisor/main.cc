@@ -31,7 +31,11 @@ constexpr Expectation kExpectations[] = {
     {Mutant::kAnswersBeforeSync, Invariant::kStopLasts, "answers before the sync"},
     {Mutant::kNoStateInAnchor, Invariant::kNoRepeatedRun, "keeps no state in the anchor"},
     {Mutant::kCommandsSurvive, Invariant::kCommandDeadline, "lets commands survive it"},
-    {Mutant::kNoSigkill, Invariant::kAnswered, "does not kill after the grace period"}};
+    {Mutant::kNoSigkill, Invariant::kAnswered, "does not kill after the grace period"},
+    {Mutant::kNeverRestarts, Invariant::kProgress, "never restarts a crashed process"},
+    {Mutant::kResumesNothing, Invariant::kProgress, "resumes nothing after a boot"},
+    {Mutant::kRunsNoJob, Invariant::kProgress, "runs no job"},
+    {Mutant::kIgnoresLiveness, Invariant::kProgress, "ignores liveness"}};
 
 int runSchedules(const Options& options) {
   int failed = 0;

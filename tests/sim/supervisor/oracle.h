@@ -20,7 +20,8 @@ enum class Invariant {
   kStopLasts,
   kNoRepeatedRun,
   kCommandDeadline,
-  kAnswered
+  kAnswered,
+  kProgress
 };
 
 // Thrown, to end the schedule.

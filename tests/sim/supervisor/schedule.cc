@@ -13,7 +13,9 @@ using protocol::InstanceRef;
 using protocol::ProbeKind;
 
 constexpr Millis kBusyTime{40'000};
+constexpr Millis kUnattendedTime{5'000};
 constexpr Millis kAnswerTime{12'000};
+constexpr Millis kProgressTime{60'000};
 constexpr std::array kServices = {"db", "job", "web"};
 
 protocol::GenerationSpec randomSpec(Machine& machine, const GenerationId& id) {
@@ -86,9 +88,7 @@ class Session {
         return start({ref, machine_.oneIn(2) ? recent : 0});
       case 5:
       case 6:
-        machine_.oracle.onStartRequested(ref);
-        return supervisor_.restart({ref, caller_, std::nullopt},
-                                   expect<protocol::StartReply>("restart", ref));
+        return supervisor_.restart({ref, caller_, std::nullopt}, expectStart("restart", ref, 0));
       case 7:
         return stop(ref, machine_.oneIn(3));
       case 8:
@@ -131,21 +131,29 @@ class Session {
   }
 
   Supervisor::Done<protocol::StopReply> expectStop(const char* what, const InstanceRef& ref) {
+    machine_.progress.onStopRequested({ref, 0});
     return expect<protocol::StopReply>(
         what, ref,
         [acknowledge = machine_.oracle.onStopRequested(ref)](const auto&) { acknowledge(); });
   }
 
+  Supervisor::Done<protocol::StartReply> expectStart(const char* what, const InstanceRef& ref,
+                                                     int replaces) {
+    machine_.oracle.onStartRequested(ref);
+    const auto on_ready = machine_.progress.onStartRequested(ref);
+    return expect<protocol::StartReply>(what, ref, [=, this](const auto& reply) {
+      if (reply.state != protocol::InstanceState::kReady) return;
+      on_ready(reply.generation);
+      if (replaces != 0) retire({ref, replaces});
+    });
+  }
+
   void start(const GenerationId& id, int replaces = 0) {
-    machine_.oracle.onStartRequested(id.ref);
-    supervisor_.start({id.ref, id.generation, caller_},
-                      expect<protocol::StartReply>("start", id.ref, [=, this](const auto& reply) {
-                        if (replaces != 0 && reply.state == protocol::InstanceState::kReady)
-                          retire({id.ref, replaces});
-                      }));
+    supervisor_.start({id.ref, id.generation, caller_}, expectStart("start", id.ref, replaces));
   }
 
   void retire(const GenerationId& id) {
+    machine_.progress.onStopRequested(id);
     supervisor_.stop(
         {.instance = id.ref, .generation = id.generation, .hold = false, .caller = caller_},
         expect<protocol::StopReply>("retire", id.ref));
@@ -193,24 +201,36 @@ class Schedule {
   Schedule(uint64_t seed, Mutant mutant, bool traces) : machine_(seed, mutant, traces) {}
 
   void run() {
-    pass(kBusyTime, true);
+    pass(kBusyTime, Activity::kRequestsAndFaults);
+    pass(kUnattendedTime, Activity::kFaults);
     machine_.planned.reset();
     machine_.disk.full = false;
-    pass(kAnswerTime, false);
+    pass(kAnswerTime, Activity::kNone);
     session_->checkAnswered();
+    checkProgress();
     for (const char* service : kServices) session_->stop({service}, false);
-    pass(kAnswerTime, false);
+    pass(kAnswerTime, Activity::kNone);
     session_->checkAnswered();
     machine_.oracle.checkJournal();
   }
 
  private:
-  void pass(Millis duration, bool is_busy) {
+  enum class Activity { kNone, kFaults, kRequestsAndFaults };
+
+  void checkProgress() {
+    const WallTime since = machine_.now();
+    while (const auto stalled = machine_.progress.findStalled(since)) {
+      if (machine_.now() > since + kProgressTime) throw Violation(*stalled);
+      pass(kTick, Activity::kNone);
+    }
+  }
+
+  void pass(Millis duration, Activity activity) {
     for (const WallTime end = machine_.now() + duration; machine_.now() < end;) {
       machine_.tick();
-      if (is_busy) planFault();
+      if (activity != Activity::kNone) planFault();
       try {
-        turn(is_busy);
+        turn(activity == Activity::kRequestsAndFaults);
       } catch (const Death& death) {
         session_.reset();
         machine_.suffer(death.fault);
