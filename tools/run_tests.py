@@ -42,6 +42,8 @@ def parse_arguments() -> argparse.Namespace:
         help="run the scripts against this build, and its ctest tests (default: build/release)")
     add("--unit-build", type=directory, action="append", default=[], metavar="DIR",
         help="also run the unit tests of this build; may be repeated")
+    add("--fallback-build", type=directory, action="append", default=[], metavar="DIR",
+        help="take the unit tests that --build lacks from this build")
     add("--compile", action="store_true", help="first build what the selected tests need")
     add("-j", "--jobs", type=positive, default=3 * CPUS, metavar="N",
         help="jobs at once (default: 3 per CPU, because end-to-end tests often wait)")
@@ -63,6 +65,10 @@ def find_tests(options: argparse.Namespace) -> list[Test]:
     tests += catalog.ctest_tests(options.build, unit_only=False)
     for build in options.unit_build:
         tests += catalog.ctest_tests(build, unit_only=True)
+    for build in options.fallback_build:
+        known = {test.name.partition("/")[2] for test in tests}
+        tests += [test for test in catalog.ctest_tests(build, unit_only=True)
+                  if test.name.partition("/")[2] not in known]
     return tests
 
 
@@ -86,11 +92,12 @@ def build_now(step: Test, report: Report) -> bool:
 
 def plan_builds(tests: Sequence[Test], jobs: list[Job], options: argparse.Namespace) -> tuple[list[Test], list[Job]]:
     """The builds that come first, and all jobs. A full run compiles the unit builds while the scripts run."""
+    needed = {build: sorted({target for test in tests if test.build == build for target in test.targets})
+              for build in (options.build, *options.unit_build, *options.fallback_build)}
     if options.patterns:
-        needed = {build: sorted({target for test in tests if test.build == build for target in test.targets})
-                  for build in (options.build, *options.unit_build)}
         return [build_step(build, targets) for build, targets in needed.items() if targets], jobs
     steps = {build: build_step(build, []) for build in options.unit_build}
+    steps |= {build: build_step(build, needed[build]) for build in options.fallback_build if needed[build]}
     jobs = [dataclasses.replace(job, after=steps[job.tests[0].build].name) if job.tests[0].build in steps else job
             for job in jobs]
     return [build_step(options.build, [])], [Job((step,), 0) for step in steps.values()] + jobs

@@ -153,6 +153,16 @@ class RunnerTest(unittest.TestCase):
         self.run_tests(*options, "unit_good", status=0, last_line="1 passed, 0 failed")
         self.assertIn("not run: see build/side", self.run_tests(*options, status=1, last_line="0 passed, 3 failed"))
 
+    def test_a_fallback_build_runs_only_the_unit_tests_that_the_main_build_lacks(self):
+        def listing(**programs):
+            return "".join(f'add_test({name} {program})\nset_tests_properties({name} PROPERTIES LABELS "unit")\n'
+                           for name, program in programs.items())
+
+        (self.dir / "side").mkdir()
+        (self.dir / "main/CTestTestfile.cmake").write_text(listing(both="true"))
+        (self.dir / "side/CTestTestfile.cmake").write_text(listing(both="false", more="true"))
+        self.run_tests("--fallback-build", self.dir / "side", status=0, last_line="2 passed, 0 failed")
+
     def test_the_output_of_a_failed_ctest_test_ends_with_its_own_error(self):
         (self.dir / "main/CTestTestfile.cmake").write_text('add_test(bad sh -c "echo wrong answer; exit 1")\n')
         lines = self.run_tests(status=1, last_line="0 passed, 1 failed").splitlines()
