@@ -288,7 +288,7 @@ class Features(ImageTest):
         pids = self.pids("caller")
         runner = self.c.bed.exec(1, "pgrep", "-P", str(pids["caller/0"])).stdout.strip()
         helpers = self.c.bed.exec(1, "pgrep", "-P", runner, "-f", "pasta|hold").stdout.split()
-        self.assertEqual(len(helpers), 2)
+        self.assertEqual(len(helpers), 3)
         self.c.bed.exec(1, "kill", "-KILL", *helpers)
         wait_for(lambda: self.c.run("reload", "caller", check=None).returncode == 0)
         self.assertEqual((self.c.versions("caller"), self.pids("caller")), (["1"], pids))

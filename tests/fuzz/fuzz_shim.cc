@@ -25,19 +25,21 @@
 #include "protocol/file_list.h"
 #include "protocol/frame.h"
 #include "protocol/logs.h"
-#include "registry/record_log.h"
-#include "runner.h"
 #include "protocol/names_patch.h"
 #include "protocol/staging.h"
+#include "registry/record_log.h"
+#include "runner.h"
+#include "shim/container/dns_lookup.h"
+#include "shim/container/dns_message.h"
 #include "shim/control/hooks.h"
 #include "shim/control/ops.h"
-#include "shim/platform/host_platform.h"
 #include "shim/discovery/haproxy.h"
 #include "shim/discovery/naming_server.h"
 #include "shim/discovery/views.h"
 #include "shim/install/identity.h"
 #include "shim/os/proc.h"
 #include "shim/os/sealed_file.h"
+#include "shim/platform/host_platform.h"
 #include "shim/releases/generation_files.h"
 #include "shim/supervise/cores.h"
 #include "shim/supervise/http_response.h"
@@ -840,6 +842,24 @@ Target proc() {
           }};
 }
 
+Target dns() {
+  using namespace std::string_literals;
+  const std::string query = "id\1\0\0\1\0\0\0\0\0\0\2db\4test\0\0\1\0\1"s;
+  return {{query, frameDnsMessage(query), "nameserver fe80::1%2\noptions timeout:3\n"},
+          [query](const std::string& input, Mutator&) {
+            require(!parseNameServers(input).addresses.empty(), "there is a server to ask");
+            (void)classifyDnsReply(query, input);
+            std::string rest = input;
+            if (const auto message = takeDnsMessage(rest))
+              require(frameDnsMessage(*message) + rest == input, "framing loses nothing");
+            if (const auto answer = answerDnsQuery(input, {{"db.test", 1}}))
+              require(classifyDnsReply(input, *answer) == DnsReply::kFinal, "an answer fits");
+            if (isDnsQuery(input))
+              require(classifyDnsReply(input, failDnsQuery(input)) == DnsReply::kServerFailed,
+                      "a failure fits");
+          }};
+}
+
 const fuzz::Targets& targets() {
   static const fuzz::Targets all = {{"control", control},
                                     {"naming", naming},
@@ -857,7 +877,8 @@ const fuzz::Targets& targets() {
                                     {"identity", identity},
                                     {"notification", notification},
                                     {"views", views},
-                                    {"proc", proc}};
+                                    {"proc", proc},
+                                    {"dns", dns}};
   return all;
 }
 

@@ -28,20 +28,6 @@ constexpr Millis kDialPatience{5'000};
 constexpr Millis kFirstMirrorPause{5};
 constexpr Millis kLongestMirrorPause{500};
 
-// At boot, the host may not have its address yet. SO_REUSEADDR would let others share a UDP port.
-Result<Fd> bindEntrance(const std::string& ip, int port, bool udp) {
-  CCTL_TRY(const SocketAddress address, socketAddress(ip, port));
-  Fd socket(::socket(address.any.sa_family,
-                     (udp ? SOCK_DGRAM : SOCK_STREAM) | SOCK_NONBLOCK | SOCK_CLOEXEC, 0));
-  const int on = 1;
-  if (!socket ||
-      (!udp && ::setsockopt(socket.get(), SOL_SOCKET, SO_REUSEADDR, &on, sizeof on) != 0) ||
-      ::setsockopt(socket.get(), IPPROTO_IP, IP_FREEBIND, &on, sizeof on) != 0 ||
-      ::bind(socket.get(), &address.any, sizeof address) != 0)
-    return failErrno(errno, fmt::format("cannot bind {}:{}", ip, port));
-  return socket;
-}
-
 bool isListener(int socket) {
   int accepts = 0;
   socklen_t size = sizeof accepts;
@@ -116,7 +102,7 @@ Result<Gateway> bindPorts(const std::vector<PublishedPort>& ports) {
   CCTL_TRY(gateway.program_sockets, openInNetwork(layout::kInnerNetwork, openSocketTable));
   CCTL_CHECK(listeningPorts(gateway.program_sockets, layout::kInnerAddress));
   for (const PublishedPort& port : ports) {
-    CCTL_TRY(Fd socket, bindEntrance(port.address, port.port, port.udp));
+    CCTL_TRY(Fd socket, bindSocket(port.address, port.port, port.udp ? SOCK_DGRAM : SOCK_STREAM));
     (port.udp ? gateway.udp_entrances : gateway.entrances)
         .push_back({std::move(socket), {layout::kInnerAddress, port.inside}});
   }
@@ -127,7 +113,7 @@ Result<Gateway> bindLinks(const std::vector<ContainerLink>& links) {
   Gateway gateway;
   for (const ContainerLink& link : links) {
     const auto bind = [&] {
-      return bindEntrance(layout::linkAddress(link.address), link.inside, false);
+      return bindSocket(layout::linkAddress(link.address), link.inside, SOCK_STREAM);
     };
     CCTL_TRY(Fd socket, openInNetwork(layout::kSideNetwork, bind));
     if (::listen(socket.get(), kGatewayBacklog) != 0) return failErrno(errno, "listen");

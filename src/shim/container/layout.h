@@ -34,7 +34,9 @@ inline constexpr char kInnerAddress[] = "10.213.251.2";
 inline std::string linkAddress(size_t index) { return "10.213.251." + std::to_string(10 + index); }
 inline constexpr char kGateway[] = "10.213.251.129";
 inline constexpr char kOutboundAddress[] = "10.213.251.130";
-inline constexpr char kNameServer[] = "10.213.251.131";
 inline constexpr char kOutboundInterface[] = "out0";
+
+inline constexpr char kResolver[] = "127.0.0.11";
+inline constexpr int kResolverPort = 53;
 
 }  // namespace cctl::shim::layout

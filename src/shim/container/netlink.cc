@@ -35,6 +35,10 @@ std::string netlinkAttribute(uint16_t type, const std::string& payload) {
   return bytes;
 }
 
+std::string ipv4Attribute(uint16_t type, const std::string& ip) {
+  return netlinkAttribute(type, rawBytes(::inet_addr(ip.c_str())));
+}
+
 // Returns the payloads of the answers. The kernel answers at once.
 Result<std::vector<std::string>> askKernel(const Fd& socket, uint16_t type, int flags,
                                            const std::string& payload, const std::string& what) {
@@ -90,10 +94,8 @@ Result<void> addVethPair(const std::string& name, const Fd& peer_network) {
 Result<void> addAddress(const std::string& interface, const std::string& ip, int prefix_length) {
   const ifaddrmsg header{AF_INET, static_cast<uint8_t>(prefix_length), 0, RT_SCOPE_UNIVERSE,
                          ::if_nametoindex(interface.c_str())};
-  return changeNetwork(
-      RTM_NEWADDR,
-      rawBytes(header) + netlinkAttribute(IFA_LOCAL, rawBytes(::inet_addr(ip.c_str()))),
-      "cannot add the address " + ip);
+  return changeNetwork(RTM_NEWADDR, rawBytes(header) + ipv4Attribute(IFA_LOCAL, ip),
+                       "cannot add the address " + ip);
 }
 
 Result<void> bringUp(const std::string& interface) {
@@ -102,6 +104,20 @@ Result<void> bringUp(const std::string& interface) {
   return changeNetwork(RTM_SETLINK,
                        rawBytes(header) + netlinkAttribute(IFLA_IFNAME, interface + '\0'),
                        "cannot bring up " + interface);
+}
+
+Result<void> addRoute(const KernelRoute& route) {
+  rtmsg header{};
+  header.rtm_family = AF_INET;
+  header.rtm_dst_len = static_cast<uint8_t>(route.prefix_length);
+  header.rtm_table = route.before_local ? RT_TABLE_LOCAL : RT_TABLE_MAIN;
+  header.rtm_protocol = RTPROT_STATIC;
+  header.rtm_scope = route.gateway.empty() ? RT_SCOPE_LINK : RT_SCOPE_UNIVERSE;
+  header.rtm_type = RTN_UNICAST;
+  std::string payload = rawBytes(header) + ipv4Attribute(RTA_DST, route.destination);
+  payload += netlinkAttribute(RTA_OIF, rawBytes(::if_nametoindex(route.interface.c_str())));
+  if (!route.gateway.empty()) payload += ipv4Attribute(RTA_GATEWAY, route.gateway);
+  return changeNetwork(RTM_NEWROUTE, payload, "cannot add a route to " + route.destination);
 }
 
 Result<Fd> openSocketTable() {

@@ -16,6 +16,15 @@ namespace cctl::shim {
                                       int prefix_length);
 [[nodiscard]] Result<void> bringUp(const std::string& interface);
 
+struct KernelRoute {
+  std::string destination;
+  int prefix_length = 32;
+  std::string interface;
+  std::string gateway{};
+  bool before_local = false;  // it takes precedence over the namespace's own addresses
+};
+[[nodiscard]] Result<void> addRoute(const KernelRoute& route);
+
 // It keeps showing the namespace in which it was opened.
 [[nodiscard]] Result<Fd> openSocketTable();
 // The TCP ports that accept connections to this IPv4 address.

@@ -9,12 +9,14 @@
 #include "base/file.h"
 #include "shim/container/layout.h"
 #include "shim/container/netlink.h"
+#include "shim/os/socket_address.h"
 
 namespace cctl::shim {
 namespace {
 
 constexpr char kOwnNetwork[] = "/proc/self/ns/net";
 constexpr char kVeth[] = "eth0";
+constexpr char kCarriesLoopback[] = "conf/eth0/route_localnet";
 
 // A process that stayed in a container's network would open the host's sockets there.
 void returnToNetwork(const Fd& network) {
@@ -43,8 +45,15 @@ Result<void> configureNetworks(size_t links) {
   CCTL_CHECK(addVethPair(kVeth, side));
   CCTL_CHECK(addAddress(kVeth, layout::kInnerAddress, layout::kPrefixLength));
   CCTL_CHECK(bringUp(kVeth));
+  // The resolver's loopback address is in the side network.
+  CCTL_CHECK(setIpv4Option(kCarriesLoopback, "1"));
+  CCTL_CHECK(addRoute({.destination = layout::kResolver,
+                       .interface = kVeth,
+                       .gateway = layout::kSideAddress,
+                       .before_local = true}));
 
   CCTL_CHECK(enterNetwork(layout::kSideNetwork));
+  CCTL_CHECK(setIpv4Option(kCarriesLoopback, "1"));
   CCTL_CHECK(addAddress(kVeth, layout::kSideAddress, layout::kPrefixLength));
   for (size_t i = 0; i < links; ++i)
     CCTL_CHECK(addAddress(kVeth, layout::linkAddress(i), layout::kPrefixLength));
@@ -73,6 +82,20 @@ Result<Fd> openInNetwork(const std::string& path, const std::function<Result<Fd>
   Result<Fd> opened = open();
   returnToNetwork(own);
   return opened;
+}
+
+// At boot, the host may not have its address yet. SO_REUSEADDR would let others share a UDP port.
+Result<Fd> bindSocket(const std::string& ip, int port, int type) {
+  CCTL_TRY(const SocketAddress address, socketAddress(ip, port));
+  Fd socket(::socket(address.any.sa_family, type | SOCK_NONBLOCK | SOCK_CLOEXEC, 0));
+  const int on = 1;
+  if (!socket ||
+      (type == SOCK_STREAM &&
+       ::setsockopt(socket.get(), SOL_SOCKET, SO_REUSEADDR, &on, sizeof on) != 0) ||
+      ::setsockopt(socket.get(), IPPROTO_IP, IP_FREEBIND, &on, sizeof on) != 0 ||
+      ::bind(socket.get(), &address.any, sizeof address) != 0)
+    return failErrno(errno, fmt::format("cannot bind {}:{}", ip, port));
+  return socket;
 }
 
 }  // namespace cctl::shim

@@ -22,4 +22,7 @@ namespace cctl::shim {
 [[nodiscard]] Result<Fd> openInNetwork(const std::string& path,
                                        const std::function<Result<Fd>()>& open);
 
+// A non-blocking socket of type SOCK_STREAM or SOCK_DGRAM, in the caller's network.
+[[nodiscard]] Result<Fd> bindSocket(const std::string& ip, int port, int type);
+
 }  // namespace cctl::shim

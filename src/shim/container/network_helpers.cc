@@ -26,13 +26,18 @@ Result<void> NetworkHelpers::start() {
   CCTL_CHECK(createNetworks(order_.links.size()));
   if (::mkfifo(layout::kNetworkGate, 0600) != 0) return failErrno(errno, layout::kNetworkGate);
   CCTL_TRY(gate_, openFile(layout::kNetworkGate, O_RDWR));
+  CCTL_TRY(resolver_, bindResolver());
   CCTL_TRY(ports_, bindPorts(order_.ports));
   CCTL_TRY(links_, bindLinks(order_.links));
   helpers_.push_back({"pasta", [this] { return startPasta(order_); }});
+  helpers_.push_back({"the resolver", [this] {
+                        return startCopy([&] { return serveResolver(resolver_, order_); });
+                      }});
   for (const Gateway* gateway : {&ports_, &links_})
     if (!gateway->entrances.empty() || !gateway->udp_entrances.empty())
-      helpers_.push_back(
-          {"a gateway", [gateway] { return startCopy([&] { return serveGateway(*gateway); }); }});
+      helpers_.push_back({"a gateway",
+                          [gateway] { return startCopy([&] { return serveGateway(*gateway); }); },
+                          true});
   for (Helper& helper : helpers_) {
     CCTL_TRY(helper.pid, helper.start());
   }
@@ -60,7 +65,7 @@ Deadline NetworkHelpers::revive() {
     if (helper.pid == 0 && helper.next_start.passed()) {
       helper.pid = helper.start().value_or(0);
       helper.next_start = Deadline::in(kBetweenHelperStarts);
-      // If the host has only now got its network, it has also got its resolvers.
+      // If the host has only now got its network, it has also got its search domains.
       if (helper.pid != 0 && &helper == &helpers_.front()) std::ignore = writeNameFiles(order_);
     }
     if (helper.pid == 0) next = helper.next_start;
@@ -70,8 +75,9 @@ Deadline NetworkHelpers::revive() {
 
 void NetworkHelpers::flush() {
   std::set<int> busy;
-  for (size_t i = 1; i < helpers_.size(); ++i)
-    if (helpers_[i].pid != 0 && ::kill(helpers_[i].pid, SIGUSR1) == 0) busy.insert(helpers_[i].pid);
+  for (const Helper& helper : helpers_)
+    if (helper.is_gateway && helper.pid != 0 && ::kill(helper.pid, SIGUSR1) == 0)
+      busy.insert(helper.pid);
   for (const Deadline end = Deadline::in(kFlushWithin); !busy.empty() && !end.passed();) {
     if (const auto child = reapAny())
       busy.erase(child->pid);

@@ -1,4 +1,4 @@
-// The processes that serve a container's private network: pasta and the two gateways.
+// The processes that serve a container's private network: pasta, the resolver and the two gateways.
 #pragma once
 
 #include <functional>
@@ -8,6 +8,7 @@
 #include "base/result.h"
 #include "shim/container/gateway.h"
 #include "shim/container/order.h"
+#include "shim/container/resolver.h"
 
 namespace cctl::shim {
 
@@ -32,12 +33,14 @@ class NetworkHelpers {
   struct Helper {
     const char* name;
     std::function<Result<int>()> start;
+    bool is_gateway = false;
     int pid = 0;
     Deadline next_start = Deadline::in(Millis(0));
   };
 
   const ContainerOrder& order_;
   Fd gate_;
+  ResolverSockets resolver_;
   Gateway ports_;
   Gateway links_;
   std::vector<Helper> helpers_;  // pasta is the first

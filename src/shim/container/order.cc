@@ -18,7 +18,7 @@ CCTL_DESCRIBE(ContainerOrder) {
   v("user_owns_volumes", m.user_owns_volumes), v("capabilities", m.capabilities);
   v("conf_dir", m.conf_dir), v("mounts", m.mounts), v("volumes", m.volumes), v("pasta", m.pasta);
   v("ports", m.ports), v("links", m.links), v("service", m.service);
-  v("read_only", m.read_only), v("tmpfs", m.tmpfs);
+  v("read_only", m.read_only), v("tmpfs", m.tmpfs), v("host_address", m.host_address);
 }
 
 std::string encodeContainerOrder(const ContainerOrder& order) {

@@ -36,7 +36,8 @@ struct ContainerOrder {
   std::string cgroup;      // a name for Cgroups
   std::string cgroup_path;
   std::string hostname;
-  std::string service;  // a further name of its own address; may be empty
+  std::string service;       // a further name of its own address; may be empty
+  std::string host_address;  // for host.docker.internal; may be empty
   std::map<std::string, std::string> env;
   std::string user;
   bool user_owns_volumes = false;  // of new ones; otherwise they keep the image's owners

@@ -44,10 +44,9 @@ RoutedInterface mainInterface(std::string_view routes) {
 std::vector<std::string> pastaCommand(const std::string& program, const std::string& interface) {
   const std::string options = fmt::format(
       "--foreground --quiet -4 --runas 0 --config-net --no-map-gw --no-netns-quit -t none -u none "
-      "-T none -U none -M 02:00:00:00:00:01 -i {} -I {} -a {} -n {} -g {} --dns-forward {} --netns "
-      "{}",
+      "-T none -U none -M 02:00:00:00:00:01 -i {} -I {} -a {} -n {} -g {} --netns {}",
       interface, layout::kOutboundInterface, layout::kOutboundAddress, layout::kPrefixLength,
-      layout::kGateway, layout::kNameServer, layout::kInnerNetwork);
+      layout::kGateway, layout::kInnerNetwork);
   std::vector<std::string> argv{program};
   for (const std::string_view word : splitAt(options, " ")) argv.emplace_back(word);
   return argv;

@@ -11,9 +11,11 @@
 #include "model/render/links.h"
 #include "protocol/generation_spec.h"
 #include "shim/container/image_root.h"
+#include "shim/container/name_files.h"
 #include "shim/container/order.h"
 #include "shim/host.h"
 #include "shim/launch/host_plans.h"
+#include "shim/os/addresses.h"
 #include "shim/os/proc.h"
 
 namespace cctl::shim {
@@ -62,6 +64,16 @@ std::string containerHostname(const protocol::GenerationSpec& spec) {
   std::string name = fmt::format("{:.56}-{}", spec.service, spec.index);
   std::ranges::replace(name, '_', '-');
   return name;
+}
+
+// Published ports listen on the published address. An entry of the host's /etc/hosts comes first.
+std::string hostAddressFor(const Host& host, const ContainerSettings& settings) {
+  if (readFile("/etc/hosts").value_or("").find(kNameOfHost) != std::string::npos) return "";
+  std::vector<std::string> own = localAddresses();
+  std::erase_if(own, [](const std::string& one) { return one.find(':') != std::string::npos; });
+  for (const std::string& preferred : {settings.address, host.identity.advertise})
+    if (std::ranges::count(own, preferred) > 0) return preferred;
+  return own.empty() ? "" : own.front();
 }
 
 void addContainerFiles(const protocol::GenerationSpec& spec, const std::string& files_dir,
@@ -162,6 +174,7 @@ Result<Launch> planContainer(const Host& host, const protocol::GenerationSpec& s
   order.capabilities = spec.capabilities;
   addContainerFiles(spec, invocation.files_dir, order);
   order.service = spec.service;
+  order.host_address = hostAddressFor(host, settings);
   order.links = containerLinksOf(spec);
   if (invocation.purpose == Purpose::kProgram || invocation.purpose == Purpose::kJob) {
     order.argv = containerCommand(image, settings, invocation.argv);

@@ -49,7 +49,7 @@ TEST_CASE("a link hides a host of the same name, and loopback entries are droppe
             .ends_with("\n10.213.251.10 db\n10.213.251.2 web-0\n10.0.0.3 mail\n"));
   CHECK(
       privateResolvConf("nameserver 127.0.0.53\nnameserver ::1\nnameserver 10.0.0.1\nsearch a\n") ==
-      "nameserver 10.213.251.131\nnameserver 10.0.0.1\nsearch a\n");
+      "nameserver 127.0.0.11\nsearch a\n");
 }
 
 }  // namespace
