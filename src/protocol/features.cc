@@ -7,6 +7,7 @@
 #include "protocol/containers.h"
 #include "protocol/generation_spec.h"
 #include "protocol/links.h"
+#include "protocol/runs.h"
 
 namespace cctl::protocol {
 namespace {
@@ -33,6 +34,7 @@ constexpr auto kFeatures = std::to_array<Feature>({
      [](const auto& request) { return request.reload || !request.spec_digest.empty(); }},
     {"restart.limit", [](const auto& spec) { return spec.restart.unlimited; }},
     {"restart.memory", [](const auto& spec) { return spec.restart.memory_above.has_value(); }},
+    {kRunInsideFeature},
     {"schedule", [](const auto& spec) { return spec.schedule.has_value(); }},
     {"secrets", [](const auto& spec) { return spec.private_files; },
      [](const auto& request) { return request.private_files; }},

@@ -17,7 +17,7 @@ CCTL_DESCRIBE(RunTerminal) { v("size", m.size), v("type", m.type); }
 CCTL_DESCRIBE(RunRequest) {
   v("id", m.id), v("spec", m.spec), v("argv", m.argv), v.maybe("timeout", m.timeout);
   v.maybe("detached", m.detached), v("caller", m.caller);
-  v.maybe("input", m.input), v.maybe("terminal", m.terminal);
+  v.maybe("input", m.input), v.maybe("terminal", m.terminal), v.maybe("inside", m.inside);
 }
 CCTL_DESCRIBE(RunInputRequest) {
   v("service", m.service), v("id", m.id), v.maybe("base64", m.base64), v.maybe("end", m.end);

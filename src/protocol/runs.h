@@ -17,6 +17,7 @@ namespace cctl::protocol {
 constexpr char kRunFeature[] = "run";
 
 constexpr char kRunInputFeature[] = "run-input";
+constexpr char kRunInsideFeature[] = "run-inside";
 constexpr char kJobRunFeature[] = "job-run";
 
 constexpr char kRunStdout = 'O';
@@ -51,6 +52,9 @@ struct RunRequest {
   // takes RunInputRequests. A terminal also has all of its output.
   bool input = false;
   std::optional<RunTerminal> terminal{};
+  // The command joins the running process of `spec.generation`, and has that generation's settings
+  // and files. `spec` then only names it.
+  bool inside = false;
 };
 
 // The reply, Empty, comes once the command can read the bytes. Send one at a time. kNotFound if the

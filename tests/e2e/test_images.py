@@ -226,8 +226,12 @@ class Features(ImageTest):
         self.deploy("console", images.shell(User="redis"))
         self.assertEqual(self.piped("run", "--stdin", "console", "--", "sh", "-c", "id -G; cat /dev/stdin",
                                     data=b"typed"), b"999 50\ntyped")
+        for options in [], ["--inside"]:
+            self.converse(*options)
+
+    def converse(self, *options):
         ours, theirs = (self.enterContext(io.FileIO(fd, "r+")) for fd in pty.openpty())
-        command = self.c.command("run", "--tty", "console", "--", "sh", "-c",
+        command = self.c.command("run", *options, "--tty", "console", "--", "sh", "-c",
                                  "trap 'exit 5' INT; tty; read a; echo $a-$TERM; read a")
         with subprocess.Popen(command, env={**self.c.environment(), "TERM": "vt100"}, stdin=theirs, stdout=theirs,
                               stderr=theirs) as process:
@@ -241,6 +245,30 @@ class Features(ImageTest):
                 self.assertEqual(process.wait(60), 2)
             finally:
                 process.kill()
+
+    def test_a_command_inside_shares_the_instances_files_and_network(self):
+        self.manifest("entered", ports={"main": {"inside": 80}})
+        self.deploy("entered", images.nginx("1"))
+        shutil.rmtree(f"{self.c.directory}/releases/entered")
+        inside, data = ("run", "--inside", "--stdin", "entered/0", "--"), bytes(range(256)) * 4000
+        self.piped(*inside, "sh", "-c", "cat >/tmp/copy", data=data)
+        self.assertEqual(self.piped(*inside, "bash", "-c", ": </dev/tcp/127.0.0.1/3000 && cat /tmp/copy"), data)
+        self.assertIn("exit status 7", self.c.run(*inside, "sh", "-c", "exit 7", check=2).stderr)
+        self.assertIn("timed out", self.c.run("--timeout", "1s", *inside, "sleep", "777", check=2).stderr)
+        wait_for(lambda: not self.c.processes(1, "^sleep 777"), what="the command's end")
+        self.assertIn("no instance entered/1", self.c.run("run", "--inside", "entered/1", "--", "id", check=64).stderr)
+        self.c.run("stop", "entered", "--yes")
+        self.assertIn("entered/0 does not run", self.c.run(*inside, "id", check=2).stderr)
+
+    def test_a_command_inside_a_service_without_an_image_has_its_files(self):
+        self.c.template("note", "noted")
+        self.c.manifest("plain", json.dumps({
+            "service": "plain", "release": "none", "place": {"hosts": ["host1"]}, "run": ["sleep", "1000"],
+            "user": "root", "config": [{"file": "note", "path": "note"}], "env": {"CONF": "{{conf_dir}}"}}))
+        self.c.run("deploy", "plain", "1")
+        script = 'cat {{conf_dir}}/note; grep -qz "^CONF=$CONF$" /proc/$MAINPID/environ && echo " $MAINPID"'
+        self.assertEqual(self.c.run("run", "--inside", "plain", "--", "sh", "-c", script).stdout.split(),
+                         ["noted", str(self.pids("plain")["plain/0"])])
 
     def test_a_mounted_config_is_checked_and_reloaded(self):
         site = "server { listen 127.0.0.1:3000; return 200 '{\"version\": \"%s\"}'; }"

@@ -15,15 +15,21 @@ namespace {
 struct OneOffOptions {
   std::string service, version, host;
   std::vector<std::string> command;
+  bool inside = false;
   bool tty = false;
   bool forwards_stdin = false;
 };
 
 Result<ops::RunCommandRequest> oneOffRequest(Context& context, const OneOffOptions& options) {
   ops::RunCommandRequest request;
-  CCTL_CHECK(asUsage(parseServiceName(options.service)));
+  CCTL_TRY(const Target target, asUsage(parseTarget(options.service)));
+  if (target.index && !options.inside)
+    return fail(Code::kUsage,
+                "only --inside takes an instance; name a service, and a host with --host");
   CCTL_TRY(const Inventory* inventory, context.inventory());
-  CCTL_TRY(const std::vector<ServiceName> processes, inventory->processes(options.service));
+  CCTL_TRY(const std::vector<ServiceName> processes, inventory->processes(target.service.str()));
+  request.inside = options.inside;
+  request.index = target.index;
   request.service = processes.front();
   if (!options.version.empty()) {
     CCTL_TRY(request.version, asUsage(parseVersion(options.version)));
@@ -86,8 +92,9 @@ Result<int> runOneOffCommand(Context& context, const OneOffOptions& options) {
   };
   CCTL_TRY(const ops::RunCommandOutcome outcome, runWatchingInput(context, request));
   if (!outcome.result) {
-    context.printDryRun(fmt::format("run with {} {} on {}: {}", request.service, outcome.version,
-                                    outcome.host, fmt::join(request.command, " ")));
+    context.printDryRun(fmt::format("run {} {} {} on {}: {}", request.inside ? "inside" : "with",
+                                    request.service, outcome.version, outcome.host,
+                                    fmt::join(request.command, " ")));
     return kExitOk;
   }
   const protocol::RunResult& result = *outcome.result;
@@ -115,8 +122,9 @@ Run defineOneOff(CLI::App& app) {
   auto options = std::make_shared<OneOffOptions>();
   app.add_option("SERVICE", options->service)->required();
   app.add_option("COMMAND", options->command)->required();
-  app.add_option("--version", options->version);
+  CLI::Option* const version = app.add_option("--version", options->version);
   app.add_option("--host", options->host);
+  app.add_flag("--inside", options->inside)->excludes(version);
   CLI::Option* const tty = app.add_flag("--tty", options->tty);
   app.add_flag("--stdin", options->forwards_stdin)->excludes(tty);
   return [options](Context& context) { return runOneOffCommand(context, *options); };

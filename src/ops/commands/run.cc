@@ -7,6 +7,7 @@
 #include "ops/artifacts/release_source.h"
 #include "ops/artifacts/stage.h"
 #include "ops/core/contacts.h"
+#include "ops/core/probe.h"
 #include "ops/core/render_context.h"
 #include "ops/engine/change.h"
 #include "ops/engine/deployed.h"
@@ -54,6 +55,58 @@ Result<Placed> chooseRunHost(Operation& operation, const RunCommandRequest& requ
   return fail(describeHostErrors(errors));
 }
 
+struct RunPlace {
+  Placed where;
+  Version version;
+  int generation = 0;  // of the process that the command joins
+};
+
+// During a rollout, the instance has two generations. The current one comes first.
+Result<RunPlace> findRunningInstance(Operation& operation, const RunCommandRequest& request,
+                                     Placement candidates) {
+  const std::string name = Target{request.service, request.index}.text();
+  std::erase_if(candidates, [&](const Placed& one) {
+    return one.instance.index != request.index.value_or(one.instance.index) ||
+           one.host != request.host.value_or(one.host);
+  });
+  if (candidates.empty())
+    return fail(Code::kUsage, "there is no instance {}{}; 'clusterctl status {}' lists them", name,
+                request.host ? " on " + request.host->str() : "", request.service);
+  HostErrors errors;
+  for (const Placed& one : candidates) {
+    if (operation.inventory().findHost(one.host) == nullptr) continue;
+    operation.fleet.begin({one.host}, Need::kPlaced);
+    if (connectedOf(operation.fleet, {one.host}, errors).empty()) continue;
+    CCTL_TRY(HostConnection * host, operation.fleet.await(one.host));
+    CCTL_TRY(HostReport report, probeHostStatus(*host, request.service.str(), operation.cancel));
+    std::ranges::stable_partition(report.instances, &protocol::InstanceStatus::current);
+    for (const protocol::InstanceStatus& status : report.instances)
+      if (status.index == one.instance.index && status.pid != 0)
+        return RunPlace{one, Version(status.version), status.generation};
+  }
+  if (!errors.empty()) return fail(describeHostErrors(errors));
+  return fail(Code::kFailed, "{} does not run; start it, or run the command without --inside",
+              name);
+}
+
+Result<RunPlace> chooseRunPlace(Operation& operation, const RunCommandRequest& request,
+                                const Desired& desired, const Placement& placement) {
+  if (request.inside) return findRunningInstance(operation, request, placement);
+  CCTL_TRY(const Placed where, chooseRunHost(operation, request, placement));
+  return RunPlace{where, request.version.value_or(Version(desired.version))};
+}
+
+// A running instance has its release, so neither the store nor another host needs it.
+Result<ReleaseSource> releaseForRun(Operation& operation, const RunCommandRequest& request,
+                                    const Version& version) {
+  if (request.inside) return ReleaseSource();
+  CCTL_TRY(ReleaseSource release,
+           findRelease(operation, request.service, version, request.dry_run));
+  CCTL_CHECK(
+      checkReleaseDigest(operation.registers, request.service, version, release.info.digest));
+  return release;
+}
+
 Result<protocol::RunResult> runMasked(Operation& operation, const RunCommandRequest& request,
                                       const HostName& host, const OneOffRendering& rendering) {
   std::map<char, OutputMask> masks;
@@ -65,6 +118,7 @@ Result<protocol::RunResult> runMasked(Operation& operation, const RunCommandRequ
   };
   protocol::RunRequest run{"run-" + randomHex(8), rendering.spec, rendering.pre_deploy,
                            request.timeout,       false,          operation.caller(0)};
+  run.inside = request.inside;
   run.input = request.input != nullptr;
   if (run.input) run.terminal = request.input->terminal();
   auto result = runOneOff(operation, host, run,
@@ -93,9 +147,8 @@ Result<RunCommandOutcome> runCommand(Operation& operation, const RunCommandReque
   connectForChange(operation, {request.service}, Need::kStarted);
   CCTL_TRY(const Desired desired, readDesired(operation.registers, request.service));
   if (!request.version && desired.spec_digest.empty())
-    return fail(Code::kUsage, "{} is not deployed; deploy it, or name a release with --version",
-                request.service);
-  const Version version = request.version.value_or(Version(desired.version));
+    return fail(Code::kUsage, "{} is not deployed; deploy it{}", request.service,
+                request.inside ? "" : ", or name a release with --version");
   CCTL_TRY(const Inventory inventory, inventoryForRun(operation, request, desired));
   const Manifest& manifest = inventory.services.at(request.service);
   Placement placement = placementOf(request.service, desired);
@@ -104,24 +157,28 @@ Result<RunCommandOutcome> runCommand(Operation& operation, const RunCommandReque
   const auto context = std::make_shared<RenderContext>();
   CCTL_TRY(context->secrets,
            secretsFor(operation, inventory, manifest, SecretsFrom::kHosts, DeployHooks::kInclude));
-  CCTL_TRY(const Placed where, chooseRunHost(operation, request, placement));
+  CCTL_TRY(const RunPlace place, chooseRunPlace(operation, request, desired, placement));
+  const Placed& where = place.where;
+  const Version& version = place.version;
   CCTL_TRY(context->peers, peersFor(operation, inventory, manifest, placement));
-  CCTL_TRY(const ReleaseSource release,
-           findRelease(operation, request.service, version, request.dry_run));
-  CCTL_CHECK(
-      checkReleaseDigest(operation.registers, request.service, version, release.info.digest));
+  CCTL_TRY(const ReleaseSource release, releaseForRun(operation, request, version));
   CCTL_TRY(const OneOffRendering rendering,
            renderForRun(operation, {&inventory, &manifest, version, release.info.digest, context},
-                        where, DeployHooks::kInclude));
+                        where, DeployHooks::kInclude, place.generation));
   RunCommandOutcome outcome{where.host, version, std::nullopt};
   if (request.dry_run) return outcome;
   const OutputMask mask(rendering.spec.secrets);
   operation.command = mask.apply(operation.command);  // the history and the journal keep it
 
-  CCTL_CHECK(fixReleaseDigest(operation.registers, request.service, version, release.info.digest));
   CCTL_TRY(HostConnection * host, operation.fleet.await(where.host));
-  const std::string no_spec;
-  CCTL_CHECK(stageRelease(operation, {release, manifest, no_spec}, {host}));
+  if (request.inside) {
+    CCTL_CHECK(checkFeatures(*host, {protocol::kRunInsideFeature}));
+  } else {
+    CCTL_CHECK(
+        fixReleaseDigest(operation.registers, request.service, version, release.info.digest));
+    const std::string no_spec;
+    CCTL_CHECK(stageRelease(operation, {release, manifest, no_spec}, {host}));
+  }
 
   ChangeRecord record = newRecord(operation, "run", randomHex(8));
   record.signed_by = release.signers;

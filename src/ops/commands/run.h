@@ -20,6 +20,8 @@ struct RunCommandRequest {
   OnRunOutput on_output{};
   bool masks_secrets = true;  // in the output
   RunInput* input = nullptr;
+  bool inside = false;         // of a running instance, instead of beside it
+  std::optional<int> index{};  // with `inside`; nullopt: the first instance that runs
 };
 
 struct RunCommandOutcome {

@@ -53,14 +53,14 @@ std::vector<std::string> tailLines(const std::string& tail, bool was_cut) {
 }  // namespace
 
 Result<OneOffRendering> renderForRun(Operation& operation, const RunSetting& setting,
-                                     const Placed& where, DeployHooks hooks) {
+                                     const Placed& where, DeployHooks hooks, int generation) {
   CCTL_TRY(HostConnection * host, operation.fleet.await(where.host));
   CCTL_TRY(const EndpointsByService endpoints,
            endpointsFor(operation.registers, *setting.manifest));
   CCTL_TRY(const HostReport report,
            probeHostStatus(*host, where.instance.service.str(), operation.cancel));
-  GenerationRequestInput input = setting.inputFor(where.instance, endpoints);
-  if (const auto* status = findGeneration(report.instances, where.instance.index))
+  GenerationRequestInput input = setting.inputFor(where.instance, endpoints, generation);
+  if (const auto* status = findGeneration(report.instances, where.instance.index, generation))
     input.ports = status->ports;
   return renderOneOff(*host, std::move(input), hooks);
 }

@@ -15,7 +15,8 @@ namespace cctl::ops {
 
 // With today's endpoints, and the ports that the instance has on that host.
 [[nodiscard]] Result<OneOffRendering> renderForRun(Operation& operation, const RunSetting& setting,
-                                                   const Placed& where, DeployHooks hooks);
+                                                   const Placed& where, DeployHooks hooks,
+                                                   int generation = 0);
 
 // `stream` is protocol::kRunStdout or kRunStderr.
 using OnRunOutput = std::function<void(char stream, std::string_view bytes)>;

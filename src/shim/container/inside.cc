@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include <csignal>
+#include <cstdlib>
 #include <nlohmann/json.hpp>
 
 #include "base/file.h"
@@ -33,6 +34,13 @@ int awaitInsideCommand(int runtime, const std::string& pid_file) {
   }
 }
 
+void setProcessVariable(Json& process, const std::string& name, const std::string& value) {
+  auto env = process["env"].get<std::vector<std::string>>();
+  std::erase_if(env, [&](const std::string& one) { return one.starts_with(name + "="); });
+  env.push_back(fmt::format("{}={}", name, value));
+  process["env"] = env;
+}
+
 }  // namespace
 
 Result<void> joinRunnerOf(int holder) {
@@ -47,9 +55,13 @@ Result<void> joinRunnerOf(int holder) {
 }
 
 Result<int> runInside(const ContainerOrder& order) {
-  ::setpgid(0, 0);  // a timeout kills the holder's group
+  // A timeout kills the holder's group. A terminal serves only that group.
+  const bool terminal = ::isatty(STDOUT_FILENO) != 0;
+  if (!terminal) ::setpgid(0, 0);
   CCTL_TRY(Json config, readFile(layout::kConfig).and_then(parseJson));
   config["process"]["args"] = order.argv;
+  config["process"]["terminal"] = terminal;
+  if (const char* type = std::getenv("TERM")) setProcessVariable(config["process"], "TERM", type);
   // `runc exec` 1.1 sometimes raises the soft limit to the hard one after it has set it.
   Json& files = config["process"]["rlimits"][0];
   files["hard"] = files["soft"];

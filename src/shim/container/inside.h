@@ -1,4 +1,4 @@
-// Runs a probe or a reload command inside a live container.
+// Runs a probe, a reload command or `run --inside` inside a live container.
 #pragma once
 
 #include "base/result.h"

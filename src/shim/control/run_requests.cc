@@ -2,6 +2,7 @@
 
 #include <unistd.h>
 
+#include <algorithm>
 #include <array>
 
 #include "base/base64.h"
@@ -55,6 +56,7 @@ class RunStream final : public Request {
   // Verifies the release, writes and links the run's files, starts it, and follows it.
   void begin(const protocol::RunRequest& request) {
     request_ = request;
+    if (request.inside) return follow(startInside());
     Host& host = parts_.host;
     auto release = host.store.share(request.spec.service, request.spec.version);
     if (!release || request.spec.no_release) return onVerified({});
@@ -71,6 +73,21 @@ class RunStream final : public Request {
   }
 
  private:
+  // The instance's own start has verified and linked the release.
+  Result<RunHandle> startInside() {
+    protocol::GenerationSpec& spec = request_.spec;
+    const std::vector<protocol::InstanceStatus> all = parts_.supervisor.status(spec.service, false);
+    const auto running = std::ranges::find_if(all, [&](const protocol::InstanceStatus& one) {
+      return one.index == spec.index && one.generation == spec.generation && one.pid != 0;
+    });
+    if (running == all.end())
+      return fail(Code::kFailed, "{}/{} no longer runs", spec.service, spec.index);
+    CCTL_TRY(spec, parts_.supervisor.generation({{spec.service, spec.index}, spec.generation}));
+    CCTL_TRY(prepared_, prepare({}));
+    prepared_.main_pid = running->pid;
+    return start();
+  }
+
   void onVerified(const std::vector<Difference>& differences) {
     auto prepared = prepare(differences);
     if (!prepared) return responder_.error(prepared.error());

@@ -60,7 +60,7 @@ struct Invocation {
   Purpose purpose;
   std::vector<std::string> argv;
   int main_pid = 0;         // for Place::kInside
-  std::string run_id{};     // for Purpose::kRun
+  std::string run_id{};     // for Lifetime::kKept
   std::string files_dir{};  // replaces the generation's directory
 };
 

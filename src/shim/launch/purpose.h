@@ -10,7 +10,8 @@ enum class Purpose {
   kProbe,
   kReload,
   kCheck,
-  kRun,     // a deploy hook, or `clusterctl run`
+  kRun,  // a deploy hook, or `clusterctl run`
+  kRunInside,
   kTool,    // an alert program, the reload of a view, `haproxy -c`
   kLookup,  // a query of the name service switch
   kForwarder,
@@ -48,6 +49,7 @@ constexpr PurposeRules rulesOf(Purpose purpose) {
     case Purpose::kReload:    return {Place::kInside,   Lifetime::kKilled,  true,    false};
     case Purpose::kCheck:     return {Place::kBeside,   Lifetime::kKilled,  true,    false};
     case Purpose::kRun:       return {Place::kBeside,   Lifetime::kKept,    true,    false};
+    case Purpose::kRunInside: return {Place::kInside,   Lifetime::kKept,    true,    false};
     case Purpose::kTool:      return {Place::kHost,     Lifetime::kFree,    false,   false};
     case Purpose::kLookup:    return {Place::kHost,     Lifetime::kKilled,  false,   false};
     case Purpose::kForwarder: return {Place::kHost,     Lifetime::kAdopted, false,   false};

@@ -84,6 +84,8 @@ Result<Fd> createResultFile(const std::string& dir) {
 protocol::GenerationSpec specOfRun(const protocol::RunRequest& request, const std::string& root,
                                    const std::string& dir) {
   protocol::GenerationSpec spec = request.spec;
+  spec.argv = request.argv;
+  if (request.inside) return spec;
   const std::string from =
       paths::generationDir(root, spec.service, spec.index, static_cast<uint64_t>(spec.generation)) +
       '/';
@@ -92,7 +94,6 @@ protocol::GenerationSpec specOfRun(const protocol::RunRequest& request, const st
     for (size_t at = text.find(from); at != std::string::npos; at = text.find(from, at + to.size()))
       text.replace(at, from.size(), to);
   };
-  spec.argv = request.argv;
   for (std::string& word : spec.argv) redirect(word);
   for (auto& [name, value] : spec.env) redirect(value);
   for (protocol::ConfigFile& file : spec.config) redirect(file.content);
@@ -144,7 +145,7 @@ Result<PreparedRun> Runs::prepare(const protocol::RunRequest& request) {
   if (exists(paths::join(dir, "result")) &&
       (isInProgress(dir) || exists(paths::join(dir, "output"))))
     return fail(Code::kRefused, "{} already has a run {} on this host", service, request.id);
-  const std::string files = paths::join(dir, "files");
+  const std::string files = request.inside ? "" : paths::join(dir, "files");
   protocol::GenerationSpec spec = specOfRun(request, host_.root, files);
   CCTL_CHECK(checkSpec(spec));
   // What it wrote to an empty directory would later pass for the data.
@@ -158,7 +159,7 @@ Result<PreparedRun> Runs::prepare(const protocol::RunRequest& request) {
   CCTL_CHECK(recordRunUses(dir, spec));
   if (!exists(paths::dataDir(host_.root, service, spec.index)))
     CCTL_CHECK(claimDirs(host_.root, spec));
-  CCTL_CHECK(writeGenerationFiles(files, spec));
+  if (!request.inside) CCTL_CHECK(writeGenerationFiles(files, spec));
   return PreparedRun{dir, files, std::move(spec), std::move(locked_result)};
 }
 
@@ -169,9 +170,12 @@ Result<RunHandle> Runs::start(const protocol::RunRequest& request, PreparedRun r
 }
 
 Result<RunHandle> Runs::launch(const protocol::RunRequest& request, const PreparedRun& run) {
-  const auto& [dir, files, spec, locked_result] = run;
-  const Invocation invocation{
-      .purpose = Purpose::kRun, .argv = spec.argv, .run_id = request.id, .files_dir = files};
+  const auto& [dir, files, spec, locked_result, main_pid] = run;
+  const Invocation invocation{.purpose = request.inside ? Purpose::kRunInside : Purpose::kRun,
+                              .argv = spec.argv,
+                              .main_pid = main_pid,
+                              .run_id = request.id,
+                              .files_dir = files};
   CCTL_TRY(Launch plan, planOnHost(host_, spec, invocation));
 
   PipeEnds out;

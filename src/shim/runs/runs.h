@@ -35,6 +35,7 @@ struct PreparedRun {
   std::string files;              // takes the place of the generation's directory
   protocol::GenerationSpec spec;  // with the run's argv, and with paths that lead to `files`
   Fd locked_result;
+  int main_pid = 0;  // of the instance, for a run inside it; `files` is then empty
 };
 
 class Runs {
