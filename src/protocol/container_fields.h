@@ -18,7 +18,8 @@ CCTL_DESCRIBE(ContainerSettings) {
   v.maybe("config_mounts", m.config_mounts), v.maybe("mounts", m.mounts);
   v.maybe("address", m.address), v.maybe("read_only", m.read_only), v.maybe("tmpfs", m.tmpfs);
   v.maybe("hostname", m.hostname), v.maybe("optional_ports", m.optional_ports);
-  v.maybe("link_aliases", m.link_aliases);
+  v.maybe("link_aliases", m.link_aliases), v.maybe("setuid", m.setuid);
+  v.maybe("default_start_timeout", m.default_start_timeout);
 }
 
 }  // namespace cctl

@@ -38,6 +38,7 @@ constexpr auto kFeatures = std::to_array<Feature>({
     {"schedule", [](const auto& spec) { return spec.schedule.has_value(); }},
     {"secrets", [](const auto& spec) { return spec.private_files; },
      [](const auto& request) { return request.private_files; }},
+    {"setuid", [](const auto& spec) { return spec.container && spec.container->setuid; }},
     {"shared", [](const auto& spec) { return !spec.shared.empty(); }},
     {"stateful", [](const auto& spec) { return spec.stateful; }},
     {"stop.target", [](const auto& spec) { return spec.stop_main_only; }},

@@ -332,8 +332,7 @@ class Features(ImageTest):
         self.manifest("clean", run=["sh", "-c", f"echo found $(ls /srv) $(cat /srv/a).; echo >/srv/b; {images.IDLE}"])
         self.deploy("clean", images.shell(file("srv/a", "intact", 0o600)))
         tree = Path(self.c.live_path(1, "services/clean/1/.root/srv"))
-        (tree / "a").rename(tree / "c")
-        (tree / "a").write_text("forged")
+        (tree / "c").write_text("forged")
         self.c.run("restart", "clean")
         wait_for(lambda: self.c.run("logs", "clean").stdout.count("found a intact.") == 2)
         (tree / "a").write_text("forged")
@@ -362,9 +361,9 @@ class Features(ImageTest):
 
     def test_a_token_uploads_only_an_unprivileged_image(self):
         operator = self.c.bed.exec(1, "id", "-u", "deploy").stdout.strip()
-        users = {"by-name": "redis", "by-operator": operator, "by-number": "4000"}
+        users = {"by-name": "redis", "by-operator": operator, "by-number": "4000", "by-sudo": "4000"}
         for service, user in users.items():
-            self.manifest(service, user=user)
+            self.manifest(service, user=user, setuid=service == "by-sudo")
         self.c.run("bootstrap")
         services = [f"--service={name}" for name in users]
         token = self.c.run("token", "add", "ci", "--role", "deploy", *services).stdout.strip()
@@ -373,7 +372,7 @@ class Features(ImageTest):
         wait_for(lambda: master.get("overview")["hosts"]["up"] == 1)
         ci = Runner(self.c.directory, master.url, token)
         source = self.source(images.shell(file("etc/passwd", "4000:x:0:0::/:\nredis:x:0:0::/:\n")))
-        for service in "by-name", "by-operator":
+        for service in "by-name", "by-operator", "by-sudo":
             self.assertIn("--allow-privileged", ci.run("deploy", service, "1", "--image", source, check=77).stderr)
         ci.run("deploy", "by-number", "1", "--image", source)
         self.assertEqual(self.shell("by-number", "id -u"), "4000")

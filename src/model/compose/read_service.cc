@@ -226,7 +226,8 @@ void readPrivileges(Keys& keys, const Reading& r) {
     if (option.text().starts_with("no-new-privileges") && !option.text().ends_with("false"))
       continue;
     r.project.ignored.add(option.where(), "security_opt " + printable(option.text()),
-                          "every container has the default seccomp profile and no-new-privileges");
+                          "every container has the default seccomp profile, and no-new-privileges "
+                          "unless it has `setuid: true`");
   }
   keys.ignore("cap_drop", "root keeps Docker's default capabilities, except NET_RAW and MKNOD");
 }

@@ -18,6 +18,9 @@ struct HostMount {
   bool operator==(const HostMount&) const = default;
 };
 
+// What carries the outbound traffic of a private network.
+enum class Outbound { kDefault, kNat, kPasta };
+
 struct ContainerSettings {
   std::optional<std::vector<std::string>> entrypoint{};  // nullopt: the image's
   bool init = false;
@@ -35,8 +38,16 @@ struct ContainerSettings {
   std::vector<std::string> optional_ports{};  // readiness does not wait for them
   std::map<std::string, std::vector<std::string>> link_aliases{};  // by the link's name
   std::string address{};  // the host's published one; set in a generation that has ports
+  bool setuid = false;    // set-user-ID programs and file capabilities take effect
+  // The manifest sets none, so the host extends it to what the image's HEALTHCHECK asks for.
+  bool default_start_timeout = false;
+  Outbound outbound = Outbound::kDefault;
+  bool prefers_nat = false;  // for Outbound::kDefault; a host that cannot do NAT uses pasta
   bool operator==(const ContainerSettings&) const = default;
 };
+
+// The exit status if a container could not be started, as with Docker.
+inline constexpr int kContainerFailed = 125;
 
 inline constexpr char kAutoUser[] = "auto";
 

@@ -1,6 +1,7 @@
 #include "model/core/image_config.h"
 
 #include <algorithm>
+#include <cctype>
 #include <nlohmann/json.hpp>
 
 #include "base/json.h"
@@ -10,6 +11,8 @@
 
 namespace cctl {
 namespace {
+
+constexpr std::chrono::hours kLongestCheckPeriod{24};
 
 // Builders write null for an absent value.
 template <typename T>
@@ -31,6 +34,22 @@ std::vector<std::string> healthCommandOf(std::vector<std::string> test) {
   return test;
 }
 
+// The periods are in nanoseconds, and 0 stands for the default.
+ImageCheckPeriods checkPeriodsOf(const Json& check) {
+  ImageCheckPeriods periods;
+  const auto read = [&](const char* key, Millis& period) {
+    if (const std::chrono::nanoseconds given(imageMember<int64_t>(check, key)); given >= Millis(1))
+      period = std::min<Millis>(std::chrono::floor<Millis>(given), kLongestCheckPeriod);
+  };
+  read("Interval", periods.interval);
+  read("Timeout", periods.timeout);
+  read("StartPeriod", periods.start_period);
+  read("StartInterval", periods.start_interval);
+  if (const int retries = imageMember<int>(check, "Retries"); retries > 0)
+    periods.retries = retries;
+  return periods;
+}
+
 Result<ImageConfig> readImageConfig(const Json& json) {
   using Words = std::vector<std::string>;
   ImageConfig image;
@@ -46,15 +65,21 @@ Result<ImageConfig> readImageConfig(const Json& json) {
     image.volumes.push_back(absoluteInImage(path));
   for (const auto& [port, unused] : imageMember<Json::object_t>(json, "ExposedPorts"))
     image.exposed.push_back(port);
-  image.health_check =
-      healthCommandOf(imageMember<Words>(imageMember<Json>(json, "Healthcheck"), "Test"));
-  if (const auto signal = imageMember<std::string>(json, "StopSignal"); !signal.empty()) {
+  const Json check = imageMember<Json>(json, "Healthcheck");
+  image.health_check = healthCommandOf(imageMember<Words>(check, "Test"));
+  if (!image.health_check.empty()) image.check_periods = checkPeriodsOf(check);
+  if (auto signal = imageMember<std::string>(json, "StopSignal"); !signal.empty()) {
+    for (char& c : signal) c = static_cast<char>(std::toupper(static_cast<unsigned char>(c)));
     CCTL_TRY(image.stop_signal, parseSignal(signal));
   }
   return image;
 }
 
 }  // namespace
+
+Millis ImageCheckPeriods::startTimeout() const {
+  return std::min<Millis>(start_period + retries * (interval + timeout), kLongestCheckPeriod);
+}
 
 Result<ImageConfig> parseImageConfig(std::string_view text) {
   std::string problem;

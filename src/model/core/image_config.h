@@ -6,12 +6,25 @@
 #include <string_view>
 #include <vector>
 
+#include "base/clock.h"
 #include "base/result.h"
 #include "model/core/container.h"
 
 namespace cctl {
 
 inline constexpr size_t kMaxImageConfig = 4U << 20;
+
+// The options of HEALTHCHECK, with Docker's defaults.
+struct ImageCheckPeriods {
+  Millis interval{30'000};
+  Millis timeout{30'000};
+  Millis start_period{0};
+  Millis start_interval{5'000};
+  int retries = 3;
+
+  // The longest that Docker takes to call a new container unhealthy, but at most a day.
+  Millis startTimeout() const;
+};
 
 struct ImageConfig {
   std::vector<std::string> entrypoint;
@@ -22,6 +35,7 @@ struct ImageConfig {
   int stop_signal = 15;
   std::vector<std::string> volumes;  // absolute, without a trailing slash
   std::vector<std::string> health_check;
+  ImageCheckPeriods check_periods;
   std::vector<std::string> exposed;  // such as "80/tcp"
 };
 

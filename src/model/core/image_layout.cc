@@ -70,7 +70,8 @@ std::string_view imageParentOf(std::string_view path) {
 }
 
 std::string imageContentPath(const ImageEntry& file) {
-  const std::string path = "content/" + (file.target.empty() ? file.path : file.target);
+  const std::string path =
+      std::string(kImageContent) + (file.target.empty() ? file.path : file.target);
   return checkReleasePath(path) ? path : "renamed/" + sha256Hex(path);
 }
 

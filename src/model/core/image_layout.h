@@ -31,6 +31,7 @@ inline constexpr ImageArchitecture kOwnArchitecture = kImageArchitectures[0];
 #endif
 
 inline constexpr char kImageTable[] = ".clusterctl-image/tree";
+inline constexpr std::string_view kImageContent = "content/";
 inline constexpr size_t kMaxImageTable = 128U << 20;
 inline constexpr size_t kMaxImageEntries = 400'000;
 inline constexpr size_t kMaxImagePath = 3'000;

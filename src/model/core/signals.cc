@@ -22,7 +22,19 @@ constexpr std::pair<std::string_view, int> kSignals[] = {
     {"PWR", SIGPWR},       {"SYS", SIGSYS},
 };
 
-constexpr int kMaxSignal = 64;  // the last real-time signal on Linux
+constexpr int kMaxSignal = 64;            // the last real-time signal on Linux
+constexpr int kFirstRealTimeSignal = 34;  // as glibc and Docker count
+
+// "RTMIN", "RTMIN+3", "RTMAX-1" or "RTMAX".
+std::optional<int> realTimeNumberOf(std::string_view name) {
+  for (int offset = 0; offset <= kMaxSignal - kFirstRealTimeSignal; ++offset) {
+    if (name == (offset == 0 ? "RTMIN" : fmt::format("RTMIN+{}", offset)))
+      return kFirstRealTimeSignal + offset;
+    if (name == (offset == 0 ? "RTMAX" : fmt::format("RTMAX-{}", offset)))
+      return kMaxSignal - offset;
+  }
+  return std::nullopt;
+}
 
 std::optional<int> numberOf(std::string_view name) {
   int number = 0;
@@ -32,7 +44,7 @@ std::optional<int> numberOf(std::string_view name) {
   if (name.substr(0, 3) == "SIG") name.remove_prefix(3);
   for (const auto& [known, value] : kSignals)
     if (known == name) return value;
-  return std::nullopt;
+  return realTimeNumberOf(name);
 }
 
 }  // namespace

@@ -9,6 +9,9 @@
 namespace cctl {
 namespace {
 
+// An entry point may first have to fill a new volume, and does not repeat that if it is cut short.
+constexpr std::chrono::minutes kImageStartTimeout{5};
+
 Result<std::string> parseImageRepository(std::string_view text) {
   if (text == "true" || text == "True" || text == "TRUE") return std::string();
   const std::string_view name = text.substr(text.rfind('/') + 1);
@@ -54,6 +57,8 @@ class ContainerReader {
       settings_.init = readTruth(*node, "init", problems_).value_or(false);
     if (const Node* node = find("read_only"))
       settings_.read_only = readTruth(*node, "read_only", problems_).value_or(false);
+    if (const Node* node = find("setuid"))
+      settings_.setuid = readTruth(*node, "setuid", problems_).value_or(false);
     if (const Node* node = find("hostname"))
       settings_.hostname =
           readParsed(*node, "hostname", parseContainerName, problems_).value_or("");
@@ -75,6 +80,8 @@ class ContainerReader {
 
     refuseHostKeys();
     settings_.has_stop_signal = at({"stop", "signal"}) != nullptr;
+    settings_.default_start_timeout = at({"health", "start_timeout"}) == nullptr;
+    if (settings_.default_start_timeout) manifest_.health.start_timeout = kImageStartTimeout;
     settings_.discards_data = at({"stateful"}) != nullptr && !manifest_.stateful;
     manifest_.repository =
         readParsed(*image_, "image", parseImageRepository, problems_).value_or("");

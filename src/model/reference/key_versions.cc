@@ -1,6 +1,7 @@
 #include "model/reference/key_versions.h"
 
 #include <algorithm>
+#include <array>
 #include "base/build.h"
 #include "model/core/schedule.h"
 #include "model/render/links.h"
@@ -31,6 +32,13 @@ constexpr FilterVersion kFilterVersions[] = {
     {TagFilter::kUrlHost, "urlhost", "0.4.0"},
 };
 
+std::string_view manifestTextAt(const Manifest& manifest,
+                                std::initializer_list<std::string_view> keys) {
+  const Node* node = &manifest.source;
+  for (const std::string_view key : keys) node = node != nullptr ? node->find(key) : nullptr;
+  return node != nullptr ? std::string_view(node->text()) : "";
+}
+
 struct ValueVersion {
   const char* what;
   const char* since;
@@ -47,6 +55,12 @@ constexpr ValueVersion kValueVersions[] = {
      [](const Inventory& inventory, const Manifest& one) {
        return std::ranges::any_of(
            one.links, [&](const ServiceLink& link) { return leadsToLocalPort(inventory, link); });
+     }},
+    {"name of a real-time signal", "0.5.0",
+     [](const Inventory&, const Manifest& one) {
+       return std::ranges::any_of(std::array{"stop", "reload"}, [&](const char* key) {
+         return manifestTextAt(one, {key, "signal"}).find("RTM") != std::string_view::npos;
+       });
      }},
 };
 

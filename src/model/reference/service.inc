@@ -157,6 +157,14 @@ R"json({
    ],
    "pattern": "^(true|True|TRUE|false|False|FALSE)$"
   },
+  "setuid": {
+   "description": "Lets the set-user-ID programs and file capabilities of the `image` take effect, as `sudo` needs. Any user of the container may then become root. Default: `false`.",
+   "type": [
+    "boolean",
+    "string"
+   ],
+   "pattern": "^(true|True|TRUE|false|False|FALSE)$"
+  },
   "tmpfs": {
    "description": "Directories of the container that are in memory, and empty at each start. They belong to its user. A path is short for `{inside: PATH}`.",
    "type": "array",
@@ -1523,7 +1531,7 @@ R"json({
    "additionalProperties": false,
    "properties": {
     "signal": {
-     "description": "The signal that asks the process to exit. Default: `TERM`.",
+     "description": "The signal that asks the process to exit: a name such as `INT` or `RTMIN+3`, or a number. Default: `TERM`.",
      "type": [
       "string",
       "number",

@@ -12,6 +12,7 @@
 {"service", "init", "0.4.0"},
 {"service", "hostname", "0.4.0"},
 {"service", "read_only", "0.4.0"},
+{"service", "setuid", "0.5.0"},
 {"service", "tmpfs", "0.4.0"},
 {"service", "shm_size", "0.4.0"},
 {"service", "network", "0.4.0"},

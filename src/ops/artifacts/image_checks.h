@@ -18,6 +18,10 @@ struct ReleaseSource;
 // See checkImageUse(). If the release's files are not here, only the hosts check it.
 [[nodiscard]] Result<void> checkImageConfig(const Manifest& manifest, const ReleaseSource& release);
 
+// A program such as sudo that the container's user cannot use without `setuid: true`; empty if
+// there is none, or if the release's files are not here.
+std::string programNeedingSetuid(const Manifest& manifest, const ReleaseSource& release);
+
 // Why an uploaded image could control its hosts, apart from capabilities; empty if it could not.
 // `shim_users` has the IDs that control a shim.
 std::string containerPrivilege(const Manifest& manifest, const std::set<std::string>& shim_users);

@@ -52,6 +52,15 @@ void programsExist(Check& c) {
   if (c.wanted.hasHooks()) c.require(checkHookPrograms(c.manifest(), *c.wanted.files));
 }
 
+// `setuid: false` says that the operator knows.
+void sudoCanWork(Check& c) {
+  if (!c.wanted.needs_setuid.empty() && c.manifest().source.find("setuid") == nullptr)
+    c.warn(c.wanted.service.str(),
+           fmt::format("its image has {}, which cannot become root here; set `setuid: true` if the "
+                       "program needs it, or else `setuid: false`",
+                       c.wanted.needs_setuid));
+}
+
 void nothingIsShadowed(Check& c) {
   if (c.wanted.from_checkout)
     for (const Problem& one : findShadowedSettings(c.inventory(), c.manifest()))
@@ -362,6 +371,7 @@ struct CheckRow {
 constexpr CheckRow kChecks[] = {
     {Known::kNone,       Applies::kToWork,  Severity::kRefusal,  programsExist},
     {Known::kNone,       Applies::kToSpec,  Severity::kWarning,  nothingIsShadowed},
+    {Known::kNone,       Applies::kToWork,  Severity::kWarning,  sudoCanWork},
     {Known::kPlacement,  Applies::kToSpec,  Severity::kInvalid,  fixedPortsFit},
     {Known::kPlacement,  Applies::kToSpec,  Severity::kInvalid,  canaryKeepsPlacement},
     {Known::kPlacement,  Applies::kToSpec,  Severity::kInvalid,  shimsCanBecomeUser},

@@ -58,6 +58,7 @@ Result<void> setRelease(const ReleaseSource& release, WantedService& wanted) {
   wanted.release = release.forService(wanted.service);
   wanted.release_digest = release.info.digest;
   wanted.files = std::make_shared<const ReleaseInfo>(release.asStored());
+  wanted.needs_setuid = programNeedingSetuid(wanted.manifest(), *wanted.release);
   return checkImageConfig(wanted.manifest(), *wanted.release);
 }
 

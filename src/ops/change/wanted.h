@@ -44,6 +44,7 @@ struct WantedService {
   std::string release_digest{};
   std::shared_ptr<const ReleaseInfo> files{};  // as the store has them, if it does
   std::optional<ReleaseSource> release{};      // verified, and ready to be pushed
+  std::string needs_setuid{};                  // see programNeedingSetuid()
   ServiceName sibling{};  // of a new process: the one whose version and release it takes
 
   // The placement. With `moves`, only those instances change, and only their host.

@@ -169,6 +169,18 @@ bool differsOnlyInConfig(GenerationSpec running, const GenerationSpec& fresh) {
   return sameForService(std::move(running), fresh);
 }
 
+// A default that only the host or the version of clusterctl decides is no reason for a restart.
+// Version 0.4.0 gave an image the start timeout of any other service, and did not mark it.
+GenerationSpec withDefaultsOf(const GenerationSpec& running, GenerationSpec fresh) {
+  if (!running.container || !fresh.container) return fresh;
+  const bool had_default = running.container->default_start_timeout ||
+                           running.start_timeout == GenerationSpec().start_timeout;
+  if (fresh.container->default_start_timeout && had_default)
+    fresh.start_timeout = running.start_timeout;
+  fresh.container->default_start_timeout = running.container->default_start_timeout;
+  return fresh;
+}
+
 std::string runText(const GenerationSpec& spec) {
   std::string text;
   for (const std::string& word : spec.argv) text += word + "\n";
@@ -213,7 +225,8 @@ std::string diffOf(const GenerationSpec& running, const GenerationSpec& fresh) {
   return text;
 }
 
-Difference differenceOf(const GenerationSpec& running, const GenerationSpec& fresh) {
+Difference differenceOf(const GenerationSpec& running, const GenerationSpec& rendered) {
+  const GenerationSpec fresh = withDefaultsOf(running, rendered);
   Difference found;
   if (running.version != fresh.version)
     found.reasons.push_back(fmt::format("version {} → {}", running.version, fresh.version));

@@ -58,6 +58,8 @@ struct Desired {
   TargetRecord targets;
   // That it was last deployed as a process of; "": none. Builds before 0.5.0 do not record it.
   std::optional<std::string> application;
+  // It was first deployed by 0.5.0 or later, so its containers use NAT unless the manifest chooses.
+  bool prefers_nat = false;
 
   bool isRetired() const { return spec_digest.empty() && !version.empty(); }  // in part
   bool waitsAfterCanary() const { return !canary.empty() && canary == unfinished(); }

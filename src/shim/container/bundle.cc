@@ -25,7 +25,7 @@ CapabilitySet capabilitySetOf(const std::vector<std::string>& names) {
 }
 
 // Those that entry points expect of Docker, without net_raw and mknod.
-CapabilitySet boundingSetOf(const ContainerOrder& order) {
+CapabilitySet rootCapabilitiesOf(const ContainerOrder& order) {
   CapabilitySet set =
       capabilitySetOf({"audit_write", "chown", "dac_override", "fowner", "fsetid", "kill",
                        "net_bind_service", "setfcap", "setgid", "setpcap", "setuid", "sys_chroot"});
@@ -70,7 +70,7 @@ Json processConfig(const ContainerOrder& order, const BundleFacts& facts) {
   Json process{{"args", order.argv},
                {"cwd", order.workdir},
                {"terminal", facts.terminal},
-               {"noNewPrivileges", true}};
+               {"noNewPrivileges", !order.setuid}};
   for (const auto& [name, value] : env) process["env"].push_back(fmt::format("{}={}", name, value));
   process["user"] = {{"uid", facts.user.uid},
                      {"gid", facts.user.gid},
@@ -79,11 +79,14 @@ Json processConfig(const ContainerOrder& order, const BundleFacts& facts) {
   process["rlimits"][0] = {
       {"type", "RLIMIT_NOFILE"}, {"soft", facts.files.rlim_cur}, {"hard", facts.files.rlim_max}};
 
-  // With no_new_privs, a file's capabilities cannot exceed the permitted set.
+  // With no_new_privs, a file's capabilities cannot exceed the permitted set. The kernel refuses
+  // to execute a file that needs more than the bounding set, as the ping of many images does.
   Json& sets = process["capabilities"];
-  sets["bounding"] = boundingSetOf(order);
+  CapabilitySet bounding = rootCapabilitiesOf(order);
+  bounding.insert("CAP_NET_RAW");
+  sets["bounding"] = bounding;
   if (facts.user.uid == 0)
-    sets["effective"] = sets["permitted"] = sets["bounding"];
+    sets["effective"] = sets["permitted"] = rootCapabilitiesOf(order);
   else
     for (const char* name : {"effective", "permitted", "inheritable", "ambient"})
       sets[name] = capabilitySetOf(order.capabilities);
@@ -116,15 +119,16 @@ Json mountsConfig(const ContainerOrder& order, const User& user) {
                                          {layout::kHostname, "/etc/hostname"},
                                          {layout::kResolvConf, "/etc/resolv.conf"}};
   for (const auto* binds : {&generated, &order.volumes, &order.mounts})
-    for (const HostMount& bind : *binds)  // "ro" would not apply to the mounts below an "rbind"
-      add(bind.inside, "bind", bind.host, bind.read_only ? "bind,nodev,ro" : "rbind,nodev");
+    for (const HostMount& bind : *binds)
+      add(bind.inside, "bind", bind.host, bind.read_only ? "rbind,nodev,ro" : "rbind,nodev");
   Json list;
   for (auto& [at, mount] : mounts) list.push_back(std::move(mount));
   return list;
 }
 
 Json linuxConfig(const ContainerOrder& order) {
-  Json config{{"cgroupsPath", order.cgroup_path}, {"seccomp", seccompConfig(boundingSetOf(order))}};
+  Json config{{"cgroupsPath", order.cgroup_path},
+              {"seccomp", seccompConfig(rootCapabilitiesOf(order))}};
   for (const char* type : {"pid", "ipc", "uts", "mount", "cgroup"})
     config["namespaces"].push_back({{"type", type}});
   if (!order.pasta.empty())

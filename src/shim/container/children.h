@@ -9,11 +9,9 @@
 
 #include "base/cancel.h"
 #include "base/result.h"
+#include "model/core/container.h"
 
 namespace cctl::shim {
-
-// The exit status if the container could not be started, as with Docker.
-inline constexpr int kContainerFailed = 125;
 
 // Writes a line to the service's log.
 void reportToLog(const std::string& text);

@@ -30,6 +30,21 @@ auto insideImage(Work work) -> decltype(work()) {
   return result;
 }
 
+std::string readAccounts(const char* path) {  // it may be a FIFO
+  const Fd file(::open(path, O_RDONLY | O_NONBLOCK | O_CLOEXEC));
+  return readAll(file.get(), kMostAccountBytes).value_or("");
+}
+
+// An image in which that path can be no file runs without the entry.
+Result<void> addAccount(const char* path, const std::string& name, uint32_t id,
+                        std::string_view rest) {
+  ::mkdir("/etc", 0755);
+  const std::string line = missingAccountLine(readAccounts(path), name, id, rest);
+  const auto file = openFile(path, O_WRONLY | O_APPEND | O_CREAT | O_NONBLOCK, 0644);
+  if (file) return writeAll(file->get(), line);
+  return file.error().code == Code::kNoSpace ? fail(file.error()) : Result<void>();
+}
+
 // The paths are relative, because a comma or a colon would end them.
 Result<void> mountOverlay(const std::string& image_root, const std::string& dir) {
   struct stat top {};
@@ -102,12 +117,15 @@ Result<void> mountContainerRoot(const ContainerOrder& order, const std::string& 
 }
 
 Result<User> findContainerUser(const ContainerOrder& order) {
-  const auto read = [](const char* path) {  // it may be a FIFO
-    const Fd file(::open(path, O_RDONLY | O_NONBLOCK | O_CLOEXEC));
-    return readAll(file.get(), kMostAccountBytes).value_or("");
-  };
-  return insideImage(
-      [&] { return resolveImageUser(order.user, read("/etc/passwd"), read("/etc/group")); });
+  return insideImage([&]() -> Result<User> {
+    CCTL_TRY(const User user,
+             resolveImageUser(order.user, readAccounts("/etc/passwd"), readAccounts("/etc/group")));
+    if (order.account_name.empty()) return user;
+    CCTL_CHECK(addAccount("/etc/passwd", order.account_name, user.uid,
+                          fmt::format("{}::{}:/bin/sh", user.gid, user.home)));
+    CCTL_CHECK(addAccount("/etc/group", order.account_name, user.gid, ""));
+    return user;
+  });
 }
 
 Result<void> createVolumes(const ContainerOrder& order, const User& user) {

@@ -14,6 +14,7 @@ namespace cctl::shim {
 // writable layer in `dir`.
 [[nodiscard]] Result<void> mountContainerRoot(const ContainerOrder& order, const std::string& dir);
 
+// Also adds the entries of `order.account_name` to the writable layer.
 [[nodiscard]] Result<User> findContainerUser(const ContainerOrder& order);
 
 // Creates each missing volume, and each missing mount with `create`, as a copy of the image's

@@ -8,6 +8,7 @@
 
 #include <climits>
 #include <cstdio>
+#include <utility>
 
 #include "base/digest.h"
 #include "base/file.h"
@@ -71,10 +72,28 @@ class RootBuilder {
       CCTL_CHECK(entry.kind == EntryKind::kFile ? ensureFile(entry) : ensureOther(entry));
     for (const ImageEntry& entry : entries_)
       if (!applyAttributes(entry, pathOf(entry).c_str())) return failErrno(errno, pathOf(entry));
-    return {};
+    return removeOriginals();
   }
 
  private:
+  // cron, for one, ignores a file with a second link. The tree's links must be on the disk first.
+  // A file under `renamed/` keeps its link, because only the table knows its place in the tree.
+  Result<void> removeOriginals() const {
+    bool is_synced = false;
+    for (const ImageEntry& entry : entries_) {
+      if (entry.kind != EntryKind::kFile || !entry.target.empty()) continue;
+      const std::string content = imageContentPath(entry);
+      const std::string original = paths::join(dir_, content);
+      if (!content.starts_with(kImageContent) || !exists(original)) continue;
+      if (!std::exchange(is_synced, true)) {
+        CCTL_TRY(const Fd top, openFile(dir_, O_RDONLY | O_DIRECTORY));
+        if (::syncfs(top.get()) != 0) return failErrno(errno, dir_);
+      }
+      if (::unlink(original.c_str()) != 0) return failErrno(errno, original);
+    }
+    return {};
+  }
+
   std::string pathOf(const ImageEntry& entry) const {
     const std::string root = paths::join(dir_, paths::kImageRoot);
     return entry.path.empty() ? root : paths::join(root, entry.path);
@@ -84,7 +103,7 @@ class RootBuilder {
     const protocol::ReleaseFile* content = release_.find(imageContentPath(entry));
     if (content == nullptr || !content->link.empty())
       return fail(Code::kCorrupt, "the image's table names a file that its release lacks");
-    const std::string source = paths::join(dir_, content->path);
+    const std::string source = release_.locate(dir_, content->path);
     const std::string path = pathOf(entry);
     struct stat original {};
     struct stat linked {};

@@ -1,7 +1,7 @@
 // An image as it is installed on a host.
 //
-// Its tree lies inside the release, and consists of hard links to the release's files. So it takes
-// no further space, and verifying the release verifies what runs.
+// Its tree lies inside the release, and the release's files move into it. So it takes no further
+// space, each file has the image's link count, and verifying the release verifies what runs.
 #pragma once
 
 #include <string>

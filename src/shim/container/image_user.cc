@@ -55,4 +55,15 @@ Result<User> resolveImageUser(const std::string& text, std::string_view passwd,
   return user;
 }
 
+std::string missingAccountLine(std::string_view text, const std::string& name, uint32_t id,
+                               std::string_view rest) {
+  std::string unique = name;
+  for (const AccountFields& fields : accountsIn(text)) {
+    if (parseAccountId(fields[2]) == id) return "";
+    if (fields[0] == name) unique = fmt::format("{}-{}", name, id);
+  }
+  return fmt::format("{}{}:x:{}:{}\n", text.empty() || text.ends_with('\n') ? "" : "\n", unique, id,
+                     rest);
+}
+
 }  // namespace cctl::shim

@@ -14,4 +14,9 @@ namespace cctl::shim {
 [[nodiscard]] Result<User> resolveImageUser(const std::string& text, std::string_view passwd,
                                             std::string_view groups);
 
+// What to append to the text of /etc/passwd or /etc/group so that it has this ID; empty if it has.
+// The line is NAME:x:ID: and `rest`. A name that is taken gets the ID as a suffix.
+std::string missingAccountLine(std::string_view text, const std::string& name, uint32_t id,
+                               std::string_view rest);
+
 }  // namespace cctl::shim

@@ -16,6 +16,7 @@ inline constexpr char kBundle[] = "/run/user/0/container";
 inline constexpr char kConfig[] = "/run/user/0/container/config.json";
 inline constexpr char kRootfs[] = "/run/user/0/container/rootfs";
 inline constexpr char kRuntimeState[] = "/run/user/0/container/state";
+inline constexpr char kReadOnlyViews[] = "/run/user/0/container/read-only";
 inline constexpr char kPidFile[] = "/run/user/0/container/pid";
 inline constexpr char kHosts[] = "/run/user/0/container/hosts";
 inline constexpr char kHostname[] = "/run/user/0/container/hostname";

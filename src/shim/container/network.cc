@@ -42,6 +42,7 @@ Result<void> configureNetworks(size_t links) {
   CCTL_TRY(const Fd side, openFile(kOwnNetwork, O_RDONLY));
   CCTL_CHECK(enterNewNetwork(layout::kInnerNetwork));
   CCTL_CHECK(setIpv4Option("ip_unprivileged_port_start", "0"));
+  CCTL_CHECK(setIpv4Option("ping_group_range", "0 2147483647"));
   CCTL_CHECK(addVethPair(kVeth, side));
   CCTL_CHECK(addAddress(kVeth, layout::kInnerAddress, layout::kPrefixLength));
   CCTL_CHECK(bringUp(kVeth));

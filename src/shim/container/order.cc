@@ -19,6 +19,7 @@ CCTL_DESCRIBE(ContainerOrder) {
   v("conf_dir", m.conf_dir), v("mounts", m.mounts), v("volumes", m.volumes), v("pasta", m.pasta);
   v("ports", m.ports), v("links", m.links), v("service", m.service);
   v("read_only", m.read_only), v("tmpfs", m.tmpfs), v("host_address", m.host_address);
+  v("account_name", m.account_name), v("setuid", m.setuid);
 }
 
 std::string encodeContainerOrder(const ContainerOrder& order) {

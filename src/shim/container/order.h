@@ -41,6 +41,8 @@ struct ContainerOrder {
   std::map<std::string, std::string> env;
   std::string user;
   bool user_owns_volumes = false;  // of new ones; otherwise they keep the image's owners
+  std::string account_name;        // if set, the user gets entries in /etc/passwd and /etc/group
+  bool setuid = false;
   std::string workdir = "/";
   std::vector<std::string> capabilities;  // besides the default ones
   std::string conf_dir;                   // is given to the user; may be empty

@@ -18,6 +18,7 @@
 #include "shim/container/layout.h"
 #include "shim/container/name_files.h"
 #include "shim/container/network_helpers.h"
+#include "shim/container/read_only_mounts.h"
 #include "shim/os/spawn.h"
 
 namespace cctl::shim {
@@ -85,6 +86,7 @@ Result<int> runContainer(ContainerOrder order, const std::string& dir) {
   CCTL_TRY(facts.user, findContainerUser(order));
   CCTL_CHECK(createVolumes(order, facts.user));
   CCTL_CHECK(giveConfigTo(facts.user, order.conf_dir));
+  CCTL_CHECK(protectReadOnlyMounts(order.mounts));
   CCTL_CHECK(writeNameFiles(order));
   CCTL_CHECK(replaceFile(layout::kConfig, runtimeConfig(order, facts), 0600, Sync::kNo));
   openPipesToAllUsers();

@@ -356,6 +356,13 @@ class LifecycleStep {
         journal(EventKind::kBackoff, attempt_.problem + "; tried again until it is free");
       return backOff(state_.backoff.pause());
     }
+    if (failedToSetUp(ending)) {  // the program is not to blame, so this counts towards no limit
+      const Millis pause = state_.backoff.pause();
+      journal(EventKind::kBackoff,
+              fmt::format("{}its container could not be set up; retry in {}",
+                          ending.journaled ? "" : attempt_.problem + "; ", humanDuration(pause)));
+      return backOff(pause);
+    }
     std::optional<Millis> delay = state_.backoff.next(in_.now);
     if (!delay && !record_.booting) return failWith(crashLoopText(), AlertKind::kCrashLoop);
     if (!delay || (record_.booting && state_.retries_slowly)) delay = retrySlowly();
@@ -369,6 +376,13 @@ class LifecycleStep {
                           humanDuration(*delay)));
     backOff(*delay);
     if (*delay == Millis(0)) prepare(StartCause::kCrash);  // in this turn of the loop
+  }
+
+  // A start that is refused with a journal entry, as for an altered release, needs an operator.
+  bool failedToSetUp(Ending ending) const {
+    if (!spec_.container) return false;
+    if (!attempt_.exited) return !ending.journaled;
+    return state_.last_exit->exit_status == kContainerFailed && attempt_.ready_at == SteadyTime();
   }
 
   std::string crashLoopText() const {

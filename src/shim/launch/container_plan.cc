@@ -153,6 +153,14 @@ Result<ImageConfig> imageOf(const Host& host, const protocol::GenerationSpec& sp
   return image;
 }
 
+Result<protocol::GenerationSpec> withImageDefaults(const Host& host,
+                                                   protocol::GenerationSpec spec) {
+  CCTL_TRY(const ImageConfig image, imageOf(host, spec));
+  if (spec.container->default_start_timeout)
+    spec.start_timeout = std::max(spec.start_timeout, image.check_periods.startTimeout());
+  return spec;
+}
+
 Result<Launch> planContainer(const Host& host, const protocol::GenerationSpec& spec,
                              const Invocation& invocation) {
   const ContainerSettings& settings = *spec.container;
@@ -170,6 +178,8 @@ Result<Launch> planContainer(const Host& host, const protocol::GenerationSpec& s
   order.env = containerEnvironment(spec, image, launch.env);
   order.user = spec.user.empty() ? image.user : containerUser(spec.user, spec.service);
   order.user_owns_volumes = !spec.user.empty();
+  if (spec.user == kAutoUser) order.account_name = spec.service;
+  order.setuid = settings.setuid;
   order.workdir = spec.workdir.empty() ? image.workdir : spec.workdir;
   order.capabilities = spec.capabilities;
   addContainerFiles(spec, invocation.files_dir, order);

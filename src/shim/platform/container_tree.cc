@@ -19,7 +19,7 @@ namespace cctl::shim {
 namespace {
 
 constexpr Millis kLeastProgramAge{250};
-constexpr Millis kImageCheckTimeout{30'000};  // Docker's default
+constexpr Millis kLeastAgeForProbe{1'000};
 
 std::set<int> portsOpenAt(const Result<Fd>& table, const char* address) {
   return table ? listeningPorts(*table, address).value_or(std::set<int>()) : std::set<int>();
@@ -85,14 +85,18 @@ class ContainerTree final : public ProcessTree {
 
   protocol::Probe readinessProbe(protocol::Probe probe) const override {
     if (probe.kind != protocol::ProbeKind::kNone) return probe;
-    probe.argv = image().health_check;
+    const ImageConfig config = image();
+    probe.argv = config.health_check;
     if (probe.argv.empty()) return probe;
     probe.kind = protocol::ProbeKind::kExec;
-    probe.timeout = kImageCheckTimeout;
+    probe.timeout = config.check_periods.timeout;
     return probe;
   }
 
   void aim(ProbeTarget& target) const override {
+    // A command could create files as root that the entry point is about to create for its user.
+    if (target.probe.kind == protocol::ProbeKind::kExec)
+      target.why_early = [this, age = firstProbeAge()] { return whyNotUp(age); };
     const auto inside = spec_.container->inside_ports.find(target.probe.port);
     if (inside == spec_.container->inside_ports.end()) return;
     target.port = inside->second;
@@ -106,14 +110,35 @@ class ContainerTree final : public ProcessTree {
 
   // The images of databases first run a server without TCP, which passes an exec probe.
   std::string whyUnreachable() const override {
+    return whyNotUp(spec_.ready.kind == protocol::ProbeKind::kNone ? kLeastProgramAge : Millis(0));
+  }
+
+  int programPid() const override {
+    const int program = containerProgramOf(holderPid());
+    return program != 0 ? program : holderPid();
+  }
+  uint64_t residentBytes() const override { return residentBytesBelow(programPid()); }
+  void addUsage(protocol::InstanceStatus& status) const override {
+    addUsageBelow(programPid(), status);
+  }
+
+ private:
+  int holderPid() const { return holder_->programPid(); }
+
+  // Docker runs an image's check only after its first interval.
+  Millis firstProbeAge() const {
+    if (spec_.ready.kind != protocol::ProbeKind::kNone) return kLeastAgeForProbe;
+    const ImageCheckPeriods periods = image().check_periods;
+    return std::min(periods.interval, periods.start_interval);
+  }
+
+  // An open port shows that the entry point is done. Without one, the program must have this age.
+  std::string whyNotUp(Millis age) const {
     if (containerProgramOf(holderPid()) == 0) return "the container has not started";
     std::map<std::string, int> ports = spec_.container->inside_ports;
     for (const std::string& name : spec_.udp_ports) ports.erase(name);
     for (const std::string& name : spec_.container->optional_ports) ports.erase(name);
-    if (ports.empty())
-      return spec_.ready.kind == protocol::ProbeKind::kNone && isYoung()
-                 ? "it has only just started"
-                 : "";
+    if (ports.empty()) return isYoungerThan(age) ? "it has only just started" : "";
     const std::set<int> inside =
         portsOpenAt(openInNetwork(runnerPath(holderPid(), layout::kInnerNetwork), openSocketTable),
                     layout::kInnerAddress);
@@ -130,23 +155,12 @@ class ContainerTree final : public ProcessTree {
                              ports.begin()->second);
   }
 
-  int programPid() const override {
-    const int program = containerProgramOf(holderPid());
-    return program != 0 ? program : holderPid();
-  }
-  uint64_t residentBytes() const override { return residentBytesBelow(programPid()); }
-  void addUsage(protocol::InstanceStatus& status) const override {
-    addUsageBelow(programPid(), status);
-  }
-
- private:
-  int holderPid() const { return holder_->programPid(); }
-  // Without a probe, a program must live for a moment. Setting its container up does not count.
-  bool isYoung() const {
+  // Setting its container up does not count.
+  bool isYoungerThan(Millis age) const {
     struct stat info {};
     if (::stat(runnerPath(holderPid(), layout::kPidFile).c_str(), &info) != 0) return true;
     const WallTime started(Millis(info.st_mtim.tv_sec * 1'000 + info.st_mtim.tv_nsec / 1'000'000));
-    return std::chrono::abs(host_.loop.clock().wall() - started) < kLeastProgramAge;
+    return std::chrono::abs(host_.loop.clock().wall() - started) < age;
   }
   ImageConfig image() const { return imageOf(host_, spec_).value_or(ImageConfig()); }
 

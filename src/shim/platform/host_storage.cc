@@ -85,8 +85,10 @@ class HostStorage final : public Storage {
     }
     if (spec.schedule) CCTL_CHECK(checkSchedule(*spec.schedule));
     CCTL_CHECK(capabilitiesOf(spec));
-    if (spec.container) CCTL_CHECK(planContainer(host_, spec, {Purpose::kProgram, spec.argv}));
-    return writeGeneration(host_.root, spec);
+    if (!spec.container) return writeGeneration(host_.root, spec);
+    CCTL_CHECK(planContainer(host_, spec, {Purpose::kProgram, spec.argv}));
+    CCTL_TRY(const GenerationSpec complete, withImageDefaults(host_, spec));
+    return writeGeneration(host_.root, complete);
   }
 
   Result<void> rewriteFiles(const GenerationSpec& spec) override {

@@ -148,7 +148,8 @@ bool ReleaseCheck::step(size_t budget) {
     if (!file.link.empty()) {
       checkLink(file);
     } else {
-      if (!current_) current_.emplace(dir_ + "/" + file.path, file, cache_, manifest_->isImage());
+      if (!current_)
+        current_.emplace(manifest_->locate(dir_, file.path), file, cache_, manifest_->isImage());
       if (!current_->step(budget)) return false;
       if (!current_->problem().empty()) differences_.push_back({file.path, current_->problem()});
       current_.reset();

@@ -4,6 +4,8 @@
 #include <nlohmann/json.hpp>
 
 #include "base/digest.h"
+#include "base/file.h"
+#include "model/core/host_paths.h"
 #include "model/core/image_layout.h"
 #include "model/core/names.h"
 #include "protocol/file_list.h"
@@ -115,6 +117,12 @@ Result<void> checkWhole(const ReleaseManifest& manifest) {
 }  // namespace
 
 bool ReleaseManifest::isImage() const { return imageArchitectureOf(files) != nullptr; }
+
+std::string ReleaseManifest::locate(const std::string& dir, const std::string& path) const {
+  std::string installed = paths::join(dir, path);
+  if (!path.starts_with(kImageContent) || !isImage() || exists(installed)) return installed;
+  return paths::join(paths::join(dir, paths::kImageRoot), path.substr(kImageContent.size()));
+}
 
 bool ReleaseManifest::needsFileList() const {
   return protocol::needsFileList(files, &ReleaseFile::link);

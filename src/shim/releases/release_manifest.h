@@ -21,6 +21,9 @@ struct ReleaseManifest {
   bool hasManyFiles() const { return files.size() > 256; }
   bool needsFileList() const;
   bool isImage() const;
+  // Where a file is below `dir`, the release's directory. The content of an image moves into its
+  // tree when that is built.
+  std::string locate(const std::string& dir, const std::string& path) const;
   std::vector<protocol::ReleaseFile>::const_iterator lowerBound(std::string_view path) const;
   bool hasDirectory(const std::string& path) const;
   const protocol::ReleaseFile* find(std::string_view path) const;

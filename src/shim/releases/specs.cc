@@ -149,7 +149,7 @@ Result<Fd> openReleaseFile(Host& host, const protocol::ReleaseReadRequest& reque
   if (!file || !file->link.empty())
     return fail(Code::kNotFound, "{} {} has no file {} here", request.service, request.version,
                 request.path);
-  Fd fd(::open((host.store.dirOf(*release) + "/" + request.path).c_str(),
+  Fd fd(::open(release->locate(host.store.dirOf(*release), request.path).c_str(),
                O_RDONLY | O_CLOEXEC | O_NOFOLLOW));
   if (!fd) return failErrno(errno, request.path);
   return fd;

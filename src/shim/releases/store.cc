@@ -93,7 +93,7 @@ std::string Incoming::pathOfContent(const std::string& sha256) const {
   const auto found = contents_.find(sha256);
   if (found == contents_.end()) return {};
   const auto [release, other] = found->second;
-  return store_.dirOf(*release) + "/" + other->path;
+  return release->locate(store_.dirOf(*release), other->path);
 }
 
 void Incoming::takeNeed(uint32_t index) {

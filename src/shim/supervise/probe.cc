@@ -294,6 +294,8 @@ ReadinessProbe::ReadinessProbe(EventLoop& loop, ProbeTarget target, Accept accep
 
 void ReadinessProbe::attempt() {
   if (target_.probe.kind == ProbeKind::kNone) return onAnswer(Verdict::kGood, "");
+  if (std::string why = target_.why_early ? target_.why_early() : ""; !why.empty())
+    return onAnswer(Verdict::kBad, std::move(why));
   attempt_ = ProbeAttempt::begin(loop_, target_, [this](Verdict verdict, std::string answer) {
     onAnswer(verdict, std::move(answer));
   });

@@ -23,7 +23,8 @@ struct ProbeTarget {
   // For a port on which others answer, too: who has taken the connection of this client.
   std::function<Taker(const std::string& address, int port)> taker;
   std::function<Fd(int family, int type)> open_socket;  // unset: in the host's network
-  CommandStarter command;  // for exec
+  CommandStarter command;                               // for exec
+  std::function<std::string()> why_early;  // a readiness probe waits until this is empty
   Millis attempt_timeout{2'000};
 };
 

@@ -54,7 +54,9 @@ TEST_CASE("signals by name and number") {
   CHECK(parseSignal("TERM") == 15);
   CHECK(parseSignal("SIGUSR1") == 10);
   CHECK(parseSignal("9") == 9);
-  for (const char* bad : {"", "TERMX", "term", "0", "65", "-9", "SIG", "9x"})
+  CHECK(parseSignal("SIGRTMIN+3") == 37);
+  CHECK(parseSignal("RTMAX") == 64);
+  for (const char* bad : {"", "TERMX", "term", "0", "65", "-9", "SIG", "9x", "RTMIN+31", "RTMAX+1"})
     CHECK_FALSE(parseSignal(bad));
   CHECK(signalName(15) == "TERM");
   CHECK(signalName(40) == "40");

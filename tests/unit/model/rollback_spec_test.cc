@@ -48,6 +48,7 @@ logs: {max_size: 1M, keep: 2, mode: 0600}
 image: true
 entrypoint: [/init]
 init: false
+setuid: true
 hostname: app
 read_only: true
 tmpfs: [{inside: /tmp, size: 1M}]

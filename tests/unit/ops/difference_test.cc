@@ -31,6 +31,20 @@ TEST_CASE("the number of a generation and the digest of its spec are no differen
   CHECK(ops::differenceOf(before, after).empty());
 }
 
+TEST_CASE("the default start timeout of an image is no difference, but a chosen one is") {
+  GenerationSpec running = specOf("1");
+  running.container.emplace();
+  GenerationSpec fresh = running;
+  fresh.start_timeout = std::chrono::minutes(5);
+  CHECK(ops::differenceOf(running, fresh).reasons == Reasons{"health checks"});
+  fresh.container->default_start_timeout = true;
+  CHECK(ops::differenceOf(running, fresh).empty());
+  running.start_timeout = std::chrono::hours(1);
+  CHECK(ops::differenceOf(running, fresh).reasons == Reasons{"health checks"});
+  running.container->default_start_timeout = true;
+  CHECK(ops::differenceOf(running, fresh).empty());
+}
+
 TEST_CASE("each reason is named, with the files before and after") {
   const GenerationSpec before = specOf("1");
   GenerationSpec after = specOf("2");

@@ -21,6 +21,8 @@ TEST_CASE("version gate: each key, filter and value needs the release that broug
       {"user: auto", "`user: auto`", "0.3.0", "0.4.0"},
       {"env: {URL: \"{{host.address | urlhost}}\"}", "urlhost", "0.3.0", "0.4.0"},
       {"image: true\nnetwork: host", "image", "0.3.0", "0.4.0"},
+      {"image: true\nnetwork: host\nsetuid: true", "setuid", "0.4.0", "0.5.0"},
+      {"stop: {signal: SIGRTMIN+3}", "name of a real-time signal", "0.4.0", "0.5.0"},
   };
   for (const Row& row : rows) {
     INFO(row.lines);

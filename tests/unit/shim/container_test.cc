@@ -1,4 +1,5 @@
 #include <doctest/doctest.h>
+#include <sys/mount.h>
 
 #include <nlohmann/json.hpp>
 
@@ -6,6 +7,7 @@
 #include "shim/container/bundle.h"
 #include "shim/container/image_user.h"
 #include "shim/container/name_files.h"
+#include "shim/container/read_only_mounts.h"
 
 namespace cctl::shim {
 namespace {
@@ -39,6 +41,17 @@ TEST_CASE("a container gets only the capabilities and system calls that it was g
   CHECK_FALSE(may_set_time());
   order.capabilities = {"sys_time"};
   CHECK(may_set_time());
+}
+
+TEST_CASE("a missing account is added under a name that is free") {
+  CHECK(missingAccountLine("", "web", 9, "9::/:") == "web:x:9:9::/:\n");
+  CHECK(missingAccountLine("web:x:7:", "web", 9, "") == "\nweb-9:x:9:\n");
+  CHECK(missingAccountLine("app:x:9:\n", "web", 9, "").empty());
+}
+
+TEST_CASE("a mount below a directory keeps its restrictions and its odd name") {
+  CHECK(mountPointsBelow("/a", "1 0 0:1 / /ab rw - x\n2 1 0:2 / /a/b\\040c rw,noexec - x\n") ==
+        std::vector<MountPoint>{{"/a/b c", MS_NOEXEC}});
 }
 
 TEST_CASE("a link hides a host of the same name, and loopback entries are dropped") {
