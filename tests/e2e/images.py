@@ -11,6 +11,7 @@ import re
 import shutil
 import subprocess
 import tarfile
+import tempfile
 import unittest
 from pathlib import Path
 
@@ -84,10 +85,7 @@ class Image:
 
     def saved(self):
         """As `docker save` writes it."""
-        names = [f"{number}/layer.tar" for number in range(len(self.layers))]
-        return layer(*map(file, names, self.layers), file("config.json", self.config),
-                     file("manifest.json",
-                          json.dumps([{"Config": "config.json", "RepoTags": ["test:latest"], "Layers": names}])))
+        return saved_together(("test:latest", self))
 
     def oci(self, path, compression=0):
         """Writes an OCI layout, and returns its name for --image."""
@@ -112,6 +110,29 @@ class Image:
         Path(path, "index.json").write_text(json.dumps({"schemaVersion": 2, "manifests": [entry]}))
         Path(path, "oci-layout").write_text('{"imageLayoutVersion": "1.0.0"}')
         return f"oci:{path}:latest"
+
+
+def saved_together(*tagged: tuple[str, Image]) -> bytes:
+    """As `docker save` writes several images."""
+    files, listed = [], []
+    for number, (tag, image) in enumerate(tagged):
+        names = [f"{number}-{level}/layer.tar" for level in range(len(image.layers))]
+        files += [*map(file, names, image.layers), file(f"{number}.json", image.config)]
+        listed.append({"Config": f"{number}.json", "RepoTags": [tag], "Layers": names})
+    return layer(*files, file("manifest.json", json.dumps(listed)))
+
+
+def oci_archive(*tagged: tuple[str, Image]) -> bytes:
+    """One OCI layout with these images, as a tar archive."""
+    files, listed = [], []
+    for tag, image in tagged:
+        with tempfile.TemporaryDirectory() as top:
+            image.oci(top)
+            files += [file(f"./blobs/sha256/{blob.name}", blob.read_bytes()) for blob in Path(top).glob("blobs/*/*")]
+            [entry] = json.loads(Path(top, "index.json").read_text())["manifests"]
+        listed.append({**entry, "annotations": {"org.opencontainers.image.ref.name": tag.rpartition(":")[2]},
+                       "platform": {"os": "linux", "architecture": json.loads(image.config)["architecture"]}})
+    return layer(*files, file("./index.json", json.dumps({"schemaVersion": 2, "manifests": listed})))
 
 
 def on_host_programs(files):

@@ -1,11 +1,17 @@
 """Every command that deploys a version fetches the tag of the manifest's image."""
 
+import os
+import re
 import tempfile
 import unittest
 from pathlib import Path
+from unittest import mock
 
 import images
+from harness import wait_for
+from serve_harness import Master
 from test_images import ImageTest
+from test_remote import Runner
 
 
 class Tags(ImageTest):
@@ -23,6 +29,38 @@ class Tags(ImageTest):
         playbook.write_text('play: release\nsteps:\n  - deploy: {service: web, version: "1"}\n')
         c.run("play", playbook)
         self.assertEqual(c.versions("web"), ["1"])
+
+
+class Logins(ImageTest):
+    def test_a_plain_registry_with_a_login_in_dockers_store_and_a_stored_latest(self) -> None:
+        c, home = self.c, Path(self.c.directory)
+        registry, _ = self.start_registry()
+        self.tool("skopeo", "copy", "--dest-creds=ci:sesame", self.source(images.shell()),
+                  f"docker://{registry}/web:latest")
+        self.manifest("web", image=f"{registry}/web")
+        config = home / ".config/containers/registries.conf"
+        config.unlink()
+        advice = c.run("deploy", "web", "latest", check=1).stderr
+        config.write_text(advice[advice.index("[[registry]]"):])
+        (home / ".docker").mkdir()
+        (home / ".docker/config.json").write_text('{"credsStore": "test"}')
+        self.assertIn("docker-credential-test", c.run("deploy", "web", "latest", check=1).stderr)
+
+        helper = home / "docker-credential-test"
+        helper.write_text(f"""#!/bin/sh\n[ $1$(cat) = get{registry} ] && echo '{{"Username":"ci","Secret":"sesame"}}'""")
+        helper.chmod(0o755)
+        self.enterContext(mock.patch.dict(os.environ, PATH=f"{home}:{os.environ['PATH']}"))
+        self.assertNotIn("--image", c.run("deploy", "web", "latest").stderr)
+        self.assertIn(f"{registry}/web:latest (sha256:", c.run("release", "show", "web", "latest").stdout)
+
+        token = c.run("token", "add", "ci", "--role", "deploy", "--service=web", "--allow-privileged").stdout.strip()
+        master = Master(c)
+        self.addCleanup(master.close)
+        wait_for(lambda: master.get("overview")["hosts"]["up"] == 1)
+        for client in c, Runner(c.directory, master.url, token):
+            again = client.run("deploy", "web", "latest")
+            [command] = re.findall(r"clusterctl (deploy web latest-\d+ --image \S+:latest)", again.stdout + again.stderr)
+        c.run(*command.split())
 
 
 if __name__ == "__main__":

@@ -1,6 +1,7 @@
 """Container images on test hosts, with the real skopeo, runc and pasta."""
 
 import gzip
+import hashlib
 import io
 import json
 import os
@@ -46,6 +47,25 @@ class Adding(unittest.TestCase):
         for source in self.home / "web:1.tar", gzip.compress(image.saved()), image.oci(self.home / "oci",
                                                                                        compression=1):
             self.assertIn("the same content was there already", self.add(source)[1])
+
+    def shown(self):
+        command = [CLUSTERCTL, "-i", self.home, "-o", "json", "release", "show", "web", "1"]
+        return json.loads(subprocess.run(command, capture_output=True, check=True).stdout)
+
+    def test_the_tag_and_the_platform_choose_among_saved_images(self):
+        wanted = Image([layer(file("wanted"))])
+        others = {"shop:0": Image([layer(file("old"))]), "shop:2": Image([layer(file("new"))])}
+        foreign = Image([layer(file("foreign"))], "s390x")
+        status, output = self.add(images.saved_together(*others.items()))
+        self.assertEqual(status, 65)
+        self.assertIn("several images (shop:0, shop:2)", output)
+        self.assertIn("linux/s390x", self.add(images.saved_together(("shop:0", wanted), ("shop:1", foreign)))[1])
+        entries = [*others.items(), ("shop:1", foreign), ("example.com:5000/shop:1", wanted)]
+        self.assertIn("(added)", self.add(images.saved_together(*entries))[1])
+        self.assertEqual(self.shown()["image"],
+                         {"name": "-", "digest": "sha256:" + hashlib.sha256(wanted.config).hexdigest()})
+        self.assertIn("content/wanted", [one["path"] for one in self.shown()["files"]])
+        self.assertIn("the same content was there already", self.add(images.oci_archive(*entries))[1])
 
     def test_a_bad_image_leaves_nothing(self):
         good = Image([layer(file("a", "content" * 1000))])

@@ -17,6 +17,7 @@
 #include "ops/commands/prune.h"
 #include "ops/queries/inspect.h"
 #include "ops/state/records.h"
+#include "release/image/provenance.h"
 #include "release/needs.h"
 #include "release/release_store.h"
 #include "transport/fan_out.h"
@@ -144,6 +145,9 @@ std::string showText(const release::ReleaseStore& store, const ReleaseInfo& info
                                  store.filesDirectory(info.service, info.version));
   if (const auto commit = ops::readSourceCommit(store, info))
     text += fmt::format("  commit  {}\n", commit->text());
+  if (const auto image = release::readProvenance(store, info))
+    text += fmt::format("  image   {} ({})\n",
+                        image->name == "-" ? "the standard input" : image->name, image->digest);
   if (const auto needs = release::releaseNeeds(info)) {
     text += fmt::format("  needs   {}", needs->machine.empty() ? "any machine" : needs->machine);
     if (!needs->glibc.empty()) text += fmt::format(", glibc {} or newer", needs->glibc);
@@ -163,6 +167,8 @@ Result<int> runShow(Context& context, const ReleaseOptions& options) {
   if (context.json()) {
     Json json = releaseJson(info);
     json["commit"] = ops::commitJson(ops::readSourceCommit(store, info));
+    const auto image = release::readProvenance(store, info);
+    json["image"] = image ? Json{{"name", image->name}, {"digest", image->digest}} : Json();
     json["format"] = 1;
     context.printJson(json);
   } else {

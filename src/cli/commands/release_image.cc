@@ -5,6 +5,7 @@
 #include "cli/context.h"
 #include "cli/format/report.h"
 #include "release/image/flatten.h"
+#include "release/image/provenance.h"
 #include "release/unpack.h"
 
 namespace cctl::cli {
@@ -38,19 +39,26 @@ std::string imageOfManifest(const Inventory& inventory, const ServiceName& servi
 Result<release::AddOutcome> addImage(Context& context, const release::ReleaseStore& store,
                                      const ServiceName& service, const Version& version,
                                      const SourceOptions& options, bool dry_run) {
-  CCTL_TRY(const release::ImageOptions image, imageOptionsOf(options, context.cancel()));
+  CCTL_TRY(release::ImageOptions image, imageOptionsOf(options, context.cancel()));
+  image.version = version.str();
   std::string name = options.image == "-" ? "the standard input" : options.image;
   if (name.starts_with(kRegistryPrefix)) name.erase(0, kRegistryPrefix.size());
   context.progress().phase("reading the image from " + name);
 
   CCTL_TRY(const TempDir scratch, TempDir::create("clusterctl-image"));
   const std::string files = scratch.path() + "/files";
-  const auto flattened =
-      release::fetchImage(options.image, scratch.path(), image).and_then([&](const auto& fetched) {
-        return release::flattenImage(fetched, files, image);
-      });
+  const auto copy = release::fetchImage(options.image, scratch.path(), image);
+  const auto flattened = copy.and_then(
+      [&](const auto& fetched) { return release::flattenImage(fetched.dir, files, image); });
   if (!flattened) return fail(flattened.error().context("nothing was added: " + name));
-  return store.add(service, version, files, {SystemClock().wall(), &context.cancel(), dry_run});
+  CCTL_TRY(release::AddOutcome added,
+           store.add(service, version, files, {SystemClock().wall(), &context.cancel(), dry_run}));
+  if (dry_run) return added;
+  if (const auto noted = release::writeProvenance(
+          store, added.release, {options.image == "-" ? "-" : name, copy->digest});
+      !noted)
+    added.warnings.push_back("its source was not recorded: " + noted.error().message);
+  return added;
 }
 
 }  // namespace cctl::cli

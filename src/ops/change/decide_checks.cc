@@ -98,6 +98,21 @@ void releaseIsNewer(Check& c) {
            fmt::format("{} is older than the running {}", c.wanted.version, c.plan.deployed));
 }
 
+// Docker users expect `latest` to follow the registry. A master runs this too, and fetches nothing.
+void latestIsStored(Check& c) {
+  const std::string& repository = c.manifest().repository;
+  const std::string& version = c.wanted.version.str();
+  if (!c.wanted.names_version || repository.empty() || version != "latest" ||
+      std::ranges::count(c.planned().snapshot.desired.good, version, &GoodSpec::version) == 0)
+    return;
+  std::string stamp = formatTime(c.cluster.now).substr(0, 16);  // up to the minute
+  std::erase_if(stamp, [](char one) { return one < '0' || one > '9'; });
+  c.warn(c.application().str(),
+         "a version never changes, so `latest` is the image that was stored first",
+         commandStep("fetches today's", fmt::format("deploy {} latest-{} --image {}:latest",
+                                                    c.application(), stamp, repository)));
+}
+
 void hooksCanRun(Check& c) {
   if (c.wanted.hasHooks() && !c.intent().instances.empty() && c.intent().reachable().empty())
     c.refuse(Code::kUnreachable,
@@ -385,6 +400,7 @@ constexpr CheckRow kChecks[] = {
     {Known::kPlan,       Applies::kToSpec,  Severity::kWarning,  hostsAreSetUp},
     {Known::kPlan,       Applies::kToSpec,  Severity::kWarning,  dataIsKept},
     {Known::kPlan,       Applies::kToSpec,  Severity::kWarning,  releaseIsNewer},
+    {Known::kPlan,       Applies::kToSpec,  Severity::kWarning,  latestIsStored},
     {Known::kPlan,       Applies::kToSpec,  Severity::kWarning,  hooksHaveRun},
     {Known::kPlan,       Applies::kToSpec,  Severity::kInvalid,  dataCanBeCopied},
     {Known::kPlan,       Applies::kToSpec,  Severity::kInvalid,  routesAreFree},

@@ -8,11 +8,15 @@
 #include <nlohmann/json.hpp>
 
 #include "base/clock.h"
+#include "base/digest.h"
 #include "base/file.h"
 #include "base/json.h"
 #include "base/subprocess.h"
+#include "base/temp_dir.h"
 #include "model/core/utf8.h"
 #include "release/decompressor.h"
+#include "release/image/docker_login.h"
+#include "release/image/saved_archive.h"
 
 namespace cctl::release {
 namespace {
@@ -20,14 +24,8 @@ namespace {
 constexpr std::chrono::hours kLongestFetch{2};
 constexpr std::chrono::seconds kLongestInspection{30};
 constexpr int kCancelPollMillis = 100;
-
-Result<void> checkArchiveProgress(uint64_t size, const ImageOptions& options) {
-  if (options.cancel != nullptr && options.cancel->cancelled())
-    return fail(Code::kCancelled, "interrupted");
-  if (size <= options.max_size) return {};
-  return fail(Code::kBadInput, "it is larger than {}; raise --max-size",
-              humanSize(options.max_size));
-}
+constexpr char kLayoutSuffix[] = "-layout";
+constexpr std::string_view kRegistryTransport = "docker://";
 
 // skopeo reads an archive several times, so it cannot take a pipe.
 Result<void> spoolArchive(int in, const std::string& path, const ImageOptions& options) {
@@ -66,13 +64,13 @@ std::string registrySource(std::string name) {
   const size_t tag = name.find(':', name.rfind('/') + 1);
   if (const size_t digest = name.find('@'); digest != std::string::npos && tag < digest)
     name.erase(tag, digest - tag);
-  return "docker://" + name;
+  return std::string(kRegistryTransport) + name;
 }
 
 // `archive` is a free path. skopeo would take a colon in a file's name for the start of a tag.
 Result<std::string> skopeoSource(const std::string& source, const std::string& archive,
                                  const ImageOptions& options) {
-  if (source.starts_with("oci:") || source.starts_with("docker://")) return source;
+  if (source.starts_with("oci:") || source.starts_with(kRegistryTransport)) return source;
   std::error_code error;
   if (source == "-") {
     CCTL_CHECK(spoolArchive(STDIN_FILENO, archive, options));
@@ -90,7 +88,7 @@ Result<std::string> skopeoSource(const std::string& source, const std::string& a
     return registrySource(source);
   }
   CCTL_CHECK(decompressArchive(archive, options));
-  return "docker-archive:" + archive;
+  return chooseSavedImage(archive, archive + kLayoutSuffix, options);
 }
 
 // Its last line has the form: time="…" level=fatal msg="…"
@@ -98,52 +96,92 @@ std::string skopeoProblem(std::string text) {
   if (const size_t at = text.rfind(" msg=\""); at != std::string::npos) text.erase(0, at + 6);
   std::erase(text, '\\');
   text.erase(text.find_last_not_of("\"\n ") + 1);
-  const bool needs_login = text.find("unauthorized") != std::string::npos;
-  return printable(text, 600) + (needs_login ? "; log in with 'skopeo login REGISTRY'" : "");
+  return printable(text, 600);
 }
 
-Result<SubprocessResult> runSkopeo(const SubprocessRequest& request, Millis longest,
-                                   const CancelToken* cancel) {
-  auto ran = runSubprocess(request, Deadline::in(longest), cancel);
+// `registry` is empty for a local source.
+std::string skopeoAdvice(const std::string& problem, const std::string& registry) {
+  const auto mentions = [&](const char* text) { return problem.find(text) != std::string::npos; };
+  if (registry.empty()) return "";
+  if (mentions("HTTP response to HTTPS client"))
+    return fmt::format(
+        "; to use this registry without TLS, add these lines to "
+        "~/.config/containers/registries.conf:\n[[registry]]\nlocation = \"{}\"\ninsecure = true",
+        registry);
+  return mentions("unauthorized") ? fmt::format("; log in with 'skopeo login {}'", registry) : "";
+}
+
+// Returns its output. `argv` ends with options, `from` follows, and then `to` unless it is empty.
+Result<std::string> runSkopeo(std::vector<std::string> argv, const std::string& from,
+                              const std::string& to, Millis longest, const CancelToken* cancel) {
+  const std::string registry = from.starts_with(kRegistryTransport)
+                                   ? registryOfImage(from.substr(kRegistryTransport.size()))
+                                   : "";
+  // A public image needs no login, so a store that fails matters only if skopeo fails too.
+  const Result<std::string> login =
+      registry.empty() ? std::string() : storedDockerLogin(registry, cancel);
+  std::optional<TempDir> secrets;
+  if (login && !login->empty()) {
+    CCTL_TRY(TempDir dir, TempDir::create("clusterctl-login"));
+    const std::string file = secrets.emplace(std::move(dir)).path() + "/auth.json";
+    CCTL_CHECK(replaceFile(file, *login, 0600, Sync::kNo));
+    argv.push_back("--authfile=" + file);
+  }
+  argv.push_back(from);
+  if (!to.empty()) argv.push_back(to);
+  auto ran = runSubprocess({std::move(argv), ""}, Deadline::in(longest), cancel);
   if (cancel != nullptr && cancel->cancelled()) return fail(Code::kCancelled, "interrupted");
   if (!ran && ran.error().code == Code::kNotFound)
     return fail(Code::kError, "this machine has no skopeo: install the package skopeo");
-  return ran;
+  if (!ran) return fail(ran.error());
+  if (ran->exit_status == 0) return std::move(ran->out);
+  const std::string problem = skopeoProblem(ran->err);
+  return fail(registry.empty() ? Code::kBadInput : Code::kError, "skopeo failed: {}{}{}", problem,
+              login ? "" : "; Docker's credsStore gave no login: " + login.error().message,
+              skopeoAdvice(problem, registry));
+}
+
+// skopeo makes up the manifest for the output of `docker save`. Docker shows the config's digest.
+Result<std::string> digestOfCopy(const std::string& dir, bool has_own_manifest) {
+  CCTL_TRY(const std::string text, readFile(dir + "/manifest.json", kMaxImageConfig));
+  if (has_own_manifest) return "sha256:" + sha256Hex(text);
+  CCTL_TRY(const Json manifest, parseJson(text));
+  return manifest.value("config", Json::object()).value("digest", "");
 }
 
 }  // namespace
 
+Result<void> checkArchiveProgress(uint64_t size, const ImageOptions& options) {
+  if (options.cancel != nullptr && options.cancel->cancelled())
+    return fail(Code::kCancelled, "interrupted");
+  if (size <= options.max_size) return {};
+  return fail(Code::kBadInput, "it is larger than {}; raise --max-size",
+              humanSize(options.max_size));
+}
+
 Result<ImageConfig> fetchImageConfig(const std::string& name, const CancelToken& cancel) {
-  SubprocessRequest request;
-  request.argv = {"skopeo", "--override-os=linux", "inspect", "--config",
-                  "--raw",  registrySource(name)};
-  CCTL_TRY(const SubprocessResult ran, runSkopeo(request, kLongestInspection, &cancel));
-  if (ran.exit_status != 0) return fail(Code::kError, "skopeo failed: {}", skopeoProblem(ran.err));
-  CCTL_TRY(const Json json, parseJson(ran.out));
+  CCTL_TRY(const Json json,
+           runSkopeo({"skopeo", "--override-os=linux", "inspect", "--config", "--raw"},
+                     registrySource(name), "", kLongestInspection, &cancel)
+               .and_then(parseJson));
   return parseImageConfig(json.contains("config") ? dumpJson(json.at("config")) : "{}");
 }
 
-Result<std::string> fetchImage(const std::string& source, const std::string& scratch,
-                               const ImageOptions& options) {
+Result<ImageCopy> fetchImage(const std::string& source, const std::string& scratch,
+                             const ImageOptions& options) {
   const std::string archive = scratch + "/archive";
   const std::string dir = scratch + "/image";
   CCTL_TRY(const std::string from, skopeoSource(source, archive, options));
-  SubprocessRequest request;
-  request.argv = {"skopeo",
-                  "--tmpdir=" + scratch,
-                  "--override-os=linux",
-                  fmt::format("--override-arch={}", options.architecture.name),
-                  "copy",
-                  "--quiet",
-                  "--retry-times=2",
-                  from,
-                  "dir:" + dir};
-  const auto copied = runSkopeo(request, kLongestFetch, options.cancel);
+  if (from.starts_with("oci:")) ::unlink(archive.c_str());  // to save space
+  const auto copied = runSkopeo({"skopeo", "--tmpdir=" + scratch, "--override-os=linux",
+                                 fmt::format("--override-arch={}", options.architecture.name),
+                                 "copy", "--quiet", "--retry-times=2"},
+                                from, "dir:" + dir, kLongestFetch, options.cancel);
   ::unlink(archive.c_str());
-  if (!copied) return fail(copied.error());
-  if (copied->exit_status == 0) return dir;
-  return fail(from.starts_with("docker://") ? Code::kError : Code::kBadInput, "skopeo failed: {}",
-              skopeoProblem(copied->err));
+  CCTL_CHECK(removeTree(archive + kLayoutSuffix));
+  CCTL_CHECK(copied);
+  CCTL_TRY(const std::string digest, digestOfCopy(dir, !from.starts_with("docker-archive:")));
+  return ImageCopy{dir, digest};
 }
 
 }  // namespace cctl::release

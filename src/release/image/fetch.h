@@ -15,12 +15,21 @@ struct ImageOptions {
   ImageArchitecture architecture = kOwnArchitecture;
   uint64_t max_size = 0;  // of the files of all layers, in bytes
   const CancelToken* cancel = nullptr;
+  std::string version{};  // chooses among the tags of an archive
 };
 
-// `source` is "-" for the standard input, "oci:DIR[:TAG]", a `docker save` file, or a name in a
-// registry. Returns a directory below `scratch`, in skopeo's format "dir".
-[[nodiscard]] Result<std::string> fetchImage(const std::string& source, const std::string& scratch,
-                                             const ImageOptions& options);
+// Fails once the command is interrupted, or an archive has grown to more than the limit.
+[[nodiscard]] Result<void> checkArchiveProgress(uint64_t size, const ImageOptions& options);
+
+struct ImageCopy {
+  std::string dir;     // in skopeo's format "dir"
+  std::string digest;  // see ImageProvenance
+};
+
+// `source` is "-" for the standard input, "oci:DIR[:TAG]", an archive, or a name in a registry. The
+// copy is below `scratch`.
+[[nodiscard]] Result<ImageCopy> fetchImage(const std::string& source, const std::string& scratch,
+                                           const ImageOptions& options);
 
 // Reads only the config of an image in a registry. Thread-safe.
 [[nodiscard]] Result<ImageConfig> fetchImageConfig(const std::string& name,
