@@ -79,7 +79,8 @@ Result<RunPlace> findRunningInstance(Operation& operation, const RunCommandReque
     if (connectedOf(operation.fleet, {one.host}, errors).empty()) continue;
     CCTL_TRY(HostConnection * host, operation.fleet.await(one.host));
     CCTL_TRY(HostReport report, probeHostStatus(*host, request.service.str(), operation.cancel));
-    std::ranges::stable_partition(report.instances, &protocol::InstanceStatus::current);
+    std::stable_partition(report.instances.begin(), report.instances.end(),
+                          [](const auto& status) { return status.current; });
     for (const protocol::InstanceStatus& status : report.instances)
       if (status.index == one.instance.index && status.pid != 0)
         return RunPlace{one, Version(status.version), status.generation};
