@@ -47,7 +47,8 @@ class Logins(ImageTest):
         self.assertIn("docker-credential-test", c.run("deploy", "web", "latest", check=1).stderr)
 
         helper = home / "docker-credential-test"
-        helper.write_text(f"""#!/bin/sh\n[ $1$(cat) = get{registry} ] && echo '{{"Username":"ci","Secret":"sesame"}}'""")
+        login = '{"Username": "ci", "Secret": "sesame"}'
+        helper.write_text(f"#!/bin/sh\n[ $1$(cat) = get{registry} ] && echo '{login}'")
         helper.chmod(0o755)
         self.enterContext(mock.patch.dict(os.environ, PATH=f"{home}:{os.environ['PATH']}"))
         self.assertNotIn("--image", c.run("deploy", "web", "latest").stderr)
@@ -59,7 +60,7 @@ class Logins(ImageTest):
         wait_for(lambda: master.get("overview")["hosts"]["up"] == 1)
         for client in c, Runner(c.directory, master.url, token):
             again = client.run("deploy", "web", "latest")
-            [command] = re.findall(r"clusterctl (deploy web latest-\d+ --image \S+:latest)", again.stdout + again.stderr)
+            [command] = re.findall(r"deploy web latest-\d+ --image \S+:latest", again.stdout + again.stderr)
         c.run(*command.split())
 
 

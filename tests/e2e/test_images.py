@@ -285,8 +285,8 @@ class Features(ImageTest):
         self.c.manifest("plain", json.dumps({
             "service": "plain", "release": "none", "place": {"hosts": ["host1"]}, "run": ["sleep", "1000"],
             "user": "root", "config": [{"file": "note", "path": "note"}], "env": {"CONF": "{{conf_dir}}"}}))
-        self.c.run("deploy", "plain", "1")
-        script = 'cat {{conf_dir}}/note; grep -qz "^CONF=$CONF$" /proc/$MAINPID/environ && echo " $MAINPID"'
+        self.c.run("deploy", "plain")
+        script = 'cat {{conf_dir}}/note; p=$CLUSTERCTL_PID; grep -qz "^CONF=$CONF$" /proc/$p/environ && echo " $p"'
         self.assertEqual(self.c.run("run", "--inside", "plain", "--", "sh", "-c", script).stdout.split(),
                          ["noted", str(self.pids("plain")["plain/0"])])
 
