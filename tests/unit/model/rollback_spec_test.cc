@@ -3,6 +3,8 @@
 
 #include <doctest/doctest.h>
 
+#include <nlohmann/json.hpp>
+
 #include "inventory_fixture.h"
 #include "model/reference/json_schema.h"
 
