@@ -1,10 +1,18 @@
 // The encoding of model/core/container.h. Included by .cc files only.
 #pragma once
 
+#include <array>
+
 #include "model/core/container.h"
 #include "protocol/define.h"
 
 namespace cctl {
+
+inline auto enumNames(Outbound) {
+  using Name = std::pair<Outbound, std::string_view>;
+  return std::array{Name{Outbound::kDefault, "default"}, Name{Outbound::kNat, "nat"},
+                    Name{Outbound::kPasta, "pasta"}};
+}
 
 CCTL_DESCRIBE(HostMount) {
   v("host", m.host), v("inside", m.inside), v("read_only", m.read_only);
@@ -19,7 +27,8 @@ CCTL_DESCRIBE(ContainerSettings) {
   v.maybe("address", m.address), v.maybe("read_only", m.read_only), v.maybe("tmpfs", m.tmpfs);
   v.maybe("hostname", m.hostname), v.maybe("optional_ports", m.optional_ports);
   v.maybe("link_aliases", m.link_aliases), v.maybe("setuid", m.setuid);
-  v.maybe("default_start_timeout", m.default_start_timeout);
+  v.maybe("default_start_timeout", m.default_start_timeout), v.maybe("outbound", m.outbound);
+  v.maybe("prefers_nat", m.prefers_nat);
 }
 
 }  // namespace cctl

@@ -6,7 +6,13 @@ namespace cctl::protocol {
 
 CCTL_DESCRIBE(ContainerTrialRequest) { v("private_network", m.private_network), v("init", m.init); }
 CCTL_DESCRIBE(ContainerTrialReply) { v("problem", m.problem), v("warnings", m.warnings); }
+CCTL_DESCRIBE(NatRequest) {}
+CCTL_DESCRIBE(NatReply) {
+  v("problem", m.problem), v("warnings", m.warnings), v("changes", m.changes);
+}
 
+CCTL_DEFINE_REQUEST(NatRequest, "nat")
+CCTL_DEFINE_REPLY(NatReply)
 CCTL_DEFINE_REQUEST(ContainerTrialRequest, "container-trial")
 CCTL_DEFINE_REPLY(ContainerTrialReply)
 

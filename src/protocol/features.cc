@@ -28,6 +28,10 @@ constexpr auto kFeatures = std::to_array<Feature>({
     {"hooks.pre_start", [](const auto& spec) { return spec.pre_start.has_value(); },
      [](const auto& request) { return request.pre_start.has_value(); }},
     {kImageFeature, [](const auto& spec) { return spec.container.has_value(); }},
+    {kNatFeature,
+     [](const auto& spec) {
+       return spec.container && spec.container->outbound != Outbound::kDefault;
+     }},
     {"ports.udp", [](const auto& spec) { return !spec.udp_ports.empty(); }},
     {"release.none", [](const auto& spec) { return spec.no_release; }},
     {"reload", [](const auto& spec) { return spec.reload || spec.reload_signal != 0; },

@@ -21,6 +21,7 @@
 #include "shim/install/identity.h"
 #include "shim/install/install.h"
 #include "shim/launch/keeper.h"
+#include "shim/nat/host_setup.h"
 #include "shim/os/spawn.h"
 
 namespace cctl::shim {
@@ -261,6 +262,11 @@ Result<int> runForward(Arguments& arguments) {
   return runForwarder(std::move(control), std::move(digest)).map([] { return 0; });
 }
 
+Result<int> runNat(Arguments& arguments) {
+  CCTL_CHECK(nothingElse(arguments));
+  return setUpNat().map([](const NatState&) { return 0; });
+}
+
 Result<int> runVersion(Arguments&) {
   say(1, std::string("clusterctl-shim ") + kVersion);
   return 0;
@@ -277,6 +283,7 @@ int dispatch(int argc, char** argv) {
                                                                 {"info", runInfo},
                                                                 {"install", runInstall},
                                                                 {"keep-run", runKeepRun},
+                                                                {"nat", runNat},
                                                                 {"relay", runRelay},
                                                                 {"run", runForeground},
                                                                 {"self-check", runSelfCheck},

@@ -121,6 +121,9 @@ class StoredData(unittest.TestCase):
             self.c.run("verify", "box")
             self.assertEqual(in_box("cat /notes/seed /notes/starts"), "from the image\n" + 2 * in_box("id -u"))
             self.assertEqual(json.loads(in_box("curl -sf $SITE"))["env"]["CLUSTERCTL_SERVICE"], "shop-site")
+            self.assertIn("set `network: nat`", self.c.run("deploy", "box", "1", "--force").stderr)
+            for host in 1, 2, 3:
+                self.assertNotIn("cctl", self.c.bed.exec(host, "nft list ruleset; ip link").stdout)
 
     def test_the_etcd_engine_of_0_2_0_opens(self):
         with CompatCluster() as self.c, etcd_data.restored(self.c, "0.2.0") as answers:

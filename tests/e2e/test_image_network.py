@@ -1,10 +1,13 @@
 """The private network of a container, on test hosts."""
 
+import json
+import re
 import socket
 import subprocess
 import unittest
 
 import images
+from harness import wait_for
 from images import Image, programs
 from test_images import ImageTest
 
@@ -48,6 +51,115 @@ class Names(ImageTest):
                               "192.0.2.7 far.test")
         self.use_name_server(1, "127.0.0.53", "192.0.2.8")
         self.await_log("app", "192.0.2.8 far.test")
+
+
+class NatTest(ImageTest):
+    HOSTS = 2
+
+    def connects(self, service: str, address: str, port: int) -> str:
+        """The first line that the server sends, or the error."""
+        done = self.c.run("run", "--inside", service, "--", "bash", "-c",
+                          f"read -t 30 line </dev/tcp/{address}/{port} && echo $line", check=None)
+        return done.stdout + done.stderr
+
+    def ruleset(self) -> str:
+        return str(self.c.bed.exec(1, "nft", "list", "ruleset").stdout)
+
+    def client_address(self, service: str, host: int) -> str:
+        [endpoint] = self.c.endpoints(service)
+        with self.c.bed.tcp_socket(host) as client:
+            client.settimeout(30)
+            client.connect((endpoint["address"], endpoint["ports"]["main"]))
+            client.sendall(b"GET /peer HTTP/1.0\r\n\r\n")
+            return str(client.makefile().read().split('"')[-2])
+
+
+class Nat(NatTest):
+    def test_the_kernel_carries_traffic_and_keeps_neighbors_out(self) -> None:
+        bed = self.c.bed
+        bed.exec(1, "iptables", "-P", "FORWARD", "DROP")
+        self.manifest("web", ports={"main": {"inside": 80}})
+        self.assertIn("its firewall was set up", self.deploy("web", images.nginx("1")))
+        self.assertEqual(self.c.processes(1, "pasta"), [])
+        self.assertIn("SSH-", self.connects("web", bed.addr(2), 22))
+        self.assertIn("SSH-", self.connects("web", "host.docker.internal", 22))
+        self.assertIn("refused", self.connects("web", bed.addr(2), 23))
+        self.assertEqual(self.client_address("web", 2), bed.addr(2))
+
+        # The program's network: a socket that is bound to its own name, and its own published port.
+        inside = ["nsenter", "-n", "-t", str(self.c.processes(1, "^nginx: master")[0]), "curl", "-sm30"]
+        port = self.c.endpoints("web")[0]["ports"]["main"]
+        self.assertEqual(bed.exec(1, *inside, "--noproxy", "*", "--interface", "10.213.251.2",
+                                  f"http://{bed.addr(1)}:{port}/peer").stdout, '"10.213.251.1"')
+
+        bed.exec(1, "iptables -P FORWARD ACCEPT; nft flush ruleset")
+        wait_for(lambda: "masquerade" in self.ruleset(), what="the restored rules")
+        self.assertIn("SSH-", self.connects("web", bed.addr(2), 22))
+
+        # A neighbor sends to the container, and through the host. Counters show what the host lets pass.
+        [own] = bed.exec(1, "ip route | awk '/cctl/ { print $1 }'").stdout.split()
+        bed.exec(1, "nft", "table ip watch { "
+                           "chain early { type filter hook forward priority -9; udp dport 9 counter; }; "
+                           "chain late { type filter hook forward priority 9; udp dport 9 counter; }; }")
+        bed.exec(1, f"ip route add 192.0.2.1 via {bed.addr(2)}")
+        for target in own, "192.0.2.1":
+            bed.exec(2, "bash", "-c", f"ip route add {target} via {bed.addr(1)} && echo >/dev/udp/{target}/9")
+        wait_for(lambda: "packets 2 " in self.ruleset(), what="the neighbor's packets")
+        self.assertIn("packets 0 ", bed.exec(1, "nft list chain ip watch late").stdout)
+
+        self.c.run("unbootstrap", "host1", "--yes")
+        self.assertNotIn("cctl", self.ruleset())
+        self.assertEqual(bed.exec(1, "cat /proc/sys/net/ipv4/conf/eth0/forwarding").stdout, "0\n")
+
+
+class Pasta(NatTest):
+    def test_a_host_whose_firewall_drops_falls_back_and_names_the_remedy(self) -> None:
+        bed = self.c.bed
+        bed.exec(1, "nft", "table inet own { chain forward { type filter hook forward priority 0; policy drop; }; }")
+        self.manifest("web", ports={"main": {"inside": 80}})
+        self.assertIn("fall back to pasta", self.deploy("web", images.nginx("1")))
+        self.assertIn("SSH-", self.connects("web", bed.addr(2), 22))
+        self.assertEqual(self.client_address("web", 2), "10.213.251.1")
+        self.assertNotIn("cctl", self.ruleset())
+
+        self.manifest("web", ports={"main": {"inside": 80}}, network="nat")
+        refused = self.c.run("deploy", "web", "1", check=3)
+        for line in re.findall(r'`(.ifname \S+ accept)`', refused.stdout + refused.stderr):
+            bed.exec(1, "nft", f"add rule inet own forward {line}")
+        self.c.run("deploy", "web", "1")
+        self.assertIn("SSH-", self.connects("web", bed.addr(2), 22))
+        self.assertEqual(self.client_address("web", 2), bed.addr(2))
+
+
+class Links(ImageTest):
+    def test_a_link_delivers_what_a_command_wrote_before_its_exit(self) -> None:
+        # The sink is so slow that the buffers are full when the command ends.
+        sink = ("import socket, time\nserver = socket.create_server(('', 7000))\nwhile True:\n"
+                " client = server.accept()[0]\n if not client.recv(1): continue\n count = 1\n"
+                " while data := client.recv(65536): count += len(data); time.sleep(0.02)\n"
+                " print('received', count, flush=True)")
+        self.c.manifest("sink", json.dumps({
+            "service": "sink", "release": "none", "place": {"hosts": ["host1"]}, "user": "root",
+            "run": ["/usr/bin/python3", "-c", sink], "ports": {"main": 7000}}))
+        self.c.run("deploy", "sink", "1")
+        self.manifest("source", connect={"sink": "sink"})
+        self.deploy("source", Image([*images.base(), programs("head")], Cmd=["sh", "-c", images.IDLE]))
+        self.shell("source", "head -c 16000000 /dev/zero >/dev/tcp/sink/7000")
+        self.await_log("sink", "received")
+        self.assertIn("received 16000000", self.c.run("logs", "sink").stdout)
+
+    def test_a_link_reuses_the_ports_of_closed_connections(self) -> None:
+        server = ("import socket\nserver = socket.create_server(('', 7001))\nwhile True:\n"
+                  " with server.accept()[0] as client: client.send(b'hi\\n'); client.recv(1)")
+        self.c.manifest("cache", json.dumps({
+            "service": "cache", "release": "none", "place": {"hosts": ["host1"]}, "user": "root",
+            "run": ["/usr/bin/python3", "-c", server], "ports": {"main": 7001}}))
+        self.c.run("deploy", "cache", "1")
+        self.manifest("busy", connect={"cache": "cache"})
+        self.deploy("busy", images.shell())
+        self.c.bed.exec(1, "sysctl", "net.ipv4.tcp_max_tw_buckets=65536", "net.ipv4.ip_local_port_range=40000 40299")
+        self.addCleanup(self.c.bed.exec, 1, "sysctl", "net.ipv4.ip_local_port_range=32768 60999")
+        self.shell("busy", "for i in {1..400}; do read line </dev/tcp/cache/7001 || exit; sleep 0.005; done")
 
 
 if __name__ == "__main__":

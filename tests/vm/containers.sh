@@ -9,6 +9,7 @@ service: boxed
 image: true
 place: {hosts: [localhost]}
 ports: {main: {inside: 80, port: 8080}}
+network: pasta
 limits: {memory: 64M}
 health: {ready: {http: "main:/"}, start_timeout: 2m}
 YAML

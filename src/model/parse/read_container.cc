@@ -49,10 +49,7 @@ class ContainerReader {
       : map_(map), manifest_(manifest), problems_(map.problems()), image_(map.find("image")) {}
 
   void read() {
-    if (const Node* node = find("network"))
-      settings_.host_network =
-          readChoice<bool>(*node, "network", {{"private", false}, {"host", true}}, problems_)
-              .value_or(false);
+    if (const Node* node = find("network")) readNetwork(*node);
     if (const Node* node = find("init"))
       settings_.init = readTruth(*node, "init", problems_).value_or(false);
     if (const Node* node = find("read_only"))
@@ -110,6 +107,17 @@ class ContainerReader {
       problems_.add(node.where(), fmt::format("{}: {} is mounted twice", what, printable(*path)),
                     "remove one");
     return path.value_or("");
+  }
+
+  void readNetwork(const Node& node) {
+    settings_.outbound = readChoice<Outbound>(node, "network",
+                                              {{"private", Outbound::kDefault},
+                                               {"nat", Outbound::kNat},
+                                               {"pasta", Outbound::kPasta},
+                                               {"host", Outbound::kDefault}},
+                                              problems_)
+                             .value_or(Outbound::kDefault);
+    settings_.host_network = node.text() == "host";
   }
 
   void readEntrypoint(const Node& node) {

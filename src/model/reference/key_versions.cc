@@ -56,6 +56,10 @@ constexpr ValueVersion kValueVersions[] = {
        return std::ranges::any_of(
            one.links, [&](const ServiceLink& link) { return leadsToLocalPort(inventory, link); });
      }},
+    {"value of `network`", "0.5.0",
+     [](const Inventory&, const Manifest& one) {
+       return one.container && one.container->outbound != Outbound::kDefault;
+     }},
     {"name of a real-time signal", "0.5.0",
      [](const Inventory&, const Manifest& one) {
        return std::ranges::any_of(std::array{"stop", "reload"}, [&](const char* key) {

@@ -216,9 +216,11 @@ R"json({
    "pattern": "^[0-9]+[KMG]?$"
   },
   "network": {
-   "description": "The network of the container. With `host`, the program binds the host's ports itself, and sees its clients' addresses. Default: `private`.",
+   "description": "The network of the container. With `host`, the program binds the host's ports itself, and sees its clients' addresses. The other values give it a private network, and differ in what carries its outbound traffic. Default: `private`.",
    "enum": [
     "private",
+    "nat",
+    "pasta",
     "host"
    ]
   },

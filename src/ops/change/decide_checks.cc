@@ -10,6 +10,7 @@
 #include "model/render/shadowed.h"
 #include "ops/artifacts/preflight.h"
 #include "ops/artifacts/release_source.h"
+#include "ops/engine/container_network.h"
 #include "ops/ingress/deployed_routes.h"
 #include "ops/ingress/ingress_checks.h"
 #include "ops/ingress/ingress_rules.h"
@@ -111,6 +112,14 @@ void latestIsStored(Check& c) {
          "a version never changes, so `latest` is the image that was stored first",
          commandStep("fetches today's", fmt::format("deploy {} latest-{} --image {}:latest",
                                                     c.application(), stamp, repository)));
+}
+
+void networkIsChosen(Check& c) {
+  if (c.manifest().hasPrivateNetwork() && c.manifest().container->outbound == Outbound::kDefault &&
+      !prefersNat(c.planned().snapshot.desired))
+    c.warn(c.wanted.service.str(),
+           "it still uses pasta, which hides the addresses of clients and can break outbound "
+           "connections; set `network: nat`, which adds firewall rules, or else `network: pasta`");
 }
 
 void hooksCanRun(Check& c) {
@@ -401,6 +410,7 @@ constexpr CheckRow kChecks[] = {
     {Known::kPlan,       Applies::kToSpec,  Severity::kWarning,  dataIsKept},
     {Known::kPlan,       Applies::kToSpec,  Severity::kWarning,  releaseIsNewer},
     {Known::kPlan,       Applies::kToSpec,  Severity::kWarning,  latestIsStored},
+    {Known::kPlan,       Applies::kToWork,  Severity::kWarning,  networkIsChosen},
     {Known::kPlan,       Applies::kToSpec,  Severity::kWarning,  hooksHaveRun},
     {Known::kPlan,       Applies::kToSpec,  Severity::kInvalid,  dataCanBeCopied},
     {Known::kPlan,       Applies::kToSpec,  Severity::kInvalid,  routesAreFree},

@@ -178,6 +178,7 @@ GenerationSpec withDefaultsOf(const GenerationSpec& running, GenerationSpec fres
   if (fresh.container->default_start_timeout && had_default)
     fresh.start_timeout = running.start_timeout;
   fresh.container->default_start_timeout = running.container->default_start_timeout;
+  fresh.container->prefers_nat = running.container->prefers_nat;
   return fresh;
 }
 

@@ -6,6 +6,7 @@
 #include "model/core/output_mask.h"
 #include "model/core/signals.h"
 #include "ops/core/probe.h"
+#include "ops/engine/container_network.h"
 
 namespace cctl::ops {
 namespace {
@@ -62,7 +63,9 @@ Result<OneOffRendering> renderForRun(Operation& operation, const RunSetting& set
   GenerationRequestInput input = setting.inputFor(where.instance, endpoints, generation);
   if (const auto* status = findGeneration(report.instances, where.instance.index, generation))
     input.ports = status->ports;
-  return renderOneOff(*host, std::move(input), hooks);
+  CCTL_TRY(OneOffRendering rendering, renderOneOff(*host, std::move(input), hooks));
+  CCTL_CHECK(chooseOutbound(operation, *host, true, rendering.spec));
+  return rendering;
 }
 
 Result<protocol::RunResult> runOneOff(Operation& operation, const HostName& host,

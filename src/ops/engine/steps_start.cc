@@ -4,6 +4,7 @@
 
 #include "ops/core/observe.h"
 #include "ops/core/render_context.h"
+#include "ops/engine/container_network.h"
 #include "ops/engine/job_runs.h"
 #include "ops/engine/reachability.h"
 #include "ops/engine/steps.h"
@@ -39,7 +40,11 @@ Result<protocol::GenerationSpec> renderFor(const Execution& run, const Placed& w
                                            const EndpointsByService& endpoints) {
   CCTL_TRY(const RunSetting setting, withDeployedContext(run.operation, run.setting, {where}));
   CCTL_TRY(const HostConnection* host, run.operation.fleet.await(where.host));
-  return renderGeneration(*host, setting.inputFor(where.instance, endpoints, generation, ports));
+  CCTL_TRY(auto spec,
+           renderGeneration(*host, setting.inputFor(where.instance, endpoints, generation, ports)));
+  CCTL_CHECK(chooseOutbound(run.operation, *host, run.lease != nullptr, spec));
+  CCTL_CHECK(prepareOutbound(run.operation, *host, spec));
+  return spec;
 }
 
 Result<protocol::StartReply> startNew(const Execution& run, const Placed& where,

@@ -117,6 +117,7 @@ void commitPlaces(const Intent& intent, const PlanOutcome& outcome, Desired& des
   if (intent.isMove()) return;
   std::erase_if(desired.placement, [&](const auto& one) { return !placed.contains(one.first); });
   std::erase_if(desired.held, [&](const auto& one) { return !placed.contains(one.first); });
+  desired.prefers_nat |= desired.version.empty();
   desired.version = intent.setting.version.str();
   desired.spec_digest = intent.setting.digest();
   const ServiceName application = intent.setting.inventory->applicationOf(intent.service());

@@ -71,6 +71,7 @@ Desired desiredFrom(const Json& json) {
   desired.canary = json.value("canary", "");
   if (const Json name = json.value("application", Json()); !name.is_null())
     desired.application = name.get<std::string>();
+  desired.prefers_nat = json.value("prefers_nat", false);
   desired.rolling_to = json.at("rolling_to");
   desired.rolling_by = json.at("rolling_by");
   desired.targets = decodeTargets(json.value("targets", Json()), sealsOf(desired));
@@ -179,6 +180,7 @@ JsonText encodeDesired(const Desired& desired) {
                         {"rolling_back_to", desired.rolling_back_to},
                         {"canary", desired.canary},
                         {"application", desired.application ? Json(*desired.application) : Json()},
+                        {"prefers_nat", desired.prefers_nat},
                         {"targets", encodeTargets(desired.targets, sealsOf(desired))},
                         {"rolling_to", desired.rolling_to},
                         {"rolling_by", desired.rolling_by}})};

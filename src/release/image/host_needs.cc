@@ -14,12 +14,19 @@ std::vector<Requirement> containerRequirements(const ContainerSettings& settings
   program("runc", "runc, or crun");
   for (std::string& path : inDefaultPath("crun")) required.back().paths.push_back(std::move(path));
   if (settings.init) program("catatonit", "catatonit");
-  if (!settings.host_network) {
+  if (!settings.host_network && settings.outbound != Outbound::kPasta) {
+    program("nft", "nftables");
+    // A host without it falls back to pasta.
+    if (settings.outbound == Outbound::kDefault)
+      for (std::string& path : inDefaultPath("pasta"))
+        required.back().paths.push_back(std::move(path));
+  }
+  if (settings.outbound == Outbound::kPasta) {
     program("pasta", "passt");
     required.push_back(
         {Kind::kLinkTarget,
          {"/dev/net/tun"},
-         "the host has no /dev/net/tun: load the module tun, or use `network: host`"});
+         "the host has no /dev/net/tun: load the module tun, or use `network: nat`"});
   }
   for (const HostMount& mount : settings.mounts)
     if (!mount.create)

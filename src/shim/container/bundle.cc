@@ -131,7 +131,7 @@ Json linuxConfig(const ContainerOrder& order) {
               {"seccomp", seccompConfig(rootCapabilitiesOf(order))}};
   for (const char* type : {"pid", "ipc", "uts", "mount", "cgroup"})
     config["namespaces"].push_back({{"type", type}});
-  if (!order.pasta.empty())
+  if (order.private_network)
     config["namespaces"].push_back({{"type", "network"}, {"path", layout::kInnerNetwork}});
   config["maskedPaths"] = {
       "/proc/acpi",          "/proc/kcore",       "/proc/keys",
@@ -145,9 +145,9 @@ Json linuxConfig(const ContainerOrder& order) {
 }  // namespace
 
 std::string runtimeConfig(const ContainerOrder& order, const BundleFacts& facts) {
-  // The runtime and pasta start side by side, but the program must not run before its network does.
+  // The runtime and the network start side by side, but the program must not run before both have.
   Json hooks = Json::object();
-  if (!order.pasta.empty())
+  if (order.private_network)
     hooks["createRuntime"][0] = {
         {"path", "/bin/sh"},
         {"args", {"sh", "-c", fmt::format("read line <{}", layout::kNetworkGate)}}};

@@ -8,10 +8,15 @@
 #include <tuple>
 
 #include "base/file.h"
+#include "model/core/utf8.h"
+#include "shim/launch/host_plans.h"
+#include "shim/launch/launcher.h"
 #include "shim/launch/plan.h"
 
 namespace cctl::shim {
 namespace {
+
+constexpr unsigned kHostProgramSeconds = 20;
 
 sigset_t allSignals() {
   sigset_t all;
@@ -43,6 +48,26 @@ Result<int> becomeProgram(std::vector<std::string> argv) {
   ::sigprocmask(SIG_UNBLOCK, &all, nullptr);
   ::execve(argv.front().c_str(), words.data(), env.data());
   return failErrno(errno, "cannot execute " + argv.front());
+}
+
+// The alarm outlasts the exec.
+Result<std::string> runHostProgram(std::vector<std::string> argv) {
+  const std::string name = argv.front();
+  argv.front() = findProgram(name, kDefaultSearchPath, isExecutableFile);
+  if (argv.front().empty()) return fail(Code::kNotFound, "this host has no {}", name);
+  CCTL_TRY(const Fd output, makeInputFile(""));
+  CCTL_TRY(const int pid, startCopy([&] {
+             for (const int stream : {STDOUT_FILENO, STDERR_FILENO}) ::dup2(output.get(), stream);
+             ::alarm(kHostProgramSeconds);
+             return becomeProgram(argv);
+           }));
+  int status = 0;
+  if (::waitpid(pid, &status, 0) != pid) return failErrno(errno, name);
+  ::lseek(output.get(), 0, SEEK_SET);
+  CCTL_TRY(std::string text, readAll(output.get()));
+  if (status == 0) return text;
+  return fail(Code::kFailed, "{} failed: {}", name,
+              printable(text.substr(0, text.find('\n')), 200));
 }
 
 std::optional<EndedChild> reapAny() {

@@ -22,6 +22,10 @@ void reportToLog(const std::string& text);
 // Executes a program of the host, with none of the service's environment.
 [[nodiscard]] Result<int> becomeProgram(std::vector<std::string> argv);
 
+// Runs a program of the host to its end, for at most 20 s, and returns its output. kNotFound if the
+// host lacks it.
+[[nodiscard]] Result<std::string> runHostProgram(std::vector<std::string> argv);
+
 struct EndedChild {
   int pid = 0;
   int status = 0;  // of wait(2)

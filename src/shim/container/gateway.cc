@@ -1,6 +1,7 @@
 #include "shim/container/gateway.h"
 
 #include <netinet/in.h>
+#include <netinet/tcp.h>
 #include <sys/epoll.h>
 #include <sys/signalfd.h>
 #include <sys/socket.h>
@@ -10,6 +11,7 @@
 #include <deque>
 #include <memory>
 
+#include "base/file.h"
 #include "model/render/links.h"
 #include "shim/container/layout.h"
 #include "shim/container/netlink.h"
@@ -17,6 +19,7 @@
 #include "shim/container/udp_relay.h"
 #include "shim/forward/forwarder.h"
 #include "shim/forward/route.h"
+#include "shim/forward/tcp_options.h"
 #include "shim/os/socket_address.h"
 
 namespace cctl::shim {
@@ -34,6 +37,18 @@ bool isListener(int socket) {
   return ::getsockopt(socket, SOL_SOCKET, SO_ACCEPTCONN, &accepts, &size) == 0 && accepts != 0;
 }
 
+// The program has ended, so a connection on which the gateway has not sent its FIN lacks bytes.
+void resetUnfinished() {
+  for (const std::string& name : listDir("/proc/self/fd").value_or(std::vector<std::string>())) {
+    const Fd socket(::dup(std::stoi(name)));
+    tcp_info info{};
+    socklen_t size = sizeof info;
+    if (::getsockopt(socket.get(), IPPROTO_TCP, TCP_INFO, &info, &size) == 0 &&
+        (info.tcpi_state == TCP_ESTABLISHED || info.tcpi_state == TCP_CLOSE_WAIT))
+      resetOnClose(socket);
+  }
+}
+
 class GatewayServer {
  public:
   explicit GatewayServer(const Gateway& gateway) : gateway_(gateway) {
@@ -48,16 +63,21 @@ class GatewayServer {
                              std::span(scratch_.get(), kGatewayScratch));
   }
 
-  void run(const Fd& stop_signal) {
-    Watch running = loop_.watch(stop_signal.get(), EPOLLIN, [&](uint32_t) { running.reset(); });
+  void run(const Fd& signals) {
+    uint32_t order = 0;
+    const Watch watch = loop_.watch(signals.get(), EPOLLIN, [&](uint32_t) {
+      if (signalfd_siginfo info{}; ::read(signals.get(), &info, sizeof info) > 0)
+        order = info.ssi_signo;
+    });
     if (gateway_.program_sockets)
       mirrorProgram(kFirstMirrorPause);
     else
       for (size_t i = 0; i < routes_.size(); ++i) setListening(i, true);
-    while (running) loop_.turn(std::chrono::hours(1));
+    while (order == 0) loop_.turn(std::chrono::hours(1));
     mirror_.reset();
     for (size_t i = 0; i < routes_.size(); ++i) setListening(i, false);
-    while (shared_.connections > 0) loop_.turn(std::chrono::hours(1));
+    while (shared_.connections > 0 && order == kGatewayDrain) loop_.turn(std::chrono::hours(1));
+    if (shared_.connections > 0) resetUnfinished();
   }
 
  private:
@@ -127,7 +147,8 @@ Result<int> serveGateway(const Gateway& gateway) {
   CCTL_CHECK(dropPrivileges());
   sigset_t stop;
   sigemptyset(&stop);
-  sigaddset(&stop, SIGUSR1);
+  sigaddset(&stop, kGatewayDrain);
+  sigaddset(&stop, kGatewayGiveUp);
   const Fd signal(::signalfd(-1, &stop, SFD_CLOEXEC));
   if (!signal) return failErrno(errno, "signalfd");
   GatewayServer(gateway).run(signal);

@@ -5,6 +5,7 @@
 // program.
 #pragma once
 
+#include <csignal>
 #include <string>
 #include <vector>
 
@@ -28,7 +29,12 @@ struct Gateway {
 [[nodiscard]] Result<Gateway> bindPorts(const std::vector<PublishedPort>& ports);
 [[nodiscard]] Result<Gateway> bindLinks(const std::vector<ContainerLink>& links);
 
-// Never returns to a privileged state. After SIGUSR1, it ends with its last connection.
+// It accepts nothing more, and ends with its last connection.
+inline constexpr int kGatewayDrain = SIGUSR1;
+// It ends now, and resets each connection that a clean end would cut short.
+inline constexpr int kGatewayGiveUp = SIGUSR2;
+
+// Never returns to a privileged state.
 [[nodiscard]] Result<int> serveGateway(const Gateway& gateway);
 
 }  // namespace cctl::shim

@@ -28,7 +28,8 @@ inline constexpr char kContainerId[] = "clusterctl";
 // In the container's directory below paths::containersDir().
 inline constexpr char kCgroupNote[] = "cgroup";
 
-// One half of 10.213.251.0/24 joins the two networks, and the other leads to pasta.
+// One half of 10.213.251.0/24 joins the two networks, and the other leads out.
+inline constexpr char kVeth[] = "eth0";
 inline constexpr int kPrefixLength = 25;
 inline constexpr char kSideAddress[] = "10.213.251.1";
 inline constexpr char kInnerAddress[] = "10.213.251.2";

@@ -59,7 +59,7 @@ Result<void> writeNameFiles(const ContainerOrder& order) {
   };
   const std::string hosts = readFile("/etc/hosts").value_or("");
   const std::string resolvers = readFile(kHostResolvConf).value_or("");
-  const bool is_private = !order.pasta.empty();
+  const bool is_private = order.private_network;
   CCTL_CHECK(put(layout::kHostname, order.hostname + "\n"));
   CCTL_CHECK(put(layout::kHosts, is_private
                                      ? privateHosts(order, hosts)

@@ -1,7 +1,10 @@
 #include "shim/container/netlink.h"
 
 #include <arpa/inet.h>
+#include <linux/fib_rules.h>
 #include <linux/inet_diag.h>
+#include <linux/netfilter/nf_tables.h>
+#include <linux/netfilter/nfnetlink.h>
 #include <linux/rtnetlink.h>
 #include <linux/sock_diag.h>
 #include <linux/veth.h>
@@ -9,6 +12,7 @@
 #include <netinet/tcp.h>
 #include <sys/socket.h>
 
+#include <algorithm>
 #include <array>
 #include <cstring>
 #include <vector>
@@ -65,30 +69,55 @@ Result<std::vector<std::string>> askKernel(const Fd& socket, uint16_t type, int 
   }
 }
 
-Result<void> changeNetwork(uint16_t type, const std::string& payload, const std::string& what) {
+Result<void> changeNetwork(uint16_t type, const std::string& payload, const std::string& what,
+                           int flags = 0) {
   const Fd socket(::socket(AF_NETLINK, SOCK_RAW | SOCK_CLOEXEC, NETLINK_ROUTE));
-  CCTL_CHECK(askKernel(socket, type, NLM_F_ACK | NLM_F_CREATE, payload, what));
+  CCTL_CHECK(askKernel(socket, type, NLM_F_ACK | NLM_F_CREATE | flags, payload, what));
   return {};
+}
+
+// By default each end gets a queue for each processor, and removing those again is slow. If the two
+// had the same index, the kernel could take a second to notice that they are up.
+std::string vethEnd(const std::string& name, int index, unsigned flags = 0) {
+  ifinfomsg header{};
+  header.ifi_index = index;
+  header.ifi_flags = header.ifi_change = flags;
+  return rawBytes(header) + netlinkAttribute(IFLA_IFNAME, name + '\0') +
+         netlinkAttribute(IFLA_NUM_TX_QUEUES, rawBytes(1)) +
+         netlinkAttribute(IFLA_NUM_RX_QUEUES, rawBytes(1));
+}
+
+Result<void> joinVethEnds(const std::string& own, const std::string& other,
+                          const Fd& peer_network) {
+  const std::string peer = netlinkAttribute(
+      VETH_INFO_PEER, other + netlinkAttribute(IFLA_NET_NS_FD, rawBytes(peer_network.get())));
+  const std::string kind =
+      netlinkAttribute(IFLA_INFO_KIND, "veth") + netlinkAttribute(IFLA_INFO_DATA, peer);
+  return changeNetwork(RTM_NEWLINK, own + netlinkAttribute(IFLA_LINKINFO, kind),
+                       "cannot create a veth pair");
+}
+
+Fd openNetfilter(int flags) {
+  return Fd(::socket(AF_NETLINK, SOCK_RAW | SOCK_CLOEXEC | flags, NETLINK_NETFILTER));
+}
+
+constexpr uint16_t nftMessage(int type) {
+  return static_cast<uint16_t>(NFNL_SUBSYS_NFTABLES << 8 | type);
 }
 
 }  // namespace
 
-// By default each end gets a queue for each processor, and removing those again is slow. If the two
-// had the same index, the kernel could take a second to notice that they are up.
 Result<void> addVethPair(const std::string& name, const Fd& peer_network) {
-  const auto end = [&](int index) {
-    ifinfomsg header{};
-    header.ifi_index = index;
-    return rawBytes(header) + netlinkAttribute(IFLA_IFNAME, name + '\0') +
-           netlinkAttribute(IFLA_NUM_TX_QUEUES, rawBytes(1)) +
-           netlinkAttribute(IFLA_NUM_RX_QUEUES, rawBytes(1));
-  };
-  const std::string peer = netlinkAttribute(
-      VETH_INFO_PEER, end(101) + netlinkAttribute(IFLA_NET_NS_FD, rawBytes(peer_network.get())));
-  const std::string kind =
-      netlinkAttribute(IFLA_INFO_KIND, "veth") + netlinkAttribute(IFLA_INFO_DATA, peer);
-  return changeNetwork(RTM_NEWLINK, end(100) + netlinkAttribute(IFLA_LINKINFO, kind),
-                       "cannot create a veth pair");
+  return joinVethEnds(vethEnd(name, 100), vethEnd(name, 101), peer_network);
+}
+
+// The host's indexes count up from 1.
+Result<void> addPointToPointVeth(const std::string& name, const std::string& peer_name,
+                                 const Fd& peer_network, int mtu) {
+  const std::string common = netlinkAttribute(IFLA_MTU, rawBytes(mtu)) +
+                             netlinkAttribute(IFLA_ADDRESS, std::string("\2\0\0\0\0\1", 6));
+  return joinVethEnds(vethEnd(name, 0, IFF_NOARP) + common,
+                      vethEnd(peer_name, 1 << 30, IFF_NOARP) + common, peer_network);
 }
 
 Result<void> addAddress(const std::string& interface, const std::string& ip, int prefix_length) {
@@ -106,18 +135,72 @@ Result<void> bringUp(const std::string& interface) {
                        "cannot bring up " + interface);
 }
 
-Result<void> addRoute(const KernelRoute& route) {
+Result<bool> addNewRoute(const KernelRoute& route) {
   rtmsg header{};
   header.rtm_family = AF_INET;
   header.rtm_dst_len = static_cast<uint8_t>(route.prefix_length);
-  header.rtm_table = route.before_local ? RT_TABLE_LOCAL : RT_TABLE_MAIN;
+  header.rtm_table = route.table;
   header.rtm_protocol = RTPROT_STATIC;
-  header.rtm_scope = route.gateway.empty() ? RT_SCOPE_LINK : RT_SCOPE_UNIVERSE;
-  header.rtm_type = RTN_UNICAST;
+  header.rtm_scope = route.is_local          ? RT_SCOPE_HOST
+                     : route.gateway.empty() ? RT_SCOPE_LINK
+                                             : RT_SCOPE_UNIVERSE;
+  header.rtm_type = route.is_local ? RTN_LOCAL : RTN_UNICAST;
   std::string payload = rawBytes(header) + ipv4Attribute(RTA_DST, route.destination);
   payload += netlinkAttribute(RTA_OIF, rawBytes(::if_nametoindex(route.interface.c_str())));
   if (!route.gateway.empty()) payload += ipv4Attribute(RTA_GATEWAY, route.gateway);
-  return changeNetwork(RTM_NEWROUTE, payload, "cannot add a route to " + route.destination);
+  const std::string what = "cannot add a route to " + route.destination;
+  const Result<void> added = changeNetwork(RTM_NEWROUTE, payload, what, NLM_F_EXCL);
+  if (added || added.error().message == failErrno(EEXIST, what).value().message)
+    return added.has_value();
+  return fail(added.error());
+}
+
+Result<void> addRoute(const KernelRoute& route) {
+  return addNewRoute(route).map([](bool) {});
+}
+
+Result<void> addTcpSourceRule(const std::string& ip, int port, uint8_t table) {
+  fib_rule_hdr header{};
+  header.family = AF_INET;
+  header.src_len = 32;
+  header.table = table;
+  header.action = FR_ACT_TO_TBL;
+  const fib_rule_port_range ports{static_cast<uint16_t>(port), static_cast<uint16_t>(port)};
+  return changeNetwork(RTM_NEWRULE,
+                       rawBytes(header) + ipv4Attribute(FRA_SRC, ip) +
+                           netlinkAttribute(FRA_IP_PROTO, rawBytes(uint8_t{IPPROTO_TCP})) +
+                           netlinkAttribute(FRA_SPORT_RANGE, rawBytes(ports)),
+                       "cannot add a routing rule");
+}
+
+size_t countNftRules(const std::string& table) {
+  const std::string request = rawBytes(nfgenmsg{AF_INET, NFNETLINK_V0, 0}) +
+                              netlinkAttribute(NFTA_RULE_TABLE, table + '\0');
+  const auto rules =
+      askKernel(openNetfilter(0), nftMessage(NFT_MSG_GETRULE), NLM_F_DUMP, request, "nftables");
+  return rules ? rules->size() : 0;
+}
+
+Fd subscribeToNftables() {
+  Fd socket = openNetfilter(SOCK_NONBLOCK);
+  const sockaddr_nl address{AF_NETLINK, 0, 0, 1U << (NFNLGRP_NFTABLES - 1)};
+  if (::bind(socket.get(), reinterpret_cast<const sockaddr*>(&address), sizeof address) != 0)
+    socket.reset();
+  return socket;
+}
+
+// A tool such as fail2ban changes the elements of its sets all the time, which does not count.
+bool takeNftRemovals(const Fd& subscription) {
+  std::array<char, 8192> buffer{};
+  const ssize_t got = ::recv(subscription.get(), buffer.data(), buffer.size(), 0);
+  if (got < 0) return errno == ENOBUFS;
+  for (std::string_view rest(buffer.data(), static_cast<size_t>(got)); !rest.empty();) {
+    const auto header = fromRawBytes<nlmsghdr>(rest);
+    for (const int removal : {NFT_MSG_DELTABLE, NFT_MSG_DELCHAIN, NFT_MSG_DELRULE})
+      if (header.nlmsg_type == nftMessage(removal)) return true;
+    rest.remove_prefix(std::clamp<size_t>(NLMSG_ALIGN(header.nlmsg_len), 1, rest.size()));
+  }
+  return false;
 }
 
 Result<Fd> openSocketTable() {
@@ -144,6 +227,18 @@ Result<std::set<int>> listeningPorts(const Fd& table, const std::string& ip) {
     }
   }
   return ports;
+}
+
+bool hasUnreadBytes(const Fd& table, const std::set<std::string>& ips) {
+  const inet_diag_req_v2 request{AF_INET, IPPROTO_TCP, 0, 0, ~(1U << TCP_TIME_WAIT), {}};
+  const auto answers =
+      askKernel(table, SOCK_DIAG_BY_FAMILY, NLM_F_DUMP, rawBytes(request), "sock_diag");
+  return answers && std::ranges::any_of(*answers, [&](const std::string& answer) {
+           const auto socket = fromRawBytes<inet_diag_msg>(answer);
+           return socket.idiag_rqueue > 0 && std::ranges::any_of(ips, [&](const std::string& ip) {
+                    return socket.id.idiag_src[0] == ::inet_addr(ip.c_str());
+                  });
+         });
 }
 
 }  // namespace cctl::shim

@@ -15,17 +15,11 @@ namespace cctl::shim {
 namespace {
 
 constexpr char kOwnNetwork[] = "/proc/self/ns/net";
-constexpr char kVeth[] = "eth0";
 constexpr char kCarriesLoopback[] = "conf/eth0/route_localnet";
 
 // A process that stayed in a container's network would open the host's sockets there.
 void returnToNetwork(const Fd& network) {
   if (::setns(network.get(), CLONE_NEWNET) != 0) std::abort();
-}
-
-Result<void> setIpv4Option(const std::string& name, std::string_view value) {
-  CCTL_TRY(const Fd file, openFile("/proc/sys/net/ipv4/" + name, O_WRONLY));
-  return writeAll(file.get(), value);
 }
 
 Result<void> enterNewNetwork(const char* path) {
@@ -43,25 +37,30 @@ Result<void> configureNetworks(size_t links) {
   CCTL_CHECK(enterNewNetwork(layout::kInnerNetwork));
   CCTL_CHECK(setIpv4Option("ip_unprivileged_port_start", "0"));
   CCTL_CHECK(setIpv4Option("ping_group_range", "0 2147483647"));
-  CCTL_CHECK(addVethPair(kVeth, side));
-  CCTL_CHECK(addAddress(kVeth, layout::kInnerAddress, layout::kPrefixLength));
-  CCTL_CHECK(bringUp(kVeth));
+  CCTL_CHECK(addVethPair(layout::kVeth, side));
+  CCTL_CHECK(addAddress(layout::kVeth, layout::kInnerAddress, layout::kPrefixLength));
+  CCTL_CHECK(bringUp(layout::kVeth));
   // The resolver's loopback address is in the side network.
   CCTL_CHECK(setIpv4Option(kCarriesLoopback, "1"));
   CCTL_CHECK(addRoute({.destination = layout::kResolver,
-                       .interface = kVeth,
+                       .interface = layout::kVeth,
                        .gateway = layout::kSideAddress,
-                       .before_local = true}));
+                       .table = kLocalTable}));
 
   CCTL_CHECK(enterNetwork(layout::kSideNetwork));
   CCTL_CHECK(setIpv4Option(kCarriesLoopback, "1"));
-  CCTL_CHECK(addAddress(kVeth, layout::kSideAddress, layout::kPrefixLength));
+  CCTL_CHECK(addAddress(layout::kVeth, layout::kSideAddress, layout::kPrefixLength));
   for (size_t i = 0; i < links; ++i)
-    CCTL_CHECK(addAddress(kVeth, layout::linkAddress(i), layout::kPrefixLength));
-  return bringUp(kVeth);
+    CCTL_CHECK(addAddress(layout::kVeth, layout::linkAddress(i), layout::kPrefixLength));
+  return bringUp(layout::kVeth);
 }
 
 }  // namespace
+
+Result<void> setIpv4Option(const std::string& name, std::string_view value) {
+  CCTL_TRY(const Fd file, openFile("/proc/sys/net/ipv4/" + name, O_WRONLY));
+  return writeAll(file.get(), value);
+}
 
 Result<void> createNetworks(size_t links) {
   CCTL_CHECK(makeDirs(layout::kNetworks));
@@ -77,11 +76,17 @@ Result<void> enterNetwork(const std::string& path) {
   return {};
 }
 
-Result<Fd> openInNetwork(const std::string& path, const std::function<Result<Fd>()>& open) {
+Result<void> inNetwork(const std::string& path, const std::function<Result<void>()>& work) {
   CCTL_TRY(const Fd own, openFile(kOwnNetwork, O_RDONLY));
   CCTL_CHECK(enterNetwork(path));
-  Result<Fd> opened = open();
+  Result<void> done = work();
   returnToNetwork(own);
+  return done;
+}
+
+Result<Fd> openInNetwork(const std::string& path, const std::function<Result<Fd>()>& open) {
+  Fd opened;
+  CCTL_CHECK(inNetwork(path, [&] { return open().map([&](Fd fd) { opened = std::move(fd); }); }));
   return opened;
 }
 

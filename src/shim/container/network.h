@@ -18,6 +18,12 @@ namespace cctl::shim {
 
 [[nodiscard]] Result<void> enterNetwork(const std::string& path);
 
+// `name` is a path below /proc/sys/net/ipv4, in the caller's network.
+[[nodiscard]] Result<void> setIpv4Option(const std::string& name, std::string_view value);
+
+[[nodiscard]] Result<void> inNetwork(const std::string& path,
+                                     const std::function<Result<void>()>& work);
+
 // Calls `open` in that network. The descriptor stays there.
 [[nodiscard]] Result<Fd> openInNetwork(const std::string& path,
                                        const std::function<Result<Fd>()>& open);

@@ -2,6 +2,8 @@
 
 #include <fcntl.h>
 #include <sys/stat.h>
+
+#include <algorithm>
 #include <csignal>
 #include <set>
 #include <tuple>
@@ -10,43 +12,53 @@
 #include "shim/container/children.h"
 #include "shim/container/layout.h"
 #include "shim/container/name_files.h"
+#include "shim/container/netlink.h"
 #include "shim/container/network.h"
 #include "shim/container/outbound.h"
+#include "shim/container/uplink.h"
+#include "shim/forward/dialer.h"
 
 namespace cctl::shim {
 namespace {
 
 constexpr Millis kBetweenHelperStarts{1'000};
 constexpr Millis kFlushWithin{1'000};
+constexpr Millis kLinksFlushWithin{120'000};
 
 }  // namespace
 
-Result<void> NetworkHelpers::start() {
-  if (order_.pasta.empty()) return {};
+Result<void> NetworkHelpers::create() {
+  if (!order_.private_network) return {};
   CCTL_CHECK(createNetworks(order_.links.size()));
   if (::mkfifo(layout::kNetworkGate, 0600) != 0) return failErrno(errno, layout::kNetworkGate);
   CCTL_TRY(gate_, openFile(layout::kNetworkGate, O_RDWR));
   CCTL_TRY(resolver_, bindResolver());
   CCTL_TRY(ports_, bindPorts(order_.ports));
   CCTL_TRY(links_, bindLinks(order_.links));
-  helpers_.push_back({"pasta", [this] { return startPasta(order_); }});
-  helpers_.push_back({"the resolver", [this] {
+  return {};
+}
+
+Result<void> NetworkHelpers::start() {
+  if (!order_.private_network) return {};
+  CCTL_TRY(const std::string nat_address, connectByNat(order_));
+  if (!nat_address.empty()) {
+    CCTL_CHECK(routeClientAddresses(order_.ports, nat_address));
+    for (Gateway::Entrance& entrance : ports_.entrances) entrance.to.source = kSourceOfClient;
+  } else if (!order_.pasta.empty()) {
+    helpers_.push_back({Kind::kPasta, [this] { return startPasta(order_); }});
+  }
+  helpers_.push_back({Kind::kResolver, [this] {
                         return startCopy([&] { return serveResolver(resolver_, order_); });
                       }});
   for (const Gateway* gateway : {&ports_, &links_})
     if (!gateway->entrances.empty() || !gateway->udp_entrances.empty())
-      helpers_.push_back({"a gateway",
-                          [gateway] { return startCopy([&] { return serveGateway(*gateway); }); },
-                          true});
+      helpers_.push_back({Kind::kGateway,
+                          [gateway] { return startCopy([&] { return serveGateway(*gateway); }); }});
   for (Helper& helper : helpers_) {
     CCTL_TRY(helper.pid, helper.start());
   }
-  return {};
-}
-
-Result<void> NetworkHelpers::openGate() const {
-  if (helpers_.empty()) return {};
-  if (helpers_.front().pid != 0) CCTL_CHECK(awaitPasta(helpers_.front().pid));
+  if (const Helper& first = helpers_.front(); first.kind == Kind::kPasta && first.pid != 0)
+    CCTL_CHECK(awaitPasta(first.pid));
   return writeAll(gate_.get(), "\n");
 }
 
@@ -54,8 +66,12 @@ void NetworkHelpers::onExit(int pid) {
   for (Helper& helper : helpers_) {
     if (helper.pid != pid) continue;
     helper.pid = 0;
-    reportToLog(fmt::format("{} ended, and its connections with it{}; starting another",
-                            helper.name, &helper == &helpers_.front() ? pastaOutput() : ""));
+    const bool is_pasta = helper.kind == Kind::kPasta;
+    const char* name = is_pasta                         ? "pasta"
+                       : helper.kind == Kind::kResolver ? "the resolver"
+                                                        : "a gateway";
+    reportToLog(fmt::format("{} ended, and its connections with it{}; starting another", name,
+                            is_pasta ? pastaOutput() : ""));
   }
 }
 
@@ -66,24 +82,52 @@ Deadline NetworkHelpers::revive() {
       helper.pid = helper.start().value_or(0);
       helper.next_start = Deadline::in(kBetweenHelperStarts);
       // If the host has only now got its network, it has also got its search domains.
-      if (helper.pid != 0 && &helper == &helpers_.front()) std::ignore = writeNameFiles(order_);
+      if (helper.pid != 0 && helper.kind == Kind::kPasta) std::ignore = writeNameFiles(order_);
     }
     if (helper.pid == 0) next = helper.next_start;
   }
   return next;
 }
 
-void NetworkHelpers::flush() {
-  std::set<int> busy;
-  for (const Helper& helper : helpers_)
-    if (helper.is_gateway && helper.pid != 0 && ::kill(helper.pid, SIGUSR1) == 0)
-      busy.insert(helper.pid);
-  for (const Deadline end = Deadline::in(kFlushWithin); !busy.empty() && !end.passed();) {
-    if (const auto child = reapAny())
-      busy.erase(child->pid);
-    else
+// Once a gateway has read all bytes, the host's kernel delivers them without it.
+void NetworkHelpers::flush(bool has_succeeded) {
+  signalGateways(kGatewayDrain);
+  const Deadline end = Deadline::in(has_succeeded ? kLinksFlushWithin : Millis(0));
+  while (!awaitGateways(kFlushWithin))
+    if (end.passed() || !linksHaveUnreadBytes()) break;
+  if (has_succeeded && linksHaveUnreadBytes())
+    reportToLog("a link has not taken all that the program wrote; its connection is reset");
+  signalGateways(kGatewayGiveUp);
+  awaitGateways(kFlushWithin);
+}
+
+bool NetworkHelpers::awaitGateways(Millis longest) {
+  const auto runs = [](const Helper& one) { return one.kind == Kind::kGateway && one.pid != 0; };
+  for (const Deadline end = Deadline::in(longest); std::ranges::any_of(helpers_, runs);) {
+    if (const auto child = reapAny()) {
+      for (Helper& helper : helpers_)
+        if (helper.pid == child->pid) helper.pid = 0;
+    } else if (end.passed()) {
+      return false;
+    } else {
       awaitSignal(end);
+    }
   }
+  return true;
+}
+
+void NetworkHelpers::signalGateways(int signal) const {
+  for (const Helper& helper : helpers_)
+    if (helper.kind == Kind::kGateway && helper.pid != 0) ::kill(helper.pid, signal);
+}
+
+bool NetworkHelpers::linksHaveUnreadBytes() const {
+  std::set<std::string> addresses;
+  for (const ContainerLink& link : order_.links)
+    addresses.insert(layout::linkAddress(link.address));
+  if (addresses.empty()) return false;
+  const Result<Fd> table = openInNetwork(layout::kSideNetwork, openSocketTable);
+  return table && hasUnreadBytes(*table, addresses);
 }
 
 }  // namespace cctl::shim

@@ -1,4 +1,5 @@
-// The processes that serve a container's private network: pasta, the resolver and the two gateways.
+// The processes that serve a container's private network: the resolver, the two gateways, and pasta
+// where the kernel does not carry the outbound traffic.
 #pragma once
 
 #include <functional>
@@ -17,33 +18,40 @@ class NetworkHelpers {
   // `order` must outlive it. With the host's network, nothing here has an effect.
   explicit NetworkHelpers(const ContainerOrder& order) : order_(order) {}
 
+  // Creates the network, so that the runtime can start.
+  [[nodiscard]] Result<void> create();
+  // Connects it, starts the helpers, and then lets the runtime's hook end.
   [[nodiscard]] Result<void> start();
-  // Waits for pasta, and then lets the runtime's hook end.
-  [[nodiscard]] Result<void> openGate() const;
 
   // For any child of the runner.
   void onExit(int pid);
   // Restarts those that have ended. Returns when to call it again.
   Deadline revive();
 
-  // Gives the gateways a moment to deliver what the program wrote last.
-  void flush();
+  // Gives the gateways a moment to deliver what the program wrote last, and then resets their
+  // connections. After a success, its links get longer.
+  void flush(bool has_succeeded);
 
  private:
+  enum class Kind { kPasta, kResolver, kGateway };
   struct Helper {
-    const char* name;
+    Kind kind;
     std::function<Result<int>()> start;
-    bool is_gateway = false;
     int pid = 0;
     Deadline next_start = Deadline::in(Millis(0));
   };
+
+  // Returns whether all of them have ended.
+  bool awaitGateways(Millis longest);
+  void signalGateways(int signal) const;
+  bool linksHaveUnreadBytes() const;
 
   const ContainerOrder& order_;
   Fd gate_;
   ResolverSockets resolver_;
   Gateway ports_;
   Gateway links_;
-  std::vector<Helper> helpers_;  // pasta is the first
+  std::vector<Helper> helpers_;
 };
 
 }  // namespace cctl::shim

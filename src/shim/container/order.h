@@ -50,7 +50,9 @@ struct ContainerOrder {
   std::vector<HostMount> volumes;
   bool read_only = false;
   std::map<std::string, uint64_t> tmpfs;
-  std::string pasta;  // empty: the host's network
+  bool private_network = false;
+  bool wants_nat = false;
+  std::string pasta;  // its path, if it may carry the outbound traffic in place of NAT
   std::vector<PublishedPort> ports;
   std::vector<ContainerLink> links;
 };

@@ -82,7 +82,7 @@ Result<int> runContainer(ContainerOrder order, const std::string& dir) {
 
   CCTL_CHECK(mountContainerRoot(order, dir));
   NetworkHelpers helpers(order);
-  CCTL_CHECK(helpers.start());
+  CCTL_CHECK(helpers.create());
   CCTL_TRY(facts.user, findContainerUser(order));
   CCTL_CHECK(createVolumes(order, facts.user));
   CCTL_CHECK(giveConfigTo(facts.user, order.conf_dir));
@@ -92,9 +92,9 @@ Result<int> runContainer(ContainerOrder order, const std::string& dir) {
   openPipesToAllUsers();
 
   CCTL_TRY(const int runtime, startRuntime(order, facts.terminal));
-  CCTL_CHECK(helpers.openGate());
+  CCTL_CHECK(helpers.start());
   CCTL_TRY(const int status, awaitProgram(runtime, facts.terminal, helpers));
-  if (WIFEXITED(status)) helpers.flush();
+  if (WIFEXITED(status)) helpers.flush(status == 0);
   return status;
 }
 

@@ -16,7 +16,8 @@ constexpr Millis kContainerSweepInterval{2'000};
 
 }  // namespace
 
-ContainerSweeper::ContainerSweeper(Host& host) : host_(host), remover_(host.loop, 0) {
+ContainerSweeper::ContainerSweeper(Host& host)
+    : host_(host), remover_(host.loop, 0), nat_(host.loop) {
   host.on_container = [this] { sweepSoon(); };
   if (exists(paths::containersDir(host.root))) sweepSoon();
 }
@@ -30,6 +31,7 @@ ContainerSweeper::~ContainerSweeper() {
 }
 
 void ContainerSweeper::sweepSoon() {
+  nat_.begin();
   if (timer_.pending()) return;
   timer_ = host_.loop.after(kContainerSweepInterval, [this] {
     sweepSoon();

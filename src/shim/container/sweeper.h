@@ -1,11 +1,13 @@
 // Removes the only things that outlast a container: its writable layer and its control group.
-// It polls, because a holder may belong to a keeper or to an earlier supervisor.
+// It polls, because a holder may belong to a keeper or to an earlier supervisor. The keeper of
+// the rules for NAT starts with it.
 #pragma once
 
 #include <string>
 #include <vector>
 
 #include "shim/host.h"
+#include "shim/nat/keeper.h"
 #include "shim/os/background.h"
 
 namespace cctl::shim {
@@ -24,6 +26,7 @@ class ContainerSweeper {
 
   Host& host_;
   Background remover_;
+  NatKeeper nat_;
   Timer timer_;
 };
 

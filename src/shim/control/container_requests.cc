@@ -2,10 +2,13 @@
 
 #include <fmt/ranges.h>
 
+#include "base/file.h"
 #include "protocol/containers.h"
 #include "shim/host.h"
 #include "shim/launch/command.h"
 #include "shim/launch/container_plan.h"
+#include "shim/nat/host_setup.h"
+#include "shim/nat/keeper.h"
 
 namespace cctl::shim {
 namespace {
@@ -26,16 +29,18 @@ class ContainerTrial final : public Request {
       protocol::ContainerTrialReply reply;
       if (isOldPasta(result))
         reply.warnings.emplace_back(
-            "with this pasta, an outbound connection may hang if the container half-closes it; "
-            "install a newer passt if a program does that");
+            "with this pasta, outbound connections can hang or end early; a service that uses it "
+            "should have `network: nat`");
       responder.reply(protocol::encodeReply(reply));
     };
     const auto on_trial = [=, this, &host](const CommandResult& result) {
-      if (result.succeeded() && request.private_network) {
+      const std::optional<NatState> nat = readNatState();
+      if (result.succeeded() && request.private_network && !(nat && nat->problem.empty())) {
         command_ = startTool(host.loop, {"pasta", "--help"}, "", kVersionTimeout, on_version);
         return;
       }
       protocol::ContainerTrialReply reply;
+      if (nat) reply.warnings = nat->warnings;
       if (result.not_started)
         reply.problem = result.describe();
       else if (!result.succeeded())
@@ -51,9 +56,42 @@ class ContainerTrial final : public Request {
   std::unique_ptr<Command> command_;
 };
 
+class NatSetUp final : public Request {
+ public:
+  NatSetUp(Host& host, const Responder& responder)
+      : command_(startNatSetUp(host.loop, [&host, responder](const CommandResult& result) {
+          const NatState state = readNatState().value_or(NatState());
+          protocol::NatReply reply{state.problem, state.warnings};
+          if (!result.succeeded())
+            reply.problem =
+                fmt::format("{}: {}", result.describe(), fmt::join(result.exit.last_lines, " "));
+          const std::string mark = natMarkPath(host.root);
+          if (reply.problem.empty() && !exists(mark) && replaceFile(mark, "", 0600, Sync::kNo))
+            reply.changes = describeSetUp(state);
+          host.on_container();
+          responder.reply(protocol::encodeReply(reply));
+        })) {}
+
+ private:
+  static std::string describeSetUp(const NatState& state) {
+    return fmt::format(
+        "containers use {}/{} and the nftables table `ip {}`; forwarding is on for them, and {} "
+        "accepts "
+        "their interfaces {}*; 'unbootstrap' removes all that",
+        ipv4Text(state.range), kNatPrefixLength, kNatTable,
+        state.in_firewalld ? "firewalld" : "iptables, if installed,", kNatInterfacePrefix);
+  }
+
+  std::unique_ptr<Command> command_;
+};
+
 }  // namespace
 
 void addContainerRequests(Router& router, const Parts& parts) {
+  router.add<protocol::NatRequest>(
+      [&parts](const protocol::NatRequest&, const Responder& responder) {
+        return std::make_shared<NatSetUp>(parts.host, responder);
+      });
   router.add<protocol::ContainerTrialRequest>(
       [&parts](const protocol::ContainerTrialRequest& request, const Responder& responder) {
         return std::make_shared<ContainerTrial>(parts.host, request, responder);

@@ -15,6 +15,7 @@
 #include "base/text.h"
 #include "model/core/host_paths.h"
 #include "shim/install/boot_hook.h"
+#include "shim/nat/host_setup.h"
 #include "shim/os/sealed_file.h"
 #include "shim/releases/generation_files.h"
 #include "shim/supervise/cores.h"
@@ -246,6 +247,8 @@ protocol::DoctorReply examineHost(const Host& host, const std::string& proc) {
     noteRemovedDirs(host.root, record, reply);
     noteLostFiles(host, record, reply);
   }
+  if (const auto nat = readNatState(); nat && !nat->problem.empty() && hasNatContainers())
+    note(reply, "containers have lost their outbound traffic", nat->problem);
   if (host.socket_problems)
     for (const std::string& problem : host.socket_problems())
       note(reply, problem, "see to its path and its disk: the shim tries again each second");

@@ -3,7 +3,10 @@
 #include <algorithm>
 #include <array>
 #include <cerrno>
+#include <charconv>
 
+#include "base/file.h"
+#include "base/split.h"
 #include "shim/forward/tcp_options.h"
 #include "shim/os/addresses.h"
 #include "shim/os/socket_address.h"
@@ -11,23 +14,63 @@
 namespace cctl::shim {
 namespace {
 
+constexpr int kMostBoundPorts = 16;
+
 DialOutcome outcomeOfErrno(int error) {
   return error == ECONNREFUSED || error == ECONNRESET ? DialOutcome::kRefused
                                                       : DialOutcome::kUnreachable;
 }
 
-// Servers trust connections from 127.0.0.1. Behind NAT, or with IPv6, the published address cannot
-// be the source, and another of the host's is.
-bool bindSource(const Fd& socket, const std::string& published) {
+bool bindTo(const Fd& socket, SocketAddress source, uint16_t port) {
   const int on = 1;
   ::setsockopt(socket.get(), IPPROTO_IP, IP_BIND_ADDRESS_NO_PORT, &on, sizeof on);
+  (source.any.sa_family == AF_INET ? source.v4.sin_port : source.v6.sin6_port) = htons(port);
+  return ::bind(socket.get(), &source.any, sizeof source) == 0;
+}
+
+// Servers trust connections from 127.0.0.1. Behind NAT, or with IPv6, the published address cannot
+// be the source, and another of the host's is.
+bool bindPublished(const Fd& socket, const std::string& published, uint16_t port) {
   const auto binds = [&](const std::string& ip) {
-    Result<SocketAddress> address = socketAddress(ip, 1);
-    if (!address || address->any.sa_family != AF_INET) return false;
-    address->v4.sin_port = 0;
-    return ::bind(socket.get(), &address->any, sizeof *address) == 0;
+    const Result<SocketAddress> address = socketAddress(ip, 1);
+    return address && address->any.sa_family == AF_INET && bindTo(socket, *address, port);
   };
-  return binds(published) || std::ranges::any_of(localAddresses(), binds);
+  return binds(published) || (errno != EADDRINUSE && std::ranges::any_of(localAddresses(), binds));
+}
+
+bool bindClient(const Fd& socket, const Fd& client, uint16_t port) {
+  SocketAddress peer{};
+  socklen_t size = sizeof peer;
+  return ::getpeername(client.get(), &peer.any, &size) == 0 && peer.any.sa_family == AF_INET &&
+         ntohl(peer.v4.sin_addr.s_addr) >> 24 != IN_LOOPBACKNET && bindTo(socket, peer, port);
+}
+
+// With port 0, the kernel chooses one when the socket connects. Returns errno.
+int connectFrom(const Fd& socket, const std::string& source, const Fd& client, uint16_t port,
+                const SocketAddress& to) {
+  const int on = 1;
+  ::setsockopt(socket.get(), SOL_SOCKET, SO_REUSEADDR, &on, sizeof on);
+  SocketAddress any{};
+  any.any.sa_family = to.any.sa_family;
+  const bool is_bound = source.empty() || source == kSourceOfClient
+                            ? (!source.empty() && bindClient(socket, client, port)) || port == 0 ||
+                                  bindTo(socket, any, port)
+                            : bindPublished(socket, source, port);
+  if (!is_bound) return EADDRNOTAVAIL;
+  sendWithoutDelay(socket);
+  return ::connect(socket.get(), &to.any, sizeof to) == 0 || errno == EINPROGRESS ? 0 : errno;
+}
+
+// Each of the host's local ports in turn.
+uint16_t nextLocalPort() {
+  static unsigned turn = 0;
+  const std::string range = readFile("/proc/sys/net/ipv4/ip_local_port_range").value_or("");
+  unsigned first = 32'768;
+  unsigned last = 60'999;
+  const std::vector<std::string_view> ends = splitAt(range, "\t");
+  std::from_chars(ends.front().begin(), ends.front().end(), first);
+  std::from_chars(ends.back().begin(), ends.back().end(), last);
+  return static_cast<uint16_t>(first + turn++ % (std::max(first, last) - first + 1));
 }
 
 }  // namespace
@@ -106,14 +149,17 @@ bool Dialer::dialNext() {
 int Dialer::dial(BackendUse& backend) {
   const auto address = socketAddress(backend->address.ip, backend->address.port);
   if (!address) return EINVAL;
-  Fd socket(::socket(address->any.sa_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0));
-  if (!socket) return errno;
-  if (const std::string& source = backend->address.source;
-      !source.empty() && !bindSource(socket, source))
-    return EADDRNOTAVAIL;
-  sendWithoutDelay(socket);
-  if (::connect(socket.get(), &address->any, sizeof *address) != 0 && errno != EINPROGRESS)
-    return errno;
+  // The kernel chooses no port that is in TIME_WAIT, which limits a host to 470 connections a
+  // second to one endpoint. It does reuse one that was bound.
+  Fd socket;
+  int error = EADDRNOTAVAIL;
+  for (int tries = 0; error == EADDRNOTAVAIL && tries <= kMostBoundPorts; ++tries) {
+    socket = Fd(::socket(address->any.sa_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0));
+    if (!socket) return errno;
+    error = connectFrom(socket, backend->address.source, client_,
+                        tries == 0 ? uint16_t{0} : nextLocalPort(), *address);
+  }
+  if (error != 0) return error;
   const auto attempt = attempts_.insert(
       attempts_.end(), Attempt{{std::move(socket), std::move(backend)}, loop_.now()});
   attempt->watch = loop_.watch(attempt->upstream.socket.get(), EPOLLOUT,

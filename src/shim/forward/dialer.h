@@ -17,6 +17,9 @@ struct Upstream {
   BackendUse backend;
 };
 
+// As TcpAddress::source: the address of the client, where the dialer's network can bind it.
+inline constexpr char kSourceOfClient[] = "client";
+
 class Dialer {
  public:
   static constexpr Millis kSilentAfter{200};

@@ -21,14 +21,15 @@
 #include "protocol/messages.h"
 #include "shim/control/control_client.h"
 #include "shim/daemon.h"
+#include "shim/decide/host_shutdown.h"
 #include "shim/install/boot_hook.h"
 #include "shim/install/bootstrap_lock.h"
 #include "shim/install/identity.h"
 #include "shim/install/purge.h"
+#include "shim/nat/host_setup.h"
 #include "shim/os/proc.h"
 #include "shim/os/spawn.h"
 #include "shim/persist/state.h"
-#include "shim/decide/host_shutdown.h"
 
 namespace cctl::shim {
 namespace {
@@ -423,6 +424,7 @@ Result<void> uninstall(const UninstallRequest& request) {
       if (identity.boot_hook) installBootHook(request.root, identity.cluster);  // it stays
       return down;
     }
+  removeNat(request.root);
   if (request.purge) return purgeRoot(request.root);
   return {};
 }

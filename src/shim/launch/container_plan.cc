@@ -9,12 +9,14 @@
 #include "base/file.h"
 #include "model/core/host_paths.h"
 #include "model/render/links.h"
+#include "protocol/containers.h"
 #include "protocol/generation_spec.h"
 #include "shim/container/image_root.h"
 #include "shim/container/name_files.h"
 #include "shim/container/order.h"
 #include "shim/host.h"
 #include "shim/launch/host_plans.h"
+#include "shim/nat/host_setup.h"
 #include "shim/os/addresses.h"
 #include "shim/os/proc.h"
 
@@ -32,8 +34,7 @@ Result<std::string> hostProgram(std::initializer_list<const char*> names, const 
 }
 
 // `cgroup` is empty for a container that is no instance.
-Result<ContainerOrder> orderOnHost(const Host& host, bool private_network,
-                                   const std::string& cgroup) {
+Result<ContainerOrder> orderOnHost(const Host& host, const std::string& cgroup) {
   if (::geteuid() != 0)
     return fail(Code::kRefused,
                 "an image needs a shim that runs as root; bootstrap the host with `become: sudo`");
@@ -41,14 +42,21 @@ Result<ContainerOrder> orderOnHost(const Host& host, bool private_network,
     return fail(Code::kFailed, "an image needs control groups; mount them at /sys/fs/cgroup");
   ContainerOrder order;
   CCTL_TRY(order.runtime, hostProgram({"runc", "crun"}, "runc"));
-  if (private_network) {
-    CCTL_TRY(order.pasta, hostProgram({"pasta"}, "passt"));
-  }
   order.root = host.root;
   order.cgroup = cgroup.empty() ? "command-" + randomHex(8) : cgroup;
   order.cgroup_path = host.cgroups.runtimePath(order.cgroup);
   if (host.on_container) host.on_container();
   return order;
+}
+
+Result<void> addPrivateNetwork(const ContainerSettings& settings, ContainerOrder& order) {
+  order.private_network = true;
+  order.wants_nat = protocol::wantsNat(settings);
+  if (settings.outbound == Outbound::kNat) return {};
+  const Result<std::string> pasta = hostProgram({"pasta"}, "passt");
+  if (!pasta && !order.wants_nat) return fail(pasta.error());
+  order.pasta = pasta.value_or("");
+  return {};
 }
 
 Result<void> addInit(ContainerOrder& order) {
@@ -165,7 +173,7 @@ Result<Launch> planContainer(const Host& host, const protocol::GenerationSpec& s
                              const Invocation& invocation) {
   const ContainerSettings& settings = *spec.container;
   const Launch launch = planHolder(spec, invocation, host.root, host.identity.host);
-  CCTL_TRY(ContainerOrder order, orderOnHost(host, !settings.host_network, launch.cgroup));
+  CCTL_TRY(ContainerOrder order, orderOnHost(host, launch.cgroup));
   order.hostname = containerHostname(spec);
   order.argv = invocation.argv;
   if (rulesOf(invocation.purpose).place == Place::kInside) {
@@ -183,6 +191,7 @@ Result<Launch> planContainer(const Host& host, const protocol::GenerationSpec& s
   order.workdir = spec.workdir.empty() ? image.workdir : spec.workdir;
   order.capabilities = spec.capabilities;
   addContainerFiles(spec, invocation.files_dir, order);
+  if (!settings.host_network) CCTL_CHECK(addPrivateNetwork(settings, order));
   order.service = spec.service;
   order.host_address = hostAddressFor(host, settings);
   order.links = containerLinksOf(spec);
@@ -196,7 +205,16 @@ Result<Launch> planContainer(const Host& host, const protocol::GenerationSpec& s
 
 Result<Launch> planContainerTrial(const Host& host,
                                   const protocol::ContainerTrialRequest& request) {
-  CCTL_TRY(ContainerOrder order, orderOnHost(host, request.private_network, ""));
+  CCTL_TRY(ContainerOrder order, orderOnHost(host, ""));
+  if (request.private_network) {
+    // A trial changes no firewall, so it has no way out on a host with only nft until that is set
+    // up.
+    const std::optional<NatState> nat = readNatState();
+    order.private_network = true;
+    order.wants_nat = nat && nat->problem.empty();
+    order.pasta = hostProgram({"pasta"}, "passt").value_or("");
+    if (order.pasta.empty()) CCTL_CHECK(hostProgram({"nft"}, "nftables"));
+  }
   order.hostname = "trial";
   order.mounts = {{paths::shimCurrent(host.root), "/shim", true}};
   order.argv = {"/shim", "self-check"};

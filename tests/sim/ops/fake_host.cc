@@ -6,6 +6,7 @@
 
 #include "base/digest.h"
 #include "model/core/route.h"
+#include "protocol/containers.h"
 #include "protocol/data_copy.h"
 #include "protocol/diagnostics.h"
 #include "protocol/features.h"
@@ -36,7 +37,7 @@ class Handler {
                 RestartRequest, ReconfigureRequest, SignalRequest, ForgetRequest, FenceRequest,
                 PushRequest, SpecPutRequest, SpecGetRequest, HooksRequest, ViewsRequest,
                 SettingsRequest, StaleViewsRequest, PortsRequest, ReachRequest, SecretsPutRequest,
-                SecretsGetRequest, SecretsRemoveRequest>(op, json) ||
+                SecretsGetRequest, SecretsRemoveRequest, NatRequest>(op, json) ||
         (!host_.features.empty() &&
          tryEach<ReleasesRequest, ReleaseShowRequest, ReleaseReadRequest, ReleaseRemoveRequest,
                  OfferRequest, UnstagedRequest, DataInfoRequest, DataReadRequest, DataWriteRequest,
@@ -342,6 +343,8 @@ class Handler {
                   [&](const auto& one) { return one.first.first == request.service; });
     return Empty{};
   }
+
+  static Result<NatReply> serve(const NatRequest&) { return NatReply(); }
 
   Result<RunResult> serve(const RunRequest& request) {
     CCTL_CHECK(fence(request.spec.service, request.caller));

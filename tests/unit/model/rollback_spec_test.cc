@@ -51,6 +51,7 @@ image: true
 entrypoint: [/init]
 init: false
 setuid: true
+network: nat
 hostname: app
 read_only: true
 tmpfs: [{inside: /tmp, size: 1M}]

@@ -39,6 +39,17 @@ TEST_CASE("version gate: each key, filter and value needs the release that broug
   }
 }
 
+TEST_CASE("version gate: masters of 0.4.0 know only two networks") {
+  for (const std::string network : {"private", "nat", "pasta"}) {
+    World world(1, "");
+    world.putFile("services/web.yaml",
+                  "service: web\nimage: true\nplace: {hosts: [host1]}\nnetwork: " + network);
+    const auto inventory = world.inventory();
+    const VersionedUses uses = versionedUsesOf(*inventory, inventory->services.rbegin()->second);
+    CHECK(checkMastersAccept("0.4.0", uses).has_value() == (network == "private"));
+  }
+}
+
 TEST_CASE("version gate: a key of cluster.yaml stops a deploy before its first change") {
   World world(1, "keep_releases: 3\n");
   world.putService("web", "{hosts: [host1]}");

@@ -1,0 +1,26 @@
+// Chooses between NAT and pasta for a container whose manifest does not.
+//
+// Version 0.4.0 promised to change no firewall rule, and to show every client as one address. So a
+// service that it has deployed keeps pasta, on whichever host it runs.
+#pragma once
+
+#include "ops/core/operation.h"
+#include "ops/state/records.h"
+#include "protocol/generation_spec.h"
+
+namespace cctl::ops {
+
+inline bool prefersNat(const Desired& desired) {
+  return desired.prefers_nat || desired.version.empty();
+}
+
+// Completes a rendering that is about to run. Without the registry, the instance keeps its choice.
+[[nodiscard]] Result<void> chooseOutbound(Operation& operation, const HostConnection& host,
+                                          bool has_registry, protocol::GenerationSpec& spec);
+
+// Has the host set NAT up if the container wants it, and reports the outcome. Fails if the host
+// cannot, and the manifest allows no pasta.
+[[nodiscard]] Result<void> prepareOutbound(const Operation& operation, const HostConnection& host,
+                                           const protocol::GenerationSpec& spec);
+
+}  // namespace cctl::ops
