@@ -141,7 +141,7 @@ class Links(ImageTest):
         self.c.manifest("sink", json.dumps({
             "service": "sink", "release": "none", "place": {"hosts": ["host1"]}, "user": "root",
             "run": ["/usr/bin/python3", "-c", sink], "ports": {"main": 7000}}))
-        self.c.run("deploy", "sink", "1")
+        self.c.run("deploy", "sink")
         self.manifest("source", connect={"sink": "sink"})
         self.deploy("source", Image([*images.base(), programs("head")], Cmd=["sh", "-c", images.IDLE]))
         self.shell("source", "head -c 16000000 /dev/zero >/dev/tcp/sink/7000")
@@ -149,12 +149,12 @@ class Links(ImageTest):
         self.assertIn("received 16000000", self.c.run("logs", "sink").stdout)
 
     def test_a_link_reuses_the_ports_of_closed_connections(self) -> None:
-        server = ("import socket\nserver = socket.create_server(('', 7001))\nwhile True:\n"
-                  " with server.accept()[0] as client: client.send(b'hi\\n'); client.recv(1)")
+        server = ("import contextlib, socket\nserver = socket.create_server(('', 7001))\nwhile True:\n"
+                  " with server.accept()[0] as one, contextlib.suppress(OSError): one.send(b'hi\\n'); one.recv(1)")
         self.c.manifest("cache", json.dumps({
             "service": "cache", "release": "none", "place": {"hosts": ["host1"]}, "user": "root",
             "run": ["/usr/bin/python3", "-c", server], "ports": {"main": 7001}}))
-        self.c.run("deploy", "cache", "1")
+        self.c.run("deploy", "cache")
         self.manifest("busy", connect={"cache": "cache"})
         self.deploy("busy", images.shell())
         self.c.bed.exec(1, "sysctl", "net.ipv4.tcp_max_tw_buckets=65536", "net.ipv4.ip_local_port_range=40000 40299")
