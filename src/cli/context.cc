@@ -12,6 +12,7 @@
 #include <nlohmann/json.hpp>
 
 #include "base/file.h"
+#include "base/typed_time.h"
 #include "cli/terminal/live.h"
 #include "cli/terminal/output.h"
 #include "model/parse/disk_files.h"
@@ -140,7 +141,7 @@ Result<void> Context::checkKnown(const ServiceName& service) {
 }
 
 Result<Millis> Context::lockWait() const {
-  auto wait = parseDuration(globals_.lock_wait);
+  auto wait = parseTypedDuration(globals_.lock_wait);
   if (!wait) return fail(Code::kUsage, "--lock-wait: {}", wait.error().message);
   return wait;
 }

@@ -2,6 +2,7 @@
 #include <CLI/CLI.hpp>
 #include <nlohmann/json.hpp>
 
+#include "base/typed_time.h"
 #include "cli/command.h"
 #include "cli/exit_codes.h"
 #include "ops/masters/bundle_push.h"
@@ -12,7 +13,7 @@ namespace {
 
 // `duration` may be empty.
 Result<int> switchFailover(Context& context, bool pause, const std::string& duration) {
-  const Millis length = parseDuration(duration).value_or(Millis(0));
+  const Millis length = parseTypedDuration(duration).value_or(Millis(0));
   if (!duration.empty() && length <= Millis(0))
     return fail(Code::kUsage, "DURATION: \"{}\" is not a duration such as 30m or 2h", duration);
   CCTL_TRY(ops::Operation * operation, context.operation());

@@ -4,6 +4,7 @@
 #include <nlohmann/json.hpp>
 #include <set>
 
+#include "base/typed_time.h"
 #include "base/version.h"
 #include "cli/command.h"
 #include "cli/exit_codes.h"
@@ -503,7 +504,7 @@ Result<int> runExec(Context& context, const std::string& hosts_text,
   CCTL_TRY(const std::vector<HostName> hosts, selectHosts(*inventory, hosts_text));
   Deadline deadline = Deadline::never();
   if (!context.globals().timeout.empty()) {
-    const auto timeout = parseDuration(context.globals().timeout);
+    const auto timeout = parseTypedDuration(context.globals().timeout);
     if (!timeout) return fail(Code::kUsage, "--timeout: {}", timeout.error().message);
     deadline = Deadline::in(*timeout);
   }

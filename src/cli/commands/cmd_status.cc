@@ -3,6 +3,7 @@
 #include <cmath>
 #include <nlohmann/json.hpp>
 
+#include "base/typed_time.h"
 #include "cli/command.h"
 #include "cli/commands/registry_etcd.h"
 #include "cli/exit_codes.h"
@@ -379,7 +380,7 @@ void showBlocks(Context& context, const Look& look, const Shower& shower, Millis
 
 Result<int> runAgain(Context& context, const std::optional<Target>& target,
                      const WatchOptions& options, const Shower& shower) {
-  const auto interval = parseDuration(options.interval);
+  const auto interval = parseTypedDuration(options.interval);
   if (!interval) return fail(Code::kUsage, "--interval: {}", interval.error().message);
   if (*interval < Millis(100)) return fail(Code::kUsage, "--interval: 100ms is the least");
   CCTL_TRY(const std::vector<HostName> hosts, context.limitedHosts());

@@ -3,6 +3,7 @@
 #include <nlohmann/json.hpp>
 
 #include "base/digest.h"
+#include "base/typed_time.h"
 #include "cli/command.h"
 #include "cli/exit_codes.h"
 #include "ops/masters/bundle_push.h"
@@ -37,7 +38,7 @@ Result<ops::TokenLimits> tokenLimits(const Inventory& inventory, const TokenOpti
     limits.services.insert(name);
   }
   if (options.expires.empty()) return limits;
-  const Millis lifetime = parseDuration(options.expires).value_or(Millis(0));
+  const Millis lifetime = parseTypedDuration(options.expires).value_or(Millis(0));
   if (lifetime <= Millis(0) || lifetime > std::chrono::days(3650))
     return fail(Code::kUsage, "--expires {}: expected a duration such as 30d, up to 3650d",
                 options.expires);

@@ -3,6 +3,7 @@
 #include <cstdlib>
 #include <nlohmann/json.hpp>
 
+#include "base/typed_time.h"
 #include "cli/remote/remote_run.h"
 #include "ops/state/api_tokens.h"
 
@@ -59,7 +60,7 @@ std::optional<std::string> takeOption(serve::CommandCall& call, std::string_view
 
 // The screen is here, so this side repeats the command for --watch.
 Result<int> statusThroughMaster(Context& context, Remote& remote) {
-  const auto interval = parseDuration(takeOption(remote.call, "--interval=").value_or("2s"));
+  const auto interval = parseTypedDuration(takeOption(remote.call, "--interval=").value_or("2s"));
   const auto number = takeOption(remote.call, "--number=");
   if (!takeOption(remote.call, "--watch"))
     return number ? fail(Code::kUsage, "-n goes with --watch") : readThroughMaster(context, remote);

@@ -5,6 +5,7 @@
 #include <nlohmann/json.hpp>
 
 #include "base/json.h"
+#include "base/typed_time.h"
 #include "http/message.h"
 
 namespace cctl::serve {
@@ -79,8 +80,8 @@ Result<std::string> Parameters::choice(const std::string& name,
 
 Result<std::optional<WallTime>> Parameters::time(const std::string& name, WallTime now) const {
   if (!has(name)) return std::nullopt;
-  if (const auto ago = parseDuration(text(name))) return now - *ago;
-  if (const auto at = parseTime(text(name))) return *at;
+  if (const auto ago = parseTypedDuration(text(name))) return now - *ago;
+  if (const auto at = parseTypedTime(text(name))) return *at;
   return fail(
       Code::kUsage,
       "{}: expected a duration such as 10m or a time such as 2026-11-23T10:00:00Z, got \"{}\"",
@@ -89,7 +90,7 @@ Result<std::optional<WallTime>> Parameters::time(const std::string& name, WallTi
 
 Result<Millis> Parameters::duration(const std::string& name, Millis most) const {
   if (!has(name)) return Millis(0);
-  const Result<Millis> parsed = parseDuration(text(name));
+  const Result<Millis> parsed = parseTypedDuration(text(name));
   if (!parsed || *parsed > most)
     return fail(Code::kUsage, "{}: expected a duration such as 30s, up to {}, got \"{}\"", name,
                 formatDuration(most), text(name));
