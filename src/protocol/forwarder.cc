@@ -13,6 +13,9 @@ CCTL_DESCRIBE(SurveyMessage) { v("id", m.id), v.maybe("to", m.to); }
 CCTL_DESCRIBE(GreetingMessage) {
   v("format", m.format), v("digest", m.digest), v("retired", m.retired);
 }
+CCTL_DESCRIBE(UseMessage) {
+  v("service", m.service), v("target", m.target), v("connections", m.connections);
+}
 CCTL_DESCRIBE(LinkCounts) {
   v("local_port", m.local_port), v("open", m.open), v("waiting", m.waiting), v("failed", m.failed);
 }
@@ -30,5 +33,6 @@ CCTL_DEFINE_REQUEST(SurveyMessage, "survey")
 CCTL_DEFINE_REQUEST(GreetingMessage, "greeting")
 CCTL_DEFINE_REQUEST(ReportMessage, "report")
 CCTL_DEFINE_REQUEST(SuspectMessage, "suspect")
+CCTL_DEFINE_REQUEST(UseMessage, "use")
 
 }  // namespace cctl::protocol

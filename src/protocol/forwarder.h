@@ -57,6 +57,13 @@ struct SuspectMessage {
   TcpAddress address;
 };
 
+// Connections that a service has made through its links to `target`, since the last such message.
+struct UseMessage {
+  std::string service;
+  std::string target;
+  uint64_t connections = 0;
+};
+
 struct LinkCounts {
   int local_port = 0;
   int open = 0;
@@ -84,5 +91,6 @@ CCTL_DECLARE_REQUEST(SurveyMessage);
 CCTL_DECLARE_REQUEST(GreetingMessage);
 CCTL_DECLARE_REQUEST(ReportMessage);
 CCTL_DECLARE_REQUEST(SuspectMessage);
+CCTL_DECLARE_REQUEST(UseMessage);
 
 }  // namespace cctl::protocol

@@ -21,6 +21,7 @@ struct LogPosition {
 // Data frames: lines "TIME STREAM TEXT\n" (STREAM is O or E). Reply Empty, for `follow` when the
 // instance is forgotten or the request cancelled.
 constexpr char kLogSearchFeature[] = "log-search";
+constexpr int kMostContextLines = 100;
 struct LogsRequest {
   InstanceRef instance;
   int lines = 100;
@@ -34,6 +35,9 @@ struct LogsRequest {
   std::optional<WallTime> until{};
   std::string grep{};   // a fixed string
   bool masked = false;  // hides the instance's secrets, also from `grep`
+  // These need kRecordsFeature.
+  int context = 0;      // lines before and after each match of `grep`; `lines` counts them too
+  bool former = false;  // also if the host no longer has the instance; not with `masked`
 
   bool searches() const { return since || until || !grep.empty(); }
 };

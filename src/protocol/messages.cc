@@ -292,7 +292,7 @@ CCTL_FIELDS(LogsRequest) {
   v("instance", m.instance), v("lines", m.lines), v.maybe("follow", m.follow);
   v.maybe("positions", m.positions), v.maybe("from", m.from);
   v.maybe("since", m.since), v.maybe("until", m.until), v.maybe("grep", m.grep);
-  v.maybe("masked", m.masked);
+  v.maybe("masked", m.masked), v.maybe("context", m.context), v.maybe("former", m.former);
 }
 CCTL_FIELDS(Event) {
   v("seq", m.seq), v("at", m.at), v("kind", m.kind), v.maybe("service", m.service);

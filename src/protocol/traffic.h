@@ -1,6 +1,7 @@
 // The requests that a host's proxy has served (PROTOCOL.md, "Ingress").
 #pragma once
 
+#include <array>
 #include <optional>
 #include <string>
 #include <vector>
@@ -20,11 +21,37 @@ struct Traffic {
   std::optional<double> responseSeconds() const;  // the mean
 };
 
+// A number of requests that have ended.
+struct Answers {
+  uint64_t total = 0;
+  uint64_t errors = 0;       // with a status of 500 or more, or without an answer
+  uint64_t unavailable = 0;  // those errors that were a program's own 503; only for servers
+
+  Answers& operator+=(const Answers& other);
+  bool operator==(const Answers&) const = default;
+};
+
+constexpr std::array<Millis, 3> kAnswerWindows = {Millis(10'000), Millis(30'000), Millis(300'000)};
+// One entry for each window, which all end now. Empty if there were no answers.
+using RecentAnswers = std::vector<Answers>;
+void addRecent(RecentAnswers& sum, const RecentAnswers& more);
+
 struct RouteTraffic {
   std::string route;  // the host name and path
   std::string service;
   Traffic total{};  // since the shim started
   Traffic rate{};   // in the last 15 to 30 seconds
+  RecentAnswers recent{};
+  Millis busy_for{0};  // instances have answered in every 5 seconds of this time, up to now
+};
+
+// The answers of one endpoint.
+struct ServerTraffic {
+  std::string service;
+  std::string address;  // ADDRESS:PORT, without brackets
+  Answers total{};      // starts again with the shim
+  RecentAnswers recent{};
+  bool operator==(const ServerTraffic&) const = default;
 };
 
 struct TrafficPoint {
@@ -36,13 +63,16 @@ struct TrafficRequest {
   std::string service{};  // empty: all
   std::string route{};    // empty: all
   bool history = false;
+  bool servers = false;
+  bool is_fresh = false;  // reads the proxy's counters first; otherwise they are up to 5 s old
 };
 struct TrafficReply {
   std::vector<RouteTraffic> routes{};
   std::vector<TrafficPoint> history{};  // of all those routes together, in the last hour
+  std::vector<ServerTraffic> servers{};
 };
 
-// Sorted by route and by time.
+// Sorted by route, by time and by address.
 TrafficReply sumTraffic(const std::vector<TrafficReply>& replies);
 
 CCTL_DECLARE_REQUEST(TrafficRequest);

@@ -23,6 +23,7 @@
 #include "shim/os/spawn.h"
 #include "shim/persist/lost_state.h"
 #include "shim/persist/permissions.h"
+#include "shim/records/client_sources.h"
 
 namespace cctl::shim {
 namespace {
@@ -208,6 +209,8 @@ Daemon::Daemon(std::string root, Identity identity, Inherited inherited, std::st
       listeners_(loop_, [this](bool stands, const std::string& text) { onSocket(stands, text); }) {
   host_.socket_problems = [this] { return listeners_.problems(); };
   host_.names_revision = [this] { return names_.highestRevision(); };
+  naming_.recordIn(ops_.records(),
+                   [this](int pid) { return clientNameOf(pid, supervisor_.running()); });
 }
 
 Daemon::~Daemon() = default;
@@ -445,6 +448,7 @@ void Daemon::leave(int status) {
 void Daemon::tidyUp() {
   if (auto written = state_.writeNow(); !written) report({written.error().message});
   names_.finish();
+  ops_.records().finish();
   journal_.sync();
   control_.shutdown();
   ::unlink(paths::controlSocket(host_.root).c_str());

@@ -283,6 +283,9 @@ inline std::string serviceSecretsDir(std::string_view root, std::string_view ser
   return join(secretsDir(root), service);
 }
 inline std::string journalDir(std::string_view root) { return join(shimDir(root), "journal"); }
+// The points of the charts, and the clients of services.
+inline std::string seriesDir(std::string_view root) { return join(shimDir(root), "series"); }
+inline std::string usesDir(std::string_view root) { return join(shimDir(root), "uses"); }
 inline std::string acceptorDir(std::string_view root) { return join(shimDir(root), "acceptor"); }
 // The shim's own messages, for when it cannot write its journal.
 inline std::string shimLog(std::string_view root) { return join(shimDir(root), "shim.log"); }

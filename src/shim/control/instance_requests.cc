@@ -3,6 +3,7 @@
 #include "protocol/generation_spec.h"
 #include "shim/control/heartbeat.h"
 #include "shim/control/log_search.h"
+#include "shim/control/record_requests.h"
 #include "shim/control/streams.h"
 #include "shim/os/nss.h"
 #include "shim/supervise/cores.h"
@@ -75,7 +76,9 @@ KeptRequest onLogs(const Parts& parts, const LogsRequest& request, const Respond
   const auto secrets = [&supervisor = parts.supervisor, request] {
     return request.masked ? supervisor.secretsOf(request.instance) : std::vector<std::string>();
   };
-  if (auto log = parts.supervisor.logOf(request.instance))
+  auto log = parts.supervisor.logOf(request.instance);
+  if (!log && request.former && !request.masked) log = openFormerLog(parts.host, request.instance);
+  if (log)
     return request.masked || request.searches()
                ? beginLogSearch(parts.host, std::move(log), request, secrets, responder)
                : beginLogs(parts.host, std::move(log), request, responder);

@@ -37,6 +37,15 @@ std::vector<UsageSampler::MainProcess> mainProcessesOf(const Supervisor& supervi
   return processes;
 }
 
+void storeUsage(const protocol::UsageReply& usage, SeriesStore& series) {
+  const protocol::HostUsage& host = usage.host.back();
+  series.add({protocol::kHostSeries}, host.at, protocol::seriesValues(host, usage.cpus));
+  for (const protocol::InstanceUsage& one : usage.instances)
+    series.add(
+        {protocol::kInstanceSeries, one.instance.service, std::to_string(one.instance.index)},
+        host.at, protocol::seriesValues(one.points.back()));
+}
+
 }  // namespace
 
 // One watch. It only notes that something has changed, and compares the state with the client's at
@@ -160,12 +169,14 @@ class MonitorRequests::Stream final : public Request, public std::enable_shared_
   std::optional<protocol::HostSample> sample_;
 };
 
-MonitorRequests::MonitorRequests(Router& router, const Parts& parts, Names& names)
+MonitorRequests::MonitorRequests(Router& router, const Parts& parts, Names& names,
+                                 SeriesStore& series)
     : parts_(parts),
       names_(names),
       sampler_(
           parts.host.loop, parts.host.root, [this] { return mainProcessesOf(parts_.supervisor); },
-          [this](const protocol::HostSample& sample) {
+          [this, &series](const protocol::HostSample& sample) {
+            storeUsage(sampler_.report({}), series);
             for (Stream* stream : streams_) stream->onSample(sample);
           }),
       questions_(router, parts.host.loop, [this](const protocol::LeaderQuestion& question) {

@@ -8,13 +8,14 @@
 #include "shim/control/router.h"
 #include "shim/discovery/names.h"
 #include "shim/monitor/usage_sampler.h"
+#include "shim/records/series_store.h"
 
 namespace cctl::shim {
 
 class MonitorRequests {
  public:
   // All arguments must outlive it, and it must outlive the requests.
-  MonitorRequests(Router& router, const Parts& parts, Names& names);
+  MonitorRequests(Router& router, const Parts& parts, Names& names, SeriesStore& series);
   MonitorRequests(const MonitorRequests&) = delete;
   MonitorRequests& operator=(const MonitorRequests&) = delete;
 

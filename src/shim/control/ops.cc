@@ -17,6 +17,7 @@
 #include "shim/control/instance_requests.h"
 #include "shim/control/link_requests.h"
 #include "shim/control/reach.h"
+#include "shim/control/record_requests.h"
 #include "shim/control/release_requests.h"
 #include "shim/control/run_requests.h"
 #include "shim/control/secret_requests.h"
@@ -57,11 +58,12 @@ Ops::Ops(Host& host, Supervisor& supervisor, Acceptor& acceptor, Names& names, S
       parts_{host, supervisor},
       hooks_(host.root, host.identity, host.loop, host.journal),
       views_(host.root, host.identity, host.loop, host.journal, names),
-      monitor_(router_, parts_, names),
+      records_(host.root, host.loop),
+      monitor_(router_, parts_, names, records_.series()),
       runs_(host),
       reach_(host.loop, std::bind_front(&Ops::onReachChange, this)),
-      links_(host, supervisor, names, runs_, reach_, facts_.digest),
-      ingress_(router_, parts_, names, reach_),
+      links_(host, supervisor, names, runs_, reach_, records_, facts_.digest),
+      ingress_(router_, parts_, names, reach_, records_),
       workers_(host.loop) {
   host.blocked = std::bind_front(&ReachWatch::blocked, &reach_);
   host.state.onTouch([this] { onStateChange(); });
@@ -86,6 +88,7 @@ Ops::Ops(Host& host, Supervisor& supervisor, Acceptor& acceptor, Names& names, S
   addInstanceRequests(router_, parts_);
   addRunRequests(router_, parts_, runs_, links_);
   addLinkRequests(router_, links_);
+  addRecordRequests(router_, parts_, records_, links_);
   addContainerRequests(router_, parts_);
   addSecretRequests(router_, parts_);
   addDataRequests(router_, parts_, workers_);
@@ -154,10 +157,11 @@ Kept Ops::hello(const HelloRequest& request, const Responder& responder) {
   reply.boot_hook_problem = bootHookProblem(host_.root, host_.identity);
   reply.logout_risk = logoutRisk(findUserUnit(host_.identity.cluster), host_.identity.host);
   reply.features = supervisorFeatures();
-  reply.features.insert(reply.features.end(),
-                        {kWatchFeature, kRunFeature, kSecretsFeature, kDataCopyFeature,
-                         kHandoverFeature, kCompressedCopyFeature, kNamesPatchFeature,
-                         kLogSearchFeature, kRunInputFeature, kJobRunFeature, kIngressFeature});
+  reply.features.insert(
+      reply.features.end(),
+      {kWatchFeature, kRunFeature, kSecretsFeature, kDataCopyFeature, kHandoverFeature,
+       kCompressedCopyFeature, kNamesPatchFeature, kLogSearchFeature, kRunInputFeature,
+       kJobRunFeature, kIngressFeature, kRecordsFeature});
   reply.watched = monitor_.isWatched();
   reply.pid = ::getpid();
   reply.uid = ::geteuid();

@@ -21,6 +21,7 @@
 #include "shim/host.h"
 #include "shim/ingress/ingress.h"
 #include "shim/links/links.h"
+#include "shim/records/records.h"
 #include "shim/runs/runs.h"
 #include "shim/supervise/supervisor.h"
 
@@ -50,6 +51,7 @@ class Ops {
 
   Links& links() { return links_; }
   Ingress& ingress() { return ingress_; }
+  Records& records() { return records_; }
 
   void onStateChange() {
     monitor_.onStateChange();
@@ -97,6 +99,7 @@ class Ops {
   const Parts parts_;
   Hooks hooks_;
   Views views_;
+  Records records_;
   Router router_;
   MonitorRequests monitor_;
   Runs runs_;

@@ -34,6 +34,18 @@ class NamingServer::Client {
 
   const std::set<std::string>& watched() const { return watched_; }
 
+  // Anybody may ask for any name, so only known services count.
+  void recordUse(const std::string& service, uint64_t lookups) {
+    if (server_.records_ == nullptr || server_.names_.revisionOf(service) == 0) return;
+    if (name_.empty()) {
+      ucred peer{};
+      socklen_t size = sizeof peer;
+      ::getsockopt(fd_.get(), SOL_SOCKET, SO_PEERCRED, &peer, &size);
+      name_ = server_.name_of_(peer.pid);
+    }
+    server_.records_->addUse(service, protocol::kNamingUse, name_, lookups);
+  }
+
  private:
   void onEvents(uint32_t events) {
     if (events & EPOLLIN) {
@@ -75,6 +87,7 @@ class NamingServer::Client {
         return complain("too many watches");
       if (verb[0] == 'w' && watched_.insert(service).second)
         server_.watched_[service].clients.push_back(this);
+      recordUse(service, 1);
       return say(server_.lineOf(service));
     }
     complain("say {\"resolve\":\"SERVICE\"} or {\"watch\":\"SERVICE\"}");
@@ -131,6 +144,7 @@ class NamingServer::Client {
   uint64_t id_;
   Fd fd_;
   Watch watch_;
+  std::string name_;  // of its process
   std::string in_;
   Line out_;
   size_t sent_ = 0;  // of out_
@@ -151,6 +165,15 @@ Result<void> NamingServer::listen(const std::string& path) {
   CCTL_TRY(socket_, listenUnix(path, 0666));
   watch_ = loop_.watch(socket_.get(), EPOLLIN, [this](uint32_t) { onAccept(); });
   return {};
+}
+
+void NamingServer::recordIn(Records& records, std::function<std::string(int pid)> name_of) {
+  records_ = &records;
+  name_of_ = std::move(name_of);
+  records.onSample([this] {
+    for (const auto& [service, watched] : watched_)
+      for (Client* client : watched.clients) client->recordUse(service, 0);
+  });
 }
 
 void NamingServer::onAccept() {

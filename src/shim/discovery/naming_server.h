@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "shim/discovery/names.h"
+#include "shim/records/records.h"
 
 namespace cctl::shim {
 
@@ -24,6 +25,8 @@ class NamingServer {
   NamingServer(EventLoop& loop, Names& names);
   ~NamingServer();
   [[nodiscard]] Result<void> listen(const std::string& path);
+  // Records the readers of each service, by the names that `name_of` gives their processes.
+  void recordIn(Records& records, std::function<std::string(int pid)> name_of);
 
  private:
   class Client;
@@ -38,6 +41,8 @@ class NamingServer {
 
   EventLoop& loop_;
   Names& names_;
+  Records* records_ = nullptr;
+  std::function<std::string(int pid)> name_of_;
   Fd socket_;
   Watch watch_;
   Timer rest_;

@@ -28,6 +28,7 @@ constexpr size_t kMostWaitingPerLink = 4'096;
 constexpr size_t kSpareDescriptors = 128;  // for listening sockets and parallel attempts
 constexpr size_t kMostReported = 10'000;
 constexpr size_t kTrimAfterConnections = 500;
+constexpr Millis kUsesApart{5'000};
 constexpr Millis kSuspectsApart{1'000};
 constexpr unsigned kNobodyId = 65534;  // the kernel's overflow ID, which owns no file
 
@@ -70,6 +71,9 @@ class Forwarder {
         shim_user_(shim_user),
         control_watch_(loop_.watch(control_.get(), EPOLLIN, [this](uint32_t) { admit(); })) {
     shared_.on_failure = [this](const protocol::TcpAddress& address) { suspect(address); };
+    shared_.on_use = [this] {
+      if (!uses_due_.pending()) uses_due_ = loop_.after(kUsesApart, [this] { reportUses(); });
+    };
   }
 
   void run() {
@@ -104,7 +108,18 @@ class Forwarder {
     supervisor_->send(protocol::GreetingMessage{.digest = digest_, .retired = retired_});
   }
 
+  // Without a supervisor, the counts wait for the next one's first message.
+  void reportUses() {
+    if (!supervisor_ || supervisor_->isCongested()) return;
+    for (const auto& [port, route] : routes_)
+      if (const uint64_t connections = route->takeUses(); connections > 0)
+        supervisor_->send(
+            protocol::UseMessage{route->link().service, route->link().target, connections});
+  }
+
+  // The message may close a link, so its uses go first.
   void obey(ChannelMessage message) {
+    reportUses();
     std::erase_if(closed_, [](const auto& route) { return !route->hasConnections(); });
     if (const auto route = message.as<protocol::RouteMessage>())
       setRoute(*route, std::move(message.socket));
@@ -165,6 +180,7 @@ class Forwarder {
   std::optional<MessageChannel> supervisor_;
   std::set<protocol::TcpAddress> suspected_;
   Timer suspicion_ends_;
+  Timer uses_due_;
   bool supervisor_left_ = false;
   bool retired_ = false;
   Watch control_watch_;

@@ -46,6 +46,7 @@ void Route::accept() {
       accept_pause_ = shared_.loop.after(kAcceptPause, [this] { watchListener(); });
       return;
     }
+    if (uses_++ == 0 && shared_.on_use) shared_.on_use();
     if (shared_.connections >= shared_.most_connections ||
         waiting_.size() >= shared_.most_waiting) {
       turnAway(client);

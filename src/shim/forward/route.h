@@ -19,6 +19,7 @@ struct RouteResources {
   size_t most_waiting = 0;  // per route
   size_t connections = 0;   // open and waiting
   Balancer::OnFailure on_failure{};
+  std::function<void()> on_use{};  // a route has connections to report
 };
 
 class Route {
@@ -38,6 +39,8 @@ class Route {
   const Fd& listener() const { return listener_; }
   bool hasConnections() const { return !waiting_.empty() || !open_.empty(); }
   protocol::LinkCounts counts() const;
+  // The number of connections since the last call.
+  uint64_t takeUses() { return std::exchange(uses_, 0); }
   // Adds its connections to these endpoints, until `found` has `most`.
   void listConnections(const std::set<std::string>& to, size_t most,
                        std::vector<protocol::ForwardedConnection>& found) const;
@@ -60,6 +63,7 @@ class Route {
   std::map<uint64_t, Dialer> waiting_;  // in the order of arrival
   std::map<uint64_t, Tunnel> open_;
   uint64_t failed_ = 0;
+  uint64_t uses_ = 0;
   Timer check_;  // only while a tunnel is new or suspect
 };
 

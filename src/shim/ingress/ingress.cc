@@ -25,8 +25,13 @@ Result<protocol::IngressTable> readIngressTable(const std::string& root) {
 
 }  // namespace
 
-Ingress::Ingress(Router& router, const Parts& parts, Names& names, ReachWatch& reach)
-    : parts_(parts), names_(names), reach_(reach), table_(readIngressTable(parts.host.root)) {
+Ingress::Ingress(Router& router, const Parts& parts, Names& names, ReachWatch& reach,
+                 Records& records)
+    : parts_(parts),
+      names_(names),
+      reach_(reach),
+      records_(records),
+      table_(readIngressTable(parts.host.root)) {
   names.onChange([this](const std::string& service) {
     if (proxy_) proxy_->onEndpoints(service);
   });
@@ -39,8 +44,11 @@ Ingress::Ingress(Router& router, const Parts& parts, Names& names, ReachWatch& r
       });
   router.add<protocol::TrafficRequest>(
       [this](const protocol::TrafficRequest& request, const Responder& responder) {
-        responder.reply(
-            protocol::encodeReply(proxy_ ? proxy_->traffic(request) : protocol::TrafficReply()));
+        const auto send = [request, responder, proxy = proxy_.get()] {
+          responder.reply(
+              protocol::encodeReply(proxy ? proxy->traffic(request) : protocol::TrafficReply()));
+        };
+        proxy_&& request.is_fresh ? proxy_->whenCounted(send) : send();
         return KeptRequest();
       });
   router.add<protocol::IngressPutRequest>(
@@ -58,8 +66,8 @@ void Ingress::followInstances() {
                       return one.ref.service == kIngressService;
                     }));
   if (has_instance_ && !proxy_ && table_)
-    proxy_ =
-        std::make_unique<ProxyKeeper>(host, names_, reach_, *table_, [this] { return mainPid(); });
+    proxy_ = std::make_unique<ProxyKeeper>(host, names_, reach_, records_, *table_,
+                                           [this] { return mainPid(); });
   if (had_instance && !has_instance_) {
     proxy_.reset();
     (void)removeTree(paths::ingressDir(host.root));  // put() tries again

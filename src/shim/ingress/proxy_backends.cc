@@ -123,9 +123,12 @@ std::string backendRules(const protocol::IngressTable& table, const protocol::In
 }
 
 std::string backendServers(const std::string& backend, const ServerPool& pool,
-                           const std::string& own_socket) {
-  std::string text = fmt::format("  server {} {} backup ssl verify none maxconn 100000{}\n",
-                                 kWaitingServer, own_socket, pool.is_stopped ? " disabled" : "");
+                           const BackupAddresses& backups) {
+  std::string text = fmt::format(
+      "  server {0} {1} backup ssl verify none maxconn 100000{4}\n"
+      "  server {2} {3} backup maxconn 100000{4}\n",
+      kWaitingServer, backups.waiting, kSuccessorServer, backups.successor,
+      pool.is_stopped ? " disabled" : "");
   for (const std::string& target : pool.targets)
     text += fmt::format("  server {} {} {}\n", proxyServerName(target), target,
                         proxyServerOptions(backend));

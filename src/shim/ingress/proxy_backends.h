@@ -21,6 +21,9 @@ using ProxyTexts = std::map<std::string, std::string>;   // users and pages, by 
 // HAProxy has no queue for a backend without servers. Requests then go to this backup server, whose
 // TLS handshake always fails. HAProxy picks a server again each second, and has sent nothing yet.
 inline constexpr char kWaitingServer[] = "waiting";
+// The other backup server, which a request tries in between. Its socket exists only once a reload
+// has replaced the worker, and leads to the new one, which knows the current endpoints.
+inline constexpr char kSuccessorServer[] = "successor";
 
 std::string proxyPoolName(const protocol::IngressRoute& route);
 std::string proxyRouteKey(const protocol::IngressRoute& route);  // of its counters
@@ -37,8 +40,11 @@ std::string proxyServerName(std::string target);
 // The section without its servers.
 std::string backendRules(const protocol::IngressTable& table, const protocol::IngressRoute& route,
                          const ProxyTexts& texts);
-// `own_socket` is a listener of this proxy without TLS.
+struct BackupAddresses {
+  std::string waiting;  // a listener of this proxy without TLS
+  std::string successor;
+};
 std::string backendServers(const std::string& backend, const ServerPool& pool,
-                           const std::string& own_socket);
+                           const BackupAddresses& backups);
 
 }  // namespace cctl::shim

@@ -11,23 +11,41 @@ namespace cctl::shim {
 
 namespace {
 
+template <typename Number>
+Number counterIn(std::string_view digits) {
+  Number parsed = 0;
+  std::from_chars(digits.data(), digits.data() + digits.size(), parsed);
+  return parsed;
+}
+
 // A row of `show table` has the words NAME=VALUE.
-void addCounters(const std::vector<std::string_view>& words, CountersByRoute& counters) {
+void addTableRow(std::string_view table, const std::vector<std::string_view>& words,
+                 ObservedProxy& proxy) {
   const auto value = [&](std::string_view prefix) {
     for (const std::string_view word : words)
       if (word.starts_with(prefix)) return word.substr(prefix.size());
     return std::string_view();
   };
-  const auto number = [&](std::string_view prefix) {
-    const std::string_view digits = value(prefix);
-    uint32_t parsed = 0;
-    std::from_chars(digits.data(), digits.data() + digits.size(), parsed);
-    return parsed;
-  };
-  counters[std::string(value("key="))] = {.requests = number("http_req_cnt="),
-                                          .errors = number("gpc1="),
-                                          .answers = number("gpc0="),
-                                          .milliseconds = number("gpt0=")};
+  const auto number = [&](std::string_view prefix) { return counterIn<uint32_t>(value(prefix)); };
+  const std::string key(value("key="));
+  if (table == "unavailable,")
+    proxy.server_counters.unavailable[key] = number("gpc0=");
+  else
+    proxy.counters[key] = {.requests = number("http_req_cnt="),
+                           .errors = number("gpc1="),
+                           .answers = number("gpc0="),
+                           .milliseconds = number("gpt0=")};
+}
+
+// A row of `show stat`, whose columns keep their places in all versions. A server's `eresp` counts
+// the requests that it did not answer, for which the proxy sent a 502 or 504.
+void addStatRow(const std::vector<std::string_view>& columns, ServerCounters& counters) {
+  constexpr size_t kEresp = 14, kHrsp1xx = 39, kHrsp5xx = 43, kHrspOther = 44;
+  if (columns.size() <= kHrspOther || columns[1].find(':') == std::string_view::npos) return;
+  protocol::Answers& answers = counters.answers[fmt::format("{}/{}", columns[0], columns[1])];
+  answers.total = counterIn<uint64_t>(columns[kEresp]);
+  answers.errors = answers.total + counterIn<uint64_t>(columns[kHrsp5xx]);
+  for (size_t i = kHrsp1xx; i <= kHrspOther; ++i) answers.total += counterIn<uint64_t>(columns[i]);
 }
 
 using ServerStates = std::map<std::string, HaproxyState>;  // by BACKEND/SERVER
@@ -48,33 +66,42 @@ void enableServers(const std::string& backend, const ServerPool& pool, ServerSta
       commands.push_back(
           fmt::format("{0}enable health {1}; set server {1} state ready", set_cookie, server));
   }
-  if (const auto waiting = unused.extract(backend + "/" + kWaitingServer);
-      waiting && pool.is_stopped != (waiting.mapped() == HaproxyState::kMaint))
-    commands.push_back(
-        fmt::format("set server {} state {}", waiting.key(), pool.is_stopped ? "maint" : "ready"));
+  for (const char* name : {kWaitingServer, kSuccessorServer})
+    if (const auto backup = unused.extract(backend + "/" + name);
+        backup && pool.is_stopped != (backup.mapped() == HaproxyState::kMaint))
+      commands.push_back(
+          fmt::format("set server {} state {}", backup.key(), pool.is_stopped ? "maint" : "ready"));
 }
 
 }  // namespace
 
 std::string proxyQuery() {
   return fmt::format(
-      "show info; show backend; show ssl crt-list {}; show table traffic; show servers state",
+      "show info; show backend; show ssl crt-list {}; show table traffic; show table unavailable; "
+      "show stat -1 4 -1; show servers state",
       paths::kIngressCertificateList);
 }
 
 Result<ObservedProxy> parseProxyAnswer(std::string_view answer) {
   ObservedProxy proxy;
   const size_t servers = answer.find("# be_id ");
+  std::string_view table;
   for (const std::string_view line : splitAt(answer.substr(0, servers), "\n")) {
     const std::vector<std::string_view> words = splitAt(line, " ");
     if (words[0] == "Pid:")
       proxy.worker = words.back();
     else if (words[0] == "description:")
       proxy.stamp = words.back();
+    else if (words[0] == "node:")
+      proxy.node = words.back();
+    else if (words.size() > 2 && words[1] == "table:")
+      table = words[2];
+    else if (words[0].find(',') != std::string_view::npos)
+      addStatRow(splitAt(line, ","), proxy.server_counters);
     else if (words[0].ends_with(".pem"))
       proxy.certificate_files.emplace(words[0]);
     else if (words.size() > 1 && words[1].starts_with("key="))
-      addCounters(words, proxy.counters);
+      addTableRow(table, words, proxy);
     else if (isAlphanumericOr(":_-", line))
       proxy.backends.emplace(line);
   }
@@ -104,7 +131,7 @@ ServerCommands serverCommands(const ProxyServers& desired, const ObservedProxy& 
 
 bool hasDownServer(const ObservedProxy& observed) {
   return std::ranges::any_of(observed.servers, [](const HaproxyServer& one) {
-    return one.is_down && one.name != kWaitingServer;
+    return one.is_down && one.name != kWaitingServer && one.name != kSuccessorServer;
   });
 }
 

@@ -10,10 +10,12 @@ namespace cctl::shim {
 struct ObservedProxy {
   std::string worker;  // its PID
   std::string stamp;   // of its config
+  std::string node;    // see ProxyWorkers
   std::set<std::string> backends;
   std::vector<HaproxyServer> servers;
   std::set<std::string> certificate_files;
   CountersByRoute counters;
+  ServerCounters server_counters;
 };
 std::string proxyQuery();
 [[nodiscard]] Result<ObservedProxy> parseProxyAnswer(std::string_view answer);

@@ -19,8 +19,8 @@ constexpr std::string_view kStampSection = "\nglobal\n  description ";
 constexpr size_t kStampLength = 16;
 
 // Connections to instances are not reused: an idle one would hold up a drain, and a request could
-// be lost when the instance closes it. The retries are the seconds that a request waits for an
-// instance.
+// be lost when the instance closes it. A request that waits for an instance uses two retries a
+// second, one for each backup server.
 constexpr char kProxyDefaults[] = R"(
 defaults
   mode http
@@ -28,7 +28,8 @@ defaults
   option http-server-close
   option idle-close-on-response
   option redispatch 1
-  retries 30
+  option allbackups
+  retries 60
   option abortonclose
   option srvtcpka
   srvtcpka-idle 4s
@@ -140,9 +141,9 @@ frontend public
 }
 
 // As a worker sees it.
-std::string successorAddress(ProxyAccount workers) {
-  return fmt::format("unix@{}", paths::join(workers.uid != 0 ? "" : paths::kIngressJail,
-                                            paths::kIngressSuccessorSocket));
+std::string successorAddress(ProxyAccount workers,
+                             const std::string& name = paths::kIngressSuccessorSocket) {
+  return fmt::format("unix@{}", paths::join(workers.uid != 0 ? "" : paths::kIngressJail, name));
 }
 
 // After a reload, the old worker still answers one request on each idle connection, but learns of
@@ -211,8 +212,12 @@ RouteTargets targetsOfRoute(const IngressRoute& route, const std::vector<Endpoin
   return found;
 }
 
+std::string successorLinkOf(const std::string& node) { return "after-" + node; }
+
 ProxyConfig proxyConfig(const IngressTable& table, const ProxyServers& servers,
-                        ProxyAccount workers, const ProxyTexts& texts) {
+                        ProxyAccount workers, const ProxyTexts& texts, const std::string& node) {
+  const BackupAddresses backups{successorAddress(workers),
+                                successorAddress(workers, successorLinkOf(node))};
   std::string text = globalSection(workers) + kProxyDefaults + clientTimeout(table) +
                      publicFrontend(table) + successorSections(table, workers) + kRoutingSections;
   std::string stamped = text;
@@ -223,10 +228,10 @@ ProxyConfig proxyConfig(const IngressTable& table, const ProxyServers& servers,
     stamped += rules;
     text += rules;
     if (const auto pool = servers.find(poolOfBackend(backend)); pool != servers.end())
-      text += backendServers(backend, pool->second, successorAddress(workers));
+      text += backendServers(backend, pool->second, backups);
   }
   const std::string stamp = sha256Hex(stamped).substr(0, kStampLength);
-  return {fmt::format("{}{}{}\n", text, kStampSection, stamp), stamp};
+  return {fmt::format("{}{}{}\n  node {}\n", text, kStampSection, stamp, node), stamp};
 }
 
 std::string withoutPassedSockets(std::string text) {

@@ -28,7 +28,8 @@ RouteTargets targetsOfRoute(const protocol::IngressRoute& route,
 
 struct ProxyConfig {
   std::string text;
-  // A digest of everything but the servers. Configs with the same stamp need no reload.
+  // A digest of everything but the servers and the node. Configs with the same stamp need no
+  // reload.
   std::string stamp;
 };
 struct ProxyAccount {
@@ -36,7 +37,10 @@ struct ProxyAccount {
   unsigned gid = 0;
 };
 ProxyConfig proxyConfig(const protocol::IngressTable& table, const ProxyServers& servers,
-                        ProxyAccount workers, const ProxyTexts& texts = {});
+                        ProxyAccount workers, const ProxyTexts& texts = {},
+                        const std::string& node = "first");
+// The socket of kSuccessorServer, in paths::kIngressJail. See ProxyWorkers for `node`.
+std::string successorLinkOf(const std::string& node);
 // For `haproxy -c`, which binds nothing, but fails on a descriptor that it does not have.
 std::string withoutPassedSockets(std::string text);
 // Empty unless the text is a complete config.

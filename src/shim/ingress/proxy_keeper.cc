@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <csignal>
 
+#include "base/append.h"
 #include "base/file.h"
 #include "model/core/host_paths.h"
 #include "model/core/route.h"
@@ -24,12 +25,22 @@ std::string rejectionBy(const CommandResult& check) {
 
 }  // namespace
 
-ProxyKeeper::ProxyKeeper(Host& host, const Names& names, ReachWatch& reach,
+ProxyKeeper::ProxyKeeper(Host& host, const Names& names, ReachWatch& reach, Records& records,
                          protocol::IngressTable table, std::function<int()> main_pid)
-    : host_(host), names_(names), reach_(reach), main_pid_(std::move(main_pid)) {
+    : host_(host),
+      names_(names),
+      reach_(reach),
+      records_(records),
+      main_pid_(std::move(main_pid)),
+      workers_(host.root) {
   setTable(std::move(table));
   beginRound();
   noteChange();  // a new shim has not adopted the process yet
+}
+
+ProxyKeeper::~ProxyKeeper() {
+  appendTo(await_this_round_, await_next_round_);
+  for (const auto& done : await_this_round_) done();
 }
 
 void ProxyKeeper::setTable(protocol::IngressTable table) {
@@ -45,6 +56,30 @@ void ProxyKeeper::onEndpoints(const std::string& service) {
 
 protocol::TrafficReply ProxyKeeper::traffic(const protocol::TrafficRequest& request) const {
   return traffic_.report(table_, request, host_.loop.clock().wall());
+}
+
+void ProxyKeeper::whenCounted(std::function<void()> done) {
+  await_next_round_.push_back(std::move(done));
+  if (timer_.pending()) timer_ = host_.loop.after(Millis(0), [this] { beginRound(); });
+}
+
+void ProxyKeeper::recordTraffic(const ObservedProxy& observed) {
+  const WallTime now = host_.loop.clock().wall();
+  TrafficHistory::Growth growth =
+      traffic_.record(observed.worker, observed.counters, now, observed.server_counters);
+  if (growth.seconds == 0) return;
+  for (const protocol::IngressRoute& route : table_.routes) {
+    const std::string key = proxyRouteKey(route), address = route.host + route.path;
+    if (std::ranges::count(table_.stopped, route.service) > 0) traffic_.forgetAnswers(key);
+    const protocol::Traffic& amount = growth.amounts[key];
+    if (amount.requests > 0)
+      records_.addUse(route.service, protocol::kRouteUse, address,
+                      static_cast<uint64_t>(amount.requests));
+    protocol::Traffic rate;
+    rate.add(amount, 1 / growth.seconds);
+    records_.series().add({protocol::kRouteSeries, route.service, address}, now,
+                          protocol::seriesValues(rate), growth.seconds);
+  }
 }
 
 bool ProxyKeeper::routesTo(const std::string& service) const {
@@ -71,6 +106,7 @@ void ProxyKeeper::noteChange() {
 void ProxyKeeper::beginRound() {
   timer_.reset();
   has_changed_ = false;
+  appendTo(await_this_round_, std::exchange(await_next_round_, {}));
   const ProxyUpdate::Goal goal{selectServers(), certificates_, ""};
   if (const Result<void> written = writeFiles(goal); !written)
     updateProcess(goal, written.error().message);
@@ -98,7 +134,8 @@ ProxyServers ProxyKeeper::selectServers() {
 Result<void> ProxyKeeper::writeFiles(ProxyUpdate::Goal goal) {
   CCTL_CHECK(writeProxyCertificates(host_.root, goal.certificates));
   CCTL_TRY(const ProxyAccount workers, proxyWorkerAccount());
-  const ProxyConfig config = proxyConfig(table_, goal.servers, workers, texts_);
+  const ProxyConfig config =
+      proxyConfig(table_, goal.servers, workers, texts_, workers_.nextNode());
   CCTL_TRY(const bool is_written, refreshProxyConfig(host_.root, config));
   if (!is_written) return checkConfig(config, std::move(goal));
   goal.stamp = config.stamp;
@@ -137,8 +174,10 @@ void ProxyKeeper::endRound(const ProxyUpdate::Outcome& outcome, const std::strin
     ::kill(pid, SIGUSR2);
     next_reload_ = now + kProxyReloadEvery;
   }
-  if (!outcome.worker.empty())
-    traffic_.record(outcome.worker, outcome.counters, host_.loop.clock().wall());
+  if (!outcome.observed.worker.empty()) recordTraffic(outcome.observed);
+  for (const auto& done : std::exchange(await_this_round_, {})) done();
+  const bool is_due =
+      workers_.observe(outcome.observed.node) || has_changed_ || !await_next_round_.empty();
   server_problem_ = outcome.server_problem;
   std::string problem =
       outcome.needs_reload
@@ -147,9 +186,9 @@ void ProxyKeeper::endRound(const ProxyUpdate::Outcome& outcome, const std::strin
           : server_problem_;
   if (!problem.empty() && !busy_until_ && problem != problem_) busy_until_ = now + kProxyPatience;
   const bool retries = !problem.empty() && problem != problem_ && now < *busy_until_;
-  timer_ = host_.loop.after(has_changed_ ? Millis(0)
-                            : retries    ? kProxyRetryEvery
-                                         : kProxyRoundEvery,
+  timer_ = host_.loop.after(is_due    ? Millis(0)
+                            : retries ? kProxyRetryEvery
+                                      : kProxyRoundEvery,
                             [this] { beginRound(); });
   if (retries) return;
   busy_until_ = has_changed_ ? std::optional(now + kProxyPatience) : std::nullopt;

@@ -7,8 +7,10 @@
 #include "shim/discovery/names.h"
 #include "shim/host.h"
 #include "shim/ingress/proxy_update.h"
+#include "shim/ingress/proxy_workers.h"
 #include "shim/launch/command.h"
 #include "shim/links/reach_watch.h"
+#include "shim/records/records.h"
 
 namespace cctl::shim {
 
@@ -16,8 +18,10 @@ class ProxyKeeper {
  public:
   // The references must outlive it. `main_pid` returns HAProxy's PID, or 0. HAProxy can start
   // as soon as this returns.
-  ProxyKeeper(Host& host, const Names& names, ReachWatch& reach, protocol::IngressTable table,
-              std::function<int()> main_pid);
+  ProxyKeeper(Host& host, const Names& names, ReachWatch& reach, Records& records,
+              protocol::IngressTable table, std::function<int()> main_pid);
+
+  ~ProxyKeeper();
 
   void setTable(protocol::IngressTable table);
   void onEndpoints(const std::string& service);
@@ -25,6 +29,8 @@ class ProxyKeeper {
   bool isBusy() const { return busy_until_.has_value(); }
   const std::string& problem() const { return problem_; }
   protocol::TrafficReply traffic(const protocol::TrafficRequest& request) const;
+  // Calls `done` once the counters have been read again, or the proxy has failed to answer.
+  void whenCounted(std::function<void()> done);
   // A rollout treats the proxy as a view of each service with a route.
   void addStaleness(const std::string& service, protocol::StaleViewsReply& reply) const;
 
@@ -36,18 +42,23 @@ class ProxyKeeper {
   [[nodiscard]] Result<void> writeFiles(ProxyUpdate::Goal goal);
   [[nodiscard]] Result<void> checkConfig(const ProxyConfig& config, ProxyUpdate::Goal goal);
   void updateProcess(ProxyUpdate::Goal goal, const std::string& file_problem);
+  void recordTraffic(const ObservedProxy& observed);
   void endRound(const ProxyUpdate::Outcome& outcome, const std::string& file_problem);
 
   Host& host_;
   const Names& names_;
   ReachWatch& reach_;
+  Records& records_;
   std::vector<ReachWatch::Trials> trials_;  // for each pool
   const std::function<int()> main_pid_;
   protocol::IngressTable table_;
   ProxyCertificates certificates_;
   ProxyTexts texts_;
   LoadedCertificates loaded_;
+  ProxyWorkers workers_;
   TrafficHistory traffic_;
+  std::vector<std::function<void()>> await_next_round_;
+  std::vector<std::function<void()>> await_this_round_;
 
   bool has_changed_ = false;              // since the round began
   std::optional<SteadyTime> busy_until_;  // a start or a reload may take this long

@@ -25,6 +25,8 @@ constexpr char kCountTraffic[] =
   http-response set-var(txn.took) date(0,ms),sub(txn.began)
   http-response sc-inc-gpc0(0)
   http-response sc-set-gpt0(0) sc_get_gpt0(0),add(txn.took),and(4294967295) if { var(txn.route) -m found }
+  http-response track-sc1 srv_name table unavailable if { status 503 }
+  http-response sc-inc-gpc0(1) if { status 503 }
   http-after-response set-var(txn.errors) sc_inc_gpc1(0) if { status ge 500 }
 )";
 

@@ -21,6 +21,9 @@ backend no-route
 
 backend traffic
   stick-table type string size 10k store http_req_cnt,gpc0,gpc1,gpt0
+
+backend unavailable
+  stick-table type string len 64 size 10k expire 10m store gpc0
 )";
 
 }  // namespace cctl::shim

@@ -92,8 +92,7 @@ void ProxyUpdate::setNextCertificate() {
 
 void ProxyUpdate::finish(const std::string& server_problem) {
   outcome_.server_problem = server_problem;
-  outcome_.worker = observed_.worker;
-  outcome_.counters = observed_.counters;
+  outcome_.observed = std::move(observed_);
   const Done done = std::move(done_);
   done(outcome_);
 }

@@ -26,8 +26,7 @@ class ProxyUpdate {
     std::string server_problem{};  // requests may still go to previous endpoints
     std::string certificate_problem{};
     bool needs_reload = false;
-    std::string worker{};  // empty: none answered
-    CountersByRoute counters{};
+    ObservedProxy observed{};  // without a `worker` if none answered
   };
   using Done = std::function<void(Outcome)>;
 

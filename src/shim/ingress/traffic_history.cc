@@ -10,6 +10,8 @@ namespace {
 
 constexpr Millis kTrafficInterval{15'000};
 constexpr std::chrono::hours kTrafficKept{1};
+// A little more than the time between two readings.
+constexpr Millis kLongestBusyPause{7'000};
 
 // Threads add to the milliseconds without a lock, so that counter can also fall a little.
 double growthOf(uint32_t before, uint32_t now) {
@@ -30,24 +32,41 @@ protocol::Traffic amountOf(const std::map<std::string, protocol::Traffic>& amoun
 
 }  // namespace
 
-void TrafficHistory::record(const std::string& worker, const CountersByRoute& counters,
-                            WallTime now) {
+TrafficHistory::Growth TrafficHistory::record(const std::string& worker,
+                                              const CountersByRoute& counters, WallTime now,
+                                              const ServerCounters& servers) {
   CountersByRoute before = std::exchange(counters_, counters);
+  const ServerCounters servers_before = std::exchange(server_counters_, servers);
   const std::string previous = std::exchange(worker_, worker);
   const Millis elapsed = std::max(now - std::exchange(sampled_, now), Millis(1));
-  if (previous.empty()) return;
+  if (previous.empty()) return {};
   if (previous != worker) before.clear();
+  servers_.record(previous == worker ? servers_before : ServerCounters(), servers, now);
+  Growth growth{.seconds = std::chrono::duration<double>(elapsed).count()};
   const WallTime end = now - now.time_since_epoch() % kTrafficInterval + kTrafficInterval;
   std::erase_if(intervals_,
                 [&](const Interval& one) { return one.end > end || one.end < end - kTrafficKept; });
   if (intervals_.empty() || intervals_.back().end != end) intervals_.push_back({end});
-  intervals_.back().seconds += std::chrono::duration<double>(elapsed).count();
+  intervals_.back().seconds += growth.seconds;
   for (const auto& [key, current] : counters) {
     const protocol::Traffic added = trafficBetween(before[key], current);
     if (added.requests + added.errors + added.seconds + added.answers == 0) continue;
     totals_[key].add(added);
     intervals_.back().amounts[key].add(added);
+    addRecent(key, added, now - std::min(elapsed, kLongestBusyPause), now);
+    growth.amounts[key] = added;
   }
+  return growth;
+}
+
+void TrafficHistory::addRecent(const std::string& key, const protocol::Traffic& added,
+                               WallTime from, WallTime now) {
+  Recent& recent = recent_[key];
+  recent.windows.add({static_cast<uint64_t>(added.requests), static_cast<uint64_t>(added.errors)},
+                     now);
+  if (added.answers == 0) return;
+  if (now - recent.last_answer > kLongestBusyPause) recent.busy_since = from;
+  recent.last_answer = now;
 }
 
 protocol::Traffic TrafficHistory::recentRate(const std::string& key, WallTime now) const {
@@ -74,7 +93,13 @@ protocol::TrafficReply TrafficHistory::report(const protocol::IngressTable& tabl
       continue;
     const std::string& key = keys.emplace_back(proxyRouteKey(route));
     reply.routes.push_back({address, route.service, amountOf(totals_, key), recentRate(key, now)});
+    const auto recent = recent_.find(key);
+    if (recent == recent_.end()) continue;
+    reply.routes.back().recent = recent->second.windows.recent(now);
+    if (now - recent->second.last_answer <= kLongestBusyPause)
+      reply.routes.back().busy_for = recent->second.last_answer - recent->second.busy_since;
   }
+  if (request.servers) reply.servers = servers_.report(request.service, now);
   if (!request.history || keys.empty()) return reply;
   for (const Interval& one : intervals_) {
     if (one.end > now) break;

@@ -7,6 +7,7 @@
 
 #include "protocol/ingress.h"
 #include "protocol/traffic.h"
+#include "shim/ingress/answer_history.h"
 
 namespace cctl::shim {
 
@@ -21,24 +22,42 @@ using CountersByRoute = std::map<std::string, ProxyCounters>;  // by proxyRouteK
 
 class TrafficHistory {
  public:
+  using Amounts = std::map<std::string, protocol::Traffic>;  // by proxyRouteKey()
+  struct Growth {
+    Amounts amounts{};
+    double seconds = 0;
+  };
+
   // The first call only sets the baseline.
-  void record(const std::string& worker, const CountersByRoute& counters, WallTime now);
+  Growth record(const std::string& worker, const CountersByRoute& counters, WallTime now,
+                const ServerCounters& servers = {});
+  // The errors of a stopped service say nothing about its next start.
+  void forgetAnswers(const std::string& key) { recent_.erase(key); }
   protocol::TrafficReply report(const protocol::IngressTable& table,
                                 const protocol::TrafficRequest& request, WallTime now) const;
 
  private:
-  using Amounts = std::map<std::string, protocol::Traffic>;
+  struct Recent {
+    AnswerWindows windows;
+    WallTime busy_since{};
+    WallTime last_answer{};
+  };
   struct Interval {
     WallTime end;
     double seconds = 0;  // that its samples cover
     Amounts amounts{};
   };
+  void addRecent(const std::string& key, const protocol::Traffic& added, WallTime from,
+                 WallTime now);
   protocol::Traffic recentRate(const std::string& key, WallTime now) const;
 
   std::string worker_;
   CountersByRoute counters_;
   WallTime sampled_{};
   Amounts totals_;
+  std::map<std::string, Recent> recent_;
+  ServerCounters server_counters_;
+  ServerHistory servers_;
   std::deque<Interval> intervals_;
 };
 

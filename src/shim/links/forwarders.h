@@ -42,6 +42,7 @@ class Forwarders {
     std::function<void()> on_lost;    // the accepting forwarder has ended
     std::function<void()> on_change;  // sync() has work; must not call it at once
     std::function<void(const protocol::TcpAddress&)> on_suspect;
+    std::function<void(const protocol::UseMessage&)> on_use;
   };
 
   // `loop` must outlive it. `digest` is that of this executable.

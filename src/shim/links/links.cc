@@ -29,7 +29,7 @@ Result<Fd> listenOnLoopback(int port) {
 }  // namespace
 
 Links::Links(Host& host, Supervisor& supervisor, Names& names, const Runs& runs, ReachWatch& reach,
-             std::string digest)
+             Records& records, std::string digest)
     : host_(host),
       supervisor_(supervisor),
       names_(names),
@@ -43,7 +43,10 @@ Links::Links(Host& host, Supervisor& supervisor, Names& names, const Runs& runs,
                     "the forwarder ended, and its connections with it; starting another");
            },
            [this] { updateSoon(); },
-           [this](const protocol::TcpAddress& address) { reach_.suspect(address); }}) {
+           [this](const protocol::TcpAddress& address) { reach_.suspect(address); },
+           [&records](const protocol::UseMessage& use) {
+             records.addUse(use.target, protocol::kLinkUse, use.service, use.connections);
+           }}) {
   names.onChange([this](const std::string& service) {
     for (auto& [port, entry] : entries_)
       if (entry.served.route.link.target == service) {

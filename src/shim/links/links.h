@@ -14,6 +14,7 @@
 #include "shim/discovery/names.h"
 #include "shim/links/forwarders.h"
 #include "shim/links/reach_watch.h"
+#include "shim/records/records.h"
 #include "shim/runs/runs.h"
 #include "shim/supervise/supervisor.h"
 
@@ -23,7 +24,7 @@ class Links {
  public:
   // All must outlive it. `digest` is that of this executable.
   Links(Host& host, Supervisor& supervisor, Names& names, const Runs& runs, ReachWatch& reach,
-        std::string digest);
+        Records& records, std::string digest);
 
   // Call once, before services start: takes over from earlier supervisors, and binds the ports.
   void resume();

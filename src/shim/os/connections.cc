@@ -101,18 +101,6 @@ std::string_view stateText(TcpState state) {
   return kNames[static_cast<int>(state)];
 }
 
-std::vector<TcpSocket> tcpSockets() {
-  std::vector<TcpSocket> all;
-  for (const char* path : {"/proc/net/tcp", "/proc/net/tcp6"}) {
-    const auto text = readFile(path, kMostTable);
-    if (!text) continue;
-    std::vector<TcpSocket> some = parseTcpTable(*text);
-    all.insert(all.end(), std::make_move_iterator(some.begin()),
-               std::make_move_iterator(some.end()));
-  }
-  return all;
-}
-
 // Somebody may still read or write it. Without a process: it waits to be accepted, or the process
 // is done with it and the kernel sees to the rest.
 bool isAlive(const TcpSocket& socket) {
@@ -139,14 +127,6 @@ void addSockets(int pid, const std::set<uint64_t>& wanted, Owners& owners) {
     std::from_chars(text.data() + kPrefix.size(), text.data() + text.size(), inode);
     if (wanted.count(inode) != 0) owners.emplace(inode, pid);
   }
-}
-
-std::string commandOf(int pid) {
-  if (pid == 0) return {};
-  auto text = readFile(fmt::format("/proc/{}/comm", pid), 256);
-  if (!text) return {};
-  while (!text->empty() && text->back() == '\n') text->pop_back();
-  return *text;
 }
 
 bool isAsked(const protocol::ConnectionsRequest& request, const Running& one) {
@@ -238,15 +218,6 @@ void creditClients(const std::vector<protocol::ForwardedConnection>& forwarded,
   }
 }
 
-const Running* serviceOf(int pid, const std::vector<Running>& running) {
-  const auto stat = pid > 0 ? readProcStat(pid) : std::nullopt;
-  if (!stat) return nullptr;
-  const auto found = std::find_if(running.begin(), running.end(), [&](const Running& one) {
-    return one.pid == pid || one.pid == stat->session;
-  });
-  return found == running.end() ? nullptr : &*found;
-}
-
 }  // namespace
 
 std::string TcpSocket::local() const { return endText(local_address, local_port); }
@@ -266,6 +237,44 @@ std::vector<TcpSocket> parseTcpTable(std::string_view text) {
     text.remove_prefix(std::min(end + 1, text.size()));
   }
   return sockets;
+}
+
+std::vector<TcpSocket> tcpSockets() {
+  std::vector<TcpSocket> all;
+  for (const char* path : {"/proc/net/tcp", "/proc/net/tcp6"}) {
+    const auto text = readFile(path, kMostTable);
+    if (!text) continue;
+    std::vector<TcpSocket> some = parseTcpTable(*text);
+    all.insert(all.end(), std::make_move_iterator(some.begin()),
+               std::make_move_iterator(some.end()));
+  }
+  return all;
+}
+
+std::string commandOf(int pid) {
+  if (pid == 0) return {};
+  auto text = readFile(fmt::format("/proc/{}/comm", pid), 256);
+  if (!text) return {};
+  while (!text->empty() && text->back() == '\n') text->pop_back();
+  return *text;
+}
+
+const Running* serviceOf(int pid, const std::vector<Running>& running) {
+  const auto stat = pid > 0 ? readProcStat(pid) : std::nullopt;
+  if (!stat) return nullptr;
+  const auto found = std::find_if(running.begin(), running.end(), [&](const Running& one) {
+    return one.pid == pid || one.pid == stat->session;
+  });
+  return found == running.end() ? nullptr : &*found;
+}
+
+std::set<uint64_t> socketsHeldBy(int pid, const std::vector<TcpSocket>& sockets) {
+  std::set<uint64_t> inodes;
+  for (const TcpSocket& socket : sockets) inodes.insert(socket.inode);
+  Owners owners;
+  addSockets(pid, inodes, owners);
+  std::erase_if(inodes, [&](uint64_t inode) { return !owners.contains(inode); });
+  return inodes;
 }
 
 std::vector<protocol::TcpListener> tcpListeners() {

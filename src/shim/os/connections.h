@@ -3,6 +3,7 @@
 
 #include <cstdint>
 #include <optional>
+#include <set>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -50,7 +51,14 @@ struct TcpSocket {
 // appears once in the result, with its last row.
 std::vector<TcpSocket> parseTcpTable(std::string_view text);
 
+std::vector<TcpSocket> tcpSockets();
 std::vector<protocol::TcpListener> tcpListeners();
+// The inodes of those of `sockets` that the process has open.
+std::set<uint64_t> socketsHeldBy(int pid, const std::vector<TcpSocket>& sockets);
+
+std::string commandOf(int pid);  // empty if it has ended
+// The instance that the process belongs to, or null.
+const Supervisor::Running* serviceOf(int pid, const std::vector<Supervisor::Running>& running);
 
 // To the ports of these services. A port that generations share counts for the one whose process
 // has accepted the connection.

@@ -106,6 +106,39 @@ TEST_CASE("ingress: traffic is counted across a wrap and a reload") {
   CHECK(history.report(kTable, {}, at(30)).routes[0].rate.requests == 0);
 }
 
+TEST_CASE("ingress: a route is busy only while every reading has answers") {
+  const auto at = [](int second) { return WallTime(std::chrono::seconds(1'000 + second)); };
+  TrafficHistory history;
+  uint32_t answers = 0;
+  const auto busy_after = [&](int second, uint32_t more) {
+    answers += more;
+    history.record("1", {{proxyRouteKey(kTable.routes[0]), {answers, 0, answers}}}, at(second));
+    return history.report(kTable, {"web"}, at(second)).routes.at(0).busy_for;
+  };
+  CHECK(busy_after(0, 0) == Millis(0));
+  CHECK(busy_after(5, 1) == Millis(5'000));
+  CHECK(busy_after(10, 1) == Millis(10'000));
+  CHECK(busy_after(15, 0) == Millis(10'000));
+  CHECK(busy_after(20, 0) == Millis(0));
+  CHECK(busy_after(25, 9) == Millis(5'000));
+}
+
+TEST_CASE("ingress: the answers of a server add up over its backends, also after it was deleted") {
+  const WallTime now(std::chrono::hours(1));
+  ServerHistory history;
+  const ServerCounters first{{{"web:http/10.0.0.1:80", {10, 4}}, {"web:http:a1/10.0.0.1:80", {5}}},
+                             {{"10.0.0.1:80", 3}}};
+  history.record({}, first, now);
+  history.record(first, {{{"web:http/10.0.0.1:80", {2, 1}}}, first.unavailable},
+                 now + Millis(20'000));
+  const auto servers = history.report("web", now + Millis(20'000));
+  REQUIRE(servers.size() == 1);
+  CHECK(servers[0].total == protocol::Answers{17, 5, 3});
+  CHECK(servers[0].recent == protocol::RecentAnswers{{2, 1}, {17, 5, 3}, {17, 5, 3}});
+  history.record({}, {}, now + std::chrono::minutes(6));
+  CHECK(history.report("", now).empty());
+}
+
 TEST_CASE("ingress: unhealthy endpoints are the last resort, and a missing port is a problem") {
   std::vector<Endpoint> endpoints(2);
   endpoints[0].address = endpoints[1].address = "10.0.0.1";

@@ -1,6 +1,7 @@
 // Selects lines of a log by time and text, and masks secrets in them. It does no I/O.
 #pragma once
 
+#include <deque>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -8,25 +9,30 @@
 #include "model/core/output_mask.h"
 #include "protocol/logs.h"
 
-namespace cctl::shim {
+namespace cctl::protocol {
 
 class LogFilter {
  public:
-  explicit LogFilter(const protocol::LogsRequest& request);
+  explicit LogFilter(const LogsRequest& request);
 
-  // The matching lines, with their newlines. An incomplete last line waits for the next call. The
-  // search sees the masked text, so that it cannot be used to guess a secret.
+  // The matching lines and their context, with their newlines. An incomplete last line waits for
+  // the next call. The search sees the masked text, so that it cannot be used to guess a secret.
   std::vector<std::string> feed(std::string_view bytes, const std::vector<std::string>& secrets);
   bool isPastEnd() const { return is_past_end_; }
 
  private:
+  void take(std::string line, bool matches, std::vector<std::string>& selected);
+
   const std::string since_;  // as lines begin; empty: no limit
   const std::string until_;
   const std::string grep_;
+  const size_t context_;
+  std::deque<std::string> before_;  // the lines since the last one that was selected
+  size_t after_ = 0;                // lines that are still selected because of the last match
   std::vector<std::string> secrets_;
   OutputMask mask_{secrets_};
   std::string partial_;
   bool is_past_end_ = false;
 };
 
-}  // namespace cctl::shim
+}  // namespace cctl::protocol

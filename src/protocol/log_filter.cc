@@ -1,6 +1,8 @@
-#include "shim/logs/log_filter.h"
+#include "protocol/log_filter.h"
 
-namespace cctl::shim {
+#include <algorithm>
+
+namespace cctl::protocol {
 namespace {
 
 constexpr std::string_view kStampShape = "2026-01-01T00:00:00.000Z";
@@ -20,8 +22,21 @@ size_t prefixLength(std::string_view line) {
 
 }  // namespace
 
-LogFilter::LogFilter(const protocol::LogsRequest& request)
-    : since_(stampOf(request.since)), until_(stampOf(request.until)), grep_(request.grep) {}
+LogFilter::LogFilter(const LogsRequest& request)
+    : since_(stampOf(request.since)),
+      until_(stampOf(request.until)),
+      grep_(request.grep),
+      context_(static_cast<size_t>(std::clamp(request.context, 0, kMostContextLines))) {}
+
+void LogFilter::take(std::string line, bool matches, std::vector<std::string>& selected) {
+  before_.push_back(std::move(line));
+  if (!matches && after_ == 0) {
+    if (before_.size() > context_) before_.pop_front();
+    return;
+  }
+  after_ = matches ? context_ : after_ - 1;
+  for (; !before_.empty(); before_.pop_front()) selected.push_back(std::move(before_.front()));
+}
 
 std::vector<std::string> LogFilter::feed(std::string_view bytes,
                                          const std::vector<std::string>& secrets) {
@@ -43,11 +58,11 @@ std::vector<std::string> LogFilter::feed(std::string_view bytes,
     std::string_view text = line.substr(prefix.size());
     const std::string masked = secrets.empty() ? "" : mask_.apply(text);
     if (!secrets.empty()) text = masked;
-    if (text.find(grep_) != std::string_view::npos)
-      lines.push_back(fmt::format("{}{}\n", prefix, text));
+    const bool matches = text.find(grep_) != std::string_view::npos;
+    if (matches || context_ > 0) take(fmt::format("{}{}\n", prefix, text), matches, lines);
   }
   partial_.erase(0, partial_.size() - rest.size());
   return lines;
 }
 
-}  // namespace cctl::shim
+}  // namespace cctl::protocol

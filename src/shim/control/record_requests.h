@@ -1,0 +1,16 @@
+// The requests for the host's records, and for the logs of former instances.
+#pragma once
+
+#include "shim/control/router.h"
+#include "shim/links/links.h"
+#include "shim/records/records.h"
+
+namespace cctl::shim {
+
+// Also has the direct peers and open links sampled. All arguments must outlive the router.
+void addRecordRequests(Router& router, const Parts& parts, Records& records, Links& links);
+
+// Null if the host has no such log.
+std::shared_ptr<LogFile> openFormerLog(const Host& host, const protocol::InstanceRef& instance);
+
+}  // namespace cctl::shim
