@@ -213,6 +213,8 @@ int showDeploy(Context& context, const ops::DeployRequest& request,
   text += failureSummary(outcome.failures, is_verbose);
   if (outcome.post_deploy) text += failureSummary({*outcome.post_deploy}, is_verbose);
   text += causeText(outcome) + evidenceText(outcome) + nextStepText(request, outcome);
+  if (outcome.canary_waits && !outcome.error && !outcome.shares.empty())
+    text += outcome.shares + "\n";
   if (jobs != nullptr && !outcome.error && !outcome.canary_waits) text += jobs->text;
   context.print(text + deployResult(request, outcome) +
                 (timings != nullptr ? timings->text() : ""));

@@ -136,6 +136,13 @@ struct Batch {
   int of(int total) const;  // at least 1; percentages round down
 };
 
+// When the answers to visitors roll an upgrade back.
+struct ErrorLimit {
+  bool is_on = true;
+  std::optional<int> percent{};  // if it is set, a program's own 503 counts too
+  std::optional<Millis> time{};  // if it is set, good answers do not end the wait early
+};
+
 struct Upgrade {
   std::optional<Batch> canary;  // replaced before all others
   Batch batch;
@@ -145,6 +152,7 @@ struct Upgrade {
   Millis observe{0};        // how long new instances must stay ready before they count as good
   int max_failures = 0;     // instances that may fail before all is put back
   int max_unreachable = 0;  // hosts that may be out of reach
+  ErrorLimit errors;
 };
 
 enum class OnChange { kNone, kReload, kRestart };

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "base/url.h"
+#include "model/parse/read_limits.h"
 #include "model/parse/reader.h"
 #include "model/parse/schema.h"
 #include "model/render/secret_uses.h"
@@ -31,14 +32,6 @@ Result<LeaderEvent> parseAlertEvent(std::string_view text) {
     names.emplace_back(leaderEventName(static_cast<LeaderEvent>(i)));
   return fail(Code::kBadInput, "\"{}\" is not one of {}; {}", printable(text),
               fmt::join(names, ", "), spellingHint(text, names, "write one of these"));
-}
-
-// The sign is required, so that 0.9 or 1 cannot be mistaken for a fraction.
-Result<int> parseUsagePercent(std::string_view text) {
-  const auto value =
-      text.ends_with('%') ? parseInteger(text.substr(0, text.size() - 1)) : std::nullopt;
-  if (value && *value >= 1 && *value <= 99) return static_cast<int>(*value);
-  return fail(Code::kBadInput, "\"{}\" is not a percentage from 1% to 99%", printable(text));
 }
 
 // The address becomes a mail header and an argument of sendmail.
@@ -125,7 +118,7 @@ class AlertReader {
     }
     if (above != nullptr)
       threshold.percent =
-          readParsed(*above, node.isMap() ? what + ".above" : what, parseUsagePercent, problems_)
+          readParsed(*above, node.isMap() ? what + ".above" : what, parsePercentage, problems_)
               .value_or(threshold.percent);
     return threshold;
   }

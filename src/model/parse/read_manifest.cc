@@ -5,6 +5,7 @@
 #include "model/core/signals.h"
 #include "model/parse/read_container.h"
 #include "model/parse/read_ingress.h"
+#include "model/parse/read_limits.h"
 #include "model/parse/read_links.h"
 #include "model/parse/read_secrets.h"
 #include "model/parse/read_workload.h"
@@ -758,6 +759,8 @@ class ManifestReader {
                           .value_or(value.observe);
     value.max_failures = readBudget(*upgrade, "max_failures");
     value.max_unreachable = readBudget(*upgrade, "max_unreachable");
+    if (const Node* errors = upgrade->find("errors"))
+      value.errors = readErrorLimit(*errors, problems_);
     upgrade->finish();
   }
 

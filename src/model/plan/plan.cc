@@ -146,6 +146,9 @@ class Planner {
     addWaves(reloads_, batch, &Planner::addReload);
     if (input_.is_upgrade && isUnchecked(*input_.manifest)) observeFirstBatch(plan_);
     if (!canaries_left_) addRemovals();
+    plan_.watches_answers = input_.is_upgrade && !input_.is_known_good &&
+                            !input_.manifest->routes.empty() &&
+                            input_.manifest->upgrade.errors.is_on;
     return std::move(plan_);
   }
 

@@ -195,6 +195,7 @@ struct Plan {
   std::vector<OldGeneration> strays;
   // Of what is started: those that nothing was known of where they are started.
   std::set<InstanceId> first_there;
+  bool watches_answers = false;  // the answers to visitors can end it
 
   bool empty() const { return waves.empty() && strays.empty(); }
 };

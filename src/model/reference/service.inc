@@ -1601,6 +1601,36 @@ R"json({
      "type": "string",
      "pattern": "^[0-9]+(ms|s|m|h|d)$"
     },
+    "errors": {
+     "description": "Sets when the 5xx answers to visitors roll back an upgrade of a service with a `route`. A percentage is short for `{above: PERCENTAGE}`. Default: more than half of at least 20 requests fail, within 10s.",
+     "anyOf": [
+      {
+       "enum": [
+        "off"
+       ]
+      },
+      {
+       "type": "string",
+       "pattern": "^[1-9][0-9]?%$"
+      },
+      {
+       "type": "object",
+       "additionalProperties": false,
+       "properties": {
+        "above": {
+         "description": "The share of failed requests that the new instances may have, from 1% to 99%. Default: `50%`, without the program's own 503 answers.",
+         "type": "string",
+         "pattern": "^[1-9][0-9]?%$"
+        },
+        "for": {
+         "description": "The time for which a rollout watches the answers, from 1s to 1h. Default: up to `10s`, and only until enough requests have succeeded.",
+         "type": "string",
+         "pattern": "^[0-9]+(ms|s|m|h|d)$"
+        }
+       }
+      }
+     ]
+    },
     "max_failures": {
      "description": "The number of instances that may fail. Each failed instance is rolled back alone, and the rollout continues. Default: `0`.",
      "type": [

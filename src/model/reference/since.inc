@@ -33,6 +33,7 @@
 {"service", "route.basic_auth", "0.4.0"},
 {"service", "route.unavailable_page", "0.4.0"},
 {"service", "upgrade.min_drain", "0.3.0"},
+{"service", "upgrade.errors", "0.5.0"},
 {"service", "secrets_from", "0.3.0"},
 {"service", "secrets_from.format", "0.4.0"},
 {"service", "processes", "0.3.0"},

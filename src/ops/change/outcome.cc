@@ -37,6 +37,7 @@ void DeployOutcome::takeResult(const Planned& of, const PlanOutcome& done) {
   failures = done.failures;
   unrecorded = done.unrecorded;
   ended_runs = done.results.ended_runs;
+  shares = done.results.shares;
   interrupted_as_before = done.ended_as_before && unfinished.empty();
   ready = countReady(of, done);
   skipped.insert(skipped.end(), done.lost.begin(), done.lost.end());
@@ -46,7 +47,7 @@ ChangeEnd DeployOutcome::end() const {
   if (error) return ChangeEnd::of(error);
   std::vector<std::string> parts;
   for (const InstanceFailure& one : failures) parts.push_back(one.text());
-  if (planned.canary_only) parts.emplace_back("stopped after the canary");
+  if (planned.canary_only) parts.emplace_back(kStoppedAfterCanary);
   if (post_deploy) parts.push_back(post_deploy->problem);
   for (const HostName& host : skipped) parts.push_back(fmt::format("left out: {}", host));
   return parts.empty() ? ChangeEnd()
@@ -67,6 +68,7 @@ DeployOutcome combineOutcomes(const DeployOutcomes& outcomes) {
     appendTo(all.evidence, one.evidence);
     appendTo(all.ended_runs, one.ended_runs);
     if (all.advice.empty()) all.advice = one.advice;
+    if (all.shares.empty()) all.shares = one.shares;
     if (!all.post_deploy) all.post_deploy = one.post_deploy;
     all.instances += one.instances;
     all.ready += one.ready;

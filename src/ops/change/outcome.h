@@ -24,6 +24,7 @@ struct DeployOutcome : ChangeOutcome {
   std::vector<std::string> evidence;   // directories that were written
   std::vector<InstanceId> ended_runs;  // jobs whose run was stopped before it had finished
   std::string advice;                  // on dependencies that are not deployed
+  std::string shares;                  // of failed requests, on the new and the old instances
   std::optional<InstanceFailure> post_deploy;  // its failure; the rollout stays
 
   void takeResult(const Planned& of, const PlanOutcome& done);

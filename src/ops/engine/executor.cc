@@ -1,6 +1,7 @@
 #include "ops/engine/executor.h"
 
 #include "base/append.h"
+#include "ops/engine/answer_watch.h"
 #include "ops/engine/steps.h"
 
 namespace cctl::ops {
@@ -73,16 +74,24 @@ bool isCoveredByNext(const Wave& wave, size_t index, const Progress& progress) {
          checkBefore(wave.steps[index + 1], progress).items == observe->items;
 }
 
-Result<void> executeSteps(const Execution& run, const Wave& wave, Progress& progress) {
+Result<void> executeStep(const Execution& run, const Wave& wave, size_t index, Progress& progress) {
+  const Step& planned = wave.steps[index];
+  if (isEmpty(without(planned, progress.failed()))) return {};
+  run.operation.reached(stepName(planned));
+  CCTL_CHECK(checkNotInterrupted(run, progress));
+  if (run.lease != nullptr && !run.lease->regain()) return fail(run.lease->lost());
+  CCTL_CHECK(performAndAdvance(run, checkBefore(planned, progress), progress));
+  progress.done.push_back(without(planned, progress.failed()));
+  return isCoveredByNext(wave, index, progress) ? Result<void>()
+                                                : performAndAdvance(run, planned, progress);
+}
+
+Result<void> executeSteps(const Execution& run, const Wave& wave, AnswerWatch& answers,
+                          Progress& progress) {
   for (size_t i = 0; i < wave.steps.size(); ++i) {
-    const Step& planned = wave.steps[i];
-    if (isEmpty(without(planned, progress.failed()))) continue;
-    run.operation.reached(stepName(planned));
-    CCTL_CHECK(checkNotInterrupted(run, progress));
-    if (run.lease != nullptr && !run.lease->regain()) return fail(run.lease->lost());
-    CCTL_CHECK(performAndAdvance(run, checkBefore(planned, progress), progress));
-    progress.done.push_back(without(planned, progress.failed()));
-    if (!isCoveredByNext(wave, i, progress)) CCTL_CHECK(performAndAdvance(run, planned, progress));
+    answers.beforeStep(wave, i, progress);
+    CCTL_CHECK(executeStep(run, wave, i, progress));
+    CCTL_CHECK(answers.afterStep(wave, i, progress));
   }
   return {};
 }
@@ -98,11 +107,12 @@ Result<void> containCrashes(const Execution& run, Progress& progress,
 }
 
 // All started instances are verified before and after the last wave, which has the removals.
-Result<void> executeWave(const Execution& run, const Plan& plan, size_t index, Progress& progress) {
+Result<void> executeWave(const Execution& run, const Plan& plan, size_t index, AnswerWatch& answers,
+                         Progress& progress) {
   const Wave& wave = plan.waves[index];
   if (!wave.title.empty()) run.operation.events.phase((wave.canary ? "canary: " : "") + wave.title);
   beginWave(progress, wave);
-  CCTL_CHECK(executeSteps(run, wave, progress));
+  CCTL_CHECK(executeSteps(run, wave, answers, progress));
   const bool is_near_end = index + 2 >= plan.waves.size();
   return containCrashes(run, progress, is_near_end ? std::nullopt : std::optional(index));
 }
@@ -132,8 +142,9 @@ Result<void> executeAll(const Execution& run, const Plan& plan, Progress& progre
   advance(progress, adopted);
   progress.is_undoable = !adopted.error;
   if (adopted.error) return fail(*adopted.error);
+  AnswerWatch answers(run, plan, progress);
   for (size_t i = 0; i < plan.waves.size() && !progress.spent; ++i)
-    CCTL_CHECK(executeWave(run, plan, i, progress));
+    CCTL_CHECK(executeWave(run, plan, i, answers, progress));
   advance(progress, findLostSince(run, progress));
   return {};
 }
@@ -151,7 +162,8 @@ void verifyStarted(const Execution& run, Progress& progress) {
 }
 
 void finishWave(const Execution& run, const Wave& rest, Progress& progress) {
-  if (const Result<void> done = executeSteps(run, rest, progress); !done)
+  AnswerWatch none(run, Plan(), progress);
+  if (const Result<void> done = executeSteps(run, rest, none, progress); !done)
     progress.error = done.error();
 }
 

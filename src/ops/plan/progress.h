@@ -67,6 +67,7 @@ struct Results {
   std::set<InstanceId> down{};           // no generation that clients knew runs
   std::set<InstanceId> pinned{};         // new generations that stay, because clients may use them
   std::vector<Error> undo_errors{};
+  std::string shares{};    // of failed requests, if visitors have come
   bool is_marked = false;  // a MarkStep may have been recorded
   bool views_unreachable = false;
   bool has_swapped = false;

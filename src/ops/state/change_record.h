@@ -34,6 +34,9 @@ enum class Ending { kDone, kFailed, kRolledBack, kPartial, kInterrupted };
 std::string_view endingName(Ending ending);  // "done", "rolled-back", …
 std::optional<Ending> endingFromName(std::string_view name);
 
+// The detail of a rollout that has done all that `--canary-only` asks for.
+inline constexpr char kStoppedAfterCanary[] = "stopped after the canary";
+
 // How an operation ended, in words for people behind it.
 struct ChangeEnd {
   Ending ending = Ending::kDone;

@@ -1,0 +1,128 @@
+#include "ops/engine/answer_watch.h"
+
+#include <algorithm>
+
+#include "ops/core/proxy_counts.h"
+
+namespace cctl::ops {
+namespace {
+
+constexpr Millis kCountAnswersEvery{250};
+
+std::set<InstanceId> renewedIn(const Wave& wave) {
+  const std::vector<InstanceId> ids = instancesOf(renewedBy(planOf(wave.steps)));
+  return {ids.begin(), ids.end()};
+}
+
+AnswerTally::Addresses publishedAddresses(const Progress& progress,
+                                          const std::set<InstanceId>& ids) {
+  AnswerTally::Addresses addresses;
+  for (const Endpoint& endpoint : progress.published)
+    for (const auto& [name, port] : endpoint.ports)
+      if (ids.contains(endpoint.instance)) addresses.insert(serverAddress(endpoint.address, port));
+  return addresses;
+}
+
+}  // namespace
+
+AnswerWatch::AnswerWatch(const Execution& run, const Plan& plan, const Progress& progress)
+    : run_(run), clock_(run.operation.runtime()) {
+  if (!plan.watches_answers) return;
+  proxies_ = proxyHostsOf(run.operation.inventory());
+  if (!run.limits.resumes) return;
+  tally_ = AnswerTally(publishedAddresses(progress, {plan.kept.begin(), plan.kept.end()}));
+  fresh_instances_ = plan.kept.size();
+}
+
+// Whether the old and the new version answer at the same address until the wave ends.
+bool AnswerWatch::isMixed(const Wave& wave) const {
+  return !itemsOf<ReloadStep>(planOf(wave.steps)).empty() ||
+         (std::ranges::any_of(run_.manifest().ports, &Port::socket) &&
+          std::holds_alternative<StartStep>(wave.steps.front()));
+}
+
+// A proxy that has failed to answer is not waited for again.
+void AnswerWatch::count() {
+  std::erase_if(proxies_, [&](const HostName& host) { return run_.operation.deaf.contains(host); });
+  AnswerTally::Counts counts;
+  for (auto& [host, reply] :
+       askProxies(run_.operation, proxies_,
+                  {.service = run_.service().str(), .servers = true, .is_fresh = true}))
+    counts[host] = std::move(reply.servers);
+  std::erase_if(proxies_, [&](const HostName& host) { return !counts.contains(host); });
+  tally_.take(counts, clock_.elapsed());
+  has_counted_ = true;
+}
+
+void AnswerWatch::open(const Wave& wave, const Progress& progress) {
+  count();
+  AnswerTally::Addresses addresses;
+  const std::set<InstanceId> failed = progress.failed();
+  for (const InstanceId& id : renewedIn(wave)) {
+    const auto running = progress.results.started.find(id);
+    if (running == progress.results.started.end() || failed.contains(id)) continue;
+    const auto host = run_.operation.fleet.await(running->second.host);
+    if (!host) continue;
+    ++fresh_instances_;
+    for (const auto& [name, port] : running->second.ports)
+      addresses.insert(serverAddress((*host)->published_address, port));
+  }
+  const size_t all = std::max({progress.published.size(), fresh_instances_, size_t{1}});
+  tally_.open(addresses, static_cast<double>(fresh_instances_) / static_cast<double>(all));
+}
+
+void AnswerWatch::beforeStep(const Wave& wave, size_t index, const Progress& progress) {
+  if (proxies_.empty() || renewedIn(wave).empty()) return;
+  const bool is_mixed = isMixed(wave);
+  if (index == 0 && (is_mixed || !has_counted_)) count();
+  if (index == 0 && is_mixed) tally_.suspend(publishedAddresses(progress, renewedIn(wave)));
+  if (!is_mixed && std::holds_alternative<PublishStep>(wave.steps[index])) open(wave, progress);
+}
+
+Result<void> AnswerWatch::afterStep(const Wave& wave, size_t index, Progress& progress) {
+  if (proxies_.empty() || renewedIn(wave).empty()) return {};
+  if (!isMixed(wave))
+    return std::holds_alternative<PublishStep>(wave.steps[index]) ? judge(progress)
+                                                                  : Result<void>();
+  if (index + 1 < wave.steps.size()) return {};
+  open(wave, progress);
+  return judge(progress);
+}
+
+Result<void> AnswerWatch::judge(Progress& progress) {
+  Operation& operation = run_.operation;
+  const auto verdict_now = [&] {
+    return judgeAnswers(tally_.evidence(), run_.manifest().upgrade.errors, waited_);
+  };
+  AnswerVerdict verdict = verdict_now();
+  if (verdict == AnswerVerdict::kWait) operation.events.phase("watching the answers to visitors");
+  while (verdict == AnswerVerdict::kWait && !proxies_.empty()) {
+    const Timer timer(operation.runtime());
+    CCTL_CHECK(operation.runtime().sleep(kCountAnswersEvery, operation.cancel));
+    count();
+    waited_ += timer.elapsed();
+    verdict = verdict_now();
+  }
+  const AnswerEvidence evidence = tally_.evidence();
+  const std::string shares = sharesText(evidence.fresh, evidence.old);
+  if (evidence.fresh.total > 0) progress.results.shares = shares;
+  if (verdict == AnswerVerdict::kWait || verdict == AnswerVerdict::kUnknown) return {};
+  proxies_.clear();
+  const std::string& service = run_.service().str();
+  const std::string advice = fmt::format("see 'clusterctl logs {}'", service);
+  if (verdict == AnswerVerdict::kGood)
+    operation.events.step(service, shares);
+  else if (verdict == AnswerVerdict::kUnavailable)
+    operation.events.warning(
+        service,
+        fmt::format("{}. A 503 may mean maintenance, so the rollout goes on; {}", shares, advice));
+  else if (run_.manifest().stateful)
+    operation.events.warning(
+        service, fmt::format("{}. It may have changed its data, so the rollout goes on; {}", shares,
+                             advice));
+  else
+    return fail(Code::kFailed, "{}: {}; {}", service, shares, advice);
+  return {};
+}
+
+}  // namespace cctl::ops

@@ -1,0 +1,34 @@
+// Watches the answers to visitors during a rollout, until they have shown the new instances to be
+// good or worse. The executor calls it around the steps of each wave.
+#pragma once
+
+#include "ops/engine/execution.h"
+#include "ops/plan/answer_verdict.h"
+
+namespace cctl::ops {
+
+class AnswerWatch {
+ public:
+  // `run` must outlive it.
+  AnswerWatch(const Execution& run, const Plan& plan, const Progress& progress);
+
+  void beforeStep(const Wave& wave, size_t index, const Progress& progress);
+  // Fails if the new instances are worse, and if its wait is interrupted.
+  [[nodiscard]] Result<void> afterStep(const Wave& wave, size_t index, Progress& progress);
+
+ private:
+  bool isMixed(const Wave& wave) const;
+  void count();
+  void open(const Wave& wave, const Progress& progress);
+  [[nodiscard]] Result<void> judge(Progress& progress);
+
+  const Execution& run_;
+  std::vector<HostName> proxies_;  // empty: there is nothing more to watch
+  AnswerTally tally_;
+  const Timer clock_;
+  bool has_counted_ = false;
+  size_t fresh_instances_ = 0;
+  Millis waited_{0};
+};
+
+}  // namespace cctl::ops

@@ -1,0 +1,69 @@
+// Decides from the answers to visitors whether the new instances of a rollout are worse than the
+// old ones. Pure.
+#pragma once
+
+#include <map>
+#include <set>
+#include <string>
+
+#include "model/config/manifest.h"
+#include "protocol/traffic.h"
+
+namespace cctl::ops {
+
+struct AnswerEvidence {
+  protocol::Answers fresh{};   // of the new instances
+  protocol::Answers old{};     // of the others, since five minutes before the rollout
+  protocol::Answers latest{};  // the last of those before the newest instances got visitors
+  protocol::Answers beside{};  // those since
+  double rate = 0;             // requests a second that the new instances can expect
+};
+
+enum class AnswerVerdict {
+  kWait,
+  kUnknown,  // waiting would not decide it; a later wave may
+  kGood,
+  kUnavailable,  // worse, but through the program's own 503
+  kWorse,
+};
+// `waited` is the time that the rollout has waited for answers so far.
+AnswerVerdict judgeAnswers(const AnswerEvidence& evidence, const ErrorLimit& limit, Millis waited);
+
+// "3 of 40 requests (7.5%) failed on the new instances, and 0 of 200 (0%) on the old ones"
+std::string sharesText(const protocol::Answers& fresh, const protocol::Answers& old);
+
+// Sorts the counts of the proxies into evidence. Addresses are those of ServerTraffic.
+class AnswerTally {
+ public:
+  using Addresses = std::set<std::string>;
+  using Counts = std::map<HostName, std::vector<protocol::ServerTraffic>>;  // by proxy
+
+  // An earlier command has started the instances at `fresh`.
+  explicit AnswerTally(Addresses fresh = {}) : fresh_(std::move(fresh)) {}
+
+  // A proxy may be missing. `now` is the time since any fixed moment.
+  void take(const Counts& counts, Millis now);
+  // Until the next open(), both versions may answer at these addresses.
+  void suspend(Addresses addresses) { suspended_ = std::move(addresses); }
+  // New instances answer at these addresses from now on. They and the earlier ones get `share` of
+  // the requests.
+  void open(const Addresses& addresses, double share);
+  AnswerEvidence evidence() const;
+
+ private:
+  void takePast(const std::vector<protocol::ServerTraffic>& servers);
+
+  Addresses fresh_;
+  Addresses suspended_;
+  std::map<HostName, std::map<std::string, protocol::Answers>> totals_;
+  protocol::RecentAnswers fresh_past_;
+  protocol::RecentAnswers old_past_;
+  protocol::Answers fresh_since_;
+  std::vector<protocol::Answers> old_since_;  // one for each take()
+  size_t opened_at_ = 0;                      // an index into that
+  double share_ = 0;
+  std::optional<Millis> began_;
+  Millis elapsed_{0};
+};
+
+}  // namespace cctl::ops
