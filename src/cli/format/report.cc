@@ -114,7 +114,8 @@ void warnMissed(Context& context, const ops::HostErrors& missed) {
       continue;
     }
     if (!wasReached(error)) {
-      unreached.emplace(host, error);
+      if (const auto pool = context.hosts(); !pool || (*pool)->isNews(host))
+        unreached.emplace(host, error);
       continue;
     }
     const std::string_view mend = error.code == Code::kNoSpace

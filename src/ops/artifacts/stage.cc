@@ -10,6 +10,7 @@
 #include "ops/artifacts/leader_copy.h"
 #include "ops/artifacts/specs.h"
 #include "ops/core/host_errors.h"
+#include "ops/core/unreachable.h"
 #include "protocol/staging.h"
 
 namespace cctl::ops {
@@ -152,8 +153,8 @@ size_t stageOrWarn(Operation& operation, const Staging& staging, const std::vect
   const ReleaseInfo& info = staging.release.info;
   for (const auto& [name, error] : errors)
     if (error.code != Code::kCancelled)
-      operation.events.warning(
-          name.str(),
+      warnOfHost(
+          operation, name, error,
           fmt::format("{} {} was not staged here for {}; deploy it again to retry: {}",
                       info.service, info.version, purpose, withoutHost(name, error.message)));
   return names.size() - errors.size();

@@ -2,6 +2,7 @@
 
 #include "model/core/node_set.h"
 #include "ops/core/host_errors.h"
+#include "ops/core/unreachable.h"
 
 namespace cctl::ops {
 
@@ -58,8 +59,7 @@ Result<ConcernedHosts> awaitConcerned(Operation& operation, const std::vector<Ho
                 error.message);
   }
   for (const auto& [host, error] : errors) {
-    if (operation.fleet.isNews(host))
-      operation.events.warning(host.str(), "left out: " + error.message);
+    warnOfHost(operation, host, error, "left out: " + error.message);
     concerned.skipped.push_back(host);
   }
   return concerned;

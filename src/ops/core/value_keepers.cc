@@ -5,6 +5,7 @@
 #include "base/digest.h"
 #include "model/render/secret_uses.h"
 #include "ops/core/command_snapshot.h"
+#include "ops/core/unreachable.h"
 #include "ops/state/secret_record.h"
 
 namespace cctl::ops {
@@ -189,8 +190,8 @@ Result<void> commitValues(Operation& operation, const ValueUpdate& update) {
   for (const auto& [host, error] : errors) {
     current.erase(host);
     if (!update.values.secrets.empty())
-      operation.events.warning(
-          host.str(),
+      warnOfHost(
+          operation, host, error,
           fmt::format("did not store the secrets of {0}; 'clusterctl apply {0}' tries again: {1}",
                       service, withoutHost(host, error.message)));
   }

@@ -2,6 +2,7 @@
 
 #include "model/config/dependency_graph.h"
 #include "ops/core/name_push.h"
+#include "ops/core/unreachable.h"
 #include "ops/engine/deployed.h"
 #include "ops/engine/transaction.h"
 
@@ -29,6 +30,15 @@ std::string notFollowedText(const std::string& instances, const std::string& cau
   return fmt::format(
       "was not brought up to date with new endpoints, the next command tries again{}{}: {}",
       instances.empty() ? "" : " with ", instances, cause);
+}
+
+void warnOfOldEndpoints(Operation& operation, const Placed& placed, const Error& error) {
+  const std::string text =
+      "still has the old endpoints, the next command that reaches it brings it up to date: " +
+      withoutHost(placed.host, error.message);
+  if (error.code == Code::kUnreachable)
+    return warnOfUnreachable(operation, placed.host, fmt::format("{}: {}", placed.instance, text));
+  operation.events.warning(placed.instance.text(), text);
 }
 
 // The deployed specs are unknown, so the inventory says which services are concerned.
@@ -70,10 +80,7 @@ bool reportFollowing(Operation& operation, const ServiceName& service, Why why,
     }
   for (const auto& [placed, error] : seen.details.renderings.unknown)
     if (error.code != Code::kBadInput && (why != Why::kLookedFor || error.code == Code::kCancelled))
-      operation.events.warning(
-          placed.instance.text(),
-          "still has the old endpoints, the next command that reaches it brings it up to date: " +
-              error.message);
+      warnOfOldEndpoints(operation, placed, error);
   const Result<void> result = resultOfFollowing(done);
   if (result || (result.error().code == Code::kLocked && why == Why::kLookedFor)) return is_unfit;
   const std::string& cause = result.error().message;

@@ -5,6 +5,7 @@
 #include "base/append.h"
 #include "ops/core/contacts.h"
 #include "ops/core/observe.h"
+#include "ops/core/unreachable.h"
 #include "ops/engine/dependants.h"
 #include "ops/engine/deployed.h"
 #include "ops/state/supervision.h"
@@ -45,8 +46,8 @@ void warnOfRemaining(Operation& operation, const Snapshot& snapshot, const Recon
   for (const std::string& host : desired.left_on)
     if (extent != Extent::kDrySync && !snapshot.hosts.contains(HostName(host)) &&
         !inUseAmong(operation.fleet, {HostName(host)}).empty())
-      operation.warnOnce(
-          host,
+      warnOfUnreachable(
+          operation, HostName(host),
           fmt::format("is unreachable, as it was when {} was changed: instances that were moved "
                       "or removed may still run there until 'clusterctl sync' reaches it",
                       snapshot.service));

@@ -2,6 +2,7 @@
 
 #include "ops/core/contacts.h"
 #include "ops/core/host_settings.h"
+#include "ops/core/unreachable.h"
 
 namespace cctl::ops {
 
@@ -23,7 +24,11 @@ Result<void> tolerateStaleViews(Operation& operation, const Limits& limits, std:
   lost.insert(limits.skipped.begin(), limits.skipped.end());
   for (const auto& [host, why] : stale) lost.insert(host);
   if (stale.empty() || limits.tolerates_stale_views || lost.size() <= limits.most_unreachable) {
-    for (const auto& [host, why] : stale) operation.warnOnce(host.str(), why);
+    for (const auto& [host, why] : stale)
+      if (operation.deaf.contains(host) || !operation.fleet.await(host))
+        warnOfUnreachable(operation, host, why);
+      else
+        operation.warnOnce(host.str(), why);
     return {};
   }
   const auto& [host, why] = *stale.begin();

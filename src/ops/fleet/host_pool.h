@@ -94,7 +94,7 @@ class HostPool {
   virtual bool isWatched() const { return false; }
   // Unless the host answers at once: fails its requests, and every later await(), with `why`.
   virtual void abandonIfSilent(const HostName& /*host*/, const Error& /*why*/) {}
-  // True only the first time for each host, so that a skipped host is reported once.
+  // True only the first time for each host, so that an unreachable host is reported once.
   virtual bool isNews(const HostName& host) = 0;
 
   virtual const Inventory& inventory() const = 0;

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "ops/core/unreachable.h"
 #include "ops/ingress/certificate_orders.h"
 #include "ops/ingress/deployed_routes.h"
 #include "ops/ingress/ingress_report.h"
@@ -28,9 +29,9 @@ void reportPush(Operation& operation, const Result<IngressPush>& push, Propagati
   const auto& settings = operation.inventory().ingress;
   for (const auto& [host, error] : push->unreachable)
     if (settings && std::ranges::count(settings->hosts, host) > 0)
-      operation.warnOnce(host.str(),
-                         "its proxy gets no new routes or certificates until a master or "
-                         "'clusterctl sync' reaches it");
+      warnOfUnreachable(operation, host,
+                        "its proxy gets no new routes or certificates until a master or "
+                        "'clusterctl sync' reaches it");
   for (const auto& [host, why] : push->record.faults) {
     operation.warnOnce(host, "ingress: " + why);
     propagation.stale_view = fmt::format("{}: ingress: {}", host, why);
