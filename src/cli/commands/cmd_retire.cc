@@ -2,14 +2,19 @@
 #include <CLI/CLI.hpp>
 #include <nlohmann/json.hpp>
 
+#include "base/append.h"
+#include "base/typed_time.h"
 #include "cli/command.h"
 #include "cli/exit_codes.h"
+#include "cli/format/past_clients_text.h"
 #include "cli/format/plan_text.h"
 #include "cli/format/report.h"
 #include "cli/processes.h"
+#include "cli/since.h"
 #include "model/config/dependency_graph.h"
 #include "model/config/master_service.h"
 #include "ops/commands/retire.h"
+#include "ops/core/unreachable.h"
 
 namespace cctl::cli {
 namespace {
@@ -69,12 +74,13 @@ std::string clientsTable(const std::vector<ops::SeenClient>& clients, const Pain
 struct ClientsOptions {
   std::string service;
   std::string watch = "0s";
+  std::string since;
 };
 
 Result<ops::ClientsRequest> clientsRequest(const ClientsOptions& options) {
   ops::ClientsRequest request;
   CCTL_TRY(request.service, asUsage(parseServiceName(options.service)));
-  auto watch = parseDuration(options.watch);
+  auto watch = parseTypedDuration(options.watch);
   if (!watch) return fail(Code::kUsage, "--for: {}", watch.error().message);
   request.watch = *watch;
   return request;
@@ -107,7 +113,21 @@ std::string clientsSummary(const ops::ClientsRequest& request, const ops::Client
   return text + "\n";
 }
 
+Result<int> runPastClients(Context& context, const ClientsOptions& options) {
+  CCTL_TRY(const ServiceName service, asUsage(parseServiceName(options.service)));
+  CCTL_TRY(const Since since, parseSince(options.since));
+  if (*since.time > SystemClock().wall()) return fail(Code::kUsage, "--since is in the future");
+  CCTL_TRY(ops::Operation * operation, context.operation());
+  CCTL_CHECK(context.checkKnown(service));
+  const ops::PastClients past = ops::findPastClients(*operation, service, *since.time);
+  if (operation->isCancelled()) return kExitInterrupted;
+  context.printEither({{"format", 1}, {"service", service.str()}, {"past", pastClientsJson(past)}},
+                      pastClientsText(service, past, context.painter()));
+  return past.unknown.empty() ? kExitOk : kExitUnreachable;
+}
+
 Result<int> runClients(Context& context, const ClientsOptions& options) {
+  if (!options.since.empty()) return runPastClients(context, options);
   CCTL_TRY(const ops::ClientsRequest request, clientsRequest(options));
   CCTL_TRY(ops::Operation * operation, context.operation());
   CCTL_CHECK(context.checkKnown(request.service));
@@ -134,7 +154,8 @@ Result<int> runClients(Context& context, const ClientsOptions& options) {
 Run defineClients(CLI::App& app) {
   auto options = std::make_shared<ClientsOptions>();
   app.add_option("SERVICE", options->service)->required();
-  app.add_option("--for", options->watch);
+  CLI::Option* const watch = app.add_option("--for", options->watch);
+  app.add_option("--since", options->since)->excludes(watch);
   return [options](Context& context) {
     return forEachProcess(context, *options, &ClientsOptions::service, runClients);
   };
@@ -157,6 +178,9 @@ std::string obstaclesText(const ServiceName& service, const ops::RetireView& vie
   for (const ops::SeenClient& seen : view.clients.clients)
     text += fmt::format("  connected to {}: {}\n", printable(seen.client.instance),
                         clientName(seen.client));
+  for (const std::string& route : view.busy_routes)
+    text +=
+        fmt::format("  its route {} has served requests throughout the last 15 seconds\n", route);
   return text.empty() ? text : fmt::format("{} is in use:\n{}", service, text);
 }
 
@@ -185,6 +209,7 @@ Json retireJson(const ServiceName& service, const ops::RetireView& view,
   json["format"] = 1, json["service"] = service.str(), json["version"] = view.version;
   json["dependants"] = dependants, json["removed"] = removed, json["skipped_hosts"] = skipped;
   json["failed_hosts"] = failed, json["missed_hosts"] = missed, json["dry_run"] = dry_run;
+  json["busy_routes"] = view.busy_routes, json["past"] = pastClientsJson(view.past);
   if (dry_run) json["would_follow"] = dependantsJson(outcome.dependants);
   json["error"] =
       outcome.failed.empty() ? Json() : Json(ops::describeHostErrors(outcome.failed).message);
@@ -206,6 +231,11 @@ std::string retireText(const ServiceName& service, const ops::RetireOutcome& out
   if (retireExitCode(outcome) != kExitOk)
     return text + "; run the same command again to remove the rest\n";
   return text + "; its history, logs, data and releases stay\n";
+}
+
+void showPastClients(Context& context, const ServiceName& service, const ops::RetireView& view) {
+  if (!context.json() && view.exists())
+    context.print(pastClientsText(service, view.past, context.painter()));
 }
 
 // Refused, or agreed to. `obstacles` is shown either way.
@@ -235,9 +265,9 @@ Result<int> runRetire(Context& context, const RetireOptions& options) {
     CCTL_CHECK(inventory->service(options.service));
     return fail(Code::kNotFound, "{} is not deployed: there is nothing to retire", service);
   }
-  if (!view.clients.unknown.empty())
-    context.progress().warning(foldHosts(view.clients.unknown),
-                               "could not be asked who is connected");
+  for (const auto& [host, error] : view.clients.unknown)
+    ops::warnOfHost(*operation, host, error, "could not be asked who is connected");
+  if (!options.is_approved) showPastClients(context, service, view);
   const Result<void> allowed = mayRetire(context, service, options, view);
   if (!allowed && allowed.error().code == Code::kRefused && context.json()) {
     const int refused = exitCodeOf(Code::kRefused);
@@ -275,6 +305,8 @@ Result<int> retireProcesses(Context& context, RetireOptions options) {
   for (const ServiceName& process : target.processes) {
     CCTL_TRY(const ops::RetireView view, ops::examineRetire(*operation, process));
     whole.placement.insert(whole.placement.end(), view.placement.begin(), view.placement.end());
+    showPastClients(context, process, view);
+    appendTo(whole.busy_routes, view.busy_routes);
     for (const ServiceName& dependent : view.dependants)
       if (!target.includes(dependent)) whole.dependants.push_back(dependent);
     for (const ops::SeenClient& seen : view.clients.clients)
@@ -305,7 +337,7 @@ Run defineRetire(CLI::App& app) {
 std::vector<Command> retireCommands() {
   return {
       looking({"clients",
-               "List the processes that are connected to a service",
+               "List the present or past clients of a service",
                "Monitoring",
                defineClients,
                {}}),

@@ -3,38 +3,26 @@
 #include <nlohmann/json.hpp>
 #include <thread>
 
+#include "base/append.h"
 #include "cli/command.h"
 #include "cli/exit_codes.h"
 #include "cli/format/log_lines.h"
 #include "cli/format/outage_text.h"
 #include "cli/format/report.h"
 #include "cli/processes.h"
+#include "cli/since.h"
 #include "cli/terminal/output.h"
 #include "model/core/output_mask.h"
 #include "ops/core/probe.h"
 #include "ops/queries/inspect.h"
 #include "ops/queries/known_names.h"
+#include "ops/queries/log_sources.h"
+#include "protocol/log_filter.h"
+#include "protocol/records.h"
 #include "transport/fan_out.h"
 
 namespace cctl::cli {
 namespace {
-
-struct Since {
-  std::optional<WallTime> time;  // nullopt: all there is
-  bool is_ago = false;           // by each host's own clock then
-};
-
-// "10m" ago, or a time.
-Result<Since> parseSince(const std::string& text, const char* option = "--since") {
-  if (text.empty()) return Since{};
-  if (const auto ago = parseDuration(text)) return Since{SystemClock().wall() - *ago, true};
-  auto time = parseTime(text);
-  if (!time)
-    return fail(Code::kUsage,
-                "{}: \"{}\" is neither a duration like 10m nor a time like 2026-11-23T10:00:00Z",
-                option, text);
-  return Since{*time, false};
-}
 
 // ---- logs ------------------------------------------------------------------------------------
 
@@ -47,6 +35,7 @@ struct LogsOptions {
   std::string since;
   std::string until;
   std::string grep;
+  int context = 0;
   std::optional<int> lines;
   bool follow = false;
 };
@@ -80,68 +69,55 @@ int reportStreams(Context& context, const std::vector<HostName>& hosts,
   return errorsExitCode(errors);
 }
 
-Result<std::vector<Placed>> placedInstances(ops::Operation& operation, const Target& target) {
-  operation.fleet.begin(operation.inventory().registry_hosts, ops::Need::kShim);
-  std::vector<Placed> found;
-  for (const ServiceName& service : target.services()) {
-    const auto desired = ops::readDesired(operation.registers, service);
-    if (!desired) {
-      found.clear();
-      break;
-    }
-    for (const Placed& placed : ops::placementOf(service, *desired))
-      if (target.covers(placed.instance)) found.push_back(placed);
-  }
-  if (!found.empty()) return found;
-  // Without the registry, or for what it does not know (any more): ask every host.
-  operation.fleet.begin(operation.inventory().host_order, ops::Need::kShim);
-  ops::HostErrors errors;
-  const auto hosts = ops::connectedOf(operation.fleet, operation.inventory().host_order, errors);
-  for (const auto& [host, report] : ops::probeAll(operation, hosts, target.filter())) {
-    if (!report) continue;
-    for (const auto& status : report->instances) {
-      const Placed placed{{ServiceName(status.service), status.index}, host};
-      if (target.covers(placed.instance) &&
-          std::find(found.begin(), found.end(), placed) == found.end())
-        found.push_back(placed);
-    }
-  }
-  if (found.empty())
-    return fail(Code::kNotFound, "{}: no instance of it is known on any host that answers", target);
-  return found;
-}
-
-// Those that the host has, whether or not they are placed there.
-Result<std::vector<Placed>> instancesOnHost(ops::Operation& operation, const HostName& name,
-                                            const std::optional<Target>& target) {
-  operation.fleet.begin({name}, ops::Need::kShim);
-  CCTL_TRY(ops::HostConnection * host, operation.fleet.await(name));
-  CCTL_TRY(const ops::HostReport report, ops::probeHostStatus(*host, "", operation.cancel));
-  std::vector<Placed> found;
-  for (const protocol::InstanceStatus& status : report.instances) {
-    const Placed placed{{ServiceName(status.service), status.index}, name};
-    if ((!target || target->covers(placed.instance)) &&
-        std::find(found.begin(), found.end(), placed) == found.end())
-      found.push_back(placed);
-  }
-  if (found.empty())
-    return fail(Code::kNotFound, "{}: this host has no instance{}", name,
-                target ? " of " + target->text() : "");
-  return found;
-}
-
-Result<std::vector<Placed>> loggedInstances(Context& context, const LogsOptions& options) {
+Result<ops::LogSources> loggedInstances(Context& context, const LogsOptions& options,
+                                        const Since& since) {
   if (options.target.empty() && options.host.empty())
     return fail(Code::kUsage, "TARGET is required, unless --host is given");
-  std::optional<Target> target;
+  ops::LogQuery query{.is_search = since.time || !options.until.empty() || !options.grep.empty(),
+                      .since = since.time.value_or(WallTime{})};
   if (!options.target.empty()) {
-    CCTL_TRY(target, targetNamed(context, options.target));
-    CCTL_CHECK(context.checkKnown(target->service));
+    CCTL_TRY(query.target, targetNamed(context, options.target));
+    CCTL_CHECK(context.checkKnown(query.target->service));
   }
   CCTL_TRY(ops::Operation * operation, context.operation());
-  if (options.host.empty()) return placedInstances(*operation, *target);
-  CCTL_TRY(const Host* host, operation->inventory().host(options.host));
-  return instancesOnHost(*operation, host->name, target);
+  if (!options.host.empty()) {
+    CCTL_TRY(const Host* host, operation->inventory().host(options.host));
+    query.host = host->name;
+  }
+  CCTL_TRY(ops::LogSources sources, ops::findLogs(*operation, query));
+  // The stream of an instance reports that its host is unreachable.
+  for (const Placed& one : sources.current)
+    if (const auto error = sources.unsearched.find(one.host);
+        error != sources.unsearched.end() && error->second.code != Code::kRefused)
+      sources.unsearched.erase(error);
+  if (!sources.unsearched.empty())
+    context.progress().warning("", "not searched for the output of moved or removed instances: " +
+                                       ops::describeHostErrors(sources.unsearched).message);
+  return sources;
+}
+
+// A host cannot mask the log of an instance that it no longer has, so a master masks it with the
+// secrets of the current instances. Without them it skips the log.
+std::map<ServiceName, std::vector<std::string>> secretsForFormer(ops::Operation& operation,
+                                                                 ops::LogSources& sources) {
+  std::map<ServiceName, std::vector<std::string>> secrets;
+  std::erase_if(sources.former, [&](const Placed& former) {
+    const ServiceName& service = former.instance.service;
+    if (secrets.contains(service)) return false;
+    const auto desired = ops::readDesired(operation.registers, service).value_or(ops::Desired());
+    for (const Placed& current : ops::placementOf(service, desired)) {
+      operation.fleet.begin({current.host}, ops::Need::kShim);
+      if (auto spec = ops::generationOn(operation, current, 0))
+        return !secrets.emplace(service, std::move(spec->secrets)).second;
+    }
+    operation.events.warning(
+        former.instance.text(),
+        fmt::format(
+            "has earlier output on {}, whose secrets a master cannot mask; read it over SSH",
+            former.host));
+    return true;
+  });
+  return secrets;
 }
 
 // The log of one instance, and where its lines go.
@@ -155,11 +131,14 @@ struct LogReader {
   std::optional<OutputMask> mask{};  // for a shim that cannot mask
 
   // What a master reads goes to the API's clients, so it is masked.
-  Result<void> select(const Since& since, const Since& until, const std::string& grep) {
+  Result<void> select(const Since& since, const Since& until, const LogsOptions& options) {
+    const std::string& grep = options.grep;
     if (grep.empty() && !until.time && !context.inMaster()) return {};
     CCTL_TRY(const ops::HostConnection* host, operation.fleet.await(placed.host));
+    selection.context = options.context;
+    if (options.context > 0) CCTL_CHECK(ops::checkFeatures(*host, {protocol::kRecordsFeature}));
     const Result<void> is_able = ops::checkFeatures(*host, {protocol::kLogSearchFeature});
-    selection.masked = context.inMaster() && is_able;
+    selection.masked = context.inMaster() && is_able && !selection.former;
     if (!grep.empty() || until.time) {
       selection.grep = grep;
       if (since.time) selection.since = cutoff(since);
@@ -218,6 +197,26 @@ Result<void> readExistingLines(const LogReader& log, const Since& since, int lim
   return {};
 }
 
+// A search must see the masked text, so the host then sends all lines, and they are selected here.
+Result<void> readAndMask(const LogReader& log, const Since& since, int limit,
+                         const std::vector<std::string>& secrets) {
+  protocol::LogsRequest request = log.selection;
+  request.instance = log.operation.ref(log.placed.instance);
+  request.lines = limit;
+  if (since.time) request.since = log.cutoff(since);
+  protocol::LogFilter filter(request);
+  if (!std::exchange(request.grep, {}).empty()) request.from.emplace();
+  std::deque<std::string> lines;
+  CCTL_CHECK(ops::streamLogs(
+      log.operation.fleet, log.placed.host, std::move(request), [&](std::string_view bytes) {
+        std::ranges::move(filter.feed(bytes, secrets), std::back_inserter(lines));
+        while (std::ssize(lines) > limit) lines.pop_front();
+      }));
+  LogSplitter splitter([&](LogLine line) { log.merger.add(log.index, std::move(line)); });
+  for (const std::string& line : lines) splitter.add(line);
+  return {};
+}
+
 // One stream delivers both the existing and the new lines, so none is lost between them. An earlier
 // request finds out how far back that stream must start, and where the existing lines end.
 Result<void> followLines(const LogReader& log, const Since& since, int limit) {
@@ -243,8 +242,13 @@ Result<int> runLogs(Context& context, const LogsOptions& options) {
   if (since.time && until.time && *until.time < *since.time)
     return fail(Code::kUsage, "--until is earlier than --since");
   const int limit = options.lines.value_or(since.time ? kMostLogLines : kDefaultLogLines);
-  CCTL_TRY(const std::vector<Placed> placed, loggedInstances(context, options));
+  CCTL_TRY(ops::LogSources sources, loggedInstances(context, options, since));
   CCTL_TRY(ops::Operation * operation, context.operation());
+  std::map<ServiceName, std::vector<std::string>> secrets;
+  if (context.inMaster()) secrets = secretsForFormer(*operation, sources);
+  std::vector<Placed> placed = sources.current;
+  appendTo(placed, sources.former);
+  const auto is_former = [&](size_t i) { return i >= sources.current.size(); };
   std::vector<HostName> hosts;
   for (const Placed& one : placed) hosts.push_back(one.host);
   operation->fleet.begin(hosts, ops::Need::kShim);
@@ -252,7 +256,10 @@ Result<int> runLogs(Context& context, const LogsOptions& options) {
 
   LogMerger merger(placed.size(), [&](size_t i, const std::string& line) {
     if (context.json()) return context.printJsonLine(lineJson(placed[i], line));
-    const std::string prefix = placed.size() > 1 ? placed[i].instance.text() + ": " : "";
+    const std::string prefix = is_former(i)
+                                   ? fmt::format("{}@{}: ", placed[i].instance, placed[i].host)
+                               : sources.current.size() > 1 ? placed[i].instance.text() + ": "
+                                                            : "";
     context.print(prefix + printable(line) + "\n");
   });
   std::jthread impatience;
@@ -262,9 +269,12 @@ Result<int> runLogs(Context& context, const LogsOptions& options) {
   const auto results = ssh::forEachHost<protocol::Empty>(
       placed.size(), fan_out, [&](size_t i) -> Result<protocol::Empty> {
         LogReader log{context, *operation, placed[i], merger, i};
-        const Result<void> done = log.select(since, until, options.grep).and_then([&] {
-          return options.follow ? followLines(log, since, limit)
-                                : readExistingLines(log, since, limit);
+        log.selection.former = is_former(i);
+        const Result<void> done = log.select(since, until, options).and_then([&] {
+          if (is_former(i) && context.inMaster())
+            return readAndMask(log, since, limit, secrets.at(placed[i].instance.service));
+          return options.follow && !is_former(i) ? followLines(log, since, limit)
+                                                 : readExistingLines(log, since, limit);
         });
         merger.caughtUp(i);
         return done.map([] { return protocol::Empty{}; });
@@ -279,7 +289,10 @@ Run defineLogs(CLI::App& app) {
   app.add_option("-n,--lines", options->lines)->check(CLI::Range(0, kMostLogLines));
   app.add_option("--since", options->since);
   CLI::Option* const until = app.add_option("--until", options->until);
-  app.add_option("--grep", options->grep);
+  CLI::Option* const grep = app.add_option("--grep", options->grep);
+  app.add_option("-C,--context", options->context)
+      ->check(CLI::Range(0, protocol::kMostContextLines))
+      ->needs(grep);
   app.add_flag("-f,--follow", options->follow)->excludes(until);
   return [options](Context& context) { return runLogs(context, *options); };
 }
@@ -355,6 +368,7 @@ Result<int> runEvents(Context& context, const EventsOptions& options) {
   CCTL_TRY(ops::HostPool * fleet, context.hosts());
   fleet->begin(hosts, ops::Need::kShim);
   EventPrinter printer(context);
+  const bool shows_revisions = context.json() || context.globals().verbose > 0;
   std::mutex mutex;
   std::vector<std::pair<HostName, protocol::Event>> past;
   ssh::FanOutOptions fan_out;
@@ -363,6 +377,7 @@ Result<int> runEvents(Context& context, const EventsOptions& options) {
       hosts.size(), fan_out, [&](size_t i) -> Result<protocol::Empty> {
         const auto on_event = [&](const protocol::Event& event) {
           if (target && !concerns(event, *target)) return;
+          if (event.kind == protocol::EventKind::kNames && !shows_revisions) return;
           if (options.follow) {
             printer.show(hosts[i], event);
             return endWithReader(context);

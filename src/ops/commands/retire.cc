@@ -57,12 +57,15 @@ Result<RetireView> examineRetire(Operation& operation, const ServiceName& servic
   CCTL_TRY(const Snapshot known, readService(operation, service));
   CCTL_TRY(const bool retired, isRetired(operation.registers, service));
   CCTL_TRY(ClientsOutcome clients, findClients(operation, {service, Millis(0)}));
-  return RetireView{known.desired.version,
-                    placementOf(service, known.desired),
-                    known.published.size(),
-                    retired,
-                    directDependants(operation.inventory().services, service),
-                    std::move(clients)};
+  return RetireView{
+      known.desired.version,
+      placementOf(service, known.desired),
+      known.published.size(),
+      retired,
+      directDependants(operation.inventory().services, service),
+      std::move(clients),
+      findBusyRoutes(operation, service),
+      findPastClients(operation, service, operation.runtime().wall() - std::chrono::days(30))};
 }
 
 Result<Intent> removalOf(Operation& operation, const RetireRequest& request) {

@@ -4,6 +4,7 @@
 #include "ops/commands/request.h"
 #include "ops/plan/intent.h"
 #include "ops/queries/clients.h"
+#include "ops/queries/past_clients.h"
 
 namespace cctl::ops {
 
@@ -15,6 +16,8 @@ struct RetireView {
   bool retired = false;                 // an earlier `retire` came to its end
   std::vector<ServiceName> dependants;  // that declare it in depends_on
   ClientsOutcome clients;
+  std::vector<std::string> busy_routes{};
+  PastClients past{};  // of the last 30 days
 
   bool exists() const { return !placement.empty() || endpoints != 0 || !version.empty(); }
 };

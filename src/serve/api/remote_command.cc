@@ -6,6 +6,7 @@
 
 #include "base/split.h"
 #include "base/stored_format.h"
+#include "base/typed_time.h"
 #include "model/core/release_tree.h"
 
 namespace cctl::serve {
@@ -38,7 +39,8 @@ constexpr std::array<RemoteShape, 8> kRemoteShapes = {{
     {"drain", true, OperandShape::kHost,
      "--stop --leave --keep-data --skip-unreachable --without-data --accept-links", true},
     {"status", false, OperandShape::kTarget, "--strict"},
-    {"logs", false, OperandShape::kTarget, "--host= --lines= --since= --until= --grep= --follow"},
+    {"logs", false, OperandShape::kTarget,
+     "--host= --lines= --since= --until= --grep= --context= --follow"},
     {"history", false, OperandShape::kTarget, "--number="},
 }};
 
@@ -105,7 +107,7 @@ Result<CommandReach> checkRemoteCommand(const CommandCall& call) {
   for (const std::string& option : call.options) CCTL_CHECK(checkRemoteOption(*shape, option));
   if (call.text().size() > kLongestRemoteCommand)
     return fail(Code::kUsage, "the command is longer than {} bytes", kLongestRemoteCommand);
-  if (parseDuration(call.lock_wait).value_or(Millis(0)) > kLongestLockWait)
+  if (parseTypedDuration(call.lock_wait).value_or(Millis(0)) > kLongestLockWait)
     return fail(Code::kUsage, "--lock-wait: a master waits at most {}",
                 formatDuration(kLongestLockWait));
   auto targets = targetsOfOperands(*shape, call.operands);

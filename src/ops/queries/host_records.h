@@ -1,0 +1,32 @@
+// Sends the requests of protocol/records.h.
+#pragma once
+
+#include "ops/core/probe.h"
+#include "protocol/features.h"
+#include "protocol/records.h"
+
+namespace cctl::ops {
+
+// The hosts that do not answer go to `errors`, except those that have never had a shim.
+template <typename Reply, typename Request>
+std::map<HostName, Reply> askRecords(Operation& operation, const std::vector<HostName>& hosts,
+                                     const Request& request, HostErrors& errors) {
+  operation.fleet.begin(hosts, Need::kShim);
+  auto replies = forEachOf<Reply>(operation.fleet, hosts, [&](const HostName& name) {
+    return atHost<Reply>(operation.fleet, name, [&](HostConnection& host) -> Result<Reply> {
+      if (!protocol::hasFeature(host.hello, protocol::kRecordsFeature))
+        return fail(Code::kRefused, "its shim is too old; run 'clusterctl bootstrap'");
+      return host.shim->call<Reply>(request, Deadline::in(kRequestTimeout), operation.cancel);
+    });
+  });
+  std::map<HostName, Reply> by_host;
+  for (size_t i = 0; i < hosts.size(); ++i) {
+    if (replies[i])
+      by_host.emplace(hosts[i], std::move(*replies[i]));
+    else if (replies[i].error().cause != Cause::kShimAbsent)
+      errors.emplace(hosts[i], replies[i].error());
+  }
+  return by_host;
+}
+
+}  // namespace cctl::ops

@@ -1,0 +1,82 @@
+#include "ops/queries/log_sources.h"
+
+#include <algorithm>
+
+#include "ops/core/probe.h"
+#include "ops/queries/host_records.h"
+
+namespace cctl::ops {
+namespace {
+
+// Allows for hosts whose clocks lag.
+constexpr Millis kLogTimeMargin = std::chrono::hours(1);
+
+// Empty without a quorum.
+Placement placedInstancesOf(Operation& operation, const Target& target) {
+  operation.fleet.begin(operation.inventory().registry_hosts, Need::kShim);
+  Placement found;
+  for (const ServiceName& service : target.services()) {
+    const auto desired = readDesired(operation.registers, service);
+    if (!desired) return {};
+    for (const Placed& placed : placementOf(service, *desired))
+      if (target.covers(placed.instance)) found.push_back(placed);
+  }
+  return found;
+}
+
+void addIfCovered(const LogQuery& query, const Placed& placed, Placement& found) {
+  if ((!query.target || query.target->covers(placed.instance)) &&
+      std::ranges::count(found, placed) == 0)
+    found.push_back(placed);
+}
+
+// Those that the hosts have, whether or not they are placed there.
+Result<Placement> reportedInstances(Operation& operation, const LogQuery& query,
+                                    const std::vector<HostName>& hosts) {
+  operation.fleet.begin(hosts, Need::kShim);
+  Placement found;
+  for (const auto& [host, report] : probeHosts(
+           operation.fleet, hosts, query.target ? query.target->filter() : "", operation.cancel)) {
+    if (!report && query.host) return fail(report.error());
+    if (!report) continue;
+    for (const protocol::InstanceStatus& status : report->instances)
+      addIfCovered(query, {{ServiceName(status.service), status.index}, host}, found);
+  }
+  return found;
+}
+
+void addFormerLogs(Operation& operation, const LogQuery& query, const std::vector<HostName>& hosts,
+                   LogSources& sources) {
+  const protocol::LogListRequest request{query.target ? query.target->filter() : ""};
+  for (const auto& [host, reply] :
+       askRecords<protocol::LogListReply>(operation, hosts, request, sources.unsearched))
+    for (const protocol::KeptLog& log : reply.logs)
+      if (const Placed placed{{ServiceName(log.instance.service), log.instance.index}, host};
+          log.written + kLogTimeMargin >= query.since &&
+          std::ranges::count(sources.current, placed) == 0)
+        addIfCovered(query, placed, sources.former);
+}
+
+}  // namespace
+
+Result<LogSources> findLogs(Operation& operation, const LogQuery& query) {
+  const std::vector<HostName> hosts =
+      query.host ? std::vector{*query.host} : allHosts(operation.inventory());
+  LogSources sources;
+  if (query.target && !query.host) sources.current = placedInstancesOf(operation, *query.target);
+  if (sources.current.empty()) {
+    CCTL_TRY(sources.current, reportedInstances(operation, query, hosts));
+  }
+  if (query.is_search || sources.current.empty()) addFormerLogs(operation, query, hosts, sources);
+  if (!sources.current.empty() || !sources.former.empty()) return sources;
+  const std::string name = query.target ? query.target->text() : "";
+  if (query.host)
+    return fail(Code::kNotFound, "{}: this host has no instance{}{}", *query.host,
+                name.empty() ? "" : " of ", name);
+  return fail(Code::kNotFound, "{}: no instance of it is known on any host that answers{}", name,
+              sources.unsearched.empty()
+                  ? ""
+                  : "; not searched: " + describeHostErrors(sources.unsearched).message);
+}
+
+}  // namespace cctl::ops
