@@ -17,6 +17,10 @@ await runSteps(url, {
     await chart(/^Mean response time .* peak (?!0 ms)/);
     await checkFitsPhone();
   },
+  async "see a week"() {
+    await card("Traffic").getByLabel("Range of the charts").selectOption("7d");
+    await chart(/^Requests in the last 7 days; peak (?!0\/s)/);
+  },
   async "choose a route that no instance has answered"() {
     await card("Traffic").getByLabel("Route").selectOption("brief.test/");
     await chart(/^Mean response time .* peak 0 ms/);

@@ -73,6 +73,10 @@ test("a pause between samples becomes a gap", () => {
     { time: [0, 15, 16, 300], series: { cpu: [1, 2, null, 3] } });
 });
 
+test("stored samples are five minutes apart without a gap", () => {
+  assert.deepEqual(lib.withGaps({ time: [300, 600, 1200, 1510], series: {} }).time, [300, 600, 601, 1200, 1510]);
+});
+
 test("sizes and durations have readable units", () => {
   assert.deepEqual([0, 1023, 1536, 5 * 2 ** 30].map(lib.bytes), ["0 B", "1023 B", "1.5 KiB", "5 GiB"]);
   assert.deepEqual([-5, 59_999, 3_660_000, 90_000_000].map(lib.duration), ["0s", "59s", "1h 1m", "1d 1h"]);

@@ -247,21 +247,23 @@ paths:
         default: {$ref: "#/components/responses/Error"}
   /api/v1/usage:
     get:
-      summary: Resource use in the last hour, of one host or of one instance
+      summary: Resource use of one host or of one instance
       description: Needs `host`, or `service` and `index`.
       parameters:
         - $ref: "#/components/parameters/service"
         - $ref: "#/components/parameters/index"
         - $ref: "#/components/parameters/host"
+        - $ref: "#/components/parameters/chartSince"
       responses:
         "200": {description: The samples, content: {application/json: {schema: {$ref: "#/components/schemas/Usage"}}}}
         default: {$ref: "#/components/responses/Error"}
   /api/v1/traffic:
     get:
-      summary: Requests through the ingress in the last hour, summed over the proxies that answer
+      summary: Requests through the ingress, summed over the proxies that answer
       parameters:
         - $ref: "#/components/parameters/service"
         - {name: route, in: query, description: "A host name and path, such as shop.example.com/", schema: {type: string}}
+        - $ref: "#/components/parameters/chartSince"
       responses:
         "200": {description: The samples, content: {application/json: {schema: {$ref: "#/components/schemas/Traffic"}}}}
         default: {$ref: "#/components/responses/Error"}
@@ -406,6 +408,13 @@ components:
   securitySchemes:
     token: {type: http, scheme: bearer}
   parameters:
+    chartSince:
+      name: since
+      in: query
+      description: >-
+        A duration before now or a time, up to seven days back. The default is one hour. With it, the answer also has
+        the samples from earlier hosts. Those older than an hour are means of five minutes.
+      schema: {type: string}
     name: {name: name, in: path, required: true, schema: {type: string}}
     id: {name: id, in: path, required: true, schema: {type: string}}
     service: {name: service, in: query, schema: {type: string}}
@@ -567,7 +576,8 @@ components:
         kind:
           anyOf:
             - enum: [no-quorum, no-leader, brake, failover-paused, inventory, host, disk, registry, service-down, rollout,
-                     canary, instance, crashing, missed-run, difference, certificate, route, data, blocked]
+                     canary, instance, crashing, missed-run, difference, certificate, route, data, blocked, errors,
+                     undelivered, locked-out]
             - {type: string, pattern: ^alert/, description: "alert/EVENT, an open alert that no other problem explains"}
         severity: {enum: [critical, warning]}
         service: {type: string, description: Empty if the problem is not about a service}

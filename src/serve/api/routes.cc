@@ -37,8 +37,8 @@ std::span<const Route> allRoutes() {
       {"GET", "/api/v1/timeline", kRead, getTimeline, "service host all since until q offset limit",
        true},
       {"GET", "/api/v1/alerts", kRead, getAlerts, "", true},
-      {"GET", "/api/v1/usage", kRead, getUsage, "service index host", true, kFilter},
-      {"GET", "/api/v1/traffic", kRead, getTraffic, "service route", true, kFilter},
+      {"GET", "/api/v1/usage", kRead, getUsage, "service index host since", true, kFilter},
+      {"GET", "/api/v1/traffic", kRead, getTraffic, "service route since", true, kFilter},
       {"GET", "/api/v1/links", kRead, getLinks, "service q offset limit", true, kFilter},
       {"GET", "/api/v1/services/*/releases", kRead, getReleases, "", true, kPath},
 

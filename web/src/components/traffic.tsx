@@ -5,9 +5,9 @@ import { url } from "../api/client";
 import { useResource } from "../api/resource";
 import type { ServiceRoute, Usage } from "../api/types";
 import { Chart, type ChartSpec } from "./chart";
+import { useChartRange } from "./chart_range";
 import { Card, Empty, Loaded } from "./layout";
 
-const REFRESH = { everyMs: 10_000 };
 const rounded = (value: number): number => Number(value.toPrecision(3));
 const REQUESTS: ChartSpec = {
   title: "Requests",
@@ -28,8 +28,9 @@ export function TrafficCharts({ service, routes = [] }: { service: string; route
   const [chosen, choose] = useState("");
   const addresses = routes.map((one) => one.url.replace(/^https?:\/\//, ""));
   const route = addresses.includes(chosen) ? chosen : undefined;
-  const filter = { service: routes[0]?.service === service ? service : undefined, route };
-  const traffic = useResource<Usage>(routes.length ? url("traffic", filter) : null, REFRESH);
+  const { range, since, refresh, picker: rangePicker } = useChartRange(routes.length ? service : undefined);
+  const filter = { service: routes[0]?.service === service ? service : undefined, route, since };
+  const traffic = useResource<Usage>(routes.length ? url("traffic", filter) : null, refresh);
   if (!routes.length) return null;
   const picker = routes.length > 1 && (
     <select aria-label="Route" value={route ?? ""} onChange={(event) => choose(event.currentTarget.value)}>
@@ -38,12 +39,12 @@ export function TrafficCharts({ service, routes = [] }: { service: string; route
     </select>
   );
   return (
-    <Card title="Traffic" note="Last hour" tools={picker}>
+    <Card title="Traffic" tools={<>{picker}{rangePicker}</>}>
       <Loaded from={traffic}>
         {(data) => data.time.length === 0 ? <Empty>No samples yet.</Empty> : (
           <div class="charts pair">
-            <Chart spec={REQUESTS} samples={data} />
-            <Chart spec={RESPONSE_TIME} samples={data} />
+            <Chart spec={REQUESTS} samples={data} range={range} />
+            <Chart spec={RESPONSE_TIME} samples={data} range={range} />
           </div>
         )}
       </Loaded>

@@ -4,9 +4,9 @@ import { useResource } from "../api/resource";
 import type { Usage } from "../api/types";
 import { bytes, bytesPerSecond, percent } from "../lib/format";
 import { Chart, type ChartSpec } from "./chart";
+import { useChartRange } from "./chart_range";
 import { Card, Empty, Loaded } from "./layout";
 
-const REFRESH = { everyMs: 10_000 };
 const RATE = { format: bytesPerSecond, smallestTop: 4096, binary: true };
 const CPU: ChartSpec =
   { title: "CPU (100% is one CPU)", lines: [{ series: "cpu" }], format: percent, smallestTop: 0.02 };
@@ -23,17 +23,18 @@ const NETWORK: ChartSpec =
 const HOST_NETWORK: ChartSpec = { ...NETWORK, title: "Network of the whole host" };
 
 export function UsageCharts({ host, service, index }: { host: string; service?: string; index?: number }) {
-  const usage = useResource<Usage>(url("usage", service ? { service, index } : { host }), REFRESH);
+  const { range, since, refresh, picker } = useChartRange(service);
+  const usage = useResource<Usage>(url("usage", service ? { service, index, since } : { host, since }), refresh);
   // Linux does not count network traffic by process.
-  const ofHost = useResource<Usage>(service ? url("usage", { host }) : null, REFRESH);
+  const ofHost = useResource<Usage>(service ? url("usage", { host, since }) : null, refresh);
   const specs = service ? [CPU, MEMORY, DISK_IO] : [CPU, MEMORY, DISK_SPACE, NETWORK];
   return (
-    <Card title="Resources" note={service ? "Last hour, all processes of the instance" : "Last hour"}>
+    <Card title="Resources" note={service && "All processes of the instance"} tools={picker}>
       <Loaded from={usage}>
         {(data) => data.time.length === 0 ? <Empty>No samples yet.</Empty> : (
           <div class="charts">
-            {specs.map((spec) => <Chart key={spec.title} spec={spec} samples={data} />)}
-            {ofHost.data && <Chart spec={HOST_NETWORK} samples={ofHost.data} />}
+            {specs.map((spec) => <Chart key={spec.title} spec={spec} samples={data} range={range} />)}
+            {ofHost.data && <Chart spec={HOST_NETWORK} samples={ofHost.data} range={range} />}
           </div>
         )}
       </Loaded>

@@ -1,10 +1,31 @@
-import type { Usage } from "../api/types";
+import type { HistoryEntry, Usage } from "../api/types";
 
 const LONGEST_INTERVAL_S = 45; // hosts take a sample every 15 s
+const STORED_STEP_S = 300; // older samples are means, at multiples of this
+
+export interface ChartMark {
+  /** In seconds, as the times of samples. */
+  time: number;
+  text: string;
+  failed: boolean;
+}
+
+export function deployMarks(entries: HistoryEntry[]): ChartMark[] {
+  return entries.filter(({ action }) => action === "deploy" || action === "rollback")
+    .map(({ action, to, began, outcome }) => ({
+      time: Date.parse(began) / 1000,
+      text: `${action} ${to}${outcome === "done" ? "" : ` (${outcome})`}`,
+      failed: outcome !== "done" && outcome !== "partial",
+    }));
+}
+
+function longestIntervalAfter(time: number): number {
+  return LONGEST_INTERVAL_S + (time % STORED_STEP_S === 0 ? STORED_STEP_S : 0);
+}
 
 /** Adds an empty sample to each gap, so that a chart draws no line while an instance was not running. */
 export function withGaps({ time, series }: Usage): Usage {
-  const endsRun = time.map((at, index) => (time[index + 1] ?? at) - at > LONGEST_INTERVAL_S);
+  const endsRun = time.map((at, index) => (time[index + 1] ?? at) - at > longestIntervalAfter(at));
   const padded = Object.entries(series).map(([name, values]) =>
     [name, values.flatMap((value, index) => (endsRun[index] ? [value, null] : [value]))] as const);
   return {

@@ -1,0 +1,165 @@
+// The routes that give the samples of the charts.
+#include <cmath>
+#include <nlohmann/json.hpp>
+
+#include "protocol/records.h"
+#include "serve/api/host_survey.h"
+
+namespace cctl::serve {
+namespace {
+
+constexpr Millis kUsagePatience{15'000};
+
+// The values are those of protocol::SeriesPoint.
+using ChartPoints = std::map<WallTime, std::vector<double>>;
+
+SurveyedHosts proxyHosts(const Call& call) {
+  SurveyedHosts hosts;
+  if (const auto view = call.api.cluster.model().service(ServiceName(kIngressService)))
+    for (const auto& [index, host] : view->desired.placement) hosts.emplace(host);
+  return hosts;
+}
+
+Result<HostName> usageHost(const Call& call) {
+  const Filter& filter = call.filter;
+  CCTL_CHECK(call.checkFilteredNames());
+  if (filter.service ? !filter.index : !filter.host)
+    return fail(Code::kUsage, "usage needs the parameter host, or service and index");
+  if (filter.host) return *filter.host;
+  const auto view = call.api.cluster.model().service(*filter.service);
+  if (!view || !view->desired.placement.contains(*filter.index))
+    return fail(Code::kNotFound, "{} is not placed on a host", filter.target());
+  return HostName(view->desired.placement.at(*filter.index));
+}
+
+Result<WallTime> chartStart(const Call& call) {
+  const WallTime now = SystemClock().wall();
+  CCTL_TRY(const auto since, call.parameters.time("since", now));
+  return since.value_or(now - std::chrono::hours(1));
+}
+
+// The series may have been on other hosts before. Only a request with `since` asks all of them.
+Result<ChartPoints> storedPoints(const Call& call, const protocol::SeriesRequest& request,
+                                 const SurveyedHosts& current) {
+  const auto ask = [&](ops::ShimClient& shim, Deadline deadline) {
+    return shim.call<protocol::SeriesReply>(request, deadline, &call.gone);
+  };
+  const bool asks_all = call.parameters.has("since") && request.key.kind != protocol::kHostSeries;
+  CCTL_TRY(const auto by_host,
+           surveyHosts<protocol::SeriesReply>(call, *call.api.cluster.model().snapshot(), ask,
+                                              asks_all ? std::nullopt : std::optional(current)));
+  // Proxies share the requests. An instance that moves is on one host at a time.
+  const bool adds_up = request.key.kind == protocol::kRouteSeries;
+  ChartPoints points;
+  for (const auto& [host, reply] : by_host)
+    for (const protocol::SeriesPoint& point : reply.points) {
+      std::vector<double>& values = points[point.at];
+      values.resize(protocol::kSeriesValues);
+      for (size_t i = 0; i < std::min(values.size(), point.values.size()); ++i)
+        values[i] = adds_up ? values[i] + point.values[i] : std::max(values[i], point.values[i]);
+    }
+  return points;
+}
+
+// The samples in memory are finer than the stored ones, and replace them.
+ChartPoints joinPoints(const Call& call, ChartPoints stored, ChartPoints recent, WallTime since) {
+  if (!recent.empty()) stored.erase(stored.lower_bound(recent.begin()->first), stored.end());
+  recent.merge(stored);
+  if (call.parameters.has("since")) recent.erase(recent.begin(), recent.lower_bound(since));
+  return recent;
+}
+
+// Samples as columns, which is what chart libraries take.
+Json chartJson(const ChartPoints& points,
+               const std::function<Json(const std::vector<double>&)>& sample_of) {
+  Json time = Json::array(), series = Json::object();
+  for (const auto& [at, values] : points) {
+    time.push_back(std::chrono::duration<double>(at.time_since_epoch()).count());
+    const Json sample = sample_of(values);
+    for (const auto& member : sample.items()) series[member.key()].push_back(member.value());
+  }
+  return {{"format", 1}, {"time", time}, {"series", series}};
+}
+
+ChartPoints recentUsage(const protocol::UsageReply& usage, bool is_of_instance) {
+  ChartPoints points;
+  if (!is_of_instance)
+    for (const protocol::HostUsage& point : usage.host)
+      points[point.at] = protocol::seriesValues(point, usage.cpus);
+  else if (!usage.instances.empty())
+    for (const protocol::UsagePoint& point : usage.instances.front().points)
+      points[point.at] = protocol::seriesValues(point);
+  return points;
+}
+
+Json usageSample(const std::vector<double>& values, bool is_of_instance) {
+  const auto whole = [&](size_t i) { return std::llround(values[i]); };
+  Json sample = {{"cpu", values[0]}, {"memory", whole(1)}};
+  if (is_of_instance)
+    sample.update({{"disk_read", whole(2)}, {"disk_written", whole(3)}});
+  else
+    sample.update({{"disk_used", whole(2)}, {"net_received", whole(3)}, {"net_sent", whole(4)}});
+  return sample;
+}
+
+Json trafficSample(const std::vector<double>& values) {
+  const protocol::Traffic rate{values[0], values[1], values[2], values[3]};
+  const std::optional<double> seconds = rate.responseSeconds();
+  return {{"requests", rate.requests},
+          {"errors", rate.errors},
+          {"response_seconds", seconds ? Json(*seconds) : Json()}};
+}
+
+}  // namespace
+
+Answer getUsage(const Call& call) {
+  CCTL_TRY(const HostName name, usageHost(call));
+  CCTL_TRY(const WallTime since, chartStart(call));
+  const Filter& filter = call.filter;
+  SilentSink sink;
+  const auto pool = call.api.cluster.borrowHosts(sink, &call.gone);
+  pool->begin({name}, ops::Need::kShim);
+  CCTL_TRY(ops::HostConnection * host, pool->await(name).map_error([](const Error& error) {
+    return Error{Code::kUnreachable, error.message};
+  }));
+  const protocol::UsageRequest request{filter.service ? filter.service->str() : "", filter.index,
+                                       true};
+  CCTL_TRY(const auto usage, host->shim->call<protocol::UsageReply>(
+                                 request, Deadline::in(kUsagePatience), &call.gone));
+  const bool is_of_instance = filter.service.has_value();
+  const protocol::SeriesKey key{is_of_instance ? protocol::kInstanceSeries : protocol::kHostSeries,
+                                request.service, filter.index ? std::to_string(*filter.index) : ""};
+  CCTL_TRY(ChartPoints stored, storedPoints(call, {key, since}, {name}));
+  Json json =
+      chartJson(joinPoints(call, std::move(stored), recentUsage(usage, is_of_instance), since),
+                [&](const auto& values) { return usageSample(values, is_of_instance); });
+  json["host"] = name.str();
+  return jsonResponse(json);
+}
+
+Answer getTraffic(const Call& call) {
+  CCTL_CHECK(call.checkFilteredNames());
+  CCTL_TRY(const WallTime since, chartStart(call));
+  const protocol::TrafficRequest request{
+      .service = call.filter.service ? call.filter.service->str() : "",
+      .route = call.parameters.text("route"),
+      .history = true};
+  const auto ask = [&](ops::ShimClient& shim, Deadline deadline) {
+    return askTraffic(shim, request, deadline, call.gone);
+  };
+  const SurveyedHosts proxies = proxyHosts(call);
+  CCTL_TRY(auto by_host, surveyHosts<protocol::TrafficReply>(
+                             call, *call.api.cluster.model().snapshot(), ask, proxies));
+  std::vector<protocol::TrafficReply> replies;
+  replies.reserve(by_host.size());
+  for (auto& [host, reply] : by_host) replies.push_back(std::move(reply));
+  ChartPoints recent;
+  for (const protocol::TrafficPoint& point : protocol::sumTraffic(replies).history)
+    recent[point.at] = protocol::seriesValues(point.rate);
+  const protocol::SeriesKey key{protocol::kRouteSeries, request.service, request.route};
+  CCTL_TRY(ChartPoints stored, storedPoints(call, {key, since}, proxies));
+  return jsonResponse(
+      chartJson(joinPoints(call, std::move(stored), std::move(recent), since), trafficSample));
+}
+
+}  // namespace cctl::serve
