@@ -14,6 +14,8 @@
 namespace cctl::ops {
 namespace {
 
+constexpr char kFirstMasterWithPins[] = "0.5.0";
+
 // The masters must keep watching a host that has instances.
 Result<void> checkNoHostIsDropped(Operation& operation, const MasterRoutes& routes) {
   const auto is_dropped = [&](const HostName& host) {
@@ -74,6 +76,12 @@ Result<Bundle> nextBundle(Operation& operation, const MasterRecord& record, cons
   CCTL_TRY(update.kept, recordCheckout(operation, sent, &local));
   if (!sends_settings) update.kept.insert(kClusterFile);
   CCTL_TRY(Bundle bundle, mergeBundles(current, update));
+  if (bundle.contains(kBundledPins) &&
+      !checkMastersKnow(operation, {{"", "", kFirstMasterWithPins}}))
+    operation.warnOnce("",
+                       "the installed masters are too old to keep the previous variables and "
+                       "templates of the other "
+                       "services; run 'clusterctl serve --install'");
   const bool is_whole = bundle == update.own;
   if (!update.kept.contains(kClusterFile)) {
     CCTL_TRY(bundle, guardSignOff(operation, current, std::move(bundle)));

@@ -2,11 +2,10 @@
 #pragma once
 
 #include "sim/cluster/cluster.h"
+#include "sim/ops/installed_masters.h"
 
 namespace cctl::opsim {
 
-// As `serve --install` leaves the registry and the hosts.
-void installBundle(World& world);
 // The inventory that the register names; null while the master reaches no host that has it. A
 // bundle that lacks the route to a host is a violation.
 // Without a master's name, any host will do.

@@ -6,6 +6,7 @@
 #include "ops/artifacts/release_commands.h"
 #include "ops/core/digest_keys.h"
 #include "ops/plan/release_order.h"
+#include "ops/queries/status_snapshots.h"
 #include "ops/state/lock.h"
 #include "ops/state/lock_queue.h"
 #include "registry/refused_login.h"
@@ -46,6 +47,30 @@ TEST_CASE("team: an old checkout restores alerts only with a command that is abo
   CHECK(run(world, sync(), old).warned("undoes the change of cluster.yaml by operator2"));
   CHECK(world.host(1).settings.hooks.empty());
   CHECK_FALSE(run(world, restart("web"), old).warned("checkout"));
+}
+
+TEST_CASE("team: the status of an outdated checkout reports no stale settings") {
+  World world = teamWorld("alerts: [{on: [crash], host_exec: [/bin/old]}]\n");
+  const RunOptions old{.inventory = world.inventory()};
+  world.editFile("cluster.yaml", "/bin/old", "/bin/page");
+  size_t stale = 0;
+  const Command status{"status", [&](ops::Operation& operation) {
+                         const std::vector<HostName> hosts = ops::allHosts(operation.inventory());
+                         operation.fleet.begin(hosts, ops::Need::kShim);
+                         ops::WantedView wanted = ops::readWanted(operation);
+                         ops::addDetails(operation,
+                                         ops::probeHosts(operation.fleet, hosts, "", nullptr),
+                                         nullptr, wanted);
+                         stale = static_cast<size_t>(std::ranges::count_if(
+                             wanted.details[{}].stale_settings,
+                             [](const auto& one) { return !one.second.empty(); }));
+                         return Report();
+                       }};
+  run(world, status);
+  CHECK(stale == 3);
+  mustRun(world, sync());
+  run(world, status, old);
+  CHECK(stale == 0);
 }
 
 TEST_CASE("team: a deploy says whose manifest and secret it undoes") {
