@@ -47,6 +47,24 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: Some instances of {{ $labels.service }} are not ready.
+      - alert: ClusterctlRouteFailing
+        # The proxies share a route's requests, so their rates add up.
+        expr: >-
+          sum by (service, route) (max by (service, route, host) (rate(clusterctl_route_errors_total[5m])))
+          / sum by (service, route) (max by (service, route, host) (rate(clusterctl_route_requests_total[5m]))) > 0.05
+          and sum by (service, route) (max by (service, route, host) (increase(clusterctl_route_errors_total[5m]))) >= 10
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $value | humanizePercentage }} of the requests to {{ $labels.route }} fail."
+      - alert: ClusterctlRouteSlow
+        expr: >-
+          sum by (service, route) (max by (service, route, host) (rate(clusterctl_route_response_seconds_total[5m])))
+          / sum by (service, route) (max by (service, route, host) (rate(clusterctl_route_responses_total[5m]))) > 2
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.route }} takes {{ $value | humanizeDuration }} on average to answer."
       - alert: ClusterctlInstanceRestarting
         expr: max by (service, index, host) (increase(clusterctl_instance_restarts_total[15m])) > 3
         labels: {severity: warning}

@@ -4,11 +4,13 @@
 
 #include "base/digest.h"
 #include "base/text.h"
+#include "base/typed_time.h"
 #include "cli/command.h"
 #include "cli/exit_codes.h"
 #include "cli/processes.h"
 #include "cli/terminal/escape.h"
 #include "serve/alerts/alert_targets.h"
+#include "serve/alerts/test_alerts.h"
 
 namespace cctl::cli {
 namespace {
@@ -42,9 +44,8 @@ Result<int> listAlerts(Context& context) {
 
 Result<int> testAlerts(Context& context) {
   CCTL_TRY(const Inventory* inventory, context.inventory());
-  std::map<std::string, const LeaderAlert*> targets;
-  for (const LeaderAlert& rule : inventory->leader_alerts)
-    targets.emplace(serve::targetKey(rule), &rule);
+  std::set<std::string> targets;
+  for (const LeaderAlert& rule : inventory->leader_alerts) targets.insert(serve::targetKey(rule));
   if (targets.empty())
     return fail(Code::kBadInput,
                 "`alerts` in cluster.yaml has no `webhook`, `exec` or `email` target");
@@ -53,25 +54,21 @@ Result<int> testAlerts(Context& context) {
     return kExitOk;
   }
   CCTL_TRY(ops::Operation * operation, context.operation());
-  CCTL_TRY(const SecretValues secrets, serve::resolveAlertSecrets(*operation));
-  const serve::Alert alert{
-      "test/" + randomHex(8), "test", "", "", "a test by " + operation->identity.text(),
-      SystemClock().wall()};
-  Json results = Json::array();
+  CCTL_TRY(const auto deliveries, serve::sendTestAlerts(*operation));
+  Json results = Json::array(), of_masters = Json::array();
   std::string text;
   bool all_sent = true;
-  for (const auto& [key, rule] : targets) {
-    const Result<void> sent =
-        serve::deliverAlerts(*rule, inventory->cluster, {alert}, secrets, &context.cancel());
+  for (const auto& [name, master, sent] : deliveries) {
     all_sent = all_sent && sent;
-    const std::string name = serve::targetName(*rule);
-    results.push_back({{"target", name}, {"error", sent ? Json() : Json(sent.error().message)}});
-    text += printableLine(
-                fmt::format("{}: {}", name, sent ? "sent" : "failed: " + sent.error().message)) +
+    Json result = {{"target", name}, {"error", sent ? Json() : Json(sent.error().message)}};
+    if (!master.empty()) result["host"] = master.str();
+    (master.empty() ? results : of_masters).push_back(std::move(result));
+    text += printableLine(fmt::format("{}{}: {}", name,
+                                      master.empty() ? "" : ", from the master on " + master.str(),
+                                      sent ? "sent" : "failed: " + sent.error().message)) +
             "\n";
   }
-  CCTL_CHECK(serve::storeAlertSecrets(*operation, secrets));
-  context.printEither({{"format", 1}, {"targets", results}}, text);
+  context.printEither({{"format", 1}, {"targets", results}, {"masters", of_masters}}, text);
   return all_sent ? kExitOk : kExitFailed;
 }
 
@@ -87,7 +84,7 @@ Result<void> checkMatchers(Context& context, const serve::Silence& silence) {
 }
 
 Result<int> addSilence(Context& context, serve::Silence silence, const std::string& duration) {
-  const Result<Millis> length = parseDuration(duration);
+  const Result<Millis> length = parseTypedDuration(duration);
   if (!length || *length <= Millis(0))
     return fail(Code::kUsage, "DURATION: \"{}\" is not a duration such as 30m or 2h", duration);
   CCTL_CHECK(checkMatchers(context, silence));

@@ -27,11 +27,12 @@ struct ServeOptions {
   bool install = false;
   bool uninstall = false;
   bool skip_unreachable = false;
-  // Only `--install` passes these, to the binary on a master's host.
+  // Only `--install` and `alerts test` pass these, to the binary on a master's host.
   std::string release_dir;
   std::string tls_digest;
   bool show_key = false;
   std::string try_bundle;
+  std::string test_alerts;
 };
 
 // Options win over `serve` in cluster.yaml.
@@ -130,6 +131,8 @@ Result<int> runInstalledMaster(Context& context, const ServeOptions& options) {
   CCTL_TRY(serve::InstalledMaster installed, serve::InstalledMaster::at(options.release_dir));
   if (options.show_key) return showMasterKey(context, installed);
   if (!options.try_bundle.empty()) return tryMasterBundle(context, installed, options.try_bundle);
+  if (!options.test_alerts.empty())
+    return testMasterAlerts(context, installed, options.test_alerts);
   CCTL_TRY(const std::shared_ptr<const Inventory> inventory, installed.load());
   serve::ApiOptions api_options = options.api;
   api_options.owns_store = true;
@@ -176,6 +179,7 @@ Run defineServe(CLI::App& app) {
   app.add_option("--installed-tls", options->tls_digest)->needs(installed);
   app.add_flag("--show-key", options->show_key)->needs(installed);
   app.add_option("--try-bundle", options->try_bundle)->needs(installed);
+  app.add_option("--test-alerts", options->test_alerts)->needs(installed);
   return [options](Context& context) { return runServe(context, *options); };
 }
 

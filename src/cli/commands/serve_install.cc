@@ -3,10 +3,12 @@
 #include <algorithm>
 #include <nlohmann/json.hpp>
 
+#include "base/digest.h"
 #include "cli/exit_codes.h"
 #include "cli/format/report.h"
 #include "model/config/master_service.h"
 #include "ops/masters/installation.h"
+#include "ops/masters/master_binary.h"
 #include "serve/alerts/alert_targets.h"
 
 namespace cctl::cli {
@@ -57,6 +59,12 @@ int showInstalled(Context& context, const ServeSettings& settings,
         settings.tls ? "https" : "http", settings.listen.text(), kMasterService);
   context.printEither(json, text + skippedHostsLine(outcome));
   return exit_code;
+}
+
+void printMasterAnswer(Context& context, const std::string& subject, const Result<void>& result) {
+  std::string answer = result ? "ok" : result.error().message;
+  std::replace(answer.begin(), answer.end(), '\n', ' ');
+  context.print(fmt::format("{}{} {}\n", ops::kMasterAnswer, subject, answer));
 }
 
 }  // namespace
@@ -112,11 +120,15 @@ Result<int> showMasterKey(Context& context, const serve::InstalledMaster& instal
 Result<int> tryMasterBundle(Context& context, const serve::InstalledMaster& installed,
                             const std::string& digest) {
   CCTL_TRY(const auto results, installed.tryBundle(digest, &context.cancel()));
-  for (const auto& [host, result] : results) {
-    std::string answer = result ? "ok" : result.error().message;
-    std::replace(answer.begin(), answer.end(), '\n', ' ');
-    context.print(fmt::format("{}{} {}\n", ops::kMasterAnswer, host, answer));
-  }
+  for (const auto& [host, result] : results) printMasterAnswer(context, host.str(), result);
+  return kExitOk;
+}
+
+Result<int> testMasterAlerts(Context& context, const serve::InstalledMaster& installed,
+                             const std::string& text) {
+  const serve::Alert alert{"test/" + randomHex(8), "test", "", "", text, SystemClock().wall()};
+  CCTL_TRY(const auto results, installed.testAlerts(alert, &context.cancel()));
+  for (const auto& [target, result] : results) printMasterAnswer(context, target, result);
   return kExitOk;
 }
 

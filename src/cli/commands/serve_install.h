@@ -14,5 +14,8 @@ namespace cctl::cli {
 [[nodiscard]] Result<int> showMasterKey(Context& context, const serve::InstalledMaster& installed);
 [[nodiscard]] Result<int> tryMasterBundle(Context& context, const serve::InstalledMaster& installed,
                                           const std::string& digest);
+[[nodiscard]] Result<int> testMasterAlerts(Context& context,
+                                           const serve::InstalledMaster& installed,
+                                           const std::string& text);
 
 }  // namespace cctl::cli

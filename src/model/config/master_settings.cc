@@ -10,8 +10,9 @@ namespace cctl {
 namespace {
 
 constexpr std::string_view kLeaderEventNames[] = {
-    "crash", "crash-loop",     "unhealthy", "refused", "host-down", "failover",
-    "brake", "quorum-at-risk", "disk",      "memory",  "cpu",       "problem"};
+    "crash",    "crash-loop", "unhealthy",      "refused", "host-down",
+    "failover", "brake",      "quorum-at-risk", "disk",    "memory",
+    "cpu",      "deploy",     "deploy-failed",  "problem"};
 static_assert(std::size(kLeaderEventNames) == static_cast<size_t>(LeaderEvent::kProblem) + 1);
 
 }  // namespace

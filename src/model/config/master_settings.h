@@ -54,6 +54,8 @@ enum class LeaderEvent {
   kDisk,
   kMemory,
   kCpu,
+  kDeploy,
+  kDeployFailed,
   kProblem,  // any current problem
 };
 

@@ -742,6 +742,8 @@ R"json({
         "disk",
         "memory",
         "cpu",
+        "deploy",
+        "deploy-failed",
         "problem"
        ]
       }

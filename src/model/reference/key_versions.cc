@@ -75,6 +75,8 @@ struct EventVersion {
 };
 constexpr EventVersion kEventVersions[] = {
     {LeaderEvent::kProblem, "alert event `problem`", "0.3.0"},
+    {LeaderEvent::kDeploy, "alert event `deploy`", "0.5.0"},
+    {LeaderEvent::kDeployFailed, "alert event `deploy-failed`", "0.5.0"},
 };
 
 // The first match of a path of the key reference, with each NAME filled in, or "".

@@ -1,12 +1,14 @@
 // The routes and their problems, as `status` and the dashboard show them. Pure.
 #pragma once
 
+#include <map>
 #include <optional>
 #include <string>
 #include <vector>
 
 #include "base/clock.h"
 #include "base/json.h"
+#include "protocol/traffic.h"
 
 namespace cctl::ops {
 
@@ -32,10 +34,22 @@ struct IngressProblem {
   bool operator==(const IngressProblem&) const = default;
 };
 
+// The routes of one service on which many requests fail.
+struct RouteErrors {
+  std::string text;
+  bool critical = false;
+  bool follows_deploy = false;  // its last change is a deploy of the last hour
+  std::optional<WallTime> since{};
+  bool operator==(const RouteErrors&) const = default;
+};
+
 struct IngressReport {
   std::vector<RouteStatus> routes{};  // by URL
   std::vector<IngressProblem> problems{};
   bool needs_cron = false;  // it has certificates to renew, and no master leads
+  // See route_errors.h.
+  std::map<std::string, RouteErrors> errors{};     // by service
+  std::vector<protocol::ServerTraffic> servers{};  // only while a canary waits
   bool operator==(const IngressReport&) const = default;
 };
 IngressReport reportIngress(const IngressRecord& record, bool has_leader, WallTime now);

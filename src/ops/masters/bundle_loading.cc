@@ -26,8 +26,9 @@ Result<void> awaitBundleLoaded(Operation& operation, std::vector<HostName> hosts
     CCTL_TRY(const MasterRecord record, readMasterRecord(operation.registers));
     const auto is_behind = [&](const protocol::InstanceStatus& master) {
       if (master.state != protocol::InstanceState::kReady) return false;
-      return master.status_text.empty() ? timer.elapsed() < kSilentMastersLoadWithin
-                                        : master.status_text != loadedBundleStatus(record.bundle);
+      return master.status_text.empty()
+                 ? timer.elapsed() < kSilentMastersLoadWithin
+                 : !master.status_text.starts_with(loadedBundleStatus(record.bundle));
     };
     for (const auto& [host, report] :
          probeHosts(operation.fleet, hosts, kMasterService, operation.cancel))

@@ -10,6 +10,8 @@
 namespace cctl::ops {
 
 std::string loadedBundleStatus(const std::string& digest);
+// In that status, it is followed by the hosts that refuse the master's key.
+inline constexpr std::string_view kLockedOutStatus = "; cannot log in to ";
 
 // Waits until the masters that run on these hosts use the registry's bundle, and warns of the
 // others.

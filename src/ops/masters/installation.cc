@@ -1,7 +1,6 @@
 #include "ops/masters/installation.h"
 
 #include <algorithm>
-#include <sstream>
 
 #include "base/digest.h"
 #include "base/temp_dir.h"
@@ -17,6 +16,7 @@
 #include "ops/masters/bundle_loading.h"
 #include "ops/masters/bundle_push.h"
 #include "ops/masters/inventory_commit.h"
+#include "ops/masters/master_binary.h"
 #include "ops/masters/master_release.h"
 #include "ops/masters/sign_off_guard.h"
 #include "ops/state/supervision.h"
@@ -27,7 +27,6 @@
 namespace cctl::ops {
 namespace {
 
-constexpr Millis kMasterStepTimeout{600'000};
 constexpr Millis kElectionTimeout{60'000};
 constexpr Millis kElectionPoll{200};
 
@@ -38,36 +37,6 @@ Result<void> checkMasterNameIsFree(const Inventory& inventory) {
   return fail(Code::kBadInput,
               "the inventory has a service named {}, which installed masters use; rename it",
               kMasterService);
-}
-
-// Returns the standard output.
-Result<std::string> runAsShimUser(Operation& operation, HostConnection& host,
-                                  std::vector<std::string> argv) {
-  const std::string what = ssh::shellJoin(argv);
-  if (host.hello.user != host.linkInfo().user)
-    argv.insert(argv.begin(), {"sudo", "-n", "-u", host.hello.user});
-  ssh::ExecRequest request;
-  request.command = ssh::shScript("exec " + ssh::shellJoin(argv));
-  CCTL_TRY(ssh::ExecResult result,
-           host.exec(request, Deadline::in(kMasterStepTimeout), operation.cancel));
-  if (result.exit_status == 0) return std::move(result.out);
-  return fail(Code::kFailed, "{}: {} failed with exit status {}: {:.600}", host.name, what,
-              result.exit_status, result.err);
-}
-
-// Runs the masters' binary on a host, and returns the lines of its answer.
-Result<std::vector<std::string>> askMasterBinary(Operation& operation, HostConnection& host,
-                                                 const Version& version,
-                                                 const std::string& option) {
-  const std::string release = paths::releaseDir(host.root, kMasterService, version.str());
-  CCTL_TRY(const std::string out, runAsShimUser(operation, host,
-                                                {paths::join(release, kMasterProgram), "serve",
-                                                 "--installed", release, option}));
-  std::vector<std::string> answers;
-  std::istringstream lines(out);
-  for (std::string line; std::getline(lines, line);)
-    if (line.starts_with(kMasterAnswer)) answers.push_back(line.substr(kMasterAnswer.size()));
-  return answers;
 }
 
 Result<void> checkAllSucceeded(const Connections& hosts, const std::vector<Result<void>>& results) {
@@ -154,15 +123,6 @@ Result<std::string> supplyMasters(Operation& operation, const Connections& hosts
   return bundleDigest(bundle);
 }
 
-// Why a master cannot reach a host; empty if it can. It answers "HOST ok" or "HOST REASON".
-std::string reachProblem(const std::vector<std::string>& answers, const HostName& host) {
-  const std::string prefix = host.str() + " ";
-  for (const std::string& answer : answers)
-    if (answer.starts_with(prefix))
-      return answer == prefix + "ok" ? "" : answer.substr(prefix.size());
-  return "it did not try";
-}
-
 Result<void> checkReach(Operation& operation, const Connections& hosts, const Connections& masters,
                         const Version& version, const std::string& bundle, const MasterKeys& keys) {
   const auto answers =
@@ -175,7 +135,8 @@ Result<void> checkReach(Operation& operation, const Connections& hosts, const Co
   for (size_t i = 0; i < masters.size(); ++i) {
     if (!answers[i]) return fail(answers[i].error());
     for (const HostConnection* host : hosts) {
-      const std::string problem = reachProblem(*answers[i], host->name);
+      const std::string problem =
+          problemInAnswers(*answers[i], host->name.str()).value_or("it did not try");
       if (problem.empty()) continue;
       if (example == nullptr) example = host;
       problems.push_back(fmt::format("{} cannot reach {}: {}", masters[i]->name, host->name,

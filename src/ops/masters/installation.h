@@ -8,9 +8,6 @@
 
 namespace cctl::ops {
 
-// Begins each line with which a master's binary answers --show-key or --try-bundle.
-inline constexpr std::string_view kMasterAnswer = "clusterctl-master: ";
-
 struct MastersRequest {
   std::string program{};  // the path of this executable
   Millis lock_wait{0};

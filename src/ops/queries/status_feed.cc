@@ -3,6 +3,7 @@
 #include <algorithm>
 #include "ops/core/command_snapshot.h"
 #include "ops/ingress/ingress_record.h"
+#include "ops/ingress/route_errors.h"
 #include "ops/state/lock.h"
 #include "ops/state/read_sets.h"
 
@@ -105,7 +106,12 @@ std::map<HostName, HostFeed> StatusFeed::hosts() const {
 
 WantedView StatusFeed::wanted() const {
   const std::lock_guard lock(mutex_);
-  return wanted_;
+  std::vector<protocol::TrafficReply> traffic;
+  traffic.reserve(hosts_.size());
+  for (const auto& [host, feed] : hosts_) traffic.push_back(feed.traffic);
+  WantedView view = wanted_;
+  view.ingress.errors = findRouteErrors(protocol::sumTraffic(traffic));
+  return view;
 }
 
 Result<HostReport> StatusFeed::ask(const HostName& host, HostConnection*& connection,

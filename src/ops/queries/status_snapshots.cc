@@ -2,8 +2,10 @@
 
 #include <algorithm>
 
+#include "ops/core/proxy_counts.h"
 #include "ops/engine/deployed.h"
 #include "ops/engine/observe_details.h"
+#include "ops/ingress/route_errors.h"
 
 namespace cctl::ops {
 namespace {
@@ -18,6 +20,22 @@ DetailScope scopeOfStatus(const WantedView& wanted, const Manifest& manifest) {
     scope.renderings = Reaction();
   if (!wanted.routes.keepers.empty()) scope.ingress = &wanted.routes;
   return scope;
+}
+
+// A status of one service has not asked all hosts.
+void addRouteErrors(Operation& operation, const HostReports& reports, const Target* only,
+                    WantedView& wanted) {
+  const bool has_routes = std::ranges::any_of(wanted.ingress.routes, [&](const RouteStatus& one) {
+    return only == nullptr || only->includes(ServiceName(one.service));
+  });
+  if (!has_routes) return;
+  std::vector<HostName> proxies = proxyHostsOf(operation.inventory());
+  std::erase_if(proxies, [&](const HostName& host) {
+    return reports.contains(host) ? !reports.at(host) : only == nullptr;
+  });
+  const bool canary_waits = std::ranges::any_of(
+      wanted.desired, [](const auto& one) { return one.second.waitsAfterCanary(); });
+  observeRouteErrors(operation, proxies, canary_waits, wanted.ingress);
 }
 
 }  // namespace
@@ -44,6 +62,7 @@ Snapshot snapshotFrom(const WantedView& wanted, const HostReports& reports,
 void addDetails(Operation& operation, const HostReports& reports, const Target* only,
                 WantedView& wanted) {
   if (wanted.error) return;
+  addRouteErrors(operation, reports, only, wanted);
   const Inventory& inventory = operation.inventory();
   std::vector<std::pair<ServiceName, DetailScope>> scopes;
   for (const auto& [service, desired] : wanted.desired) {

@@ -10,7 +10,8 @@ using HostReports = std::map<HostName, Result<HostReport>>;
 // The snapshot of the empty name has the settings of the hosts.
 Snapshot snapshotFrom(const WantedView& wanted, const HostReports& reports,
                       const ServiceName& service);
-// Observes renderings, routes and settings on the hosts that have answered. `only` may be null.
+// Observes renderings, routes, their errors and settings on the hosts that have answered. `only`
+// may be null.
 void addDetails(Operation& operation, const HostReports& reports, const Target* only,
                 WantedView& wanted);
 

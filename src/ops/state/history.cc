@@ -171,6 +171,17 @@ Result<uint64_t> nextHistoryNumber(registry::Registers& registers, const Service
   return decodeHead(headKey(service), value.value).map([](const Head& head) { return head.next; });
 }
 
+std::map<ServiceName, uint64_t> nextHistoryNumbers(registry::Registers& registers,
+                                                   const std::vector<ServiceName>& services) {
+  registry::ReadSet heads;
+  for (const ServiceName& service : services) heads.keys.insert(headKey(service));
+  std::map<ServiceName, uint64_t> numbers;
+  if (auto batch = registry::RegisterSnapshot::take(registers, heads))
+    for (const ServiceName& service : services)
+      if (const auto next = nextHistoryNumber(*batch, service)) numbers[service] = *next;
+  return numbers;
+}
+
 Result<void> appendHistory(registry::Registers& live, HistoryEntry entry) {
   const std::string key = headKey(entry.service);
   for (int attempt = 0; attempt < 40; ++attempt) {

@@ -44,6 +44,10 @@ std::string digestOf(const HistoryEntry& entry);
 [[nodiscard]] Result<uint64_t> nextHistoryNumber(registry::Registers& registers,
                                                  const ServiceName& service);
 
+// The same in one batch. It omits the services whose number cannot be read.
+std::map<ServiceName, uint64_t> nextHistoryNumbers(registry::Registers& registers,
+                                                   const std::vector<ServiceName>& services);
+
 struct History {
   std::vector<HistoryEntry> entries;  // oldest first
   // What does not hold: "entry 7 was changed", "entry 8 is missing". Empty: the chain is whole.

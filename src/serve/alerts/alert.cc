@@ -39,12 +39,20 @@ void describe(auto& field, Either<PendingAlert> auto& pending) {
   field("targets", pending.targets);
 }
 
+void describe(auto& field, Either<FailingTarget> auto& target) {
+  field("name", target.name);
+  field("error", target.error);
+  field("since", target.since);
+  field.maybe("dropped", target.dropped);
+}
+
 void describe(auto& field, Either<StoredAlerts> auto& stored) {
   field("format", stored.format);
   field("floor", stored.state.floor);
   field("seen", stored.state.seen);
   field("open", stored.state.open);
   field("outbox", stored.state.outbox);
+  field.maybe("failing", stored.state.failing);
 }
 
 void describe(auto& field, Either<Silence> auto& silence) {
@@ -98,6 +106,11 @@ std::vector<AlertView> openAlertsOf(const AlertState& state) {
   for (const auto& [key, one] : state.open)
     open.push_back(
         {key, one.alert.event, one.alert.host, one.alert.service, one.alert.text, one.alert.at});
+  for (const auto& [key, target] : state.failing)
+    open.push_back(
+        {key, kUndelivered, "", "",
+         fmt::format("the leader cannot send alerts by {}: {}", target.name, target.error),
+         target.since});
   return open;
 }
 

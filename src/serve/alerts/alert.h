@@ -37,17 +37,28 @@ struct PendingAlert {
   bool operator==(const PendingAlert&) const = default;
 };
 
+// A target that has not accepted its last messages.
+struct FailingTarget {
+  std::string name{};
+  std::string error{};
+  WallTime since{};
+  int dropped = 0;  // alerts that it will never get
+  bool operator==(const FailingTarget&) const = default;
+};
+
 // One value, so that a successor never finds an event that is handled but not queued.
 struct AlertState {
   WallTime floor{};                        // events up to this time are handled
   std::map<std::string, WallTime> seen{};  // later events that are handled, by id
   std::map<std::string, OpenAlert> open{};
   std::vector<PendingAlert> outbox{};
+  std::map<std::string, FailingTarget> failing{};  // by targetKey()
   bool operator==(const AlertState&) const = default;
 };
 
 // The state of a cluster that never had alerts starts at `now`.
 [[nodiscard]] Result<AlertState> readAlertState(registry::Registers& registers, WallTime now);
+// With one view of the event kUndelivered for each failing target.
 std::vector<AlertView> openAlertsOf(const AlertState& state);
 // A state that exceeds a register loses the end of its outbox, and then open alerts.
 [[nodiscard]] Result<void> writeAlertState(registry::Registers& registers, AlertState state);

@@ -74,6 +74,33 @@ void AlertLedger::adopt(AlertState stored) {
   state = std::move(stored);
 }
 
+// A single failure is no problem. In place of dropped alerts, the target gets a notice, which is
+// tried until it arrives. The problem therefore ends soon after its cause.
+void AlertLedger::noteDelivery(const LeaderAlert& rule, const Result<void>& sent,
+                               const std::vector<Alert>& dropped, WallTime now) {
+  const std::string key = targetKey(rule);
+  if (sent) {
+    failed_once_.erase(key);
+    state.failing.erase(key);
+    return;
+  }
+  if (failed_once_.insert(key).second && dropped.empty()) return;
+  FailingTarget& target = state.failing.try_emplace(key, FailingTarget{.since = now}).first->second;
+  target.name = targetName(rule);
+  target.error = sent.error().message.substr(0, kLongestAlertText);
+  if (dropped.empty()) return;
+  const std::string id = stampedId(fmt::format("{}/{}", kUndelivered, key), target.since);
+  target.dropped +=
+      static_cast<int>(std::ssize(dropped) - std::ranges::count(dropped, id, &Alert::id));
+  std::erase_if(state.outbox, [&](const PendingAlert& one) { return one.alert.id == id; });
+  queue(
+      {id, kUndelivered, "", "",
+       fmt::format("{} could not be sent here since {}; see 'clusterctl status'",
+                   counted(static_cast<size_t>(target.dropped), "alert"), formatTime(target.since)),
+       now},
+      {key});
+}
+
 void AlertLedger::update(const AlertInput& input) {
   held_.clear();
   for (const ClusterEvent& event : input.events) takeEvent(input, event);
@@ -105,8 +132,9 @@ void AlertLedger::takeEvent(const AlertInput& input, const ClusterEvent& event) 
   const std::string id =
       stampedId(fmt::format("{}/{}/{}", event.kind, event.host, instance), event.at);
   if (!state.seen.emplace(id, event.at).second) return;
-  const std::string subject =
-      is_failover ? instance : fmt::format("{} on {}", instance, event.host);
+  const std::string subject = event.index < 0 ? event.service
+                              : is_failover   ? instance
+                                              : fmt::format("{} on {}", instance, event.host);
   const std::string name(leaderEventName(kind));
   if (kind == LeaderEvent::kCrashLoop || kind == LeaderEvent::kUnhealthy)
     raise(input, fmt::format("{}/{}/{}", name, event.host, instance),

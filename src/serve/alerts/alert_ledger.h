@@ -28,6 +28,10 @@ class AlertLedger {
   // Continues from the stored state, and keeps the alerts that this master has not delivered.
   void adopt(AlertState stored);
 
+  // After each attempt to send to a target. `dropped` has the alerts that were given up.
+  void noteDelivery(const LeaderAlert& rule, const Result<void>& sent,
+                    const std::vector<Alert>& dropped, WallTime now);
+
   AlertState state;
 
  private:
@@ -56,7 +60,8 @@ class AlertLedger {
                                 const Condition* lasting = nullptr);
   void queue(const Alert& alert, const std::vector<std::string>& targets);
 
-  std::set<std::string> held_;  // open alerts that this update has confirmed or cannot judge
+  std::set<std::string> held_;         // open alerts that this update has confirmed or cannot judge
+  std::set<std::string> failed_once_;  // targets
   std::map<std::string, WallTime> above_since_;
   std::map<std::string, WallTime> problem_since_;
   std::optional<WallTime> without_quorum_since_;

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "base/append.h"
 #include "base/text.h"
 #include "model/render/secret_uses.h"
 #include "serve/alerts/alert_targets.h"
@@ -11,6 +12,7 @@ namespace {
 
 constexpr Millis kTurnEvery{250};
 constexpr Millis kReadAlertsEvery{3'000};  // by a master that does not lead
+constexpr Millis kReadHistoriesEvery{3'000};
 
 }  // namespace
 
@@ -76,6 +78,13 @@ Result<void> AlertSender::lead(AlertInput& input) {
   if (is_new_term) {
     CCTL_TRY(stored_, readAlertState(cluster_.registers(), started_));
     term_ = input.cluster.master.term;
+    deploys_ = {};
+  }
+  if (!input.events.empty()) last_event_ = input.events.back().id;
+  if (next_history_.passed()) {
+    next_history_ = Deadline::in(kReadHistoriesEvery);
+    appendTo(input.events,
+             deploys_.poll(cluster_.registers(), *input.cluster.inventory, input.now));
   }
   const std::lock_guard lock(mutex_);
   if (is_new_term) {
@@ -83,7 +92,6 @@ Result<void> AlertSender::lead(AlertInput& input) {
     stored_ = {};  // a first floor must be stored too
   }
   ledger_.update(input);
-  if (!input.events.empty()) last_event_ = input.events.back().id;
   return {};
 }
 
@@ -113,6 +121,7 @@ void AlertSender::dispatch(const std::shared_ptr<const Inventory>& inventory) {
   for (PendingAlert& pending : outbox)
     std::erase_if(pending.targets, [&](const std::string& key) { return !known.contains(key); });
   std::erase_if(outbox, [](const PendingAlert& pending) { return pending.targets.empty(); });
+  std::erase_if(ledger_.state.failing, [&](const auto& one) { return !known.contains(one.first); });
 }
 
 void AlertSender::deliver(const Inventory& inventory, const LeaderAlert& rule,
@@ -127,6 +136,7 @@ void AlertSender::deliver(const Inventory& inventory, const LeaderAlert& rule,
   const bool gave_up =
       queues_.at(targetKey(rule))
           .finish(ledger_.state.outbox, sent.has_value(), ops::systemRuntime().sinceBoot());
+  ledger_.noteDelivery(rule, sent, gave_up ? alerts : std::vector<Alert>(), SystemClock().wall());
   lock.unlock();
   const std::string what = counted(alerts.size(), "alert");
   cluster_.log(sent ? fmt::format("{}: sent {}", targetName(rule), what)

@@ -4,6 +4,7 @@
 
 #include "serve/alerts/alert_ledger.h"
 #include "serve/alerts/alert_queue.h"
+#include "serve/alerts/deploy_events.h"
 #include "serve/core/cluster_access.h"
 #include "serve/core/job_queue.h"
 
@@ -34,6 +35,8 @@ class AlertSender final : private ops::EventSink {
   uint64_t term_ = 0;  // in which the state was loaded
   uint64_t last_event_ = 0;
   Deadline next_reading_ = Deadline::in(Millis(0));
+  Deadline next_history_ = Deadline::in(Millis(0));
+  DeployEvents deploys_;
   SummaryCache summaries_{cluster_.model()};
   AlertState stored_;
   std::vector<Silence> silences_;

@@ -3,9 +3,11 @@
 #include <nlohmann/json.hpp>
 
 #include "base/digest.h"
+#include "base/file.h"
 #include "base/split.h"
 #include "base/subprocess.h"
 #include "http/client.h"
+#include "model/core/host_paths.h"
 #include "model/core/secrets.h"
 #include "model/core/utf8.h"
 #include "model/render/secret_uses.h"
@@ -149,6 +151,24 @@ Result<void> deliverAlerts(const LeaderAlert& rule, const std::string& cluster,
   if (const auto* exec = std::get_if<ExecTarget>(&rule.target))
     return feedProgram(exec->argv, dumpJson(alertMessage(cluster, alerts)) + "\n", cancel);
   return sendMail(std::get<EmailTarget>(rule.target), cluster, alerts, cancel);
+}
+
+std::map<std::string, Result<void>> deliverToAll(const Inventory& inventory, const Alert& alert,
+                                                 const SecretValues& secrets,
+                                                 const CancelToken* cancel) {
+  std::map<std::string, Result<void>> results;
+  for (const LeaderAlert& rule : inventory.leader_alerts)
+    if (const std::string key = targetKey(rule); !results.contains(key))
+      results[key] = deliverAlerts(rule, inventory.cluster, {alert}, secrets, cancel);
+  return results;
+}
+
+SecretValues readStoredAlertSecrets(const Inventory& inventory, const std::string& root) {
+  return readFile(
+             paths::join(paths::serviceSecretsDir(root, kSecretsOwner), sourcesDigest(inventory)))
+      .and_then(protocol::decodeReply<protocol::StoredSecrets>)
+      .value_or(protocol::StoredSecrets())
+      .values;
 }
 
 Result<SecretValues> resolveAlertSecrets(ops::Operation& operation) {

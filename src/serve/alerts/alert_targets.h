@@ -19,9 +19,16 @@ Json alertMessage(const std::string& cluster, const std::vector<Alert>& alerts);
                                          const std::vector<Alert>& alerts,
                                          const SecretValues& secrets, const CancelToken* cancel);
 
+// Once to each target. The results are by targetKey().
+std::map<std::string, Result<void>> deliverToAll(const Inventory& inventory, const Alert& alert,
+                                                 const SecretValues& secrets,
+                                                 const CancelToken* cancel);
+
 // Masters never run the source of a secret. They read the values of webhook URLs from their hosts.
 [[nodiscard]] Result<SecretValues> resolveAlertSecrets(ops::Operation& operation);
 [[nodiscard]] Result<void> storeAlertSecrets(ops::Operation& operation, const SecretValues& values);
 [[nodiscard]] Result<SecretValues> loadAlertSecrets(ops::HostPool& hosts);
+// From the files of the shim on this host; empty if it has none.
+SecretValues readStoredAlertSecrets(const Inventory& inventory, const std::string& root);
 
 }  // namespace cctl::serve

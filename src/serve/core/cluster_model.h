@@ -50,7 +50,8 @@ struct HostView {
   WallTime since{};    // of the state
   std::string detail;  // the reason for a state other than kUp
   bool drained = false;
-  std::string address;  // the one that clients connect to
+  bool refuses_login = false;  // of this master, at its last attempt
+  std::string address;         // the one that clients connect to
   std::string shim_version;
   HostFigures figures;
   std::optional<WallTime> disk_full_since;  // set by the model
@@ -95,6 +96,9 @@ struct LastingDifference {
 };
 // False for bookkeeping, and for what the problem of a host or an instance already says.
 bool isProblem(const ops::StateDifference& difference);
+
+// The kind of the problem of an alert target that fails.
+inline constexpr char kUndelivered[] = "undelivered";
 
 // An alert that has not been resolved.
 struct AlertView {

@@ -137,6 +137,8 @@ ClusterSummary summarize(std::shared_ptr<const ClusterSnapshot> snapshot, WallTi
       if (row.condition == Condition::kReady) ++service.ready;
     }
     service.health = healthOf(service, isInterrupted(*snapshot, name), now);
+    if (service.health == ServiceHealth::kHealthy && snapshot->ingress->errors.contains(name.str()))
+      service.health = ServiceHealth::kDegraded;
   }
   return {std::move(snapshot), std::move(services), now};
 }

@@ -1,5 +1,6 @@
 #include "serve/core/observed_cluster.h"
 
+#include "model/config/master_service.h"
 #include "ops/queries/status_snapshots.h"
 
 namespace cctl::serve {
@@ -36,11 +37,23 @@ HostView hostViewOf(const Observation& seen, const HostName& name) {
   return host;
 }
 
+// While they are installed or removed, they may have no leader.
+bool hasInstalledMasters(const Observation& seen) {
+  const ServiceName service(kMasterService);
+  const auto desired = seen.wanted.desired.find(service);
+  const auto lock = seen.wanted.locks.find(service);
+  return isMasterService(seen.inventory, service) && desired != seen.wanted.desired.end() &&
+         !desired->second.spec_digest.empty() &&
+         (lock == seen.wanted.locks.end() || lock->second != ops::LockStatus::kLive);
+}
+
 MasterView masterViewOf(const Observation& seen) {
   const ops::Supervision& supervision = seen.wanted.supervision;
   MasterView master;
   master.has_quorum = !seen.wanted.error || seen.wanted.error->code != Code::kNoQuorum;
-  master.loaded = !supervision.leader.name.empty();  // a cluster needs no master
+  // A cluster needs no master.
+  master.loaded =
+      !seen.wanted.error && (!supervision.leader.name.empty() || hasInstalledMasters(seen));
   if (supervision.has_leader) master.leader = supervision.leader.name;
   if (seen.inventory.registry_engine == RegistryEngine::kBuiltin)
     master.registry_members = seen.inventory.registry_hosts;

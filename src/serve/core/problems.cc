@@ -12,7 +12,17 @@ namespace {
 
 constexpr size_t kMostStepsOfHost = 10;
 
-void addMasterProblems(const MasterView& master, ClusterProblems& problems) {
+// Installing them again also restores their keys.
+NextStep stepWithoutLeader(const ClusterSnapshot& cluster) {
+  const auto installed = cluster.services.find(ServiceName(kMasterService));
+  if (installed == cluster.services.end()) return commandStep("Examine the hosts", "doctor");
+  return installed->second->desired.held.empty()
+             ? commandStep("Install the masters again", "serve --install")
+             : commandStep("Start the masters", fmt::format("start {}", kMasterService));
+}
+
+void addMasterProblems(const ClusterSnapshot& cluster, ClusterProblems& problems) {
+  const MasterView& master = cluster.master;
   const auto add = [&](const char* kind, bool critical, std::string text, NextStep next,
                        LeaderEvent alert = LeaderEvent::kProblem) {
     const auto since = master.since.find(kind);
@@ -27,7 +37,7 @@ void addMasterProblems(const MasterView& master, ClusterProblems& problems) {
         commandStep("See the members", "registry status"), LeaderEvent::kQuorumAtRisk);
   else if (master.lacksLeader())
     add("no-leader", false, "no master leads, so failures are not handled",
-        commandStep("Examine the hosts", "doctor"));
+        stepWithoutLeader(cluster));
   if (!master.brake.empty())
     add("brake", true, "the brake is on: " + master.brake, resume, LeaderEvent::kBrake);
   if (const ops::FailoverSwitch& pause = master.failover; !pause.paused_by.empty()) {
@@ -140,8 +150,20 @@ bool explains(const ClusterProblem& problem, const AlertView& alert) {
   return problem.kind == alert.event || problem.kind == "host";
 }
 
+void addUndelivered(const std::vector<AlertView>& alerts, ClusterProblems& problems) {
+  ClusterProblem problem{kUndelivered, false, ""};
+  for (const AlertView& alert : alerts) {
+    if (alert.event != kUndelivered) continue;
+    problem.text += (problem.text.empty() ? "" : "; ") + alert.text;
+    problem.since = std::min(problem.since.value_or(alert.at), alert.at);
+  }
+  problem.next = {commandStep("Test the targets", "alerts test")};
+  if (problem.since) problems.push_back(std::move(problem));
+}
+
 void addOpenAlerts(const ClusterSnapshot& cluster, ClusterProblems& problems) {
   if (!cluster.alerts) return;
+  addUndelivered(*cluster.alerts, problems);
   ClusterProblems unexplained;
   for (const AlertView& alert : *cluster.alerts)
     if (std::ranges::none_of(problems, [&](const auto& one) { return explains(one, alert); }))
@@ -183,7 +205,7 @@ bool ClusterProblem::concerns(std::string_view name) const {
 ClusterProblems currentProblems(const ClusterSummary& summary) {
   const ClusterSnapshot& cluster = *summary.snapshot;
   ClusterProblems problems;
-  addMasterProblems(cluster.master, problems);
+  addMasterProblems(cluster, problems);
   for (const auto& [name, host] : cluster.hosts) addHostProblems(summary, *host, problems);
   addMemberProblems(cluster, problems);
   for (const auto& [name, service] : summary.services)

@@ -25,7 +25,7 @@ struct ClusterProblem {
   std::optional<LeaderEvent> alert = LeaderEvent::kProblem;
   int count = 0;  // of crashes
 
-  // Only for a host or a member of the registry.
+  // Only for a host or a member of the registry. A canary also has notes.
   std::vector<std::string> services{};  // that have instances there
   std::vector<std::string> notes{};     // what happens to them, or has to be done
   bool loses_member = false;

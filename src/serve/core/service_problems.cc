@@ -4,6 +4,9 @@
 
 #include "base/text.h"
 #include "model/config/master_service.h"
+#include "model/core/node_set.h"
+#include "ops/ingress/route_errors.h"
+#include "ops/masters/bundle_loading.h"
 
 namespace cctl::serve {
 namespace {
@@ -76,6 +79,8 @@ class ServiceProblems {
     if (const auto lasting = differences.find(name_); lasting != differences.end())
       for (const LastingDifference& one : *lasting->second) addDifference(one);
     addBlocked();
+    addRouteErrors();
+    if (isMasterService(*summary_.snapshot->inventory, name_)) addLockedOut();
     if (hasLeftInventory() && !desired().isRetired())
       for (ClusterProblem& one : found_) adviseRemoval(one);
     return std::move(found_);
@@ -150,7 +155,9 @@ class ServiceProblems {
       add("crashing", crashText(*status), status->crashes->since, stepsAfterFailure(row.index));
       found_.back().critical = service_.desired == 1;  // also between its crashes
     } else if (!trouble.empty() && status == nullptr) {
-      add("instance", trouble, std::nullopt, {commandStep("Start it", "apply " + name_.str())});
+      const bool is_master = isMasterService(*summary_.snapshot->inventory, name_);
+      add("instance", trouble, std::nullopt,
+          {commandStep("Start it", is_master ? "serve --install" : "apply " + name_.str())});
     } else if (!trouble.empty()) {
       add("instance", trouble, status->since,
           status->waits ? std::vector{commandStep("Confirm it", "sync")}
@@ -226,6 +233,37 @@ class ServiceProblems {
     }
   }
 
+  // One problem for all installed masters.
+  void addLockedOut() {
+    std::map<std::string, std::vector<std::string>> masters;  // by the hosts that refuse them
+    for (const InstanceRow& row : service_.instances)
+      if (row.condition == Condition::kReady)
+        if (const size_t at = row.status->status_text.find(ops::kLockedOutStatus);
+            at != std::string::npos)
+          masters[row.status->status_text.substr(at + ops::kLockedOutStatus.size())].emplace_back(
+              row.host);
+    std::string text;
+    for (const auto& [refusing, hosts] : masters)
+      text += fmt::format("{}cannot log in from {} to {}", text.empty() ? "" : ", and ",
+                          foldNodeSet(hosts), refusing);
+    if (!text.empty())
+      found_.push_back({"locked-out", false, text, "", name_.str(), std::nullopt, std::nullopt,
+                        std::vector{commandStep("Authorize their keys again", "serve --install")}});
+  }
+
+  // A service without a ready instance has its own problem, or was stopped on purpose.
+  void addRouteErrors() {
+    const auto& all = summary_.snapshot->ingress->errors;
+    const auto errors = all.find(name_.str());
+    if (errors == all.end() || service_.view == nullptr || service_.ready == 0) return;
+    std::vector<NextStep> next = {readLogs(std::nullopt)};
+    if (desired().good.size() > 1 || desired().waitsAfterCanary())
+      next.insert(errors->second.follows_deploy ? next.begin() : next.end(),
+                  serviceStep("Roll back", "rollback", application()));
+    found_.push_back({"errors", errors->second.critical, errors->second.text, "", name_.str(),
+                      std::nullopt, errors->second.since, std::move(next)});
+  }
+
   // One problem for each instance and host.
   void addDifference(const LastingDifference& lasting) {
     const ops::StateDifference& one = lasting.difference;
@@ -242,6 +280,10 @@ class ServiceProblems {
       if (!desired().waitsAfterCanary() || !desired().moving.empty()) return;
       found_.front().kind = "canary";
       found_.front().alert.reset();
+      if (std::string shares = ops::canaryShares(*summary_.snapshot->ingress, name_, desired(),
+                                                 service_.view->endpoints.endpoints);
+          !shares.empty())
+        found_.front().notes.push_back(std::move(shares));
       std::ranges::reverse(found_.front().next);
       return;
     }

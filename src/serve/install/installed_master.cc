@@ -10,9 +10,11 @@
 #include "base/file.h"
 #include "model/config/master_service.h"
 #include "model/core/host_paths.h"
+#include "model/core/node_set.h"
 #include "ops/masters/bundle_loading.h"
 #include "ops/masters/bundle_push.h"
 #include "protocol/stored_secrets.h"
+#include "serve/alerts/alert_targets.h"
 #include "transport/key_pair.h"
 
 namespace cctl::serve {
@@ -44,6 +46,14 @@ Result<void> notifyShim(const std::string& state) {
                           reinterpret_cast<const sockaddr*>(&address), sizeof(address)) < 0)
     return failErrno(errno, "NOTIFY_SOCKET");
   return {};
+}
+
+// A master that is locked out cannot write to the registry, so its own shim has to report that.
+std::string lockedOutStatus(const ClusterSnapshot& cluster) {
+  std::vector<std::string> hosts;
+  for (const auto& [name, host] : cluster.hosts)
+    if (host->refuses_login && host->state != HostState::kUp) hosts.push_back(name.str());
+  return hosts.empty() ? "" : fmt::format("{}{:.200}", ops::kLockedOutStatus, foldNodeSet(hosts));
 }
 
 // PROTOCOL.md, "Secrets", describes the shim's files.
@@ -102,6 +112,19 @@ Result<std::map<HostName, Result<void>>> InstalledMaster::tryBundle(
   }
   CCTL_CHECK(removeTree(directory));
   CCTL_CHECK(unpacked);
+  return results;
+}
+
+Result<std::map<std::string, Result<void>>> InstalledMaster::testAlerts(
+    const Alert& alert, const CancelToken* cancel) const {
+  CCTL_TRY(const ops::Bundle bundle, readBundleFile(storedBundlePath(root_, "")));
+  const std::string directory = bundledFile("trial-" + randomHex(8));
+  const auto inventory = ops::unpackBundle(bundle, directory, keyFileIn(root_));
+  std::map<std::string, Result<void>> results;
+  if (inventory)
+    results = deliverToAll(*inventory, alert, readStoredAlertSecrets(*inventory, root_), cancel);
+  CCTL_CHECK(removeTree(directory));
+  CCTL_CHECK(inventory);
   return results;
 }
 
@@ -171,8 +194,9 @@ void InstalledMaster::follow(Master& master, const HostName& host, const CancelT
       quiet = 0;
     if (quiet > kPollsPerRegisterRead && quiet % kPollsPerRegisterRead != 0) continue;
     const Result<void> updated = update(master, host, cancel);
-    (void)notifyShim("STATUS=" +
-                     ops::loadedBundleStatus(current_));  // each time, because a new shim lacks it
+    // Each time, because a new shim lacks it.
+    (void)notifyShim("STATUS=" + ops::loadedBundleStatus(current_) +
+                     lockedOutStatus(*master.model().snapshot()));
     const std::string problem = updated ? "" : updated.error().message;
     if (std::exchange(logged, problem) == problem) continue;
     master.model().updateMaster([&](MasterView& view) { view.inventory_problem = problem; });

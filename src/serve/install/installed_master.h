@@ -7,6 +7,7 @@
 #include <string>
 
 #include "ops/masters/bundle.h"
+#include "serve/alerts/alert.h"
 #include "serve/master/master.h"
 
 namespace cctl::serve {
@@ -24,6 +25,10 @@ class InstalledMaster {
   // Logs in to every host of a stored bundle, without disturbing a master that runs here.
   [[nodiscard]] Result<std::map<HostName, Result<void>>> tryBundle(const std::string& digest,
                                                                    const CancelToken* cancel) const;
+
+  // Sends the alert to each target of the newest bundle, and returns the results by targetKey().
+  [[nodiscard]] Result<std::map<std::string, Result<void>>> testAlerts(
+      const Alert& alert, const CancelToken* cancel) const;
 
   // The inventory of the newest bundle on this host.
   [[nodiscard]] Result<std::shared_ptr<const Inventory>> load();

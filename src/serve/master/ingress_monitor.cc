@@ -1,8 +1,12 @@
 #include "serve/master/ingress_monitor.h"
 
+#include "ops/core/proxy_counts.h"
 #include "ops/ingress/certificate_orders.h"
 #include "ops/ingress/deployed_routes.h"
 #include "ops/ingress/ingress_rules.h"
+#include "ops/ingress/route_errors.h"
+
+#include <algorithm>
 
 namespace cctl::serve {
 namespace {
@@ -22,7 +26,14 @@ void IngressMonitor::observe() {
   const Result<ops::IngressRecord> record = ops::readIngressRecord(context_.registers);
   if (!record) return;
   const WallTime now = context_.runtime.clock->wall();
-  context_.model.setIngress(ops::reportIngress(*record, true, now));
+  ops::IngressReport report = ops::reportIngress(*record, true, now);
+  if (!report.routes.empty()) {
+    context_.slow_jobs.post("count answers", kObserveIngressEvery, [this] { countAnswers(); });
+    const std::lock_guard lock(mutex_);
+    report.errors = answers_.errors;
+    report.servers = answers_.servers;
+  }
+  context_.model.setIngress(std::move(report));
   const std::shared_ptr<Term> term = context_.campaign.term();
   if (!term || record->keepers.empty()) return;
   const auto seen = std::tuple(*record, ops::dueCertificates(*record, now), term->number);
@@ -30,6 +41,24 @@ void IngressMonitor::observe() {
   std::tie(record_, due_, term_) = seen;
   context_.slow_jobs.post("maintain ingress", has_changed ? Millis(0) : kMaintainIngressEvery,
                           [this] { maintain(); });
+}
+
+void IngressMonitor::countAnswers() {
+  const auto snapshot = context_.model.snapshot();
+  std::vector<HostName> proxies = ops::proxyHostsOf(*snapshot->inventory);
+  std::erase_if(proxies, [&](const HostName& host) {
+    return snapshot->stateOf(host.str()) != HostState::kUp;
+  });
+  const bool canary_waits = std::ranges::any_of(
+      snapshot->services, [](const auto& one) { return one.second->desired.waitsAfterCanary(); });
+  MasterOperation operation(context_, nullptr, "clusterctl serve");
+  ops::IngressReport answers;
+  ops::observeRouteErrors(*operation, proxies, canary_waits, answers);
+  const std::lock_guard lock(mutex_);
+  for (auto& [service, errors] : answers.errors)
+    errors.since = answers_.errors.contains(service) ? answers_.errors.at(service).since
+                                                     : context_.runtime.clock->wall();
+  answers_ = std::move(answers);
 }
 
 void IngressMonitor::maintain() {

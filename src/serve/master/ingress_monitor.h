@@ -1,5 +1,5 @@
-// Every master shows the routes. The leader also keeps the proxies current, and orders
-// certificates.
+// Every master shows the routes and their errors. The leader also keeps the proxies current, and
+// orders certificates.
 #pragma once
 
 #include "ops/ingress/ingress_record.h"
@@ -16,6 +16,7 @@ class IngressMonitor {
 
  private:
   void observe();
+  void countAnswers();
   void maintain();
 
   const MasterContext& context_;
@@ -27,6 +28,9 @@ class IngressMonitor {
   uint64_t term_ = 0;
 
   std::string logged_;  // only maintain() uses it
+
+  std::mutex mutex_;
+  ops::IngressReport answers_;  // only its `errors` and `servers`
 };
 
 }  // namespace cctl::serve

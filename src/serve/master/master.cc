@@ -140,6 +140,7 @@ class RunningMaster final : public Master, private SessionListener {
     model_.updateHost(session->name, [&](HostView& host) {
       host.address = session->published_address;
       host.shim_version = session->hello.version;
+      host.refuses_login = false;
     });
     hosts_.onSession(*session);
     settings_.suspect({session->name});
@@ -148,6 +149,9 @@ class RunningMaster final : public Master, private SessionListener {
 
   void onDialFailed(const HostName& host, const Error& error) override {
     hosts_.onDialFailed(host, error);
+    const bool refuses = error.cause == Cause::kSshLoginFailed;
+    if (const auto view = model_.host(host); view && view->refuses_login != refuses)
+      model_.updateHost(host, [&](HostView& changed) { changed.refuses_login = refuses; });
   }
 
   void onHeard(const HostName& host) override { hosts_.onHeard(host); }

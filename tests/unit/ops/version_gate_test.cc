@@ -3,7 +3,7 @@
 
 #include "model/config/master_service.h"
 #include "model/reference/key_versions.h"
-#include "sim/ops/scenarios.h"
+#include "sim/ops/installed_masters.h"
 
 namespace cctl::opsim {
 namespace {
@@ -50,6 +50,19 @@ TEST_CASE("version gate: masters of 0.4.0 know only two networks") {
   }
 }
 
+TEST_CASE("version gate: the settings for visitors and deploy alerts need 0.5.0") {
+  World world(1, "alerts: [{on: [deploy-failed], exec: [/bin/page]}]\n");
+  world.putService("web", "{hosts: [host1]}");
+  world.editFile("services/web.yaml", "drain: 1s", "errors: off");
+  const auto inventory = world.inventory();
+  for (const VersionedUses& uses :
+       {versionedUsesOf(*inventory, inventory->services.begin()->second),
+        versionedUsesOfCluster(*inventory)}) {
+    CHECK_FALSE(checkMastersAccept("0.4.0-0123456789ab", uses));
+    CHECK(checkMastersAccept("0.5.0-0123456789ab", uses));
+  }
+}
+
 TEST_CASE("version gate: a key of cluster.yaml stops a deploy before its first change") {
   World world(1, "keep_releases: 3\n");
   world.putService("web", "{hosts: [host1]}");
@@ -59,6 +72,24 @@ TEST_CASE("version gate: a key of cluster.yaml stops a deploy before its first c
   const Outcome outcome = run(world, deploy("web", "1"));
   CHECK(outcome.error.value().message.find("reject its keep_releases") != std::string::npos);
   CHECK(outcome.writes == 0);
+}
+
+TEST_CASE("version gate: masters that would ignore a pinned variable get a warning") {
+  for (const std::string version : {"0.4.0", "0.5.0"}) {
+    World world(1, "vars: {color: red}\n");
+    world.host(1).features = currentFeatures();
+    for (const char* service : {"web", "api"}) {
+      world.putService(service, "{hosts: [host1]}", "env: {COLOR: \"{{vars.color}}\"}\n");
+      mustRun(world, deploy(service, "1"));
+    }
+    installBundle(world);
+    ops::Desired masters;
+    masters.version = version + "-0123456789ab";
+    world.registers[std::string("desired/") + kMasterService] = {
+        1, ops::encodeDesired(masters), {}};
+    world.editFile("cluster.yaml", "red", "blue");
+    CHECK(run(world, deploy("web", "1")).warned("too old to keep") == (version == "0.4.0"));
+  }
 }
 
 }  // namespace

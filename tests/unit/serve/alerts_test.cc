@@ -3,6 +3,7 @@
 #include "serve/alerts/alert_ledger.h"
 #include "serve/alerts/alert_queue.h"
 #include "serve/alerts/alert_targets.h"
+#include "serve/alerts/deploy_events.h"
 #include "unit/serve/fake_cluster.h"
 
 namespace cctl::serve {
@@ -66,6 +67,43 @@ class AlertWorld {
   std::vector<Silence> silences;
   std::vector<Alert> sent;
 };
+
+TEST_CASE("alerts: a failing target is a problem, and gets a notice of what it has missed") {
+  AlertWorld world;
+  const LeaderAlert rule = world.cluster.model().inventory()->leader_alerts.front();
+  const Result<void> refused = fail(Code::kFailed, "no such program");
+  const auto problems = [&] {
+    world.cluster.model().setAlerts(openAlertsOf(world.ledger.state));
+    return currentProblems(summarize(world.cluster.model().snapshot(), world.now));
+  };
+  world.ledger.noteDelivery(rule, refused, {}, world.now);
+  CHECK(problems().empty());
+  world.ledger.noteDelivery(rule, refused, {{"a"}, {"b"}}, world.now);
+  world.changeLeader();
+  REQUIRE(problems().size() == 1);
+  CHECK(problems()[0].kind == "undelivered");
+  CHECK(problems()[0].text == "the leader cannot send alerts by exec /bin/page: no such program");
+  world.ledger.noteDelivery(rule, refused, {world.ledger.state.outbox.at(0).alert, {"c"}},
+                            world.now);
+  REQUIRE(world.ledger.state.outbox.size() == 1);
+  CHECK(world.ledger.state.outbox[0].alert.text.starts_with("3 alerts could not be sent"));
+  world.ledger.noteDelivery(rule, {}, {}, world.now);
+  CHECK(problems().empty());
+}
+
+TEST_CASE("alerts: the entries of a history become deploy events") {
+  const auto kind = [](const char* action, const ops::ChangeEnd& end) {
+    ops::HistoryEntry entry;
+    entry.change.action = action;
+    entry.end = end;
+    return deployEventOf(entry).value_or(ClusterEvent()).kind;
+  };
+  CHECK(kind("restart", {}).empty());
+  CHECK(kind("rollback", {}) == "deploy");
+  CHECK(kind("deploy", {ops::Ending::kPartial, ops::kStoppedAfterCanary}) == "deploy");
+  CHECK(kind("deploy", {ops::Ending::kPartial, "web/1 on host2: crashed"}) == "deploy-failed");
+  CHECK(kind("deploy", {ops::Ending::kInterrupted, ""}) == "deploy-failed");
+}
 
 TEST_CASE("alerts: a crash is sent once, also across a change of leader") {
   AlertWorld world;

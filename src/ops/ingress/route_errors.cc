@@ -1,0 +1,90 @@
+#include "ops/ingress/route_errors.h"
+
+#include <algorithm>
+
+#include "ops/core/proxy_counts.h"
+#include "ops/plan/answer_verdict.h"
+#include "ops/state/history.h"
+
+namespace cctl::ops {
+namespace {
+
+constexpr uint64_t kLeastRouteErrors = 10;
+constexpr uint64_t kHistoryToSearch = 5;
+constexpr Millis kRecentDeploy = std::chrono::hours(1);
+
+// The shortest window in which a quarter of the requests and at least kLeastRouteErrors failed. A
+// shorter window with mostly good answers shows that the failure has ended.
+std::optional<size_t> failingWindow(const protocol::RecentAnswers& recent) {
+  for (size_t i = 0; i < std::min(recent.size(), protocol::kAnswerWindows.size()); ++i) {
+    if (4 * recent[i].errors < recent[i].total) break;
+    if (recent[i].errors >= kLeastRouteErrors) return i;
+  }
+  return std::nullopt;
+}
+
+// The history also has the commands of `run`, which are no changes.
+void addLastChange(Operation& operation, const ServiceName& service, RouteErrors& errors) {
+  const History history =
+      readHistory(operation.registers, service, kHistoryToSearch).value_or(History());
+  const auto last =
+      std::find_if(history.entries.rbegin(), history.entries.rend(),
+                   [](const HistoryEntry& one) { return one.change.action != "run"; });
+  if (last == history.entries.rend()) return;
+  const ChangeRecord& change = last->change;
+  const Millis age = std::max(Millis(0), operation.runtime().wall() - last->ended);
+  errors.text += fmt::format("; the last change was {}{}{} by {}, {} ago", change.action,
+                             change.to.empty() ? "" : " ", change.to, change.identity.text(),
+                             humanDuration(age));
+  const Ending ending = last->end.ending;
+  if (ending != Ending::kDone) errors.text += fmt::format(" ({})", endingName(ending));
+  errors.follows_deploy = change.action == "deploy" && ending != Ending::kRolledBack &&
+                          ending != Ending::kFailed && age < kRecentDeploy;
+}
+
+}  // namespace
+
+std::map<std::string, RouteErrors> findRouteErrors(const protocol::TrafficReply& traffic) {
+  std::map<std::string, RouteErrors> found;
+  for (const protocol::RouteTraffic& route : traffic.routes) {
+    const std::optional<size_t> window = failingWindow(route.recent);
+    if (!window) continue;
+    // A request is counted when it begins, and its error when it ends.
+    const uint64_t failed = route.recent[*window].errors;
+    const uint64_t total = std::max(route.recent[*window].total, failed);
+    RouteErrors& errors = found[route.service];
+    errors.text += fmt::format("{}{} of {} requests to {} failed in the last {}",
+                               errors.text.empty() ? "" : "; ", failed, total, route.route,
+                               formatDuration(protocol::kAnswerWindows[*window]));
+    errors.critical |= 2 * failed > total;
+  }
+  return found;
+}
+
+void observeRouteErrors(Operation& operation, const std::vector<HostName>& proxies,
+                        bool canary_waits, IngressReport& report) {
+  protocol::TrafficReply traffic = totalTraffic(operation, proxies, {.servers = canary_waits});
+  report.errors = findRouteErrors(traffic);
+  report.servers = std::move(traffic.servers);
+  for (auto& [service, errors] : report.errors)
+    addLastChange(operation, ServiceName(service), errors);
+}
+
+std::string canaryShares(const IngressReport& report, const ServiceName& service,
+                         const Desired& desired, const std::vector<Endpoint>& endpoints) {
+  std::set<std::string> canaries;
+  for (const Endpoint& endpoint : endpoints)
+    if (desired.targets.open && desired.targets.open->canaries.contains(endpoint.instance.index))
+      for (const auto& [name, port] : endpoint.ports)
+        canaries.insert(serverAddress(endpoint.address, port));
+  protocol::Answers fresh, old;
+  for (const protocol::ServerTraffic& server : report.servers)
+    if (server.service == service.str() && !server.recent.empty())
+      (canaries.contains(server.address) ? fresh : old) += server.recent.back();
+  return fresh.total == 0
+             ? ""
+             : fmt::format("in the last {}, {}", formatDuration(protocol::kAnswerWindows.back()),
+                           sharesText(fresh, old));
+}
+
+}  // namespace cctl::ops

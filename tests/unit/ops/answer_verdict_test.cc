@@ -1,0 +1,185 @@
+// What the answers to visitors decide: rollouts, and the problems of routes.
+#include "ops/plan/answer_verdict.h"
+
+#include <doctest/doctest.h>
+
+#include <random>
+
+#include "ops/ingress/route_errors.h"
+#include "ops/queries/past_clients.h"
+
+namespace cctl::ops::answer_verdict_test {
+namespace {
+
+using enum AnswerVerdict;
+using protocol::Answers;
+
+// A rollout of one instance after another, behind one proxy, with random visitors.
+struct Rollout {
+  uint64_t seed = 0;
+  int instances = 1;
+  double rate = 1;  // requests a second, to all instances
+  double old_share = 0;
+  double new_share = 0;
+  ErrorLimit limit{};
+
+  Millis waited{0};
+
+  AnswerVerdict run() {
+    random_.seed(seed);
+    servers_ = {{"web", "old"}, {"web", "new"}};
+    Answers past;
+    Millis covered{0};
+    for (const Millis window : protocol::kAnswerWindows) {
+      past += draw(window - std::exchange(covered, window), 1, old_share);
+      servers_[0].recent.push_back(past);
+    }
+    pass(Millis(0), 0);
+    for (int done = 1; done <= instances; ++done) {
+      pass(Millis(2'000), done - 1);
+      tally_.open({"new"}, static_cast<double>(done) / instances);
+      AnswerVerdict verdict = kWait;
+      for (; (verdict = judgeAnswers(tally_.evidence(), limit, waited)) == kWait; waited += kPoll)
+        pass(kPoll, done);
+      if (verdict != kUnknown) return verdict;
+    }
+    return kUnknown;
+  }
+
+  static constexpr Millis kPoll{250};
+
+  Answers draw(Millis time, double part, double share) {
+    const double mean = rate * part * std::chrono::duration<double>(time).count();
+    const uint64_t total = mean > 0 ? std::poisson_distribution<uint64_t>(mean)(random_) : 0;
+    return {total, std::binomial_distribution<uint64_t>(total, share)(random_)};
+  }
+
+  void pass(Millis time, int fresh) {
+    const double part = static_cast<double>(fresh) / instances;
+    servers_[0].total += draw(time, 1 - part, old_share);
+    servers_[1].total += draw(time, part, new_share);
+    tally_.take({{HostName("host1"), servers_}}, now_ += time);
+  }
+
+  std::mt19937_64 random_{};
+  std::vector<protocol::ServerTraffic> servers_{};
+  AnswerTally tally_{};
+  Millis now_{0};
+};
+
+// From 0 to 1, spread evenly over the seeds.
+double fractionOf(uint64_t seed, uint64_t factor) {
+  return static_cast<double>(seed * factor % 1'000) / 999;
+}
+
+TEST_CASE("answers: of 10,000 rollouts of a good version, at most one is rolled back") {
+  int rolled_back = 0, passed = 0;
+  for (uint64_t seed = 0; seed < 10'000; ++seed) {
+    const double share = seed % 2 == 0 ? 0.2 : 0.2 * fractionOf(seed, 7);
+    const AnswerVerdict verdict =
+        Rollout{seed, 1 + static_cast<int>(seed % 7), 0.1 * std::pow(10'000, fractionOf(seed, 13)),
+                share, share}
+            .run();
+    rolled_back += static_cast<int>(verdict == kWorse);
+    passed += static_cast<int>(verdict == kGood);
+  }
+  CHECK(rolled_back <= 1);
+  CHECK(passed > 6'000);
+}
+
+TEST_CASE("answers: at 5 requests a second, a version that fails them all is always caught") {
+  int missed = 0;
+  for (uint64_t seed = 0; seed < 10'000; ++seed) {
+    const int instances = 1 + static_cast<int>(seed % 7);
+    missed += static_cast<int>(
+        Rollout{seed, instances, 5.0 * instances, 0.2 * fractionOf(seed, 7), 1}.run() != kWorse);
+  }
+  CHECK(missed == 0);
+}
+
+TEST_CASE("answers: the wait depends on the traffic") {
+  Rollout quiet{.rate = 0.2}, busy{.rate = 500},
+      watched{.rate = 500, .limit = {.time = Millis(60'000)}};
+  CHECK(quiet.run() == kUnknown);
+  CHECK(quiet.waited == Millis(0));
+  CHECK(busy.run() == kGood);
+  CHECK(busy.waited == Rollout::kPoll);
+  CHECK(watched.run() == kGood);
+  CHECK(watched.waited == Millis(60'000));
+}
+
+TEST_CASE("answers: a manifest can set a lower share") {
+  CHECK(Rollout{.rate = 100, .new_share = 0.3}.run() == kGood);
+  CHECK(Rollout{.rate = 100, .new_share = 0.3, .limit = {.percent = 10}}.run() == kWorse);
+}
+
+TEST_CASE("answers: only plain evidence against the new instances counts") {
+  const auto judge = [](const AnswerEvidence& evidence, const ErrorLimit& limit = {}) {
+    return judgeAnswers(evidence, limit, Millis(10'000));
+  };
+  const Answers failed{40, 40}, good{1'000};
+  CHECK(judge({failed, good}) == kWorse);
+  CHECK(judge({{19, 19}, good}) == kUnknown);
+  CHECK(judge({failed, {}}) == kUnknown);
+  CHECK(judge({failed, {1'000, 900}}) == kGood);
+  // The database went away just before the new instance got visitors, or just after.
+  CHECK(judge({.fresh = failed, .old = {1'000, 30}, .latest = {30, 30}}) == kUnknown);
+  CHECK(judge({.fresh = failed, .old = {1'000, 30}, .latest = {30}, .beside = {30, 30}}) ==
+        kUnknown);
+  CHECK(judge({{40, 40, 40}, good}) == kUnavailable);
+  CHECK(judge({{40, 40, 40}, good}, {.percent = 50}) == kWorse);
+}
+
+TEST_CASE("answers: a tally drops what both versions may have answered, and survives a new shim") {
+  const auto counts = [](Answers total) {
+    return AnswerTally::Counts{{HostName("host1"), {{"web", "a", total, {{5}, {9}, {50}}}}}};
+  };
+  AnswerTally tally;
+  tally.take(counts({100}), Millis(0));
+  tally.suspend({"a"});
+  tally.take(counts({130, 15}), Millis(1'000));
+  tally.open({"a"}, 1);
+  tally.take({}, Millis(1'500));
+  tally.take(counts({140, 25}), Millis(2'000));
+  tally.take(counts({3, 3}), Millis(3'000));
+  CHECK(tally.evidence().fresh == Answers{13, 13});
+  CHECK(tally.evidence().old == Answers{50});
+}
+
+TEST_CASE("route errors: a few failures are no problem, and good answers end one") {
+  const auto text = [](protocol::RecentAnswers recent) {
+    auto found = findRouteErrors({{{"a.test/", "web", {}, {}, std::move(recent)}}});
+    return found["web"].text;
+  };
+  CHECK(text({}).empty());
+  CHECK(text({{3, 3}, {5, 5}, {9, 9}}).empty());
+  CHECK(text({{500, 100}, {1'500, 300}, {9'000, 1'800}}).empty());
+  CHECK(text({{4, 4}, {12, 10}, {90, 10}}) ==
+        "10 of 12 requests to a.test/ failed in the last 30s");
+  CHECK(text({{}, {1, 1}, {12, 12}}) == "12 of 12 requests to a.test/ failed in the last 5m");
+  CHECK(text({{2, 0}, {6, 4}, {60, 58}}).empty());
+}
+
+TEST_CASE("past clients: the records of all hosts are joined, with their gaps") {
+  const auto at = [](int hour) { return WallTime(std::chrono::hours(hour)); };
+  const HostName a("a"), b("b");
+  const PastClients past = joinUses(
+      {{a,
+        {{{{"db", "link", "web", 2, at(5)},
+           {"db", "direct", "10.0.0.2", 1, at(4)},
+           {"db", "naming", "db", 1, at(9)}},
+          {{at(0), at(9)}}}}},
+       {b, {{{{"db", "link", "web", 3, at(8)}}, {{at(2), at(3)}, {at(6), at(9)}}}, {"10.0.0.2"}}}},
+      at(1));
+  REQUIRE(past.clients.size() == 2);
+  CHECK(past.clients[0].count == 5);
+  CHECK(past.clients[0].last == at(8));
+  CHECK(past.clients[1].peer_host == b);
+  REQUIRE(past.gaps.size() == 2);
+  CHECK(past.gaps[0].span == protocol::TimeSpan{at(3), at(6)});
+  CHECK(past.gaps[1].span == protocol::TimeSpan{at(1), at(2)});
+  CHECK(past.gaps[1].hosts == std::vector{b});
+}
+
+}  // namespace
+}  // namespace cctl::ops::answer_verdict_test
