@@ -2,6 +2,7 @@
 #include <CLI/CLI.hpp>
 #include <nlohmann/json.hpp>
 
+#include "base/typed_time.h"
 #include "cli/command.h"
 #include "cli/exit_codes.h"
 #include "cli/format/report.h"
@@ -39,7 +40,7 @@ Result<ops::RunCommandRequest> oneOffRequest(Context& context, const OneOffOptio
     request.host = host->name;
   }
   if (!context.globals().timeout.empty()) {
-    const auto timeout = parseDuration(context.globals().timeout);
+    const auto timeout = parseTypedDuration(context.globals().timeout);
     if (!timeout) return fail(Code::kUsage, "--timeout: {}", timeout.error().message);
     request.timeout = *timeout;
   }
