@@ -37,7 +37,7 @@ struct LogsRequest {
   bool masked = false;  // hides the instance's secrets, also from `grep`
   // These need kRecordsFeature.
   int context = 0;      // lines before and after each match of `grep`; `lines` counts them too
-  bool former = false;  // also if the host no longer has the instance; not with `masked`
+  bool former = false;  // also if the host no longer has the instance
 
   bool searches() const { return since || until || !grep.empty(); }
 };

@@ -18,7 +18,9 @@ CCTL_DESCRIBE(TimeSpan) { v("from", m.from), v("to", m.to); }
 CCTL_DESCRIBE(UsesRequest) { v("service", m.service), v("since", m.since); }
 CCTL_DESCRIBE(UsesReply) { v("uses", m.uses), v("recorded", m.recorded); }
 CCTL_DESCRIBE(LogListRequest) { v.maybe("service", m.service); }
-CCTL_DESCRIBE(KeptLog) { v("instance", m.instance), v("written", m.written); }
+CCTL_DESCRIBE(KeptLog) {
+  v("instance", m.instance), v("written", m.written), v.maybe("can_mask", m.can_mask);
+}
 CCTL_DESCRIBE(LogListReply) { v("logs", m.logs); }
 CCTL_DESCRIBE(DailyUse) {
   v("service", m.service), v("kind", m.kind), v("client", m.client), v("hours", m.hours);

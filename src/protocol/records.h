@@ -86,7 +86,8 @@ struct LogListRequest {
 // A log stays on the disk when its instance moves or is removed.
 struct KeptLog {
   InstanceRef instance;
-  WallTime written{};  // for the last time
+  WallTime written{};     // for the last time
+  bool can_mask = false;  // the host has the instance, or that had no secrets
 };
 struct LogListReply {
   std::vector<KeptLog> logs{};

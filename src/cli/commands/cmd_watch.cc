@@ -14,10 +14,10 @@
 #include "cli/terminal/output.h"
 #include "model/core/output_mask.h"
 #include "ops/core/probe.h"
+#include "ops/queries/host_records.h"
 #include "ops/queries/inspect.h"
 #include "ops/queries/known_names.h"
 #include "ops/queries/log_sources.h"
-#include "protocol/log_filter.h"
 #include "protocol/records.h"
 #include "transport/fan_out.h"
 
@@ -74,7 +74,8 @@ Result<ops::LogSources> loggedInstances(Context& context, const LogsOptions& opt
   if (options.target.empty() && options.host.empty())
     return fail(Code::kUsage, "TARGET is required, unless --host is given");
   ops::LogQuery query{.is_search = since.time || !options.until.empty() || !options.grep.empty(),
-                      .since = since.time.value_or(WallTime{})};
+                      .since = since.time.value_or(WallTime{}),
+                      .is_masked = context.inMaster()};
   if (!options.target.empty()) {
     CCTL_TRY(query.target, targetNamed(context, options.target));
     CCTL_CHECK(context.checkKnown(query.target->service));
@@ -92,32 +93,8 @@ Result<ops::LogSources> loggedInstances(Context& context, const LogsOptions& opt
       sources.unsearched.erase(error);
   if (!sources.unsearched.empty())
     context.progress().warning("", "not searched for the output of moved or removed instances: " +
-                                       ops::describeHostErrors(sources.unsearched).message);
+                                       ops::listHostErrors(sources.unsearched));
   return sources;
-}
-
-// A host cannot mask the log of an instance that it no longer has, so a master masks it with the
-// secrets of the current instances. Without them it skips the log.
-std::map<ServiceName, std::vector<std::string>> secretsForFormer(ops::Operation& operation,
-                                                                 ops::LogSources& sources) {
-  std::map<ServiceName, std::vector<std::string>> secrets;
-  std::erase_if(sources.former, [&](const Placed& former) {
-    const ServiceName& service = former.instance.service;
-    if (secrets.contains(service)) return false;
-    const auto desired = ops::readDesired(operation.registers, service).value_or(ops::Desired());
-    for (const Placed& current : ops::placementOf(service, desired)) {
-      operation.fleet.begin({current.host}, ops::Need::kShim);
-      if (auto spec = ops::generationOn(operation, current, 0))
-        return !secrets.emplace(service, std::move(spec->secrets)).second;
-    }
-    operation.events.warning(
-        former.instance.text(),
-        fmt::format(
-            "has earlier output on {}, whose secrets a master cannot mask; read it over SSH",
-            former.host));
-    return true;
-  });
-  return secrets;
 }
 
 // The log of one instance, and where its lines go.
@@ -138,7 +115,7 @@ struct LogReader {
     selection.context = options.context;
     if (options.context > 0) CCTL_CHECK(ops::checkFeatures(*host, {protocol::kRecordsFeature}));
     const Result<void> is_able = ops::checkFeatures(*host, {protocol::kLogSearchFeature});
-    selection.masked = context.inMaster() && is_able && !selection.former;
+    selection.masked = context.inMaster() && is_able;
     if (!grep.empty() || until.time) {
       selection.grep = grep;
       if (since.time) selection.since = cutoff(since);
@@ -197,26 +174,6 @@ Result<void> readExistingLines(const LogReader& log, const Since& since, int lim
   return {};
 }
 
-// A search must see the masked text, so the host then sends all lines, and they are selected here.
-Result<void> readAndMask(const LogReader& log, const Since& since, int limit,
-                         const std::vector<std::string>& secrets) {
-  protocol::LogsRequest request = log.selection;
-  request.instance = log.operation.ref(log.placed.instance);
-  request.lines = limit;
-  if (since.time) request.since = log.cutoff(since);
-  protocol::LogFilter filter(request);
-  if (!std::exchange(request.grep, {}).empty()) request.from.emplace();
-  std::deque<std::string> lines;
-  CCTL_CHECK(ops::streamLogs(
-      log.operation.fleet, log.placed.host, std::move(request), [&](std::string_view bytes) {
-        std::ranges::move(filter.feed(bytes, secrets), std::back_inserter(lines));
-        while (std::ssize(lines) > limit) lines.pop_front();
-      }));
-  LogSplitter splitter([&](LogLine line) { log.merger.add(log.index, std::move(line)); });
-  for (const std::string& line : lines) splitter.add(line);
-  return {};
-}
-
 // One stream delivers both the existing and the new lines, so none is lost between them. An earlier
 // request finds out how far back that stream must start, and where the existing lines end.
 Result<void> followLines(const LogReader& log, const Since& since, int limit) {
@@ -242,10 +199,8 @@ Result<int> runLogs(Context& context, const LogsOptions& options) {
   if (since.time && until.time && *until.time < *since.time)
     return fail(Code::kUsage, "--until is earlier than --since");
   const int limit = options.lines.value_or(since.time ? kMostLogLines : kDefaultLogLines);
-  CCTL_TRY(ops::LogSources sources, loggedInstances(context, options, since));
+  CCTL_TRY(const ops::LogSources sources, loggedInstances(context, options, since));
   CCTL_TRY(ops::Operation * operation, context.operation());
-  std::map<ServiceName, std::vector<std::string>> secrets;
-  if (context.inMaster()) secrets = secretsForFormer(*operation, sources);
   std::vector<Placed> placed = sources.current;
   appendTo(placed, sources.former);
   const auto is_former = [&](size_t i) { return i >= sources.current.size(); };
@@ -271,8 +226,6 @@ Result<int> runLogs(Context& context, const LogsOptions& options) {
         LogReader log{context, *operation, placed[i], merger, i};
         log.selection.former = is_former(i);
         const Result<void> done = log.select(since, until, options).and_then([&] {
-          if (is_former(i) && context.inMaster())
-            return readAndMask(log, since, limit, secrets.at(placed[i].instance.service));
           return options.follow && !is_former(i) ? followLines(log, since, limit)
                                                  : readExistingLines(log, since, limit);
         });

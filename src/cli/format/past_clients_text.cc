@@ -6,6 +6,7 @@
 #include "base/text.h"
 #include "cli/format/report.h"
 #include "cli/terminal/escape.h"
+#include "ops/queries/host_records.h"
 
 namespace cctl::cli {
 namespace {
@@ -32,8 +33,7 @@ std::string gapsText(const ops::PastClients& past) {
     text += fmt::format("no record of {}, which '-o json' lists\n",
                         counted(past.gaps.size() - kMostGapsShown, "shorter time"));
   if (!past.unknown.empty())
-    text += fmt::format("no record of {}\n",
-                        belowEachOther(printable(ops::describeHostErrors(past.unknown).message)));
+    text += fmt::format("no record of {}\n", printableLine(ops::listHostErrors(past.unknown)));
   return text;
 }
 

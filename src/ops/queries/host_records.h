@@ -1,6 +1,7 @@
 // Sends the requests of protocol/records.h.
 #pragma once
 
+#include "model/core/node_set.h"
 #include "ops/core/probe.h"
 #include "protocol/features.h"
 #include "protocol/records.h"
@@ -27,6 +28,18 @@ std::map<HostName, Reply> askRecords(Operation& operation, const std::vector<Hos
       errors.emplace(hosts[i], replies[i].error());
   }
   return by_host;
+}
+
+// "host[2-3] (unreachable), host4 (REASON)"
+inline std::string listHostErrors(const HostErrors& errors) {
+  std::map<std::string, std::vector<std::string>> by_reason;
+  for (const auto& [host, error] : errors)
+    by_reason[error.code == Code::kUnreachable ? "unreachable" : withoutHost(host, error.message)]
+        .push_back(host.str());
+  std::string text;
+  for (const auto& [reason, hosts] : by_reason)
+    text += fmt::format("{}{} ({})", text.empty() ? "" : ", ", foldNodeSet(hosts), reason);
+  return text;
 }
 
 }  // namespace cctl::ops

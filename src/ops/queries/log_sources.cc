@@ -50,11 +50,19 @@ void addFormerLogs(Operation& operation, const LogQuery& query, const std::vecto
   const protocol::LogListRequest request{query.target ? query.target->filter() : ""};
   for (const auto& [host, reply] :
        askRecords<protocol::LogListReply>(operation, hosts, request, sources.unsearched))
-    for (const protocol::KeptLog& log : reply.logs)
-      if (const Placed placed{{ServiceName(log.instance.service), log.instance.index}, host};
-          log.written + kLogTimeMargin >= query.since &&
+    for (const protocol::KeptLog& log : reply.logs) {
+      const Placed placed{{ServiceName(log.instance.service), log.instance.index}, host};
+      if (log.written + kLogTimeMargin >= query.since &&
           std::ranges::count(sources.current, placed) == 0)
-        addIfCovered(query, placed, sources.former);
+        addIfCovered(query, placed,
+                     log.can_mask || !query.is_masked ? sources.former : sources.unmaskable);
+    }
+  for (const auto& [id, host] : sources.unmaskable)
+    operation.events.warning(
+        id.text(),
+        fmt::format(
+            "has earlier output on {}, whose secrets a master cannot mask; read it over SSH",
+            host));
 }
 
 }  // namespace
@@ -68,15 +76,15 @@ Result<LogSources> findLogs(Operation& operation, const LogQuery& query) {
     CCTL_TRY(sources.current, reportedInstances(operation, query, hosts));
   }
   if (query.is_search || sources.current.empty()) addFormerLogs(operation, query, hosts, sources);
-  if (!sources.current.empty() || !sources.former.empty()) return sources;
+  if (!sources.current.empty() || !sources.former.empty() || !sources.unmaskable.empty())
+    return sources;
   const std::string name = query.target ? query.target->text() : "";
   if (query.host)
     return fail(Code::kNotFound, "{}: this host has no instance{}{}", *query.host,
                 name.empty() ? "" : " of ", name);
-  return fail(Code::kNotFound, "{}: no instance of it is known on any host that answers{}", name,
-              sources.unsearched.empty()
-                  ? ""
-                  : "; not searched: " + describeHostErrors(sources.unsearched).message);
+  return fail(
+      Code::kNotFound, "{}: no instance of it is known on any host that answers{}", name,
+      sources.unsearched.empty() ? "" : "; not searched: " + listHostErrors(sources.unsearched));
 }
 
 }  // namespace cctl::ops

@@ -13,12 +13,14 @@ struct LogQuery {
   std::optional<HostName> host{};
   bool is_search = false;  // by time or text, so that the past matters
   WallTime since{};
+  bool is_masked = false;  // skips the logs whose secrets their hosts no longer know, and warns
 };
 
 struct LogSources {
   Placement current{};
   // Of instances that have moved or were removed. Only for a search, or if there is no other log.
   Placement former{};
+  Placement unmaskable{};
   HostErrors unsearched{};  // may have more of those
 };
 

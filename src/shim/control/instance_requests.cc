@@ -63,7 +63,12 @@ KeptRequest onReconfigure(const Parts& parts, const ReconfigureRequest& request,
 }
 
 KeptRequest onForget(const Parts& parts, const ForgetRequest& request, const Responder& responder) {
-  parts.supervisor.forget(request, answer<StopReply>(responder));
+  const bool is_plain = parts.supervisor.logOf(request.instance) &&
+                        parts.supervisor.secretsOf(request.instance).empty();
+  parts.supervisor.forget(request, [=, root = parts.host.root](Result<StopReply> reply) {
+    if (reply && is_plain) markLogAsPlain(root, request.instance);
+    answer<StopReply>(responder)(std::move(reply));
+  });
   return std::make_shared<Heartbeat>(parts.host.loop, responder);
 }
 
@@ -77,7 +82,7 @@ KeptRequest onLogs(const Parts& parts, const LogsRequest& request, const Respond
     return request.masked ? supervisor.secretsOf(request.instance) : std::vector<std::string>();
   };
   auto log = parts.supervisor.logOf(request.instance);
-  if (!log && request.former && !request.masked) log = openFormerLog(parts.host, request.instance);
+  if (!log && request.former) log = openFormerLog(parts.host, request);
   if (log)
     return request.masked || request.searches()
                ? beginLogSearch(parts.host, std::move(log), request, secrets, responder)

@@ -2,7 +2,7 @@
 
 #include <deque>
 
-#include "protocol/log_filter.h"
+#include "shim/logs/log_filter.h"
 
 namespace cctl::shim {
 namespace {
@@ -90,7 +90,7 @@ class LogSearch final : public Request, public std::enable_shared_from_this<LogS
   const protocol::LogsRequest request_;
   const std::function<std::vector<std::string>()> secrets_;
   const Responder responder_;
-  protocol::LogFilter filter_;
+  LogFilter filter_;
   const size_t wanted_;
   bool is_searching_;
   LogFile::Position position_;

@@ -49,6 +49,16 @@ std::optional<WallTime> lastWriteOf(const std::string& root, const protocol::Ins
   return WallTime(std::chrono::seconds(info.st_mtime + 1));
 }
 
+// The mark has the state of the log, so it is void once a later instance has written there.
+std::string plainLogMark(const std::string& root, const protocol::InstanceRef& ref) {
+  return paths::join(paths::instanceDir(root, ref.service, ref.index), "plain-log");
+}
+
+bool isPlainLog(const std::string& root, const protocol::InstanceRef& ref) {
+  return readFile(plainLogMark(root, ref)) ==
+         stampOf(paths::currentLog(root, ref.service, ref.index));
+}
+
 KeptRequest onLogList(const Parts& parts, const protocol::LogListRequest& request,
                       const Responder& responder) {
   const std::string& root = parts.host.root;
@@ -59,7 +69,8 @@ KeptRequest onLogList(const Parts& parts, const protocol::LogListRequest& reques
       protocol::InstanceRef ref{service, -1};
       std::from_chars(name.data(), name.data() + name.size(), ref.index);
       if (name != std::to_string(ref.index)) continue;
-      if (const auto written = lastWriteOf(root, ref)) reply.logs.push_back({ref, *written});
+      if (const auto written = lastWriteOf(root, ref))
+        reply.logs.push_back({ref, *written, parts.supervisor.logOf(ref) || isPlainLog(root, ref)});
     }
   }
   responder.reply(protocol::encodeReply(reply));
@@ -68,8 +79,17 @@ KeptRequest onLogList(const Parts& parts, const protocol::LogListRequest& reques
 
 }  // namespace
 
-std::shared_ptr<LogFile> openFormerLog(const Host& host, const protocol::InstanceRef& instance) {
-  if (!lastWriteOf(host.root, instance)) return nullptr;
+void markLogAsPlain(const std::string& root, const protocol::InstanceRef& instance) {
+  if (lastWriteOf(root, instance))
+    (void)replaceFile(plainLogMark(root, instance),
+                      stampOf(paths::currentLog(root, instance.service, instance.index)), 0600,
+                      Sync::kNo);
+}
+
+std::shared_ptr<LogFile> openFormerLog(const Host& host, const protocol::LogsRequest& request) {
+  const protocol::InstanceRef& instance = request.instance;
+  if (!lastWriteOf(host.root, instance) || (request.masked && !isPlainLog(host.root, instance)))
+    return nullptr;
   auto log = std::make_shared<LogFile>(paths::logDir(host.root, instance.service, instance.index),
                                        LogLimits{}, host.loop.clock());
   log->close();

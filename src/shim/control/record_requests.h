@@ -10,7 +10,9 @@ namespace cctl::shim {
 // Also has the direct peers and open links sampled. All arguments must outlive the router.
 void addRecordRequests(Router& router, const Parts& parts, Records& records, Links& links);
 
-// Null if the host has no such log.
-std::shared_ptr<LogFile> openFormerLog(const Host& host, const protocol::InstanceRef& instance);
+// Null if the host has no such log, or cannot mask it as the request asks.
+std::shared_ptr<LogFile> openFormerLog(const Host& host, const protocol::LogsRequest& request);
+// After an instance without secrets was removed: its log needs no masking.
+void markLogAsPlain(const std::string& root, const protocol::InstanceRef& instance);
 
 }  // namespace cctl::shim

@@ -9,11 +9,11 @@
 #include "model/core/output_mask.h"
 #include "protocol/logs.h"
 
-namespace cctl::protocol {
+namespace cctl::shim {
 
 class LogFilter {
  public:
-  explicit LogFilter(const LogsRequest& request);
+  explicit LogFilter(const protocol::LogsRequest& request);
 
   // The matching lines and their context, with their newlines. An incomplete last line waits for
   // the next call. The search sees the masked text, so that it cannot be used to guess a secret.
@@ -35,4 +35,4 @@ class LogFilter {
   bool is_past_end_ = false;
 };
 
-}  // namespace cctl::protocol
+}  // namespace cctl::shim

@@ -1,14 +1,14 @@
-#include "protocol/log_filter.h"
+#include "shim/logs/log_filter.h"
 
 #include <doctest/doctest.h>
 
-namespace cctl::protocol {
+namespace cctl::shim {
 namespace {
 
 using LogLines = std::vector<std::string>;
 
 TEST_CASE("log filter: selects by time and text, across the parts of a file") {
-  LogsRequest request;
+  protocol::LogsRequest request;
   request.since = WallTime(Millis(2'000));
   request.until = WallTime(Millis(4'000));
   request.grep = "O";
@@ -22,7 +22,7 @@ TEST_CASE("log filter: selects by time and text, across the parts of a file") {
 }
 
 TEST_CASE("log filter: each line around a match comes once, also across the parts of a file") {
-  LogsRequest request;
+  protocol::LogsRequest request;
   request.grep = "x";
   request.context = 1;
   LogFilter filter(request);
@@ -33,7 +33,7 @@ TEST_CASE("log filter: each line around a match comes once, also across the part
 
 TEST_CASE("log filter: a search cannot find a part of a masked secret") {
   const auto search = [](const char* text) {
-    LogsRequest request;
+    protocol::LogsRequest request;
     request.grep = text;
     return LogFilter(request).feed("1970-01-01T00:00:01.000Z E key hunter2-long\n",
                                    {"hunter2-long"});
@@ -44,11 +44,11 @@ TEST_CASE("log filter: a search cannot find a part of a masked secret") {
 }
 
 TEST_CASE("log filter: a quoted secret is masked, also one that is new since the last read") {
-  LogFilter filter(LogsRequest{});
+  LogFilter filter(protocol::LogsRequest{});
   const std::string line = "pass\\\\word\n";
   CHECK(filter.feed(line, {"other"}).at(0) == line);
   CHECK(filter.feed(line, {"other", "pass\\word"}).at(0) == "(secret)\n");
 }
 
 }  // namespace
-}  // namespace cctl::protocol
+}  // namespace cctl::shim

@@ -1,8 +1,8 @@
-#include "protocol/log_filter.h"
+#include "shim/logs/log_filter.h"
 
 #include <algorithm>
 
-namespace cctl::protocol {
+namespace cctl::shim {
 namespace {
 
 constexpr std::string_view kStampShape = "2026-01-01T00:00:00.000Z";
@@ -22,11 +22,11 @@ size_t prefixLength(std::string_view line) {
 
 }  // namespace
 
-LogFilter::LogFilter(const LogsRequest& request)
+LogFilter::LogFilter(const protocol::LogsRequest& request)
     : since_(stampOf(request.since)),
       until_(stampOf(request.until)),
       grep_(request.grep),
-      context_(static_cast<size_t>(std::clamp(request.context, 0, kMostContextLines))) {}
+      context_(static_cast<size_t>(std::clamp(request.context, 0, protocol::kMostContextLines))) {}
 
 void LogFilter::take(std::string line, bool matches, std::vector<std::string>& selected) {
   before_.push_back(std::move(line));
@@ -65,4 +65,4 @@ std::vector<std::string> LogFilter::feed(std::string_view bytes,
   return lines;
 }
 
-}  // namespace cctl::protocol
+}  // namespace cctl::shim
