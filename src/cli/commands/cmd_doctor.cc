@@ -212,7 +212,8 @@ Result<std::vector<ops::Finding>> findOtherSettings(Context& context,
 // The examination of the hosts and of the registry goes deeper than the common list does.
 bool isFoundAlready(const serve::ClusterProblem& problem,
                     const std::vector<ops::Finding>& findings) {
-  if (problem.service.empty()) return !problem.kind.starts_with("alert/");
+  if (problem.service.empty())
+    return !problem.kind.starts_with("alert/") && problem.kind != serve::kUndelivered;
   const std::string instance = Target{ServiceName(problem.service), problem.index}.text();
   return std::ranges::any_of(findings, [&](const ops::Finding& one) {
     return (one.trouble == ops::Trouble::kGivenUp || one.trouble == ops::Trouble::kKeepsEnding) &&

@@ -6,6 +6,8 @@ namespace cctl::shim {
 namespace {
 
 constexpr Millis kRecordsTick = std::chrono::minutes(1);
+// An orderly restart leaves no gap in the record: the forwarder keeps its counts meanwhile.
+constexpr Millis kRestartGrace{5'000};
 constexpr uint64_t kTicksPerWrite = 5;
 
 }  // namespace
@@ -39,7 +41,7 @@ void Records::tick() {
 }
 
 void Records::finish() {
-  uses_.cover(loop_.clock().wall());
+  uses_.cover(loop_.clock().wall() + kRestartGrace);
   uses_.write();
   series_.write(WallTime::max());
 }

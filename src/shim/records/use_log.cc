@@ -16,13 +16,11 @@ using std::chrono::hours;
 constexpr char kUsesFileKind[] = "uses";
 // A longer pause between two calls of cover() means that the host slept, or its clock was set.
 constexpr Millis kLongestCoverPause = std::chrono::minutes(3);
-// A restart of the shim leaves no gap: the forwarder keeps its counts meanwhile.
-constexpr Millis kShortestRecordGap = std::chrono::minutes(1);
 
 std::string dateOf(WallTime time) { return formatTime(time).substr(0, sizeof "YYYY-MM-DD" - 1); }
 
 void addSpan(std::vector<protocol::TimeSpan>& spans, const protocol::TimeSpan& span) {
-  if (!spans.empty() && span.from <= spans.back().to + kShortestRecordGap)
+  if (!spans.empty() && span.from <= spans.back().to)
     spans.back().to = std::max(spans.back().to, span.to);
   else
     spans.push_back(span);

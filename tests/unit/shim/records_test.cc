@@ -89,6 +89,16 @@ TEST_CASE("uses: counts continue across a restart and midnight, and a pause is a
   CHECK(reply.recorded.at(0).from == kMidnight + hours(24));
 }
 
+TEST_CASE("uses: what a killed shim has not written is a gap, however short") {
+  const TempDir dir;
+  UseLog killed(dir.path());
+  killed.cover(kMidnight);
+  killed.write();
+  UseLog next(dir.path());
+  next.cover(kMidnight + Millis(20'000));
+  CHECK(usesOf(next, kMidnight, kMidnight).recorded.size() == 2);
+}
+
 TEST_CASE("uses: a crowd of direct clients hides no link") {
   const TempDir dir;
   UseLog log(dir.path());
