@@ -10,10 +10,12 @@ CCTL_DESCRIBE(Traffic) {
 }
 CCTL_DESCRIBE(Answers) {
   v("total", m.total), v.maybe("errors", m.errors), v.maybe("unavailable", m.unavailable);
+  v.maybe("succeeded", m.succeeded);
 }
 CCTL_DESCRIBE(RouteTraffic) {
   v("route", m.route), v("service", m.service), v("total", m.total), v("rate", m.rate);
-  v.maybe("recent", m.recent), v.maybe("busy_for", m.busy_for);
+  v.maybe("recent", m.recent), v.maybe("busy_for", m.busy_for),
+      v.maybe("may_be_busy", m.may_be_busy);
 }
 CCTL_DESCRIBE(ServerTraffic) {
   v("service", m.service), v("address", m.address), v("total", m.total);
@@ -22,7 +24,7 @@ CCTL_DESCRIBE(ServerTraffic) {
 CCTL_DESCRIBE(TrafficPoint) { v("at", m.at), v("rate", m.rate); }
 CCTL_DESCRIBE(TrafficRequest) {
   v.maybe("service", m.service), v.maybe("route", m.route), v.maybe("history", m.history);
-  v.maybe("servers", m.servers), v.maybe("fresh", m.is_fresh);
+  v.maybe("servers", m.servers), v.maybe("fresh", m.is_fresh), v.maybe("renewed", m.renewed);
 }
 CCTL_DESCRIBE(TrafficReply) {
   v("routes", m.routes), v("history", m.history), v.maybe("servers", m.servers);
@@ -46,6 +48,7 @@ Answers& Answers::operator+=(const Answers& other) {
   total += other.total;
   errors += other.errors;
   unavailable += other.unavailable;
+  succeeded += other.succeeded;
   return *this;
 }
 
@@ -66,6 +69,7 @@ TrafficReply sumTraffic(const std::vector<TrafficReply>& replies) {
       sum->second.rate.add(one.rate);
       addRecent(sum->second.recent, one.recent);
       sum->second.busy_for = std::max(sum->second.busy_for, one.busy_for);
+      sum->second.may_be_busy |= one.may_be_busy;
     }
     for (const ServerTraffic& one : reply.servers) {
       const auto [sum, is_new] = servers.try_emplace(one.address + " " + one.service, one);

@@ -21,11 +21,13 @@ struct Traffic {
   std::optional<double> responseSeconds() const;  // the mean
 };
 
-// A number of requests that have ended.
+// A number of requests, and what has become of them so far. The last two count only for servers.
 struct Answers {
   uint64_t total = 0;
-  uint64_t errors = 0;       // with a status of 500 or more, or without an answer
-  uint64_t unavailable = 0;  // those errors that were a program's own 503; only for servers
+  // With a status of 500 or more. For a server also those that ended without its answer.
+  uint64_t errors = 0;
+  uint64_t unavailable = 0;  // those errors that were the program's own 503
+  uint64_t succeeded = 0;
 
   Answers& operator+=(const Answers& other);
   bool operator==(const Answers&) const = default;
@@ -42,13 +44,14 @@ struct RouteTraffic {
   Traffic total{};  // since the shim started
   Traffic rate{};   // in the last 15 to 30 seconds
   RecentAnswers recent{};
-  Millis busy_for{0};  // instances have answered in every 5 seconds of this time, up to now
+  Millis busy_for{0};        // instances have answered in every 5 seconds of this time, up to now
+  bool may_be_busy = false;  // the shim has just started; ask again
 };
 
 // The answers of one endpoint.
 struct ServerTraffic {
   std::string service;
-  std::string address;  // ADDRESS:PORT, without brackets
+  std::string address;  // ADDRESS:PORT, without brackets; empty for a sum
   Answers total{};      // starts again with the shim
   RecentAnswers recent{};
   bool operator==(const ServerTraffic&) const = default;
@@ -63,8 +66,10 @@ struct TrafficRequest {
   std::string service{};  // empty: all
   std::string route{};    // empty: all
   bool history = false;
-  bool servers = false;
+  bool servers = false;   // each of them; otherwise their sum for each service
   bool is_fresh = false;  // reads the proxy's counters first; otherwise they are up to 5 s old
+  // New instances answer at these addresses from now on. Their `recent` moves to a sum.
+  std::vector<std::string> renewed{};
 };
 struct TrafficReply {
   std::vector<RouteTraffic> routes{};

@@ -3,14 +3,16 @@
 import collections
 import concurrent.futures
 import contextlib
+import http.client
 import json
 import socket
 import threading
+import types
 import unittest
 from pathlib import Path
 
 from harness import wait_for
-from ingress_harness import ECHO
+from ingress_harness import ECHO, fetch
 from serve_harness import Master
 from test_failover import FailureCase
 from test_ingress import SHOP
@@ -19,14 +21,16 @@ from test_installed_masters import SERVICE, keys_file
 from test_leader_alerts import Receiver
 
 # Passes its health check. Visitors get the status in its version, such as 500 for "500.1", or the one in /etc/status.
-# With a status of 0 they get no answer.
+# With a status of 0 they get no answer, and with 1 they wait for one in vain.
 STATUS_SERVER = r"""#!/usr/bin/python3
-import http.server, os, socket, socketserver
+import http.server, os, socket, socketserver, threading
 
 class Handler(http.server.BaseHTTPRequestHandler):
     def do_GET(self):
         status = open("/etc/status").read() if os.path.exists("/etc/status") else os.environ["CLUSTERCTL_VERSION"]
         if status := 200 if self.path == "/" else int(status.split(".")[0] or 200):
+            if status == 1:
+                threading.Event().wait()
             self.send_response(status)
             self.end_headers()
 
@@ -34,6 +38,7 @@ class Handler(http.server.BaseHTTPRequestHandler):
         pass
 
 server = socketserver.ThreadingTCPServer(("", int(os.environ["PORT"])), Handler, bind_and_activate=False)
+server.daemon_threads = True
 if "LISTEN_FDS" in os.environ:
     server.socket = socket.socket(fileno=3)
 else:
@@ -119,6 +124,42 @@ class RolloutKindsTest(VisitorCase):
             self.assertIn("It may have changed its data", self.c.run("deploy", "shop", "500.1").stderr)
 
 
+class HangingVersionTest(VisitorCase):
+    def get(self, path):
+        with contextlib.closing(http.client.HTTPConnection(self.addresses[0], timeout=self.patience)) as connection:
+            try:
+                return fetch(connection, SHOP, path)
+            except TimeoutError:
+                return types.SimpleNamespace(status=None)
+
+    def test_requests_that_visitors_give_up_count_as_failed(self):
+        self.patience = 60
+        self.shop("200", "1.1")
+        with self.visitors():
+            self.patience = 0.2
+            self.assertIn("failed on the new", self.c.run("deploy", "shop", "1.1", check=3).stdout)
+            (self.c.bed.live_root(1) / "etc/status").write_text("1")
+            self.assertIn("got a good answer", wait_for(lambda: self.problems("errors"), what="the problem")[0]["text"])
+
+
+class CanaryTest(VisitorCase):
+    def test_a_canary_is_judged_by_its_own_answers_before_the_rollout_is_finished(self):
+        self.shop("200", "200.1", "200.2", ports={"http": 8080}, upgrade={})
+        status = self.c.bed.live_root(1) / "etc/status"
+        with self.visitors() as statuses:
+            self.c.run("deploy", "shop", "200.1", "--canary-only")
+            status.write_text("500")
+            wait_for(lambda: statuses[500] > 2 * statuses[200], what="the errors")
+            self.assertIn("failed on the new", self.c.run("deploy", "shop", "200.1", check=5).stdout)
+            status.unlink()
+        self.c.run("rollback", "shop")
+        self.c.run("deploy", "shop", "200.2", "--canary-only")
+        self.assertEqual(self.get("/cart").status, 200)
+        (canary,) = wait_for(lambda: [one for one in self.problems("canary") if one["notes"]], what="both shares")
+        self.assertIn("0 of 1 requests", canary["notes"][0])
+        self.c.run("deploy", "shop", "200.2")
+
+
 class SharedFailureTest(VisitorCase):
     def test_a_failure_of_both_versions_is_a_problem_and_no_rollback(self):
         self.shop("200", "200.1")
@@ -201,9 +242,14 @@ class PastTest(FailureCase):
         found = self.c.run("logs", "report", "--since", "1h30m", "--grep", f"on {source}", "-C", "1").stdout
         self.assertRegex(found, rf"^(report/0@{source}: \S+ O (before|order-4711 .*|after)\n){{3}}$")
         master = self.master()
-        (line,) = master.get("logs", service="report", grep=f"on {source}")["lines"]
-        self.assertEqual((line["host"], line["text"]), (source, f"order-4711 failed on {source} with (secret)"))
-        self.assertEqual(master.get("logs", service="report", grep="hunter")["lines"], [])
+        searched = master.get("logs", service="report", grep="order-4711")
+        self.assertEqual([line["text"] for line in searched["lines"]], [f"order-4711 failed on {target} with (secret)"])
+        self.assertIn(f"has earlier output on {source}", searched["warnings"][0])
+        self.script("plain", "echo no-secret; exec sleep 9999", {"place": {"hosts": ["host1"]}})
+        wait_for(lambda: self.c.run("logs", "plain").stdout, what="the line")
+        self.c.run("retire", "plain", "--yes")
+        wait_for(lambda: "plain" in [one["service"] for one in master.get("services")["services"]], what="the manifest")
+        self.assertEqual([line["text"] for line in master.get("logs", service="plain")["lines"]], ["no-secret"])
         master.close()
 
         self.c.run("retire", "report", "--yes")
@@ -251,6 +297,7 @@ class WatchedMastersTest(FailureCase):
         wait_for(lambda: "deploy-failed: web: deploy from 1.0.0 to 2.0.0" in pages.read_text(), what="the alert")
         self.assertEqual(pages.read_text().count("] deploy: web: deploy to 1.0.0"), 1)
         wait_for(lambda: self.kinds() == {"undelivered"}, what="the problem of the webhook")
+        self.assertIn("cannot send alerts", self.c.run("doctor", check=None).stdout)
 
         keys = keys_file(self.c, 1)
         keys.write_text("".join(line for line in keys.read_text().splitlines(True) if SERVICE not in line))

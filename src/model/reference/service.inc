@@ -1602,7 +1602,7 @@ R"json({
      "pattern": "^[0-9]+(ms|s|m|h|d)$"
     },
     "errors": {
-     "description": "Sets when the 5xx answers to visitors roll back an upgrade of a service with a `route`. A percentage is short for `{above: PERCENTAGE}`. Default: more than half of at least 20 requests fail, within 10s.",
+     "description": "Sets when the 5xx answers to visitors roll back an upgrade of a service with a `route`. A percentage is short for `{above: PERCENTAGE}`. Default: more than half of at least 20 requests fail, or more than a quarter for 10s.",
      "anyOf": [
       {
        "enum": [
@@ -1618,7 +1618,7 @@ R"json({
        "additionalProperties": false,
        "properties": {
         "above": {
-         "description": "The share of failed requests that the new instances may have, from 1% to 99%. Default: `50%`, without the program's own 503 answers.",
+         "description": "The share of failed requests that the new instances may have, from 1% to 99%. Default: `50%`, and `25%` at the end of the wait, without the program's own 503 answers.",
          "type": "string",
          "pattern": "^[1-9][0-9]?%$"
         },

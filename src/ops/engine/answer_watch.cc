@@ -27,11 +27,22 @@ AnswerTally::Addresses publishedAddresses(const Progress& progress,
 
 AnswerWatch::AnswerWatch(const Execution& run, const Plan& plan, const Progress& progress)
     : run_(run), clock_(run.operation.runtime()) {
-  if (!plan.watches_answers) return;
+  const Manifest& manifest = run.manifest();
+  const bool resumes = run.limits.resumes && !plan.kept.empty() && !manifest.routes.empty() &&
+                       manifest.upgrade.errors.is_on;
+  if (!plan.watches_answers && !resumes) return;
   proxies_ = proxyHostsOf(run.operation.inventory());
-  if (!run.limits.resumes) return;
-  tally_ = AnswerTally(publishedAddresses(progress, {plan.kept.begin(), plan.kept.end()}));
-  fresh_instances_ = plan.kept.size();
+  const std::set<InstanceId> kept =
+      resumes ? std::set(plan.kept.begin(), plan.kept.end()) : std::set<InstanceId>();
+  tally_ = AnswerTally(publishedAddresses(progress, kept),
+                       std::ranges::any_of(manifest.routes, &HttpRoute::sticky));
+  fresh_instances_ = kept.size();
+}
+
+Result<void> AnswerWatch::begin(Progress& progress) {
+  if (fresh_instances_ == 0) return {};
+  open({}, progress);
+  return judge(progress);
 }
 
 // Whether the old and the new version answer at the same address until the wave ends.
@@ -42,12 +53,14 @@ bool AnswerWatch::isMixed(const Wave& wave) const {
 }
 
 // A proxy that has failed to answer is not waited for again.
-void AnswerWatch::count() {
+void AnswerWatch::count(const AnswerTally::Addresses& renewed) {
   std::erase_if(proxies_, [&](const HostName& host) { return run_.operation.deaf.contains(host); });
   AnswerTally::Counts counts;
-  for (auto& [host, reply] :
-       askProxies(run_.operation, proxies_,
-                  {.service = run_.service().str(), .servers = true, .is_fresh = true}))
+  for (auto& [host, reply] : askProxies(run_.operation, proxies_,
+                                        {.service = run_.service().str(),
+                                        .servers = true,
+                                        .is_fresh = true,
+                                        .renewed = {renewed.begin(), renewed.end()}}))
     counts[host] = std::move(reply.servers);
   std::erase_if(proxies_, [&](const HostName& host) { return !counts.contains(host); });
   tally_.take(counts, clock_.elapsed());
@@ -55,7 +68,6 @@ void AnswerWatch::count() {
 }
 
 void AnswerWatch::open(const Wave& wave, const Progress& progress) {
-  count();
   AnswerTally::Addresses addresses;
   const std::set<InstanceId> failed = progress.failed();
   for (const InstanceId& id : renewedIn(wave)) {
@@ -67,6 +79,7 @@ void AnswerWatch::open(const Wave& wave, const Progress& progress) {
     for (const auto& [name, port] : running->second.ports)
       addresses.insert(serverAddress((*host)->published_address, port));
   }
+  count(addresses);
   const size_t all = std::max({progress.published.size(), fresh_instances_, size_t{1}});
   tally_.open(addresses, static_cast<double>(fresh_instances_) / static_cast<double>(all));
 }
@@ -106,22 +119,22 @@ Result<void> AnswerWatch::judge(Progress& progress) {
   const AnswerEvidence evidence = tally_.evidence();
   const std::string shares = sharesText(evidence.fresh, evidence.old);
   if (evidence.fresh.total > 0) progress.results.shares = shares;
-  if (verdict == AnswerVerdict::kWait || verdict == AnswerVerdict::kUnknown) return {};
-  proxies_.clear();
   const std::string& service = run_.service().str();
   const std::string advice = fmt::format("see 'clusterctl logs {}'", service);
-  if (verdict == AnswerVerdict::kGood)
-    operation.events.step(service, shares);
-  else if (verdict == AnswerVerdict::kUnavailable)
-    operation.events.warning(
-        service,
-        fmt::format("{}. A 503 may mean maintenance, so the rollout goes on; {}", shares, advice));
-  else if (run_.manifest().stateful)
-    operation.events.warning(
-        service, fmt::format("{}. It may have changed its data, so the rollout goes on; {}", shares,
-                             advice));
-  else
+  if (verdict == AnswerVerdict::kWorse && !run_.manifest().stateful)
     return fail(Code::kFailed, "{}: {}; {}", service, shares, advice);
+  const std::string_view why_not =
+      verdict == AnswerVerdict::kWorse          ? "It may have changed its data"
+      : verdict == AnswerVerdict::kUnavailable  ? "A 503 may mean maintenance"
+      : hasManyErrors(evidence) && !has_warned_ ? "That is no clear evidence against this version"
+                                                : "";
+  has_warned_ |= !why_not.empty();
+  if (!why_not.empty())
+    operation.events.warning(
+        service, fmt::format("{}. {}, so the rollout goes on; {}", shares, why_not, advice));
+  else if (verdict == AnswerVerdict::kGood)
+    operation.events.step(service, shares);
+  if (verdict != AnswerVerdict::kWait && verdict != AnswerVerdict::kUnknown) proxies_.clear();
   return {};
 }
 

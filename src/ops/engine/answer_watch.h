@@ -12,13 +12,15 @@ class AnswerWatch {
   // `run` must outlive it.
   AnswerWatch(const Execution& run, const Plan& plan, const Progress& progress);
 
+  // Judges the instances that an earlier command has started, such as a canary.
+  [[nodiscard]] Result<void> begin(Progress& progress);
   void beforeStep(const Wave& wave, size_t index, const Progress& progress);
   // Fails if the new instances are worse, and if its wait is interrupted.
   [[nodiscard]] Result<void> afterStep(const Wave& wave, size_t index, Progress& progress);
 
  private:
   bool isMixed(const Wave& wave) const;
-  void count();
+  void count(const AnswerTally::Addresses& renewed = {});
   void open(const Wave& wave, const Progress& progress);
   [[nodiscard]] Result<void> judge(Progress& progress);
 
@@ -27,6 +29,7 @@ class AnswerWatch {
   AnswerTally tally_;
   const Timer clock_;
   bool has_counted_ = false;
+  bool has_warned_ = false;
   size_t fresh_instances_ = 0;
   Millis waited_{0};
 };

@@ -143,6 +143,7 @@ Result<void> executeAll(const Execution& run, const Plan& plan, Progress& progre
   progress.is_undoable = !adopted.error;
   if (adopted.error) return fail(*adopted.error);
   AnswerWatch answers(run, plan, progress);
+  CCTL_CHECK(answers.begin(progress));
   for (size_t i = 0; i < plan.waves.size() && !progress.spent; ++i)
     CCTL_CHECK(executeWave(run, plan, i, answers, progress));
   advance(progress, findLostSince(run, progress));

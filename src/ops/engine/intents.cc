@@ -140,22 +140,24 @@ Result<void> markBegun(const Execution& run, const Planned& part) {
 }
 
 // What an earlier run of the same rollout had done is not undone, so not all is as before it.
-void noteEarlierRun(const Planned& part, std::optional<Error>& error) {
+void noteEarlierRun(const Planned& part, PlanOutcome& outcome) {
+  std::optional<Error>& error = outcome.error;
   const std::vector<InstanceId>& kept = part.plan.kept;
   const Desired& before = part.snapshot.desired;
   const Version& version = part.intent.setting.version;
   if (!error || error->code != Code::kRolledBack || before.rolling_to.empty() || kept.empty() ||
       before.version == version.str())
     return;
-  error = {Code::kPartial,
-           fmt::format("the changes of this run were undone, but {} {} at {} since the incomplete "
-                       "roll-out of {}; {}",
-                       fmt::join(kept, ", "), kept.size() == 1 ? "stays" : "stay", version,
-                       before.unfinished(),
-                       before.version.empty()
-                           ? std::string("deploy another version")
-                           : fmt::format("'clusterctl deploy {} {}' rolls everything back",
-                                         part.intent.service(), before.version))};
+  error = {
+      Code::kPartial,
+      fmt::format("{}the changes of this run were undone, but {} {} at {} since the incomplete "
+                  "roll-out of {}; {}",
+                  outcome.failures.empty() ? error->message + "\n" : "", fmt::join(kept, ", "),
+                  kept.size() == 1 ? "stays" : "stay", version, before.unfinished(),
+                  before.version.empty()
+                      ? std::string("deploy another version")
+                      : fmt::format("'clusterctl deploy {} {}' rolls everything back",
+                                    part.intent.service(), before.version))};
 }
 
 // Only values that a rollout has proven replace those that a failover would use.
@@ -192,7 +194,7 @@ Result<void> recordOutcome(const Execution& run, const Planned& part, const Desi
 }
 
 PlanOutcome commit(const Execution& run, const Planned& part, PlanOutcome outcome) {
-  noteEarlierRun(part, outcome.error);
+  noteEarlierRun(part, outcome);
   Result<void> recorded = part.intent.isRollout() ? keepValues(run, part, outcome) : Result<void>();
   if (!recorded &&
       !(outcome.went_through && stagesValues(part)))  // the working values are still right

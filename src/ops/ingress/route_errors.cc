@@ -23,6 +23,16 @@ std::optional<size_t> failingWindow(const protocol::RecentAnswers& recent) {
   return std::nullopt;
 }
 
+// A route's errors lack the requests that visitors have given up, because long polls and canceled
+// searches end that way too. They count only if the instances answer hardly any request.
+std::optional<size_t> hangingWindow(const protocol::RecentAnswers& recent) {
+  for (size_t i = 0; i < std::min(recent.size(), protocol::kAnswerWindows.size()); ++i) {
+    if (10 * recent[i].succeeded > recent[i].total) break;
+    if (recent[i].errors >= kLeastRouteErrors) return i;
+  }
+  return std::nullopt;
+}
+
 // The history also has the commands of `run`, which are no changes.
 void addLastChange(Operation& operation, const ServiceName& service, RouteErrors& errors) {
   const History history =
@@ -58,6 +68,16 @@ std::map<std::string, RouteErrors> findRouteErrors(const protocol::TrafficReply&
                                formatDuration(protocol::kAnswerWindows[*window]));
     errors.critical |= 2 * failed > total;
   }
+  std::map<std::string, protocol::RecentAnswers> by_service;
+  for (const protocol::ServerTraffic& server : traffic.servers)
+    protocol::addRecent(by_service[server.service], server.recent);
+  for (const auto& [service, recent] : by_service)
+    if (const std::optional<size_t> window = hangingWindow(recent);
+        window && !found.contains(service))
+      found[service] = {fmt::format("only {} of {} requests got a good answer in the last {}",
+                                    recent[*window].succeeded, recent[*window].total,
+                                    formatDuration(protocol::kAnswerWindows[*window])),
+                        true};
   return found;
 }
 
@@ -65,7 +85,7 @@ void observeRouteErrors(Operation& operation, const std::vector<HostName>& proxi
                         bool canary_waits, IngressReport& report) {
   protocol::TrafficReply traffic = totalTraffic(operation, proxies, {.servers = canary_waits});
   report.errors = findRouteErrors(traffic);
-  report.servers = std::move(traffic.servers);
+  if (canary_waits) report.servers = std::move(traffic.servers);
   for (auto& [service, errors] : report.errors)
     addLastChange(operation, ServiceName(service), errors);
 }

@@ -9,6 +9,8 @@ namespace {
 using protocol::Answers;
 
 constexpr int kDefaultErrorPercent = 50;
+constexpr int kLastingErrorPercent = 25;  // the default for errors that last through the whole wait
+constexpr uint64_t kNoteworthyErrors = 10;
 constexpr Millis kDefaultAnswerWait{10'000};
 constexpr uint64_t kLeastAnswers = 20;
 // Of the G-test. Chance exceeds it once in several million comparisons.
@@ -23,7 +25,7 @@ double secondsOf(Millis time) { return std::chrono::duration<double>(time).count
 Answers minus(const Answers& all, const Answers& part) {
   const auto rest = [](uint64_t a, uint64_t b) { return a - std::min(a, b); };
   return {rest(all.total, part.total), rest(all.errors, part.errors),
-          rest(all.unavailable, part.unavailable)};
+          rest(all.unavailable, part.unavailable), rest(all.succeeded, part.succeeded)};
 }
 
 double shareOf(const Answers& answers) {
@@ -58,10 +60,12 @@ bool sharesFailure(const Answers& part, const AnswerEvidence& evidence) {
              logLikelihood(part, likelyShareOf(others));
 }
 
-bool isWorse(const AnswerEvidence& evidence, double limit) {
+// Requests in progress count as good here, because errors often come sooner than answers.
+bool isWorse(AnswerEvidence evidence, double limit) {
+  if (evidence.fresh.total < kLeastAnswers) return false;
+  evidence.fresh.total = std::max(evidence.fresh.total, evidence.fair_total);
   const double share = shareOf(evidence.fresh);
-  return evidence.fresh.total >= kLeastAnswers && share > limit &&
-         share >= shareOf(evidence.old) + limit / 2 &&
+  return share > limit && share >= shareOf(evidence.old) + limit / 2 &&
          differClearly(evidence.fresh, evidence.old) && !sharesFailure(evidence.latest, evidence) &&
          !sharesFailure(evidence.beside, evidence);
 }
@@ -89,20 +93,33 @@ std::string shareText(const Answers& answers, std::string_view noun) {
 AnswerVerdict judgeAnswers(const AnswerEvidence& evidence, const ErrorLimit& limit, Millis waited) {
   using enum AnswerVerdict;
   const Answers& fresh = evidence.fresh;
-  const double most = limit.percent.value_or(kDefaultErrorPercent) / 100.0;
+  const Millis left = limit.time.value_or(kDefaultAnswerWait) - waited;
+  const double lasting = limit.percent.value_or(kLastingErrorPercent) / 100.0;
+  const double most =
+      left > Millis(0) ? limit.percent.value_or(kDefaultErrorPercent) / 100.0 : lasting;
   if (isWorse(limit.percent ? evidence : withoutUnavailable(evidence), most)) return kWorse;
   if (2 * fresh.unavailable >= fresh.errors && isWorse(evidence, most)) return kUnavailable;
 
-  const double enough = std::max(asNumber(kLeastAnswers), 10 / most);
-  const Millis left = limit.time.value_or(kDefaultAnswerWait) - waited;
-  const bool is_like_old = shareOf(fresh) < shareOf(evidence.old) + most / 2;
-  const bool is_below_limit = asNumber(fresh.total) >= 10 * enough && shareOf(fresh) <= most;
+  // Requests in progress count as failed here, because they may never get an answer.
+  const double doubtful =
+      shareOf({fresh.total, fresh.total - std::min(fresh.total, fresh.succeeded)});
+  const double enough =
+      limit.percent ? std::max(asNumber(kLeastAnswers), 10 / most) : asNumber(kLeastAnswers);
+  const bool is_like_old = doubtful < shareOf(evidence.old) + lasting / 2;
+  const bool is_below_limit = asNumber(fresh.total) >= 10 * enough && doubtful <= lasting;
   if (asNumber(fresh.total) >= enough && (is_like_old || is_below_limit) &&
       (!limit.time || left <= Millis(0)))
     return kGood;
   const double expected = asNumber(fresh.total) + evidence.rate * secondsOf(left);
   const bool can_decide = evidence.old.total > 0 && expected >= kHopefulShare * kLeastAnswers;
   return left > Millis(0) && can_decide ? kWait : kUnknown;
+}
+
+bool hasManyErrors(const AnswerEvidence& evidence) {
+  const double share = shareOf(evidence.fresh);
+  return evidence.fresh.errors >= kNoteworthyErrors &&
+         (100 * share > kDefaultErrorPercent ||
+          (share > shareOf(evidence.old) && differClearly(evidence.fresh, evidence.old)));
 }
 
 std::string sharesText(const Answers& fresh, const Answers& old) {
@@ -127,8 +144,10 @@ void AnswerTally::take(const Counts& counts, Millis now) {
     for (const protocol::ServerTraffic& server : servers) {
       const Answers before = std::exchange(known->second[server.address], server.total);
       if (is_new || suspended_.contains(server.address)) continue;
-      (fresh_.contains(server.address) ? fresh_since_ : old) +=
+      const Answers added =
           server.total.total < before.total ? server.total : minus(server.total, before);
+      (fresh_.contains(server.address) ? fresh_since_ : old) += added;
+      fair_since_ += asNumber(added.total) * share_;
     }
   }
 }
@@ -138,6 +157,7 @@ void AnswerTally::open(const Addresses& addresses, double share) {
   suspended_.clear();
   opened_at_ = old_since_.size();
   share_ = share;
+  if (first_share_ == 0) first_share_ = share;
 }
 
 AnswerEvidence AnswerTally::evidence() const {
@@ -158,6 +178,10 @@ AnswerEvidence AnswerTally::evidence() const {
   for (size_t i = 0; i < std::min(past.size(), protocol::kAnswerWindows.size() - 1); ++i)
     rate = std::max(rate, asNumber(past[i].total) / secondsOf(protocol::kAnswerWindows[i]));
   evidence.rate = rate * share_;
+  const auto window = static_cast<size_t>(
+      std::ranges::find(fresh_past_, newestOf(fresh_past_, kLeastAnswers)) - fresh_past_.begin());
+  const double fair_past = fresh_past_.empty() ? 0 : asNumber(past[window].total) * first_share_;
+  if (is_sticky_) evidence.fair_total = static_cast<uint64_t>(fair_past + fair_since_);
   if (evidence.latest.total < kLeastAnswers)
     evidence.latest += newestOf(old_past_, kLeastAnswers - evidence.latest.total);
   if (!old_past_.empty()) evidence.old += old_past_.back();

@@ -17,6 +17,9 @@ struct AnswerEvidence {
   protocol::Answers latest{};  // the last of those before the newest instances got visitors
   protocol::Answers beside{};  // those since
   double rate = 0;             // requests a second that the new instances can expect
+  // On a sticky route, the new instances get no old sessions, and so an unusual mix of requests.
+  // Their errors then count against this fair part of all requests.
+  uint64_t fair_total = 0;
 };
 
 enum class AnswerVerdict {
@@ -28,6 +31,8 @@ enum class AnswerVerdict {
 };
 // `waited` is the time that the rollout has waited for answers so far.
 AnswerVerdict judgeAnswers(const AnswerEvidence& evidence, const ErrorLimit& limit, Millis waited);
+// Whether an operator should hear of the new instances' errors, although the rollout goes on.
+bool hasManyErrors(const AnswerEvidence& evidence);
 
 // "3 of 40 requests (7.5%) failed on the new instances, and 0 of 200 (0%) on the old ones"
 std::string sharesText(const protocol::Answers& fresh, const protocol::Answers& old);
@@ -39,7 +44,8 @@ class AnswerTally {
   using Counts = std::map<HostName, std::vector<protocol::ServerTraffic>>;  // by proxy
 
   // An earlier command has started the instances at `fresh`.
-  explicit AnswerTally(Addresses fresh = {}) : fresh_(std::move(fresh)) {}
+  explicit AnswerTally(Addresses fresh = {}, bool is_sticky = false)
+      : fresh_(std::move(fresh)), is_sticky_(is_sticky) {}
 
   // A proxy may be missing. `now` is the time since any fixed moment.
   void take(const Counts& counts, Millis now);
@@ -54,6 +60,7 @@ class AnswerTally {
   void takePast(const std::vector<protocol::ServerTraffic>& servers);
 
   Addresses fresh_;
+  bool is_sticky_;
   Addresses suspended_;
   std::map<HostName, std::map<std::string, protocol::Answers>> totals_;
   protocol::RecentAnswers fresh_past_;
@@ -62,6 +69,8 @@ class AnswerTally {
   std::vector<protocol::Answers> old_since_;  // one for each take()
   size_t opened_at_ = 0;                      // an index into that
   double share_ = 0;
+  double first_share_ = 0;
+  double fair_since_ = 0;
   std::optional<Millis> began_;
   Millis elapsed_{0};
 };

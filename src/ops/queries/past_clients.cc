@@ -11,6 +11,7 @@ namespace {
 using std::chrono::minutes;
 
 constexpr Millis kBusyRoute{15'000};
+constexpr Millis kAskBusyEvery{500};
 
 // A record ends at the time of the request, so no gap follows its last span.
 std::vector<protocol::TimeSpan> gapsOf(const std::vector<protocol::TimeSpan>& recorded,
@@ -82,12 +83,19 @@ PastClients findPastClients(Operation& operation, const ServiceName& service, Wa
 }
 
 std::vector<std::string> findBusyRoutes(Operation& operation, const ServiceName& service) {
-  const protocol::TrafficReply traffic = totalTraffic(
-      operation, proxyHostsOf(operation.inventory()), {.service = service.str(), .is_fresh = true});
-  std::vector<std::string> busy;
-  for (const protocol::RouteTraffic& route : traffic.routes)
-    if (route.busy_for >= kBusyRoute) busy.push_back(route.route);
-  return busy;
+  const Timer patience(operation.runtime(), kBusyRoute);
+  for (;;) {
+    const protocol::TrafficReply traffic =
+        totalTraffic(operation, proxyHostsOf(operation.inventory()),
+                     {.service = service.str(), .is_fresh = true});
+    std::vector<std::string> busy;
+    for (const protocol::RouteTraffic& route : traffic.routes)
+      if (route.busy_for >= kBusyRoute) busy.push_back(route.route);
+    if (!busy.empty() ||
+        std::ranges::none_of(traffic.routes, &protocol::RouteTraffic::may_be_busy) ||
+        patience.passed() || !operation.runtime().sleep(kAskBusyEvery, operation.cancel))
+      return busy;
+  }
 }
 
 }  // namespace cctl::ops

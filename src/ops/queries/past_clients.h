@@ -36,7 +36,8 @@ struct HostUses {
 // Pure. A service is not its own client.
 PastClients joinUses(const std::map<HostName, HostUses>& hosts, WallTime since);
 
-// The routes of the service that have served requests throughout the last 15 seconds.
+// The routes of the service that have served requests throughout the last 15 seconds. Just after
+// the start of a proxy's shim, it watches for some seconds.
 std::vector<std::string> findBusyRoutes(Operation& operation, const ServiceName& service);
 
 }  // namespace cctl::ops

@@ -1,6 +1,17 @@
 #include "shim/ingress/answer_history.h"
 
+#include <algorithm>
+#include <utility>
+
 namespace cctl::shim {
+namespace {
+
+uint64_t countOf(const std::map<std::string, uint64_t>& counts, const std::string& name) {
+  const auto found = counts.find(name);
+  return found == counts.end() ? 0 : found->second;
+}
+
+}  // namespace
 
 void AnswerWindows::add(const protocol::Answers& answers, WallTime now) {
   const WallTime second = std::chrono::floor<std::chrono::seconds>(now);
@@ -11,6 +22,11 @@ void AnswerWindows::add(const protocol::Answers& answers, WallTime now) {
   if (seconds_.empty() || seconds_.back().first != second)
     seconds_.emplace_back(second, protocol::Answers());
   seconds_.back().second += answers;
+}
+
+void AnswerWindows::takeOver(AnswerWindows& other) {
+  seconds_.insert(seconds_.end(), other.seconds_.begin(), other.seconds_.end());
+  other.seconds_.clear();
 }
 
 protocol::RecentAnswers AnswerWindows::recent(WallTime now) const {
@@ -25,6 +41,7 @@ protocol::RecentAnswers AnswerWindows::recent(WallTime now) const {
 void ServerHistory::record(const ServerCounters& before, const ServerCounters& counters,
                            WallTime now) {
   std::map<std::string, protocol::Answers> added;
+  auto most_before = std::exchange(most_abandoned_, {});
   for (const auto& [name, answers] : counters.answers) {
     const std::string service = name.substr(0, name.find(':'));
     const std::string address = name.substr(name.find('/') + 1);
@@ -32,31 +49,52 @@ void ServerHistory::record(const ServerCounters& before, const ServerCounters& c
     // A server that was deleted and added again counts from zero.
     const auto old = before.answers.find(name);
     const bool continues = old != before.answers.end() && old->second.total <= answers.total &&
-                           old->second.errors <= answers.errors;
+                           old->second.errors <= answers.errors &&
+                           old->second.succeeded <= answers.succeeded;
     const protocol::Answers base = continues ? old->second : protocol::Answers();
-    added[address] += {answers.total - base.total, answers.errors - base.errors};
+    const uint64_t known =
+        continues ? std::max(most_before[name], countOf(before.abandoned, name)) : 0;
+    const uint64_t abandoned = most_abandoned_[name] =
+        std::max(known, countOf(counters.abandoned, name));
+    added[address] += {.total = answers.total - base.total,
+                       .errors = answers.errors - base.errors + abandoned - known,
+                       .succeeded = answers.succeeded - base.succeeded};
   }
   for (auto& [address, answers] : added) {
-    if (const auto count = counters.unavailable.find(address);
-        count != counters.unavailable.end()) {
-      const auto old = before.unavailable.find(address);
-      const bool continues = old != before.unavailable.end() && old->second <= count->second;
-      answers.unavailable = count->second - (continues ? old->second : 0);
-    }
+    const uint64_t count = countOf(counters.unavailable, address);
+    const uint64_t old = countOf(before.unavailable, address);
+    answers.unavailable = count - (old <= count ? old : 0);
     servers_[address].total += answers;
     servers_[address].windows.add(answers, now);
   }
   std::erase_if(servers_, [&](const auto& one) {
     return !added.contains(one.first) && one.second.windows.recent(now).empty();
   });
+  for (auto& [service, windows] : replaced_) windows.add({}, now);
+  std::erase_if(replaced_, [&](const auto& one) { return one.second.recent(now).empty(); });
 }
 
-std::vector<protocol::ServerTraffic> ServerHistory::report(const std::string& service,
+void ServerHistory::renew(const std::vector<std::string>& addresses) {
+  for (const std::string& address : addresses)
+    if (const auto server = servers_.find(address); server != servers_.end())
+      replaced_[server->second.service].takeOver(server->second.windows);
+}
+
+std::vector<protocol::ServerTraffic> ServerHistory::report(const protocol::TrafficRequest& request,
                                                            WallTime now) const {
   std::vector<protocol::ServerTraffic> found;
+  std::map<std::string, protocol::RecentAnswers> sums;
+  for (const auto& [service, windows] : replaced_) sums[service] = windows.recent(now);
   for (const auto& [address, server] : servers_)
-    if (service.empty() || server.service == service)
+    if (request.servers)
       found.push_back({server.service, address, server.total, server.windows.recent(now)});
+    else
+      protocol::addRecent(sums[server.service], server.windows.recent(now));
+  for (auto& [service, recent] : sums)
+    if (!recent.empty()) found.push_back({service, "", {}, std::move(recent)});
+  std::erase_if(found, [&](const auto& one) {
+    return !request.service.empty() && one.service != request.service;
+  });
   return found;
 }
 

@@ -12,6 +12,7 @@ namespace cctl::shim {
 class AnswerWindows {
  public:
   void add(const protocol::Answers& answers, WallTime now);
+  void takeOver(AnswerWindows& other);
   protocol::RecentAnswers recent(WallTime now) const;
 
  private:
@@ -22,14 +23,17 @@ class AnswerWindows {
 struct ServerCounters {
   std::map<std::string, protocol::Answers> answers{};  // by BACKEND/SERVER, without `unavailable`
   std::map<std::string, uint64_t> unavailable{};       // by SERVER
+  // By BACKEND/SERVER. It is too low by the number of answers that are still being sent.
+  std::map<std::string, uint64_t> abandoned{};
 };
 
 class ServerHistory {
  public:
   // `before` is the previous reading of the same worker, or else empty.
   void record(const ServerCounters& before, const ServerCounters& counters, WallTime now);
-  // Of one service, or of all if it is empty.
-  std::vector<protocol::ServerTraffic> report(const std::string& service, WallTime now) const;
+  void renew(const std::vector<std::string>& addresses);
+  std::vector<protocol::ServerTraffic> report(const protocol::TrafficRequest& request,
+                                              WallTime now) const;
 
  private:
   struct Server {
@@ -37,7 +41,9 @@ class ServerHistory {
     protocol::Answers total;
     AnswerWindows windows;
   };
-  std::map<std::string, Server> servers_;  // by address
+  std::map<std::string, Server> servers_;           // by address
+  std::map<std::string, AnswerWindows> replaced_;   // by service
+  std::map<std::string, uint64_t> most_abandoned_;  // by BACKEND/SERVER
 };
 
 }  // namespace cctl::shim

@@ -45,6 +45,7 @@ Ingress::Ingress(Router& router, const Parts& parts, Names& names, ReachWatch& r
   router.add<protocol::TrafficRequest>(
       [this](const protocol::TrafficRequest& request, const Responder& responder) {
         const auto send = [request, responder, proxy = proxy_.get()] {
+          if (proxy) proxy->renew(request.renewed);
           responder.reply(
               protocol::encodeReply(proxy ? proxy->traffic(request) : protocol::TrafficReply()));
         };

@@ -37,15 +37,26 @@ void addTableRow(std::string_view table, const std::vector<std::string_view>& wo
                            .milliseconds = number("gpt0=")};
 }
 
-// A row of `show stat`, whose columns keep their places in all versions. A server's `eresp` counts
-// the requests that it did not answer, for which the proxy sent a 502 or 504.
+// A row of `show stat`, whose columns keep their places in all versions. `eresp` counts the
+// requests for which the proxy sent a 502 or 504. No column has those that the visitor gave up
+// before the answer, so they are what the others leave over.
 void addStatRow(const std::vector<std::string_view>& columns, ServerCounters& counters) {
-  constexpr size_t kEresp = 14, kHrsp1xx = 39, kHrsp5xx = 43, kHrspOther = 44;
-  if (columns.size() <= kHrspOther || columns[1].find(':') == std::string_view::npos) return;
-  protocol::Answers& answers = counters.answers[fmt::format("{}/{}", columns[0], columns[1])];
-  answers.total = counterIn<uint64_t>(columns[kEresp]);
-  answers.errors = answers.total + counterIn<uint64_t>(columns[kHrsp5xx]);
-  for (size_t i = kHrsp1xx; i <= kHrspOther; ++i) answers.total += counterIn<uint64_t>(columns[i]);
+  constexpr size_t kScur = 4, kStot = 7, kEcon = 13, kEresp = 14, kWredis = 16, kHrsp1xx = 39,
+                   kHrsp5xx = 43, kHrspOther = 44, kCliAbrt = 49;
+  if (columns.size() <= kCliAbrt || columns[1].find(':') == std::string_view::npos) return;
+  const auto sum = [&](size_t first, size_t last) {
+    uint64_t count = 0;
+    for (size_t i = first; i <= last; ++i) count += counterIn<uint64_t>(columns[i]);
+    return count;
+  };
+  const auto one = [&](size_t column) { return sum(column, column); };
+  const std::string name = fmt::format("{}/{}", columns[0], columns[1]);
+  const uint64_t total = one(kStot);
+  const uint64_t explained = one(kScur) + sum(kEcon, kWredis) + sum(kHrsp1xx, kHrspOther);
+  counters.answers[name] = {.total = total,
+                            .errors = one(kEresp) + one(kHrsp5xx),
+                            .succeeded = sum(kHrsp1xx, kHrspOther) - one(kHrsp5xx)};
+  counters.abandoned[name] = std::min(one(kCliAbrt), total - std::min(total, explained));
 }
 
 using ServerStates = std::map<std::string, HaproxyState>;  // by BACKEND/SERVER

@@ -29,6 +29,7 @@ class ProxyKeeper {
   bool isBusy() const { return busy_until_.has_value(); }
   const std::string& problem() const { return problem_; }
   protocol::TrafficReply traffic(const protocol::TrafficRequest& request) const;
+  void renew(const std::vector<std::string>& addresses) { traffic_.renew(addresses); }
   // Calls `done` once the counters have been read again, or the proxy has failed to answer.
   void whenCounted(std::function<void()> done);
   // A rollout treats the proxy as a view of each service with a route.

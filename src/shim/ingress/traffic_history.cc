@@ -12,6 +12,8 @@ constexpr Millis kTrafficInterval{15'000};
 constexpr std::chrono::hours kTrafficKept{1};
 // A little more than the time between two readings.
 constexpr Millis kLongestBusyPause{7'000};
+// Of a route that has answers before and just after the shim's start.
+constexpr Millis kPresumedBusy{60'000};
 
 // Threads add to the milliseconds without a lock, so that counter can also fall a little.
 double growthOf(uint32_t before, uint32_t now) {
@@ -39,7 +41,11 @@ TrafficHistory::Growth TrafficHistory::record(const std::string& worker,
   const ServerCounters servers_before = std::exchange(server_counters_, servers);
   const std::string previous = std::exchange(worker_, worker);
   const Millis elapsed = std::max(now - std::exchange(sampled_, now), Millis(1));
-  if (previous.empty()) return {};
+  if (previous.empty()) {
+    for (const auto& [key, counted] : counters)
+      if (counted.answers > 0) recent_[key] = {{}, now - kPresumedBusy, now, true};
+    return {};
+  }
   if (previous != worker) before.clear();
   servers_.record(previous == worker ? servers_before : ServerCounters(), servers, now);
   Growth growth{.seconds = std::chrono::duration<double>(elapsed).count()};
@@ -67,6 +73,7 @@ void TrafficHistory::addRecent(const std::string& key, const protocol::Traffic& 
   if (added.answers == 0) return;
   if (now - recent.last_answer > kLongestBusyPause) recent.busy_since = from;
   recent.last_answer = now;
+  recent.is_presumed = false;
 }
 
 protocol::Traffic TrafficHistory::recentRate(const std::string& key, WallTime now) const {
@@ -96,10 +103,12 @@ protocol::TrafficReply TrafficHistory::report(const protocol::IngressTable& tabl
     const auto recent = recent_.find(key);
     if (recent == recent_.end()) continue;
     reply.routes.back().recent = recent->second.windows.recent(now);
-    if (now - recent->second.last_answer <= kLongestBusyPause)
+    if (now - recent->second.last_answer > kLongestBusyPause) continue;
+    reply.routes.back().may_be_busy = recent->second.is_presumed;
+    if (!recent->second.is_presumed)
       reply.routes.back().busy_for = recent->second.last_answer - recent->second.busy_since;
   }
-  if (request.servers) reply.servers = servers_.report(request.service, now);
+  reply.servers = servers_.report(request, now);
   if (!request.history || keys.empty()) return reply;
   for (const Interval& one : intervals_) {
     if (one.end > now) break;

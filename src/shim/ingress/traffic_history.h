@@ -31,6 +31,7 @@ class TrafficHistory {
   // The first call only sets the baseline.
   Growth record(const std::string& worker, const CountersByRoute& counters, WallTime now,
                 const ServerCounters& servers = {});
+  void renew(const std::vector<std::string>& addresses) { servers_.renew(addresses); }
   // The errors of a stopped service say nothing about its next start.
   void forgetAnswers(const std::string& key) { recent_.erase(key); }
   protocol::TrafficReply report(const protocol::IngressTable& table,
@@ -41,6 +42,7 @@ class TrafficHistory {
     AnswerWindows windows;
     WallTime busy_since{};
     WallTime last_answer{};
+    bool is_presumed = false;  // both times, because an earlier shim has seen the answers
   };
   struct Interval {
     WallTime end;

@@ -51,7 +51,8 @@ struct Rollout {
   Answers draw(Millis time, double part, double share) {
     const double mean = rate * part * std::chrono::duration<double>(time).count();
     const uint64_t total = mean > 0 ? std::poisson_distribution<uint64_t>(mean)(random_) : 0;
-    return {total, std::binomial_distribution<uint64_t>(total, share)(random_)};
+    const uint64_t errors = std::binomial_distribution<uint64_t>(total, share)(random_);
+    return {total, errors, 0, total - errors};
   }
 
   void pass(Millis time, int fresh) {
@@ -109,8 +110,8 @@ TEST_CASE("answers: the wait depends on the traffic") {
 }
 
 TEST_CASE("answers: a manifest can set a lower share") {
-  CHECK(Rollout{.rate = 100, .new_share = 0.3}.run() == kGood);
-  CHECK(Rollout{.rate = 100, .new_share = 0.3, .limit = {.percent = 10}}.run() == kWorse);
+  CHECK(Rollout{.rate = 100, .new_share = 0.15}.run() == kGood);
+  CHECK(Rollout{.rate = 100, .new_share = 0.15, .limit = {.percent = 10}}.run() == kWorse);
 }
 
 TEST_CASE("answers: only plain evidence against the new instances counts") {
@@ -128,6 +129,35 @@ TEST_CASE("answers: only plain evidence against the new instances counts") {
         kUnknown);
   CHECK(judge({{40, 40, 40}, good}) == kUnavailable);
   CHECK(judge({{40, 40, 40}, good}, {.percent = 50}) == kWorse);
+}
+
+TEST_CASE("answers: errors that last through the wait need only a quarter") {
+  Rollout rollout{.rate = 20, .new_share = 0.35};
+  CHECK(rollout.run() == kWorse);
+  CHECK(rollout.waited == Millis(10'000));
+  CHECK(hasManyErrors({{200, 30}, {1'000}}));
+  CHECK_FALSE(hasManyErrors({{200, 30}, {1'000, 150}}));
+}
+
+TEST_CASE("answers: requests in progress are neither good nor bad") {
+  const auto judge = [](const Answers& fresh) {
+    return judgeAnswers({.fresh = fresh, .old = {1'000, 200}, .rate = 50}, {}, Millis(2'000));
+  };
+  CHECK(judge({100, 20}) == kWait);
+  CHECK(judge({100, 0}) == kWait);
+  CHECK(judge({100, 20, 0, 75}) == kGood);
+}
+
+TEST_CASE("answers: a canary that gets only a crawler on a sticky route is not worse") {
+  for (const bool is_sticky : {true, false}) {
+    AnswerTally tally({"new"}, is_sticky);
+    tally.take(
+        {{HostName("host1"),
+          {{"web", "new", {}, {{}, {}, {50, 50}}}, {"web", "old", {}, {{}, {}, {1'950, 350}}}}}},
+        Millis(0));
+    tally.open({}, 1.0 / 8);
+    CHECK((judgeAnswers(tally.evidence(), {}, Millis(10'000)) == kWorse) != is_sticky);
+  }
 }
 
 TEST_CASE("answers: a tally drops what both versions may have answered, and survives a new shim") {
@@ -158,6 +188,16 @@ TEST_CASE("route errors: a few failures are no problem, and good answers end one
         "10 of 12 requests to a.test/ failed in the last 30s");
   CHECK(text({{}, {1, 1}, {12, 12}}) == "12 of 12 requests to a.test/ failed in the last 5m");
   CHECK(text({{2, 0}, {6, 4}, {60, 58}}).empty());
+}
+
+TEST_CASE("route errors: requests that visitors give up count only if nothing is answered") {
+  const auto fails = [](const Answers& answers) {
+    return findRouteErrors({.servers = {{"web", "", {}, {answers, answers, answers}}}})
+        .contains("web");
+  };
+  CHECK(fails({80, 60, 0, 1}));
+  CHECK_FALSE(fails({80, 50, 0, 30}));
+  CHECK_FALSE(fails({80}));
 }
 
 TEST_CASE("past clients: the records of all hosts are joined, with their gaps") {

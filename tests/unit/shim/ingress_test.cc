@@ -131,12 +131,29 @@ TEST_CASE("ingress: the answers of a server add up over its backends, also after
   history.record({}, first, now);
   history.record(first, {{{"web:http/10.0.0.1:80", {2, 1}}}, first.unavailable},
                  now + Millis(20'000));
-  const auto servers = history.report("web", now + Millis(20'000));
+  const auto servers = history.report({.service = "web", .servers = true}, now + Millis(20'000));
   REQUIRE(servers.size() == 1);
   CHECK(servers[0].total == protocol::Answers{17, 5, 3});
   CHECK(servers[0].recent == protocol::RecentAnswers{{2, 1}, {17, 5, 3}, {17, 5, 3}});
+  history.renew({"10.0.0.1:80"});
+  const auto renewed = history.report({.servers = true}, now + Millis(20'000));
+  REQUIRE(renewed.size() == 2);
+  CHECK(renewed[0].recent.empty());
+  CHECK(renewed[1].recent == servers[0].recent);
   history.record({}, {}, now + std::chrono::minutes(6));
-  CHECK(history.report("", now).empty());
+  CHECK(history.report({}, now).empty());
+}
+
+TEST_CASE("ingress: a new shim does not take a route for idle") {
+  const WallTime now(std::chrono::hours(1));
+  const std::string key = proxyRouteKey(kTable.routes[0]);
+  TrafficHistory history;
+  history.record("1", {{key, {90, 0, 90}}}, now);
+  CHECK(history.report(kTable, {"web"}, now).routes.at(0).may_be_busy);
+  CHECK_FALSE(history.report(kTable, {"web"}, now + Millis(8'000)).routes.at(0).may_be_busy);
+  history.record("1", {{key, {92, 0, 92}}}, now + Millis(1'000));
+  CHECK(history.report(kTable, {"web"}, now + Millis(1'000)).routes.at(0).busy_for >=
+        Millis(15'000));
 }
 
 TEST_CASE("ingress: unhealthy endpoints are the last resort, and a missing port is a problem") {
