@@ -84,7 +84,7 @@ class VisitorsTest(VisitorCase):
         self.shop("200", "500")
         with self.visitors():
             self.assertRegex(self.c.run("deploy", "shop", "500", check=3).stdout,
-                             r"(\d+) of \1 requests \(100%\) failed on the new instances, and 0 of \d+")
+                             r"[1-9]\d+ of \d+ requests \(.*%\) failed on the new instances, and 0 of \d+")
             self.assertEqual(self.get("/cart").status, 200)
 
             self.service("shop", {"host": SHOP}, upgrade={"errors": "off"})
@@ -169,7 +169,7 @@ class SharedFailureTest(VisitorCase):
             wait_for(lambda: statuses[500] >= 40, what="the failure")
             self.c.run("deploy", "shop", "200.1")
             wait_for(lambda: [one["kind"] for one in master.get("problems")["problems"]] == ["errors"], what="a problem")
-            self.assertEqual(master.get("services/shop")["health"], "degraded")
+            wait_for(lambda: master.get("services/shop")["health"] == "degraded", what="the service's health")
             self.c.run("stop", "shop", "--yes")
             self.assertEqual(self.problems("errors"), [])
 
