@@ -2,6 +2,7 @@
 
 import json
 import re
+import shutil
 import socket
 import subprocess
 import unittest
@@ -110,6 +111,26 @@ class Nat(NatTest):
         self.c.run("unbootstrap", "host1", "--yes")
         self.assertNotIn("cctl", self.ruleset())
         self.assertEqual(bed.exec(1, "cat /proc/sys/net/ipv4/conf/eth0/forwarding").stdout, "0\n")
+
+
+class Ufw(NatTest):
+    def test_outbound_traffic_passes_and_a_published_port_obeys(self) -> None:
+        bed = self.c.bed
+        shutil.copytree("/etc/ufw", bed.live_root(1) / "etc/ufw", dirs_exist_ok=True)
+        (bed.live_root(1) / "etc/default").mkdir(exist_ok=True)
+        shutil.copy("/etc/default/ufw", bed.live_root(1) / "etc/default")
+        bed.exec(1, "ufw logging off && ufw allow 22/tcp && ufw --force enable")
+        self.manifest("web", ports={"main": {"inside": 80, "port": 8080}})
+        self.deploy("web", images.nginx("1"))
+        for _ in range(2):
+            self.assertIn("SSH-", self.connects("web", bed.addr(2), 22))
+            self.assertIn("policy drop", bed.exec(1, "nft list chain ip filter FORWARD").stdout)
+            bed.exec(1, "ufw reload")
+        with bed.tcp_socket(2) as client:
+            client.settimeout(1)
+            self.assertNotEqual(client.connect_ex((bed.addr(1), 8080)), 0)
+        bed.exec(1, "ufw allow 8080/tcp")
+        self.assertEqual(self.client_address("web", 2), bed.addr(2))
 
 
 class Pasta(NatTest):
