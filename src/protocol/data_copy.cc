@@ -1,5 +1,6 @@
 #include "protocol/data_copy.h"
 
+#include "protocol/container_fields.h"
 #include "protocol/define.h"
 
 namespace cctl::protocol {
@@ -11,21 +12,30 @@ CCTL_DESCRIBE(DataReadRequest) {
 CCTL_DESCRIBE(DataWriteRequest) {
   v("instance", m.instance), v("caller", m.caller), v.maybe("imports", m.imports);
   v.maybe("compressed", m.compressed), v.maybe("account", m.account);
+  v.maybe("volume", m.volume), v.maybe("has_volumes", m.has_volumes);
 }
 CCTL_DESCRIBE(DataSummary) { v("digest", m.digest), v("entries", m.entries), v("bytes", m.bytes); }
 CCTL_DESCRIBE(DataCommitRequest) {
   v("instance", m.instance), v("digest", m.digest), v("caller", m.caller);
+  v.maybe("volume", m.volume);
 }
 CCTL_DESCRIBE(DataCommitReply) { v.maybe("set_aside", m.set_aside); }
+CCTL_DESCRIBE(StorageUse) {
+  v("stateful", m.stateful), v.maybe("volumes", m.volumes), v.maybe("mounts", m.mounts);
+}
 CCTL_DESCRIBE(DataInfoRequest) {
   v("instance", m.instance), v.maybe("whole", m.whole), v.maybe("set_aside", m.set_aside);
+  v.maybe("use", m.use), v.maybe("volume", m.volume);
 }
 CCTL_DESCRIBE(DataInfo) {
   v("empty", m.empty), v.maybe("written_at", m.written_at), v("bytes", m.bytes);
   v.maybe("partial", m.partial), v.maybe("space", m.space), v.maybe("free", m.free);
   v.maybe("outside_links", m.outside_links), v.maybe("unreadable", m.unreadable);
   v.maybe("irreplaceable", m.irreplaceable);
-  v.maybe("noted", m.is_noted), v.maybe("absent", m.absent);
+  v.maybe("noted", m.is_noted), v.maybe("in_place", m.in_place);
+  v.maybe("absent", m.storage.absent), v.maybe("filled", m.storage.filled);
+  v.maybe("left", m.storage.left), v.maybe("displaced", m.storage.displaced);
+  v.maybe("displaced_by", m.storage.displaced_by);
 }
 CCTL_DESCRIBE(DataAcceptRequest) { v("instance", m.instance), v("caller", m.caller); }
 CCTL_DESCRIBE(DataListRequest) { v.maybe("service", m.service); }

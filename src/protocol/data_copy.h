@@ -12,6 +12,7 @@
 #include <optional>
 #include <string>
 
+#include "model/core/container.h"
 #include "protocol/declare.h"
 
 namespace cctl::protocol {
@@ -22,6 +23,11 @@ constexpr char kDataCopyFeature[] = "data-copy";
 constexpr char kHandoverFeature[] = "handover";
 // For `compressed` in these requests.
 constexpr char kCompressedCopyFeature[] = "compressed-copy";
+// For `volume` and `use` in these requests, and for DiskRoomRequest.
+constexpr char kStorageFeature[] = "storage";
+
+// Starts the tag of the copy that a move leaves; see DataCopyRef.
+constexpr char kMovedCopyTag[] = "moved-";
 
 // Data frames with an archive; reply DataSummary. kNotFound if there is no data directory.
 struct DataReadRequest {
@@ -38,7 +44,9 @@ struct DataWriteRequest {
   // The instance may run. All files get the owner of its data directory, unless that is root.
   bool imports = false;
   bool compressed = false;
-  std::string account{};  // of `user: auto`; it is created first, so that it can own its files
+  std::string account{};     // of `user: auto`; it is created first, so that it can own its files
+  std::string volume{};      // the archive is the content of only this volume
+  bool has_volumes = false;  // the service has an image, even if it has never started here
 };
 struct DataSummary {
   std::string digest;    // SHA-256 of paths, types, modes, times, links and contents
@@ -51,16 +59,35 @@ struct DataCommitRequest {
   InstanceRef instance;
   std::string digest;
   Caller caller;
+  std::string volume{};
 };
 struct DataCommitReply {
   std::string set_aside;  // the new path of the previous data; empty: there was none
 };
 
+// The storage that a spec asks for.
+struct StorageUse {
+  bool stateful = false;
+  std::map<std::string, std::string> volumes{};  // the path inside, by name
+  std::vector<HostMount> mounts{};
+  bool operator==(const StorageUse&) const = default;
+};
+// How the host's storage compares with the instance's record and with a StorageUse.
+struct StorageVerdict {
+  std::string absent{};               // why a place is not the one that the instance has used
+  std::vector<std::string> filled{};  // the volumes with files, or else the data directory
+  std::vector<std::string> left{};    // a few volumes with files that the spec no longer has
+  std::string displaced{};            // a place with files,
+  std::string displaced_by{};         // and the empty one that the container would get instead
+};
+
 // Allowed while the instance runs.
 struct DataInfoRequest {
   InstanceRef instance;
-  bool whole = false;       // otherwise it inspects at most 2,000 entries
-  std::string set_aside{};  // inspects this earlier copy instead; see DataCopyRef
+  bool whole = false;               // otherwise it inspects at most 2,000 entries
+  std::string set_aside{};          // inspects this earlier copy instead; see DataCopyRef
+  std::optional<StorageUse> use{};  // nullopt: that of the last start, without its mounts
+  std::string volume{};             // for `in_place`
 };
 struct DataInfo {
   bool empty = true;                   // also if there is no data directory
@@ -73,11 +100,12 @@ struct DataInfo {
   std::string unreadable{};                  // why it cannot be copied
   std::string irreplaceable{};               // why a copy cannot take its place
   bool is_noted = false;  // a stateful instance has used a data directory on this host
-  std::string absent{};   // why the present one is not that directory
+  bool in_place = false;  // an import is unpacked inside it, so the instance must stop first
+  StorageVerdict storage{};
 };
 
-// Makes the present data directory the instance's own, whatever it has used before. It deletes
-// nothing. A shim that reports DataInfo::absent serves it.
+// Makes the present storage the instance's own, whatever it has used before. The copy that a move
+// has left returns to its place. It deletes nothing. A shim that reports `absent` serves it.
 struct DataAcceptRequest {
   InstanceRef instance;
   Caller caller;

@@ -7,6 +7,7 @@
 #include <string>
 #include <vector>
 
+#include "protocol/disks.h"
 #include "protocol/messages.h"
 
 namespace cctl::protocol {
@@ -70,6 +71,7 @@ struct DoctorReply {
   std::string registry_problem;  // why this host cannot serve its registers
   std::vector<std::string> problems;  // damaged files and the like, in words
   std::vector<TcpListener> listeners{};
+  std::vector<DiskUse> disks{};
 };
 
 // ---- connections -------------------------------------------------------------------------------

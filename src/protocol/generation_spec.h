@@ -140,6 +140,8 @@ struct GenerationSpec {
   // The release is an image. `argv` then replaces its CMD, and may be empty. `user`, `workdir` and
   // all commands refer to the image.
   std::optional<ContainerSettings> container{};
+  // Only of a container that is a process of an application. It decides the ID of `user: auto`.
+  std::string application{};
 
   bool operator==(const GenerationSpec&) const = default;
 };

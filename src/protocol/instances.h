@@ -7,6 +7,7 @@
 #include <string>
 #include <vector>
 
+#include "protocol/disks.h"
 #include "protocol/links.h"
 #include "protocol/messages.h"
 
@@ -115,7 +116,8 @@ struct SignalRequest {
 struct ForgetRequest {
   InstanceRef instance;
   Caller caller;
-};  // → StopReply
+  bool data_moved = false;  // another host has the current data, so the copy here is renamed
+};                          // → StopReply
 
 // Raises the highest token seen for a service: sent by whoever takes over a lock, so that the old
 // owner's orders are refused from now on.
@@ -196,6 +198,7 @@ struct InstanceStatus {
   std::optional<CrashSeries> crashes{};
   bool awaits_data = false;                // its data directory is absent, as `note` says
   std::vector<BlockedEndpoint> blocked{};  // a few, for its service on this host
+  std::string missing_disk{};              // it was started without this disk of its `mounts`
 };
 
 // Items InstanceStatus, reply HostStatus.
@@ -218,6 +221,7 @@ struct HostStatus {
   WallTime shim_since{};
   bool boot_hook = false;
   std::vector<LinkStatus> links{};  // of the requested service
+  std::vector<DiskUse> disks{};     // only if the request names no service
 };
 
 }  // namespace cctl::protocol

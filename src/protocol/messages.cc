@@ -7,6 +7,7 @@
 #include "protocol/codec.h"
 #include "protocol/container_fields.h"
 #include "protocol/diagnostics.h"
+#include "protocol/disk_fields.h"
 #include "protocol/generation_spec.h"
 #include "protocol/host_settings.h"
 #include "protocol/logs.h"
@@ -185,7 +186,7 @@ CCTL_FIELDS(GenerationSpec) {
   v.maybe("private_files", m.private_files), v.maybe("capabilities", m.capabilities);
   v.maybe("udp_ports", m.udp_ports), v.maybe("reload", m.reload);
   v.maybe("reload_signal", m.reload_signal), v.maybe("links", m.links);
-  v.maybe("container", m.container);
+  v.maybe("container", m.container), v.maybe("application", m.application);
 }
 CCTL_FIELDS(PortWish) {
   v("name", m.name), v.maybe("fixed", m.fixed), v.maybe("socket", m.socket), v.maybe("udp", m.udp);
@@ -241,7 +242,9 @@ CCTL_FIELDS(ReconfigureRequest) {
 CCTL_FIELDS(RestartRequest) {
   v("instance", m.instance), v("caller", m.caller), v.maybe("files", m.files);
 }
-CCTL_FIELDS(ForgetRequest) { v("instance", m.instance), v("caller", m.caller); }
+CCTL_FIELDS(ForgetRequest) {
+  v("instance", m.instance), v("caller", m.caller), v.maybe("data_moved", m.data_moved);
+}
 CCTL_FIELDS(FenceRequest) { v("service", m.service), v("caller", m.caller); }
 CCTL_FIELDS(JobRun) {
   v("started", m.started), v("took", m.took), v("succeeded", m.succeeded), v("result", m.result);
@@ -270,6 +273,7 @@ CCTL_FIELDS(InstanceStatus) {
   v.maybe("job", m.job), v.maybe("stateful", m.stateful), v.maybe("has_data", m.has_data);
   v.maybe("stopped_by", m.stopped_by), v.maybe("runs", m.runs), v.maybe("crashes", m.crashes);
   v.maybe("awaits_data", m.awaits_data), v.maybe("blocked", m.blocked);
+  v.maybe("missing_disk", m.missing_disk);
 }
 CCTL_FIELDS(LinkStatus) {
   v("service", m.service), v("name", m.name), v("target", m.target), v("local_port", m.local_port);
@@ -283,6 +287,7 @@ CCTL_FIELDS(HostStatus) {
   v("disk_total", m.disk_total), v("disk_free", m.disk_free), v("shim_version", m.shim_version);
   v.maybe("net_received", m.net_received), v.maybe("net_sent", m.net_sent);
   v("shim_since", m.shim_since), v("boot_hook", m.boot_hook), v.maybe("links", m.links);
+  v.maybe("disks", m.disks);
 }
 CCTL_FIELDS(LogPosition) {
   v("inode", m.inode), v("offset", m.offset), v.maybe("stem", m.stem);
@@ -324,6 +329,7 @@ CCTL_FIELDS(DoctorReply) {
   v.maybe("core_directory_missing", m.core_directory_missing);
   v.maybe("cgroup", m.cgroup), v.maybe("cgroup_problem", m.cgroup_problem);
   v.maybe("registry_problem", m.registry_problem), v.maybe("problems", m.problems);
+  v.maybe("disks", m.disks);
 }
 CCTL_FIELDS(ConnectionsRequest) {
   v.maybe("service", m.service), v.maybe("index", m.index), v.maybe("generation", m.generation);

@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "protocol/declare.h"
+#include "protocol/disks.h"
 #include "protocol/events.h"
 
 namespace cctl::protocol {
@@ -30,6 +31,7 @@ struct HostSample {
   uint64_t memory_total = 0;
   uint64_t disk_used = 0;  // of the file system of ROOT
   uint64_t disk_total = 0;
+  std::vector<DiskUse> disks{};  // only in a watch
   bool operator==(const HostSample&) const = default;
 };
 

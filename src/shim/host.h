@@ -17,6 +17,7 @@
 #include "shim/persist/journal.h"
 #include "shim/persist/state.h"
 #include "shim/releases/store.h"
+#include "shim/storage/watch.h"
 #include "shim/supervise/sockets.h"
 
 namespace cctl::shim {
@@ -54,6 +55,7 @@ struct Host {
   std::function<std::vector<protocol::BlockedEndpoint>(const std::string& service)> blocked = {};
   // A container is about to start.
   std::function<void()> on_container = {};
+  StorageWatch storage{loop, root};
 
   Launcher launcher() const { return Launcher(&store.cache(), &cgroups); }
 };

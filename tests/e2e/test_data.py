@@ -89,8 +89,8 @@ class ArchiveTest(DataCluster):
         self.c.run("migrate", "db/0", "--to", "host2")
         copies = self.c.json("data", "list", "db")["copies"]
         self.assertEqual([(one["host"], one["owner"], one["set_aside"]) for one in copies],
-                         [("host1", False, False), ("host1", False, True), ("host2", True, False)])
-        self.assertTrue(Path(f"{self.c.bed.live_root(1)}{copies[1]['path']}/later").exists())
+                         [("host1", False, True), ("host1", False, False), ("host2", True, False)])
+        self.assertTrue(Path(f"{self.c.bed.live_root(1)}{copies[0]['path']}/later").exists())
 
     def test_any_order_of_entries_is_imported_and_a_damaged_archive_changes_nothing(self):
         self.stateful("kv")

@@ -115,6 +115,7 @@ class DoctorTest(ClusterTest):
         os.unlink(os.path.join(c.bed.live_root(1), "etc/cron.d/clusterctl-demo"))
         with open(os.path.join(c.bed.live_root(4), "etc/cron.d/clusterctl-demo"), "a") as file:
             file.write("# by hand\n")
+        c.bed.exec(2, "fallocate -l $(($(df --output=avail /opt | tail -1) - 1024))K /opt/ballast")
         c.bed.cut(3)
         found = self.findings(c, check=2)
         self.assertEqual(found["host1", "shim"]["level"], "bad")

@@ -1,5 +1,6 @@
 """Stateful services on real hosts: Redis keeps its keys through upgrades, moves and interruptions."""
 
+import glob
 import os
 import unittest
 
@@ -51,12 +52,14 @@ class MoveTest(RedisCluster):
         c.edit("kv", "host1", "host2")
         self.assertIn("its data is copied", c.run("apply", "kv").stdout)
         self.assertEqual(self.ask("kv", "incr", "n"), (2, "3"))
-        original, copy = (os.stat(self.data(host, "kv") + "/dump.rdb") for host in (1, 2))
+        [left] = glob.glob(self.data(1, "kv") + ".old-moved-*")
+        original, copy = (os.stat(path + "/dump.rdb") for path in (left, self.data(2, "kv")))
         self.assertEqual((copy.st_uid, copy.st_mode), (original.st_uid, original.st_mode))
 
         c.edit("kv", "{hosts: [host2]}", "{group: all, count: 1}")
         c.run("apply", "kv")
-        self.assertIn("older data on host1 was moved to", c.run("drain", "host2", "--yes").stderr)
+        c.run("drain", "host2", "--yes")
+        self.assertTrue(os.path.exists(left))
         c.run("undrain", "host2")
         self.assertEqual(self.ask("kv", "incr", "n"), (1, "4"))
         self.assertEqual(self.running(), [1])

@@ -100,17 +100,20 @@ Result<int> runDataExport(Context& context, const std::string& instance, bool li
   return dataExitCode(context, outcome);
 }
 
-Result<int> runDataImport(Context& context, const std::string& instance) {
+Result<int> runDataImport(Context& context, const std::string& instance,
+                          const std::string& volume) {
   CCTL_TRY(ops::DataRequest request, dataRequest(context, instance, STDIN_FILENO));
+  request.volume = volume;
+  const std::string what = volume.empty() ? "the data" : "the volume " + volume;
   request.confirm = [&](const HostName& host, bool stops) {
-    return context.confirmBesideInput(fmt::format("Replace the data of {} on {}{}?", instance, host,
+    return context.confirmBesideInput(fmt::format("Replace {} of {} on {}{}?", what, instance, host,
                                                   stops ? ", and restart it" : ""));
   };
   CCTL_TRY(ops::Operation * operation, context.operation());
   CCTL_TRY(const ops::DataOutcome outcome, ops::importData(*operation, request));
   const int exit_code = dataExitCode(context, outcome);
   if (request.dry_run) {
-    context.printDryRun(fmt::format("replace the data of {} on {}{}", instance, outcome.host,
+    context.printDryRun(fmt::format("replace {} of {} on {}{}", what, instance, outcome.host,
                                     outcome.stops ? ", and restart it" : ""));
     return exit_code;
   }
@@ -149,8 +152,13 @@ Run defineDataExport(CLI::App& app) {
 
 Run defineDataImport(CLI::App& app) {
   auto instance = std::make_shared<std::string>();
+  auto volume = std::make_shared<std::string>();
   app.add_option("INSTANCE", *instance)->required();
-  return [instance](Context& context) { return runDataImport(context, *instance); };
+  app.add_option("--volume", *volume)->type_name("NAME")->check([](const std::string& name) {
+    return name.empty() ? "needs the name of a volume" : "";
+  });
+  return
+      [instance, volume](Context& context) { return runDataImport(context, *instance, *volume); };
 }
 
 }  // namespace

@@ -235,6 +235,7 @@ void addProblems(ops::Operation& operation, Examination& examination) {
     if (exam.reply) {
       report.status.disk_free = exam.reply->disk_free;
       report.status.disk_total = exam.reply->disk_total;
+      report.status.disks = exam.reply->disks;
     }
     reports.emplace(exam.host, exam.error ? Result<ops::HostReport>(fail(*exam.error)) : report);
     if (exam.error && exam.error->code == Code::kUnreachable) unreachable.insert(exam.host);

@@ -44,17 +44,18 @@ FindingText unreachable(const Finding& finding) {
 
 FindingText room(const Finding& finding, const Inventory& inventory, bool inodes) {
   const uint64_t percent = finding.limit == 0 ? 0 : finding.amount * 100 / finding.limit;
+  std::string where =
+      "on the file system of " + (finding.detail.empty() ? inventory.root : finding.detail);
+  if (!finding.names.empty()) where += fmt::format("; it has {}", fmt::join(finding.names, ", "));
   if (inodes)
     return {"inodes",
-            fmt::format("only {} inodes free ({}% of {}) on the file system of {}", finding.amount,
-                        percent, finding.limit, inventory.root),
+            fmt::format("only {} inodes free ({}% of {}) {}", finding.amount, percent,
+                        finding.limit, where),
             "remove small files that nobody needs; new ones can soon not be made"};
-  return {
-      "disk",
-      fmt::format("only {} free ({}% of {}) on the file system of {}", humanSize(finding.amount),
-                  percent, humanSize(finding.limit), inventory.root),
-      fmt::format("make room: `clusterctl exec {} -- du -xsh {}/services/*` shows what is large",
-                  finding.host, inventory.root)};
+  return {"disk",
+          fmt::format("only {} free ({}% of {}) {}", humanSize(finding.amount), percent,
+                      humanSize(finding.limit), where),
+          "make room, or enlarge the disk; `clusterctl data list` shows old copies of data"};
 }
 
 FindingText clockOff(const Finding& finding, const char* where) {

@@ -13,6 +13,13 @@ std::string autoAccount(std::string_view cluster, std::string_view application) 
                      sha256Hex(fmt::format("{}/{}", cluster, application)));
 }
 
+uint32_t autoId(std::string_view application) {
+  const std::string user = containerUser(kAutoUser, application);
+  return parseAccountId(user.substr(0, user.find(':'))).value_or(0);
+}
+
+bool isAutoId(uint32_t id) { return id >= 1'900'000'000 && id < 2'000'000'000; }
+
 bool matchesUser(std::string_view account, std::string_view user) {
   return account == user || (user == kAutoUser && isAutoAccount(account));
 }

@@ -1,6 +1,7 @@
 // The system accounts of `user: auto`.
 #pragma once
 
+#include <cstdint>
 #include <string>
 #include <string_view>
 
@@ -13,6 +14,9 @@ inline bool isAutoAccount(std::string_view name) {
   const size_t dash = name.find_last_not_of("0123456789abcdef");
   return name.starts_with("cc-") && dash > 3 && name[dash] == '-' && name.size() == dash + 9;
 }
+// The same for a container: its user and group ID; see containerUser().
+uint32_t autoId(std::string_view application);
+bool isAutoId(uint32_t id);
 // Whether a generation that runs as `account` has the user that a manifest's `user` asks for.
 bool matchesUser(std::string_view account, std::string_view user);
 

@@ -120,6 +120,19 @@ inline std::string setAsideDataDir(std::string_view root, std::string_view servi
 inline std::string incomingDataDir(std::string_view root, std::string_view service, int index) {
   return dataDir(root, service, index) + ".incoming";
 }
+// The same two inside a directory that cannot be renamed, because a disk is mounted there. An entry
+// with this prefix is the shim's own, and no part of the data.
+inline constexpr std::string_view kOwnEntryPrefix = ".clusterctl-data.";
+inline std::string incomingDirInside(std::string_view dir) {
+  return join(dir, kOwnEntryPrefix) + "incoming";
+}
+inline std::string setAsideDirInside(std::string_view dir, std::string_view tag) {
+  return join(dir, kOwnEntryPrefix) + "old-" + std::string(tag);
+}
+// While it exists, the contents of such a directory are being replaced.
+inline std::string swapMark(std::string_view root, std::string_view service, int index) {
+  return join(instanceDir(root, service, index), "importing");
+}
 // The release as a generation with `shared` paths sees it: hard links to the release's files, and
 // symbolic links into the data directory.
 inline std::string linkedReleaseDir(std::string_view root, std::string_view service, int index,
@@ -221,11 +234,12 @@ inline std::string stateFile(std::string_view root) {
 inline std::string endpointLog(std::string_view root, size_t half) {
   return join(shimStateDir(root), half == 0 ? "endpoints.0" : "endpoints.1");
 }
-// The programs that alerts run.
+// The storage record of an instance.
 inline std::string dataNoteFile(std::string_view root, std::string_view service, int index) {
   return join(shimStateDir(root),
               "data-" + std::string(service) + "@" + std::to_string(index) + ".json");
 }
+// The programs that alerts run.
 inline std::string hooksFile(std::string_view root) {
   return join(shimStateDir(root), "hooks.json");
 }

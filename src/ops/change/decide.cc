@@ -4,6 +4,7 @@
 #include "ops/artifacts/release_source.h"
 #include "ops/change/decide_checks.h"
 #include "ops/change/decide_ports.h"
+#include "ops/change/decide_storage.h"
 #include "ops/engine/deploy_hooks.h"
 #include "ops/plan/targets.h"
 
@@ -204,14 +205,15 @@ Proposal decide(const Wanted& wanted, const Seen& seen) {
   const SeenService unseen;
   PortsOnHosts freed;
   for (const ServicePlan& plan : proposal.services) {
-    appendTo(proposal.objections,
-             runChecks({.command = wanted,
-                        .cluster = seen,
-                        .wanted = wantedOf(wanted, plan.service),
-                        .seen = seen.services.empty() ? unseen : seen.services.at(plan.service),
-                        .plan = plan,
-                        .freed_ports = freed,
-                        .has_work = hasWork(plan) || plan.names_version}));
+    const CheckInput input{.command = wanted,
+                           .cluster = seen,
+                           .wanted = wantedOf(wanted, plan.service),
+                           .seen = seen.services.empty() ? unseen : seen.services.at(plan.service),
+                           .plan = plan,
+                           .freed_ports = freed,
+                           .has_work = hasWork(plan) || plan.names_version};
+    appendTo(proposal.objections, runChecks(input));
+    appendTo(proposal.objections, warnOfStorage(input));
     freed.merge(givenUpPorts(plan));
     if (plan.is_blocked && !proposal.blocked) proposal.blocked = blockedByCanary(plan);
   }

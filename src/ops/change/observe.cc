@@ -15,6 +15,7 @@
 #include "ops/engine/intents.h"
 #include "ops/engine/predictions.h"
 #include "ops/ingress/ingress_checks.h"
+#include "ops/state/data_owners.h"
 #include "ops/state/read_sets.h"
 
 namespace cctl::ops {
@@ -98,6 +99,19 @@ Result<void> observeOrigin(Operation& operation, const Wanted& all, const Wanted
   return {};
 }
 
+Result<std::vector<ServiceName>> findFormerNames(Operation& operation, const ServiceName& fresh) {
+  std::vector<ServiceName> names;
+  CCTL_TRY(const DataOwners imported, readDataOwners(operation.registers, fresh));
+  if (!imported.empty()) return names;
+  CCTL_TRY(const auto all, readAllDesired(operation.registers));
+  for (const auto& [service, desired] : all) {
+    if (desired.placement.empty() || operation.inventory().hasService(service)) continue;
+    CCTL_TRY(const DataOwners owners, readDataOwners(operation.registers, service));
+    if (!owners.empty()) names.push_back(service);
+  }
+  return names;
+}
+
 Result<SeenPlan> observeRollout(Operation& operation, const Wanted& all,
                                 const WantedService& wanted, Intent intent) {
   SeenPlan seen;
@@ -108,6 +122,9 @@ Result<SeenPlan> observeRollout(Operation& operation, const Wanted& all,
   }
   CCTL_CHECK(planWithAdvice(operation, all, wanted, intent, seen));
   if (wanted.from_checkout) CCTL_CHECK(observeOrigin(operation, all, wanted, seen));
+  if (wanted.stateful && seen.planned.snapshot.desired.version.empty()) {
+    CCTL_TRY(seen.possible_former_names, findFormerNames(operation, wanted.service));
+  }
   const Plan& plan = seen.planned.plan;
   for (const Move& move : itemsOf<CopyDataStep>(plan)) {
     PlannedCopy& copy = seen.copies.emplace_back(PlannedCopy{move, {}, {}});

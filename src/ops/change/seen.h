@@ -31,6 +31,8 @@ struct SeenPlan {
   Result<void> proxies_fit{};
   Result<std::vector<std::string>> other_changes{};  // besides a named version
   bool is_older_release = false;
+  // At the first deploy of a stateful service: those with data that have left the inventory.
+  std::vector<ServiceName> possible_former_names{};
   std::string advice{};  // on dependencies that are not deployed
 };
 

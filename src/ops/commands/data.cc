@@ -11,6 +11,7 @@
 #include "ops/engine/executor.h"
 #include "ops/engine/intents.h"
 #include "ops/engine/renewals.h"
+#include "ops/plan/handovers.h"
 #include "ops/plan/work_in_progress.h"
 #include "ops/state/data_owners.h"
 
@@ -21,15 +22,47 @@ namespace {
 using Pause = std::function<Result<void>(const std::function<Result<void>()>&)>;
 using Transfer = std::function<Result<void>(const Effects&, HostConnection&, const Pause&)>;
 
-// The data of a retired instance can still be exported.
-Result<HostName> hostOfData(Operation& operation, const InstanceId& id, bool must_be_placed) {
+// Where a stateful instance that has never run would be placed. A deploy then follows its data.
+Result<Placement> firstPlacement(Operation& operation, const Manifest& manifest, Placement placed,
+                                 const DataOwners& owners) {
+  for (const auto& [index, owner] : owners)
+    placed = withMoved({{{manifest.service, index}, owner.host}}, placed);
+  CCTL_TRY(const std::set<HostName> drained, readDrained(operation.registers));
+  return placeInstances(operation.inventory(), manifest, placed, {}, drained);
+}
+
+// A stateful instance has data also while it is not deployed.
+Result<HostName> hostOfData(Operation& operation, const InstanceId& id, bool imports) {
   CCTL_TRY(const Desired desired, readDesired(operation.registers, id.service));
   if (desired.placement.contains(id.index)) return HostName(desired.placement.at(id.index));
   CCTL_TRY(const DataOwners owners, readDataOwners(operation.registers, id.service));
-  if (!must_be_placed && owners.contains(id.index)) return owners.at(id.index).host;
+  if (owners.contains(id.index)) return owners.at(id.index).host;
+  if (const Manifest* manifest = operation.inventory().findService(id.service);
+      imports && manifest != nullptr && manifest->stateful) {
+    CCTL_TRY(const Placement placement,
+             firstPlacement(operation, *manifest, placementOf(id.service, desired), owners));
+    for (const Placed& one : placement)
+      if (one.instance == id) return one.host;
+  }
   return fail(Code::kUsage,
               "{} is not deployed; see 'clusterctl status {}' and 'clusterctl data list'", id,
               id.service);
+}
+
+// Null if the service has no image.
+Result<const ContainerSettings*> containerOf(Operation& operation, const DataRequest& request) {
+  CCTL_TRY(const ServiceMap* services, servicesAsDeployed(operation));
+  const auto found = services->find(request.id.service);
+  const Manifest* manifest = found != services->end()
+                                 ? &found->second
+                                 : operation.inventory().findService(request.id.service);
+  const ContainerSettings* container =
+      manifest != nullptr && manifest->container ? &*manifest->container : nullptr;
+  if (request.volume.empty() ||
+      (container != nullptr && container->volumes.contains(request.volume)))
+    return container;
+  return fail(Code::kUsage, "{} has no volume \"{}\"; see `volumes` in its manifest",
+              request.id.service, request.volume);
 }
 
 Result<Planned> planPauseOf(Operation& operation, const Placed& where) {
@@ -63,8 +96,8 @@ Result<void> whilePaused(Operation& operation, Lease& lease, const Placed& where
   return {};
 }
 
-Result<Placed> findData(Operation& operation, const InstanceId& id, bool must_be_placed) {
-  CCTL_TRY(const HostName host, hostOfData(operation, id, must_be_placed));
+Result<Placed> findData(Operation& operation, const InstanceId& id, bool imports) {
+  CCTL_TRY(const HostName host, hostOfData(operation, id, imports));
   CCTL_CHECK(operation.inventory().host(host.str()));
   operation.fleet.begin({host}, Need::kPlaced);
   CCTL_CHECK(requireHosts(operation, {host}));
@@ -75,9 +108,9 @@ Result<Placed> findData(Operation& operation, const InstanceId& id, bool must_be
 Result<void> checkExport(Operation& operation, const Placed& where) {
   const InstanceId& id = where.instance;
   CCTL_TRY(const auto found, inspectData(operation, where.host, {operation.ref(id), true}));
-  if (!found.absent.empty())
+  if (!found.storage.absent.empty())
     return fail(Code::kRefused, "{} was not exported, because its data on {} is absent: {}", id,
-                where.host, found.absent);
+                where.host, found.storage.absent);
   if (!found.outside_links.empty())
     operation.warnOnce(
         id.text(),
@@ -86,10 +119,13 @@ Result<void> checkExport(Operation& operation, const Placed& where) {
   return {};
 }
 
-// A host that was installed again has no generation for the pause to resume.
+// A host that was installed again has no generation for the pause to resume. An instance that is
+// not deployed must find this host at its deploy.
 Result<void> startIfMissing(Operation& operation, Lease& lease, const Placed& where) {
   const InstanceId& id = where.instance;
   CCTL_TRY(const Snapshot snapshot, observeService(operation, id.service, std::vector{where.host}));
+  if (!snapshot.desired.placement.contains(id.index))
+    return recordDataOwners(operation.registers, {where}, operation.runtime().wall());
   if (snapshot.current(where.host, id.index) != nullptr ||
       snapshot.desired.held.contains(id.index) || snapshot.desired.spec_digest.empty())
     return {};
@@ -153,7 +189,7 @@ Result<void> readArchive(Operation& operation, HostConnection& host,
 }
 
 Result<protocol::DataSummary> stageArchive(const Effects& effects, HostConnection& host,
-                                           const DataRequest& request) {
+                                           const DataRequest& request, bool has_volumes) {
   Operation& operation = effects.operation();
   operation.events.step(request.id.text(), fmt::format("sending the archive to {}", host.name));
   std::optional<Result<void>> sent;
@@ -165,7 +201,11 @@ Result<protocol::DataSummary> stageArchive(const Effects& effects, HostConnectio
     return sent->and_then([&] { return upload.end(); });
   };
   auto staged = host.shim->call<protocol::DataSummary>(
-      protocol::DataWriteRequest{operation.ref(request.id), effects.caller(), true},
+      protocol::DataWriteRequest{.instance = operation.ref(request.id),
+                                 .caller = effects.caller(),
+                                 .imports = true,
+                                 .volume = request.volume,
+                                 .has_volumes = has_volumes},
       Deadline::never(), operation.cancel, on_item, kCopySilence);
   if (sent && !*sent && sent->error().code == Code::kBadInput)
     return fail(sent->error().context("nothing was changed: the archive cannot be used"));
@@ -200,15 +240,28 @@ Result<DataOutcome> exportData(Operation& operation, const DataRequest& request)
   return outcome;
 }
 
-// The archive is unpacked and verified beside the data before the instance stops.
+// The archive is unpacked and verified beside the data before the instance stops. On a disk that is
+// mounted there, that can only be inside the data, where the instance must not see it.
 Result<DataOutcome> importData(Operation& operation, const DataRequest& request) {
-  connectForChange(operation, {request.id.service}, Need::kStarted);
+  connectForChange(operation, {request.id.service}, Need::kPlaced);
+  CCTL_TRY(const ContainerSettings* container, containerOf(operation, request));
+  const bool has_volumes = container != nullptr;
   DataOutcome outcome;
   const auto transfer = [&](const Effects& effects, HostConnection& host,
                             const Pause& pause) -> Result<void> {
-    CCTL_TRY(outcome.summary, stageArchive(effects, host, request));
+    if (!request.volume.empty()) CCTL_CHECK(checkFeatures(host, {protocol::kStorageFeature}));
+    CCTL_TRY(const protocol::DataInfo found,
+             inspectData(operation, host.name,
+                         {.instance = operation.ref(request.id), .volume = request.volume}));
+    const auto stage = [&]() -> Result<void> {
+      CCTL_TRY(outcome.summary, stageArchive(effects, host, request, has_volumes));
+      return {};
+    };
+    if (!found.in_place) CCTL_CHECK(stage());
     return pause([&]() -> Result<void> {
-      CCTL_TRY(outcome.set_aside, installData(effects, host, request.id, outcome.summary.digest));
+      if (found.in_place) CCTL_CHECK(stage());
+      CCTL_TRY(outcome.set_aside,
+               installData(effects, host, request.id, outcome.summary.digest, request.volume));
       return {};
     });
   };

@@ -8,8 +8,9 @@ namespace cctl::ops {
 
 struct DataRequest : ChangeOptions {
   InstanceId id{};
-  int fd = -1;        // of the archive
-  bool live = false;  // an export that neither locks nor stops the instance
+  int fd = -1;           // of the archive
+  bool live = false;     // an export that neither locks nor stops the instance
+  std::string volume{};  // an import replaces only this one
   // Asked before the lock. An error ends the command.
   std::function<Result<void>(const HostName& host, bool stops)> confirm{};
 };

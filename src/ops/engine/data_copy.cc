@@ -41,12 +41,12 @@ Result<protocol::DataInfo> inspectData(Operation& operation, const HostName& nam
 }
 
 Result<std::string> installData(const Effects& effects, HostConnection& host, const InstanceId& id,
-                                const std::string& digest) {
+                                const std::string& digest, const std::string& volume) {
   Operation& operation = effects.operation();
   operation.reached("install data");
   CCTL_TRY(auto installed,
            host.shim->call<protocol::DataCommitReply>(
-               protocol::DataCommitRequest{operation.ref(id), digest, effects.caller()},
+               protocol::DataCommitRequest{operation.ref(id), digest, effects.caller(), volume},
                Deadline::in(kCopySilence), operation.cancel));
   return std::move(installed.set_aside);
 }

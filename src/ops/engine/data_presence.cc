@@ -21,6 +21,13 @@ std::set<Placed> directoriesUsedBy(const Planned& planned) {
   return {used.begin(), used.end()};
 }
 
+std::string withoutDataCommand(const Planned& planned, const Placed& where, bool can_start) {
+  return fmt::format("'clusterctl {} --without-data'",
+                     can_start ? "start " + where.instance.text()
+                               : fmt::format("deploy {} {}", where.instance.service,
+                                             planned.intent.setting.version));
+}
+
 Error dataIsAbsent(const Planned& planned, const Placed& where, const std::string& why) {
   const InstanceId& id = where.instance;
   const Desired& desired = planned.snapshot.desired;
@@ -28,40 +35,87 @@ Error dataIsAbsent(const Planned& planned, const Placed& where, const std::strin
       planned.intent.action != Action::kDeploy ||
       (isPlacedOn(desired, id.index, where.host) && !desired.spec_digest.empty());
   return {Code::kRefused,
-          fmt::format(
-              "{0} was not changed, because its data on {1} is absent: {2}\nbring the data back, "
-              "or restore a backup with 'clusterctl data import {0}'; 'clusterctl {3} "
-              "--without-data' starts it with the directory as it is",
-              id, where.host, why,
-              can_start ? "start " + id.text()
-                        : fmt::format("deploy {} {}", id.service, planned.intent.setting.version))};
+          fmt::format("{0} was not changed, because its data on {1} is absent: {2}\nbring the data "
+                      "back, or restore a backup with 'clusterctl data import {0}'; {3} starts it "
+                      "with the directory as it is",
+                      id, where.host, why, withoutDataCommand(planned, where, can_start))};
+}
+
+Error dataIsDisplaced(const Planned& planned, const Placed& where,
+                      const protocol::StorageVerdict& storage) {
+  return {
+      Code::kRefused,
+      fmt::format("{0} was not changed, because on {1} the empty {2} would take the place of "
+                  "{3}, which has files\nto keep them, undo that change of the manifest; or "
+                  "stop the instance, run `mv -T {3} {2}` there as root, deploy again and start "
+                  "it\n{4} goes on with the empty volume, and deletes nothing",
+                  where.instance, where.host, storage.displaced_by, storage.displaced,
+                  withoutDataCommand(planned, where, planned.intent.action != Action::kDeploy))};
+}
+
+// Whether it matters if the files in its volumes are left behind.
+bool keepsVolumes(const Intent& intent) {
+  const std::optional<ContainerSettings>& container = intent.manifest().container;
+  if (!intent.isRollout() || (container && container->discards_data)) return false;
+  return intent.stateful || intent.manifest().stateful ||
+         (intent.action == Action::kDeploy && container && !container->volumes.empty());
+}
+
+Result<void> checkVolumesKept(Operation& operation, const Planned& planned, const Placed& where,
+                              const protocol::StorageVerdict& storage) {
+  if (!storage.displaced.empty() && !planned.intent.without_data)
+    return fail(dataIsDisplaced(planned, where, storage));
+  std::set<std::string> left(storage.left.begin(), storage.left.end());
+  if (!storage.displaced.empty()) left.insert(storage.displaced);
+  if (!left.empty())
+    operation.warnOnce(where.instance.text(),
+                       fmt::format("no volume has these files any more, which stay on {}: {}",
+                                   where.host, fmt::join(left, ", ")));
+  return {};
+}
+
+protocol::StorageUse storageUseOf(const Manifest& manifest, bool stateful) {
+  if (!manifest.container) return {stateful};
+  return {stateful, manifest.container->volumes, manifest.container->mounts};
 }
 
 }  // namespace
 
 Result<Placement> checkDataPresent(Operation& operation, const Planned& planned) {
   const Intent& intent = planned.intent;
+  const bool stateful = intent.stateful || intent.manifest().stateful;
   Placement accepted;
   const std::set<Placed> used = directoriesUsedBy(planned);
-  if (used.empty() || !(intent.stateful || intent.manifest().stateful)) return accepted;
+  if (used.empty() || !(stateful || keepsVolumes(intent) || intent.without_data)) return accepted;
   CCTL_TRY(const DataOwners owners, readDataOwners(operation.registers, intent.service()));
   for (const Placed& where : used) {
+    const auto handover = intent.handovers.find(where.instance);
+    const bool is_moved = handover != intent.handovers.end();
+    const bool is_source = is_moved && handover->second.from == where.host;
+    // What the target of a move had before does not count.
+    const bool is_target = is_moved && !is_source;
+    if (is_target && !intent.without_data) continue;
     CCTL_TRY(const HostConnection* host, operation.fleet.await(where.host));
     if (host->asleep) continue;  // only in a dry run
-    CCTL_TRY(const auto found, inspectData(operation, where.host, {operation.ref(where.instance)}));
-    const std::string why = whyDataIsAbsent(planned.snapshot, owners, where, found);
-    if (why.empty()) continue;
-    const auto handover = intent.handovers.find(where.instance);
-    const bool is_source =
-        handover != intent.handovers.end() && handover->second.from == where.host;
-    // What the target of a move had before does not count.
-    if (is_source || handover == intent.handovers.end()) {
-      if (!intent.without_data) return fail(dataIsAbsent(planned, where, why));
+    protocol::StorageUse use = storageUseOf(intent.manifest(), stateful);
+    if (is_source) use.mounts.clear();
+    const auto found =
+        inspectData(operation, where.host, {.instance = operation.ref(where.instance), .use = use});
+    if (!found)
+      return fail(
+          found.error().context(fmt::format("cannot examine the storage of {}", where.instance)));
+    if (intent.without_data && !is_source && !found->storage.absent.empty())
+      accepted.push_back(where);
+    if (is_target) continue;
+    const std::string why =
+        stateful ? whyDataIsAbsent(planned.snapshot, owners, where, *found) : "";
+    if (!why.empty() && !intent.without_data) return fail(dataIsAbsent(planned, where, why));
+    if (!why.empty())
       operation.warnOnce(
           where.instance.text(),
           fmt::format("goes on without the data that it had on {}: {}", where.host, why));
-    }
-    if (!is_source && !found.absent.empty()) accepted.push_back(where);
+    if (keepsVolumes(intent))
+      CCTL_CHECK(checkVolumesKept(operation, planned, where, found->storage));
   }
   return accepted;
 }
@@ -73,6 +127,19 @@ Result<void> requireData(const Effects& effects, const Planned& planned) {
     CCTL_CHECK(askHost(operation.fleet, host,
                        protocol::DataAcceptRequest{operation.ref(id), effects.caller()}));
   return {};
+}
+
+void warnOfHalfFilledData(Operation& operation, const Placed& where) {
+  const InstanceId& id = where.instance;
+  const auto owners = readDataOwners(operation.registers, id.service);
+  if (!owners || (owners->contains(id.index) && !owners->at(id.index).is_unused)) return;
+  const auto found = inspectData(operation, where.host, {operation.ref(id)});
+  if (!found || found->storage.filled.empty()) return;
+  operation.warnOnce(
+      id.text(),
+      fmt::format("its failed first start leaves files on {} in {}; empty that before the next "
+                  "deploy, if the program could take half-written files for its data",
+                  where.host, fmt::join(found->storage.filled, ", ")));
 }
 
 }  // namespace cctl::ops

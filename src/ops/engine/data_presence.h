@@ -5,10 +5,14 @@
 
 namespace cctl::ops {
 
-// kRefused if the plan needs data that is absent, unless the intent gives that up. Returns the
-// directories that their shims must then accept.
+// kRefused if the plan needs data that is absent, or would put an empty volume in its place, unless
+// the intent gives that data up. Warns of other volumes that it leaves. Returns the directories
+// that their shims must then accept.
 [[nodiscard]] Result<Placement> checkDataPresent(Operation& operation, const Planned& planned);
 // The same under the lock, where it has them accepted.
 [[nodiscard]] Result<void> requireData(const Effects& effects, const Planned& planned);
+
+// After a failed start: if the instance has never been ready, names the files that it has left.
+void warnOfHalfFilledData(Operation& operation, const Placed& where);
 
 }  // namespace cctl::ops

@@ -86,8 +86,8 @@ Result<protocol::StopReply> Effects::hold(const Placed& where, const CancelToken
   return sendSlow<protocol::StopReply>(operation_.fleet, where.host, request, 0, cancel);
 }
 
-Result<protocol::StopReply> Effects::remove(const Placed& where) const {
-  const protocol::ForgetRequest request{operation_.ref(where.instance), caller()};
+Result<protocol::StopReply> Effects::remove(const Placed& where, bool data_moved) const {
+  const protocol::ForgetRequest request{operation_.ref(where.instance), caller(), data_moved};
   auto reply = sendSlow<protocol::StopReply>(operation_.fleet, where.host, request, 0, nullptr);
   // The shim may have been killed between removing it and saying so.
   if (!reply && reply.error().code == Code::kNotFound) return protocol::StopReply{};

@@ -54,7 +54,8 @@ class Effects {
                                                  const CancelToken* cancel = nullptr,
                                                  const std::string& by = "") const;
   // Stops the instance and removes it from the host. It is no error if it is not there.
-  [[nodiscard]] Result<protocol::StopReply> remove(const Placed& where) const;
+  [[nodiscard]] Result<protocol::StopReply> remove(const Placed& where,
+                                                   bool data_moved = false) const;
   // Number 0 reloads as the generation's `reload` says. `timeout` is that of its command.
   [[nodiscard]] Result<void> signal(const Placed& where, int number, Millis timeout) const;
   // Replaces the generation's config. Unless `signal` is 0, it then reloads the process as its

@@ -5,6 +5,7 @@
 #include "ops/core/observe.h"
 #include "ops/core/render_context.h"
 #include "ops/engine/container_network.h"
+#include "ops/engine/data_presence.h"
 #include "ops/engine/job_runs.h"
 #include "ops/engine/reachability.h"
 #include "ops/engine/steps.h"
@@ -177,6 +178,9 @@ StepResult perform(const Execution& run, const StartStep& step, const Progress& 
     if (const auto connection = run.operation.fleet.await(host); connection && !attempts[i].failure)
       fresh.push_back(readyEndpoint({id, host}, (*connection)->published_address,
                                     run.setting.version, attempts[i].running->ports));
+    if (attempts[i].failure && attempts[i].running && attempts[i].running->before == 0 &&
+        run.manifest().stateful && !step.in_handover)
+      warnOfHalfFilledData(run.operation, step.items[i]);
     addAttempt(id, std::move(attempts[i]), result.results);
   }
   warnOfLimits(run, hosts_by_limit);

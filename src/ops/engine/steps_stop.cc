@@ -110,9 +110,16 @@ StepResult perform(const Execution& run, const ForgetStep& step, const Progress&
       return result;
     }
   awaitJobRuns(run, step.items);
+  const Desired desired =
+      run.manifest().stateful
+          ? readDesired(run.operation.registers, run.service()).value_or(Desired())
+          : Desired();
   const auto removed = forEachOf<protocol::StopReply>(
-      run.operation.fleet, step.items,
-      [&](const OldGeneration& old) { return run.effects.remove(old.place()); });
+      run.operation.fleet, step.items, [&](const OldGeneration& old) {
+        const auto owner = desired.placement.find(old.id.index);
+        return run.effects.remove(
+            old.place(), owner != desired.placement.end() && owner->second != old.host.str());
+      });
   for (size_t i = 0; i < removed.size(); ++i) {
     const OldGeneration& old = step.items[i];
     if (removed[i]) {

@@ -43,7 +43,7 @@ std::string whyDataIsAbsent(const Snapshot& snapshot, const DataOwners& owners, 
   const Desired& desired = snapshot.desired;
   const int index = where.instance.index;
   if (found.is_noted || !found.empty || snapshot.current(where.host, index) != nullptr)
-    return found.absent;
+    return found.storage.absent;
   // An older clusterctl may have placed or moved it without recording the owner.
   const auto owner = owners.find(index);
   const bool had_data = owner != owners.end() && owner->second.host == where.host

@@ -22,6 +22,10 @@ Result<std::vector<DataCopy>> copiesOn(Operation& operation, const HostConnectio
                  tag.empty() ? paths::dataDir(host.root, ref.service, ref.index)
                              : paths::setAsideDataDir(host.root, ref.service, ref.index, tag),
                  !tag.empty()});
+    if (tag.starts_with(protocol::kMovedCopyTag)) {
+      copy.is_set_aside = false;
+      copy.is_owners = false;
+    }
     CCTL_TRY(copy.info, inspectData(operation, host.name, {ref, true, tag}));
   }
   return copies;
@@ -55,7 +59,7 @@ Result<DataListing> listData(Operation& operation, const std::string& service) {
         CCTL_TRY(owners[id.service], ownersOf(operation, id.service));
       }
       const std::map<int, HostName>& known = owners.at(id.service);
-      if (copy.is_set_aside || known.contains(id.index))
+      if (!copy.is_owners && (copy.is_set_aside || known.contains(id.index)))
         copy.is_owners = !copy.is_set_aside && known.at(id.index) == host;
       const Manifest* manifest = inventory.findService(id.service);
       if (!copy.info.empty || (copy.is_owners == true && manifest != nullptr && manifest->stateful))

@@ -4,6 +4,7 @@
 #include <functional>
 #include <set>
 
+#include "base/text.h"
 #include "model/parse/reader.h"
 #include "model/parse/schema.h"
 #include "model/plan/placement.h"
@@ -62,6 +63,17 @@ Result<void> askProxy(HostConnection& connection, HostExam& exam, const Inventor
   return {};
 }
 
+// The findings are complete without it.
+void askRoom(HostConnection& connection, HostExam& exam, const CancelToken* cancel) {
+  if (!exam.reply) return;
+  for (const protocol::DiskUse& disk : exam.reply->disks)
+    if (disk.isNearlyFull())
+      exam.room[disk.path] = connection.shim
+                                 ->call<protocol::DiskRoom>(protocol::DiskRoomRequest{disk.path},
+                                                            Deadline::in(kRequestTimeout), cancel)
+                                 .value_or(protocol::DiskRoom());
+}
+
 HostExam examine(HostPool& fleet, const HostName& host, const CancelToken* cancel) {
   HostExam exam;
   exam.host = host;
@@ -80,6 +92,7 @@ HostExam examine(HostPool& fleet, const HostName& host, const CancelToken* cance
     });
   if (!asked) exam.error = asked.error();
   if (exam.error) return exam;
+  askRoom(**connection, exam, cancel);
   auto report = probeHostStatus(**connection, "", cancel);
   if (report)
     exam.instances = std::move(report->instances);
@@ -205,8 +218,9 @@ class Judge {
     if (keepsRegistry() && !reply.registry_problem.empty())
       add(Trouble::kNoRegistry, Level::kBad, reply.registry_problem);
     judgeBootHook(reply);
-    judgeRoom(Trouble::kDiskFull, reply.disk_free, reply.disk_total, kLowBytes, kFullBytes);
-    judgeRoom(Trouble::kInodesFull, reply.inodes_free, reply.inodes_total, 0, 0);
+    if (reply.disks.empty())  // an older shim
+      judgeDisk({"", reply.disk_total, reply.disk_free, reply.inodes_total, reply.inodes_free});
+    for (const protocol::DiskUse& disk : reply.disks) judgeDisk(disk);
     judgeClock();
     judgeCores(reply);
     judgeCoreSize(reply);
@@ -225,15 +239,28 @@ class Judge {
       add(Trouble::kBadBootHook, Level::kBad, reply.boot_hook_problem).names = {reply.boot_hook};
   }
 
-  void judgeRoom(Trouble trouble, uint64_t free, uint64_t total, uint64_t low, uint64_t full) {
-    if (total == 0) return;  // not known, or a file system without such a number
-    const auto below = [&](uint64_t percent, uint64_t amount) {
-      return free < amount || free < total / 100 * percent;
-    };
-    if (!below(kLowPercent, low)) return;
-    Finding& finding = add(trouble, below(kFullPercent, full) ? Level::kBad : Level::kWarning);
+  void judgeDisk(const protocol::DiskUse& disk) {
+    if (disk.lacksBytes()) addFullDisk(Trouble::kDiskFull, disk.path, disk.free, disk.total);
+    if (disk.lacksInodes())
+      addFullDisk(Trouble::kInodesFull, disk.path, disk.inodes_free, disk.inodes_total);
+  }
+
+  void addFullDisk(Trouble trouble, const std::string& path, uint64_t free, uint64_t total) {
+    constexpr size_t kNamedUses = 5;
+    const bool is_full = protocol::percentUsed(free, total) >= kFullPercent;
+    Finding& finding = add(trouble, is_full ? Level::kBad : Level::kWarning, path);
     finding.amount = free;
     finding.limit = total;
+    if (!exam_.room.contains(path)) return;
+    const bool by_bytes = trouble == Trouble::kDiskFull;
+    std::vector<protocol::RoomUse> uses = exam_.room.at(path).uses;
+    std::ranges::sort(uses, std::greater(),
+                      by_bytes ? &protocol::RoomUse::bytes : &protocol::RoomUse::files);
+    uses.resize(std::min(uses.size(), kNamedUses));
+    for (const protocol::RoomUse& use : uses)
+      finding.names.push_back(
+          fmt::format("{} {}{}", use.what, use.partial ? "over " : "",
+                      by_bytes ? humanSize(use.bytes) : counted(use.files, "file")));
   }
 
   void judgeClock() {

@@ -29,6 +29,7 @@ struct HostExam {
   bool lacks_proxy = false;     // it is an ingress host without HAProxy
   std::string outdated_proxy;   // the version of its HAProxy, if that is too old
   protocol::ContainerTrialReply containers{};
+  std::map<std::string, protocol::DiskRoom> room{};  // of the nearly full disks, by path
 };
 
 // Blocks until every host has been looked at or has failed. Changes nothing anywhere.
@@ -36,27 +37,27 @@ std::vector<HostExam> examineHosts(HostPool& fleet, const std::vector<HostName>&
                                    const CancelToken* cancel);
 
 enum class Trouble {
-  kUnreachable,       // detail: the error
-  kNoShim,            // detail: the error
-  kShimRefuses,       // detail: the error
-  kGivenUp,           // names: the instance; detail: why it is not started any more
-  kKeepsEnding,       // names: the instance; detail: why it does not run now
-  kBrokenLink,        // detail: why nothing could start the shim again
-  kOldShim,           // detail: its build
-  kNoRegistry,        // of a registry host; detail: why
-  kOtherDisk,         // of a member of the registry; detail: why
-  kNoQuorum,          // of no host: the registry's; detail: why
-  kRegistryLost,      // of no host: by every member; detail: the error
-  kOtherMembers,      // of no host: others than the inventory says; detail: who and who
-  kMembersChanging,   // of no host; detail: the epoch
-  kNoBootHook,        // detail: why
-  kBadBootHook,       // names: what kind; detail: why it will not work
-  kLogoutRisk,        // detail: the cause and its remedy
-  kDiskFull,          // amount: bytes free, limit: of how many
-  kInodesFull,        // the same in files
-  kClockAhead,        // amount: milliseconds
-  kClockBehind,       // the same
-  kCoresLost,         // detail: core_pattern; names: services that want cores
+  kUnreachable,      // detail: the error
+  kNoShim,           // detail: the error
+  kShimRefuses,      // detail: the error
+  kGivenUp,          // names: the instance; detail: why it is not started any more
+  kKeepsEnding,      // names: the instance; detail: why it does not run now
+  kBrokenLink,       // detail: why nothing could start the shim again
+  kOldShim,          // detail: its build
+  kNoRegistry,       // of a registry host; detail: why
+  kOtherDisk,        // of a member of the registry; detail: why
+  kNoQuorum,         // of no host: the registry's; detail: why
+  kRegistryLost,     // of no host: by every member; detail: the error
+  kOtherMembers,     // of no host: others than the inventory says; detail: who and who
+  kMembersChanging,  // of no host; detail: the epoch
+  kNoBootHook,       // detail: why
+  kBadBootHook,      // names: what kind; detail: why it will not work
+  kLogoutRisk,       // detail: the cause and its remedy
+  kDiskFull,     // detail: its path; amount: bytes free, limit: of how many; names: what fills it
+  kInodesFull,   // the same in files
+  kClockAhead,   // amount: milliseconds
+  kClockBehind,  // the same
+  kCoresLost,    // detail: core_pattern; names: services that want cores
   kCoresOverwritten,  // the same
   kCoresPiped,        // the same
   kCoresLimited,      // names: services that want larger cores; limit: bytes
@@ -87,9 +88,8 @@ struct Finding {
   Cause cause = Cause::kUnspecified;  // of the error in `detail`
 };
 
-// A disk (or its inodes) with less than this free is nearly full; with less than that, full.
-constexpr uint64_t kLowPercent = 10, kFullPercent = 3;
-constexpr uint64_t kLowBytes = uint64_t{1} << 30, kFullBytes = uint64_t{100} << 20;
+// A nearly full disk is no longer only a warning once this share is used.
+constexpr uint64_t kFullPercent = 97;
 // A clock that is certainly more than this off.
 constexpr Millis kClockWarn{1'000}, kClockBad{5'000};
 

@@ -119,6 +119,13 @@ void ClusterModel::setInventory(std::shared_ptr<const Inventory> inventory) {
   });
 }
 
+std::vector<protocol::DiskUse> HostFigures::nearlyFullDisks() const {
+  std::vector<protocol::DiskUse> full = disks;
+  if (full.empty()) full.push_back({.total = disk_total, .free = disk_total - disk_used});
+  std::erase_if(full, [](const protocol::DiskUse& disk) { return !disk.isNearlyFull(); });
+  return full;
+}
+
 void ClusterModel::updateHost(const HostName& name, const std::function<void(HostView&)>& change) {
   write([&] {
     const auto found = current_.hosts.find(name);

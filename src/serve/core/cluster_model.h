@@ -40,8 +40,11 @@ struct HostFigures {
   uint64_t memory_total = 0;
   uint64_t disk_used = 0;  // of the file system of the shim's root
   uint64_t disk_total = 0;
+  std::vector<protocol::DiskUse>
+      disks{};  // that one and those of instances; an older shim has none
 
-  bool isDiskFull() const { return disk_total > 0 && disk_used * 100 >= disk_total * 95; }
+  std::vector<protocol::DiskUse> nearlyFullDisks() const;
+  bool isDiskFull() const { return !nearlyFullDisks().empty(); }
 };
 
 struct HostView {

@@ -16,6 +16,7 @@ HostView hostViewOf(const Observation& seen, const HostName& name) {
     const protocol::HostStatus& status = report->second->status;
     host.state = HostState::kUp;
     host.instances = report->second->instances;
+    host.figures.disks = status.disks;
     host.figures.disk_total = status.disk_total;
     host.figures.disk_used = status.disk_total - std::min(status.disk_total, status.disk_free);
     return host;

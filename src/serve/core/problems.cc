@@ -87,17 +87,27 @@ void addAffected(const ClusterSummary& summary, const HostView& host, ClusterPro
   }
 }
 
+std::string fullDisksText(const HostFigures& figures) {
+  std::vector<std::string> texts;
+  for (const protocol::DiskUse& disk : figures.nearlyFullDisks()) {
+    const std::string name = disk.path.empty() ? "the disk" : "the disk at " + disk.path;
+    texts.push_back(
+        disk.lacksBytes()
+            ? fmt::format("{} is {}% full", name, protocol::percentUsed(disk.free, disk.total))
+            : fmt::format("{} has used {}% of its inodes", name,
+                          protocol::percentUsed(disk.inodes_free, disk.inodes_total)));
+  }
+  return fmt::format("{}", fmt::join(texts, "; "));
+}
+
 void addHostProblems(const ClusterSummary& summary, const HostView& host,
                      ClusterProblems& problems) {
   if (host.state == HostState::kConnecting) return;
   const NextStep examine = commandStep("Examine the host", "doctor --limit " + host.name.str());
   if (host.state == HostState::kUp) {
     if (host.figures.isDiskFull())
-      problems.push_back({"disk", false,
-                          fmt::format("the disk is {}% full",
-                                      host.figures.disk_used * 100 / host.figures.disk_total),
-                          host.name.str(), "", std::nullopt, host.disk_full_since,
-                          std::vector{examine}});
+      problems.push_back({"disk", false, fullDisksText(host.figures), host.name.str(), "",
+                          std::nullopt, host.disk_full_since, std::vector{examine}});
     return;
   }
   ClusterProblem problem{"host", host.state == HostState::kDown, outageText(host), host.name.str()};

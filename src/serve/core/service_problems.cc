@@ -155,6 +155,12 @@ class ServiceProblems {
       add("instance", trouble, status->since,
           status->waits ? std::vector{commandStep("Confirm it", "sync")}
                         : stepsAfterFailure(row.index));
+    } else if (status != nullptr && !status->missing_disk.empty()) {
+      add("data",
+          fmt::format("was started without a disk: {}; mount it and restart the instance. To give "
+                      "that disk up, run 'clusterctl start {} --without-data'",
+                      status->missing_disk, InstanceId{name_, row.index}),
+          status->since, {serviceStep("Restart", "restart", {name_, row.index})});
     } else if (status != nullptr && status->job) {
       const protocol::JobStatus& job = *status->job;
       if (job.last_run && !job.last_run->succeeded)

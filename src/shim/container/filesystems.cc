@@ -14,6 +14,8 @@
 #include "shim/container/image_user.h"
 #include "shim/container/layout.h"
 #include "shim/data/archive.h"
+#include "shim/data/disk_swap.h"
+#include "shim/data/entries.h"
 
 namespace cctl::shim {
 namespace {
@@ -83,14 +85,48 @@ Result<void> copyFromImage(const std::string& inside, const std::string& to, con
   return {};
 }
 
-// An existing volume is never replaced, even an empty one: another container may have mounted it.
+// Another container may have mounted the volume, so the directory itself stays. The copy is made
+// inside it, and the next start completes an interrupted move from there. All paths start at a
+// descriptor, because that container could rename what is in the volume.
+Result<void> fillEmptyVolume(const HostMount& volume, const User& user, bool user_owns_it) {
+  const std::string staging = paths::incomingDirInside(volume.host) + "-image";
+  std::vector<std::string> entries = entriesAt(volume.host, 2);
+  std::erase(entries, "lost+found");
+  const bool is_resumed = exists(staging + "/whole");
+  if (!is_resumed) {
+    if (!entries.empty()) return {};
+    struct stat top {};
+    if (::stat(volume.host.c_str(), &top) != 0) return failErrno(errno, volume.host);
+    CCTL_TRY(const bool has_files,
+             insideImage([&]() -> Result<bool> { return !entriesAt(volume.inside, 1).empty(); }));
+    // Without files to bring, only a user that could not write there changes the owner.
+    if (!has_files &&
+        (volume.read_only || top.st_uid != 0 || user.uid == 0 || (top.st_mode & S_IWOTH) != 0))
+      return {};
+    if (!removeTree(staging) || ::mkdir(staging.c_str(), 0700) != 0) return {};  // it is read-only
+  }
+  CCTL_TRY(const Fd dir, openFile(staging, O_RDONLY | O_DIRECTORY | O_NOFOLLOW));
+  if (struct stat info{}; ::fstat(dir.get(), &info) != 0 || info.st_uid != 0) return {};
+  const std::string fresh = fmt::format("/proc/self/fd/{}/new", dir.get());
+  if (!is_resumed) {
+    CCTL_CHECK(copyFromImage(volume.inside, fresh, user, user_owns_it));
+    if (::syncfs(dir.get()) != 0 || ::renameat(dir.get(), "new", dir.get(), "whole") != 0)
+      return failErrno(errno, volume.host);
+  }
+  const Fd whole(::openat(dir.get(), "whole", O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC));
+  if (!whole) return failErrno(errno, staging);
+  CCTL_CHECK(moveContents(fmt::format("/proc/self/fd/{}", whole.get()), volume.host));
+  return removeTree(staging);
+}
+
 Result<void> createVolume(const HostMount& volume, const User& user, bool user_owns_it) {
   const std::string data_dir = volume.host.substr(0, std::max<size_t>(volume.host.rfind('/'), 1));
   if (volume.create) CCTL_CHECK(makeDirs(data_dir, 0700));
   CCTL_TRY(const Fd lock, openFile(data_dir, O_RDONLY | O_DIRECTORY));
   if (::flock(lock.get(), LOCK_EX) != 0) return failErrno(errno, data_dir);
   if (struct stat info{}; ::lstat(volume.host.c_str(), &info) == 0) {
-    if (S_ISDIR(info.st_mode)) return {};
+    if (S_ISDIR(info.st_mode)) return fillEmptyVolume(volume, user, user_owns_it);
+    if (volume.create && exists(volume.host)) return {};  // a file, or a link
     return fail(Code::kFailed, "the volume {} is not a directory; for a link, use `mounts`",
                 volume.host);
   }
@@ -133,7 +169,7 @@ Result<void> createVolumes(const ContainerOrder& order, const User& user) {
   for (const HostMount& volume : order.volumes)
     CCTL_CHECK(createVolume(volume, user, user_owns_it));
   for (const HostMount& mount : order.mounts)
-    if (mount.create && !exists(mount.host)) CCTL_CHECK(createVolume(mount, user, user_owns_it));
+    if (mount.create) CCTL_CHECK(createVolume(mount, user, user_owns_it));
   return {};
 }
 

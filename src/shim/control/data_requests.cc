@@ -12,12 +12,15 @@
 #include "shim/control/heartbeat.h"
 #include "shim/data/archive.h"
 #include "shim/data/copies.h"
-#include "shim/data/data_notes.h"
+#include "shim/data/disk_swap.h"
 #include "shim/data/frame_compression.h"
 #include "shim/data/own_account.h"
 #include "shim/data/staging.h"
 #include "shim/data/volumes_mark.h"
+#include "shim/host.h"
 #include "shim/runs/in_progress.h"
+#include "shim/storage/presence.h"
+#include "shim/storage/room.h"
 #include "shim/supervise/supervisor.h"
 
 namespace cctl::shim {
@@ -76,7 +79,7 @@ class DataTransfer : public Request, public std::enable_shared_from_this<DataTra
                   [weak = weak_from_this()](const Result<std::string>& payload) {
                     if (const auto self = weak.lock()) self->onWorkerDone(payload);
                   },
-                  theirs.get());
+                  {.file = theirs.get()});
     return {};
   }
 
@@ -187,9 +190,11 @@ KeptRequest beginDataRead(const Parts& parts, Workers& workers,
   const std::string dir = paths::dataDir(parts.host.root, instance.service, instance.index);
   parts.host.journal.flush();  // an earlier start must not count as a new one
   const auto read = std::make_shared<DataRead>(parts.host, request, responder);
-  const auto begun = read->begin(workers, [dir, root = parts.host.root, request](int out) {
-    return packTree(dir, out, accountsOfData(root, request.instance), request.live);
-  });
+  const auto begun = read->begin(
+      workers, [dir, root = parts.host.root, request](int out) -> Result<protocol::DataSummary> {
+        CCTL_CHECK(finishSwap(root, request.instance));
+        return packTree(dir, out, accountsOfData(root, request.instance), request.live);
+      });
   if (!begun) return reject(responder, begun.error());
   read->onDrained();
   return read;
@@ -197,7 +202,11 @@ KeptRequest beginDataRead(const Parts& parts, Workers& workers,
 
 KeptRequest beginDataWrite(const Parts& parts, Workers& workers,
                            const protocol::DataWriteRequest& request, const Responder& responder) {
-  if (auto may = checkMayCopy(parts, request.instance, request.caller, request.imports); !may)
+  const auto to = copyTargetOf(parts.host.root, request.instance, request.volume);
+  if (!to) return reject(responder, to.error());
+  if (auto may =
+          checkMayCopy(parts, request.instance, request.caller, request.imports && !to->in_place);
+      !may)
     return reject(responder, may.error());
   if (auto made = ensureAutoAccount(request.account); !made) return reject(responder, made.error());
   const auto write = std::make_shared<DataWrite>(parts.host, responder, request.compressed);
@@ -208,10 +217,11 @@ KeptRequest beginDataWrite(const Parts& parts, Workers& workers,
   return write;
 }
 
-KeptRequest replyFromWorker(Host& host, Workers& workers, const Workers::Work& work,
-                            const Responder& responder) {
+KeptRequest replyFromWorker(Host& host, Workers& workers, const Worker::Work& work,
+                            const Responder& responder, std::optional<Millis> timeout) {
   workers.begin(work,
-                [responder](const Result<std::string>& payload) { replyWith(responder, payload); });
+                [responder](const Result<std::string>& payload) { replyWith(responder, payload); },
+                {.timeout = timeout});
   return std::make_shared<Heartbeat>(host.loop, responder);
 }
 
@@ -233,17 +243,26 @@ KeptRequest beginDataCommit(const Parts& parts, Workers& workers,
   Host& host = parts.host;
   if (auto may = checkMayCopy(parts, request.instance, request.caller); !may)
     return reject(responder, may.error());
-  const auto reply = commitData(host.root, request, host.loop.clock().wall());
+  const auto to = copyTargetOf(host.root, request.instance, request.volume);
+  if (!to) return reject(responder, to.error());
+  const auto reply = commitData(host.root, request, *to, host.loop.clock().wall());
   if (!reply) return reject(responder, reply.error());
   std::string text = "install copied data";
   if (!reply->set_aside.empty()) text += "; the previous data is in " + reply->set_aside;
   journalDataChange(host, request.instance, request.caller, std::move(text));
-  const auto sync = [root = host.root, ref = request.instance, reply]() -> Result<std::string> {
+  const auto sync = [root = host.root, ref = request.instance, to, reply]() -> Result<std::string> {
+    CCTL_CHECK(finishSwap(root, ref));
+    CCTL_CHECK(syncDir(paths::dataDir(root, ref.service, ref.index)));
     CCTL_CHECK(syncDir(paths::instanceDir(root, ref.service, ref.index)));
-    CCTL_CHECK(noteData(root, ref));
+    CCTL_CHECK(acceptStorage(root, ref, to->dir));
     return payloadOf(reply);
   };
-  return replyFromWorker(host, workers, sync, responder);
+  const auto done = [&host, ref = request.instance, responder](const Result<std::string>& payload) {
+    host.storage.follow(ref);
+    replyWith(responder, payload);
+  };
+  workers.begin(sync, done, {});
+  return std::make_shared<Heartbeat>(host.loop, responder);
 }
 
 KeptRequest beginDataInfo(const Parts& parts, Workers& workers,
@@ -253,15 +272,26 @@ KeptRequest beginDataInfo(const Parts& parts, Workers& workers,
   return replyFromWorker(
       parts.host, workers,
       [root = parts.host.root, request] { return payloadOf(inspectDataCopy(root, request)); },
-      responder);
+      responder, request.use && !request.whole ? std::optional(kStorageTimeout) : std::nullopt);
+}
+
+KeptRequest beginDiskRoom(const Parts& parts, Workers& workers,
+                          const protocol::DiskRoomRequest& request, const Responder& responder) {
+  return replyFromWorker(
+      parts.host, workers,
+      [&] { return protocol::encodeReply(measureRoom(parts.host.root, request.path)); }, responder,
+      kStorageTimeout);
 }
 
 KeptRequest onDataAccept(const Parts& parts, const protocol::DataAcceptRequest& request,
                          const Responder& responder) {
   const auto accepted = checkMayCopy(parts, request.instance, request.caller, true).and_then([&] {
-    return noteData(parts.host.root, request.instance);
+    restoreMovedData(parts.host.root, request.instance);
+    return acceptStorage(parts.host.root, request.instance, "/");
   });
   if (!accepted) return reject(responder, accepted.error());
+  parts.host.storage.follow(request.instance);
+  if (parts.host.on_state_change) parts.host.on_state_change(request.instance);
   journalDataChange(parts.host, request.instance, request.caller,
                     "accept the present data directory");
   responder.reply(protocol::encodeReply(protocol::Empty{}));
@@ -289,6 +319,7 @@ void addDataRequests(Router& router, const Parts& parts, Workers& workers) {
   addDataRequest(router, parts, workers, beginDataWrite);
   addDataRequest(router, parts, workers, beginDataCommit);
   addDataRequest(router, parts, workers, beginDataInfo);
+  addDataRequest(router, parts, workers, beginDiskRoom);
   router.add(parts, onDataAccept);
   router.add(parts, onDataList);
 }

@@ -4,7 +4,9 @@
 #include "shim/control/heartbeat.h"
 #include "shim/control/log_search.h"
 #include "shim/control/streams.h"
+#include "shim/host.h"
 #include "shim/os/nss.h"
+#include "shim/storage/presence.h"
 #include "shim/supervise/cores.h"
 #include "shim/supervise/supervisor.h"
 
@@ -62,7 +64,13 @@ KeptRequest onReconfigure(const Parts& parts, const ReconfigureRequest& request,
 }
 
 KeptRequest onForget(const Parts& parts, const ForgetRequest& request, const Responder& responder) {
-  parts.supervisor.forget(request, answer<StopReply>(responder));
+  parts.supervisor.forget(request, [&host = parts.host, request, responder](const auto& reply) {
+    if (reply) host.storage.forget(request.instance);
+    // After a failure, the copy only keeps its name.
+    if (reply && request.data_moved)
+      std::ignore = setMovedDataAside(host.root, request.instance, host.loop.clock().wall());
+    answer<StopReply>(responder)(reply);
+  });
   return std::make_shared<Heartbeat>(parts.host.loop, responder);
 }
 

@@ -70,6 +70,7 @@ class MonitorRequests::Stream final : public Request, public std::enable_shared_
   }
   void onSample(const protocol::HostSample& sample) {
     sample_ = sample;
+    sample_->disks = host_.storage.disks();
     onStateChange();
   }
   bool pass(const protocol::LeaderQuestion& question) {

@@ -154,10 +154,11 @@ Kept Ops::hello(const HelloRequest& request, const Responder& responder) {
   reply.boot_hook_problem = bootHookProblem(host_.root, host_.identity);
   reply.logout_risk = logoutRisk(findUserUnit(host_.identity.cluster), host_.identity.host);
   reply.features = supervisorFeatures();
-  reply.features.insert(reply.features.end(),
-                        {kWatchFeature, kRunFeature, kSecretsFeature, kDataCopyFeature,
-                         kHandoverFeature, kCompressedCopyFeature, kNamesPatchFeature,
-                         kLogSearchFeature, kRunInputFeature, kJobRunFeature, kIngressFeature});
+  reply.features.insert(
+      reply.features.end(),
+      {kWatchFeature, kRunFeature, kSecretsFeature, kDataCopyFeature, kHandoverFeature,
+       kCompressedCopyFeature, kNamesPatchFeature, kLogSearchFeature, kRunInputFeature,
+       kJobRunFeature, kIngressFeature, kStorageFeature});
   reply.watched = monitor_.isWatched();
   reply.pid = ::getpid();
   reply.uid = ::geteuid();
@@ -202,6 +203,7 @@ void Ops::sendStatus(const StatusRequest& request, const Responder& responder) {
   reply.memory_available = figures.memory_available;
   reply.disk_total = figures.disk_total;
   reply.disk_free = figures.disk_free;
+  if (request.service.empty()) reply.disks = host_.storage.disks();
   reply.net_received = figures.net_received;
   reply.net_sent = figures.net_sent;
   reply.shim_version = kVersion;
@@ -221,6 +223,7 @@ Kept Ops::doctor(const DoctorRequest&, const Responder& responder) {
   DoctorReply reply = examineHost(host_);
   examineNames(names_, reply);
   reply.listeners = tcpListeners();
+  reply.disks = host_.storage.disks();
   for (const std::string& problem : views_.problems())
     reply.problems.push_back(
         problem + "; fix that: the shim tries again by itself, and at once at clusterctl sync");

@@ -6,11 +6,13 @@
 #include <array>
 
 #include "base/base64.h"
+#include "model/core/names.h"
 #include "shim/control/heartbeat.h"
 #include "shim/os/nss.h"
 #include "shim/releases/linked_release.h"
 #include "shim/releases/verification.h"
 #include "shim/runs/run_input.h"
+#include "shim/storage/presence.h"
 #include "shim/supervise/supervisor.h"
 
 namespace cctl::shim {
@@ -57,6 +59,20 @@ class RunStream final : public Request {
   void begin(const protocol::RunRequest& request) {
     request_ = request;
     if (request.inside) return follow(startInside());
+    const protocol::GenerationSpec& spec = request_.spec;
+    if (auto id = parseServiceName(spec.service); !id) return responder_.error(id.error());
+    // What it wrote to an empty directory would later pass for the data.
+    storage_.begin(
+        parts_.host.loop, parts_.host.root, spec, StorageCheck::For::kCommand,
+        [this, &spec](const std::string& absent) {
+          if (absent.empty()) return verify(request_);
+          responder_.error({Code::kRefused, fmt::format("the data of {}/{} is absent: {}",
+                                                        spec.service, spec.index, absent)});
+        });
+  }
+
+ private:
+  void verify(const protocol::RunRequest& request) {
     Host& host = parts_.host;
     auto release = host.store.share(request.spec.service, request.spec.version);
     if (!release || request.spec.no_release) return onVerified({});
@@ -72,7 +88,6 @@ class RunStream final : public Request {
     verification_->begin();
   }
 
- private:
   // The instance's own start has verified and linked the release.
   Result<RunHandle> startInside() {
     protocol::GenerationSpec& spec = request_.spec;
@@ -167,6 +182,7 @@ class RunStream final : public Request {
   Links& links_;
   const Responder responder_;
   Heartbeat heartbeat_;
+  StorageCheck storage_;
   std::unique_ptr<Verification> verification_;
   protocol::RunRequest request_;
   PreparedRun prepared_;

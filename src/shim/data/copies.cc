@@ -2,11 +2,10 @@
 
 #include "base/file.h"
 #include "model/core/host_paths.h"
-#include "model/core/names.h"
 #include "shim/data/archive.h"
-#include "shim/data/data_notes.h"
 #include "shim/data/staging.h"
 #include "shim/data/volumes_mark.h"
+#include "shim/storage/presence.h"
 
 namespace cctl::shim {
 namespace {
@@ -32,12 +31,8 @@ void addCopiesOf(const std::string& root, const protocol::InstanceRef& ref,
 
 protocol::DataList listDataCopies(const std::string& root, const std::string& service) {
   protocol::DataList list;
-  for (const std::string& name : namesBelow(paths::servicesDir(root))) {
-    if (!service.empty() && name != service) continue;
-    for (const std::string& index : namesBelow(paths::instancesDir(root, name)))
-      if (const auto id = parseInstanceId(paths::join(name, index)))
-        addCopiesOf(root, {name, id->index}, list);
-  }
+  for (const protocol::InstanceRef& ref : instancesOnDisk(root))
+    if (service.empty() || ref.service == service) addCopiesOf(root, ref, list);
   return list;
 }
 
@@ -49,12 +44,13 @@ Result<protocol::DataInfo> inspectDataCopy(const std::string& root,
   CCTL_TRY(protocol::DataInfo info,
            inspectTree(request.set_aside.empty()
                            ? paths::dataDir(root, service, index)
-                           : paths::setAsideDataDir(root, service, index, request.set_aside),
+                           : paths::setAsideDataDir(root, service, index, request.set_aside) + "/.",
                        request.whole ? SIZE_MAX : kMaxInspectedEntries));
   if (hasVolumes(root, request.instance)) info.outside_links.clear();
-  addRoomForCopy(root, request.instance, info);
-  info.is_noted = hasDataNote(root, request.instance);
-  if (request.set_aside.empty()) info.absent = describeAbsentData(root, request.instance);
+  CCTL_TRY(const CopyTarget to, copyTargetOf(root, request.instance, request.volume));
+  addRoomForCopy(root, request.instance, to, info);
+  info.is_noted = readStorageRecord(root, request.instance).stateful;
+  if (request.set_aside.empty()) info.storage = examineStorage(root, request.instance, request.use);
   return info;
 }
 

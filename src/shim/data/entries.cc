@@ -6,6 +6,8 @@
 #include <cerrno>
 #include <memory>
 
+#include "model/core/host_paths.h"
+
 namespace cctl::shim {
 
 Result<std::vector<std::string>> entriesOf(const Fd& dir, const std::string& path, size_t limit) {
@@ -19,10 +21,16 @@ Result<std::vector<std::string>> entriesOf(const Fd& dir, const std::string& pat
     if (!entry && errno != 0) return failErrno(errno, path);
     if (!entry) break;
     const std::string_view name = entry->d_name;
-    if (name != "." && name != "..") names.emplace_back(name);
+    if (name != "." && name != ".." && !name.starts_with(paths::kOwnEntryPrefix))
+      names.emplace_back(name);
   }
   std::sort(names.begin(), names.end());
   return names;
+}
+
+std::vector<std::string> entriesAt(const std::string& path, size_t limit) {
+  const Fd dir(::open(path.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
+  return entriesOf(dir, path, limit).value_or(std::vector<std::string>());
 }
 
 }  // namespace cctl::shim

@@ -15,8 +15,10 @@ namespace cctl::shim {
 // Each step through such a tree is relative to an open directory, and follows no link.
 constexpr int kOpenEntry = O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC;
 
-// Returns at most `limit` names, sorted. `path` is for messages.
+// Returns at most `limit` names, sorted, without the shim's own. `path` is for messages.
 [[nodiscard]] Result<std::vector<std::string>> entriesOf(const Fd& dir, const std::string& path,
                                                          size_t limit = SIZE_MAX);
+// The same by a path; none if it cannot be read.
+std::vector<std::string> entriesAt(const std::string& path, size_t limit = SIZE_MAX);
 
 }  // namespace cctl::shim

@@ -10,39 +10,42 @@
 
 #include "base/digest.h"
 #include "base/file.h"
+#include "base/temporary.h"
 #include "model/core/host_paths.h"
 #include "shim/data/archive.h"
+#include "shim/data/disk_swap.h"
+#include "shim/data/entries.h"
 #include "shim/data/volumes_mark.h"
+#include "shim/storage/mount_table.h"
 
 namespace cctl::shim {
 namespace {
 
-std::string stagingDir(const std::string& root, const protocol::InstanceRef& instance,
-                       const std::string& tag) {
-  return paths::incomingDataDir(root, instance.service, instance.index) + "-" + tag;
+std::string stagingDir(const CopyTarget& to, const std::string& tag) {
+  return to.staging_prefix + tag;
 }
 
-std::vector<std::string> stagedCopies(const std::string& root,
-                                      const protocol::InstanceRef& instance) {
-  const std::string parent = paths::instanceDir(root, instance.service, instance.index);
+std::vector<std::string> stagedCopies(const CopyTarget& to) {
+  const std::string parent = to.staging_prefix.substr(0, to.staging_prefix.rfind('/'));
   std::vector<std::string> copies;
   for (const std::string& name : listDir(parent).value_or(std::vector<std::string>()))
-    if (std::string path = paths::join(parent, name);
-        path.starts_with(stagingDir(root, instance, "")))
+    if (std::string path = paths::join(parent, name); path.starts_with(to.staging_prefix))
       copies.push_back(std::move(path));
   return copies;
 }
 
 // Found before the copy, which may take hours, instead of at the rename.
-Result<void> checkReplaceable(const std::string& data, const std::string& parent) {
-  struct stat of_data {};
-  struct stat of_parent {};
-  if (::lstat(data.c_str(), &of_data) != 0 || ::stat(parent.c_str(), &of_parent) != 0) return {};
-  if (S_ISDIR(of_data.st_mode) && of_data.st_dev == of_parent.st_dev) return {};
+Result<void> checkReplaceable(const CopyTarget& to, bool imports) {
+  if (const auto disks = mountsBelow(readMountTable(), withoutLinks(to.dir)); !disks.empty())
+    return fail(Code::kRefused,
+                "{} is a mount point, so a copy cannot replace the directory around it; unmount "
+                "it{}",
+                disks.front().point, imports ? ", or import each volume with --volume" : "");
+  if (imports || !to.in_place) return {};
   return fail(Code::kRefused,
               "{} is a mount point or not a directory, so a copy cannot replace it; mount the "
               "volume at {} instead",
-              data, parent);
+              to.dir, to.dir.substr(0, to.dir.rfind('/')));
 }
 
 std::optional<FileOwner> ownerUnlessRoot(const std::string& dir) {
@@ -63,37 +66,67 @@ Result<protocol::DataSummary> receiveInto(const std::string& staging, int in,
   return packTree(tree, -1, accounts);
 }
 
+// After a loss of power, `dir` is the old or the new tree, if its file system can exchange them.
+Result<void> replaceDir(const std::string& tree, const std::string& dir, const std::string& aside) {
+  if (::rename(tree.c_str(), dir.c_str()) == 0) return {};  // it was missing or empty
+  if (::rename(tree.c_str(), aside.c_str()) != 0) return failErrno(errno, aside);
+  if (::renameat2(AT_FDCWD, aside.c_str(), AT_FDCWD, dir.c_str(), RENAME_EXCHANGE) == 0) return {};
+  if (::rename(aside.c_str(), tree.c_str()) != 0 || ::rename(dir.c_str(), aside.c_str()) != 0)
+    return failErrno(errno, dir);
+  if (::rename(tree.c_str(), dir.c_str()) == 0) return {};
+  const int error = errno;
+  ::rename(aside.c_str(), dir.c_str());
+  return failErrno(error, dir);
+}
+
 }  // namespace
+
+Result<CopyTarget> copyTargetOf(const std::string& root, const protocol::InstanceRef& instance,
+                                const std::string& volume) {
+  const auto& [service, index] = instance;
+  if (volume.starts_with('.') ||
+      volume.find_first_of(std::string_view("/\n\0", 3)) != std::string::npos)
+    return fail(Code::kBadInput, "\"{}\" is not the name of a volume", volume);
+  const std::string data = paths::dataDir(root, service, index);
+  CopyTarget to{volume.empty() ? data : paths::join(data, volume)};
+  const std::string mount = mountIdOf(exists(to.dir) ? to.dir : data);
+  struct stat info {};
+  to.in_place = (::lstat(to.dir.c_str(), &info) == 0 && !S_ISDIR(info.st_mode)) ||
+                (!mount.empty() && mount != mountIdOf(paths::instanceDir(root, service, index)));
+  to.staging_prefix = to.in_place ? paths::incomingDirInside(to.dir) + "-"
+                                  : paths::incomingDataDir(root, service, index) + "-";
+  return to;
+}
 
 Result<protocol::DataSummary> stageData(const std::string& root,
                                         const protocol::DataWriteRequest& request, int in) {
   const protocol::InstanceRef& instance = request.instance;
-  const std::string data = paths::dataDir(root, instance.service, instance.index);
-  const std::string parent = paths::instanceDir(root, instance.service, instance.index);
-  CCTL_CHECK(makeDirs(parent));
-  CCTL_CHECK(checkReplaceable(data, parent));
+  CCTL_CHECK(makeDirs(paths::instanceDir(root, instance.service, instance.index)));
+  CCTL_CHECK(finishSwap(root, instance));
+  CCTL_TRY(const CopyTarget to, copyTargetOf(root, instance, request.volume));
+  CCTL_CHECK(checkReplaceable(to, request.imports));
+  if (request.has_volumes) CCTL_CHECK(markVolumes(root, instance, true));
   // The writer of an abandoned copy may be removing it too, which makes either of the two fail.
-  for (const std::string& copy : stagedCopies(root, instance))
-    [[maybe_unused]] const auto removed = removeTree(copy);
-  const std::string staging = stagingDir(root, instance, randomHex(6));
+  for (const std::string& copy : stagedCopies(to)) std::ignore = removeTree(copy);
+  const std::string staging = stagingDir(to, randomHex(6));
   // The source of a move has left out the names if they do not apply.
   const bool is_numeric = request.imports && hasVolumes(root, instance);
-  auto summary = receiveInto(staging, in, is_numeric ? numericAccounts() : loadHostAccounts(),
-                             request.imports && !is_numeric ? ownerUnlessRoot(data) : std::nullopt);
-  if (summary &&
-      ::rename(staging.c_str(), stagingDir(root, instance, summary->digest).c_str()) != 0)
+  auto summary =
+      receiveInto(staging, in, is_numeric ? numericAccounts() : loadHostAccounts(),
+                  request.imports && !is_numeric ? ownerUnlessRoot(to.dir) : std::nullopt);
+  if (summary && ::rename(staging.c_str(), stagingDir(to, summary->digest).c_str()) != 0)
     summary = failErrno(errno, staging);
-  if (!summary) [[maybe_unused]]
-    const auto removed = removeTree(staging);
+  if (!summary) std::ignore = removeTree(staging);
+  if (summary && to.in_place) CCTL_CHECK(syncDir(to.dir));
   return summary;
 }
 
 void addRoomForCopy(const std::string& root, const protocol::InstanceRef& instance,
-                    protocol::DataInfo& info) {
+                    const CopyTarget& to, protocol::DataInfo& info) {
   std::string dir = paths::instanceDir(root, instance.service, instance.index);
-  const auto replaceable =
-      checkReplaceable(paths::dataDir(root, instance.service, instance.index), dir);
-  if (!replaceable) info.irreplaceable = replaceable.error().message;
+  if (const auto replaceable = checkReplaceable(to, false); !replaceable)
+    info.irreplaceable = replaceable.error().message;
+  info.in_place = to.in_place;
   while (dir.size() > root.size() && !exists(dir)) dir.erase(dir.rfind('/'));
   if (struct statvfs disk{}; ::statvfs(dir.c_str(), &disk) == 0 && disk.f_blocks > 0)
     info.free = uint64_t{disk.f_bavail} * disk.f_frsize;
@@ -101,35 +134,36 @@ void addRoomForCopy(const std::string& root, const protocol::InstanceRef& instan
 
 Result<protocol::DataCommitReply> commitData(const std::string& root,
                                              const protocol::DataCommitRequest& request,
-                                             WallTime now) {
+                                             const CopyTarget& to, WallTime now) {
   const auto& [service, index] = request.instance;
   if (!isSha256Hex(request.digest))
     return fail(Code::kBadInput, "the digest of a copy must have 64 hex digits");
-  const std::string staging = stagingDir(root, request.instance, request.digest);
+  const std::string staging = stagingDir(to, request.digest);
   const std::string tree = paths::join(staging, "data");
   if (!exists(tree)) {
-    if (stagedCopies(root, request.instance).empty())
+    if (stagedCopies(to).empty())
       return fail(Code::kNotFound, "no copy of the data of {}/{} is staged on this host", service,
                   index);
     return fail(Code::kCorrupt, "the staged copy of the data of {}/{} differs from its source",
                 service, index);
   }
-  const std::string data = paths::dataDir(root, service, index);
-  if (hasVolumes(root, request.instance) &&
+  if (request.volume.empty() && hasVolumes(root, request.instance) &&
       (::chown(tree.c_str(), 0, 0) != 0 || ::chmod(tree.c_str(), 0700) != 0))
     return failErrno(errno, tree);
-  protocol::DataCommitReply reply;
-  if (::rmdir(data.c_str()) != 0 && errno != ENOENT) {
-    reply.set_aside = paths::setAsideDataDir(root, service, index, formatTime(now));
-    if (::rename(data.c_str(), reply.set_aside.c_str()) != 0) return failErrno(errno, data);
+  const std::string tag = formatTime(now) + (request.volume.empty() ? "" : "-" + request.volume);
+  const std::string aside = paths::setAsideDataDir(root, service, index, tag);
+  if (to.in_place) {
+    const std::string inside = paths::setAsideDirInside(to.dir, tag);
+    std::vector<std::string> old = entriesAt(to.dir, 2);
+    std::erase(old, "lost+found");
+    if (!old.empty()) CCTL_CHECK(replaceLink(aside, inside));  // for `data list`
+    CCTL_CHECK(beginSwap(root, request.instance, {to.dir, staging, inside}));
+    return protocol::DataCommitReply{old.empty() ? "" : inside};
   }
-  if (::rename(tree.c_str(), data.c_str()) != 0) {
-    const int error = errno;
-    if (!reply.set_aside.empty()) ::rename(reply.set_aside.c_str(), data.c_str());
-    return failErrno(error, data);
-  }
+  if (!request.volume.empty()) CCTL_CHECK(makeDirs(paths::dataDir(root, service, index), 0700));
+  CCTL_CHECK(replaceDir(tree, to.dir, aside));
   ::rmdir(staging.c_str());
-  return reply;
+  return protocol::DataCommitReply{exists(aside) ? aside : ""};
 }
 
 }  // namespace cctl::shim

@@ -10,18 +10,31 @@
 
 namespace cctl::shim {
 
+// The data directory, or one volume.
+struct CopyTarget {
+  std::string dir;
+  // It is on another mount than the instance's directory, so a copy is staged inside it. No process
+  // of the instance may run meanwhile.
+  bool in_place = false;
+  std::string staging_prefix{};
+};
+[[nodiscard]] Result<CopyTarget> copyTargetOf(const std::string& root,
+                                              const protocol::InstanceRef& instance,
+                                              const std::string& volume);
+
 // Unpacks the archive in `in`, after removing the instance's earlier staged copies. A failure
 // leaves nothing behind. Blocks on the disk.
 [[nodiscard]] Result<protocol::DataSummary> stageData(const std::string& root,
                                                       const protocol::DataWriteRequest& request,
                                                       int in);
 
-// Sets `free` and `irreplaceable`.
+// Sets `free`, `in_place` and `irreplaceable`.
 void addRoomForCopy(const std::string& root, const protocol::InstanceRef& instance,
-                    protocol::DataInfo& info);
+                    const CopyTarget& to, protocol::DataInfo& info);
 
-// Only renames. The caller then syncs the instance's directory.
+// Only renames, or begins a swap. The caller then finishes that, and syncs the directories.
 [[nodiscard]] Result<protocol::DataCommitReply> commitData(
-    const std::string& root, const protocol::DataCommitRequest& request, WallTime now);
+    const std::string& root, const protocol::DataCommitRequest& request, const CopyTarget& to,
+    WallTime now);
 
 }  // namespace cctl::shim

@@ -4,7 +4,12 @@
 #include <unistd.h>
 
 #include <array>
+#include <csignal>
 #include <memory>
+
+#include "shim/os/background.h"
+#include "shim/os/proc.h"
+#include "shim/os/spawn.h"
 
 namespace cctl::shim {
 namespace {
@@ -25,35 +30,61 @@ std::shared_ptr<WorkerOutcome> mapWorkerOutcome() {
           [](WorkerOutcome* outcome) { ::munmap(outcome, sizeof(WorkerOutcome)); }};
 }
 
+Result<std::string> resultOf(const protocol::ExitReport& exit, const WorkerOutcome& outcome) {
+  if (exit.exit_status != 0) return fail(Code::kFailed, "the shim's worker process was killed");
+  std::string text(outcome.text.data(), outcome.size);
+  if (!outcome.succeeded) return fail(Error{outcome.code, std::move(text)});
+  return text;
+}
+
 }  // namespace
 
-void Workers::begin(const Work& work, const Done& done, int file) {
-  const auto outcome = running_.size() < kMaxWorkers ? mapWorkerOutcome() : nullptr;
-  if (!outcome)
+Worker::Worker(EventLoop& loop, const Work& work, const Done& done, Options options) {
+  const auto outcome = mapWorkerOutcome();
+  const auto body = [&, shim = ::getpid()] {
+    if (!becomeWorkerOf(shim)) return false;
+    const Result<std::string> result = work();
+    outcome->succeeded = result.has_value();
+    if (!result) outcome->code = result.error().code;
+    outcome->size = (result ? *result : result.error().message)
+                        .copy(outcome->text.data(), outcome->text.size());
+    return true;
+  };
+  const int pid = outcome ? forkWorker(body, options.file) : -1;
+  if (pid < 0) {
+    timer_ = loop.after(Millis(0), [done] {
+      done(fail(Code::kFailed, "the shim's worker process could not start"));
+    });
+    return;
+  }
+  child_.emplace(loop, pid, openPidfd(pid), [this, outcome, done](const auto& exit) {
+    timer_.reset();
+    done(resultOf(exit, *outcome));
+  });
+  if (!options.timeout) return;
+  timer_ = loop.after(*options.timeout, [this, done] {
+    kill();
+    done(fail(Code::kTimeout, "a file system does not answer"));
+  });
+}
+
+void Worker::kill() {
+  if (child_ && child_->pid() != 0) ::kill(child_->pid(), SIGKILL);
+  child_.reset();
+}
+
+void Workers::begin(const Worker::Work& work, const Worker::Done& done, Worker::Options options) {
+  if (running_.size() >= kMaxWorkers)
     return loop_.soon(
         [done] { done(fail(Code::kFailed, "the shim has too many requests; try again")); });
-  const auto worker = running_.emplace(running_.end(), loop_, 0);
-  worker->begin(
-      [work, outcome, shim = ::getpid()] {
-        if (!becomeWorkerOf(shim)) return false;
-        const Result<std::string> result = work();
-        outcome->succeeded = result.has_value();
-        if (!result) outcome->code = result.error().code;
-        outcome->size = (result ? *result : result.error().message)
-                            .copy(outcome->text.data(), outcome->text.size());
-        return true;
+  const auto worker = running_.emplace(running_.end());
+  worker->emplace(
+      loop_, work,
+      [this, worker, done](const Result<std::string>& result) {
+        running_.erase(worker);
+        done(result);
       },
-      [this, worker, outcome, done](bool finished) {
-        std::string text(outcome->text.data(), outcome->size);
-        if (!finished)
-          done(fail(Code::kFailed, "the shim's worker process could not start or was killed"));
-        else if (outcome->succeeded)
-          done(text);
-        else
-          done(fail(Error{outcome->code, std::move(text)}));
-        loop_.soon([this, worker] { running_.erase(worker); });
-      },
-      file);
+      options);
 }
 
 }  // namespace cctl::shim

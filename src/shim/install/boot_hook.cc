@@ -211,10 +211,10 @@ std::string cronFileName(const std::string& cluster) {
 std::string unitText(const std::string& root, const std::string& cluster, UnitOf owner) {
   const bool is_system = owner == UnitOf::kSystem;
   // A user's manager does not know the system's targets.
-  const char* order = is_system
-                          ? "After=network-online.target local-fs.target nss-user-lookup.target\n"
-                            "Wants=network-online.target\n"
-                          : "";
+  const char* order = is_system ? "After=network-online.target local-fs.target remote-fs.target "
+                                  "nss-user-lookup.target\n"
+                                  "Wants=network-online.target\n"
+                                : "";
   // KillMode=process: the services outlive their supervisor, whatever happens to it, but not the
   // host: ExecStop lets them end in their own way. Without a limit on starts: what keeps a shim
   // from coming up may be over later, and nobody else starts it.

@@ -25,7 +25,10 @@ HostPlatform::HostPlatform(Host& host)
       .blocked =
           [&host](const std::string& service) {
             return host.blocked ? host.blocked(service) : std::vector<protocol::BlockedEndpoint>();
-          }});
+          },
+      .missing_disk = [&host](const auto& ref) { return host.storage.missingDisk(ref); }});
+  for (const InstanceRecord& instance : host.state.data().instances)
+    host.storage.follow(instance.ref);
 }
 
 HostPlatform::~HostPlatform() = default;

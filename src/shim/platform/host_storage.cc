@@ -6,7 +6,6 @@
 #include "base/digest.h"
 #include "base/file.h"
 #include "model/core/host_paths.h"
-#include "shim/data/data_notes.h"
 #include "shim/decide/job_plan.h"
 #include "shim/launch/container_plan.h"
 #include "shim/launch/host_plans.h"
@@ -15,6 +14,7 @@
 #include "shim/os/proc.h"
 #include "shim/persist/handover_mark.h"
 #include "shim/releases/generation_files.h"
+#include "shim/storage/record.h"
 
 namespace cctl::shim {
 namespace {
@@ -106,7 +106,8 @@ class HostStorage final : public Storage {
     return hasEntries(paths::dataDir(host_.root, ref.service, ref.index));
   }
   bool isDataAbsent(const InstanceRef& ref) override {
-    return !describeAbsentData(host_.root, ref).empty();
+    return hasStorageRecord(host_.root, ref) &&
+           !exists(paths::currentLink(host_.root, ref.service, ref.index));
   }
   bool hasHandoverMark(const InstanceRef& ref) override {
     return shim::hasHandoverMark(host_.root, ref);

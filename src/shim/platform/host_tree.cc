@@ -7,7 +7,6 @@
 #include <csignal>
 #include <set>
 
-#include "shim/data/data_notes.h"
 #include "shim/launch/child.h"
 #include "shim/launch/host_plans.h"
 #include "shim/os/connections.h"
@@ -89,9 +88,7 @@ class HostTree final : public ProcessTree {
     main_.seen_ticks = now;
     output_.takeOver(process);
     endHurry(main_.pid);
-    // An older shim started it. After a failure, the next start tries again.
-    if (spec_.stateful && !hasDataNote(host_.root, id().ref))
-      std::ignore = noteData(host_.root, id().ref);
+    host_.storage.adopt(spec_);
     watchExit(!main_.under_anchor);
     for (size_t i = 0; i < spec_.sockets.size() && !process.pre_start && !spec_.schedule; ++i)
       host_.sockets.recoverFrom({id().ref, spec_.sockets[i]}, spec_.ports.at(spec_.sockets[i]),

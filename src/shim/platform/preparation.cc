@@ -1,17 +1,21 @@
 #include "shim/platform/preparation.h"
 
+#include <unistd.h>
+
 #include <array>
 
 #include "base/file.h"
 #include "model/core/host_paths.h"
-#include "shim/data/data_notes.h"
 #include "shim/decide/job_plan.h"
+#include "shim/launch/container_plan.h"
 #include "shim/launch/host_plans.h"
 #include "shim/os/interpreter.h"
 #include "shim/os/ports.h"
 #include "shim/releases/generation_files.h"
 #include "shim/releases/linked_release.h"
 #include "shim/releases/verification.h"
+#include "shim/storage/owners.h"
+#include "shim/storage/presence.h"
 #include "shim/supervise/cores.h"
 
 namespace cctl::shim {
@@ -42,7 +46,8 @@ class HostPreparation final : public Preparation {
   }
 
   Result<void> predict() const override {
-    if (const std::string why = absentData(); !why.empty()) return fail(Code::kRefused, "{}", why);
+    if (const std::string why = StorageCheck::predict(host_.root, spec_); !why.empty())
+      return fail(Code::kRefused, "{}", why);
     if (spec_.no_release) return {};
     CCTL_TRY(const auto release, installedRelease());
     ReleaseCheck check(host_.store.dirOf(*release), release, &host_.store.cache());
@@ -59,6 +64,8 @@ class HostPreparation final : public Preparation {
     StartCause cause = StartCause::kRequestOrBoot;
     size_t step = 0;
     std::shared_ptr<const ReleaseManifest> release;
+    StorageCheck storage;
+    std::optional<Worker> owners;
     std::optional<ReleaseLinker> linker;
     std::optional<Verification> verification;
   };
@@ -72,8 +79,8 @@ class HostPreparation final : public Preparation {
     static constexpr std::array kSteps = {
         &HostPreparation::recognizeData, &HostPreparation::findRelease,
         &HostPreparation::restoreDirs,   &HostPreparation::linkRelease,
-        &HostPreparation::verifyRelease, &HostPreparation::checkPorts,
-        &HostPreparation::checkJob};
+        &HostPreparation::verifyRelease, &HostPreparation::passFilesToUser,
+        &HostPreparation::checkPorts,    &HostPreparation::checkJob};
     if (run_->step < kSteps.size()) return (this->*kSteps[run_->step++])();
     run_.reset();
     sink_(on::Prepared{});
@@ -88,14 +95,11 @@ class HostPreparation final : public Preparation {
     result ? next() : refuse({result.error().message});
   }
 
-  std::string absentData() const {
-    return spec_.stateful ? describeAbsentData(host_.root, {spec_.service, spec_.index}) : "";
-  }
-
   void recognizeData() {
-    if (const std::string why = absentData(); !why.empty())
-      return refuse({.problem = why, .lacks_data = true});
-    next();
+    run_->storage.begin(host_.loop, host_.root, spec_, StorageCheck::For::kInstance,
+                        [this](const std::string& absent) {
+                          absent.empty() ? next() : refuse({.problem = absent, .lacks_data = true});
+                        });
   }
 
   void findRelease() {
@@ -105,8 +109,7 @@ class HostPreparation final : public Preparation {
 
   void restoreDirs() {
     std::ignore = restoreFiles(host_.root, spec_);  // whatever needs them reports the problem
-    // A full disk must not keep it down. The next start tries again.
-    if (spec_.stateful) std::ignore = noteData(host_.root, {spec_.service, spec_.index});
+    host_.storage.follow({spec_.service, spec_.index});
     next();
   }
 
@@ -181,6 +184,27 @@ class HostPreparation final : public Preparation {
     if (std::exchange(altered_, altered) != altered) sink_(on::Note{EventKind::kRefused, altered});
     run_ ? refuse({.problem = altered, .journaled = true}) : sink_(on::ReleaseAltered{altered});
     return true;
+  }
+
+  void passFilesToUser() {
+    if (::geteuid() != 0 ||
+        !mayNeedNewOwners(readStorageRecord(host_.root, {spec_.service, spec_.index}), spec_,
+                          run_->cause != StartCause::kRequestOrBoot))
+      return next();
+    const auto user = userOf(spec_);
+    const auto image = spec_.container ? imageOf(host_, spec_) : ImageConfig();
+    if (!user || !image) return next();  // the launch reports it
+    const auto work = [&]() -> Result<std::string> {
+      CCTL_CHECK(spec_.container ? passVolumesToUser(host_.root, spec_, image->user)
+                                 : passDataToUser(host_.root, spec_, *user));
+      return "";
+    };
+    const auto done = [this](const Result<std::string>& passed) {
+      if (!passed) return refuse({"cannot give its files to its user: " + passed.error().message});
+      host_.storage.follow({spec_.service, spec_.index});
+      next();
+    };
+    run_->owners.emplace(host_.loop, work, done, Worker::Options{});
   }
 
   void checkPorts() {

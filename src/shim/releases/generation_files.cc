@@ -23,6 +23,7 @@
 #include "shim/links/link_rules.h"
 #include "shim/os/spawn.h"
 #include "shim/releases/release_manifest.h"
+#include "shim/storage/owners.h"
 
 namespace cctl::shim {
 namespace {
@@ -292,12 +293,7 @@ Result<void> makeSharedDirs(const std::string& root, const GenerationSpec& spec,
   CCTL_CHECK(makeDirs(paths::generationsDir(root, spec.service, spec.index)));
   const Owner owner = serviceOwner(user);
   const std::string logs = paths::logDir(root, spec.service, spec.index);
-  if (user) {
-    CCTL_CHECK(passFilesOn(paths::dataDir(root, spec.service, spec.index), *user));
-    // The shim's own log files must stay root's.
-    if (struct stat info{}; ::lstat(logs.c_str(), &info) == 0 && info.st_uid != 0)
-      CCTL_CHECK(passFilesOn(logs, *user));
-  }
+  if (user) CCTL_CHECK(noteFormerOwners(root, {spec.service, spec.index}, *user));
   const bool has_private_logs = isAutoAccount(spec.user) && (spec.log_mode.value_or(0) & 0004) == 0;
   CCTL_CHECK(makeOwnedDir(logs, has_private_logs ? 0750 : 0755, owner));
   CCTL_CHECK(makeOwnedDir(paths::coreDir(root, spec.service, spec.index), 0750, owner));

@@ -33,7 +33,7 @@ namespace cctl::shim {
 // Writes a damaged copy anew as well, so that the next damage costs nothing either.
 void mendSpec(const std::string& root, const protocol::InstanceRef& ref, int generation);
 // The directories that generations share, log, core and data, belong to the user of the one that is
-// started by order; files in them keep their owner.
+// started by order; the files in them follow at its start (storage/owners.h).
 [[nodiscard]] Result<void> claimDirs(const std::string& root, const protocol::GenerationSpec& spec);
 // Makes again what somebody has removed of the generation and of the directories that it shares
 // with others, log, core and data.

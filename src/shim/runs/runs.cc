@@ -15,7 +15,6 @@
 #include "base/file.h"
 #include "model/core/host_paths.h"
 #include "model/core/names.h"
-#include "shim/data/data_notes.h"
 #include "shim/launch/host_plans.h"
 #include "shim/launch/keeper.h"
 #include "shim/releases/generation_files.h"
@@ -148,10 +147,6 @@ Result<PreparedRun> Runs::prepare(const protocol::RunRequest& request) {
   const std::string files = request.inside ? "" : paths::join(dir, "files");
   protocol::GenerationSpec spec = specOfRun(request, host_.root, files);
   CCTL_CHECK(checkSpec(spec));
-  // What it wrote to an empty directory would later pass for the data.
-  if (const std::string why = describeAbsentData(host_.root, {service, spec.index});
-      spec.stateful && !why.empty())
-    return fail(Code::kRefused, "the data of {}/{} is absent: {}", service, spec.index, why);
   discard(service, dir);
   sweepSoon();
   CCTL_CHECK(makeDirs(dir));

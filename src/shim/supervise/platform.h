@@ -126,6 +126,7 @@ struct Platform {
   std::function<void(const protocol::InstanceRef&)> on_state_change;
   std::function<uint64_t()> names_revision;  // the highest that was pushed to this host
   std::function<std::vector<protocol::BlockedEndpoint>(const std::string& service)> blocked;
+  std::function<std::string(const protocol::InstanceRef&)> missing_disk;
 };
 
 }  // namespace cctl::shim

@@ -362,6 +362,7 @@ std::vector<protocol::InstanceStatus> Supervisor::status(const std::string& serv
       if (!loaded || (!is_current && loaded->state().phase == Phase::kStopped)) continue;
       protocol::InstanceStatus& status = found.emplace_back(statusIn(instance, *loaded));
       if (!instance.held) status.blocked = platform_.blocked(status.service);
+      status.missing_disk = platform_.missing_disk(instance.ref);
       if (!with_figures) continue;
       status.has_data = storage_.hasData(instance.ref);
       if (status.pid != 0) loaded->tree().addUsage(status);

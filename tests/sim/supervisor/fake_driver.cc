@@ -100,6 +100,8 @@ class FakePreparation final : public Preparation {
       late_check_ = loop_.after(Millis(machine_.below(1'000)),
                                 [this] { sink_(on::ReleaseAltered{"altered"}); });
     nowOrLater(machine_, loop_, end_, [this] {
+      if (machine_.disk.specs.at(id_).stateful && machine_.now() < machine_.disk.data_mounted_at)
+        return sink_(on::StartFailed{.problem = "its data is absent", .lacks_data = true});
       machine_.oneIn(20) ? sink_(on::StartFailed{"port taken", {"http"}}) : sink_(on::Prepared{});
     });
   }

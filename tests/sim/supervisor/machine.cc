@@ -88,6 +88,7 @@ void Machine::suffer(Fault fault) {
   }
   if (fault == Fault::kPowerFails) {
     ++boot;
+    if (oneIn(2)) disk.data_mounted_at = within(20'000);
     for (const auto& [pid, process] : std::map(processes)) reap(pid);
     disk.written = disk.synced;
     disk.journal.resize(disk.journal_at_boot = disk.journal_synced);

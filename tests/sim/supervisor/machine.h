@@ -86,6 +86,7 @@ struct AnchorMemory {
 
 struct Disk {
   bool full = false;
+  WallTime data_mounted_at{};  // the disk of stateful instances may be late at a boot
   StateData written;
   StateData synced;
   std::vector<Entry> journal;

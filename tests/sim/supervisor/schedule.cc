@@ -192,7 +192,8 @@ class Session {
       .seed = static_cast<unsigned>(machine_.random()),
       .on_state_change = [](const InstanceRef&) {},
       .names_revision = [] { return uint64_t{0}; },
-      .blocked = [](const std::string&) { return std::vector<protocol::BlockedEndpoint>(); }};
+      .blocked = [](const std::string&) { return std::vector<protocol::BlockedEndpoint>(); },
+      .missing_disk = [](const InstanceRef&) { return std::string(); }};
   Supervisor supervisor_{platform_};
 };
 

@@ -192,7 +192,7 @@ TEST_CASE("doctor: the boot hook") {
   CHECK(only(exam).level == Level::kBad);
 }
 
-TEST_CASE("doctor: room on the disk, by share and by amount") {
+TEST_CASE("doctor: room on the disk, by bytes and by inodes") {
   HostExam exam = healthy();
   const auto disk = [&](uint64_t free, uint64_t total) {
     exam.reply->disk_free = free;
@@ -202,8 +202,7 @@ TEST_CASE("doctor: room on the disk, by share and by amount") {
   CHECK(disk(11 * kGiB, 100 * kGiB).empty());
   CHECK(disk(9 * kGiB, 100 * kGiB).at(0).level == Level::kWarning);
   CHECK(disk(2 * kGiB, 100 * kGiB).at(0).level == Level::kBad);
-  CHECK(disk(kGiB / 2, kGiB).at(0).level == Level::kWarning);  // half, but little
-  CHECK(disk(50u << 20, 64u << 20).at(0).level == Level::kBad);
+  CHECK(disk(kGiB / 2, kGiB).empty());
   CHECK(disk(0, 0).empty());  // not known
   exam.reply->inodes_free = 50'000;
   CHECK(only(exam).trouble == Trouble::kInodesFull);

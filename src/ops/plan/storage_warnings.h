@@ -1,0 +1,17 @@
+// What an operator must hear before a change touches stateful instances. Pure.
+#pragma once
+
+#include "ops/plan/intent.h"
+
+namespace cctl::ops {
+
+// Each is empty if there is nothing to say.
+
+// If the plan stops a stateful instance, of three or more, and no majority runs meanwhile.
+std::string majorityWarning(const Planned& planned);
+// If this process of an application inherits storage, as an earlier process does.
+std::string inheritedStorageWarning(const Inventory& inventory, const Manifest& manifest);
+// For the removal of a service whose stateful instances have data.
+std::string removedDataWarning(const Snapshot& snapshot);
+
+}  // namespace cctl::ops

@@ -1,0 +1,161 @@
+#include "shim/storage/presence.h"
+
+#include <fmt/ranges.h>
+
+#include <algorithm>
+#include <cerrno>
+#include <cstdio>
+
+#include "base/file.h"
+#include "model/core/host_paths.h"
+#include "shim/data/disk_swap.h"
+#include "shim/storage/compare.h"
+#include "shim/storage/mount_table.h"
+#include "shim/storage/owners.h"
+#include "shim/storage/survey.h"
+
+namespace cctl::shim {
+namespace {
+
+using protocol::GenerationSpec;
+using protocol::InstanceRef;
+
+std::string dataDirOf(const std::string& root, const InstanceRef& ref) {
+  return paths::dataDir(root, ref.service, ref.index);
+}
+
+// The loop uses the data directory's own disk anyway.
+bool isQuickToExamine(const std::string& root, const GenerationSpec& spec) {
+  const InstanceRef ref{spec.service, spec.index};
+  return (!spec.container || spec.container->mounts.empty()) && !isSwapPending(root, ref) &&
+         std::ranges::none_of(mountsBelow(readMountTable(), withoutLinks(dataDirOf(root, ref))),
+                              &MountEntry::mayHang);
+}
+
+void noteSpec(const GenerationSpec& spec, StorageRecord& record) {
+  record.stateful = spec.stateful;
+  record.application = spec.application.empty() ? spec.service : spec.application;
+  record.moved_to.clear();
+}
+
+// Returns what is absent.
+Result<std::string> checkStorage(const std::string& root, const GenerationSpec& spec,
+                                 StorageCheck::For purpose) {
+  const InstanceRef ref{spec.service, spec.index};
+  CCTL_CHECK(finishSwap(root, ref));
+  const StorageRecord before = readStorageRecord(root, ref);
+  const StoragePlaces found =
+      surveyPlaces(root, before.places, placesOf(dataDirOf(root, ref), storageUseOf(spec)));
+  const std::string absent = compareStorage(before.places, found, spec.stateful).absent;
+  if (spec.stateful && !absent.empty()) return absent;
+  // A full disk must not keep it down. The next start tries again.
+  if (purpose == StorageCheck::For::kInstance)
+    std::ignore = editStorageRecord(root, ref, [&](StorageRecord& record) {
+      noteSpec(spec, record);
+      record.places = placesAfterUse(record.places, found, spec.stateful);
+      record.missing_disk = absent;
+    });
+  return "";
+}
+
+}  // namespace
+
+protocol::StorageUse storageUseOf(const GenerationSpec& spec) {
+  if (!spec.container) return {spec.stateful};
+  return {spec.stateful, spec.container->volumes, spec.container->mounts};
+}
+
+bool needsStorageRecord(const GenerationSpec& spec) {
+  return spec.stateful ||
+         (spec.container && !(spec.container->volumes.empty() && spec.container->mounts.empty()));
+}
+
+protocol::StorageVerdict examineStorage(const std::string& root, const InstanceRef& ref,
+                                        const std::optional<protocol::StorageUse>& use) {
+  const StorageRecord record = readStorageRecord(root, ref);
+  StoragePlaces wanted = use ? placesOf(dataDirOf(root, ref), *use) : placesInUse(record);
+  if (!use) std::erase_if(wanted, std::mem_fn(&StoragePlace::is_mount));
+  protocol::StorageVerdict verdict =
+      compareStorage(record.places, surveyPlaces(root, record.places, std::move(wanted)),
+                     use ? use->stateful : record.stateful);
+  if (!verdict.absent.empty() && !record.moved_to.empty() && exists(record.moved_to))
+    verdict.absent = "it was moved to another host, and has left the outdated " + record.moved_to;
+  return verdict;
+}
+
+void StorageCheck::begin(EventLoop& loop, const std::string& root, const GenerationSpec& spec,
+                         For purpose, const Done& done) {
+  const InstanceRef ref{spec.service, spec.index};
+  const bool is_asked = purpose == For::kInstance
+                            ? needsStorageRecord(spec) || hasStorageRecord(root, ref)
+                            : spec.stateful;
+  const bool must_know = spec.stateful || isSwapPending(root, ref);
+  if (!is_asked && !must_know) return done("");
+  std::vector<std::string> asked;
+  for (const StoragePlace& place : placesOf(dataDirOf(root, ref), storageUseOf(spec)))
+    if (!place.isVolume()) asked.push_back(place.path);
+  const auto finish = [=](const Result<std::string>& absent) {
+    if (absent || !must_know) return done(absent.value_or(""));
+    done(fmt::format("cannot examine {}: {}", fmt::join(asked, ", "), absent.error().message));
+  };
+  const auto work = [&] { return checkStorage(root, spec, purpose); };
+  if (isQuickToExamine(root, spec)) return finish(work());
+  worker_.emplace(loop, work, finish, Worker::Options{.timeout = kStorageTimeout});
+}
+
+std::string StorageCheck::predict(const std::string& root, const GenerationSpec& spec) {
+  if (!spec.stateful || !isQuickToExamine(root, spec)) return {};
+  return checkStorage(root, spec, For::kCommand).value_or("");
+}
+
+Result<void> refreshStorageRecord(const std::string& root, const InstanceRef& ref,
+                                  const GenerationSpec* adopted, int inotify) {
+  const StorageRecord before = readStorageRecord(root, ref);
+  StoragePlaces wanted = adopted != nullptr ? placesOf(dataDirOf(root, ref), storageUseOf(*adopted))
+                                            : placesInUse(before);
+  const StoragePlaces found = surveyPlaces(root, before.places, std::move(wanted), inotify);
+  return editStorageRecord(root, ref, [&](StorageRecord& record) {
+    if (record != before) return;  // whoever has changed it asks for another refresh
+    if (adopted != nullptr) {
+      noteSpec(*adopted, record);
+      record.user = adopted->user;
+      record.uid = autoIdOf(*adopted);
+    }
+    record.places = placesAfterUse(record.places, found, record.stateful);
+  });
+}
+
+Result<void> acceptStorage(const std::string& root, const InstanceRef& ref,
+                           const std::string& path) {
+  CCTL_CHECK(makeDirs(dataDirOf(root, ref)));
+  return editStorageRecord(root, ref, [&](StorageRecord& record) {
+    for (StoragePlace& place : record.places)
+      if (place.path == path || isBelow(place.path, path)) place.has_files = false;
+    record.moved_to.clear();
+    if (record.application.empty()) record.stateful = true;  // no start has said otherwise
+    if (path == "/") record.missing_disk.clear();
+  });
+}
+
+// The record stays as it is, so the instance does not start here again without its data.
+Result<void> setMovedDataAside(const std::string& root, const InstanceRef& ref, WallTime now) {
+  const std::string dir = dataDirOf(root, ref);
+  if (!mountsBelow(readMountTable(), withoutLinks(dir)).empty() || !hasAnyFile(dir) ||
+      mountIdOf(dir) != mountIdOf(paths::instanceDir(root, ref.service, ref.index)))
+    return {};
+  const std::string copy = paths::setAsideDataDir(root, ref.service, ref.index,
+                                                  protocol::kMovedCopyTag + formatTime(now));
+  CCTL_CHECK(editStorageRecord(root, ref, [&](StorageRecord& record) {
+    record.stateful = record.places.front().has_files = true;
+    record.moved_to = copy;
+  }));
+  if (::rename(dir.c_str(), copy.c_str()) != 0) return failErrno(errno, dir);
+  return {};
+}
+
+void restoreMovedData(const std::string& root, const InstanceRef& ref) {
+  if (const std::string copy = readStorageRecord(root, ref).moved_to; !copy.empty())
+    std::ignore = ::rename(copy.c_str(), dataDirOf(root, ref).c_str());
+}
+
+}  // namespace cctl::shim

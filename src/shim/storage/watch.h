@@ -1,0 +1,58 @@
+// Keeps the storage records current between starts: a place that was empty is noted as soon as it
+// has a file. It uses no CPU while nothing changes.
+#pragma once
+
+#include <map>
+#include <memory>
+
+#include "base/fd.h"
+#include "protocol/disks.h"
+#include "shim/data/workers.h"
+#include "shim/storage/record.h"
+
+namespace cctl::shim {
+
+class StorageWatch {
+ public:
+  // `loop` must outlive it.
+  StorageWatch(EventLoop& loop, std::string root) : loop_(loop), root_(std::move(root)) {}
+
+  // Call it when an instance's record may have changed, and for each instance of a new supervisor.
+  void follow(const protocol::InstanceRef& ref);
+  // For a running process. An older shim may have started it, and noted less.
+  void adopt(const protocol::GenerationSpec& spec);
+  void forget(const protocol::InstanceRef& ref) { instances_.erase(ref); }
+
+  std::string missingDisk(const protocol::InstanceRef& ref) const;
+  // The file system of ROOT, and then the others that instances use. The figures of one that may
+  // hang come from a worker, and so are those of the previous call.
+  std::vector<protocol::DiskUse> disks();
+
+ private:
+  struct Instance {
+    StorageRecord record;
+    std::shared_ptr<const protocol::GenerationSpec> adopted;
+    bool is_due = false;
+    Millis pause{0};  // grows while entries appear that are no files
+    Timer timer;
+    std::optional<Worker> worker;
+  };
+  struct RemoteDisk {
+    std::optional<protocol::DiskUse> use;
+    std::optional<Worker> worker;
+  };
+
+  void schedule(const protocol::InstanceRef& ref);
+  void refresh(const protocol::InstanceRef& ref);
+  void onEntries();
+  std::optional<protocol::DiskUse> measureRemote(const std::string& point);
+
+  EventLoop& loop_;
+  const std::string root_;
+  Fd inotify_;
+  Watch watch_;
+  std::map<protocol::InstanceRef, Instance> instances_;
+  std::map<std::string, RemoteDisk> remote_;  // by mount point
+};
+
+}  // namespace cctl::shim
