@@ -268,6 +268,14 @@ class OwnersTest(StorageCase):
                     store.deploy()
                     self.assertEqual(store.shell(f"cd {store.inside}; : >new; : >>rows; cat rows"), "orders")
 
+    def test_the_processes_of_an_application_share_their_automatic_user(self):
+        shop = Store(self.c, "mount", "shop", user="auto", stateful=False, processes={"web": {}, "worker": {}})
+        shop.deploy()
+        for process in "web", "worker":
+            self.c.run("run", "--inside", f"{shop.service}-{process}", "--", "sh", "-c", f"echo {process} >>/db/rows")
+        self.assertEqual(shop.rows(), "web\nworker")
+        self.c.run("plan", shop.service)
+
     def test_a_mount_that_is_not_this_services_alone_keeps_its_owner(self):
         [first] = self.stores("first", ["mount"])
         Store(self.c, "mount", "second", mounts=first.keys["mounts"]).deploy()

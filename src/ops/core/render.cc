@@ -85,6 +85,9 @@ void encodeManifest(const Inventory& inventory, const Manifest& manifest,
   spec.stateful = manifest.stateful;
   spec.capabilities = manifest.capabilities;
   spec.container = manifest.container;
+  if (const ServiceName application = inventory.applicationOf(manifest.service);
+      manifest.container && application != manifest.service)
+    spec.application = application.str();
 }
 
 void encodeCommands(const Manifest& manifest, const Rendered& rendered,

@@ -184,9 +184,10 @@ Result<Launch> planContainer(const Host& host, const protocol::GenerationSpec& s
 
   CCTL_TRY(const ImageConfig image, imageOf(host, spec));
   order.env = containerEnvironment(spec, image, launch.env);
-  order.user = spec.user.empty() ? image.user : containerUser(spec.user, spec.service);
+  const std::string& account = spec.application.empty() ? spec.service : spec.application;
+  order.user = spec.user.empty() ? image.user : containerUser(spec.user, account);
   order.user_owns_volumes = !spec.user.empty();
-  if (spec.user == kAutoUser) order.account_name = spec.service;
+  if (spec.user == kAutoUser) order.account_name = account;
   order.setuid = settings.setuid;
   order.workdir = spec.workdir.empty() ? image.workdir : spec.workdir;
   order.capabilities = spec.capabilities;

@@ -147,6 +147,11 @@ Result<PreparedRun> Runs::prepare(const protocol::RunRequest& request) {
   const std::string files = request.inside ? "" : paths::join(dir, "files");
   protocol::GenerationSpec spec = specOfRun(request, host_.root, files);
   CCTL_CHECK(checkSpec(spec));
+  // The files belong to the current generation's ID, which version 0.4.0 derived from the process.
+  if (const InstanceRecord* instance = host_.state.find({service, spec.index});
+      instance != nullptr && spec.container && !request.inside)
+    if (const auto current = readGeneration(host_.root, instance->ref, instance->current))
+      spec.application = current->application;
   discard(service, dir);
   sweepSoon();
   CCTL_CHECK(makeDirs(dir));
