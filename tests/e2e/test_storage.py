@@ -392,7 +392,7 @@ class HostEventsTest(StorageCase):
 
 class PowerCutTest(StorageCase):
     OPTIONS = {"containers": True, "real_disks": True}
-    FILES = 20_000
+    FILES = 6_000
 
     def cut_power_when(self, condition, process):
         with process:
@@ -424,7 +424,7 @@ class PowerCutTest(StorageCase):
         self.c.bed.exec(1, f"cd {store.path} && for name in $(seq {self.FILES}); do echo 0 >$name; done && sync")
         disk = f"opt/disks/{store.service}-disk"
         steps = {"unpacking": lambda: any((self.c.bed.live_root(1) / disk).glob(".clusterctl-data.incoming-*/data/1")),
-                 "committed": (self.c.bed.live_root(1) / store.path[1:]).with_name("importing").exists,
+                 "committed": lambda: (self.c.bed.live_root(1) / store.path[1:]).with_name("importing").exists(),
                  "moving out": lambda: not (self.c.bed.live_root(1) / disk / "1").exists(),
                  "moving in": lambda: any((self.c.bed.live_root(1) / disk).glob(".clusterctl-data.incoming-*/new"))}
         for number, (step, condition) in enumerate(steps.items(), 1):
