@@ -5,7 +5,9 @@
 #include "shim/control/log_search.h"
 #include "shim/control/record_requests.h"
 #include "shim/control/streams.h"
+#include "shim/host.h"
 #include "shim/os/nss.h"
+#include "shim/storage/presence.h"
 #include "shim/supervise/cores.h"
 #include "shim/supervise/supervisor.h"
 
@@ -65,9 +67,13 @@ KeptRequest onReconfigure(const Parts& parts, const ReconfigureRequest& request,
 KeptRequest onForget(const Parts& parts, const ForgetRequest& request, const Responder& responder) {
   const bool is_plain = parts.supervisor.logOf(request.instance) &&
                         parts.supervisor.secretsOf(request.instance).empty();
-  parts.supervisor.forget(request, [=, root = parts.host.root](Result<StopReply> reply) {
-    if (reply && is_plain) markLogAsPlain(root, request.instance);
-    answer<StopReply>(responder)(std::move(reply));
+  parts.supervisor.forget(request, [=, &host = parts.host](const auto& reply) {
+    if (reply) host.storage.forget(request.instance);
+    if (reply && is_plain) markLogAsPlain(host.root, request.instance);
+    // After a failure, the copy only keeps its name.
+    if (reply && request.data_moved)
+      std::ignore = setMovedDataAside(host.root, request.instance, host.loop.clock().wall());
+    answer<StopReply>(responder)(reply);
   });
   return std::make_shared<Heartbeat>(parts.host.loop, responder);
 }
