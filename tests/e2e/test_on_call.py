@@ -168,7 +168,7 @@ class SharedFailureTest(VisitorCase):
             (self.c.bed.live_root(1) / "etc/status").write_text("500")
             wait_for(lambda: statuses[500] >= 40, what="the failure")
             self.c.run("deploy", "shop", "200.1")
-            wait_for(lambda: [one["kind"] for one in master.get("problems")["problems"]] == ["errors"], what="a problem")
+            wait_for(lambda: [one["kind"] for one in master.get("problems")["problems"]] == ["errors"], what="errors")
             wait_for(lambda: master.get("services/shop")["health"] == "degraded", what="the service's health")
             self.c.run("stop", "shop", "--yes")
             self.assertEqual(self.problems("errors"), [])
