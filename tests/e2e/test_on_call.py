@@ -5,13 +5,14 @@ import concurrent.futures
 import contextlib
 import http.client
 import json
+import re
 import socket
 import threading
 import types
 import unittest
 from pathlib import Path
 
-from harness import wait_for
+from harness import TOP, wait_for
 from ingress_harness import ECHO, fetch
 from serve_harness import Master
 from test_failover import FailureCase
@@ -170,6 +171,9 @@ class SharedFailureTest(VisitorCase):
             self.c.run("deploy", "shop", "200.1")
             wait_for(lambda: [one["kind"] for one in master.get("problems")["problems"]] == ["errors"], what="errors")
             wait_for(lambda: master.get("services/shop")["health"] == "degraded", what="the service's health")
+            metrics = master.request("GET", "/metrics", token=master.token("read"), check=200).body.decode()
+            rules = Path(TOP, "examples/monitoring/alerts.yml").read_text()
+            self.assertLessEqual(set(re.findall(r"clusterctl_route_\w+_total", rules)), set(metrics.split()))
             self.c.run("stop", "shop", "--yes")
             self.assertEqual(self.problems("errors"), [])
 
