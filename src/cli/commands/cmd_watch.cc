@@ -1,5 +1,6 @@
 // logs, events, resolve
 #include <CLI/CLI.hpp>
+#include <algorithm>
 #include <nlohmann/json.hpp>
 #include <thread>
 
@@ -182,6 +183,9 @@ Result<void> followLines(const LogReader& log, const Since& since, int limit) {
   const bool has_lines = existing && !existing->lines.empty();
   const WallTime newest = has_lines ? existing->lines.back().time : WallTime{};
   if (!has_lines) log.merger.caughtUp(log.index);
+  // Lines that were written together have the same time.
+  auto newest_lines_left =
+      has_lines ? std::ranges::count(existing->lines, newest, &LogLine::time) : 0;
   // With a margin for the lines written between the two requests.
   const int count = since.time && existing
                         ? std::min(limit, 2 * static_cast<int>(existing->lines.size()) + 1'000)
@@ -189,7 +193,8 @@ Result<void> followLines(const LogReader& log, const Since& since, int limit) {
   return log.stream(count, true, [&](LogLine line) {
     const WallTime time = line.time;
     if (time >= cutoff) log.merger.add(log.index, std::move(line));
-    if (time >= newest) log.merger.caughtUp(log.index);
+    if (time == newest) --newest_lines_left;
+    if (time > newest || newest_lines_left <= 0) log.merger.caughtUp(log.index);
   });
 }
 
