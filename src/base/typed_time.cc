@@ -93,7 +93,7 @@ Result<Millis> parseTypedDuration(std::string_view text) {
 }
 
 Result<WallTime> parseTypedTime(std::string_view text) {
-  if (const Result<WallTime> strict = parseTime(text)) return strict;
+  if (Result<WallTime> strict = parseTime(text)) return strict;
   TimeScanner scanner(text);
   const std::optional<WallTime> date = scanDate(scanner);
   const bool has_time = scanner.skip("T") || scanner.skip("t") || scanner.skip(" ");

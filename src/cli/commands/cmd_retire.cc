@@ -14,7 +14,7 @@
 #include "model/config/dependency_graph.h"
 #include "model/config/master_service.h"
 #include "ops/commands/retire.h"
-#include "ops/core/unreachable.h"
+#include "ops/core/operation.h"
 
 namespace cctl::cli {
 namespace {

@@ -10,7 +10,7 @@
 #include "ops/artifacts/leader_copy.h"
 #include "ops/artifacts/specs.h"
 #include "ops/core/host_errors.h"
-#include "ops/core/unreachable.h"
+#include "ops/core/operation.h"
 #include "protocol/staging.h"
 
 namespace cctl::ops {

@@ -181,7 +181,7 @@ Result<RunCommandOutcome> runCommand(Operation& operation, const RunCommandReque
     CCTL_CHECK(stageRelease(operation, {release, manifest, no_spec}, {host}));
   }
 
-  ChangeRecord record = newRecord(operation, "run", randomHex(8));
+  ChangeRecord record = newRecord(operation, ChangeRecord::kRunsCommand, randomHex(8));
   record.signed_by = release.signers;
   operation.reached("run");
   auto result = runMasked(operation, request, where.host, rendering);

@@ -5,7 +5,7 @@
 #include "base/digest.h"
 #include "model/render/secret_uses.h"
 #include "ops/core/command_snapshot.h"
-#include "ops/core/unreachable.h"
+#include "ops/core/operation.h"
 #include "ops/state/secret_record.h"
 
 namespace cctl::ops {

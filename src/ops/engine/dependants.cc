@@ -2,7 +2,7 @@
 
 #include "model/config/dependency_graph.h"
 #include "ops/core/name_push.h"
-#include "ops/core/unreachable.h"
+#include "ops/core/operation.h"
 #include "ops/engine/deployed.h"
 #include "ops/engine/transaction.h"
 

@@ -5,7 +5,7 @@
 #include "base/append.h"
 #include "ops/core/contacts.h"
 #include "ops/core/observe.h"
-#include "ops/core/unreachable.h"
+#include "ops/core/operation.h"
 #include "ops/engine/dependants.h"
 #include "ops/engine/deployed.h"
 #include "ops/state/supervision.h"

@@ -2,7 +2,7 @@
 
 #include "ops/core/contacts.h"
 #include "ops/core/host_settings.h"
-#include "ops/core/unreachable.h"
+#include "ops/core/operation.h"
 
 namespace cctl::ops {
 

@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "ops/core/unreachable.h"
+#include "ops/core/operation.h"
 #include "ops/ingress/certificate_orders.h"
 #include "ops/ingress/deployed_routes.h"
 #include "ops/ingress/ingress_report.h"

@@ -33,13 +33,12 @@ std::optional<size_t> hangingWindow(const protocol::RecentAnswers& recent) {
   return std::nullopt;
 }
 
-// The history also has the commands of `run`, which are no changes.
 void addLastChange(Operation& operation, const ServiceName& service, RouteErrors& errors) {
   const History history =
       readHistory(operation.registers, service, kHistoryToSearch).value_or(History());
   const auto last =
       std::find_if(history.entries.rbegin(), history.entries.rend(),
-                   [](const HistoryEntry& one) { return one.change.action != "run"; });
+                   [](const HistoryEntry& one) { return !one.change.isOneOffCommand(); });
   if (last == history.entries.rend()) return;
   const ChangeRecord& change = last->change;
   const Millis age = std::max(Millis(0), operation.runtime().wall() - last->ended);
@@ -48,7 +47,7 @@ void addLastChange(Operation& operation, const ServiceName& service, RouteErrors
                              humanDuration(age));
   const Ending ending = last->end.ending;
   if (ending != Ending::kDone) errors.text += fmt::format(" ({})", endingName(ending));
-  errors.follows_deploy = change.action == "deploy" && ending != Ending::kRolledBack &&
+  errors.follows_deploy = change.isDeploy() && ending != Ending::kRolledBack &&
                           ending != Ending::kFailed && age < kRecentDeploy;
 }
 

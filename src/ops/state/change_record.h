@@ -28,6 +28,11 @@ struct ChangeRecord {
   // The stored format has only `action` to say that a change went back.
   static constexpr char kGoesBack[] = "rollback";
   bool goesBack() const { return action == kGoesBack; }
+  // The same holds for a deploy, and for a one-off command, which changes nothing.
+  static constexpr char kDeploys[] = "deploy";
+  static constexpr char kRunsCommand[] = "run";
+  bool isDeploy() const { return action == kDeploys; }
+  bool isOneOffCommand() const { return action == kRunsCommand; }
 };
 
 enum class Ending { kDone, kFailed, kRolledBack, kPartial, kInterrupted };

@@ -19,7 +19,7 @@ bool wantsDeploys(const Inventory& inventory) {
 
 std::optional<ClusterEvent> deployEventOf(const ops::HistoryEntry& entry) {
   const ops::ChangeRecord& change = entry.change;
-  if (change.action != "deploy" && !change.goesBack()) return std::nullopt;
+  if (!change.isDeploy() && !change.goesBack()) return std::nullopt;
   const bool has_failed =
       entry.end.ending != ops::Ending::kDone && entry.end.detail != ops::kStoppedAfterCanary;
   std::string text = change.action;
