@@ -199,7 +199,8 @@ TEST_CASE("mistakes in alerts come with their places") {
         "inv/cluster.yaml:4:30: alerts.host_exec: the program is not an absolute path; write it in "
         "full, as it is on the hosts, like [/usr/local/bin/page]\n"
         "inv/cluster.yaml:5:11: alerts.on: \"crush\" is not one of crash, crash-loop, unhealthy, "
-        "refused, host-down, failover, brake, quorum-at-risk, disk, memory, cpu, problem; did "
+        "refused, host-down, failover, brake, quorum-at-risk, disk, memory, cpu, deploy, "
+        "deploy-failed, problem; did "
         "you mean \"crash\"?\n");
 }
 
