@@ -8,7 +8,7 @@
 namespace cctl::opsim {
 namespace {
 
-struct CommandMutant {
+struct MutantTrial {
   const char* mechanism;
   Mutant without;
   const char* events;
@@ -27,7 +27,7 @@ Mutant withEachHost(void (*change)(FakeHost&)) {
   }};
 }
 
-std::vector<CommandMutant> commandMutants() {
+std::vector<MutantTrial> commandMutants() {
   return {
       {"record the target", withoutField("desired/web", "targets"),
        "edit secret; $ deploy web 2 --canary-only; wait 8000; power-off host3; wait 20000"},
@@ -77,60 +77,62 @@ std::vector<CommandMutant> commandMutants() {
   };
 }
 
-}  // namespace
-
-int catchCommandMutants() {
-  int missed = 0;
-  for (const auto& [mechanism, mutant, events] : commandMutants()) {
-    const Violations found = playSchedule(parseSchedule(events), mutant).violations;
-    const bool is_caught = !found.empty() && playSchedule(parseSchedule(events)).violations.empty();
-    std::cout << fmt::format("{}: {}\n", mechanism, is_caught ? found.front() : "NOT CAUGHT");
-    missed += is_caught ? 0 : 1;
-  }
-  return missed;
+// Random schedules need some of these repairs only once in hundreds of runs.
+std::vector<MutantTrial> repairMutants() {
+  using ops::Wrong;
+  return {
+      {"remove orphans", {{Wrong::kOrphan}}, "power-off host4; wait 20000; boot host4"},
+      {"stop what an operator stopped",
+       {{Wrong::kRunsStopped}},
+       "power-off host4; wait 4000; $ stop front --skip-unreachable; wait 20000; boot host4"},
+      {"record stops and starts",
+       {{Wrong::kUnrecordedStop, Wrong::kUnrecordedStart}},
+       "$ stop front/1 --without-quorum"},
+      {"start missing instances",
+       {{Wrong::kMissing}},
+       "$ retire front; wait 5000; power-off host4; wait 4000; $ deploy front 1 "
+       "--skip-unreachable; wait 20000; boot host4"},
+      {"replace outdated instances",
+       {{Wrong::kOutdated}},
+       "power-off host4; wait 4000; $ deploy front 2 --skip-unreachable; wait 20000; boot host4"},
+      {"publish health", {{Wrong::kHealth}}, "power-off host4"},
+      {"publish ready instances",
+       {{Wrong::kUnpublished}},
+       "$ restart front; wait 700; kill-command"},
+      {"fail over", {{Wrong::kLost}}, "power-off host4"},
+      {"move what a shim gave up on",
+       {{Wrong::kGivenUp}},
+       "break host4 web; crash host4 web; wait 120000"},
+      {"stage on candidates",
+       {{Wrong::kUnstaged}},
+       "power-off host5; wait 4000; $ deploy web 2 --skip-unreachable; wait 20000; boot host5"},
+      {"reconfigure dependent services",
+       {{Wrong::kStaleRendering}},
+       "power-off host4; wait 20000; boot host4"},
+      {"push endpoints", {{}, true}, "power-off host4"},
+      {"recover",
+       {{Wrong::kStaleLock, Wrong::kInterrupted, Wrong::kNotStarted, Wrong::kUnrecordedMove}},
+       "$ migrate db/0 host4; wait 1200; kill-command"},
+  };
 }
 
-int catchRepairMutants() {
-  constexpr uint64_t kMostSchedules = 3'000;
-  // Random schedules hardly ever leave an instance missing. This one stands in for seed 0.
-  constexpr const char* kRareSchedule =
-      "$ retire front; wait 5000; power-off host4; wait 4000; $ deploy front 1 --skip-unreachable; "
-      "wait 20000; boot host4";
-  using ops::Wrong;
-  const std::map<std::string, Mutant> rows = {
-      {"remove orphans", {{Wrong::kOrphan}}},
-      {"stop what an operator stopped", {{Wrong::kRunsStopped}}},
-      {"record stops and starts", {{Wrong::kUnrecordedStop, Wrong::kUnrecordedStart}}},
-      {"start missing instances", {{Wrong::kMissing}}},
-      {"replace outdated instances", {{Wrong::kOutdated}}},
-      {"publish health", {{Wrong::kHealth}}},
-      {"publish ready instances", {{Wrong::kUnpublished}}},
-      {"fail over", {{Wrong::kLost}}},
-      {"move what a shim gave up on", {{Wrong::kGivenUp}}},
-      {"stage on candidates", {{Wrong::kUnstaged}}},
-      {"reconfigure dependent services", {{Wrong::kStaleRendering}}},
-      {"push endpoints", {{}, true}},
-      {"recover",
-       {{Wrong::kStaleLock, Wrong::kInterrupted, Wrong::kNotStarted, Wrong::kUnrecordedMove}}},
-  };
+// The same schedule must pass with the mechanism.
+int countUncaught(const std::vector<MutantTrial>& trials) {
   int missed = 0;
-  for (const auto& [row, mutant] : rows) {
-    Violations found;
-    uint64_t seed = 0;
-    Schedule schedule;
-    for (; found.empty() && seed <= kMostSchedules; ++seed) {
-      schedule = seed == 0 ? parseSchedule(kRareSchedule) : randomSchedule(seed);
-      found = playSchedule(schedule, mutant).violations;
-    }
-    // The same schedule must pass with the row.
-    const bool is_caught = !found.empty() && playSchedule(schedule).violations.empty();
-    std::cout << fmt::format("{}: {}\n", row,
-                             is_caught ? fmt::format("{} (--seed {})", found.front(), seed - 1)
-                                       : "NOT CAUGHT")
+  for (const auto& [mechanism, mutant, events] : trials) {
+    const Violations found = playSchedule(parseSchedule(events), mutant).violations;
+    const bool is_caught = !found.empty() && playSchedule(parseSchedule(events)).violations.empty();
+    std::cout << fmt::format("{}: {}\n", mechanism, is_caught ? found.front() : "NOT CAUGHT")
               << std::flush;
     missed += is_caught ? 0 : 1;
   }
   return missed;
 }
+
+}  // namespace
+
+int catchCommandMutants() { return countUncaught(commandMutants()); }
+
+int catchRepairMutants() { return countUncaught(repairMutants()); }
 
 }  // namespace cctl::opsim

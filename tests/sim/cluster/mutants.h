@@ -4,7 +4,7 @@
 namespace cctl::opsim {
 
 // Both print a line per mutant, and return how many were missed.
-int catchRepairMutants();  // slow: it searches random schedules
+int catchRepairMutants();
 int catchCommandMutants();
 
 }  // namespace cctl::opsim
