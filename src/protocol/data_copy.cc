@@ -1,5 +1,6 @@
 #include "protocol/data_copy.h"
 
+#include "protocol/backup_fields.h"
 #include "protocol/container_fields.h"
 #include "protocol/define.h"
 
@@ -14,10 +15,12 @@ CCTL_DESCRIBE(DataWriteRequest) {
   v.maybe("compressed", m.compressed), v.maybe("account", m.account);
   v.maybe("volume", m.volume), v.maybe("has_volumes", m.has_volumes);
 }
-CCTL_DESCRIBE(DataSummary) { v("digest", m.digest), v("entries", m.entries), v("bytes", m.bytes); }
+CCTL_DESCRIBE(DataSummary) {
+  v("digest", m.digest), v("entries", m.entries), v("bytes", m.bytes), v.maybe("backup", m.backup);
+}
 CCTL_DESCRIBE(DataCommitRequest) {
   v("instance", m.instance), v("digest", m.digest), v("caller", m.caller);
-  v.maybe("volume", m.volume);
+  v.maybe("volume", m.volume), v.maybe("backup", m.backup);
 }
 CCTL_DESCRIBE(DataCommitReply) { v.maybe("set_aside", m.set_aside); }
 CCTL_DESCRIBE(StorageUse) {

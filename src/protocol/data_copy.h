@@ -13,6 +13,7 @@
 #include <string>
 
 #include "model/core/container.h"
+#include "protocol/backup_state.h"
 #include "protocol/declare.h"
 
 namespace cctl::protocol {
@@ -49,9 +50,10 @@ struct DataWriteRequest {
   bool has_volumes = false;  // the service has an image, even if it has never started here
 };
 struct DataSummary {
-  std::string digest;    // SHA-256 of paths, types, modes, times, links and contents
-  uint64_t entries = 0;  // files, directories and links below the data directory
-  uint64_t bytes = 0;    // of all files
+  std::string digest;     // SHA-256 of paths, types, modes, times, links and contents
+  uint64_t entries = 0;   // files, directories and links below the data directory
+  uint64_t bytes = 0;     // of all files
+  BackupRecord backup{};  // of the source
 };
 
 // Makes the staged copy the data directory. kCorrupt if the copy has another digest.
@@ -60,6 +62,7 @@ struct DataCommitRequest {
   std::string digest;
   Caller caller;
   std::string volume{};
+  BackupRecord backup{};  // of a move
 };
 struct DataCommitReply {
   std::string set_aside;  // the new path of the previous data; empty: there was none

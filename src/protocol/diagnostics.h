@@ -70,6 +70,7 @@ struct DoctorReply {
   std::string cgroup_problem;    // why not
   std::string registry_problem;  // why this host cannot serve its registers
   std::vector<std::string> problems;  // damaged files and the like, in words
+  bool lacks_restic = false;
   std::vector<TcpListener> listeners{};
   std::vector<DiskUse> disks{};
 };

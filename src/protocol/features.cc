@@ -19,6 +19,8 @@ struct Feature {
 };
 
 constexpr auto kFeatures = std::to_array<Feature>({
+    {kBackupFeature, [](const auto& spec) { return spec.backup.has_value(); },
+     [](const auto& request) { return request.backup.has_value(); }},
     {"capabilities", [](const auto& spec) { return !spec.capabilities.empty(); }},
     {"check", [](const auto& spec) { return spec.check.has_value(); },
      [](const auto& request) { return request.check.has_value(); }},

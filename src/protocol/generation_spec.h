@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "model/core/container.h"
+#include "protocol/backup_state.h"
 #include "protocol/links.h"
 #include "protocol/messages.h"
 
@@ -142,6 +143,7 @@ struct GenerationSpec {
   std::optional<ContainerSettings> container{};
   // Only of a container that is a process of an application. It decides the ID of `user: auto`.
   std::string application{};
+  std::optional<BackupSpec> backup{};
 
   bool operator==(const GenerationSpec&) const = default;
 };
@@ -174,6 +176,8 @@ struct ReconfigureRequest {
   std::string spec_digest{};
   std::string facts{};
   bool private_files = false;
+  bool sets_backup = false;
+  std::optional<BackupSpec> backup{};
   bool operator==(const ReconfigureRequest&) const = default;
 };  // → Empty
 

@@ -7,6 +7,7 @@
 #include <string>
 #include <vector>
 
+#include "protocol/backup_state.h"
 #include "protocol/disks.h"
 #include "protocol/links.h"
 #include "protocol/messages.h"
@@ -199,6 +200,7 @@ struct InstanceStatus {
   bool awaits_data = false;                // its data directory is absent, as `note` says
   std::vector<BlockedEndpoint> blocked{};  // a few, for its service on this host
   std::string missing_disk{};              // it was started without this disk of its `mounts`
+  std::optional<BackupStatus> backup{};
 };
 
 // Items InstanceStatus, reply HostStatus.

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "protocol/acceptor_fields.h"
+#include "protocol/backup_fields.h"
 #include "protocol/codec.h"
 #include "protocol/container_fields.h"
 #include "protocol/diagnostics.h"
@@ -187,6 +188,7 @@ CCTL_FIELDS(GenerationSpec) {
   v.maybe("udp_ports", m.udp_ports), v.maybe("reload", m.reload);
   v.maybe("reload_signal", m.reload_signal), v.maybe("links", m.links);
   v.maybe("container", m.container), v.maybe("application", m.application);
+  v.maybe("backup", m.backup);
 }
 CCTL_FIELDS(PortWish) {
   v("name", m.name), v.maybe("fixed", m.fixed), v.maybe("socket", m.socket), v.maybe("udp", m.udp);
@@ -238,6 +240,7 @@ CCTL_FIELDS(ReconfigureRequest) {
   v.maybe("check", m.check), v.maybe("pre_start", m.pre_start);
   v.maybe("spec_digest", m.spec_digest), v.maybe("facts", m.facts);
   v.maybe("private_files", m.private_files);
+  v.maybe("sets_backup", m.sets_backup), v.maybe("backup", m.backup);
 }
 CCTL_FIELDS(RestartRequest) {
   v("instance", m.instance), v("caller", m.caller), v.maybe("files", m.files);
@@ -271,6 +274,7 @@ CCTL_FIELDS(InstanceStatus) {
   v.maybe("status_text", m.status_text), v.maybe("not_limited", m.not_limited);
   v.maybe("note", m.note), v.maybe("last_exit", m.last_exit);
   v.maybe("job", m.job), v.maybe("stateful", m.stateful), v.maybe("has_data", m.has_data);
+  v.maybe("backup", m.backup);
   v.maybe("stopped_by", m.stopped_by), v.maybe("runs", m.runs), v.maybe("crashes", m.crashes);
   v.maybe("awaits_data", m.awaits_data), v.maybe("blocked", m.blocked);
   v.maybe("missing_disk", m.missing_disk);
@@ -318,6 +322,7 @@ CCTL_FIELDS(CoreReadRequest) { v("instance", m.instance), v("name", m.name); }
 CCTL_FIELDS(DoctorRequest) {}
 CCTL_FIELDS(TcpListener) { v("address", m.address), v("port", m.port); }
 CCTL_FIELDS(DoctorReply) {
+  v.maybe("lacks_restic", m.lacks_restic);
   v("now", m.now), v.maybe("listeners", m.listeners), v.maybe("boot_hook", m.boot_hook);
   v.maybe("boot_hook_problem", m.boot_hook_problem), v.maybe("core_pattern", m.core_pattern);
   v.maybe("core_uses_pid", m.core_uses_pid), v.maybe("local_port_low", m.local_port_low);

@@ -338,6 +338,7 @@ Result<void> Daemon::start() {
   ops_.links().resume();
   ops_.ingress().followInstances();
   supervisor_.resume();
+  ops_.restores().undoInterrupted();
   // What it found and began is known to the next supervisor before any of it ends.
   loop_.endTurn();
   names_.localChange();  // also of what did not come up

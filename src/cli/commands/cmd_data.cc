@@ -5,6 +5,7 @@
 #include <nlohmann/json.hpp>
 
 #include "cli/command.h"
+#include "cli/commands/data_backup.h"
 #include "cli/exit_codes.h"
 #include "cli/format/report.h"
 #include "cli/processes.h"
@@ -52,9 +53,20 @@ Result<int> runDataList(Context& context, const std::string& service) {
     missed.push_back({{"host", host.str()}, {"error", error.message}});
     context.progress().warning(host.str(), "its copies are not listed: " + error.message);
   }
-  context.printEither({{"format", 1}, {"copies", copies}, {"missed_hosts", missed}},
-                      dataTable(listing, context.painter()));
-  return errorsExitCode(listing.missed);
+  CCTL_TRY(const auto backups, ops::listBackups(*operation, service));
+  ops::HostErrors errors = listing.missed;
+  for (const ops::InstanceBackups& one : backups) {
+    if (one.snapshots) continue;
+    context.progress().warning("", one.snapshots.error().message);
+    errors.emplace(one.where.host, one.snapshots.error());
+  }
+  context.printEither({{"format", 1},
+                       {"copies", copies},
+                       {"backups", backupsJson(backups)},
+                       {"missed_hosts", missed}},
+                      dataTable(listing, context.painter()) +
+                          backupsText(backups, !service.empty(), context.painter()));
+  return errorsExitCode(errors);
 }
 
 Result<ops::DataRequest> dataRequest(Context& context, const std::string& instance, int fd) {
@@ -164,13 +176,16 @@ Run defineDataImport(CLI::App& app) {
 }  // namespace
 
 std::vector<Command> dataCommands() {
-  return {{"data",
-           "List, export and import the data directories of instances",
-           "Changes",
-           {},
-           {looking({"list", "List each copy of the data on each host", "", defineDataList, {}}),
-            {"export", "Write an instance's data as a .tar.zst archive", "", defineDataExport, {}},
-            {"import", "Replace an instance's data with an archive", "", defineDataImport, {}}}}};
+  return {
+      {"data",
+       "List, back up, restore, export and import the data of instances",
+       "Changes",
+       {},
+       {looking({"list", "List the copies and the snapshots of the data", "", defineDataList, {}}),
+        {"backup", "Make a backup now", "", defineDataBackup, {}},
+        {"restore", "Replace an instance's data with a snapshot", "", defineDataRestore, {}},
+        {"export", "Write an instance's data as a .tar.zst archive", "", defineDataExport, {}},
+        {"import", "Replace an instance's data with an archive", "", defineDataImport, {}}}}};
 }
 
 }  // namespace cctl::cli

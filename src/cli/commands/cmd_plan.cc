@@ -308,7 +308,10 @@ std::string appliedText(const ops::AppliedService& one) {
       one.gone ? name + ": removed"
                : fmt::format("{}: {} of {} ready", name, one.outcome.ready,
                              counted(static_cast<size_t>(one.outcome.instances), "instance"));
-  text += leftAloneText(one.outcome.failures);
+  // The failures after the rollout come last, and have left no instance as it was.
+  const std::vector<ops::InstanceFailure>& failures = one.outcome.failures;
+  text +=
+      leftAloneText({failures.begin(), failures.end() - std::ssize(one.outcome.laterFailures())});
   if (!one.outcome.skipped.empty())
     text += fmt::format("; left out: {}", foldHosts(one.outcome.skipped));
   return text + "\n";

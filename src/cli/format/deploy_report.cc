@@ -18,7 +18,7 @@ Json deployJson(const ops::DeployRequest& request, const ops::DeployOutcome& out
   Json missed = Json::array();
   Json waves = Json::array();
   for (const auto& failure : outcome.failures) failures.push_back(failureJson(failure));
-  if (outcome.post_deploy) failures.push_back(failureJson(*outcome.post_deploy));
+  for (const auto& failure : outcome.laterFailures()) failures.push_back(failureJson(failure));
   for (const HostName& host : outcome.skipped) skipped.push_back(host.str());
   for (const auto& [host, error] : outcome.propagation.missed)
     missed.push_back({{"host", host.str()}, {"error", error.message}});
@@ -147,7 +147,8 @@ int deployExitCode(const ops::DeployOutcome& outcome) {
                               outcome.error->code == Code::kCancelled
                           ? outcome.error->code
                           : Code::kPartial);
-  if (outcome.post_deploy) return failuresExitCode({*outcome.post_deploy}, {});
+  if (const auto later = outcome.laterFailures(); !later.empty())
+    return failuresExitCode(later, {});
   return failuresExitCode(outcome.failures, outcome.skipped);
 }
 
@@ -211,7 +212,8 @@ int showDeploy(Context& context, const ops::DeployRequest& request,
   }
   const bool is_verbose = context.globals().verbose > 0;
   text += failureSummary(outcome.failures, is_verbose);
-  if (outcome.post_deploy) text += failureSummary({*outcome.post_deploy}, is_verbose);
+  if (const auto later = outcome.laterFailures(); !later.empty())
+    text += failureSummary(later, is_verbose);
   text += causeText(outcome) + evidenceText(outcome) + nextStepText(request, outcome);
   if (outcome.canary_waits && !outcome.error && !outcome.shares.empty())
     text += outcome.shares + "\n";

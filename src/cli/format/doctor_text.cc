@@ -274,6 +274,15 @@ FindingText findingText(const Inventory& inventory, const Finding& finding) {
     case Trouble::kNoUser:
     case Trouble::kNotRoot:
       return user(finding);
+    case Trouble::kNoRestic:
+      return {"backups",
+              fmt::format("restic is missing, which the backups of {} need",
+                          fmt::join(finding.names, ", ")),
+              "install the package restic"};
+    case Trouble::kNoBackup:
+      return {"backups",
+              fmt::format("the data of {} is not backed up", fmt::join(finding.names, ", ")),
+              "set `backup` in the manifest (docs/recipes/backup.md), or `backup: false`"};
     case Trouble::kNoProxy:
       if (!finding.detail.empty())
         return {"ingress", fmt::format("HAProxy {} is too old", finding.detail),

@@ -95,6 +95,8 @@ std::string instanceNote(const protocol::InstanceStatus& status, const HostName&
     notes.push_back(
         fmt::format("the registry has {}: see 'clusterctl plan {}'", deployed, status.service));
   if (status.job) notes.push_back(jobText(*status.job));
+  if (status.backup && status.backup->last)
+    notes.push_back("last backup at " + formatTime(status.backup->last->at).substr(0, 19) + "Z");
   if (!status.not_limited.empty()) notes.push_back(notLimitedText(status.not_limited));
   if (const auto said = firstLine(status.status_text); !said.empty())
     notes.push_back("says: " + said);

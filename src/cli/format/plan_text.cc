@@ -52,9 +52,17 @@ struct StepWords {
   std::string operator()(const StopStep&) const { return "stop the old"; }
   std::string operator()(const ForgetStep&) const { return "remove from the host"; }
   std::string operator()(const MarkStep&) const { return "record"; }
-  std::string operator()(const ReloadStep&) const { return "reload"; }
+  std::string operator()(const ReloadStep& step) const {
+    return step.items.front().difference.backup_only ? "store the settings, without a restart"
+                                                     : "reload";
+  }
+  std::string operator()(const RestoreDataStep& step) const {
+    return "restore snapshot " + step.source.snapshot.shortId();
+  }
   std::string operator()(const CopyDataStep&) const { return "copy and verify the data"; }
-  std::string operator()(const CommitMoveStep&) const { return "switch to the new host"; }
+  std::string operator()(const CommitMoveStep& step) const {
+    return step.items.front().from == step.items.front().to ? "publish" : "switch to the new host";
+  }
   template <typename Other>
   std::string operator()(const Other& step) const {
     return std::string(stepName(step));

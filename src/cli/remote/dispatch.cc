@@ -99,7 +99,7 @@ Result<int> runWithServer(Context& context, const ParsedLine& line) {
   if (!serve::runsThroughMaster(line.words))
     return fail(Code::kUsage,
                 "'{}' needs SSH and an inventory; unset CLUSTERCTL_SERVER to run it. A master runs "
-                "deploy, rollback, restart, migrate, drain, status, logs and history",
+                "deploy, rollback, restart, migrate, drain, data backup, status, logs and history",
                 command);
   // The user means that inventory's cluster, and the master may serve another.
   if (line.globals.inventory != Globals().inventory)

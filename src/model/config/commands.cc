@@ -20,6 +20,8 @@ std::vector<const std::vector<TemplateText>*> commandsOf(const Manifest& manifes
   addHook(manifest.hooks.pre_start);
   addHook(manifest.check);
   if (manifest.reload) addHook(manifest.reload->command);
+  if (manifest.backup && !manifest.backup->dump.empty())
+    commands.insert(commands.end(), {&manifest.backup->dump, &manifest.backup->load});
   return commands;
 }
 

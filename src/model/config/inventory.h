@@ -120,6 +120,7 @@ struct Inventory {
   RegistryEngine registry_engine = RegistryEngine::kBuiltin;
   std::optional<EtcdSettings> etcd;  // always set for kEtcd; may be set for kBuiltin, to migrate
   ServeSettings serve;
+  std::optional<RepositorySettings> backups;
   std::optional<IngressSettings> ingress;  // if it is set, `services` has kIngressService
   PortRange ports;
   SignOff sign_off;

@@ -198,6 +198,26 @@ struct JobSchedule {
   std::optional<Millis> timeout{};  // of one run; nullopt: no limit
 };
 
+// `backups` of cluster.yaml. Its texts may use only {{secret.NAME}}.
+struct RepositorySettings {
+  TemplateText url{};
+  std::map<std::string, TemplateText> env{};
+};
+
+struct BackupSettings {
+  JobSchedule schedule{"@daily"};
+  int keep_days = 30;                // 0: forever
+  std::vector<TemplateText> dump{};  // empty: the files are saved
+  std::vector<TemplateText> load{};
+  std::string volume{};  // that a dump of an image covers
+  bool live = false;
+  Millis max_stop{60'000};
+  // Part of the spec, so that a change takes effect only with a deploy.
+  RepositorySettings repository{};
+
+  bool stopsInstance() const { return dump.empty() && !live; }
+};
+
 struct FailoverPolicy {
   Millis after{10'000};  // counted from the host's last heartbeat
 };
@@ -238,6 +258,7 @@ struct Manifest {
   std::optional<ReloadMethod> reload;
   std::optional<JobSchedule> schedule;  // makes it a job: one instance, no ports, no failover
   std::optional<FailoverPolicy> failover;
+  std::optional<BackupSettings> backup;
   bool stateful = false;    // implies stop-first and no failover
   bool has_release = true;  // false for `release: none`: see kSystemVersion
   // `release` is stored as "{{release_dir}}" and `data` as "{{data_dir}}", which is the default

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <set>
+#include "model/render/member_uses.h"
 
 namespace cctl {
 namespace {
@@ -106,6 +107,26 @@ void keepPasswords(const Manifest& then, const Manifest& now, Json& keys) {
   for (const std::string& name : added) keepSecretSource(name, then, now, keys);
 }
 
+// Today's backups go on, unless their commands need something that the earlier manifest lacks.
+Result<Spec> withBackupOf(const Manifest& now, Spec then, const Json& keys) {
+  Json merged = keys;
+  copyKey(keysOfManifest(now), "backup", merged);
+  if (!now.backup) return withManifest(then, merged);
+  const Manifest& old = then.manifest;
+  std::vector<TemplateText> words = now.backup->dump;
+  words.insert(words.end(), now.backup->load.begin(), now.backup->load.end());
+  bool fits = old.container.has_value() == now.container.has_value();
+  for (const std::string& name : membersNamedIn(words, "port"))
+    fits &= old.findPort(name) != nullptr;
+  for (const std::string& name : membersNamedIn(words, "vars"))
+    fits &= old.vars.contains(name) || !now.vars.contains(name);
+  for (const std::string& name : membersNamedIn(words, "secret"))
+    keepSecretSource(name, old, now, merged);
+  then.manifest.backup = now.backup;  // for its repository
+  Result<Spec> spec = withManifest(then, merged);
+  return fits && spec ? spec : withManifest(then, keys);
+}
+
 }  // namespace
 
 const HttpRoute* routeServing(const std::vector<HttpRoute>& routes, const std::string& host,
@@ -122,13 +143,13 @@ Result<Spec> placedAsNow(const Spec& then, const Manifest& now) {
   Json keys = keysOfManifest(then.manifest);
   keepPlacement(then.manifest, now, keys);
   keepPasswords(then.manifest, now, keys);
-  CCTL_TRY(Spec merged, withManifest(then, keys));
+  CCTL_TRY(Spec merged, withBackupOf(now, then, keys));
   if (merged.manifest.routes == then.manifest.routes ||
       !std::ranges::is_permutation(merged.manifest.routes, now.routes))
     return merged;
   // In today's spelling, the spec can equal the inventory's.
   copyKey(keysOfManifest(now), "route", keys);
-  return withManifest(then, keys).value_or(merged);
+  return withBackupOf(now, then, keys).value_or(merged);
 }
 
 bool runsTheSame(const Spec& then, const Spec& now) {

@@ -4,6 +4,7 @@
 
 #include "base/digest.h"
 #include "base/json.h"
+#include "model/parse/read_backup.h"
 #include "model/parse/reader.h"
 #include "model/render/render.h"
 
@@ -17,6 +18,15 @@ Result<Manifest> parseManifest(const Json& json, const VariablePaths& false_vars
     if (auto manifest = readManifest(withFalseVars(node, false_vars), problems);
         manifest && problems.empty())
       return std::move(*manifest);
+  return fail(toError(problems.sorted()));
+}
+
+Result<RepositorySettings> parseRepository(const Json& json) {
+  Problems problems;
+  Node node;
+  if (parseYaml(dumpJson(json), "spec", node, problems))
+    if (RepositorySettings settings = readRepository(node, problems); problems.empty())
+      return settings;
   return fail(toError(problems.sorted()));
 }
 
@@ -40,12 +50,17 @@ VariablePaths falseVarsOf(const Manifest& manifest,
 
 // nlohmann keeps keys sorted, which makes the text canonical.
 std::string specText(Json manifest, Json templates, const Version& version,
-                     const VariablePaths& false_vars) {
+                     const VariablePaths& false_vars, const std::optional<BackupSettings>& backup) {
   Json spec{{"format", 1},
             {"manifest", std::move(manifest)},
             {"templates", std::move(templates)},
             {"version", version.str()}};
   if (!false_vars.empty()) spec[kFalseVarsKey] = false_vars;
+  if (backup) {
+    spec["backups"]["repository"] = backup->repository.url.text;
+    for (const auto& [name, value] : backup->repository.env)
+      spec["backups"]["env"][name] = value.text;
+  }
   return dumpJson(spec);
 }
 
@@ -53,7 +68,7 @@ std::string specText(const Spec& spec, Json manifest) {
   Json templates = Json::object();
   for (const auto& [name, content] : spec.templates) templates[name] = content.text;
   return specText(std::move(manifest), std::move(templates), spec.version,
-                  falseVarsOf(spec.manifest, spec.templates));
+                  falseVarsOf(spec.manifest, spec.templates), spec.manifest.backup);
 }
 
 }  // namespace
@@ -69,7 +84,7 @@ std::string canonicalSpec(const Inventory& inventory, const Manifest& manifest,
     if (const auto found = inventory.templates.find(route.page); found != inventory.templates.end())
       templates[route.page] = found->second.text;
   return specText(manifestOf(manifest), std::move(templates), version,
-                  falseVarsOf(manifest, inventory.templates));
+                  falseVarsOf(manifest, inventory.templates), manifest.backup);
 }
 
 std::string specDigest(const Spec& spec) {
@@ -96,6 +111,9 @@ Result<Spec> parseSpec(std::string_view text) {
   Spec spec;
   CCTL_TRY(spec.version, parseVersion(version.get<std::string>()));
   CCTL_TRY(spec.manifest, parseManifest(manifest, readFalseVars(json)));
+  if (spec.manifest.backup) {
+    CCTL_TRY(spec.manifest.backup->repository, parseRepository(json.value("backups", Json())));
+  }
   for (const auto& [name, content] : templates.items()) {
     if (!content.is_string()) return fail(Code::kCorrupt, "spec: template {} is not text", name);
     spec.templates[name] = {name, content.get<std::string>(), {"templates/" + name, 0, 0}};

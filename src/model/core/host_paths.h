@@ -133,6 +133,13 @@ inline std::string setAsideDirInside(std::string_view dir, std::string_view tag)
 inline std::string swapMark(std::string_view root, std::string_view service, int index) {
   return join(instanceDir(root, service, index), "importing");
 }
+// While it exists, a restore is incomplete. It becomes restoredMark().
+inline std::string restoringMark(std::string_view root, std::string_view service, int index) {
+  return join(instanceDir(root, service, index), "restoring");
+}
+inline std::string restoredMark(std::string_view root, std::string_view service, int index) {
+  return join(instanceDir(root, service, index), "restored");
+}
 // The release as a generation with `shared` paths sees it: hard links to the release's files, and
 // symbolic links into the data directory.
 inline std::string linkedReleaseDir(std::string_view root, std::string_view service, int index,
@@ -300,6 +307,9 @@ inline std::string journalDir(std::string_view root) { return join(shimDir(root)
 // The points of the charts, and the clients of services.
 inline std::string seriesDir(std::string_view root) { return join(shimDir(root), "series"); }
 inline std::string usesDir(std::string_view root) { return join(shimDir(root), "uses"); }
+inline std::string resticCacheDir(std::string_view root) {
+  return join(shimDir(root), "restic-cache");
+}
 inline std::string acceptorDir(std::string_view root) { return join(shimDir(root), "acceptor"); }
 // The shim's own messages, for when it cannot write its journal.
 inline std::string shimLog(std::string_view root) { return join(shimDir(root), "shim.log"); }

@@ -11,6 +11,7 @@
 #include "model/core/schedule.h"
 #include "model/core/secrets.h"
 #include "model/core/utf8.h"
+#include "model/parse/read_backup.h"
 #include "model/parse/read_ingress.h"
 #include "model/parse/read_links.h"
 #include "model/parse/read_views.h"
@@ -409,6 +410,7 @@ void checkInventory(const Inventory& inventory, bool services_read, Problems& pr
     for (Problem& one : findShadowedSettings(inventory, manifest)) warnings.add(std::move(one));
   checkSecretNames(inventory.secrets, keysOf(variables), "variable", "add it to vars", problems);
   checkViews(inventory, problems);
+  checkBackups(inventory, problems);
   checkRoutes(inventory, problems, warnings);
 }
 

@@ -302,6 +302,7 @@ class Loader {
     auto manifest = readManifest(node, problems_);
     if (!manifest || !isNameFree(node, manifest->service)) return {};
     const ServiceName name = manifest->service;
+    if (manifest->backup && inventory_.backups) manifest->backup->repository = *inventory_.backups;
     return inventory_.services.emplace(name, std::move(*manifest)).first->first;
   }
 

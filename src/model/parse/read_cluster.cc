@@ -6,6 +6,7 @@
 #include "model/core/host_paths.h"
 #include "model/core/node_set.h"
 #include "model/parse/read_alerts.h"
+#include "model/parse/read_backup.h"
 #include "model/parse/read_control_plane.h"
 #include "model/parse/read_ingress.h"
 #include "model/parse/read_secrets.h"
@@ -127,6 +128,8 @@ class ClusterReader {
     if (const Node* views = map_.find("views")) readViews(*views, inventory_, problems_);
     if (const Node* ingress = map_.find("ingress"))
       inventory_.ingress = readIngress(*ingress, inventory_, problems_);
+    if (const Node* backups = map_.find("backups"))
+      inventory_.backups = readRepository(*backups, problems_);
     // The loader has taken these out. Asking for them lets a misspelling get a suggestion.
     for (const char* key : {"extends", "overrides"}) (void)map_.find(key);
     map_.finish();

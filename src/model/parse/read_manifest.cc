@@ -3,6 +3,7 @@
 #include <set>
 
 #include "model/core/signals.h"
+#include "model/parse/read_backup.h"
 #include "model/parse/read_container.h"
 #include "model/parse/read_ingress.h"
 #include "model/parse/read_limits.h"
@@ -230,6 +231,7 @@ class ManifestReader {
       manifest_.secrets_from = readSecretSource(*from, "secrets_from", problems_);
     readWorkload(map_, manifest_);
     readContainer(map_, manifest_);
+    readBackup(map_, manifest_);
     map_.finish();
     return std::move(manifest_);
   }

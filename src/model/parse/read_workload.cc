@@ -54,6 +54,12 @@ Result<std::string> parseTimeZoneName(std::string_view text) {
   return std::string(text);
 }
 
+std::optional<Millis> readTimeout(MapReader& map, Millis most) {
+  const Node* node = map.find("timeout");
+  if (node == nullptr) return std::nullopt;
+  return readDuration(*node, map.nameOf("timeout"), Millis(100), most, map.problems());
+}
+
 class WorkloadReader {
  public:
   WorkloadReader(MapReader& map, Manifest& manifest)
@@ -77,7 +83,8 @@ class WorkloadReader {
     if (const Node* node = map_.find("check"))
       manifest_.check = readHook(*node, "check", kInstanceCommandTimeout);
     if (const Node* node = map_.find("reload")) readReload(*node);
-    if (const Node* node = map_.find("schedule")) readSchedule(*node);
+    if (const Node* node = map_.find("schedule"))
+      manifest_.schedule = readSchedule(*node, "schedule", problems_);
     if (const Node* node = map_.find("failover")) readFailover(*node);
     if (const Node* node = map_.find("stateful"))
       manifest_.stateful = readTruth(*node, "stateful", problems_).value_or(false);
@@ -163,12 +170,6 @@ class WorkloadReader {
     return HookCommand{readCommand(*run, what + ".run", problems_, "[bin/task]"), timeout};
   }
 
-  std::optional<Millis> readTimeout(MapReader& map, Millis most) {
-    const Node* node = map.find("timeout");
-    if (node == nullptr) return std::nullopt;
-    return readDuration(*node, map.nameOf("timeout"), Millis(100), most, problems_);
-  }
-
   void readReload(const Node& node) {
     const Node* signal = node.find("signal");
     const Node* run = node.find("run");
@@ -192,23 +193,6 @@ class WorkloadReader {
       problems_.add(signal->where(),
                     fmt::format("reload.signal: a process cannot handle {}", signal->text()),
                     "use the signal that the program documents, such as HUP or USR2");
-  }
-
-  // "CRON" or {cron: "CRON", timezone: NAME, timeout: DURATION}
-  void readSchedule(const Node& node) {
-    JobSchedule& schedule = manifest_.schedule.emplace();
-    if (!node.isMap()) {
-      schedule.cron = readParsed(node, "schedule", parseCronText, problems_).value_or("");
-      return;
-    }
-    MapReader map(node, "service:schedule", problems_);
-    if (const Node* cron = map.require("cron", "`cron: \"30 2 * * *\"`"))
-      schedule.cron = readParsed(*cron, "schedule.cron", parseCronText, problems_).value_or("");
-    if (const Node* zone = map.find("timezone"))
-      schedule.timezone =
-          readParsed(*zone, "schedule.timezone", parseTimeZoneName, problems_).value_or("UTC");
-    schedule.timeout = readTimeout(map, kLongestJob);
-    map.finish();
   }
 
   // true, false or {after: DURATION}
@@ -292,6 +276,20 @@ class WorkloadReader {
 };
 
 }  // namespace
+
+JobSchedule readSchedule(const Node& node, const std::string& what, Problems& problems) {
+  if (!node.isMap()) return {readParsed(node, what, parseCronText, problems).value_or("")};
+  JobSchedule schedule;
+  MapReader map(node, "service:" + what, problems);
+  if (const Node* cron = map.require("cron", "`cron: \"30 2 * * *\"`"))
+    schedule.cron = readParsed(*cron, what + ".cron", parseCronText, problems).value_or("");
+  if (const Node* zone = map.find("timezone"))
+    schedule.timezone =
+        readParsed(*zone, what + ".timezone", parseTimeZoneName, problems).value_or("UTC");
+  schedule.timeout = readTimeout(map, kLongestJob);
+  map.finish();
+  return schedule;
+}
 
 void readWorkload(MapReader& map, Manifest& manifest) { WorkloadReader(map, manifest).read(); }
 

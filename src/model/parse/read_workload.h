@@ -10,4 +10,7 @@ namespace cctl {
 // stateful, and checks them against the other keys, which `manifest` must hold already.
 void readWorkload(MapReader& map, Manifest& manifest);
 
+// "CRON" or {cron: "CRON", timezone: NAME, timeout: DURATION}
+JobSchedule readSchedule(const Node& node, const std::string& what, Problems& problems);
+
 }  // namespace cctl

@@ -208,7 +208,11 @@ class Planner {
       plan_.kept.push_back(placed.instance);
       plan_.kept_running.push_back(*main);
     } else if (canReload(main)) {
-      reloads_.push_back({placed, {}, "reload", false, main});
+      reloads_.push_back({placed,
+                          {},
+                          main->difference.backup_only ? "update its backups" : "reload",
+                          false,
+                          main});
       plan_.kept_running.push_back(*main);
     } else if (main && (main->running || main->wanted)) {
       // One that waits to be restarted after a crash would come back beside the new one.
@@ -228,8 +232,9 @@ class Planner {
   }
 
   bool canReload(const ObservedInstance* main) const {
-    return input_.manifest->reload && main && main->ready && main->current &&
-           main->difference.config_only && !input_.force;
+    return main && main->ready && main->current && !input_.force &&
+           (main->difference.backup_only ||
+            (input_.manifest->reload && main->difference.config_only));
   }
 
   // The registry's placement says where the data is. A generation on any other host is left from an
@@ -242,7 +247,8 @@ class Planner {
       if (one.id == id && (one.running || one.wanted))
         (one.host == move.from ? old : plan_.strays).push_back(oldOf(one));
     Wave wave;
-    wave.title = fmt::format("{}: move from {} to {}", id, move.from, move.to);
+    wave.title = handover.restore ? fmt::format("{}: restore on {}", id, move.to)
+                                  : fmt::format("{}: move from {} to {}", id, move.from, move.to);
     if (!input_.manifest->isJob())
       wave.steps = {WithdrawStep{{id}, !isHeld(id)}, DrainStep{old, drainTime(*input_.manifest)}};
     const auto source = groups_.find({id, move.from});
@@ -250,12 +256,13 @@ class Planner {
       wave.steps.emplace_back(StopStep{{oldOf(*principal(source->second))}, true, true});
     wave.steps.emplace_back(StopStep{old, true});
     if (handover.copies_data) wave.steps.emplace_back(CopyDataStep{{move}});
+    if (handover.restore) wave.steps.emplace_back(RestoreDataStep{{move}, *handover.restore});
     if (isHeld(id))
       plan_.held.push_back(id);
     else
       wave.steps.insert(wave.steps.end(), {StartStep{{target}, true}, observe({id})});
     wave.steps.emplace_back(CommitMoveStep{{move}});
-    if (source != groups_.end()) {
+    if (source != groups_.end() && move.from != move.to) {
       wave.steps.emplace_back(ForgetStep{{oldOf(*principal(source->second))}});
       handed_over_.insert(source->first);
     }
@@ -505,11 +512,30 @@ EndpointStages endpointStages(const Plan& plan, std::vector<Endpoint> before,
 }
 
 std::string_view stepName(const Step& step) {
-  constexpr std::string_view kNames[] = {
-      "start",  "observe",     "publish",          "withdraw",      "drain",   "stop",    "restart",
-      "forget", "reload",      "copy data",        "commit move",   "mark",    "start",   "stop",
-      "signal", "reconfigure", "record endpoints", "record health", "discard", "restore", "resume",
-      "revert"};
+  constexpr std::string_view kNames[] = {"start",
+                                         "observe",
+                                         "publish",
+                                         "withdraw",
+                                         "drain",
+                                         "stop",
+                                         "restart",
+                                         "forget",
+                                         "reload",
+                                         "copy data",
+                                         "commit move",
+                                         "mark",
+                                         "start",
+                                         "stop",
+                                         "signal",
+                                         "reconfigure",
+                                         "record endpoints",
+                                         "record health",
+                                         "discard",
+                                         "restore",
+                                         "resume",
+                                         "revert",
+                                         "restore data",
+                                         "revert data"};
   static_assert(std::size(kNames) == std::variant_size_v<Step>);
   if (const auto* mark = std::get_if<MarkStep>(&step); mark && mark->as != MarkStep::As::kRetired)
     return mark->as == MarkStep::As::kStopped ? "hold" : "let go";

@@ -12,6 +12,7 @@
 #include "base/clock.h"
 #include "model/config/manifest.h"
 #include "model/core/endpoint.h"
+#include "model/core/repository.h"
 #include "model/plan/move.h"
 #include "model/plan/observed.h"
 #include "model/plan/placement.h"
@@ -86,6 +87,15 @@ struct ReloadStep {
 struct CopyDataStep {
   std::vector<Move> items;
 };
+struct RestoreSource {
+  BackupSnapshot snapshot;
+  int epoch = 0;  // of the restored data
+};
+// Replace the data of stopped instances on their new hosts with a snapshot. Undo: RevertDataStep
+struct RestoreDataStep {
+  std::vector<Move> items;
+  RestoreSource source{};
+};
 // Record the new host, and then publish the instance there. After the record, no step of this
 // instance is undone any more
 struct CommitMoveStep {
@@ -154,10 +164,16 @@ struct ResumeStep {
 struct RevertStep {
   std::vector<ObservedInstance> items;
 };
-using Step = std::variant<StartStep, ObserveStep, PublishStep, WithdrawStep, DrainStep, StopStep,
-                          RestartStep, ForgetStep, ReloadStep, CopyDataStep, CommitMoveStep,
-                          MarkStep, StartExistingStep, HoldStep, SignalStep, ReconfigureStep,
-                          RecordStep, SwapStep, DiscardStep, RestoreStep, ResumeStep, RevertStep>;
+// Bring back the data that a restore has set aside, and remove these instances from their hosts
+struct RevertDataStep {
+  std::vector<Move> items;
+  std::set<InstanceId> removed{};
+};
+using Step =
+    std::variant<StartStep, ObserveStep, PublishStep, WithdrawStep, DrainStep, StopStep,
+                 RestartStep, ForgetStep, ReloadStep, CopyDataStep, CommitMoveStep, MarkStep,
+                 StartExistingStep, HoldStep, SignalStep, ReconfigureStep, RecordStep, SwapStep,
+                 DiscardStep, RestoreStep, ResumeStep, RevertStep, RestoreDataStep, RevertDataStep>;
 
 std::vector<OldGeneration> currentGenerations(const Placement& placement);  // as generation 0
 std::vector<HostName> hostsOf(const Placement& placement);                  // sorted, each once
@@ -207,6 +223,7 @@ Plan planOf(std::vector<Step> steps, std::string title = "");
 struct Handover {
   HostName from;
   bool copies_data = false;
+  std::optional<RestoreSource> restore{};  // then the instance may also stay on its host
 };
 
 struct PlanInput {

@@ -57,8 +57,20 @@ PlannedChange replaceOf(const PlanInput& input, const Placed& placed, const Obse
 }
 
 PlannedChange moveOf(const PlanInput& input, const Move& move) {
-  PlannedChange change{ChangeKind::kMove, move.id, move.to, move.from, input.version, {},
+  PlannedChange change{ChangeKind::kMove,
+                       move.id,
+                       move.to,
+                       move.from,
+                       input.version,
+                       {},
                        filesOf(input, {move.id, move.to})};
+  if (const auto found = input.handovers.find(move.id);
+      found != input.handovers.end() && found->second.restore) {
+    change.why = {"its data is restored"};
+    if (move.from == move.to)
+      change = {ChangeKind::kReplace, move.id, move.to, {}, input.version, change.why, {}};
+    return change;
+  }
   change.why.push_back(fmt::format("it belongs on {} now", move.to));
   if (input.stateful && input.handovers.contains(move.id))
     change.why.emplace_back(input.handovers.at(move.id).copies_data ? "its data is copied"

@@ -961,6 +961,37 @@ R"json({
     }
    }
   },
+  "backups": {
+   "description": "Where the services that have `backup` store their snapshots. A change reaches a service with its next `apply` or `deploy`.",
+   "type": "object",
+   "additionalProperties": false,
+   "required": [
+    "repository",
+    "env"
+   ],
+   "properties": {
+    "repository": {
+     "description": "A location as restic takes it, which may use `{{secret.NAME}}`. Each instance has its own repository below it, at `CLUSTER/SERVICE/INDEX`.",
+     "type": [
+      "string",
+      "number",
+      "boolean"
+     ]
+    },
+    "env": {
+     "description": "The environment of restic. It must have `RESTIC_PASSWORD`, `RESTIC_PASSWORD_FILE` or `RESTIC_PASSWORD_COMMAND`. Values may use `{{secret.NAME}}`.",
+     "type": "object",
+     "additionalProperties": {
+      "type": [
+       "string",
+       "number",
+       "boolean",
+       "null"
+      ]
+     }
+    }
+   }
+  },
   "ingress": {
    "description": "Runs HAProxy on ports 80 and 443, as the service `clusterctl-ingress`. It serves the `route` of each deployed service.",
    "type": "object",

@@ -315,6 +315,119 @@ R"json({
    ],
    "pattern": "^(true|True|TRUE|false|False|FALSE)$"
   },
+  "backup": {
+   "description": "Saves the data of each instance of a stateful service to the repository of `backups` in cluster.yaml. `true` saves the files with the defaults below, and `false` says that no backup is wanted.",
+   "anyOf": [
+    {
+     "type": [
+      "boolean",
+      "string"
+     ],
+     "pattern": "^(true|True|TRUE|false|False|FALSE)$"
+    },
+    {
+     "type": "object",
+     "additionalProperties": false,
+     "properties": {
+      "schedule": {
+       "description": "When the shim makes a backup. It makes up for a missed one. A single value is short for `{cron: VALUE}`. Default: `@daily`.",
+       "anyOf": [
+        {
+         "type": [
+          "string",
+          "number",
+          "boolean"
+         ]
+        },
+        {
+         "type": "object",
+         "additionalProperties": false,
+         "required": [
+          "cron"
+         ],
+         "properties": {
+          "cron": {
+           "description": "The times, as for `schedule.cron`.",
+           "type": [
+            "string",
+            "number",
+            "boolean"
+           ]
+          },
+          "timezone": {
+           "description": "The IANA time zone of the schedule. It must be installed on the host. Default: `UTC`.",
+           "type": [
+            "string",
+            "number",
+            "boolean"
+           ]
+          },
+          "timeout": {
+           "description": "The time after which a backup is stopped and counts as failed, from 100ms to 30d. Default: `12h`.",
+           "type": "string",
+           "pattern": "^[0-9]+(ms|s|m|h|d)$"
+          }
+         }
+        }
+       ]
+      },
+      "keep": {
+       "description": "For how many days the day's last snapshot is kept, from 2d to 3650d. All snapshots of the last two days are kept too. `forever` deletes nothing. Default: `30d`.",
+       "type": [
+        "string",
+        "number",
+        "boolean"
+       ]
+      },
+      "dump": {
+       "description": "A command that runs inside the instance, and writes its data to standard output. Without it, the files are saved.",
+       "type": "array",
+       "items": {
+        "type": [
+         "string",
+         "number",
+         "boolean",
+         "null"
+        ]
+       }
+      },
+      "load": {
+       "description": "The command that reads a dump from standard input. It runs inside an instance that has started without data, once that is ready.",
+       "type": "array",
+       "items": {
+        "type": [
+         "string",
+         "number",
+         "boolean",
+         "null"
+        ]
+       }
+      },
+      "volume": {
+       "description": "The volume that a dump covers, and that a restore therefore replaces. An image with several volumes needs it.",
+       "type": [
+        "string",
+        "number",
+        "boolean"
+       ]
+      },
+      "live": {
+       "description": "Saves the files without stopping the instance. Use it only for files that do not change once they are written. Default: `false`.",
+       "type": [
+        "boolean",
+        "string"
+       ],
+       "pattern": "^(true|True|TRUE|false|False|FALSE)$"
+      },
+      "max_stop": {
+       "description": "The longest time for which a backup of files keeps the instance stopped, from 1s to 1h. The backup then fails, and the instance starts. Default: `1m`.",
+       "type": "string",
+       "pattern": "^[0-9]+(ms|s|m|h|d)$"
+      }
+     }
+    }
+   ]
+  },
   "failover": {
    "description": "Lets a master replace the instances of a host that is down. It is not allowed for a job or a stateful service. Default: `false`.",
    "anyOf": [

@@ -65,9 +65,9 @@ std::vector<std::string> secretsOf(const RenderInput& input, const Rendered& ren
   std::vector<std::string> stored;
   addSecretValues(facts.at("vars"), stored);
   std::vector<std::string_view> texts(stored.begin(), stored.end());
-  for (const auto* words :
-       {&rendered.argv, &rendered.ready_exec, &rendered.live_exec, &rendered.pre_deploy,
-        &rendered.post_deploy, &rendered.pre_start, &rendered.check, &rendered.reload})
+  for (const auto* words : {&rendered.argv, &rendered.ready_exec, &rendered.live_exec,
+                            &rendered.pre_deploy, &rendered.post_deploy, &rendered.pre_start,
+                            &rendered.check, &rendered.reload, &rendered.dump, &rendered.load})
     texts.insert(texts.end(), words->begin(), words->end());
   texts.emplace_back(rendered.workdir);
   for (const auto& [name, value] : rendered.env) texts.emplace_back(value);
@@ -249,6 +249,10 @@ class Renderer {
     rendered.pre_start = hookCommand(manifest.hooks.pre_start);
     rendered.check = hookCommand(manifest.check);
     if (manifest.reload) rendered.reload = hookCommand(manifest.reload->command);
+    if (manifest.backup) {
+      rendered.dump = command(manifest.backup->dump);
+      rendered.load = command(manifest.backup->load);
+    }
     if (manifest.workdir) rendered.workdir = workdir(*manifest.workdir);
     for (const ConfigFile& file : manifest.config) addFile(file, rendered.files);
     std::sort(rendered.files.begin(), rendered.files.end(),

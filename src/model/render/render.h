@@ -106,7 +106,8 @@ struct Rendered {
   std::vector<std::string> live_exec;   // the same for liveness
   // The commands of hooks, `check` and `reload.run`; empty if the manifest has none.
   std::vector<std::string> pre_deploy, post_deploy, pre_start, check, reload;
-  std::string workdir;  // absolute; empty: the shim's default
+  std::vector<std::string> dump, load;  // of `backup`
+  std::string workdir;                  // absolute; empty: the shim's default
   // The values to mask: those of {{secret.NAME}}, and of the variables that `secrets` names, that
   // occur in this rendering or its facts.
   std::vector<std::string> secrets;

@@ -4,6 +4,8 @@
 #include <nlohmann/json.hpp>
 
 #include "base/url.h"
+#include "model/render/member_uses.h"
+#include "model/render/repository.h"
 #include "model/render/template_tags.h"
 
 namespace cctl {
@@ -26,22 +28,22 @@ void addNamedSecrets(std::string_view text, const SecretSources& defined, Secret
 // Defines each name that `text` uses and `defined` lacks as an entry of the collections.
 void addEntries(std::string_view text, const std::vector<SecretSource>& collections,
                 SecretSources& defined) {
-  Problems syntax;
-  for (const Tag& tag : scanTags(text, {}, syntax))
-    if (const std::vector<std::string> parts = splitName(tag.name);
-        tag.kind != TagKind::kComment && parts.size() > 1 && parts[0] == "secret")
-      defined.emplace(
-          parts[1],
-          SecretSource{
-              SecretSource::Kind::kEntry, parts[1], {}, collections.front().where, collections});
+  for (const std::string& name : membersNamedIn({{std::string(text), {}}}, "secret"))
+    defined.emplace(
+        name,
+        SecretSource{SecretSource::Kind::kEntry, name, {}, collections.front().where, collections});
 }
 
-// The secrets of the ingress are stored like the others, but are part of no rendering.
+// The secrets of the ingress and of backups are stored like the others, but are part of no
+// rendering.
 std::vector<TemplateText> textsWithSecrets(const Inventory& inventory, const Manifest& manifest,
                                            DeployHooks deploy_hooks) {
   std::vector<TemplateText> texts = templateTexts(manifest, inventory.templates, deploy_hooks);
   for (const std::string& name : ingressSecretsOf(manifest))
     texts.push_back({fmt::format("{{{{secret.{}}}}}", name), manifest.where});
+  if (manifest.backup)
+    for (TemplateText& text : repositoryTexts(manifest.backup->repository))
+      texts.push_back(std::move(text));
   return texts;
 }
 

@@ -14,6 +14,7 @@
 #include "ops/core/contacts.h"
 #include "ops/core/host_settings.h"
 #include "ops/core/observe.h"
+#include "ops/engine/backups.h"
 #include "ops/engine/data_presence.h"
 #include "ops/engine/deploy_hooks.h"
 #include "ops/engine/intents.h"
@@ -214,7 +215,7 @@ Result<std::vector<InstanceFailure>> runCommandsBefore(const WantedService& want
       std::ranges::none_of(observed, changes_user)) {
     CCTL_TRY(failures, checkRenderings(effects, intent.setting, renewedBy(planned.plan)));
   }
-  if (!failures.empty() || !wanted.hasHooks() || intent.instances.empty()) return failures;
+  if (!failures.empty() || !wanted.hasHooks() || !intent.canRunHooks()) return failures;
 
   CCTL_TRY(const auto failure, runPreDeploy(effects, planned, wanted.options.repeat_hooks));
   if (failure) failures.push_back(*failure);
@@ -226,7 +227,9 @@ void runCommandsAfter(GroupRun& run, const Change& change, const std::vector<Pla
   if (services.front().options.canary_only) return;
   for (size_t i = 0; i < plans.size(); ++i) {
     DeployOutcome& outcome = run.outcomes[i];
-    if (!services[i].hasHooks() || outcome.planned.placement.empty()) continue;
+    if (!services[i].hasHooks() || !plans[i].intent.canRunHooks() ||
+        outcome.planned.placement.empty())
+      continue;
     const Placed& where = outcome.planned.placement.front();
     const HookResult result = runPostDeploy(Effects(run.operation, change.lease(outcome.service)),
                                             plans[i].intent.setting, where);
@@ -285,6 +288,8 @@ Result<void> executePlans(GroupRun& run, const Change& change, const std::vector
   if (std::ranges::none_of(done,
                            [](const auto& one) { return one.error || !one.failures.empty(); }))
     runCommandsAfter(run, change, plans);
+  for (size_t i = 0; i < plans.size(); ++i)
+    run.outcomes[i].backups = makeFirstBackups(operation, plans[i], done[i]);
   return {};
 }
 

@@ -77,7 +77,7 @@ std::vector<std::string> routeChanges(const ServiceName& service, std::vector<Ht
 // The work that replaces no instance.
 void addOtherWork(const WantedService& wanted, const SeenPlan& seen, ServicePlan& plan) {
   const Desired& desired = seen.planned.snapshot.desired;
-  if (wanted.hasHooks() && !seen.planned.intent.instances.empty())
+  if (wanted.hasHooks() && seen.planned.intent.canRunHooks())
     plan.hooks = dueHooks(wanted.manifest().hooks, desired, seen.hooks, wanted.version.str(),
                           wanted.options.repeat_hooks);
   if (wanted.options.canary_only) std::erase(plan.hooks, DeployHook::kPostDeploy);

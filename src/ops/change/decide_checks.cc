@@ -16,6 +16,7 @@
 #include "ops/ingress/ingress_rules.h"
 #include "ops/ingress/passing_routes.h"
 #include "ops/plan/ownership.h"
+#include "ops/plan/restore_plan.h"
 #include "ops/plan/work_in_progress.h"
 #include "protocol/ingress.h"
 #include "protocol/runs.h"
@@ -231,7 +232,7 @@ void dataIsKept(Check& c) {
     return;
   }
   for (const auto& [id, handover] : planned.intent.handovers)
-    if (!handover.copies_data)
+    if (!handover.copies_data && !handover.restore)
       c.warn(id.text(),
              fmt::format("moves without its data on {}: {}", handover.from, kWhatIsLost));
 }
@@ -253,6 +254,41 @@ void dataCanBeCopied(Check& c) {
                                          fmt::join(source.outside_links, ", ")));
   }
   c.require(checkCopies(c.seen.plan->copies, c.wanted.options.accept_links));
+}
+
+void backupsAreUnderstood(Check& c) {
+  const std::optional<BackupSettings>& backup = c.manifest().backup;
+  if (!backup || !c.wanted.from_checkout) return;
+  if (backup->stopsInstance())
+    c.warn(c.wanted.service.str(),
+           fmt::format("each backup stops its instance, for up to {} besides the restart; `dump` "
+                       "and `live` need no stop",
+                       formatDuration(backup->max_stop)));
+  if (const auto uncovered = storageWithoutBackup(c.manifest()); !uncovered.empty())
+    c.warn(c.wanted.service.str(),
+           fmt::format("its backups do not cover {}", fmt::join(uncovered, ", ")));
+  for (const Placed& one : c.planned().intent.awaiting_restore)
+    c.warn(one.instance.text(),
+           "has no data, and its repository has snapshots, so it is placed but not started");
+}
+
+void restoreIsSafe(Check& c) {
+  if (!c.wanted.restore) return;
+  const BackupSnapshot& snapshot = c.wanted.restore->snapshot;
+  const auto& [id, host] = c.intent().instances.front();
+  const Handover& handover = c.intent().handovers.at(id);
+  c.require(checkDataUnused(c.planned().snapshot.compared, {id, host}));
+  if (const auto kept = volumesKeptBy(snapshot, c.manifest());
+      !kept.empty() && handover.from != host && !handover.copies_data)
+    c.warn(id.text(),
+           fmt::format("these volumes are not in the snapshot, and cannot be copied from {}: {}",
+                       handover.from, fmt::join(kept, ", ")));
+  const Manifest loading = manifestForLoad(c.inventory(), c.manifest());
+  for (const Port& port : loading.ports)
+    if (snapshot.is_dump && (port.fixed || port.socket))
+      c.warn(id.text(), fmt::format("its port {} keeps its number during the load, so clients that "
+                                    "use neither a link nor a route can reach it",
+                                    port.name));
 }
 
 // ---- other services
@@ -413,6 +449,8 @@ constexpr CheckRow kChecks[] = {
     {Known::kPlan,       Applies::kToWork,  Severity::kWarning,  networkIsChosen},
     {Known::kPlan,       Applies::kToSpec,  Severity::kWarning,  hooksHaveRun},
     {Known::kPlan,       Applies::kToSpec,  Severity::kInvalid,  dataCanBeCopied},
+    {Known::kPlan,       Applies::kToWork,  Severity::kWarning,  backupsAreUnderstood},
+    {Known::kPlan,       Applies::kToSpec,  Severity::kInvalid,  restoreIsSafe},
     {Known::kPlan,       Applies::kToSpec,  Severity::kInvalid,  routesAreFree},
     {Known::kPlan,       Applies::kToSpec,  Severity::kInvalid,  localLinksHold},
     {Known::kPlan,       Applies::kToSpec,  Severity::kInvalid,  [](Check& c) { c.require(c.seen.plan->proxies_fit); }},

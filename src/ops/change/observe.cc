@@ -10,6 +10,7 @@
 #include "ops/commands/retire.h"
 #include "ops/core/contacts.h"
 #include "ops/core/host_settings.h"
+#include "ops/engine/backups.h"
 #include "ops/engine/data_copy.h"
 #include "ops/engine/data_presence.h"
 #include "ops/engine/intents.h"
@@ -121,6 +122,9 @@ Result<SeenPlan> observeRollout(Operation& operation, const Wanted& all,
     intent.setting.values = seen.values.revision;
   }
   CCTL_CHECK(planWithAdvice(operation, all, wanted, intent, seen));
+  CCTL_TRY(seen.planned.intent.awaiting_restore, findAwaitingRestore(operation, seen.planned));
+  if (!seen.planned.intent.awaiting_restore.empty())
+    seen.planned.plan = planChange(seen.planned.snapshot, seen.planned.intent);
   if (wanted.from_checkout) CCTL_CHECK(observeOrigin(operation, all, wanted, seen));
   if (wanted.stateful && seen.planned.snapshot.desired.version.empty()) {
     CCTL_TRY(seen.possible_former_names, findFormerNames(operation, wanted.service));

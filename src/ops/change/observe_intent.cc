@@ -7,8 +7,10 @@
 #include "ops/core/contacts.h"
 #include "ops/core/observe.h"
 #include "ops/core/render_context.h"
+#include "ops/engine/data_copy.h"
 #include "ops/masters/inventory_commit.h"
 #include "ops/plan/desired_edits.h"
+#include "ops/plan/restore_plan.h"
 #include "ops/plan/targets.h"
 
 namespace cctl::ops {
@@ -108,6 +110,22 @@ Result<Desired> readFollowed(Operation& operation, const WantedService& wanted) 
   return desired;
 }
 
+// A restore copies the data only for the sake of volumes that its snapshot lacks.
+Result<void> addRestore(Operation& operation, const WantedService& wanted, const Desired& desired,
+                        Intent& intent) {
+  const auto& [id, host] = intent.instances.front();
+  if (!desired.placement.contains(id.index))
+    return fail(Code::kStalePlan, "{} was not restored: it was removed meanwhile", id);
+  Handover& handover = intent.handovers.try_emplace(id, Handover{host}).first->second;
+  handover.restore = wanted.restore;
+  handover.copies_data &= !volumesKeptBy(wanted.restore->snapshot, wanted.manifest()).empty();
+  if (!handover.copies_data) return {};
+  CCTL_TRY(const protocol::DataInfo found,
+           inspectData(operation, handover.from, {operation.ref(id)}));
+  handover.copies_data = !found.empty && found.storage.absent.empty();
+  return {};
+}
+
 // Adds what follows from instances that change their host: a stopped one runs again if a move names
 // it, or if it leaves the host whose drain had stopped it. `--without-data` abandons unreachable
 // hosts.
@@ -115,6 +133,7 @@ Result<void> addMoves(Operation& operation, const WantedService& wanted, const D
                       const std::vector<Move>& moves, Intent& intent) {
   for (const auto& [index, host] : wanted.moves) intent.released.insert(index);
   std::set<HostName> lost;
+  const bool gives_up = wanted.options.without_data || wanted.restore;
   for (const Move& move : moves) {
     if (desired.held.contains(move.id.index)) {
       CCTL_TRY(const HostMark mark, readHostMark(operation.registers, move.from));
@@ -128,17 +147,17 @@ Result<void> addMoves(Operation& operation, const WantedService& wanted, const D
       if (!lost.insert(move.from).second) continue;
       if (!wanted.options.skip_unreachable) ++intent.limits.most_unreachable;
       // It may have taken new writes while the command waited for the lock.
-      if (wanted.options.without_data && operation.registers.leaseOn(move.id.service) != nullptr &&
+      if (gives_up && operation.registers.leaseOn(move.id.service) != nullptr &&
           operation.fleet.connectAgain(move.from, operation.cancel, Need::kPlaced))
         return fail(Code::kRefused, "{} was not moved: {} is back; run the same command again",
                     move.id, move.from);
     }
   }
-  CCTL_TRY(
-      intent.handovers,
-      findHandovers(
-          moves, {intent.stateful, wanted.manifest().isJob(), wanted.options.without_data}, lost));
-  return {};
+  CCTL_TRY(intent.handovers, findHandovers(moves,
+                                           {intent.stateful, wanted.manifest().isJob(), gives_up,
+                                            wanted.manifest().backup.has_value()},
+                                           lost));
+  return wanted.restore ? addRestore(operation, wanted, desired, intent) : Result<void>();
 }
 
 // Orphans on other hosts are removed too. Nothing belongs there, so none has to be reachable.

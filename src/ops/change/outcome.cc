@@ -43,12 +43,18 @@ void DeployOutcome::takeResult(const Planned& of, const PlanOutcome& done) {
   skipped.insert(skipped.end(), done.lost.begin(), done.lost.end());
 }
 
+std::vector<InstanceFailure> DeployOutcome::laterFailures() const {
+  std::vector<InstanceFailure> all = backups;
+  if (post_deploy) all.insert(all.begin(), *post_deploy);
+  return all;
+}
+
 ChangeEnd DeployOutcome::end() const {
   if (error) return ChangeEnd::of(error);
   std::vector<std::string> parts;
   for (const InstanceFailure& one : failures) parts.push_back(one.text());
   if (planned.canary_only) parts.emplace_back(kStoppedAfterCanary);
-  if (post_deploy) parts.push_back(post_deploy->problem);
+  for (const InstanceFailure& one : laterFailures()) parts.push_back(one.problem);
   for (const HostName& host : skipped) parts.push_back(fmt::format("left out: {}", host));
   return parts.empty() ? ChangeEnd()
                        : ChangeEnd{Ending::kPartial, fmt::format("{}", fmt::join(parts, "; "))};
@@ -70,6 +76,7 @@ DeployOutcome combineOutcomes(const DeployOutcomes& outcomes) {
     if (all.advice.empty()) all.advice = one.advice;
     if (all.shares.empty()) all.shares = one.shares;
     if (!all.post_deploy) all.post_deploy = one.post_deploy;
+    appendTo(all.backups, one.backups);
     all.instances += one.instances;
     all.ready += one.ready;
     all.canary_waits |= one.canary_waits;

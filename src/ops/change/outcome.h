@@ -26,6 +26,9 @@ struct DeployOutcome : ChangeOutcome {
   std::string advice;                  // on dependencies that are not deployed
   std::string shares;                  // of failed requests, on the new and the old instances
   std::optional<InstanceFailure> post_deploy;  // its failure; the rollout stays
+  std::vector<InstanceFailure> backups;        // that have failed or must be restored; the same
+
+  std::vector<InstanceFailure> laterFailures() const;  // those two
 
   void takeResult(const Planned& of, const PlanOutcome& done);
   // For the history. What the budgets of `upgrade` let pass is not all that was asked for.

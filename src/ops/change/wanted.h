@@ -49,9 +49,10 @@ struct WantedService {
 
   // The placement. With `moves`, only those instances change, and only their host.
   std::map<int, HostName> moves{};
-  std::optional<HostLoad> load{};      // for new instances; nullopt: as the registry says
-  bool has_canary = true;              // with `canary_only`; false: no instance changes
-  bool requires_dependencies = false;  // otherwise one that is not deployed only causes advice
+  std::optional<RestoreSource> restore{};  // the data of the one instance of `moves`
+  std::optional<HostLoad> load{};          // for new instances; nullopt: as the registry says
+  bool has_canary = true;                  // with `canary_only`; false: no instance changes
+  bool requires_dependencies = false;      // otherwise one that is not deployed only causes advice
 
   std::string retired{};  // for Goal::kNone: that it was, and what brings it back
   // Pure. Whether a plan stays within what the operator has seen.

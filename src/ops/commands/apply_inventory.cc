@@ -83,7 +83,7 @@ void addApplied(DeployOutcomes group, ApplyOutcome& all) {
         *std::ranges::find(all.proposal.services, one.service, &ServicePlan::service);
     all.any_applied |= !all.error && (plan.isGone() || plan.edited || plan.secrets_behind ||
                                       !plan.hooks.empty() || !one.plan.empty());
-    if (one.post_deploy) one.failures.push_back(*one.post_deploy);
+    appendTo(one.failures, one.laterFailures());
     all.services.push_back({plan.service, plan.version, plan.isGone(), std::move(one)});
   }
 }

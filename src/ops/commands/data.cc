@@ -261,7 +261,7 @@ Result<DataOutcome> importData(Operation& operation, const DataRequest& request)
     return pause([&]() -> Result<void> {
       if (found.in_place) CCTL_CHECK(stage());
       CCTL_TRY(outcome.set_aside,
-               installData(effects, host, request.id, outcome.summary.digest, request.volume));
+               installData(effects, host, request.id, outcome.summary, request.volume));
       return {};
     });
   };

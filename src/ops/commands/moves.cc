@@ -65,6 +65,7 @@ Result<WantedService> resolveMoves(Operation& operation, const MoveSettings& set
   wanted.options.is_step = true;
   wanted.inventory = {deployed.owner, deployed.inventory};
   wanted.version = moves.version;
+  wanted.restore = settings.restore;
   wanted.stateful |= deployed.manifest->stateful;
   CCTL_CHECK(resolveDeployedRelease(operation, wanted));
   return wanted;

@@ -25,6 +25,7 @@ struct MoveSettings : ChangeOptions {
   std::string action;
   bool only_there = false;  // not to another host when that one is closed meanwhile
   bool only_from = false;   // not what somebody else has moved away meanwhile
+  std::optional<RestoreSource> restore{};
 };
 
 using AllDesired = std::map<ServiceName, Desired>;

@@ -139,6 +139,9 @@ void addSettings(const GenerationSpec& running, const GenerationSpec& fresh, Dif
   say(running.udp_ports == fresh.udp_ports, "port protocols");
   say(running.links == fresh.links, "links");
   say(running.container == fresh.container, "container settings");
+  say(running.backup == fresh.backup, !running.backup ? "backups begin"
+                                      : !fresh.backup ? "backups end"
+                                                      : "backup settings");
 }
 
 void addChangedSecrets(const GenerationSpec& running, const GenerationSpec& fresh,
@@ -162,11 +165,19 @@ bool sameForService(GenerationSpec a, const GenerationSpec& b) {
 // Whether Effects::reconfigure() turns the one into the other, so that no restart is needed.
 bool differsOnlyInConfig(GenerationSpec running, const GenerationSpec& fresh) {
   running.config = fresh.config;
+  running.backup = fresh.backup;
   running.private_files = running.private_files || fresh.private_files;
   if (fresh.check) running.check = fresh.check;
   if (fresh.pre_start) running.pre_start = fresh.pre_start;
   if (fresh.reload) running.reload = fresh.reload;
   return sameForService(std::move(running), fresh);
+}
+
+// A secret that only `dump` uses also decides whether the config files are private.
+bool differsOnlyInBackup(GenerationSpec running, const GenerationSpec& fresh) {
+  running.private_files = fresh.private_files;
+  return std::exchange(running.backup, fresh.backup) != fresh.backup &&
+         sameForService(std::move(running), fresh);
 }
 
 // A default that only the host or the version of clusterctl decides is no reason for a restart.
@@ -195,6 +206,7 @@ std::string runText(const GenerationSpec& spec) {
 GenerationSpec withoutSecrets(GenerationSpec spec) {
   const std::vector<std::string> secrets = std::exchange(spec.secrets, {});
   spec.facts.clear();
+  spec.backup.reset();
   const auto hide = [&](std::string& text) { text = hideSecrets(text, secrets); };
   for (std::string& word : spec.argv) hide(word);
   for (auto& [name, value] : spec.env) hide(value);
@@ -242,6 +254,7 @@ Difference differenceOf(const GenerationSpec& running, const GenerationSpec& ren
   if (found.reasons.empty() && !sameForService(running, fresh))
     found.reasons.emplace_back("settings");
   found.config_only = !found.empty() && differsOnlyInConfig(running, fresh);
+  found.backup_only = differsOnlyInBackup(running, fresh);
   return found;
 }
 

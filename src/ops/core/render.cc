@@ -3,11 +3,13 @@
 #include <algorithm>
 #include <nlohmann/json.hpp>
 
+#include "base/digest.h"
 #include "model/config/limits.h"
 #include "model/config/spec.h"
 #include "model/core/host_paths.h"
 #include "model/core/secrets.h"
 #include "model/render/links.h"
+#include "model/render/repository.h"
 #include "model/render/secret_uses.h"
 #include "ops/core/difference.h"
 #include "ops/core/links.h"
@@ -101,6 +103,25 @@ void encodeCommands(const Manifest& manifest, const Rendered& rendered,
   if (!manifest.reload) return;
   spec.reload = timed(manifest.reload->command, rendered.reload);
   spec.reload_signal = manifest.reload->signal.value_or(0);
+}
+
+Result<protocol::BackupSpec> encodeBackup(const GenerationRequestInput& input,
+                                          const Rendered& rendered) {
+  const BackupSettings& backup = *input.manifest->backup;
+  CCTL_TRY(Repository repository, renderRepository(backup.repository, input.inventory->cluster,
+                                                   input.id, input.context->secrets));
+  const Json settings = Json::array(
+      {repository.url, repository.env, input.manifest->source.find("backup")->canonical()});
+  return protocol::BackupSpec{.repository = std::move(repository),
+                              .cron = backup.schedule.cron,
+                              .time_zone = backup.schedule.timezone,
+                              .timeout = backup.schedule.timeout.value_or(std::chrono::hours(12)),
+                              .keep_days = backup.keep_days,
+                              .dump = rendered.dump,
+                              .load = rendered.load,
+                              .volume = backup.volume,
+                              .max_stop = backup.stopsInstance() ? backup.max_stop : Millis(0),
+                              .digest = sha256Hex(dumpJson(settings))};
 }
 
 std::map<std::string, uint16_t> portNumbers(const std::map<std::string, int>& ports) {
@@ -223,6 +244,9 @@ static Result<OneOffRendering> renderWithHooks(const HostConnection& host,
   if (input.manifest->hasPrivateNetwork() && !spec.ports.empty())
     spec.container->address = host.published_address;
   spec.private_files = !secretsInFacts(spec.facts).empty();
+  if (input.manifest->backup && input.context != nullptr) {
+    CCTL_TRY(spec.backup, encodeBackup(input, rendered));
+  }
   storeLinks(std::move(links), spec);
   CCTL_CHECK(checkGenerationSize(spec));
   return OneOffRendering{std::move(spec), std::move(rendered.pre_deploy),
@@ -250,13 +274,16 @@ Result<OneOffRendering> renderOneOff(const HostConnection& host, GenerationReque
   if (!host.bare && input.manifest->container)
     CCTL_CHECK(checkFeatures(host, {protocol::kImageFeature}));
   // The shim replaces the generation's paths with the run's own.
-  return renderWithHooks(host, input, hooks);
+  CCTL_TRY(OneOffRendering rendering, renderWithHooks(host, input, hooks));
+  rendering.spec.backup.reset();
+  return rendering;
 }
 
 std::vector<std::string> featuresOf(const Inventory& inventory, const Manifest& manifest) {
   protocol::GenerationSpec spec;
   encodeManifest(inventory, manifest, spec);
   encodeCommands(manifest, {}, spec);
+  if (manifest.backup) spec.backup.emplace();
   if (manifest.workdir) spec.workdir = manifest.workdir->text;
   spec.private_files = !neededSecrets(inventory, manifest).empty();
   for (const ServiceLink& link : manifest.links)

@@ -41,13 +41,13 @@ Result<protocol::DataInfo> inspectData(Operation& operation, const HostName& nam
 }
 
 Result<std::string> installData(const Effects& effects, HostConnection& host, const InstanceId& id,
-                                const std::string& digest, const std::string& volume) {
+                                const protocol::DataSummary& copy, const std::string& volume) {
   Operation& operation = effects.operation();
   operation.reached("install data");
-  CCTL_TRY(auto installed,
-           host.shim->call<protocol::DataCommitReply>(
-               protocol::DataCommitRequest{operation.ref(id), digest, effects.caller(), volume},
-               Deadline::in(kCopySilence), operation.cancel));
+  CCTL_TRY(auto installed, host.shim->call<protocol::DataCommitReply>(
+                               protocol::DataCommitRequest{operation.ref(id), copy.digest,
+                                                           effects.caller(), volume, copy.backup},
+                               Deadline::in(kCopySilence), operation.cancel));
   return std::move(installed.set_aside);
 }
 
@@ -85,7 +85,7 @@ Result<void> copyData(const Effects& effects, const Move& move, const std::strin
   if (!sent) return fail(Code::kCorrupt, "{}: the shim did not ask for the data", move.to);
 
   const protocol::DataSummary& summary = **sent;
-  CCTL_TRY(const std::string set_aside, installData(effects, *target, move.id, summary.digest));
+  CCTL_TRY(const std::string set_aside, installData(effects, *target, move.id, summary));
   operation.events.step(
       move.id.text(),
       fmt::format("data copied and verified: {} in {}; {} keeps the original",

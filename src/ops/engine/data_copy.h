@@ -20,7 +20,8 @@ constexpr Millis kCopySilence{120'000};
 
 // Puts a staged copy in place. Returns the new path of the previous data, if there was any.
 [[nodiscard]] Result<std::string> installData(const Effects& effects, HostConnection& host,
-                                              const InstanceId& id, const std::string& digest,
+                                              const InstanceId& id,
+                                              const protocol::DataSummary& copy,
                                               const std::string& volume = {});
 
 // The target verifies the copy and sets its own data aside. The source is only read. It is no error

@@ -17,6 +17,10 @@ std::set<Placed> directoriesUsedBy(const Planned& planned) {
       (intent.action == Action::kDeploy && intent.manifest().hooks.pre_deploy &&
        intent.setting.version.str() != snapshot.desired.version))
     used = intent.reachable();
+  std::erase_if(used, [&intent = intent](const Placed& one) {
+    return std::ranges::count(intent.awaiting_restore, one) > 0 ||
+           (intent.handovers.contains(one.instance) && intent.handovers.at(one.instance).restore);
+  });
   for (const Move& move : itemsOf<CopyDataStep>(plan)) used.push_back({move.id, move.from});
   return {used.begin(), used.end()};
 }
@@ -36,9 +40,10 @@ Error dataIsAbsent(const Planned& planned, const Placed& where, const std::strin
       (isPlacedOn(desired, id.index, where.host) && !desired.spec_digest.empty());
   return {Code::kRefused,
           fmt::format("{0} was not changed, because its data on {1} is absent: {2}\nbring the data "
-                      "back, or restore a backup with 'clusterctl data import {0}'; {3} starts it "
+                      "back, or restore a backup with 'clusterctl data {4} {0}'; {3} starts it "
                       "with the directory as it is",
-                      id, where.host, why, withoutDataCommand(planned, where, can_start))};
+                      id, where.host, why, withoutDataCommand(planned, where, can_start),
+                      can_start && planned.intent.manifest().backup ? "restore" : "import")};
 }
 
 Error dataIsDisplaced(const Planned& planned, const Placed& where,

@@ -118,8 +118,10 @@ protocol::ReconfigureRequest Effects::rewriting(const Placed& where,
   request.check = files.check;
   request.pre_start = files.pre_start;
   request.private_files = files.private_files;
-  // Only a service with `reload` can get another spec without a new generation.
-  if (files.reload || files.reload_signal != 0) {
+  request.sets_backup = true;
+  request.backup = files.backup;
+  // Only a service with `reload` or `backup` can get another spec without a new generation.
+  if (files.reload || files.reload_signal != 0 || files.backup) {
     request.spec_digest = files.spec_digest;
     request.facts = files.facts;
   }

@@ -188,6 +188,8 @@ Result<void> recordOutcome(const Execution& run, const Planned& part, const Desi
                                 before.version.empty()
                                     ? placed
                                     : instancesNotIn(placed, placementOf(run.service(), before))));
+    if (!placed.empty())  // so that no command starts them empty
+      CCTL_CHECK(recordDataUse(run.operation.registers, part.intent.awaiting_restore));
   }
   return removes && left.placement.empty() && left.left_on.empty() ? run.effects.deleteRecords()
                                                                    : Result<void>();

@@ -35,6 +35,7 @@ Result<protocol::GenerationSpec> renderAgain(Operation& operation, const Manifes
   std::set<std::string> secrets(fresh.secrets.begin(), fresh.secrets.end());
   secrets.insert(running.secrets.begin(), running.secrets.end());
   fresh.secrets.assign(secrets.begin(), secrets.end());
+  fresh.backup = running.backup;
   return fresh;
 }
 

@@ -13,12 +13,20 @@ StepResult perform(const Execution& run, const RestartStep& step, const Progress
 StepResult perform(const Execution& run, const ReloadStep& step, const Progress& progress);
 StepResult perform(const Execution& run, const ResumeStep& step, const Progress& progress);
 StepResult perform(const Execution& run, const RevertStep& step, const Progress& progress);
+[[nodiscard]] Result<protocol::GenerationSpec> renderFor(const Execution& run, const Placed& where,
+                                                         int generation,
+                                                         const std::map<std::string, int>& ports,
+                                                         const EndpointsByService& endpoints);
 // Reads the endpoints before the plan, and finds out which of their ports answer.
 [[nodiscard]] Result<void> observeBefore(const Execution& run, const Plan& plan,
                                          Progress& progress);
 
 // steps_reconfigure.cc
 StepResult perform(const Execution& run, const ReconfigureStep& step, const Progress& progress);
+
+// steps_restore.cc
+StepResult perform(const Execution& run, const RestoreDataStep& step, const Progress& progress);
+StepResult perform(const Execution& run, const RevertDataStep& step, const Progress& progress);
 
 // steps_observe.cc
 StepResult perform(const Execution& run, const ObserveStep& step, const Progress& progress);

@@ -77,7 +77,7 @@ Result<void> drainFor(const Execution& run, const std::vector<OldGeneration>& it
 
 // A shim before 0.3.0 obeys a start without a quorum, which would write to the original.
 Result<void> checkSourceStayedDown(Operation& operation, const Move& move) {
-  if (operation.inventory().findHost(move.from) == nullptr) return {};
+  if (move.from == move.to || operation.inventory().findHost(move.from) == nullptr) return {};
   const auto report = reportOf(operation.fleet, move.from, move.id.service.str(), nullptr);
   const auto runs = [&](const protocol::InstanceStatus& status) {
     return status.index == move.id.index && (status.wanted || status.pid != 0);

@@ -36,17 +36,7 @@ void addAttempt(const InstanceId& id, Attempt attempt, Results& results) {
   if (attempt.failure) results.failures.push_back(std::move(*attempt.failure));
 }
 
-Result<protocol::GenerationSpec> renderFor(const Execution& run, const Placed& where,
-                                           int generation, const std::map<std::string, int>& ports,
-                                           const EndpointsByService& endpoints) {
-  CCTL_TRY(const RunSetting setting, withDeployedContext(run.operation, run.setting, {where}));
-  CCTL_TRY(const HostConnection* host, run.operation.fleet.await(where.host));
-  CCTL_TRY(auto spec,
-           renderGeneration(*host, setting.inputFor(where.instance, endpoints, generation, ports)));
-  CCTL_CHECK(chooseOutbound(run.operation, *host, run.lease != nullptr, spec));
-  CCTL_CHECK(prepareOutbound(run.operation, *host, spec));
-  return spec;
-}
+int reloadSignalOf(const ObservedInstance& one) { return one.difference.backup_only ? 0 : SIGHUP; }
 
 Result<protocol::StartReply> startNew(const Execution& run, const Placed& where,
                                       const std::vector<int>& avoid,
@@ -154,6 +144,18 @@ Result<void> startOld(const Execution& run, const OldGeneration& old) {
 
 }  // namespace
 
+Result<protocol::GenerationSpec> renderFor(const Execution& run, const Placed& where,
+                                           int generation, const std::map<std::string, int>& ports,
+                                           const EndpointsByService& endpoints) {
+  CCTL_TRY(const RunSetting setting, withDeployedContext(run.operation, run.setting, {where}));
+  CCTL_TRY(const HostConnection* host, run.operation.fleet.await(where.host));
+  CCTL_TRY(auto spec,
+           renderGeneration(*host, setting.inputFor(where.instance, endpoints, generation, ports)));
+  CCTL_CHECK(chooseOutbound(run.operation, *host, run.lease != nullptr, spec));
+  CCTL_CHECK(prepareOutbound(run.operation, *host, spec));
+  return spec;
+}
+
 Result<void> observeBefore(const Execution& run, const Plan& plan, Progress& progress) {
   CCTL_TRY(ServiceEndpoints before, readEndpoints(run.operation.registers, run.service()));
   progress.published = std::move(before.endpoints);
@@ -252,8 +254,12 @@ StepResult perform(const Execution& run, const ReloadStep& step, const Progress&
         CCTL_TRY(auto running, generationOn(run.operation, where, one.generation));
         CCTL_TRY(const auto fresh,
                  renderFor(run, where, one.generation, running.ports, *endpoints));
-        CCTL_CHECK(run.effects.reconfigure(where, fresh, SIGHUP));
-        run.operation.events.step(one.id.text(), fmt::format("reloaded on {}", one.host));
+        CCTL_CHECK(run.effects.reconfigure(where, fresh, reloadSignalOf(one)));
+        run.operation.events.step(
+            one.id.text(),
+            fmt::format("{} on {}",
+                        one.difference.backup_only ? "backup settings updated" : "reloaded",
+                        one.host));
         return running;
       });
   StepResult result;
@@ -278,7 +284,7 @@ StepResult perform(const Execution& run, const RevertStep& step, const Progress&
         if (previous == progress.results.previous_configs.end()) return {};
         const Placed where{one.id, one.host};
         if (readyFor(run.operation.fleet, where))
-          return run.effects.reconfigure(where, previous->second, SIGHUP);
+          return run.effects.reconfigure(where, previous->second, reloadSignalOf(one));
         CCTL_TRY(const auto reply, run.effects.restart(where, &previous->second));
         if (reply.state == protocol::InstanceState::kReady) return {};
         return fail(Code::kPartial, "{} on {} is not ready with its previous config: {}", one.id,

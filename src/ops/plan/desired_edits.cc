@@ -225,7 +225,7 @@ DesiredEdit recordMoves(std::vector<Move> moves) {
   return {[moves = std::move(moves)](Desired& desired) {
     for (const Move& move : moves) {
       desired.placement[move.id.index] = move.to.str();
-      desired.left_on.insert(move.from.str());
+      if (move.from != move.to) desired.left_on.insert(move.from.str());
       markCaughtUp(move.id.index, desired);
     }
   }};

@@ -20,6 +20,7 @@ struct HandoverRules {
   bool stateful = false;
   bool job = false;
   bool without_data = false;  // the operator accepts the loss of data on unreachable hosts
+  bool has_backups = false;
 };
 
 // kRefused if the data of a stateful instance is on one of the `unreachable` hosts.

@@ -114,6 +114,7 @@ PlanInput planInputOf(const Snapshot& snapshot, const Intent& intent) {
   for (const StateDifference& one : findDifferences(snapshot, nullptr))
     if (one.kind == Wrong::kUnrecordedStop) input.held.push_back(one.id.index);
   std::erase_if(input.held, [&](int index) { return intent.released.contains(index); });
+  for (const Placed& one : intent.awaiting_restore) std::erase(input.placement, one);
   if (!intent.isMove()) input.unseen = findUnseen(snapshot, intent);
   input.is_upgrade =
       !intent.isMove() && std::ranges::any_of(snapshot.compared, [](const auto& one) {

@@ -41,6 +41,7 @@ struct Intent {
   bool stateful = false;
   std::set<int> released{};  // were stopped for a drained host, which they now leave
   std::map<InstanceId, Handover> handovers{};
+  Placement awaiting_restore{};  // are placed, but not started
   // If set, it ends once so many instances have the new spec, and leaves the rollout open.
   std::optional<size_t> canary_only{};
 
@@ -48,6 +49,7 @@ struct Intent {
   const ServiceName& service() const { return setting.manifest->service; }
   bool isMove() const { return action == Action::kMove; }
   bool isRollout() const { return action == Action::kDeploy || isMove(); }
+  bool canRunHooks() const { return !instances.empty() && awaiting_restore.empty(); }
   bool skips(const HostName& host) const;
   Placement reachable() const;  // `instances`, except those on skipped hosts
 };

@@ -37,6 +37,8 @@ Wave undoWave(Progress& progress, const Step& step, size_t index) {
     wave.steps = {ResumeStep{stop->items}};
   else if (const auto* reload = std::get_if<ReloadStep>(&step))
     wave.steps = {RevertStep{reload->items}};
+  else if (const auto* restore = std::get_if<RestoreDataStep>(&step))
+    wave.steps = {RevertDataStep{restore->items, progress.first_there}};
   else if (const auto* restart = std::get_if<RestartStep>(&step))
     for (const OldGeneration& one : restart->items) progress.results.started.erase(one.id);
   return wave;

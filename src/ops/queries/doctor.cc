@@ -133,6 +133,11 @@ class Judge {
     judgeShim();
     judgeInstances();
     judgeUser();
+    if (auto saved = servicesWith([](const Manifest& one) {
+          return one.backup && !one.backup->repository.env.contains("PATH");
+        });
+        exam_.reply && exam_.reply->lacks_restic && !saved.empty())
+      add(Trouble::kNoRestic, Level::kBad).names = std::move(saved);
     if (exam_.lacks_proxy || !exam_.outdated_proxy.empty())
       add(Trouble::kNoProxy, Level::kBad, exam_.outdated_proxy);
     if (!exam_.containers.problem.empty())
@@ -413,6 +418,15 @@ std::vector<Finding> findRegistryTroubles(const Inventory& inventory,
         std::find(hosts.begin(), hosts.end(), HostName(member.member.host)) != hosts.end())
       findings.push_back(of(member.member.host, Trouble::kOtherDisk, Level::kBad, member.why));
   return findings;
+}
+
+std::vector<Finding> findMissingBackups(const Inventory& inventory) {
+  std::vector<std::string> names;
+  for (const auto& [name, manifest] : inventory.services)
+    if (manifest.stateful && !manifest.isJob() && manifest.source.find("backup") == nullptr)
+      names.push_back(name.str());
+  if (names.empty()) return {};
+  return {{HostName(), Trouble::kNoBackup, Level::kWarning, "", std::move(names)}};
 }
 
 std::vector<Finding> findTroubles(const Inventory& inventory, const HostExam& exam,

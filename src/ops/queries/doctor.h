@@ -69,6 +69,8 @@ enum class Trouble {
   kNoUser,            // names: services that name a user whom the host lacks; detail: the user
   kNotRoot,           // become: sudo, but the shim is not root; detail: whom it runs as
   kNoProxy,           // an ingress host lacks HAProxy, or has the old version in `detail`
+  kNoRestic,          // names: services with `backup` that may run there
+  kNoBackup,          // of no host; names: stateful services that do not set `backup`
   kContainers,        // detail: what a trial start showed, in the shim's words
   kExposedPort,       // detail: the problem and its remedy
   kProblem,  // of the common list; names: its subject and the next command; detail: its cause
@@ -101,5 +103,7 @@ std::vector<Finding> findTroubles(const Inventory& inventory, const HostExam& ex
 std::vector<Finding> findRegistryTroubles(const Inventory& inventory,
                                           const Result<RegistryReport>& registry,
                                           const std::vector<HostName>& hosts);
+
+std::vector<Finding> findMissingBackups(const Inventory& inventory);
 
 }  // namespace cctl::ops

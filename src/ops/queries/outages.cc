@@ -2,6 +2,7 @@
 
 #include "model/config/master_service.h"
 #include "ops/plan/failover_plan.h"
+#include "ops/plan/restore_plan.h"
 
 namespace cctl::ops {
 
@@ -24,6 +25,9 @@ std::string outageNote(const Inventory& inventory, const ServiceName& service,
   if (manifest != nullptr && manifest->failover && loss.is_certain && loss.moves_by_itself)
     return fmt::format("{}: failover is due {} after the last heartbeat", fmt::join(lost, ", "),
                        formatDuration(manifest->failover->after));
+  if (manifest != nullptr && manifest->backup)
+    return fmt::format("{}: if the host is lost for good, {}", fmt::join(lost, ", "),
+                       howToRestore(*manifest, lost.front(), host));
   return fmt::format("{}: to move {}, {}", fmt::join(lost, ", "), lost.size() == 1 ? "it" : "them",
                      howToMove(manifest, service, host));
 }

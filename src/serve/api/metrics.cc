@@ -110,6 +110,14 @@ void addServiceMetrics(const ServiceName& name, const ServiceSummary& service, E
     if (row.status == nullptr) continue;
     out.add("instance_restarts_total", "Automatic restarts since a command started the instance.",
             instance, row.status->restarts);
+    if (const auto& backup = row.status->backup) {
+      const protocol::BackupSuccess last = backup->last.value_or(protocol::BackupSuccess());
+      out.add("backup_last_success_timestamp_seconds",
+              "When the last successful backup began; 0 without one.", instance,
+              secondsOf(last.at.time_since_epoch()));
+      out.add("backup_last_success_bytes", "The size of the data in the last successful backup.",
+              instance, last.bytes);
+    }
     if (!row.status->job || !row.status->job->last_run) continue;
     const protocol::JobRun& run = *row.status->job->last_run;
     out.add("job_last_run_succeeded", "Whether the job's last run succeeded.", instance,

@@ -577,7 +577,7 @@ components:
           anyOf:
             - enum: [no-quorum, no-leader, brake, failover-paused, inventory, host, disk, registry, service-down, rollout,
                      canary, instance, crashing, missed-run, difference, certificate, route, data, blocked, errors,
-                     undelivered, locked-out]
+                     backup, undelivered, locked-out]
             - {type: string, pattern: ^alert/, description: "alert/EVENT, an open alert that no other problem explains"}
         severity: {enum: [critical, warning]}
         service: {type: string, description: Empty if the problem is not about a service}
@@ -665,6 +665,16 @@ components:
         restarts: {type: integer}
         note: {type: string}
         status_text: {type: string}
+        backup:
+          type: object
+          description: Only for an instance with `backup`.
+          properties:
+            last: {type: object, description: "The last success: snapshot, at, took and bytes."}
+            failure: {type: string}
+            failing_since: {type: string}
+            overdue_at: {type: string}
+            running: {type: boolean}
+            paused: {type: boolean}
         total_rss: {type: integer}
         total_cpu: {type: integer}
         last_exit: {$ref: "#/components/schemas/Exit"}

@@ -28,7 +28,7 @@ struct RemoteShape {
 
 // Never add an option that names a file or a program, or that selects other services than the
 // operands do.
-constexpr std::array<RemoteShape, 8> kRemoteShapes = {{
+constexpr std::array<RemoteShape, 9> kRemoteShapes = {{
     {"deploy", true, OperandShape::kServiceAndVersion,
      "--skip-unreachable --no-rollback --force --version-only --timings --without-data "
      "--accept-links --canary-only --run-hooks"},
@@ -38,6 +38,7 @@ constexpr std::array<RemoteShape, 8> kRemoteShapes = {{
      "--from= --to= --skip-unreachable --without-data --accept-links", true},
     {"drain", true, OperandShape::kHost,
      "--stop --leave --keep-data --skip-unreachable --without-data --accept-links", true},
+    {"data backup", true, OperandShape::kTarget, ""},
     {"status", false, OperandShape::kTarget, "--strict"},
     {"logs", false, OperandShape::kTarget,
      "--host= --lines= --since= --until= --grep= --context= --follow"},
@@ -46,7 +47,7 @@ constexpr std::array<RemoteShape, 8> kRemoteShapes = {{
 
 const RemoteShape* findRemoteShape(const std::vector<std::string>& words) {
   for (const RemoteShape& shape : kRemoteShapes)
-    if (words.size() == 1 && words[0] == shape.name) return &shape;
+    if (std::ranges::equal(words, splitAt(shape.name, " "))) return &shape;
   return nullptr;
 }
 
@@ -79,7 +80,7 @@ Json remoteCommandJson(const RemoteCommand& command) {
   const CommandCall& call = command.call;
   const ClientTerminal terminal = call.terminal.value_or(ClientTerminal());
   return {{"format", kRemoteCommandFormat},
-          {"command", call.words.front()},
+          {"command", fmt::format("{}", fmt::join(call.words, " "))},
           {"operands", call.operands},
           {"options", call.options},
           {"dry_run", call.dry_run},
@@ -132,7 +133,9 @@ Result<RemoteCommand> decodeRemoteCommand(const std::string& line) {
   CommandCall& call = command.call;
   ClientTerminal& terminal = call.terminal.emplace();
   try {
-    json.at("command").get_to(call.words.front());
+    const std::string name = json.at("command");
+    const std::vector<std::string_view> words = splitAt(name, " ");
+    call.words = {words.begin(), words.end()};
     json.at("operands").get_to(call.operands);
     json.at("options").get_to(call.options);
     json.at("dry_run").get_to(call.dry_run);

@@ -4,6 +4,7 @@
 #include <nlohmann/json.hpp>
 
 #include "model/config/master_service.h"
+#include "ops/plan/failover_plan.h"
 #include "ops/queries/outages.h"
 #include "serve/core/service_problems.h"
 
@@ -88,6 +89,13 @@ void addAffected(const ClusterSummary& summary, const HostView& host, ClusterPro
     if (!is_here || manifest == nullptr || !manifest->place.count ||
         (manifest->failover && moves_by_itself) || problem.next.size() > kMostStepsOfHost)
       continue;
+    if (manifest->backup) {
+      for (const Placed& one : ops::findLostInstances(name, desired, {host.name}))
+        problem.next.push_back(
+            commandStep(fmt::format("Restore {} on another host", one.instance),
+                        fmt::format("data restore {} --skip-unreachable", one.instance)));
+      continue;
+    }
     std::map<std::string, std::string> options = {{"from", host.name.str()},
                                                   {"skip_unreachable", "true"}};
     if (manifest->stateful) options["without_data"] = "true";

@@ -78,6 +78,7 @@ class ServiceProblems {
     const auto& differences = summary_.snapshot->differences;
     if (const auto lasting = differences.find(name_); lasting != differences.end())
       for (const LastingDifference& one : *lasting->second) addDifference(one);
+    for (const InstanceRow& row : service_.instances) addBackup(row);
     addBlocked();
     addRouteErrors();
     if (isMasterService(*summary_.snapshot->inventory, name_)) addLockedOut();
@@ -143,9 +144,10 @@ class ServiceProblems {
                               desired().moving.contains(row.index));
     if (status != nullptr && status->awaits_data) {
       add("data",
-          fmt::format("{0}; it starts when its volume is back, or after 'clusterctl data import "
+          fmt::format("{0}; it starts when its volume is back, or after 'clusterctl data {2} "
                       "{1}'. To give that data up, run 'clusterctl start {1} --without-data'",
-                      status->note, InstanceId{name_, row.index}),
+                      status->note, InstanceId{name_, row.index},
+                      hasBackups() ? "restore" : "import"),
           status->since, {commandStep("See its copies", "data list " + name_.str())});
       found_.back().critical = true;
     } else if (!trouble.empty() && desired().isRetired()) {
@@ -158,6 +160,10 @@ class ServiceProblems {
       const bool is_master = isMasterService(*summary_.snapshot->inventory, name_);
       add("instance", trouble, std::nullopt,
           {commandStep("Start it", is_master ? "serve --install" : "apply " + name_.str())});
+      if (hasBackups())
+        found_.back().next.push_back(
+            commandStep("If its data is gone, restore it",
+                        "data restore " + InstanceId{name_, row.index}.text()));
     } else if (!trouble.empty()) {
       add("instance", trouble, status->since,
           status->waits ? std::vector{commandStep("Confirm it", "sync")}
@@ -181,6 +187,28 @@ class ServiceProblems {
       return;
     }
     if (status != nullptr && status->crashes) found_.back().count = status->crashes->count;
+  }
+
+  bool hasBackups() const {
+    const Manifest* manifest = summary_.snapshot->manifestOf(name_);
+    return manifest != nullptr && manifest->backup;
+  }
+
+  // An instance that does not run has its own problem, or was stopped on purpose.
+  void addBackup(const InstanceRow& row) {
+    if (row.condition != Condition::kReady || row.status == nullptr || !row.status->backup) return;
+    const protocol::BackupStatus& backup = *row.status->backup;
+    const bool has_failed = !backup.failure.empty();
+    if (!has_failed && summary_.now < backup.overdue_at) return;
+    const std::string last = backup.last ? "the last success was at " + formatTime(backup.last->at)
+                                         : "none has succeeded";
+    found_.push_back({"backup", false,
+                      has_failed ? fmt::format("its backup failed ({}): {}", last, backup.failure)
+                                 : "its backup is overdue; " + last,
+                      std::string(row.host), name_.str(), row.index,
+                      has_failed ? backup.failing_since : backup.overdue_at,
+                      std::vector{commandStep(
+                          "Try it now", "data backup " + InstanceId{name_, row.index}.text())}});
   }
 
   // If it has one cause, the problem of that host or instance stands for it.
@@ -216,7 +244,8 @@ class ServiceProblems {
     return target != summary_.services.end() &&
            std::ranges::any_of(target->second.instances, [&](const InstanceRow& row) {
              return row.index == endpoint.index && row.status != nullptr &&
-                    row.condition != Condition::kReady;
+                    (row.condition != Condition::kReady ||
+                     (row.status->backup && row.status->backup->running));
            });
   }
 

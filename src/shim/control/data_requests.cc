@@ -9,6 +9,7 @@
 #include "model/core/host_paths.h"
 #include "model/core/names.h"
 #include "protocol/events.h"
+#include "shim/backup/replacement.h"
 #include "shim/control/heartbeat.h"
 #include "shim/data/archive.h"
 #include "shim/data/copies.h"
@@ -34,6 +35,9 @@ Result<void> checkMayCopy(const Parts& parts, const protocol::InstanceRef& insta
                           const protocol::Caller& caller, bool may_run = false) {
   CCTL_CHECK(parseInstanceId(instanceText(instance)));
   CCTL_CHECK(parts.supervisor.fence(instance.service, caller));
+  if (isRestoreIncomplete(parts.host.root, instance))
+    return fail(Code::kRefused, "a restore of {} is in progress, or is being undone",
+                instanceText(instance));
   if (may_run) return {};
   for (const RunInProgress& run : runsInProgress(parts.host.root, instance.service))
     if (run.mayUse(instance.index))
@@ -193,7 +197,10 @@ KeptRequest beginDataRead(const Parts& parts, Workers& workers,
   const auto begun = read->begin(
       workers, [dir, root = parts.host.root, request](int out) -> Result<protocol::DataSummary> {
         CCTL_CHECK(finishSwap(root, request.instance));
-        return packTree(dir, out, accountsOfData(root, request.instance), request.live);
+        CCTL_TRY(protocol::DataSummary summary,
+                 packTree(dir, out, accountsOfData(root, request.instance), request.live));
+        summary.backup = readStorageRecord(root, request.instance).backup;
+        return summary;
       });
   if (!begun) return reject(responder, begun.error());
   read->onDrained();
@@ -250,11 +257,15 @@ KeptRequest beginDataCommit(const Parts& parts, Workers& workers,
   std::string text = "install copied data";
   if (!reply->set_aside.empty()) text += "; the previous data is in " + reply->set_aside;
   journalDataChange(host, request.instance, request.caller, std::move(text));
-  const auto sync = [root = host.root, ref = request.instance, to, reply]() -> Result<std::string> {
+  const auto sync = [root = host.root, ref = request.instance, to, reply,
+                     backup = request.backup]() -> Result<std::string> {
     CCTL_CHECK(finishSwap(root, ref));
     CCTL_CHECK(syncDir(paths::dataDir(root, ref.service, ref.index)));
     CCTL_CHECK(syncDir(paths::instanceDir(root, ref.service, ref.index)));
     CCTL_CHECK(acceptStorage(root, ref, to->dir));
+    if (backup != protocol::BackupRecord())
+      CCTL_CHECK(
+          editStorageRecord(root, ref, [&](StorageRecord& record) { record.backup = backup; }));
     return payloadOf(reply);
   };
   const auto done = [&host, ref = request.instance, responder](const Result<std::string>& payload) {

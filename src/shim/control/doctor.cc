@@ -15,6 +15,7 @@
 #include "base/text.h"
 #include "model/core/host_paths.h"
 #include "shim/install/boot_hook.h"
+#include "shim/launch/host_plans.h"
 #include "shim/nat/host_setup.h"
 #include "shim/os/sealed_file.h"
 #include "shim/releases/generation_files.h"
@@ -209,6 +210,7 @@ std::pair<int, int> parseLocalPortRange(std::string_view text) {
 protocol::DoctorReply examineHost(const Host& host, const std::string& proc) {
   protocol::DoctorReply reply;
   reply.now = host.loop.clock().wall();
+  reply.lacks_restic = planRestic({}, {}).path.empty();
   const BootHook hook = findBootHook(host.root, host.identity.cluster, proc);
   reply.boot_hook = kindName(hook.kind);
   reply.boot_hook_problem = hook.reason;

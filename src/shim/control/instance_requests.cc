@@ -1,6 +1,7 @@
 #include "shim/control/instance_requests.h"
 
 #include "protocol/generation_spec.h"
+#include "shim/control/backup_requests.h"
 #include "shim/control/heartbeat.h"
 #include "shim/control/log_search.h"
 #include "shim/control/record_requests.h"
@@ -110,18 +111,27 @@ KeptRequest onCoreRead(const Parts& parts, const CoreReadRequest& request,
   return nullptr;
 }
 
+template <typename T>
+void addAfterRestore(Router& router, const Parts& parts, Restores& restores,
+                     KeptRequest (*handler)(const Parts&, const T&, const Responder&)) {
+  router.add<T>([&parts, &restores, handler](const T& request, const Responder& responder) {
+    return afterRestore(parts, restores, request.instance, request.caller, responder,
+                        std::bind_front(handler, std::cref(parts), request, responder));
+  });
+}
+
 }  // namespace
 
-void addInstanceRequests(Router& router, const Parts& parts) {
+void addInstanceRequests(Router& router, const Parts& parts, Restores& restores) {
   router.add(parts, onAllocate);
   router.add(parts, onPrepare);
   router.add(parts, onGeneration);
-  router.add(parts, onStart);
+  addAfterRestore(router, parts, restores, onStart);
   router.add(parts, onStop);
-  router.add(parts, onRestart);
+  addAfterRestore(router, parts, restores, onRestart);
   router.add(parts, onSignal);
   router.add(parts, onReconfigure);
-  router.add(parts, onForget);
+  addAfterRestore(router, parts, restores, onForget);
   router.add(parts, onFence);
   router.add(parts, onLogs);
   router.add(parts, onCores);

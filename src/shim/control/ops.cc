@@ -10,6 +10,7 @@
 #include "protocol/data_copy.h"
 #include "protocol/features.h"
 #include "protocol/stored_secrets.h"
+#include "shim/control/backup_requests.h"
 #include "shim/control/boot_check.h"
 #include "shim/control/container_requests.h"
 #include "shim/control/data_requests.h"
@@ -64,7 +65,8 @@ Ops::Ops(Host& host, Supervisor& supervisor, Acceptor& acceptor, Names& names, S
       reach_(host.loop, std::bind_front(&Ops::onReachChange, this)),
       links_(host, supervisor, names, runs_, reach_, records_, facts_.digest),
       ingress_(router_, parts_, names, reach_, records_),
-      workers_(host.loop) {
+      workers_(host.loop),
+      restores_(host, supervisor) {
   host.blocked = std::bind_front(&ReachWatch::blocked, &reach_);
   host.state.onTouch([this] { onStateChange(); });
   add(&Ops::hello);
@@ -85,13 +87,14 @@ Ops::Ops(Host& host, Supervisor& supervisor, Acceptor& acceptor, Names& names, S
   add(&Ops::shutdown);
   addRetired();
   addReleaseRequests(router_, parts_);
-  addInstanceRequests(router_, parts_);
+  addInstanceRequests(router_, parts_, restores_);
   addRunRequests(router_, parts_, runs_, links_);
   addLinkRequests(router_, links_);
   addRecordRequests(router_, parts_, records_, links_);
   addContainerRequests(router_, parts_);
   addSecretRequests(router_, parts_);
   addDataRequests(router_, parts_, workers_);
+  addBackupRequests(router_, parts_, restores_, workers_);
 }
 
 void Ops::resumeAlerts() {

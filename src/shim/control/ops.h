@@ -11,6 +11,7 @@
 #include "protocol/names_patch.h"
 #include "protocol/session.h"
 #include "registry/acceptor_store.h"
+#include "shim/backup/restores.h"
 #include "shim/control/control_server.h"
 #include "shim/control/hooks.h"
 #include "shim/control/monitor_requests.h"
@@ -52,6 +53,7 @@ class Ops {
   Links& links() { return links_; }
   Ingress& ingress() { return ingress_; }
   Records& records() { return records_; }
+  Restores& restores() { return restores_; }
 
   void onStateChange() {
     monitor_.onStateChange();
@@ -107,6 +109,7 @@ class Ops {
   Links links_;
   Ingress ingress_;
   Workers workers_;
+  Restores restores_;
   bool flush_due_ = false;
   bool trim_due_ = false;
 };

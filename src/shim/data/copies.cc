@@ -2,6 +2,7 @@
 
 #include "base/file.h"
 #include "model/core/host_paths.h"
+#include "shim/backup/replacement.h"
 #include "shim/data/archive.h"
 #include "shim/data/staging.h"
 #include "shim/data/volumes_mark.h"
@@ -51,6 +52,8 @@ Result<protocol::DataInfo> inspectDataCopy(const std::string& root,
   addRoomForCopy(root, request.instance, to, info);
   info.is_noted = readStorageRecord(root, request.instance).stateful;
   if (request.set_aside.empty()) info.storage = examineStorage(root, request.instance, request.use);
+  if (isRestoreIncomplete(root, request.instance))
+    info.storage.absent = "a restore is in progress, or is being undone";
   return info;
 }
 

@@ -19,7 +19,7 @@ struct WorkerOutcome {
   bool succeeded;
   Code code;
   size_t size;
-  std::array<char, 16u << 10> text;  // the payload or the error's message
+  std::array<char, 4u << 20> text;  // the payload or the error; unused pages cost nothing
 };
 
 std::shared_ptr<WorkerOutcome> mapWorkerOutcome() {

@@ -13,7 +13,7 @@ namespace cctl::shim {
 
 class Worker {
  public:
-  // Returns a reply's payload, of a few kilobytes at most.
+  // Returns a reply's payload, of 4 MiB at most.
   using Work = std::function<Result<std::string>()>;
   using Done = std::function<void(const Result<std::string>&)>;
   struct Options {

@@ -65,6 +65,12 @@ Launch planTool(std::vector<std::string> argv) {
   return planForShim(Purpose::kTool, std::move(argv), baseEnvironment(thisUser()));
 }
 
+Launch planRestic(std::vector<std::string> arguments, std::map<std::string, std::string> env) {
+  arguments.insert(arguments.begin(), "restic");
+  env.merge(baseEnvironment(thisUser()));
+  return planForShim(Purpose::kRestic, std::move(arguments), std::move(env));
+}
+
 // It gets the shim's own environment, which may configure the NSS modules.
 Launch planLookup(std::vector<std::string> argv) {
   std::map<std::string, std::string> env{{"PATH", kDefaultSearchPath}};

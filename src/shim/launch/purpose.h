@@ -12,6 +12,8 @@ enum class Purpose {
   kCheck,
   kRun,  // a deploy hook, or `clusterctl run`
   kRunInside,
+  kDump,  // and `load`
+  kRestic,
   kTool,    // an alert program, the reload of a view, `haproxy -c`
   kLookup,  // a query of the name service switch
   kForwarder,
@@ -50,6 +52,8 @@ constexpr PurposeRules rulesOf(Purpose purpose) {
     case Purpose::kCheck:     return {Place::kBeside,   Lifetime::kKilled,  true,    false};
     case Purpose::kRun:       return {Place::kBeside,   Lifetime::kKept,    true,    false};
     case Purpose::kRunInside: return {Place::kInside,   Lifetime::kKept,    true,    false};
+    case Purpose::kDump:      return {Place::kInside,   Lifetime::kKilled,  true,    false};
+    case Purpose::kRestic:    return {Place::kHost,     Lifetime::kKilled,  false,   false};
     case Purpose::kTool:      return {Place::kHost,     Lifetime::kFree,    false,   false};
     case Purpose::kLookup:    return {Place::kHost,     Lifetime::kKilled,  false,   false};
     case Purpose::kForwarder: return {Place::kHost,     Lifetime::kAdopted, false,   false};

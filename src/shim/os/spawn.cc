@@ -124,6 +124,8 @@ struct ChildNotes {
   Limits lowered;
 };
 
+ChildNotes* notes_page = nullptr;
+
 struct LimitKind {
   const char* name;
   __rlimit_resource resource;
@@ -143,13 +145,13 @@ constexpr std::array<const char*, kSteps> kStepNames = {
 // Written by the child and read once it has exec'ed or ended: it shares this page even where the
 // sanitizers' builds give it a copy of all other memory.
 ChildNotes& sharedNotes() {
-  static ChildNotes& notes = [&]() -> ChildNotes& {
+  if (notes_page == nullptr) {
     void* const page = ::mmap(nullptr, sizeof(ChildNotes), PROT_READ | PROT_WRITE,
                               MAP_SHARED | MAP_ANONYMOUS, -1, 0);
     if (page == MAP_FAILED) std::abort();  // at the first start: without a page nothing works
-    return *new (page) ChildNotes;
-  }();
-  return notes;
+    notes_page = new (page) ChildNotes;
+  }
+  return *notes_page;
 }
 
 // The parent waits until the child has exec'ed (CLONE_VFORK) in the parent's own memory (CLONE_VM):
@@ -421,6 +423,9 @@ void keepInheritedFiles() {
 }
 
 void closeFilesBut(int kept) {
+  // The copy may spawn too, and must share neither of these with its parent.
+  placeholder().reset();
+  notes_page = nullptr;
   for (const int fd : ownFiles())
     if (fd != kept) ::close(fd);
 }

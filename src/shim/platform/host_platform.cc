@@ -2,13 +2,16 @@
 
 #include <random>
 
+#include "shim/backup/host_tools.h"
 #include "shim/platform/host_driver.h"
 #include "shim/platform/host_storage.h"
 
 namespace cctl::shim {
 
 HostPlatform::HostPlatform(Host& host)
-    : storage_(makeHostStorage(host)), driver_(makeHostDriver(host, *storage_)) {
+    : storage_(makeHostStorage(host)),
+      driver_(makeHostDriver(host, *storage_)),
+      backup_tools_(makeBackupTools(host)) {
   const auto on_state_change = [&host](const protocol::InstanceRef& ref) {
     if (host.on_state_change) host.on_state_change(ref);
   };
@@ -16,6 +19,7 @@ HostPlatform::HostPlatform(Host& host)
       .loop = host.loop,
       .storage = *storage_,
       .driver = *driver_,
+      .backup_tools = *backup_tools_,
       .sockets = host.sockets,
       .host = host.identity.host,
       .advertise = host.identity.advertise,

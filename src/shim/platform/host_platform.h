@@ -7,6 +7,7 @@
 
 namespace cctl::shim {
 
+class BackupTools;
 class Driver;
 struct Platform;
 class Storage;
@@ -22,6 +23,7 @@ class HostPlatform {
  private:
   std::unique_ptr<Storage> storage_;
   std::unique_ptr<Driver> driver_;
+  std::unique_ptr<BackupTools> backup_tools_;
   std::unique_ptr<Platform> platform_;
 };
 

@@ -171,6 +171,18 @@ Result<void> checkJobFields(const GenerationSpec& spec) {
   return {};
 }
 
+Result<void> checkBackupFields(const GenerationSpec& spec) {
+  if (!spec.backup) return {};
+  const protocol::BackupSpec& backup = *spec.backup;
+  const bool has_volume = spec.container && spec.container->volumes.contains(backup.volume);
+  if (!spec.stateful || spec.schedule || backup.dump.empty() != backup.load.empty() ||
+      (!backup.volume.empty() && !has_volume) || backup.timeout.count() < 1 ||
+      backup.timeout > kLongest || backup.max_stop.count() < 0 ||
+      backup.max_stop > std::chrono::hours(1))
+    return fail(Code::kBadInput, "the backup settings are invalid");
+  return {};
+}
+
 Result<void> checkContainer(const GenerationSpec& spec) {
   if (!spec.container) return {};
   if (spec.no_release || !spec.shared.empty() || !spec.sockets.empty())
@@ -358,6 +370,7 @@ Result<void> checkSpec(const GenerationSpec& spec) {
   CCTL_CHECK(checkHookCommands(spec));
   CCTL_CHECK(checkLinks(spec));
   CCTL_CHECK(checkJobFields(spec));
+  CCTL_CHECK(checkBackupFields(spec));
   CCTL_CHECK(checkWorkingPaths(spec));
   CCTL_CHECK(checkContainer(spec));
   return checkConfig(spec.config);

@@ -9,6 +9,7 @@
 #include "base/file.h"
 #include "model/core/host_paths.h"
 #include "shim/data/disk_swap.h"
+#include "shim/decide/backup_rules.h"
 #include "shim/storage/compare.h"
 #include "shim/storage/mount_table.h"
 #include "shim/storage/owners.h"
@@ -38,6 +39,23 @@ void noteSpec(const GenerationSpec& spec, StorageRecord& record) {
   record.moved_to.clear();
 }
 
+std::string backedUpDir(const StorageRecord& record) {
+  const std::string& data = record.places.front().path;
+  return record.backup.volume.empty() ? data : paths::join(data, record.backup.volume);
+}
+
+// A database would fill the directory again, and the result would look like its data.
+bool hasLostBackedUpFiles(const StorageRecord& record, const GenerationSpec& spec,
+                          const StoragePlaces& found) {
+  const StoragePlace* before = findPlace(record.places, backedUpDir(record));
+  const StoragePlace* now =
+      findPlace(found, spec.backup && !spec.backup->volume.empty()
+                           ? paths::join(record.places.front().path, spec.backup->volume)
+                           : backedUpDir(record));
+  return before != nullptr && before->has_files && now != nullptr && !now->has_files &&
+         !record.backup.was_empty;
+}
+
 // Returns what is absent.
 Result<std::string> checkStorage(const std::string& root, const GenerationSpec& spec,
                                  StorageCheck::For purpose) {
@@ -52,6 +70,7 @@ Result<std::string> checkStorage(const std::string& root, const GenerationSpec& 
   if (purpose == StorageCheck::For::kInstance)
     std::ignore = editStorageRecord(root, ref, [&](StorageRecord& record) {
       noteSpec(spec, record);
+      if (hasLostBackedUpFiles(record, spec, found)) dropEpoch(record.backup);
       record.places = placesAfterUse(record.places, found, spec.stateful);
       record.missing_disk = absent;
     });
@@ -133,6 +152,9 @@ Result<void> acceptStorage(const std::string& root, const InstanceRef& ref,
       if (place.path == path || isBelow(place.path, path)) place.has_files = false;
     record.moved_to.clear();
     if (record.application.empty()) record.stateful = true;  // no start has said otherwise
+    if (const std::string saved = backedUpDir(record);
+        path == saved || isBelow(saved, path) || isBelow(path, saved))
+      dropEpoch(record.backup);
     if (path == "/") record.missing_disk.clear();
   });
 }

@@ -9,6 +9,7 @@
 #include "base/file.h"
 #include "model/core/host_paths.h"
 #include "model/core/names.h"
+#include "protocol/backup_fields.h"
 #include "protocol/define.h"
 
 namespace cctl::shim {
@@ -34,6 +35,7 @@ CCTL_DESCRIBE(RecordFile) {
   v.maybe("stateful", m.record.stateful), v.maybe("application", m.record.application);
   v.maybe("user", m.record.user), v.maybe("uid", m.record.uid);
   v.maybe("missing_disk", m.record.missing_disk), v.maybe("moved_to", m.record.moved_to);
+  v.maybe("backup", m.record.backup);
 }
 
 const StoragePlace* findPlace(const StoragePlaces& places, const std::string& path) {

@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "base/result.h"
+#include "protocol/backup_state.h"
 #include "protocol/messages.h"
 
 namespace cctl::shim {
@@ -55,6 +56,7 @@ struct StorageRecord {
 
   std::string missing_disk{};  // what its last start went without
   std::string moved_to{};      // the outdated copy, after the instance has left this host
+  protocol::BackupRecord backup{};
 
   bool isChangingOwners() const;
   bool operator==(const StorageRecord&) const = default;

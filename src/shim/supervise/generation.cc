@@ -49,6 +49,23 @@ void Generation::rerender(protocol::GenerationSpec spec) {
   health_.followAddress();
   for (const std::string& secret : spec_.secrets)
     if (std::ranges::count(secrets_, secret) == 0) secrets_.push_back(secret);
+  owner_.on_change(*this);
+}
+
+void Generation::pause() {
+  pause_ = Pause::kStopping;
+  ready_before_pause_ = state_.since;
+  post(on::Restart{});
+}
+
+void Generation::resume() {
+  if (pause_ != Pause::kNone && std::exchange(pause_, Pause::kStarting) == Pause::kDown)
+    prepare(StartCause::kRequestOrBoot);
+}
+
+void Generation::prepare(StartCause cause) {
+  if (pause_ == Pause::kStopping) pause_ = Pause::kDown;
+  if (pause_ != Pause::kDown) preparation_->begin(cause);
 }
 
 Situation Generation::situation() const {
@@ -78,6 +95,7 @@ void Generation::post(LifecycleEvent event) {
     deadline_ =
         platform_.loop.after(std::chrono::ceil<Millis>(*state_.deadline - platform_.loop.now()),
                              [this] { post(on::Deadline{}); });
+  owner_.on_change(*this);
   for (const auto& answer : std::exchange(answers_, {})) answer();
 }
 
@@ -89,6 +107,7 @@ void Generation::handle(LifecycleEvent event) {
   const Phase before = state_.phase;
   Transition next = step(std::move(state_), event, situation());
   state_ = std::move(next.state);
+  if (!state_.start_request) pause_ = Pause::kNone;
   store(next);
   for (LifecycleAction& action : next.actions) perform(action);
   if (state_.phase != before) platform_.on_state_change(id_.ref);
@@ -106,7 +125,7 @@ void Generation::store(Transition& next) {
 void Generation::perform(LifecycleAction& action) {
   Storage& storage = platform_.storage;
   const ActionCases cases{
-      [&](act::Prepare& prepare) { preparation_->begin(prepare.cause); },
+      [&](act::Prepare& start) { prepare(start.cause); },
       [&](act::Spawn& start) { tree_->start(start.purpose); },
       [&](act::Check& check) { health_.run(check.checks); },
       [&](act::Diagnose&) { post(health_.diagnose()); },

@@ -23,6 +23,7 @@ class Generation {
     std::function<void(const GenerationId&)> on_rest;
     // Whether it has a process, or is launching one.
     std::function<bool(const GenerationId&)> is_live;
+    std::function<void(const Generation&)> on_change;
   };
 
   // The references and the generation's record must outlive it.
@@ -41,6 +42,16 @@ class Generation {
   // The next start uses these arguments, environment and files.
   void rerender(protocol::GenerationSpec spec);
 
+  // A restart that waits between the stop and the start, until resume(). If the supervisor ends
+  // meanwhile, the next one completes the restart. A stop ends the pause.
+  void pause();
+  void resume();
+  // From pause() until it is ready again, or its start has failed.
+  bool isPaused() const { return pause_ != Pause::kNone && record().up; }
+  bool isDownForPause() const { return pause_ == Pause::kDown; }
+  WallTime readyBeforePause() const { return ready_before_pause_; }
+  bool onlyRestores() const { return spec_.backup && spec_.backup->only_restores; }
+
   const GenerationId& id() const { return id_; }
   const protocol::GenerationSpec& spec() const { return spec_; }
   // Also those of earlier renderings, which the process may still print.
@@ -54,10 +65,13 @@ class Generation {
   const Preparation& preparation() const { return *preparation_; }
 
  private:
+  enum class Pause { kNone, kStopping, kDown, kStarting };
+
   EventSink sink();
   void handle(LifecycleEvent event);
   void store(Transition& next);
   void perform(LifecycleAction& action);
+  void prepare(StartCause cause);
   void followMain(int pid);
   void close(const act::Close& how);
 
@@ -71,6 +85,8 @@ class Generation {
   const std::unique_ptr<Preparation> preparation_;
   Health health_;
   Timer deadline_;
+  Pause pause_ = Pause::kNone;
+  WallTime ready_before_pause_{};
   std::list<LifecycleEvent> queue_;  // the first is being handled
   std::vector<OnStarted> starters_;
   std::vector<OnStopped> stoppers_;

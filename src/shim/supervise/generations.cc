@@ -14,13 +14,15 @@ constexpr size_t kKeepGenerations = 5;
 
 }  // namespace
 
-Generations::Generations(const Platform& platform, std::function<void(Generation&)> on_load)
+Generations::Generations(const Platform& platform, std::function<void(Generation&)> on_load,
+                         std::function<void(const Generation&)> on_change)
     : platform_(platform),
       storage_(platform.storage),
       on_load_(std::move(on_load)),
       owner_{.promote = [this](const GenerationId& id) { promote(id); },
              .on_rest = [this](const GenerationId& id) { onRest(id.ref); },
-             .is_live = [this](const GenerationId& id) { return isLive(id); }} {}
+             .is_live = [this](const GenerationId& id) { return isLive(id); },
+             .on_change = std::move(on_change)} {}
 
 Result<InstanceRecord*> Generations::instance(const InstanceRef& ref) const {
   CCTL_CHECK(parseInstanceId(instanceName(ref)));
@@ -102,6 +104,7 @@ void Generations::promote(const GenerationId& id) {
 }
 
 void Generations::makeCurrent(const GenerationId& id) {
+  if (const Generation* loaded = find(id); loaded && loaded->onlyRestores()) return;
   storage_.find(id.ref)->current = id.generation;
   storage_.touch();
   if (const auto linked = storage_.linkCurrent(id); !linked)

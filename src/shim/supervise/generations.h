@@ -13,7 +13,8 @@ namespace cctl::shim {
 class Generations {
  public:
   // `platform` must outlive it. `on_load` runs before anything else can use a generation.
-  Generations(const Platform& platform, std::function<void(Generation&)> on_load);
+  Generations(const Platform& platform, std::function<void(Generation&)> on_load,
+              std::function<void(const Generation&)> on_change);
 
   // kBadInput or kNotFound.
   [[nodiscard]] Result<InstanceRecord*> instance(const protocol::InstanceRef& ref) const;

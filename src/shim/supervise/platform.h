@@ -13,6 +13,7 @@
 
 namespace cctl::shim {
 
+class BackupTools;
 class LogFile;
 
 // What outlasts a supervisor.
@@ -119,6 +120,7 @@ struct Platform {
   EventLoop& loop;
   Storage& storage;
   Driver& driver;
+  BackupTools& backup_tools;
   Sockets& sockets;
   std::string host;
   std::string advertise;  // may be empty

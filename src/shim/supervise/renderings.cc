@@ -48,6 +48,8 @@ protocol::GenerationSpec reconfigured(protocol::GenerationSpec spec,
   if (!request.spec_digest.empty()) spec.spec_digest = request.spec_digest;
   if (!request.facts.empty()) spec.facts = request.facts;
   if (request.private_files) spec.private_files = true;
+  if (request.sets_backup && std::exchange(spec.backup, request.backup) != request.backup)
+    spec.private_files = request.private_files;
   return spec;
 }
 

@@ -5,6 +5,7 @@
 #include "model/core/names.h"
 #include "shim/decide/host_shutdown.h"
 #include "shim/decide/status.h"
+#include "shim/supervise/backups.h"
 #include "shim/supervise/ordered_stop.h"
 #include "shim/supervise/port_allocator.h"
 #include "shim/supervise/renderings.h"
@@ -63,6 +64,16 @@ protocol::InstanceStatus statusIn(const InstanceRecord& instance, const Generati
   protocol::InstanceStatus status = statusOf(generation.state(), generation.situation());
   status.remade = instance.remade;
   status.current = status.generation == instance.current;
+  if (generation.onlyRestores() && status.state == InstanceState::kReady) {
+    status.state = InstanceState::kStarting;
+    status.note = "loading its data";
+  }
+  // A command that withdrew it now might be the last one for a long time.
+  if (generation.isPaused()) {
+    status.state = InstanceState::kReady;
+    status.since = generation.readyBeforePause();
+    status.note = "stopped briefly for its backup";
+  }
   if (!status.current) return status;
   status.waits = !instance.held && (generation.record().waits || instance.in_handover);
   if (status.waits) status.note = whyItWaits(instance, generation.spec());
@@ -79,10 +90,12 @@ Supervisor::Supervisor(const Platform& platform)
     : platform_(platform),
       storage_(platform.storage),
       generations_(std::make_unique<Generations>(
-          platform, [this](Generation& loaded) { takeover_->onLoad(loaded); })),
+          platform, [this](Generation& loaded) { takeover_->onLoad(loaded); },
+          [this](const Generation& changed) { backups_->onChange(changed); })),
       takeover_(std::make_unique<Takeover>(platform, *generations_)),
       ports_(std::make_unique<PortAllocator>(platform, *generations_)),
-      renderings_(std::make_unique<Renderings>(platform, *generations_)) {}
+      renderings_(std::make_unique<Renderings>(platform, *generations_)),
+      backups_(std::make_unique<Backups>(platform, *generations_)) {}
 
 Supervisor::~Supervisor() = default;
 
@@ -171,6 +184,8 @@ Result<Generation*> Supervisor::admitStart(const protocol::StartRequest& request
   CCTL_TRY(InstanceRecord * instance, admit(ref, request.caller));
   CCTL_TRY(const GenerationId id, generations_->resolve({ref, request.generation}));
   CCTL_TRY(Generation * chosen, generations_->load(id));
+  if (chosen->onlyRestores() && !request.in_handover)
+    return fail(Code::kNotFound, "{} has no prepared generation", instanceName(ref));
   // A generation that waits for a restart counts too, because it would come back by itself.
   for (const Generation* other : generations_->of(ref))
     if (other != chosen && !other->state().atRest() &&
@@ -363,6 +378,7 @@ std::vector<protocol::InstanceStatus> Supervisor::status(const std::string& serv
       protocol::InstanceStatus& status = found.emplace_back(statusIn(instance, *loaded));
       if (!instance.held) status.blocked = platform_.blocked(status.service);
       status.missing_disk = platform_.missing_disk(instance.ref);
+      if (is_current && loaded->spec().backup) status.backup = backups_->status(*loaded);
       if (!with_figures) continue;
       status.has_data = storage_.hasData(instance.ref);
       if (status.pid != 0) loaded->tree().addUsage(status);

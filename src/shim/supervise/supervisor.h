@@ -15,6 +15,7 @@
 
 namespace cctl::shim {
 
+class Backups;
 class Generation;
 class Generations;
 class LogFile;
@@ -55,6 +56,7 @@ class Supervisor {
   // Without figures, it reads nothing from /proc or the disk about running instances.
   std::vector<protocol::InstanceStatus> status(const std::string& service,
                                                bool with_figures = true);
+  Backups& backups() { return *backups_; }
   // Of the newest registry that this host has heard of by its names or orders; 0: of none.
   uint64_t incarnationHeardOf() const;
   // kLocked: the lock of this order was taken over. kBadInput: it comes of a registry that was
@@ -109,6 +111,7 @@ class Supervisor {
   const std::unique_ptr<Takeover> takeover_;
   const std::unique_ptr<PortAllocator> ports_;
   const std::unique_ptr<Renderings> renderings_;
+  const std::unique_ptr<Backups> backups_;
   std::vector<std::unique_ptr<OrderedStop>> shutdowns_;
 };
 

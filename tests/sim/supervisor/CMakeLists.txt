@@ -1,5 +1,6 @@
 # The real supervisor on fake processes, storage and time.
-add_executable(supervisor_sim fake_driver.cc fake_storage.cc machine.cc main.cc oracle.cc progress.cc schedule.cc)
+add_executable(supervisor_sim fake_backups.cc fake_driver.cc fake_storage.cc machine.cc main.cc oracle.cc
+                              progress.cc schedule.cc)
 target_include_directories(supervisor_sim PRIVATE ${PROJECT_SOURCE_DIR}/tests)
 target_link_libraries(supervisor_sim PRIVATE layer_shim)
 clusterctl_tune(supervisor_sim 1)

@@ -33,7 +33,10 @@ enum class Mutant {
   kNeverRestarts,
   kResumesNothing,
   kRunsNoJob,
-  kIgnoresLiveness
+  kIgnoresLiveness,
+  kSavesRunningFiles,
+  kForgetsBackupRecord,
+  kIgnoresBackupSchedule
 };
 
 enum class Fault { kSupervisorDies, kAnchorDies, kBothDie, kPowerFails, kDiskFills };
@@ -94,6 +97,7 @@ struct Disk {
   size_t journal_at_boot = 0;
   std::map<GenerationId, protocol::GenerationSpec> specs;
   std::set<protocol::InstanceRef> handover_marks;
+  protocol::BackupRecord backup;  // of db/0
 };
 
 struct Machine {
@@ -131,6 +135,8 @@ struct Machine {
   int last_pid = 0;
   AnchorMemory anchor;
   Disk disk;
+  BackupSnapshots repository;
+  WallTime last_backup_step{};
   bool has_supervisor = false;
   bool in_request = false;                    // so a run that begins now is not a scheduled one
   std::map<GenerationId, WallTime> due_runs;  // the scheduled time of each job's latest run

@@ -35,7 +35,11 @@ constexpr Expectation kExpectations[] = {
     {Mutant::kNeverRestarts, Invariant::kProgress, "never restarts a crashed process"},
     {Mutant::kResumesNothing, Invariant::kProgress, "resumes nothing after a boot"},
     {Mutant::kRunsNoJob, Invariant::kProgress, "runs no job"},
-    {Mutant::kIgnoresLiveness, Invariant::kProgress, "ignores liveness"}};
+    {Mutant::kIgnoresLiveness, Invariant::kProgress, "ignores liveness"},
+    {Mutant::kSavesRunningFiles, Invariant::kBackupIsWhole, "does not stop for a backup of files"},
+    {Mutant::kForgetsBackupRecord, Invariant::kBackupNotRefused,
+     "does not record a snapshot's serial"},
+    {Mutant::kIgnoresBackupSchedule, Invariant::kBackupsGoOn, "makes no scheduled backup"}};
 
 int runSchedules(const Options& options) {
   int failed = 0;

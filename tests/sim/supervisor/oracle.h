@@ -21,7 +21,10 @@ enum class Invariant {
   kNoRepeatedRun,
   kCommandDeadline,
   kAnswered,
-  kProgress
+  kProgress,
+  kBackupIsWhole,
+  kBackupNotRefused,
+  kBackupsGoOn
 };
 
 // Thrown, to end the schedule.

@@ -3,7 +3,9 @@
 #include <array>
 #include <csignal>
 
+#include "shim/supervise/backups.h"
 #include "shim/supervise/supervisor.h"
+#include "sim/supervisor/fake_backups.h"
 #include "sim/supervisor/fakes.h"
 
 namespace cctl::shim::sim {
@@ -26,6 +28,7 @@ protocol::GenerationSpec randomSpec(Machine& machine, const GenerationId& id) {
   spec.version = "1";
   spec.argv = {"program"};
   spec.stateful = spec.service == "db";
+  if (spec.stateful && !machine.oneIn(3)) spec.backup = randomBackup(machine);
   spec.start_timeout = Millis(1'500);
   spec.stop_grace = Millis(600);
   spec.stop_main_only = machine.oneIn(3);
@@ -98,6 +101,9 @@ class Session {
             {.instance = ref, .signal = SIGHUP, .caller = caller_, .reload = true},
             expect<protocol::Empty>("reload", ref));
       case 10:
+        if (ref.service == "db")
+          return supervisor_.backups().request({ref, caller_},
+                                               expect<protocol::BackupReply>("backup", ref));
         std::ignore = supervisor_.runJob(ref, caller_);
         return;
       default:
@@ -109,6 +115,11 @@ class Session {
   void stop(const InstanceRef& ref, bool in_handover) {
     supervisor_.stop({.instance = ref, .caller = caller_, .in_handover = in_handover},
                      expectStop("stop", ref));
+  }
+
+  void checkBackedUp() {
+    for (const protocol::InstanceStatus& status : supervisor_.status("db"))
+      checkBackups(machine_, status);
   }
 
   void checkAnswered() const {
@@ -182,10 +193,12 @@ class Session {
   Sockets sockets_{fds_};
   const std::unique_ptr<Storage> storage_ = makeFakeStorage(machine_, loop_);
   const std::unique_ptr<Driver> driver_ = makeFakeDriver(machine_, loop_);
+  const std::unique_ptr<BackupTools> backup_tools_ = makeFakeBackupTools(machine_, loop_);
   const Platform platform_{
       .loop = loop_,
       .storage = *storage_,
       .driver = *driver_,
+      .backup_tools = *backup_tools_,
       .sockets = sockets_,
       .host = "host1",
       .advertise = "",
@@ -208,6 +221,7 @@ class Schedule {
     machine_.disk.full = false;
     pass(kAnswerTime, Activity::kNone);
     session_->checkAnswered();
+    session_->checkBackedUp();
     checkProgress();
     for (const char* service : kServices) session_->stop({service}, false);
     pass(kAnswerTime, Activity::kNone);

@@ -66,6 +66,7 @@ config: [{file: page, path: b, mount: /etc/b}]
 connect: {db: {service: db, aliases: [sql]}}
 health: {ready: {exec: [a]}, live: {exec: [a]}}
 secrets_from: {file: all.env}
+backup: {schedule: {cron: "@hourly", timezone: UTC, timeout: 1h}, keep: 7d, dump: [a, "{{port.debug}}"], load: [b], volume: rows}
 )",
     "place: {hosts: [host1]}\nimage: true\nnetwork: host\nstateful: false\nvolumes: {cache: /c}\n",
     R"(place: {hosts: [host1]}
@@ -81,12 +82,15 @@ ports: {main: 53, dns: {port: 53, protocol: udp}}
 reload: {signal: HUP}
 health: {ready: {tcp: main}, live: {tcp: main}}
 )",
+    "place: {hosts: [host1]}\nrun: [a]\nstateful: true\nbackup: {live: false, max_stop: 5s}\n",
     "place: {group: all}\nrun: [bin/app]\nhealth: {ready: {notify: true}, live: {notify: true}}\n",
 };
 
 Inventory inventoryWithApp(const std::string& keys) {
   return fixture::mustLoad(MemoryFiles(
-      {{"inv/cluster.yaml", std::string(fixture::kCluster) + "ingress: {hosts: host4}\n"},
+      {{"inv/cluster.yaml",
+        std::string(fixture::kCluster) +
+            "ingress: {hosts: host4}\nbackups: {repository: /b, env: {RESTIC_PASSWORD: 007}}\n"},
        {"inv/services/db.yaml",
         "service: db\nplace: {hosts: [host1]}\nrun: [db]\nports: {main: auto}\n"},
        {"inv/services/app.yaml", "service: app\n" + keys},
@@ -121,6 +125,17 @@ void addKeyPaths(const Json& schema, const Node* value, const std::string& path,
   for (const Node::Member& one : value->members())
     addKeyPaths(keys.value(one.key, named), &one.value,
                 keys.contains(one.key) ? path + "." + one.key : path, paths);
+}
+
+TEST_CASE("rollback: today's backups go on, unless their commands cannot be rendered") {
+  const std::string base = "place: {hosts: [host1]}\nrun: [a]\nstateful: true\n";
+  const Spec then = storedSpec(base);
+  const auto kept =
+      placedAsNow(then, storedSpec(base + "backup: true\n").manifest)->manifest.backup;
+  CHECK(kept.value().repository.url.text == "/b");
+  const Spec now =
+      storedSpec(base + "ports: {sql: auto}\nbackup: {dump: [a, '{{port.sql}}'], load: [b]}\n");
+  CHECK_FALSE(placedAsNow(then, now.manifest).value().manifest.backup);
 }
 
 TEST_CASE("rollback: a stored spec reads back with its digest, for every key") {

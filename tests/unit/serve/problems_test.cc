@@ -108,6 +108,17 @@ TEST_CASE_FIXTURE(ThreeInstances, "a job's missed run is a problem") {
   CHECK(problems() == "missed-run/host2/web/1 ");
 }
 
+TEST_CASE_FIXTURE(ThreeInstances, "a backup that has failed or is overdue is a problem") {
+  const auto problems_with = [&](const protocol::BackupStatus& backup) {
+    cluster.model().updateHost(HostName("host2"),
+                               [&](HostView& host) { host.instances.front().backup = backup; });
+    return problems();
+  };
+  CHECK(problems_with({.overdue_at = WallTime::max()}) == "");
+  CHECK(problems_with({.failure = "full", .overdue_at = WallTime::max()}) == "backup/host2/web/1 ");
+  CHECK(problems_with({.overdue_at = WallTime()}) == "backup/host2/web/1 ");
+}
+
 TEST_CASE_FIXTURE(ThreeInstances, "a dead host names its services, and explains their alerts") {
   cluster.deploy("api", 1);
   cluster.model().setAlerts({{"crash-loop/host1/web/0", "crash-loop", "host1", "web", "gave up"},

@@ -138,6 +138,7 @@ export interface Instance {
   status_text?: string;
   last_exit?: Exit | null;
   /** Only for a scheduled job. */
+  backup?: { last?: { at: string; bytes: number }; failure?: string } | null;
   job?: { next_run?: string; last_run?: { started: string; result: string } } | null;
 }
 

@@ -3,7 +3,7 @@ import { url } from "../api/client";
 import { anyChange } from "../api/live";
 import { useResource } from "../api/resource";
 import type { Instance, Page } from "../api/types";
-import { integer } from "../lib/format";
+import { bytes, integer } from "../lib/format";
 import { useOffset } from "../lib/route";
 import { Pager } from "./controls";
 import { Card, Empty, Loaded } from "./layout";
@@ -16,7 +16,22 @@ export function portsText({ ports }: Instance): string {
   return Object.entries(ports).map(([name, port]) => `${name} ${port}`).join(", ");
 }
 
-function InstanceRow({ instance, showHost }: { instance: Instance; showHost: boolean }) {
+export function LastBackup({ backup: { last, failure } }: { backup: Instance["backup"] & object }) {
+  return (
+    <>
+      {last ? <><Age of={last.at} suffix=" ago" />, {bytes(last.bytes)}</> : "none"}
+      {failure && <> <Status of="failed" /></>}
+    </>
+  );
+}
+
+interface RowProps {
+  instance: Instance;
+  showHost: boolean;
+  showBackup: boolean;
+}
+
+function InstanceRow({ instance, showHost, showBackup }: RowProps) {
   const { service, index, condition } = instance;
   return (
     <tr>
@@ -24,6 +39,7 @@ function InstanceRow({ instance, showHost }: { instance: Instance; showHost: boo
       <td><Status of={condition} /></td>
       {showHost && <td><HostLink host={instance.host} /></td>}
       <td>{instance.version}</td>
+      {showBackup && <td>{instance.backup && <LastBackup backup={instance.backup} />}</td>}
       <td class="optional muted">{portsText(instance)}</td>
       <td class="optional number">{instance.restarts}</td>
       <td class="optional number">{condition !== "unknown" && <Age of={instance.since} />}</td>
@@ -40,6 +56,7 @@ export function InstanceTable(filter: { service?: string; host?: string }) {
   const instances = useResource<Page<"instances", Instance>>(
     url("instances", { ...filter, offset, limit: PAGE_SIZE }), { on: anyChange });
   const showHost = !filter.host;
+  const showBackup = instances.data?.instances.some((one) => one.backup) ?? false;
   return (
     <Card title="Instances" note={instances.data && integer(instances.data.total)}>
       <Loaded from={instances}>
@@ -53,6 +70,7 @@ export function InstanceTable(filter: { service?: string; host?: string }) {
                     <th>State</th>
                     {showHost && <th>Host</th>}
                     <th>Version</th>
+                    {showBackup && <th>Last backup</th>}
                     <th class="optional">Ports</th>
                     <th class="optional number">Restarts</th>
                     <th class="optional number">In state</th>
@@ -62,7 +80,7 @@ export function InstanceTable(filter: { service?: string; host?: string }) {
                 <tbody>
                   {page.instances.map((one) => (
                     <InstanceRow key={`${one.instance} ${one.host} ${one.generation}`} instance={one}
-                      showHost={showHost} />
+                      showHost={showHost} showBackup={showBackup} />
                   ))}
                 </tbody>
               </table>

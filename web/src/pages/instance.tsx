@@ -5,7 +5,7 @@ import { serviceChanged } from "../api/live";
 import { useResource } from "../api/resource";
 import type { Instance, Page } from "../api/types";
 import { ExitOutput } from "../components/failures";
-import { portsText } from "../components/instances";
+import { LastBackup, portsText } from "../components/instances";
 import { Callout, Card, Empty, Fact, Facts, Loaded, PageHeader } from "../components/layout";
 import { Logs } from "../components/logs";
 import { ProblemsOf } from "../components/problems";
@@ -63,6 +63,7 @@ function InstanceDetails({ instance }: { instance: Instance }) {
         {job?.last_run && (
           <Fact name="Last run">{job.last_run.result}, <Age of={job.last_run.started} suffix=" ago" /></Fact>
         )}
+        {instance.backup && <Fact name="Last backup"><LastBackup backup={instance.backup} /></Fact>}
         {instance.status_text && <Fact name="Status text">{instance.status_text}</Fact>}
       </Facts>
       {reported && <LastOutput instance={instance} />}

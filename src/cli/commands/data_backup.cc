@@ -1,0 +1,217 @@
+#include "cli/commands/data_backup.h"
+
+#include <CLI/CLI.hpp>
+#include "cli/exit_codes.h"
+#include "cli/format/plan_text.h"
+#include "cli/format/report.h"
+#include "cli/processes.h"
+#include "ops/commands/backup.h"
+
+namespace cctl::cli {
+namespace {
+
+std::string ageOfBackup(WallTime time) {
+  return humanDuration(std::max(Millis(0), SystemClock().wall() - time));
+}
+
+Json backupSuccessJson(const std::optional<protocol::BackupSuccess>& made) {
+  if (!made) return {};
+  return {{"snapshot", made->snapshot},
+          {"at", formatTime(made->at)},
+          {"took", made->took.count()},
+          {"bytes", made->bytes}};
+}
+
+Json backupSnapshotJson(const BackupSnapshot& one) {
+  return {{"id", one.shortId()},
+          {"at", formatTime(one.time)},
+          {"version", one.version},
+          {"epoch", one.epoch},
+          {"kind", one.is_dump ? "dump" : "files"}};
+}
+
+std::string backedUpText(const ops::BackedUp& one) {
+  const InstanceId& id = one.where.instance;
+  if (!one.reply) return fmt::format("{} was NOT backed up: {}\n", id, one.reply.error().message);
+  if (const auto& made = one.reply->made)
+    return fmt::format("{}: saved {} as snapshot {} in {}\n", id, humanSize(made->bytes),
+                       made->snapshot, humanDuration(made->took));
+  return fmt::format("{}: would be backed up on {}{}\n", id, one.where.host,
+                     one.stops ? ", and briefly stopped" : "");
+}
+
+// Of an application, it takes the processes that have `backup`.
+Result<std::vector<ops::BackedUp>> backUpProcesses(Context& context, const std::string& name,
+                                                   bool force) {
+  CCTL_TRY(const Target target, targetNamed(context, name));
+  CCTL_TRY(ops::Operation * operation, context.operation());
+  std::vector<Target> targets;
+  for (const ServiceName& process : target.processes)
+    if (operation->inventory().services.at(process).backup) targets.push_back({process, {}});
+  if (target.processes.empty()) targets = {target};
+  if (targets.empty()) return fail(Code::kUsage, "no process of {} has `backup`", name);
+  std::vector<ops::BackedUp> all;
+  for (const Target& one : targets) {
+    CCTL_TRY(const auto more, ops::backUp(*operation, {one, force, context.globals().dry_run}));
+    all.insert(all.end(), more.begin(), more.end());
+  }
+  return all;
+}
+
+Result<int> runDataBackup(Context& context, const std::string& name, bool force) {
+  CCTL_TRY(const auto all, backUpProcesses(context, name, force));
+  Json backups = Json::array();
+  std::string text;
+  int exit_code = kExitOk;
+  for (const ops::BackedUp& one : all) {
+    backups.push_back({{"instance", one.where.instance.text()},
+                       {"host", one.where.host.str()},
+                       {"saved", one.reply ? backupSuccessJson(one.reply->made) : Json()},
+                       {"error", one.reply ? Json() : Json(one.reply.error().message)}});
+    text += backedUpText(one);
+    if (!one.reply) exit_code = exitCodeOf(one.reply.error().code);
+  }
+  context.printEither({{"format", 1},
+                       {"backups", backups},
+                       {"dry_run", context.globals().dry_run},
+                       {"exit", exit_code}},
+                      text);
+  return exit_code;
+}
+
+std::string snapshotWithAge(const BackupSnapshot& snapshot) {
+  return fmt::format("snapshot {} of {} ({} old)", snapshot.shortId(), formatTime(snapshot.time),
+                     ageOfBackup(snapshot.time));
+}
+
+std::string restoreQuestion(const ops::RestoreChoice& choice) {
+  const Move& move = choice.move;
+  return fmt::format("Restore {} on {} from {}, and {}?", move.id, move.to,
+                     snapshotWithAge(choice.snapshot),
+                     choice.abandons_host ? fmt::format("give up its newer data on {}", move.from)
+                                          : "set its present data aside");
+}
+
+// A host that the operator has just given up is no reason to report a failure.
+int restoreExitCode(ops::RestoreOutcome outcome) {
+  if (outcome.error)
+    return outcome.error->code == Code::kCancelled || outcome.error->code == Code::kRolledBack
+               ? exitCodeOf(outcome.error->code)
+               : kExitPartial;
+  if (outcome.choice.abandons_host) outcome.propagation.missed.erase(outcome.choice.move.from);
+  return withPropagation(outcome.propagation, kExitOk);
+}
+
+std::string restoreText(const ops::RestoreOutcome& outcome, bool dry_run, const Painter& painter) {
+  const ops::DeployOutcome& rollout = *outcome.services.front().outcome;
+  const Move& move = outcome.choice.move;
+  const std::string what =
+      fmt::format("on {} from {}", move.to, snapshotWithAge(outcome.choice.snapshot));
+  if (dry_run)
+    return fmt::format("{}{} would be restored {}\n",
+                       planText(rollout.planned, rollout.plan, painter), move.id, what);
+  std::string text;
+  for (const ops::InstanceFailure& failure : rollout.failures) text += failureText(failure);
+  if (!outcome.error)
+    return fmt::format("{}{}: restored {} in {}\n", text, move.id, what,
+                       humanDuration(outcome.took));
+  return fmt::format(
+      "{}{}\n{}: {}\n", text, outcome.error->message, move.id,
+      restoreExitCode(outcome) == kExitPartial
+          ? fmt::format(
+                "the restore did not finish; no data was deleted; see 'clusterctl status {}'",
+                move.id.service)
+          : "NOT restored; its data is as it was");
+}
+
+struct RestoreOptions {
+  std::string instance, to;
+  ops::RestoreDataRequest request;
+};
+
+Result<int> runDataRestore(Context& context, RestoreOptions options) {
+  ops::RestoreDataRequest& request = options.request;
+  CCTL_TRY(request.id, asUsage(parseInstanceId(options.instance)));
+  CCTL_TRY(request.lock_wait, context.lockWait());
+  CCTL_TRY(ops::Operation * operation, context.operation());
+  if (!options.to.empty()) {
+    CCTL_TRY(const Host* host, asUsage(operation->inventory().host(options.to)));
+    request.to = host->name;
+  }
+  request.dry_run = context.globals().dry_run;
+  request.confirm = [&](const ops::RestoreChoice& choice) {
+    return context.confirm(restoreQuestion(choice));
+  };
+  CCTL_TRY(const ops::RestoreOutcome outcome, ops::restoreData(*operation, request));
+  const int exit_code = restoreExitCode(outcome);
+  warnMissed(context, outcome.propagation.missed);
+  const Json json{{"format", 1},
+                  {"instance", options.instance},
+                  {"from", outcome.choice.move.from.str()},
+                  {"to", outcome.choice.move.to.str()},
+                  {"snapshot", backupSnapshotJson(outcome.choice.snapshot)},
+                  {"dry_run", request.dry_run},
+                  {"error", outcome.error ? Json(outcome.error->message) : Json()},
+                  {"exit", exit_code}};
+  context.printEither(withPropagation(outcome.propagation, json),
+                      restoreText(outcome, request.dry_run, context.painter()));
+  return exit_code;
+}
+
+}  // namespace
+
+Run defineDataBackup(CLI::App& app) {
+  auto target = std::make_shared<std::string>();
+  auto force = std::make_shared<bool>(false);
+  app.add_option("TARGET", *target)->required();
+  app.add_flag("--force", *force);
+  return [target, force](Context& context) { return runDataBackup(context, *target, *force); };
+}
+
+Run defineDataRestore(CLI::App& app) {
+  auto options = std::make_shared<RestoreOptions>();
+  const auto is_given = [](const std::string& value) { return value.empty() ? "is empty" : ""; };
+  app.add_option("INSTANCE", options->instance)->required();
+  app.add_option("--to", options->to)->type_name("HOST")->check(is_given);
+  app.add_option("--snapshot", options->request.snapshot)->type_name("ID")->check(is_given);
+  app.add_flag("--skip-unreachable", options->request.skip_unreachable);
+  return [options](Context& context) { return runDataRestore(context, *options); };
+}
+
+Json backupsJson(const std::vector<ops::InstanceBackups>& all) {
+  Json list = Json::array();
+  for (const auto& [where, status, snapshots] : all) {
+    Json& one = list.emplace_back(
+        Json{{"instance", where.instance.text()},
+             {"last", status ? backupSuccessJson(status->last) : Json()},
+             {"failure", status && !status->failure.empty() ? Json(status->failure) : Json()},
+             {"snapshots", snapshots ? Json::array() : Json()}});
+    for (const BackupSnapshot& snapshot : snapshots.value_or(BackupSnapshots()))
+      one["snapshots"].push_back(backupSnapshotJson(snapshot));
+  }
+  return list;
+}
+
+std::string backupsText(const std::vector<ops::InstanceBackups>& all, bool with_snapshots,
+                        const Painter& painter) {
+  Table lasts({"INSTANCE", "LAST BACKUP", "AGE", "SIZE", "SNAPSHOTS", "FAILURE"}, {"FAILURE"});
+  Table each({"INSTANCE", "SNAPSHOT", "TIME", "AGE", "KIND", "VERSION", "EPOCH"});
+  for (const auto& [where, reported, snapshots] : all) {
+    const protocol::BackupStatus status = reported.value_or(protocol::BackupStatus());
+    std::optional<WallTime> last;
+    for (const BackupSnapshot& one : snapshots.value_or(BackupSnapshots())) {
+      last = one.time;
+      if (with_snapshots)
+        each.add({where.instance.text(), one.shortId(), formatTime(one.time), ageOfBackup(one.time),
+                  one.is_dump ? "dump" : "files", one.version, std::to_string(one.epoch)});
+    }
+    if (!last && status.last) last = status.last->at;
+    lasts.add({where.instance.text(), last ? formatTime(*last) : "-",
+               last ? ageOfBackup(*last) : "-", status.last ? humanSize(status.last->bytes) : "-",
+               snapshots ? std::to_string(snapshots->size()) : "unknown", status.failure});
+  }
+  return (each.empty() ? "" : "\n" + each.text(painter)) +
+         (lasts.empty() ? "" : "\n" + lasts.text(painter));
+}
+
+}  // namespace cctl::cli

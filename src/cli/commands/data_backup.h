@@ -1,0 +1,17 @@
+// data backup, data restore, and their part of data list
+#pragma once
+
+#include "cli/command.h"
+#include "ops/queries/backup_listing.h"
+
+namespace cctl::cli {
+
+Run defineDataBackup(CLI::App& app);
+Run defineDataRestore(CLI::App& app);
+
+Json backupsJson(const std::vector<ops::InstanceBackups>& all);
+// Empty if nothing has backups.
+std::string backupsText(const std::vector<ops::InstanceBackups>& all, bool with_snapshots,
+                        const Painter& painter);
+
+}  // namespace cctl::cli

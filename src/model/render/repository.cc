@@ -1,0 +1,34 @@
+#include "model/render/repository.h"
+
+#include "model/core/secrets.h"
+#include "model/render/member_uses.h"
+#include "model/render/secret_uses.h"
+
+namespace cctl {
+
+std::vector<TemplateText> repositoryTexts(const RepositorySettings& settings) {
+  std::vector<TemplateText> texts{settings.url};
+  for (const auto& [name, text] : settings.env) texts.push_back(text);
+  return texts;
+}
+
+Result<Repository> renderRepository(const RepositorySettings& settings, const std::string& cluster,
+                                    const InstanceId& id, const SecretValues& secrets) {
+  Problems problems;
+  const TemplateContext scope = TemplateValue::Object{{"secret", secretScope(secrets)}};
+  const auto render = [&](const TemplateText& one) {
+    return renderTemplate(one.text, one.where, scope, problems);
+  };
+  const std::string base = render(settings.url);
+  Repository repository{fmt::format(
+      "{}{}{}/{}", base, base.ends_with('/') || base.ends_with(':') ? "" : "/", cluster, id)};
+  for (const auto& [name, text] : settings.env) repository.env[name] = render(text);
+  if (!problems.empty()) return fail(toError(problems.sorted()));
+  for (const std::string& name : membersNamedIn(repositoryTexts(settings), "secret"))
+    if (secrets.contains(name)) repository.secrets.push_back(secrets.at(name));
+  for (std::string& encoded : secretsFoundIn({base}, repository.secrets))
+    repository.secrets.push_back(std::move(encoded));
+  return repository;
+}
+
+}  // namespace cctl

@@ -1,0 +1,16 @@
+// Renders `backups` for an instance. None of it reaches the instance's own files or environment.
+#pragma once
+
+#include "model/config/manifest.h"
+#include "model/core/repository.h"
+
+namespace cctl {
+
+std::vector<TemplateText> repositoryTexts(const RepositorySettings& settings);
+
+// CLUSTER/SERVICE/INDEX below the configured location.
+[[nodiscard]] Result<Repository> renderRepository(const RepositorySettings& settings,
+                                                  const std::string& cluster, const InstanceId& id,
+                                                  const SecretValues& secrets);
+
+}  // namespace cctl

@@ -1,0 +1,117 @@
+#include "ops/commands/backup.h"
+
+#include "ops/change/finish.h"
+#include "ops/core/contacts.h"
+#include "ops/core/render_context.h"
+#include "ops/engine/backups.h"
+#include "ops/engine/deployed.h"
+#include "ops/plan/restore_plan.h"
+#include "ops/plan/targets.h"
+
+namespace cctl::ops {
+namespace {
+
+Result<RunSetting> settingWithBackup(Operation& operation, const Target& target,
+                                     const Desired& desired) {
+  if (desired.spec_digest.empty() || desired.placement.empty() ||
+      (target.index && !desired.placement.contains(*target.index)))
+    return fail(Code::kUsage,
+                "{} is not deployed; deploy it first. If it has snapshots and no data, it then "
+                "waits for a restore",
+                target);
+  CCTL_TRY(RunSetting setting, deployedSetting(operation, target.service,
+                                               target.index ? targetOf(desired, *target.index)
+                                                            : deployedTarget(desired)));
+  if (setting.manifest->backup) return setting;
+  return fail(
+      Code::kUsage,
+      "{0} is deployed without `backup`; add that to its manifest, and run 'clusterctl apply {0}'",
+      target.service);
+}
+
+// Without `count`, each host of `place` has its own instances. One can go only to a host that has
+// taken the place of its own.
+Result<Move> moveToSuccessor(const MoveInput& input, const Placed& placed,
+                             const std::optional<HostName>& to) {
+  const Place& place = input.manifest->place;
+  const std::vector<HostName> hosts = eligibleHosts(*input.inventory, *input.manifest);
+  for (const HostName& host : hosts)
+    if (to.value_or(host) == host && !input.closed.contains(host) &&
+        std::ranges::count(hosts, placed.host) == 0 &&
+        std::ranges::count(input.placement, host, &Placed::host) < place.per_host)
+      return Move{placed.instance, placed.host, host};
+  return fail(
+      Code::kRefused,
+      "{} cannot leave {}; replace that host with {} in `place` in {}, and run this command again",
+      placed.instance, placed.host, to ? to->str() : "another", place.where.file);
+}
+
+Result<RestoreChoice> chooseRestoreHost(Operation& operation, const Manifest& manifest,
+                                        const Placed& placed, const std::optional<HostName>& to) {
+  RestoreChoice choice{{placed.instance, placed.host, placed.host}};
+  choice.abandons_host =
+      operation.inventory().findHost(placed.host) == nullptr || !operation.fleet.await(placed.host);
+  if (to ? *to == placed.host : !choice.abandons_host) return choice;
+  CCTL_TRY(const AllDesired all, readAllDesired(operation.registers));
+  CCTL_TRY(const std::set<HostName> closed,
+           to ? readDrained(operation.registers) : closedHosts(operation));
+  MoveInput input = moveInput(operation, manifest, placementsOf(all), closed);
+  CCTL_TRY(choice.move,
+           manifest.place.count ? planMove(input, placed, to) : moveToSuccessor(input, placed, to));
+  return choice;
+}
+
+}  // namespace
+
+Result<std::vector<BackedUp>> backUp(Operation& operation, const BackUpRequest& request) {
+  const ServiceName& service = request.target.service;
+  CCTL_CHECK(operation.inventory().service(service.str()));
+  CCTL_TRY(const Desired desired, readDesired(operation.registers, service));
+  CCTL_TRY(const RunSetting setting, settingWithBackup(operation, request.target, desired));
+  std::vector<BackedUp> all;
+  for (const Placed& where : placementOf(service, desired)) {
+    if (!request.target.covers(where.instance)) continue;
+    CCTL_CHECK(operation.inventory().host(where.host.str()));
+    operation.fleet.begin({where.host}, Need::kShim);
+    BackedUp& one = all.emplace_back(BackedUp{where, setting.manifest->backup->stopsInstance()});
+    if (request.dry_run) continue;
+    one.reply = backUpOnHost(operation, where,
+                             {operation.ref(where.instance), operation.caller(0), request.force});
+    if (!one.reply && operation.isCancelled())
+      return fail(Code::kCancelled, "interrupted; the backup of {} goes on", where.instance);
+  }
+  return all;
+}
+
+Result<RestoreOutcome> restoreData(Operation& operation, const RestoreDataRequest& request) {
+  const InstanceId& id = request.id;
+  CCTL_TRY(const Manifest* manifest, operation.inventory().service(id.service.str()));
+  connectForChange(operation, {id.service}, Need::kPlaced);
+  CCTL_TRY(const Desired desired, readDesired(operation.registers, id.service));
+  CCTL_TRY(RunSetting setting, settingWithBackup(operation, {id.service, id.index}, desired));
+  RestoreOutcome outcome;
+  RestoreChoice& choice = outcome.choice;
+  CCTL_TRY(choice, chooseRestoreHost(operation, *manifest,
+                                     {id, HostName(desired.placement.at(id.index))}, request.to));
+  const Placed target{id, choice.move.to};
+  operation.fleet.begin({target.host}, Need::kPlaced);
+  CCTL_TRY(setting, withDeployedContext(operation, setting, {target}));
+  CCTL_TRY(const auto list, listSnapshots(operation, setting, target, request.snapshot));
+  MoveSettings settings{request, "restore"};
+  settings.only_there = true;
+  CCTL_TRY(settings.restore, chooseSnapshot(id, *setting.manifest, list, request.snapshot));
+  choice.snapshot = settings.restore->snapshot;
+  if (choice.snapshot.version != setting.version.str())
+    operation.events.warning(id.text(),
+                             fmt::format("the snapshot was made by version {}, and {} is deployed",
+                                         choice.snapshot.version, setting.version));
+  if (request.confirm && !request.dry_run) CCTL_CHECK(request.confirm(choice));
+  outcome.services.emplace_back(id.service, desired, std::vector{choice.move});
+  CCTL_CHECK(carryOutMoves(operation, settings, outcome));
+  if (outcome.error && !outcome.services.front().outcome) return fail(*outcome.error);
+  if (!request.dry_run)
+    outcome.propagation = finish(operation, {outcome.propagation, std::nullopt});
+  return outcome;
+}
+
+}  // namespace cctl::ops

@@ -1,0 +1,42 @@
+// `data backup` and `data restore`.
+#pragma once
+
+#include "ops/commands/moves.h"
+#include "protocol/backups.h"
+
+namespace cctl::ops {
+
+struct BackUpRequest {
+  Target target{};
+  bool force = false;
+  bool dry_run = false;
+};
+struct BackedUp {
+  Placed where;
+  bool stops = false;
+  Result<protocol::BackupReply> reply{};
+};
+// One instance after the other. It takes no lock: any change of an instance ends its backup.
+[[nodiscard]] Result<std::vector<BackedUp>> backUp(Operation& operation,
+                                                   const BackUpRequest& request);
+
+struct RestoreChoice {
+  Move move{};
+  BackupSnapshot snapshot{};
+  bool abandons_host = false;  // `move.from` is unreachable
+};
+struct RestoreDataRequest : ChangeOptions {
+  InstanceId id{};
+  std::optional<HostName> to{};  // nullopt: its own host, unless that is unreachable
+  std::string snapshot{};        // empty: the newest
+  // Asked before the lock. An error ends the command.
+  std::function<Result<void>(const RestoreChoice&)> confirm{};
+};
+struct RestoreOutcome : MigrateOutcome {
+  RestoreChoice choice{};
+};
+// An error means that nothing was changed.
+[[nodiscard]] Result<RestoreOutcome> restoreData(Operation& operation,
+                                                 const RestoreDataRequest& request);
+
+}  // namespace cctl::ops

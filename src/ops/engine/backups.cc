@@ -1,0 +1,140 @@
+#include "ops/engine/backups.h"
+
+#include "base/text.h"
+#include "model/render/repository.h"
+#include "ops/core/probe.h"
+#include "ops/engine/data_copy.h"
+#include "ops/plan/ownership.h"
+#include "protocol/features.h"
+
+namespace cctl::ops {
+namespace {
+
+// Reports each stage, and how far a long one has come.
+template <typename Reply, typename Request>
+Result<Reply> callWithProgress(Operation& operation, const Placed& where, const Request& request) {
+  constexpr Millis kReportEvery{5'000};
+  CCTL_TRY(const HostConnection* host, operation.fleet.await(where.host));
+  CCTL_CHECK(checkFeatures(*host, {protocol::kBackupFeature}));
+  protocol::BackupProgress reported;
+  WallTime reported_at{};
+  const auto on_item = [&](const protocol::Frame& frame, ShimClient::Upload&) -> Result<void> {
+    CCTL_TRY(const auto progress, protocol::decodeReply<protocol::BackupProgress>(frame.payload));
+    const WallTime now = operation.runtime().wall();
+    const bool is_new = progress.stage != reported.stage;
+    if (progress.stage.empty() ||
+        (!is_new && (progress.bytes == reported.bytes || now < reported_at + kReportEvery)))
+      return {};
+    operation.events.step(
+        where.instance.text(),
+        is_new ? progress.stage : progress.stage + ": " + humanSize(progress.bytes));
+    reported = progress;
+    reported_at = now;
+    return {};
+  };
+  return host->shim->call<Reply>(request, Deadline::in(kCopySilence), operation.cancel, on_item,
+                                 kCopySilence);
+}
+
+// A deployed instance that has lost its data is refused by checkDataPresent() instead.
+Result<bool> wouldStartEmpty(Operation& operation, const Planned& planned, const Placed& where) {
+  const Snapshot& snapshot = planned.snapshot;
+  const InstanceId& id = where.instance;
+  if (snapshot.current(where.host, id.index) != nullptr || planned.intent.handovers.contains(id))
+    return false;
+  CCTL_TRY(const HostConnection* host, operation.fleet.await(where.host));
+  if (host->bare || host->asleep || !protocol::hasFeature(host->hello, protocol::kBackupFeature))
+    return false;  // only in a dry run
+  CCTL_TRY(const protocol::DataInfo found, inspectData(operation, where.host, {operation.ref(id)}));
+  if (!found.storage.filled.empty()) return false;
+  if (snapshot.desired.spec_digest.empty() || !isPlacedOn(snapshot.desired, id.index, where.host))
+    return true;
+  CCTL_TRY(const DataOwners owners, readDataOwners(operation.registers, id.service));
+  return whyDataIsAbsent(snapshot, owners, where, found).empty();
+}
+
+}  // namespace
+
+Result<protocol::SnapshotList> listSnapshots(Operation& operation, const RunSetting& setting,
+                                             const Placed& where, const std::string& id) {
+  CCTL_TRY(Repository repository,
+           renderRepository(setting.manifest->backup->repository, setting.inventory->cluster,
+                            where.instance, setting.context->secrets));
+  auto list = callWithProgress<protocol::SnapshotList>(
+      operation, where, protocol::SnapshotsRequest{std::move(repository), id});
+  if (list) return list;
+  return fail(list.error().context(fmt::format("cannot read the backups of {}", where.instance)));
+}
+
+Result<protocol::BackupReply> backUpOnHost(Operation& operation, const Placed& where,
+                                           const protocol::BackupRequest& request) {
+  CCTL_TRY(auto reply, callWithProgress<protocol::BackupReply>(operation, where, request));
+  if (reply.created) operation.events.step(where.instance.text(), "its repository was created");
+  if (!reply.warning.empty()) operation.events.warning(where.instance.text(), reply.warning);
+  return reply;
+}
+
+Result<protocol::RestoreReply> restoreOnHost(Operation& operation, const Placed& where,
+                                             const protocol::RestoreRequest& request) {
+  return callWithProgress<protocol::RestoreReply>(operation, where, request);
+}
+
+Result<Placement> findAwaitingRestore(Operation& operation, const Planned& planned) {
+  const Intent& intent = planned.intent;
+  Placement awaiting;
+  if (!intent.manifest().backup || intent.without_data) return awaiting;
+  for (const Placed& where : itemsOf<StartStep>(planned.plan)) {
+    CCTL_TRY(const bool is_empty, wouldStartEmpty(operation, planned, where));
+    if (!is_empty) continue;
+    const Result<protocol::SnapshotList> list = listSnapshots(operation, intent.setting, where);
+    if (!list && list.error().code != Code::kFailed) return fail(list.error());
+    if (!list)
+      return fail(
+          Code::kRefused,
+          "nothing was changed: {}\nthe instance has no data, and its repository may have some; "
+          "repair that, or start it empty with --without-data",
+          list.error().message);
+    if (!std::ranges::all_of(list->snapshots, &BackupSnapshot::is_empty)) awaiting.push_back(where);
+  }
+  return awaiting;
+}
+
+std::vector<InstanceFailure> makeFirstBackups(Operation& operation, const Planned& planned,
+                                              const PlanOutcome& outcome) {
+  const Intent& intent = planned.intent;
+  std::vector<InstanceFailure> open;
+  if (!intent.manifest().backup || intent.canary_only || outcome.error) return open;
+  for (const auto& [id, host] : intent.awaiting_restore)
+    open.push_back(
+        {id, host,
+         fmt::format(
+             "waits for its data: 'clusterctl data restore {0}' brings back its last backup, "
+             "and 'clusterctl start {0} --without-data' starts it empty",
+             id)});
+  for (const Placed& where : intent.reachable()) {
+    const InstanceId& id = where.instance;
+    if (outcome.failedAt(where) ||
+        (!outcome.results.started.contains(id) && std::ranges::count(planned.plan.kept, id) == 0))
+      continue;
+    const auto reply = backUpOnHost(
+        operation, where,
+        {.instance = operation.ref(id), .caller = operation.caller(0), .if_untried = true});
+    if (reply && reply->made)
+      operation.events.step(id.text(),
+                            fmt::format("saved {} as snapshot {}", humanSize(reply->made->bytes),
+                                        reply->made->snapshot));
+    if (reply) continue;
+    InstanceFailure failure = failureOf(id, where.host, reply.error());
+    failure.problem = reply.error().code == Code::kCancelled
+                          ? "its backup goes on without this command"
+                          : "runs, but its backup failed: " + failure.problem;
+    // An emergency has its own result, and the failure stays a problem.
+    if (intent.isMove() || intent.is_rollback || intent.without_data)
+      operation.events.warning(id.text(), failure.problem);
+    else
+      open.push_back(std::move(failure));
+  }
+  return open;
+}
+
+}  // namespace cctl::ops

@@ -1,0 +1,31 @@
+// Asks shims for snapshots, backups and restores. Only hosts run restic.
+#pragma once
+
+#include "ops/core/operation.h"
+#include "ops/plan/intent.h"
+#include "protocol/backups.h"
+
+namespace cctl::ops {
+
+// `setting` must have its context, and its manifest a `backup`.
+[[nodiscard]] Result<protocol::SnapshotList> listSnapshots(Operation& operation,
+                                                           const RunSetting& setting,
+                                                           const Placed& where,
+                                                           const std::string& id = {});
+
+// These two report their progress.
+[[nodiscard]] Result<protocol::BackupReply> backUpOnHost(Operation& operation, const Placed& where,
+                                                         const protocol::BackupRequest& request);
+[[nodiscard]] Result<protocol::RestoreReply> restoreOnHost(Operation& operation,
+                                                           const Placed& where,
+                                                           const protocol::RestoreRequest& request);
+
+// The new instances of a deploy that have no data, although their repositories have some.
+// kRefused if a repository cannot be read.
+[[nodiscard]] Result<Placement> findAwaitingRestore(Operation& operation, const Planned& planned);
+
+// After a rollout, so that wrong settings show at once. Returns what the operator must still do.
+std::vector<InstanceFailure> makeFirstBackups(Operation& operation, const Planned& planned,
+                                              const PlanOutcome& outcome);
+
+}  // namespace cctl::ops

@@ -1,0 +1,98 @@
+#include "ops/plan/restore_plan.h"
+
+#include "model/render/member_uses.h"
+#include "model/render/render.h"
+
+namespace cctl::ops {
+namespace {
+
+// Empty if the deployed manifest can use the snapshot.
+std::string whySnapshotDoesNotFit(const BackupSnapshot& snapshot, const Manifest& manifest) {
+  if (snapshot.is_dump)
+    return manifest.backup->load.empty() ? "it is a dump, and `backup` has no `load`" : "";
+  if (snapshot.volumes.empty() && manifest.container) return "it was made without an image";
+  const auto is_unknown = [&](const std::string& name) {
+    return !manifest.container || !manifest.container->volumes.contains(name);
+  };
+  const auto unknown = std::ranges::find_if(snapshot.volumes, is_unknown);
+  // A volume that was only removed does no harm.
+  const bool may_be_renamed = !manifest.container || !volumesKeptBy(snapshot, manifest).empty();
+  return unknown != snapshot.volumes.end() && may_be_renamed
+             ? fmt::format("the service no longer has its volume {}", *unknown)
+             : "";
+}
+
+}  // namespace
+
+Result<RestoreSource> chooseSnapshot(const InstanceId& instance, const Manifest& manifest,
+                                     const protocol::SnapshotList& list, const std::string& id) {
+  const BackupSnapshots& all = list.snapshots;
+  if (all.empty() && id.empty())
+    return fail(Code::kRefused,
+                "{} has no snapshot; check the cluster's name and `backups.repository`", instance);
+  if (!id.empty() && all.size() != 1)
+    return fail(Code::kUsage, "{} has {} snapshot {}; see 'clusterctl data list {}'", instance,
+                all.empty() ? "no complete" : "more than one", id, instance.service);
+  if (const std::string why = whySnapshotDoesNotFit(all.back(), manifest); !why.empty())
+    return fail(
+        Code::kRefused,
+        "{}: snapshot {} cannot be restored: {}; first deploy a manifest like the one of {}",
+        instance, all.back().shortId(), why, formatTime(all.back().time));
+  return RestoreSource{all.back(), list.epoch + 1};
+}
+
+std::vector<std::string> volumesKeptBy(const BackupSnapshot& snapshot, const Manifest& manifest) {
+  std::vector<std::string> kept;
+  if (!manifest.container || !manifest.backup) return kept;
+  for (const auto& [name, inside] : manifest.container->volumes)
+    if (snapshot.is_dump ? name != manifest.backup->volume
+                         : std::ranges::count(snapshot.volumes, name) == 0)
+      kept.push_back(name);
+  return kept;
+}
+
+std::vector<std::string> storageWithoutBackup(const Manifest& manifest) {
+  std::vector<std::string> places;
+  if (!manifest.container) return places;
+  if (!manifest.backup->dump.empty())
+    for (const std::string& name : volumesKeptBy({.is_dump = true}, manifest))
+      places.push_back("the volume " + name);
+  for (const HostMount& mount : manifest.container->mounts)
+    if (!mount.read_only) places.push_back("the mount " + mount.host);
+  return places;
+}
+
+Manifest manifestForLoad(const Inventory& inventory, Manifest manifest) {
+  manifest.health.live.reset();
+  manifest.restart.policy = RestartPolicy::kNever;
+  manifest.restart.memory.reset();
+  manifest.stop.grace = std::max<Millis>(manifest.stop.grace, std::chrono::minutes(1));
+  std::optional<BackupSettings> backup = std::exchange(manifest.backup, std::nullopt);
+  const std::set<std::string> of_program =
+      membersNamedIn(templateTexts(manifest, inventory.templates, DeployHooks::kSkip), "port");
+  std::vector<TemplateText> texts = backup.value_or(BackupSettings()).load;
+  for (const auto& [name, text] : manifest.env) texts.push_back(text);
+  const std::set<std::string> of_load = membersNamedIn(texts, "port");
+  manifest.backup = std::move(backup);
+  for (Port& port : manifest.ports) {
+    if (!port.fixed || port.socket) continue;
+    if (manifest.hasPrivateNetwork())
+      manifest.container->inside_ports.try_emplace(port.name, *port.fixed);
+    if (manifest.hasPrivateNetwork() ||
+        (of_program.contains(port.name) && of_load.contains(port.name)))
+      port.fixed.reset();
+  }
+  return manifest;
+}
+
+std::string howToRestore(const Manifest& manifest, const InstanceId& id, const HostName& host) {
+  return fmt::format(
+      "{}run 'clusterctl data restore {} --skip-unreachable': what it has stored since its last "
+      "backup is lost",
+      manifest.place.count
+          ? ""
+          : fmt::format("replace {} in the `place` of {}, then ", host, id.service),
+      id);
+}
+
+}  // namespace cctl::ops

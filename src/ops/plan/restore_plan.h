@@ -1,0 +1,28 @@
+// What a backup covers, and how a snapshot comes back. Pure.
+#pragma once
+
+#include "model/config/inventory.h"
+#include "model/plan/plan.h"
+#include "protocol/backups.h"
+
+namespace cctl::ops {
+
+// The newest snapshot, or the one whose ID begins with `id`. `list` is the answer for that `id`.
+[[nodiscard]] Result<RestoreSource> chooseSnapshot(const InstanceId& instance,
+                                                   const Manifest& manifest,
+                                                   const protocol::SnapshotList& list,
+                                                   const std::string& id);
+
+// The volumes that a restore of this snapshot leaves as they are.
+std::vector<std::string> volumesKeptBy(const BackupSnapshot& snapshot, const Manifest& manifest);
+// The volumes and writable mounts that no backup has.
+std::vector<std::string> storageWithoutBackup(const Manifest& manifest);
+
+// For the generation that loads a dump. It is never restarted. Its ports are new ones, except where
+// the program or `load` may rely on a fixed number.
+Manifest manifestForLoad(const Inventory& inventory, Manifest manifest);
+
+// The command that brings back an instance whose host is lost, or the steps to it.
+std::string howToRestore(const Manifest& manifest, const InstanceId& id, const HostName& host);
+
+}  // namespace cctl::ops

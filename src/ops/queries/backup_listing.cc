@@ -1,0 +1,52 @@
+#include "ops/queries/backup_listing.h"
+
+#include "ops/core/observe.h"
+#include "ops/core/render_context.h"
+#include "ops/engine/backups.h"
+#include "ops/engine/deployed.h"
+#include "ops/plan/targets.h"
+
+namespace cctl::ops {
+namespace {
+
+// Only hosts that may run the service get the repository's secrets.
+Result<BackupSnapshots> snapshotsOf(Operation& operation, const Desired& desired,
+                                    const Placed& where) {
+  const InstanceId& id = where.instance;
+  CCTL_TRY(RunSetting setting, deployedSetting(operation, id.service, deployedTarget(desired)));
+  if (!setting.manifest->backup) return {};
+  CCTL_TRY(setting, withDeployedContext(operation, setting, {}));
+  const Inventory& inventory = operation.inventory();
+  const Manifest* today = inventory.findService(id.service);
+  std::vector<HostName> hosts =
+      eligibleHosts(inventory, today != nullptr ? *today : *setting.manifest);
+  if (inventory.findHost(where.host) != nullptr) hosts.insert(hosts.begin(), where.host);
+  for (const HostName& host : hosts)
+    if (operation.fleet.await(host))
+      return listSnapshots(operation, setting, {id, host}).map([](const auto& list) {
+        return list.snapshots;
+      });
+  return fail(Code::kUnreachable, "cannot read the backups of {}: no host of its `place` answers",
+              id);
+}
+
+}  // namespace
+
+Result<std::vector<InstanceBackups>> listBackups(Operation& operation, const std::string& service) {
+  std::vector<InstanceBackups> all;
+  if (!operation.inventory().backups) return all;
+  CCTL_TRY(const ServiceMap* deployed, servicesAsDeployed(operation));
+  for (const auto& [name, manifest] : *deployed) {
+    if (!manifest.backup || (!service.empty() && name.str() != service)) continue;
+    CCTL_TRY(const Snapshot seen, observeService(operation, name));
+    if (seen.desired.spec_digest.empty()) continue;
+    for (const Placed& where : placementOf(name, seen.desired)) {
+      const protocol::InstanceStatus* status = seen.current(where.host, where.instance.index);
+      all.push_back({where, status != nullptr ? status->backup : std::nullopt,
+                     snapshotsOf(operation, seen.desired, where)});
+    }
+  }
+  return all;
+}
+
+}  // namespace cctl::ops

@@ -1,0 +1,21 @@
+// `data list`: the last backup and the snapshots of each instance that is deployed with `backup`.
+#pragma once
+
+#include "model/plan/placement.h"
+#include "ops/core/operation.h"
+#include "protocol/backups.h"
+
+namespace cctl::ops {
+
+struct InstanceBackups {
+  Placed where;
+  std::optional<protocol::BackupStatus> status{};  // nullopt: its host has not reported it
+  Result<BackupSnapshots> snapshots{};
+};
+
+// Of one service, or of all if `service` is empty. Another host reads the repository of an instance
+// whose own is unreachable.
+[[nodiscard]] Result<std::vector<InstanceBackups>> listBackups(Operation& operation,
+                                                               const std::string& service);
+
+}  // namespace cctl::ops

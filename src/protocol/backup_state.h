@@ -1,0 +1,66 @@
+// The settings and the state of an instance's backups (docs/internals/backups.md).
+#pragma once
+
+#include <optional>
+#include "model/core/repository.h"
+
+namespace cctl::protocol {
+
+constexpr char kBackupFeature[] = "backup";
+
+// The part of a generation's spec that only the shim uses.
+struct BackupSpec {
+  Repository repository{};
+  std::string cron{};
+  std::string time_zone{};
+  Millis timeout{0};
+  int keep_days = 0;                // 0: forever
+  std::vector<std::string> dump{};  // empty: the files are saved
+  std::vector<std::string> load{};
+  std::string volume{};  // that a dump covers; empty: the data directory
+  Millis max_stop{0};    // 0: the instance keeps running
+  std::string digest{};  // of the settings on which it depends whether a backup works
+  // The generation serves only one restore. It never becomes current, and never shows as ready.
+  bool only_restores = false;
+  bool operator==(const BackupSpec&) const = default;
+};
+
+struct BackupSuccess {
+  std::string snapshot{};
+  WallTime at{};
+  Millis took{0};
+  uint64_t bytes = 0;  // before compression and deduplication
+  bool operator==(const BackupSuccess&) const = default;
+};
+
+// Belongs to an instance's data, and moves with it.
+struct BackupRecord {
+  // Each restore begins a new epoch, and `serial` counts the backups within it. A copy of the data
+  // that is behind its repository in either is outdated.
+  int epoch = 0;  // 0: no snapshot is known to be of this data
+  int serial = 0;
+  std::string volume{};      // as in BackupSpec
+  std::string repository{};  // the SHA-256 of the URL
+  bool was_empty = false;    // the data had no file at the last backup
+
+  WallTime since{};      // when backups were turned on
+  WallTime attempted{};  // when the last one ended
+  std::optional<WallTime> retry_at{};
+  std::optional<BackupSuccess> last{};
+  std::string proven{};   // the BackupSpec::digest of `last`
+  std::string failure{};  // of the last attempt
+  WallTime failing_since{};
+  bool operator==(const BackupRecord&) const = default;
+};
+
+struct BackupStatus {
+  std::optional<BackupSuccess> last{};
+  std::string failure{};
+  WallTime failing_since{};
+  WallTime overdue_at{};
+  bool running = false;
+  bool paused = false;  // the instance is briefly stopped for it, and still counts as ready
+  bool operator==(const BackupStatus&) const = default;
+};
+
+}  // namespace cctl::protocol

@@ -1,0 +1,149 @@
+#include "shim/backup/host_tools.h"
+
+#include "model/core/host_paths.h"
+#include "protocol/backup_fields.h"
+#include "shim/data/workers.h"
+#include "shim/decide/job_plan.h"
+#include "shim/host.h"
+#include "shim/launch/host_plans.h"
+#include "shim/storage/presence.h"
+#include "shim/storage/survey.h"
+
+namespace cctl::shim {
+
+CCTL_DESCRIBE(BackupFindings) {
+  v("exists", m.repository_exists), v("snapshots", m.snapshots), v("empty", m.is_empty);
+  v("saved", m.saved), v("bytes", m.bytes);
+}
+
+namespace {
+
+using protocol::GenerationSpec;
+
+// They must fit into a worker's result. Older ones come into view as retention removes these.
+BackupSnapshots newestSnapshots(BackupSnapshots all) {
+  constexpr std::ptrdiff_t kMost = 10'000;
+  all.erase(all.begin(), all.end() - std::min(kMost, std::ssize(all)));
+  return all;
+}
+
+Result<BackupFindings> surveyForBackup(const std::string& root, const GenerationSpec& spec,
+                                       const Restic& restic) {
+  CCTL_CHECK(checkSchedule({spec.backup->cron, spec.backup->time_zone}));
+  if (const std::string absent = examineStorage(root, {spec.service, spec.index}).absent;
+      !absent.empty())
+    return fail(Code::kRefused, "its data is absent: {}", absent);
+  const Result<BackupSnapshots> listed = restic.list();
+  if (!listed && listed.error().code != Code::kNotFound) return fail(listed.error());
+  return BackupFindings{.repository_exists = listed.has_value(),
+                        .snapshots = newestSnapshots(listed.value_or(BackupSnapshots())),
+                        .is_empty = !hasAnyFile(paths::dataDir(root, spec.service, spec.index))};
+}
+
+Result<SavedSnapshot> saveData(const Host& host, const GenerationSpec& spec, const BackupStep& step,
+                               const Restic& restic) {
+  if (!step.snapshot.is_dump)
+    return restic.saveFiles(paths::instanceDir(host.root, spec.service, spec.index), step.snapshot);
+  CCTL_TRY(const InsideCommand dump,
+           planInsideCommand(host, spec, spec.backup->dump, step.main_pid));
+  return restic.saveDump(dump, step.snapshot);
+}
+
+// A snapshot gets another ID with its new tag.
+Result<BackupFindings> markSnapshot(const BackupSnapshot& fresh, const Restic& restic) {
+  CCTL_CHECK(restic.markComplete(fresh.id));
+  CCTL_TRY(const BackupSnapshots all, restic.list());
+  for (const BackupSnapshot& one : all)
+    if (one.is_complete && one.epoch == fresh.epoch && one.serial == fresh.serial &&
+        one.time >= std::chrono::floor<std::chrono::seconds>(fresh.time))
+      return BackupFindings{.snapshots = newestSnapshots(all), .saved = one.id};
+  return fail(Code::kFailed, "restic could not mark snapshot {} as complete", fresh.shortId());
+}
+
+Result<void> forgetSnapshots(const BackupSnapshots& expired, const Restic& restic) {
+  CCTL_CHECK(restic.forget(expired));
+  CCTL_TRY(const BackupSnapshots left, restic.list());
+  if (std::ranges::count(left, expired.front().id, &BackupSnapshot::id) == 0) return {};
+  return fail(Code::kFailed, "the storage refuses that; if it is append-only, set `keep: forever`");
+}
+
+Result<BackupFindings> performStep(const Host& host, const GenerationSpec& spec,
+                                   const BackupStep& step, const ByteCounter& counter) {
+  using Kind = BackupStep::Kind;
+  const bool is_quick = step.kind == Kind::kSurvey || step.kind == Kind::kCreate;
+  const Restic restic(
+      host.root, spec.backup->repository,
+      Deadline::in(is_quick ? std::min(step.timeout, Restic::kAnswerTimeout) : step.timeout),
+      counter);
+  if (step.kind == Kind::kSurvey) return surveyForBackup(host.root, spec, restic);
+  if (step.kind == Kind::kMark) return markSnapshot(step.snapshot, restic);
+  if (step.kind == Kind::kSave) {
+    CCTL_TRY(const SavedSnapshot saved, saveData(host, spec, step, restic));
+    return BackupFindings{.saved = saved.id, .bytes = saved.bytes};
+  }
+  CCTL_CHECK(step.kind == Kind::kCreate ? restic.create() : forgetSnapshots(step.expired, restic));
+  return BackupFindings();
+}
+
+class WorkerTask final : public BackupTask {
+ public:
+  WorkerTask(Host& host, const GenerationSpec& spec, const BackupStep& step, const Done& done)
+      : worker_(
+            host.loop,
+            [&] {
+              return performStep(host, spec, step, counter_)
+                  .map(protocol::encodeFields<BackupFindings>);
+            },
+            [done](const Result<std::string>& text) {
+              done(text.and_then(parseJson).and_then(protocol::decodeFields<BackupFindings>));
+            },
+            {}) {}
+
+  uint64_t bytesSoFar() const override { return *counter_; }
+
+ private:
+  const ByteCounter counter_ = makeByteCounter();
+  Worker worker_;
+};
+
+class HostBackupTools final : public BackupTools {
+ public:
+  explicit HostBackupTools(Host& host) : host_(host) {}
+
+  protocol::BackupRecord read(const protocol::InstanceRef& ref) override {
+    return readStorageRecord(host_.root, ref).backup;
+  }
+
+  Result<void> edit(const protocol::InstanceRef& ref, const Edit& edit) override {
+    bool is_changed = false;
+    CCTL_CHECK(editStorageRecord(host_.root, ref, [&](StorageRecord& record) {
+      const protocol::BackupRecord before = record.backup;
+      edit(record.backup);
+      is_changed = record.backup != before;
+    }));
+    if (is_changed) host_.storage.follow(ref);
+    return {};
+  }
+
+  std::unique_ptr<BackupTask> start(const GenerationSpec& spec, const BackupStep& step,
+                                    BackupTask::Done done) override {
+    return std::make_unique<WorkerTask>(host_, spec, step, done);
+  }
+
+ private:
+  Host& host_;
+};
+
+}  // namespace
+
+std::unique_ptr<BackupTools> makeBackupTools(Host& host) {
+  return std::make_unique<HostBackupTools>(host);
+}
+
+Result<InsideCommand> planInsideCommand(const Host& host, const GenerationSpec& spec,
+                                        const std::vector<std::string>& argv, int main_pid) {
+  CCTL_TRY(Launch launch, planOnHost(host, spec, {Purpose::kDump, argv, main_pid}));
+  return InsideCommand{host.launcher(), std::move(launch), spec.secrets};
+}
+
+}  // namespace cctl::shim

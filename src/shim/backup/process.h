@@ -1,0 +1,55 @@
+// The processes of a backup or a restore. All of this blocks, and so belongs in a worker.
+#pragma once
+
+#include <atomic>
+#include "base/cancel.h"
+#include "protocol/instances.h"
+#include "shim/launch/launcher.h"
+
+namespace cctl::shim {
+
+// In memory that a worker shares with the supervisor.
+using ByteCounter = std::shared_ptr<std::atomic<uint64_t>>;
+ByteCounter makeByteCounter();
+
+class BlockingProcess {
+ public:
+  // Collects its standard error. Messages call it `name`, and mask `secrets`.
+  [[nodiscard]] static Result<std::unique_ptr<BlockingProcess>> start(
+      std::string name, const Launcher& launcher, const Launch& launch, Streams streams,
+      std::vector<std::string> secrets);
+  // Interrupts it, so that restic removes its lock, and then kills its group.
+  ~BlockingProcess();
+
+  bool endsWithin(Millis time);
+  // An error unless it has exited with 0. kTimeout if it still runs.
+  [[nodiscard]] Result<void> outcome() const;
+  // `on_tick` is called several times a second.
+  [[nodiscard]] Result<void> wait(Deadline deadline,
+                                  const std::function<void(int pid)>& on_tick = {});
+
+  const std::string& name() const { return name_; }
+
+ private:
+  BlockingProcess() = default;
+  std::string lastWords() const;
+
+  std::string name_;
+  std::vector<std::string> secrets_;
+  Spawned process_;
+  Fd errors_;
+  std::optional<protocol::ExitReport> exit_;
+};
+
+struct Relay {
+  BlockingProcess& writer;
+  int from;  // a non-blocking pipe
+  BlockingProcess& reader;
+  int to;  // non-blocking
+};
+// Succeeds once the writer has exited with 0, and all of its output is passed on. Only then may the
+// caller end the reader's input. Returns the number of bytes.
+[[nodiscard]] Result<uint64_t> relayAll(const Relay& relay, Deadline deadline,
+                                        const ByteCounter& counter);
+
+}  // namespace cctl::shim

@@ -1,0 +1,108 @@
+#include "shim/decide/backup_rules.h"
+
+#include <set>
+#include "shim/decide/job_plan.h"
+
+namespace cctl::shim {
+namespace {
+
+// With a time zone that the host has lost, backups are due at the wrong hour, but still due.
+WallTime backupTimeAfter(const protocol::BackupSpec& spec, int index, WallTime after) {
+  const Millis turn = index * spec.max_stop;
+  return nextJobRun({spec.cron, spec.time_zone}, after - turn)
+             .value_or(after + std::chrono::days(1)) +
+         turn;
+}
+
+const BackupSnapshot* newestComplete(const BackupSnapshots& snapshots) {
+  const auto found =
+      std::find_if(snapshots.rbegin(), snapshots.rend(), std::mem_fn(&BackupSnapshot::is_complete));
+  return found == snapshots.rend() ? nullptr : &*found;
+}
+
+// Empty if the data continues what `newest` has saved.
+std::string whyNotSuccessor(const BackupQuestion& question, const BackupSnapshot& newest) {
+  const protocol::BackupRecord& record = question.record;
+  if (record.epoch == 0) return "its data has replaced the data of its snapshots";
+  if (std::pair(record.epoch, record.serial) < std::pair(newest.epoch, newest.serial))
+    return "its data is an outdated copy, because a newer one was backed up since";
+  return question.is_empty && !newest.is_empty ? "all of its files are gone" : "";
+}
+
+}  // namespace
+
+WallTime nextBackup(const protocol::BackupSpec& spec, int index,
+                    const protocol::BackupRecord& record) {
+  return std::min(backupTimeAfter(spec, index, std::max(record.since, record.attempted)),
+                  record.retry_at.value_or(WallTime::max()));
+}
+
+WallTime backupOverdueAt(const protocol::BackupSpec& spec, int index,
+                         const protocol::BackupRecord& record) {
+  const WallTime last = record.last ? record.last->at + record.last->took : record.since;
+  return backupTimeAfter(spec, index, backupTimeAfter(spec, index, last)) + kBackupResumesAfter;
+}
+
+Result<int> epochForBackup(const BackupQuestion& question) {
+  const std::string name =
+      fmt::format("{}/{}", question.request.instance.service, question.request.instance.index);
+  const bool force = question.request.force;
+  if (!question.repository_exists && question.repository_was_used && !force)
+    return fail(Code::kRefused,
+                "its repository has vanished; bring it back, or create a new one with "
+                "'clusterctl data backup {} --force'",
+                name);
+  if (!question.repository_exists && question.is_scheduled)
+    return fail(Code::kRefused,
+                "its repository does not exist; 'clusterctl data backup {}' creates it", name);
+  const BackupSnapshot* newest = newestComplete(question.snapshots);
+  if (newest == nullptr) return std::max(1, question.record.epoch);
+  const std::string why = whyNotSuccessor(question, *newest);
+  if (why.empty()) return question.record.epoch;
+  const bool protects_nothing = question.record.epoch == 0 &&
+                                std::ranges::all_of(question.snapshots, &BackupSnapshot::is_empty);
+  if (force || protects_nothing) return std::max(newest->epoch, question.record.epoch) + 1;
+  return fail(
+      Code::kRefused,
+      "{0}; 'clusterctl data restore {1}' brings back the data of {2}, and 'clusterctl data "
+      "backup {1} --force' goes on with the present data",
+      why, name, formatTime(newest->time));
+}
+
+void dropEpoch(protocol::BackupRecord& record) {
+  if (std::exchange(record.epoch, 0) == 0) return;
+  record.proven.clear();
+  record.retry_at = WallTime();
+}
+
+BackupSnapshots expiredSnapshots(const BackupSnapshots& snapshots, int keep_days) {
+  struct Epoch {
+    WallTime newest;
+    std::set<std::chrono::sys_days> days{};
+  };
+  BackupSnapshots expired;
+  std::map<int, Epoch> epochs;
+  for (auto one = snapshots.rbegin(); keep_days > 0 && one != snapshots.rend(); ++one) {
+    if (one->is_complete) {
+      Epoch& epoch = epochs.try_emplace(one->epoch, Epoch{one->time}).first->second;
+      const bool is_last_of_day =
+          epoch.days.insert(std::chrono::floor<std::chrono::days>(one->time)).second;
+      if (one->time > epoch.newest - std::chrono::days(2) ||
+          (is_last_of_day && std::ssize(epoch.days) <= keep_days))
+        continue;
+    }
+    expired.push_back(*one);
+  }
+  return expired;
+}
+
+protocol::SnapshotList restorableSnapshots(BackupSnapshots snapshots, const std::string& id) {
+  const int epoch = snapshots.empty() ? 0 : snapshots.back().epoch;
+  std::erase_if(snapshots,
+                [&](const auto& one) { return !one.is_complete || !one.id.starts_with(id); });
+  if (snapshots.size() > protocol::SnapshotList::kMost)
+    snapshots.erase(snapshots.begin(), snapshots.end() - protocol::SnapshotList::kMost);
+  return {std::move(snapshots), epoch};
+}
+
+}  // namespace cctl::shim

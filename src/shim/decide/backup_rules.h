@@ -1,0 +1,41 @@
+// When a backup is due, whether it may be made, and which snapshots are kept. Pure.
+#pragma once
+
+#include "base/result.h"
+#include "protocol/backups.h"
+
+namespace cctl::shim {
+
+// After an interruption, as by a restart.
+constexpr Millis kBackupResumesAfter{60'000};
+constexpr Millis kBackupRetriesAfter{900'000};
+
+// A time in the past means now. Instances that a backup stops take turns, by their index.
+WallTime nextBackup(const protocol::BackupSpec& spec, int index,
+                    const protocol::BackupRecord& record);
+// Two scheduled times after the last success.
+WallTime backupOverdueAt(const protocol::BackupSpec& spec, int index,
+                         const protocol::BackupRecord& record);
+
+struct BackupQuestion {
+  const protocol::BackupRecord& record;
+  const protocol::BackupRequest& request;
+  bool is_scheduled = false;
+  bool repository_exists = false;
+  bool repository_was_used = false;  // by this data
+  const BackupSnapshots& snapshots;
+  bool is_empty = false;
+};
+// The epoch of the new snapshot. kRefused if that could pass for better data than it has.
+[[nodiscard]] Result<int> epochForBackup(const BackupQuestion& question);
+
+// The data was replaced. An attempt follows at once, so that its refusal is seen.
+void dropEpoch(protocol::BackupRecord& record);
+
+// Days count within each epoch, and only if they have a snapshot. So neither a restore nor a long
+// gap deletes anything.
+BackupSnapshots expiredSnapshots(const BackupSnapshots& snapshots, int keep_days);
+
+protocol::SnapshotList restorableSnapshots(BackupSnapshots snapshots, const std::string& id);
+
+}  // namespace cctl::shim

@@ -1,0 +1,180 @@
+#include "shim/supervise/backup_run.h"
+
+#include "base/digest.h"
+#include "shim/decide/backup_rules.h"
+#include "shim/decide/redaction.h"
+#include "shim/decide/reports.h"
+
+namespace cctl::shim {
+namespace {
+
+using StepKind = BackupStep::Kind;
+
+// A step ends itself at its timeout, with restic's last words, unless it hangs on a disk.
+constexpr Millis kBackupStepSlack{2'000};
+
+Error backupInterrupted() {
+  return {Code::kCancelled, "the instance was stopped or changed during the backup"};
+}
+
+}  // namespace
+
+BackupRun::BackupRun(const Platform& platform, Generations& generations, Order order,
+                     std::function<void()> on_end)
+    : platform_(platform),
+      generations_(generations),
+      order_(std::move(order)),
+      on_end_(std::move(on_end)),
+      spec_(generations.find(order_.id)->spec()),
+      process_(*generations.find(order_.id)->record().process),
+      began_(platform.loop.now()) {
+  fresh_.time = platform.loop.clock().wall();
+  fresh_.version = spec_.version;
+  fresh_.is_complete = fresh_.is_dump = !settings().dump.empty();
+  if (spec_.container && !fresh_.is_dump)
+    for (const auto& [name, inside] : spec_.container->volumes) fresh_.volumes.push_back(name);
+  run("reading the repository", {StepKind::kSurvey}, &BackupRun::onSurveyed);
+}
+
+void BackupRun::run(const char* stage, BackupStep step, Next next) {
+  stage_ = stage;
+  const bool is_down = pause_ == Pause::kDown;
+  step.timeout =
+      is_down ? settings().max_stop
+              : std::chrono::ceil<Millis>(began_ + settings().timeout - platform_.loop.now());
+  step.snapshot = fresh_;
+  step.main_pid = process_.pid;
+  const auto done = [this, next, is_down](Result<BackupFindings> found) {
+    limit_.reset();
+    task_.reset();
+    if (isDisturbed()) return failWith(backupInterrupted());
+    if (!found && found.error().code == Code::kTimeout && is_down)
+      found.error().message += "; `backup.max_stop` allows no longer stop";
+    found ? (this->*next)(*found) : failWith(found.error());
+  };
+  task_ = platform_.backup_tools.start(spec_, step, done);
+  limit_ = platform_.loop.after(std::max(step.timeout, Millis(0)) + kBackupStepSlack,
+                                [done] { done(fail(Code::kTimeout, "the backup timed out")); });
+}
+
+void BackupRun::onSurveyed(const BackupFindings& found) {
+  snapshots_ = found.snapshots;
+  fresh_.is_empty = found.is_empty && !fresh_.is_dump;
+  const Result<int> epoch = epochForBackup(
+      {.record = order_.record,
+       .request = order_.request,
+       .is_scheduled = order_.is_scheduled,
+       .repository_exists = found.repository_exists,
+       .repository_was_used = order_.record.repository == sha256Hex(settings().repository.url),
+       .snapshots = snapshots_,
+       .is_empty = fresh_.is_empty});
+  if (!epoch) return failWith(epoch.error());
+  fresh_.epoch = *epoch;
+  if (found.repository_exists) return save({});
+  reply_.created = true;
+  run("creating the repository", {StepKind::kCreate}, &BackupRun::save);
+}
+
+// The record must never be behind the repository. On a full disk, the serial is used again.
+Result<void> BackupRun::recordLineage() {
+  fresh_.serial = order_.record.serial;
+  bool was_replaced = false;
+  const Result<void> written =
+      platform_.backup_tools.edit(order_.id.ref, [&](protocol::BackupRecord& record) {
+        was_replaced = record.epoch != order_.record.epoch;
+        if (was_replaced) return;
+        record.epoch = fresh_.epoch;
+        record.serial = fresh_.serial + 1;
+        record.volume = settings().volume;
+        record.was_empty = fresh_.is_empty;
+        record.repository = sha256Hex(settings().repository.url);
+      });
+  if (was_replaced) return fail(backupInterrupted());
+  if (written) ++fresh_.serial;
+  return fresh_.epoch == order_.record.epoch ? Result<void>() : written;
+}
+
+void BackupRun::save(const BackupFindings& /*found*/) {
+  if (const Result<void> recorded = recordLineage(); !recorded) return failWith(recorded.error());
+  run(fresh_.is_dump ? "saving a dump" : "saving its files while it runs", {StepKind::kSave},
+      settings().max_stop > Millis(0) ? &BackupRun::pause : &BackupRun::onSaved);
+}
+
+void BackupRun::pause(const BackupFindings& /*found*/) {
+  Generation& generation = *generations_.find(order_.id);
+  if (const Result<void> possible = generation.preparation().predict(); !possible)
+    return failWith(possible.error().context("the instance could not start again after a stop"));
+  stage_ = "stopping it";
+  pause_ = Pause::kStopping;
+  platform_.storage.journal(
+      eventAbout(order_.id, protocol::EventKind::kStop, "stops for its backup"));
+  generation.pause();
+}
+
+void BackupRun::follow() {
+  if (outcome_) return;
+  if (isDisturbed()) return failWith(backupInterrupted());
+  if (pause_ != Pause::kStopping || !generations_.find(order_.id)->isDownForPause()) return;
+  pause_ = Pause::kDown;
+  run("saving the changes while it is stopped", {StepKind::kSave}, &BackupRun::onSaved);
+}
+
+bool BackupRun::isDisturbed() const {
+  const Generation* generation = generations_.find(order_.id);
+  if (generation == nullptr || generation->spec().backup != spec_.backup ||
+      !generation->record().up)
+    return true;
+  if (!needs_instance_) return false;
+  if (hasPaused()) return !generation->isPaused();
+  return generation->state().phase != Phase::kReady ||
+         generation->record().process->started != process_.started;
+}
+
+void BackupRun::onSaved(const BackupFindings& found) {
+  needs_instance_ = false;
+  resume();
+  fresh_.id = found.saved;
+  bytes_ = found.bytes;
+  if (!fresh_.is_dump)
+    return run("completing the snapshot", {StepKind::kMark}, &BackupRun::onMarked);
+  snapshots_.push_back(fresh_);
+  removeExpired();
+}
+
+void BackupRun::onMarked(const BackupFindings& found) {
+  fresh_.id = found.saved;
+  snapshots_ = found.snapshots;
+  removeExpired();
+}
+
+void BackupRun::removeExpired() {
+  reply_.made = {fresh_.shortId(), fresh_.time,
+                 std::chrono::ceil<Millis>(platform_.loop.now() - began_), bytes_};
+  BackupSnapshots expired = expiredSnapshots(snapshots_, settings().keep_days);
+  if (expired.empty()) return succeed({});
+  run("removing old snapshots", {.kind = StepKind::kForget, .expired = std::move(expired)},
+      &BackupRun::succeed);
+}
+
+void BackupRun::failWith(Error error) {
+  error.message = redact(error.message, spec_.secrets);
+  if (!reply_.made) return end(fail(std::move(error)));
+  if (error.code != Code::kCancelled)
+    reply_.warning = "the snapshot was saved, but old ones were not removed: " + error.message;
+  succeed({});
+}
+
+void BackupRun::end(Result<protocol::BackupReply> outcome) {
+  limit_.reset();
+  task_.reset();
+  resume();
+  outcome_ = std::move(outcome);
+  on_end_();
+}
+
+void BackupRun::resume() {
+  if (!hasPaused() || std::exchange(pause_, Pause::kOver) == Pause::kOver) return;
+  if (Generation* generation = generations_.find(order_.id)) generation->resume();
+}
+
+}  // namespace cctl::shim

@@ -1,0 +1,74 @@
+// The steps of one backup:
+//
+//   a dump   survey, save, forget
+//   files    survey, save, stop the instance, save, start it, mark, forget
+#pragma once
+
+#include "protocol/backups.h"
+#include "shim/supervise/backup_tools.h"
+#include "shim/supervise/generations.h"
+
+namespace cctl::shim {
+
+class BackupRun {
+ public:
+  struct Order {
+    GenerationId id;
+    protocol::BackupRequest request;
+    bool is_scheduled = false;
+    protocol::BackupRecord record;
+  };
+
+  // The references must outlive it, and the generation must be ready. `on_end` must not destroy it.
+  BackupRun(const Platform& platform, Generations& generations, Order order,
+            std::function<void()> on_end);
+
+  // Call it after each change of the generation.
+  void follow();
+
+  // kCancelled if something else has stopped or changed the instance.
+  const std::optional<Result<protocol::BackupReply>>& outcome() const { return outcome_; }
+  const Order& order() const { return order_; }
+  const protocol::BackupSpec& settings() const { return *spec_.backup; }
+  bool hasPaused() const { return pause_ != Pause::kNotYet; }
+  protocol::BackupProgress progress() const { return {stage_, task_ ? task_->bytesSoFar() : 0}; }
+
+ private:
+  enum class Pause { kNotYet, kStopping, kDown, kOver };
+  using Next = void (BackupRun::*)(const BackupFindings&);
+
+  void run(const char* stage, BackupStep step, Next next);
+  void onSurveyed(const BackupFindings& found);
+  void save(const BackupFindings& /*found*/);
+  [[nodiscard]] Result<void> recordLineage();
+  void pause(const BackupFindings& /*found*/);
+  void onSaved(const BackupFindings& found);
+  void onMarked(const BackupFindings& found);
+  void removeExpired();
+  void succeed(const BackupFindings& /*found*/) { end(reply_); }
+  void failWith(Error error);
+  void end(Result<protocol::BackupReply> outcome);
+  void resume();
+  bool isDisturbed() const;
+
+  const Platform& platform_;
+  Generations& generations_;
+  const Order order_;
+  const std::function<void()> on_end_;
+  const protocol::GenerationSpec spec_;
+  const ProcessRecord process_;
+  const SteadyTime began_;
+
+  std::string stage_;
+  Pause pause_ = Pause::kNotYet;
+  bool needs_instance_ = true;
+  BackupSnapshot fresh_;
+  uint64_t bytes_ = 0;
+  BackupSnapshots snapshots_;
+  protocol::BackupReply reply_;
+  std::optional<Result<protocol::BackupReply>> outcome_;
+  std::unique_ptr<BackupTask> task_;
+  Timer limit_;
+};
+
+}  // namespace cctl::shim

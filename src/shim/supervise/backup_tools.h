@@ -1,0 +1,56 @@
+// What backups need from the host. shim/backup has the real implementation, and
+// tests/sim/supervisor has a fake one.
+#pragma once
+
+#include <functional>
+#include <memory>
+#include "protocol/generation_spec.h"
+
+namespace cctl::shim {
+
+// One call of restic.
+struct BackupStep {
+  enum class Kind {
+    kSurvey,  // lists the snapshots, and examines the data
+    kCreate,
+    kSave,  // a dump is saved whole or not at all
+    kMark,  // marks `snapshot` as complete, and lists the snapshots
+    kForget,
+  };
+  Kind kind = Kind::kSurvey;
+  Millis timeout{0};
+  BackupSnapshot snapshot{};
+  BackupSnapshots expired{};
+  int main_pid = 0;
+};
+
+struct BackupFindings {
+  bool repository_exists = true;
+  BackupSnapshots snapshots{};
+  bool is_empty = false;
+  std::string saved{};  // the ID of the new snapshot
+  uint64_t bytes = 0;
+};
+
+// Destroying it kills its processes, and so does the supervisor's end.
+class BackupTask {
+ public:
+  // Called once, from the loop. It may destroy the task.
+  using Done = std::function<void(const Result<BackupFindings>&)>;
+  virtual ~BackupTask() = default;
+  virtual uint64_t bytesSoFar() const = 0;
+};
+
+class BackupTools {
+ public:
+  using Edit = std::function<void(protocol::BackupRecord&)>;
+  virtual ~BackupTools() = default;
+
+  virtual protocol::BackupRecord read(const protocol::InstanceRef& ref) = 0;
+  // Durable when it returns.
+  [[nodiscard]] virtual Result<void> edit(const protocol::InstanceRef& ref, const Edit& edit) = 0;
+  virtual std::unique_ptr<BackupTask> start(const protocol::GenerationSpec& spec,
+                                            const BackupStep& step, BackupTask::Done done) = 0;
+};
+
+}  // namespace cctl::shim

@@ -1,0 +1,189 @@
+#include "shim/supervise/backups.h"
+
+#include "base/text.h"
+#include "shim/decide/backup_rules.h"
+#include "shim/decide/reports.h"
+
+namespace cctl::shim {
+namespace {
+
+using protocol::BackupRecord;
+using protocol::InstanceRef;
+
+constexpr Millis kBackupClockPoll{60'000};  // timers use the steady clock, and schedules do not
+
+bool canBeBackedUp(const Generation* generation) {
+  return generation != nullptr && generation->state().phase == Phase::kReady &&
+         !generation->situation().on_standby;
+}
+
+// A backup that has failed after a stop waits for its next time, or it would keep stopping the
+// instance.
+void noteOutcome(const BackupRun& run, WallTime now, BackupRecord& record) {
+  const Result<protocol::BackupReply>& outcome = *run.outcome();
+  record.attempted = now;
+  record.retry_at = now + kBackupResumesAfter;
+  if (!outcome && outcome.error().code == Code::kCancelled) return;
+  record.retry_at.reset();
+  if (!outcome && !run.hasPaused()) record.retry_at = now + kBackupRetriesAfter;
+  if (record.failure.empty()) record.failing_since = now;
+  record.failure = outcome ? outcome->warning : outcome.error().message;
+  if (record.failure.empty()) record.failing_since = {};
+  if (outcome) record.last = outcome->made;
+  if (outcome || record.proven != run.settings().digest)
+    record.proven = outcome ? run.settings().digest : "";
+}
+
+// As with a job, only a run that nobody waits for raises the host's alert.
+protocol::Event eventOfOutcome(const BackupRun& run) {
+  using protocol::EventKind;
+  const Result<protocol::BackupReply>& outcome = *run.outcome();
+  const BackupRun::Order& order = run.order();
+  const bool has_failed = !outcome && outcome.error().code != Code::kCancelled;
+  protocol::Event event =
+      eventAbout(order.id, has_failed ? EventKind::kFailed : EventKind::kOrder,
+                 outcome ? fmt::format("backup: saved {} as snapshot {}",
+                                       humanSize(outcome->made->bytes), outcome->made->snapshot)
+                         : "the backup failed: " + outcome.error().message,
+                 order.request.caller);
+  if (has_failed && order.is_scheduled) event.alert = protocol::AlertKind::kCrash;
+  return event;
+}
+
+}  // namespace
+
+void Backups::onChange(const Generation& generation) {
+  if (generation.spec().backup || instances_.contains(generation.id().ref))
+    updateIn(generation.id().ref, Millis(0));
+}
+
+void Backups::request(const protocol::BackupRequest& request, ReplyTo<protocol::BackupReply> done) {
+  if (const auto known = generations_.instance(request.instance); !known)
+    return done(fail(known.error()));
+  instanceOf(request.instance).waiting.push_back({request, std::move(done)});
+  updateIn(request.instance, Millis(0));
+}
+
+protocol::BackupStatus Backups::status(const Generation& generation) {
+  const InstanceRef& ref = generation.id().ref;
+  const Instance& instance = instanceOf(ref);
+  BackupRecord record = instance.record;
+  if (record.since == WallTime()) record.since = generation.state().since;
+  return {.last = record.last,
+          .failure = record.failure,
+          .failing_since = record.failing_since,
+          .overdue_at = backupOverdueAt(*generation.spec().backup, ref.index, record),
+          .running = instance.run != nullptr,
+          .paused = generation.isPaused()};
+}
+
+protocol::BackupProgress Backups::progress(const InstanceRef& ref) const {
+  const auto found = instances_.find(ref);
+  if (found == instances_.end() || !found->second.run) return {};
+  protocol::BackupProgress progress = found->second.run->progress();
+  if (found->second.run->order().is_scheduled) progress.stage = "waiting for a scheduled backup";
+  return progress;
+}
+
+Backups::Instance& Backups::instanceOf(const InstanceRef& ref) {
+  const auto [found, is_new] = instances_.try_emplace(ref);
+  if (is_new) found->second.record = found->second.stored = platform_.backup_tools.read(ref);
+  return found->second;
+}
+
+// Null unless it has backups.
+Generation* Backups::currentOf(const InstanceRef& ref) const {
+  const InstanceRecord* record = platform_.storage.find(ref);
+  Generation* current = record != nullptr ? generations_.find({ref, record->current}) : nullptr;
+  return current != nullptr && current->spec().backup ? current : nullptr;
+}
+
+void Backups::updateIn(const InstanceRef& ref, Millis delay) {
+  instanceOf(ref).timer = platform_.loop.after(delay, [this, ref] { update(ref); });
+}
+
+void Backups::update(InstanceRef ref) {
+  Instance& instance = instanceOf(ref);
+  if (instance.run) {
+    instance.run->follow();
+    // Whoever waits for the backup may need the instance next.
+    if (!instance.run->outcome() || (currentOf(ref) != nullptr && currentOf(ref)->isPaused()))
+      return;
+    return finish(ref);
+  }
+  const Generation* current = currentOf(ref);
+  const WallTime now = platform_.loop.clock().wall();
+  if (canBeBackedUp(current))
+    change(ref, [&](BackupRecord& record) {  // the clock may have been set back
+      record.since = record.since == WallTime() ? now : std::min(record.since, now);
+      record.attempted = std::min(record.attempted, now);
+    });
+  if (!instance.waiting.empty()) {
+    const bool runs =
+        canBeBackedUp(current) && !(instance.waiting.front().request.if_untried &&
+                                    instance.record.proven == current->spec().backup->digest);
+    return runs ? begin(*current) : answerWithoutRun(ref, current);
+  }
+  if (current == nullptr) instances_.erase(ref);
+  if (!canBeBackedUp(current)) return;
+  const WallTime due = nextBackup(*current->spec().backup, ref.index, instance.record);
+  due <= now ? begin(*current) : updateIn(ref, std::min(due - now, kBackupClockPoll));
+}
+
+void Backups::answerWithoutRun(const InstanceRef& ref, const Generation* current) {
+  std::deque<Waiter>& waiting = instanceOf(ref).waiting;
+  const Waiter first = std::move(waiting.front());
+  waiting.pop_front();
+  updateIn(ref, Millis(0));
+  if (canBeBackedUp(current)) return first.done(protocol::BackupReply());
+  first.done(fail(Code::kRefused,
+                  "it is not ready, or runs without `backup`; see 'clusterctl status {}'",
+                  ref.service));
+}
+
+void Backups::begin(const Generation& generation) {
+  const InstanceRef ref = generation.id().ref;
+  Instance& instance = instanceOf(ref);
+  const bool is_scheduled = instance.waiting.empty();
+  // In case this supervisor does not see its end.
+  change(ref, [&](BackupRecord& record) {
+    record.attempted = platform_.loop.clock().wall();
+    record.retry_at = record.attempted + kBackupResumesAfter;
+  });
+  BackupRun::Order order{
+      .id = generation.id(),
+      .request = is_scheduled ? protocol::BackupRequest{ref, {}} : instance.waiting.front().request,
+      .is_scheduled = is_scheduled,
+      .record = instance.record};
+  instance.run = std::make_unique<BackupRun>(platform_, generations_, std::move(order),
+                                             [this, ref] { updateIn(ref, Millis(0)); });
+}
+
+void Backups::finish(const InstanceRef& ref) {
+  Instance& instance = instanceOf(ref);
+  const std::unique_ptr<BackupRun> run = std::move(instance.run);
+  change(ref, std::bind_front(noteOutcome, std::cref(*run), platform_.loop.clock().wall()));
+  platform_.storage.journal(eventOfOutcome(*run));
+  updateIn(ref, Millis(0));
+  if (run->order().is_scheduled) return;
+  const Waiter first = std::move(instance.waiting.front());
+  instance.waiting.pop_front();
+  Result<protocol::BackupReply> outcome = *run->outcome();
+  if (!outcome && outcome.error().code != Code::kRefused) outcome.error().code = Code::kFailed;
+  first.done(std::move(outcome));
+}
+
+// Moves, imports and restores also write the record. What cannot be written stays in memory.
+void Backups::change(const InstanceRef& ref, const BackupTools::Edit& edit) {
+  Instance& instance = instanceOf(ref);
+  const BackupRecord before = instance.record;
+  edit(instance.record);
+  const Result<void> written = platform_.backup_tools.edit(ref, [&](BackupRecord& on_disk) {
+    if (on_disk != instance.stored) edit(instance.record = instance.stored = on_disk);
+    on_disk = instance.record;
+  });
+  if (written) instance.stored = instance.record;
+  if (instance.record != before) platform_.on_state_change(ref);
+}
+
+}  // namespace cctl::shim

@@ -1,0 +1,126 @@
+#include "sim/supervisor/fake_backups.h"
+
+#include <algorithm>
+
+namespace cctl::shim::sim {
+namespace {
+
+bool isDataInUse(const Machine& machine) {
+  return std::ranges::any_of(machine.processes, [](const auto& one) {
+    return one.second.runsService() && one.second.id.ref.service == "db";
+  });
+}
+
+class FakeBackupTask final : public BackupTask {
+ public:
+  FakeBackupTask(Machine& machine, EventLoop& loop, BackupStep step, Done done)
+      : machine_(machine),
+        loop_(loop),
+        step_(std::move(step)),
+        done_(std::move(done)),
+        ends_at_(machine.oneIn(15) ? kNever : machine.within(400)) {
+    watch();
+  }
+
+  uint64_t bytesSoFar() const override { return 0; }
+
+ private:
+  void watch() {
+    is_torn_ |= isDataInUse(machine_);
+    timer_ = loop_.after(kTick, [this] {
+      if (machine_.now() < ends_at_) return watch();
+      const Result<BackupFindings> found =
+          machine_.oneIn(15) ? fail(Code::kFailed, "restic failed") : perform();
+      machine_.afterEffect("restic ends");
+      std::exchange(done_, nullptr)(found);
+    });
+  }
+
+  Result<BackupFindings> perform() {
+    BackupSnapshots& all = machine_.repository;
+    std::string id = step_.snapshot.id;
+    if (step_.kind == BackupStep::Kind::kSave) {
+      is_torn_ |= isDataInUse(machine_);
+      all.emplace_back(step_.snapshot).id = id =
+          fmt::format("{}{}", is_torn_ ? "torn" : "", machine_.random());
+    }
+    if (step_.kind == BackupStep::Kind::kMark) {
+      require(!id.starts_with("torn"), Invariant::kBackupIsWhole,
+              "files that were in use are marked as a complete snapshot");
+      std::ranges::find(all, id, &BackupSnapshot::id)->is_complete = true;
+    }
+    for (const BackupSnapshot& one : step_.expired) {
+      require(!one.is_complete, Invariant::kBackupIsWhole, "a recent snapshot is removed");
+      std::erase(all, one);
+    }
+    return BackupFindings{.snapshots = all, .saved = id};
+  }
+
+  Machine& machine_;
+  EventLoop& loop_;
+  const BackupStep step_;
+  Done done_;
+  const WallTime ends_at_;
+  bool is_torn_ = false;
+  Timer timer_;
+};
+
+class FakeBackupTools final : public BackupTools {
+ public:
+  FakeBackupTools(Machine& machine, EventLoop& loop) : machine_(machine), loop_(loop) {}
+
+  protocol::BackupRecord read(const protocol::InstanceRef&) override {
+    return machine_.disk.backup;
+  }
+
+  Result<void> edit(const protocol::InstanceRef&, const Edit& edit) override {
+    protocol::BackupRecord record = machine_.disk.backup;
+    edit(record);
+    require(record.failure.find("--force") == std::string::npos, Invariant::kBackupNotRefused,
+            "the instance's own data is refused");
+    if (record == machine_.disk.backup) return {};
+    if (machine_.disk.full) return fail(Code::kNoSpace, "the disk is full");
+    if (machine_.mutant == Mutant::kForgetsBackupRecord) record.serial = 0;
+    machine_.disk.backup = record;
+    machine_.afterEffect("write the backup record");
+    return {};
+  }
+
+  std::unique_ptr<BackupTask> start(const protocol::GenerationSpec&, const BackupStep& step,
+                                    BackupTask::Done done) override {
+    machine_.last_backup_step = machine_.now();
+    machine_.afterEffect("restic starts", std::to_string(static_cast<int>(step.kind)));
+    return std::make_unique<FakeBackupTask>(machine_, loop_, step, std::move(done));
+  }
+
+ private:
+  Machine& machine_;
+  EventLoop& loop_;
+};
+
+}  // namespace
+
+protocol::BackupSpec randomBackup(Machine& machine) {
+  protocol::BackupSpec backup{
+      .cron = machine.mutant == Mutant::kIgnoresBackupSchedule ? "@yearly" : "*/3 * * * * *",
+      .timeout = Millis(3'000),
+      .keep_days = 2};
+  if (machine.oneIn(3))
+    backup.dump = backup.load = {"command"};
+  else if (machine.mutant != Mutant::kSavesRunningFiles)
+    backup.max_stop = Millis(1'000);
+  return backup;
+}
+
+std::unique_ptr<BackupTools> makeFakeBackupTools(Machine& machine, EventLoop& loop) {
+  return std::make_unique<FakeBackupTools>(machine, loop);
+}
+
+void checkBackups(const Machine& machine, const protocol::InstanceStatus& status) {
+  constexpr Millis kLongestGap{9'000};  // a step that hangs, and one period
+  if (status.backup && status.state == protocol::InstanceState::kReady && !status.waits)
+    require(machine.now() < std::max(status.since, machine.last_backup_step) + kLongestGap,
+            Invariant::kBackupsGoOn, "a ready instance is not backed up");
+}
+
+}  // namespace cctl::shim::sim

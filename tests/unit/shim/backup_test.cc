@@ -1,0 +1,89 @@
+#include <doctest/doctest.h>
+#include "shim/backup/restic_output.h"
+#include "shim/decide/backup_rules.h"
+
+namespace cctl::shim {
+namespace {
+
+WallTime backupHour(int hours) {
+  return parseTime("2026-03-01T00:00:00Z").value() + std::chrono::hours(hours);
+}
+
+BackupSnapshot completeAt(int hours, int epoch = 1) {
+  return {.id = std::to_string(hours),
+          .time = backupHour(hours),
+          .epoch = epoch,
+          .serial = hours,
+          .is_complete = true};
+}
+
+TEST_CASE("backups: only the data that the newest snapshot was made of is saved") {
+  const BackupSnapshots snapshots{completeAt(9, 1), completeAt(5, 2)};
+  const auto epoch_of = [&](const protocol::BackupRecord& record, bool force = false,
+                            bool is_empty = false) {
+    return epochForBackup({.record = record,
+                           .request = {{"db"}, {}, force},
+                           .repository_exists = true,
+                           .snapshots = snapshots,
+                           .is_empty = is_empty})
+        .value_or(-1);
+  };
+  CHECK(epoch_of({2, 5}) == 2);
+  CHECK(epoch_of({3, 0}) == 3);   // restored
+  CHECK(epoch_of({0, 5}) == -1);  // a replacement
+  CHECK(epoch_of({1, 9}) == -1);  // a host that returns
+  CHECK(epoch_of({2, 4}) == -1);  // a disk from yesterday
+  CHECK(epoch_of({2, 5}, false, true) == -1);
+  CHECK(epoch_of({0, 0}, true) == 3);
+  CHECK(epoch_of({2, 5}, true) == 2);
+}
+
+TEST_CASE("backups: two days are kept whole, and then one snapshot a day") {
+  BackupSnapshots all;
+  for (int hour = 0; hour < 240; ++hour) all.push_back(completeAt(hour));
+  CHECK(expiredSnapshots(all, 0).empty());
+  for (const BackupSnapshot& one : expiredSnapshots(all, 5)) std::erase(all, one);
+  CHECK(all.size() == 48 + 3);
+  CHECK(all.front().id == "143");
+
+  SUBCASE("a new epoch deletes nothing") {
+    all.push_back(completeAt(9'000, 2));
+    CHECK(expiredSnapshots(all, 5).empty());
+  }
+  SUBCASE("a long gap costs only one day") {
+    all.push_back(completeAt(9'000));
+    CHECK(all.size() - expiredSnapshots(all, 5).size() == 5);
+  }
+  SUBCASE("a first pass is never offered") {
+    all.push_back({.id = "first", .time = backupHour(240), .epoch = 1});
+    CHECK(restorableSnapshots(all, "").snapshots.back().id == "239");
+    CHECK(expiredSnapshots(all, 5) == BackupSnapshots{all.back()});
+  }
+}
+
+TEST_CASE("backups: one is overdue after two scheduled times, and instances stop in turn") {
+  const protocol::BackupSpec spec{.cron = "@hourly", .max_stop = std::chrono::minutes(1)};
+  const protocol::BackupRecord record{.since = backupHour(0),
+                                      .attempted = backupHour(7) + std::chrono::minutes(5),
+                                      .last = {{"a", backupHour(3)}}};
+  CHECK(nextBackup(spec, 0, record) == backupHour(8));
+  CHECK(nextBackup(spec, 2, record) == backupHour(8) + std::chrono::minutes(2));
+  CHECK(backupOverdueAt(spec, 0, record) == backupHour(5) + kBackupResumesAfter);
+}
+
+TEST_CASE("backups: snapshots of others are ignored, and the epoch orders the rest") {
+  const auto all = parseSnapshots(R"([
+    {"id": "a", "time": "2026-03-01T01:00:00.123456789Z", "tags": ["epoch=2", "complete", "volume=v"]},
+    {"id": "b", "time": "2026-03-01T02:00:00Z", "tags": ["epoch=1", "serial=7", "dump"]},
+    {"id": "c", "time": "2026-03-01T03:00:00+01:00"}])")
+                       .value();
+  REQUIRE(all.size() == 2);
+  CHECK(tagsOfSnapshot(all[0]) == "epoch=1,serial=7,version=,dump");
+  CHECK(tagsOfSnapshot(all[1]) == "epoch=2,serial=0,version=,volume=v,complete");
+  CHECK(all[1].time == backupHour(1));
+  CHECK_FALSE(parseSnapshots("[7]"));
+}
+
+}  // namespace
+
+}  // namespace cctl::shim
