@@ -185,3 +185,32 @@ def nginx(version):
     site = f"server {{ listen 127.0.0.1:3000; return 200 '{json.dumps({'version': version})}'; }}"
     top = layer(file("etc/nginx/conf.d/.wh.removed.conf"), file("etc/nginx/conf.d/site.conf", site))
     return Image([*base(), programs("nginx"), lower, top], Cmd=["nginx", "-g", "daemon off;"], StopSignal="SIGQUIT")
+
+
+POSTGRES_ENTRYPOINT = """#!/bin/sh -e
+if [ "$(id -u)" = 0 ]; then
+  chown postgres "$PGDATA" && chmod 700 "$PGDATA"
+  exec setpriv --reuid postgres --regid postgres --clear-groups "$0" "$@"
+fi
+if [ ! -s "$PGDATA/PG_VERSION" ]; then
+  initdb --no-sync --auth=trust --username="$POSTGRES_USER"
+  echo "host all all all trust" >>"$PGDATA/pg_hba.conf"
+  pg_ctl --wait -o "-c listen_addresses=''" start
+  createdb -U "$POSTGRES_USER" "$POSTGRES_DB"
+  for script in /docker-entrypoint-initdb.d/*.sql; do psql -U "$POSTGRES_USER" -d "$POSTGRES_DB" -f "$script"; done
+  pg_ctl --wait stop
+fi
+exec "$@"
+"""
+
+
+def postgres(init_script):
+    """Like the official image, it creates POSTGRES_DB and runs init scripts. Mount the machine's /usr for its programs."""
+    binaries = max(Path("/usr/lib/postgresql").glob("*/bin"))
+    files = layer(*(link(name, f"usr/{name}") for name in ("bin", "lib", "lib64")), directory("usr"),
+                  directory("tmp", 0o1777), directory("var/run/postgresql", owner=999),
+                  file("etc/passwd", "root:x:0:0::/root:\npostgres:x:999:999::/tmp:\n"),
+                  file("etc/group", "root:x:0:\npostgres:x:999:\n"), file("entrypoint", POSTGRES_ENTRYPOINT, 0o755),
+                  file("docker-entrypoint-initdb.d/init.sql", init_script))
+    return Image([files], Entrypoint=["/entrypoint"], Cmd=["postgres", "-h", "*"], StopSignal="SIGINT",
+                 Env=[f"PATH={binaries}:/usr/bin", "PGDATA=/var/lib/postgresql/data"])

@@ -13,7 +13,9 @@ constexpr Millis kProblemShowsWithin{7'000};
 bool wouldRun(const Cluster& cluster, const std::string& text) {
   const CommandLine line(text);
   return !line.word(2).ends_with("-crash") &&
-         (!line.has("--without-data") || cluster.wasLogged("EVENT wipe")) && line.command();
+         ((!line.has("--without-data") && line.word(0) != "restore") ||
+          cluster.wasLogged("EVENT wipe")) &&
+         line.command();
 }
 
 std::vector<std::string> quotedIn(const Cluster& cluster, std::string text) {

@@ -45,8 +45,15 @@ World makeBasicWorld() {
   world.putFile("services/job.yaml",
                 "service: job\nplace: {group: back, count: 1}\nrun: [bin/server]\n"
                 "schedule: \"30 2 * * *\"\n");
+  if (databaseHasBackups()) {
+    world.editFile("cluster.yaml",
+                   "vars:", "backups: {repository: /b, env: {RESTIC_PASSWORD_FILE: /p}}\nvars:");
+    world.editFile("services/db.yaml",
+                   "run:", "backup: {dump: [bin/server], load: [bin/server]}\nrun:");
+  }
   for (const char* service : {"web", "front", "db", "job"}) deployFirstVersion(world, service);
   world.hosts.at(world.desired("db").placement.at(0)).data[{"db", 0}] = "rows";
+  for (auto& [name, host] : world.hosts) host.reaches_snapshot = databaseHasBackups();
   return world;
 }
 
@@ -78,6 +85,11 @@ void editShop(const Checkout& checkout, World& world) {
 }
 
 }  // namespace
+
+bool& databaseHasBackups() {
+  static bool has_backups = false;
+  return has_backups;
+}
 
 void Checkout::edit(const std::string& subject) {
   if (subject == "secret")

@@ -30,4 +30,7 @@ struct Checkout {
 const World& deployedWorld(bool with_shop = false);
 const std::shared_ptr<const Inventory>& inventoryOf(const Checkout& checkout, bool with_shop);
 
+// Whether `db` has `backup`. Set it before the first schedule.
+bool& databaseHasBackups();
+
 }  // namespace cctl::opsim

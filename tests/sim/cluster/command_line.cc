@@ -28,7 +28,7 @@ CommandLine::CommandLine(const std::string& text) {
       options.insert(one);
     else if (const size_t equals = one.find('='); equals != std::string::npos)
       set_versions[one.substr(0, equals)] = one.substr(equals + 1);
-    else
+    else if (one != "data")  // so that the second word is always the target
       words.push_back(one);
 }
 
@@ -62,6 +62,7 @@ std::optional<Command> CommandLine::command() const {
   if (name == "rollback") return rollback(word(1), "", common);
   if (name == "migrate" && words.size() == 3 && !has("--from"))
     return migrate(word(1), word(2), common);
+  if (name == "restore") return restoreData(word(1), word(2), common);
   if (name == "retire") return retire(word(1), skip);
   if (name == "drain") return drain(word(1), ops::OnStuck::kLeave, skip);
   if (name == "undrain") return undrain(word(1));

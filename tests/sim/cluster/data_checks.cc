@@ -28,6 +28,11 @@ void DataChecks::check(const std::string& leader) {
   checkRunsOnce();
 }
 
+void DataChecks::endRestore(const Report& report) {
+  if ((report.was_refused || report.verdict == Verdict::kRolledBack) && --restores_allowed_ < 0)
+    cluster_.reportOnce("data", "a restore was rolled back, and its data is served");
+}
+
 void DataChecks::noteGivenUp(const std::string& leader) {
   const World& world = cluster_.world;
   const auto is_locked = [&](const char* key) { return !world.read(key).value.isNull(); };
@@ -58,7 +63,9 @@ void DataChecks::write(const Endpoint& endpoint) {
   const std::string& host = endpoint.host.str();
   std::string& rows = cluster_.world.hosts.at(host).data[{"db", index}];
   LastWrite& last = written_.try_emplace(index, LastWrite{host, rows}).first->second;
-  if (rows != last.rows && !last.is_given_up)
+  if (rows == kRestoredData && restores_allowed_ > 0)
+    --restores_allowed_;
+  else if (rows != last.rows && !last.is_given_up)
     cluster_.reportOnce("data", fmt::format("lost write: {} on {} lacks what {} has acknowledged",
                                             endpoint.instance, host, last.host));
   rows = std::to_string(++writes_);

@@ -27,6 +27,10 @@ class DataChecks {
   void check(const std::string& leader);
 
   std::list<Waiver> commands;
+  // Restored data may be served once for each restore, unless that has reported that it changed
+  // nothing.
+  void beginRestore() { ++restores_allowed_; }
+  void endRestore(const Report& report);
   bool saw_second_copy = false;  // even an exempt one
 
  private:
@@ -45,6 +49,7 @@ class DataChecks {
   std::vector<Endpoint> endpoints_;
   std::map<int, LastWrite> written_;
   int writes_ = 0;
+  int restores_allowed_ = 0;
   std::map<std::string, Millis> exempt_;  // hosts, and when the leader could last not act there
 };
 

@@ -230,21 +230,25 @@ void Stage::startCommand(CommandLine line) {
     if (step == "store secrets" || step == "record") requests_.onCommit(*request);
   };
   const bool without_data = line.has("--without-data");
+  const bool restores = line.word(0) == "restore";
+  if (restores) data_checks_.beginRestore();
   const auto waiver = data_checks_.commands.insert(
-      data_checks_.commands.end(),
-      {without_data || line.has("--skip-unreachable"), without_data, checkout.lacks_host5});
+      data_checks_.commands.end(), {without_data || restores || line.has("--skip-unreachable"),
+                                    without_data, checkout.lacks_host5});
   ++commands_;
   next_effect_ = nullptr;
-  cluster_.fibers.spawn(nullptr, [this, options, waiver, request, member, command, check_sent] {
-    last_outcome_ = run(cluster_.world, *command, options);
-    cluster_.log(fmt::format("ended: {}\n{}", command->text, last_outcome_.text()));
-    cluster_.report(command->text, last_outcome_.violations);
-    requests_.end(request, last_outcome_);
-    team_.end(member, last_outcome_);
-    check_sent(last_outcome_);
-    --commands_;
-    data_checks_.commands.erase(waiver);
-  });
+  cluster_.fibers.spawn(
+      nullptr, [this, options, waiver, request, member, command, check_sent, restores] {
+        last_outcome_ = run(cluster_.world, *command, options);
+        cluster_.log(fmt::format("ended: {}\n{}", command->text, last_outcome_.text()));
+        cluster_.report(command->text, last_outcome_.violations);
+        requests_.end(request, last_outcome_);
+        team_.end(member, last_outcome_);
+        check_sent(last_outcome_);
+        --commands_;
+        if (restores) data_checks_.endRestore(last_outcome_);
+        data_checks_.commands.erase(waiver);
+      });
 }
 
 Outcome Stage::runToEnd(const std::string& command) {

@@ -6,6 +6,7 @@
 //   cluster_sim mutants         checks that the schedules fail without any one row of the repairs
 //   cluster_sim regressions     the fixed schedules of regressions.cc, and the mutants of commands
 //   cluster_sim images ...      any of these, with every service as a container image
+//   cluster_sim backups ...     `run` or `play`, with backups of `db` and with restores
 #include <fmt/format.h>
 
 #include <chrono>
@@ -13,6 +14,7 @@
 #include <iostream>
 #include <map>
 
+#include "sim/cluster/checkout.h"
 #include "sim/cluster/mutants.h"
 #include "sim/cluster/regressions.h"
 #include "sim/cluster/schedule.h"
@@ -34,8 +36,9 @@ int runSchedules(const Options& options) {
     if (found.empty()) continue;
     std::cout << fmt::format("FAILED: --seed {}\n  {}\n", seed, fmt::join(found, "\n  "));
     if (failed++ < options.at("--shrink"))
-      std::cout << fmt::format("  cluster_sim {}play '{}'\n", releasesAreImages() ? "images " : "",
-                               fmt::join(shrink(schedule, found.front()), "; "));
+      std::cout << fmt::format(
+          "  cluster_sim {}{}play '{}'\n", releasesAreImages() ? "images " : "",
+          databaseHasBackups() ? "backups " : "", fmt::join(shrink(schedule, found.front()), "; "));
     std::cout << std::flush;
   }
   std::cout << fmt::format("{} schedules, {} wrong, in {:.1f} CPU seconds\n", played, failed,
@@ -55,6 +58,8 @@ int simulateCluster(std::vector<std::string> words) {
     useImageReleases();
     words.erase(words.begin());
   }
+  databaseHasBackups() = !words.empty() && words.front() == "backups";
+  if (databaseHasBackups()) words.erase(words.begin());
   const std::string mode = words.empty() ? "" : words.front();
   if (mode == "play" && words.size() == 2) return playEvents(words[1]);
   if (mode == "mutants") return catchRepairMutants() == 0 ? 0 : 1;

@@ -86,6 +86,15 @@ constexpr Pattern kPatterns[] = {
     {2, "$ failover resume"},
 };
 
+constexpr Pattern kRestorePatterns[] = {
+    {1, "$ data restore db/0{o}"},
+    {1, "$ data restore db/0 {h}{o}"},
+    {1, "$ data restore db/0; wait 1200; kill-command"},
+    {1, "$ data restore db/0 {b}; wait 1200; interrupt-command"},
+    {1, "break {b} db; $ data restore db/0 {b}; wait 3000; heal {b}"},
+    {1, "wipe {b}; boot {b}"},
+};
+
 class Dice {
  public:
   explicit Dice(uint64_t seed) : random_(seed) {}
@@ -101,6 +110,8 @@ class Dice {
     const Pattern* pattern = kPatterns;
     for (auto left = static_cast<int>(below(total)); left >= pattern->weight; ++pattern)
       left -= pattern->weight;
+    if (databaseHasBackups() && below(4) == 0)
+      pattern = &kRestorePatterns[below(std::size(kRestorePatterns))];
     const char* host = oneOf({"host1", "host2", "host3", "host4", "host4", "host5", "host5"});
     const char* master = oneOf({"master1", "master2"});
     const char* service = oneOf({"web", "web", "web", "front", "db", "job"});

@@ -2,6 +2,7 @@
 
 #include "ops/artifacts/release_source.h"
 #include "ops/commands/apply_inventory.h"
+#include "ops/commands/backup.h"
 #include "ops/commands/retire.h"
 #include "ops/commands/roll_out.h"
 #include "ops/commands/rollback.h"
@@ -153,6 +154,17 @@ Command migrate(const std::string& instance, const std::string& to,
   if (adjust) adjust(request);
   return {fmt::format("migrate {} --to {}", instance, to),
           [=](ops::Operation& operation) { return reportOf(ops::migrate(operation, request)); }};
+}
+
+Command restoreData(const std::string& instance, const std::string& to,
+                    const Adjust<ops::ChangeOptions>& adjust) {
+  ops::RestoreDataRequest request;
+  request.id = parseInstanceId(instance).value();
+  if (!to.empty()) request.to = HostName(to);
+  adjust(request);
+  return {fmt::format("data restore {} {}", instance, to), [=](ops::Operation& operation) {
+            return reportOf(Result<ops::MigrateOutcome>(ops::restoreData(operation, request)));
+          }};
 }
 
 Command drain(const std::string& host, ops::OnStuck on_stuck, bool skip_unreachable) {

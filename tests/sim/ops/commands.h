@@ -55,6 +55,9 @@ Command withoutQuorum(ops::Action action, const std::string& target);
 Command retire(const std::string& service, bool skip_unreachable = false);
 Command migrate(const std::string& instance, const std::string& to,
                 const Adjust<ops::MigrateRequest>& adjust = {});
+// `to` may be empty.
+Command restoreData(const std::string& instance, const std::string& to,
+                    const Adjust<ops::ChangeOptions>& adjust);
 Command drain(const std::string& host, ops::OnStuck on_stuck = ops::OnStuck::kRefuse,
               bool skip_unreachable = false);
 Command undrain(const std::string& host);

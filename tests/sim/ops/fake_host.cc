@@ -6,6 +6,7 @@
 
 #include "base/digest.h"
 #include "model/core/route.h"
+#include "protocol/backups.h"
 #include "protocol/containers.h"
 #include "protocol/data_copy.h"
 #include "protocol/diagnostics.h"
@@ -41,8 +42,9 @@ class Handler {
         (!host_.features.empty() &&
          tryEach<ReleasesRequest, ReleaseShowRequest, ReleaseReadRequest, ReleaseRemoveRequest,
                  OfferRequest, UnstagedRequest, DataInfoRequest, DataReadRequest, DataWriteRequest,
-                 DataCommitRequest, RunRequest, RunAwaitRequest, IngressRequest, IngressPutRequest>(
-             op, json));
+                 DataCommitRequest, BackupRequest, SnapshotsRequest, RestoreRequest,
+                 RevertRestoreRequest, RunRequest, RunAwaitRequest, IngressRequest,
+                 IngressPutRequest>(op, json));
     if (!known) answer_.reply = encodeError({Code::kBadInput, "the fake shim does not know " + op});
     return std::move(answer_);
   }
@@ -83,7 +85,8 @@ class Handler {
     if (number == 0) number = instance.current;
     if (number == 0)
       for (const auto& [candidate, generation] : instance.generations)
-        if (generation.spec) number = candidate;
+        if (generation.spec && !(generation.spec->backup && generation.spec->backup->only_restores))
+          number = candidate;
     const auto found = instance.generations.find(number);
     if (found == instance.generations.end() || !found->second.spec)
       return fail(Code::kNotFound, "no prepared generation");
@@ -135,6 +138,7 @@ class Handler {
     spec->config = request.config;
     spec->secrets = request.secrets;
     spec->needs = request.needs;
+    if (request.sets_backup) spec->backup = request.backup;
     generation.spec = std::move(spec);
     return number;
   }
@@ -386,6 +390,7 @@ class Handler {
     info.empty = !host_.data.contains(request.instance);
     info.is_noted = host_.noted.contains(request.instance);
     if (!info.empty) info.space = 1;
+    if (!info.empty && host_.reaches_snapshot) info.storage.filled = {"data"};
     if (host_.disk_full) info.free = 0;
     return info;
   }
@@ -409,6 +414,42 @@ class Handler {
     CCTL_CHECK(fence(request.instance.service, request.caller));
     host_.data[request.instance] = request.digest;
     return DataCommitReply{};
+  }
+
+  // The supervisor's simulator has the backups themselves.
+  static Result<BackupReply> serve(const BackupRequest&) { return BackupReply(); }
+
+  Result<SnapshotList> serve(const SnapshotsRequest& request) const {
+    if (!host_.reaches_snapshot || !request.repository.url.ends_with("/0")) return SnapshotList();
+    return SnapshotList{
+        {{.id = sha256Hex(""), .epoch = 1, .is_complete = true, .is_dump = true, .version = "1"}},
+        1};
+  }
+
+  // The real shim completes a restore or undoes it, so this one takes no time.
+  Result<RestoreReply> serve(const RestoreRequest& request) {
+    const InstanceRef& ref = request.instance;
+    CCTL_CHECK(serve(StopRequest{
+        .instance = ref, .hold = false, .caller = request.caller, .in_handover = true}));
+    CCTL_CHECK(needRoom());
+    FakeHost::Restore& restore =
+        host_.restores[ref] = {request.caller.token, {}, host_.noted.contains(ref)};
+    if (host_.data.contains(ref)) restore.previous = host_.data.at(ref);
+    host_.data[ref] = kRestoredData;
+    return RestoreReply();
+  }
+
+  Result<Empty> serve(const RevertRestoreRequest& request) {
+    const InstanceRef& ref = request.instance;
+    CCTL_CHECK(fence(ref.service, request.caller));
+    const auto restore = host_.restores.extract(ref);
+    if (!restore || restore.mapped().token != request.caller.token) return {};
+    std::ignore = serve(
+        StopRequest{.instance = ref, .hold = false, .caller = request.caller, .in_handover = true});
+    host_.data.erase(ref);
+    if (restore.mapped().previous) host_.data[ref] = *restore.mapped().previous;
+    if (!restore.mapped().was_noted) host_.noted.erase(ref);
+    return {};
   }
 
   Result<Empty> serve(const SpecPutRequest& request) {
@@ -577,6 +618,7 @@ void FakeHost::wipe() {
   secrets.clear();
   data.clear();
   noted.clear();
+  restores.clear();
   settings = {};
   ingress = {};
   watched = disk_full = false;

@@ -23,6 +23,8 @@ struct Transition;
 
 namespace cctl::opsim {
 
+constexpr char kRestoredData[] = "restored";
+
 enum class Behavior {
   kServes,
   kCrashes,       // exits before it is ready, every time
@@ -175,7 +177,14 @@ struct FakeHost {
   std::string failing_hook;                           // "pre_deploy" or "post_deploy"
   std::map<protocol::InstanceRef, std::string> data;  // a digest of each data directory
   std::set<protocol::InstanceRef> noted;              // stateful instances that have started here
-  bool hides_restarts = false;                        // for a mutant
+  struct Restore {
+    uint64_t token = 0;
+    std::optional<std::string> previous;
+    bool was_noted = false;
+  };
+  std::map<protocol::InstanceRef, Restore> restores;
+  bool reaches_snapshot = false;  // the repository of each instance 0 has one, of kRestoredData
+  bool hides_restarts = false;    // for a mutant
   protocol::SettingsReply settings;
   int next_port = 0;  // offset in the pool
   int next_pid = 100;
