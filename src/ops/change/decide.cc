@@ -4,7 +4,6 @@
 #include "ops/artifacts/release_source.h"
 #include "ops/change/decide_checks.h"
 #include "ops/change/decide_ports.h"
-#include "ops/change/decide_storage.h"
 #include "ops/engine/deploy_hooks.h"
 #include "ops/plan/targets.h"
 
@@ -213,7 +212,6 @@ Proposal decide(const Wanted& wanted, const Seen& seen) {
                            .freed_ports = freed,
                            .has_work = hasWork(plan) || plan.names_version};
     appendTo(proposal.objections, runChecks(input));
-    appendTo(proposal.objections, warnOfStorage(input));
     freed.merge(givenUpPorts(plan));
     if (plan.is_blocked && !proposal.blocked) proposal.blocked = blockedByCanary(plan);
   }

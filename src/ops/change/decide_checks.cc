@@ -16,6 +16,7 @@
 #include "ops/ingress/ingress_rules.h"
 #include "ops/ingress/passing_routes.h"
 #include "ops/plan/ownership.h"
+#include "ops/plan/storage_warnings.h"
 #include "ops/plan/work_in_progress.h"
 #include "protocol/ingress.h"
 #include "protocol/runs.h"
@@ -36,6 +37,9 @@ struct Check : CheckInput {
   void warn(std::string subject, std::string text, std::optional<NextStep> next = {}) {
     found.push_back(
         {Severity::kWarning, std::move(subject), {Code::kError, std::move(text)}, std::move(next)});
+  }
+  void warnIfAny(std::string text) {
+    if (!text.empty()) warn(wanted.service.str(), std::move(text));
   }
   void refuse(Code code, std::string text, std::optional<NextStep> next = {}) {
     found.push_back({severity, "", {code, std::move(text)}, std::move(next)});
@@ -236,6 +240,23 @@ void dataIsKept(Check& c) {
              fmt::format("moves without its data on {}: {}", handover.from, kWhatIsLost));
 }
 
+void storageIsNotInherited(Check& c) {
+  if (c.wanted.from_checkout) c.warnIfAny(inheritedStorageWarning(c.inventory(), c.manifest()));
+}
+
+void dataKeepsItsService(Check& c) {
+  if (c.plan.isGone()) c.warnIfAny(removedDataWarning(c.planned().snapshot));
+  for (const ServiceName& former : c.seen.plan->possible_former_names)
+    c.warn(
+        c.wanted.service.str(),
+        fmt::format("starts without the data of {0}, which has left the inventory; if that is its "
+                    "old name, "
+                    "first run 'clusterctl data export {0}/0', and 'clusterctl data import {1}/0'",
+                    former, c.wanted.service));
+}
+
+void majorityRuns(Check& c) { c.warnIfAny(majorityWarning(c.planned())); }
+
 void dataCanBeCopied(Check& c) {
   constexpr uint64_t kLargeCopy = 100U << 20U;  // 40 s at 20 Mbit/s
   for (const auto& [move, source, target] : c.seen.plan->copies) {
@@ -425,6 +446,9 @@ constexpr CheckRow kChecks[] = {
     {Known::kPreview,    Applies::kToSpec,  Severity::kInvalid,  [](Check& c) { c.require(c.seen.preview->data_present); }},
     {Known::kPreview,    Applies::kToSpec,  Severity::kRefusal,  [](Check& c) { c.require(c.seen.preview->views_follow); }},
     {Known::kPlan,       Applies::kToWork,  Severity::kRefusal,  hooksCanRun},
+    {Known::kNone,       Applies::kToSpec,  Severity::kWarning,  storageIsNotInherited},
+    {Known::kPlan,       Applies::kAlways,  Severity::kWarning,  dataKeepsItsService},
+    {Known::kPlan,       Applies::kToSpec,  Severity::kWarning,  majorityRuns},
 };
 // clang-format on
 

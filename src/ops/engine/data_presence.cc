@@ -5,6 +5,7 @@
 #include "ops/core/probe.h"
 #include "ops/engine/data_copy.h"
 #include "ops/plan/ownership.h"
+#include "protocol/storage_use.h"
 
 namespace cctl::ops {
 namespace {
@@ -74,11 +75,6 @@ Result<void> checkVolumesKept(Operation& operation, const Planned& planned, cons
   return {};
 }
 
-protocol::StorageUse storageUseOf(const Manifest& manifest, bool stateful) {
-  if (!manifest.container) return {stateful};
-  return {stateful, manifest.container->volumes, manifest.container->mounts};
-}
-
 }  // namespace
 
 Result<Placement> checkDataPresent(Operation& operation, const Planned& planned) {
@@ -97,7 +93,7 @@ Result<Placement> checkDataPresent(Operation& operation, const Planned& planned)
     if (is_target && !intent.without_data) continue;
     CCTL_TRY(const HostConnection* host, operation.fleet.await(where.host));
     if (host->asleep) continue;  // only in a dry run
-    protocol::StorageUse use = storageUseOf(intent.manifest(), stateful);
+    protocol::StorageUse use = protocol::storageUseOf(intent.manifest().container, stateful);
     if (is_source) use.mounts.clear();
     const auto found =
         inspectData(operation, where.host, {.instance = operation.ref(where.instance), .use = use});

@@ -8,6 +8,7 @@
 
 #include "base/file.h"
 #include "model/core/host_paths.h"
+#include "protocol/storage_use.h"
 #include "shim/data/disk_swap.h"
 #include "shim/storage/compare.h"
 #include "shim/storage/mount_table.h"
@@ -22,6 +23,11 @@ using protocol::InstanceRef;
 
 std::string dataDirOf(const std::string& root, const InstanceRef& ref) {
   return paths::dataDir(root, ref.service, ref.index);
+}
+
+StoragePlaces placesOfSpec(const std::string& root, const GenerationSpec& spec) {
+  return placesOf(paths::dataDir(root, spec.service, spec.index),
+                  protocol::storageUseOf(spec.container, spec.stateful));
 }
 
 // The loop uses the data directory's own disk anyway.
@@ -44,8 +50,7 @@ Result<std::string> checkStorage(const std::string& root, const GenerationSpec& 
   const InstanceRef ref{spec.service, spec.index};
   CCTL_CHECK(finishSwap(root, ref));
   const StorageRecord before = readStorageRecord(root, ref);
-  const StoragePlaces found =
-      surveyPlaces(root, before.places, placesOf(dataDirOf(root, ref), storageUseOf(spec)));
+  const StoragePlaces found = surveyPlaces(root, before.places, placesOfSpec(root, spec));
   const std::string absent = compareStorage(before.places, found, spec.stateful).absent;
   if (spec.stateful && !absent.empty()) return absent;
   // A full disk must not keep it down. The next start tries again.
@@ -59,11 +64,6 @@ Result<std::string> checkStorage(const std::string& root, const GenerationSpec& 
 }
 
 }  // namespace
-
-protocol::StorageUse storageUseOf(const GenerationSpec& spec) {
-  if (!spec.container) return {spec.stateful};
-  return {spec.stateful, spec.container->volumes, spec.container->mounts};
-}
 
 bool needsStorageRecord(const GenerationSpec& spec) {
   return spec.stateful ||
@@ -92,7 +92,7 @@ void StorageCheck::begin(EventLoop& loop, const std::string& root, const Generat
   const bool must_know = spec.stateful || isSwapPending(root, ref);
   if (!is_asked && !must_know) return done("");
   std::vector<std::string> asked;
-  for (const StoragePlace& place : placesOf(dataDirOf(root, ref), storageUseOf(spec)))
+  for (const StoragePlace& place : placesOfSpec(root, spec))
     if (!place.isVolume()) asked.push_back(place.path);
   const auto finish = [=](const Result<std::string>& absent) {
     if (absent || !must_know) return done(absent.value_or(""));
@@ -111,8 +111,7 @@ std::string StorageCheck::predict(const std::string& root, const GenerationSpec&
 Result<void> refreshStorageRecord(const std::string& root, const InstanceRef& ref,
                                   const GenerationSpec* adopted, int inotify) {
   const StorageRecord before = readStorageRecord(root, ref);
-  StoragePlaces wanted = adopted != nullptr ? placesOf(dataDirOf(root, ref), storageUseOf(*adopted))
-                                            : placesInUse(before);
+  StoragePlaces wanted = adopted != nullptr ? placesOfSpec(root, *adopted) : placesInUse(before);
   const StoragePlaces found = surveyPlaces(root, before.places, std::move(wanted), inotify);
   return editStorageRecord(root, ref, [&](StorageRecord& record) {
     if (record != before) return;  // whoever has changed it asks for another refresh

@@ -11,7 +11,6 @@ namespace cctl::shim {
 // For any look at a file system that may hang.
 constexpr Millis kStorageTimeout{15'000};
 
-protocol::StorageUse storageUseOf(const protocol::GenerationSpec& spec);
 // False if nothing depends on its storage, so that it needs no record.
 bool needsStorageRecord(const protocol::GenerationSpec& spec);
 

@@ -46,12 +46,6 @@ StoragePlace* findPlace(StoragePlaces& places, const std::string& path) {
   return found == places.end() ? nullptr : &*found;
 }
 
-bool StorageRecord::isChangingOwners() const {
-  return std::ranges::any_of(places, [](const StoragePlace& place) {
-    return place.in_use && !place.former_owners.empty();
-  });
-}
-
 bool hasStorageRecord(const std::string& root, const protocol::InstanceRef& ref) {
   return exists(paths::dataNoteFile(root, ref.service, ref.index));
 }

@@ -56,7 +56,6 @@ struct StorageRecord {
   std::string missing_disk{};  // what its last start went without
   std::string moved_to{};      // the outdated copy, after the instance has left this host
 
-  bool isChangingOwners() const;
   bool operator==(const StorageRecord&) const = default;
 };
 
