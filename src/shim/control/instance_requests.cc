@@ -7,6 +7,7 @@
 #include "shim/control/streams.h"
 #include "shim/host.h"
 #include "shim/os/nss.h"
+#include "shim/storage/owner_pass.h"
 #include "shim/storage/presence.h"
 #include "shim/supervise/cores.h"
 #include "shim/supervise/supervisor.h"
@@ -41,9 +42,40 @@ KeptRequest onStart(const Parts& parts, const StartRequest& request, const Respo
   return std::make_shared<Heartbeat>(parts.host.loop, responder);
 }
 
+// The older container that has kept running beside a generation which is now rolled back.
+std::optional<GenerationSpec> survivorOf(const Parts& parts, const StopRequest& stopped) {
+  const InstanceRef& ref = stopped.instance;
+  const InstanceRecord* instance = parts.host.state.find(ref);
+  if (instance == nullptr || instance->current >= stopped.generation) return std::nullopt;
+  for (const InstanceStatus& one : parts.supervisor.status(ref.service, false))
+    if (one.index == ref.index && one.generation == instance->current &&
+        one.state != InstanceState::kStopped)
+      if (auto spec = parts.supervisor.generation({ref, one.generation}); spec && spec->container)
+        return std::move(*spec);
+  return std::nullopt;
+}
+
+struct PendingStop final : Request {
+  PendingStop(EventLoop& loop, const Responder& responder) : heartbeat(loop, responder) {}
+
+  Heartbeat heartbeat;
+  OwnerPass owners;
+};
+
+// An image with another USER has taken the files at its start, so its rollback returns them.
 KeptRequest onStop(const Parts& parts, const StopRequest& request, const Responder& responder) {
-  parts.supervisor.stop(request, answer<StopReply>(responder));
-  return std::make_shared<Heartbeat>(parts.host.loop, responder);
+  const auto pending = std::make_shared<PendingStop>(parts.host.loop, responder);
+  parts.supervisor.stop(request, [&parts, request, responder,
+                                  weak = std::weak_ptr(pending)](const Result<StopReply>& reply) {
+    const auto kept = weak.lock();
+    const auto survivor = reply && kept ? survivorOf(parts, request) : std::nullopt;
+    if (!survivor) return answer<StopReply>(responder)(reply);
+    kept->owners.begin(parts.host, *survivor, /*is_restart=*/false,
+                       [responder, reply](const Result<void>& passed) {
+                         answer<StopReply>(responder)(passed.and_then([&] { return reply; }));
+                       });
+  });
+  return pending;
 }
 
 KeptRequest onRestart(const Parts& parts, const RestartRequest& request,

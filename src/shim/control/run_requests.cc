@@ -12,6 +12,7 @@
 #include "shim/releases/linked_release.h"
 #include "shim/releases/verification.h"
 #include "shim/runs/run_input.h"
+#include "shim/storage/owner_pass.h"
 #include "shim/storage/presence.h"
 #include "shim/supervise/supervisor.h"
 
@@ -109,6 +110,21 @@ class RunStream final : public Request {
     prepared_ = std::move(*prepared);
     linker_.begin(prepared_.spec, prepared_.files, [this](const Result<void>& linked) {
       if (!linked) return responder_.error(linked.error());
+      passImportedFiles();
+    });
+  }
+
+  // A hook or a command may come between an import and the next start.
+  void passImportedFiles() {
+    const protocol::GenerationSpec& spec = prepared_.spec;
+    const auto runs = [&](const protocol::InstanceStatus& one) {
+      return one.index == spec.index && one.pid != 0;
+    };
+    if (readStorageRecord(parts_.host.root, {spec.service, spec.index}).imported.empty() ||
+        std::ranges::any_of(parts_.supervisor.status(spec.service, false), runs))
+      return follow(start());
+    owners_.begin(parts_.host, spec, /*is_restart=*/false, [this](const Result<void>& passed) {
+      if (!passed) return responder_.error(passed.error());
       follow(start());
     });
   }
@@ -183,6 +199,7 @@ class RunStream final : public Request {
   const Responder responder_;
   Heartbeat heartbeat_;
   StorageCheck storage_;
+  OwnerPass owners_;
   std::unique_ptr<Verification> verification_;
   protocol::RunRequest request_;
   PreparedRun prepared_;

@@ -17,6 +17,7 @@
 #include "shim/data/entries.h"
 #include "shim/data/volumes_mark.h"
 #include "shim/storage/mount_table.h"
+#include "shim/storage/owners.h"
 
 namespace cctl::shim {
 namespace {
@@ -111,13 +112,15 @@ Result<protocol::DataSummary> stageData(const std::string& root,
   const std::string staging = stagingDir(to, randomHex(6));
   // The source of a move has left out the names if they do not apply.
   const bool is_numeric = request.imports && hasVolumes(root, instance);
+  const std::optional<FileOwner> owner =
+      request.imports && !is_numeric ? ownerUnlessRoot(to.dir) : std::nullopt;
   auto summary =
-      receiveInto(staging, in, is_numeric ? numericAccounts() : loadHostAccounts(),
-                  request.imports && !is_numeric ? ownerUnlessRoot(to.dir) : std::nullopt);
+      receiveInto(staging, in, is_numeric ? numericAccounts() : loadHostAccounts(), owner);
   if (summary && ::rename(staging.c_str(), stagingDir(to, summary->digest).c_str()) != 0)
     summary = failErrno(errno, staging);
   if (!summary) std::ignore = removeTree(staging);
   if (summary && to.in_place) CCTL_CHECK(syncDir(to.dir));
+  if (summary && request.imports && !owner) CCTL_CHECK(noteImport(root, instance, to.dir));
   return summary;
 }
 

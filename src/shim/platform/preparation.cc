@@ -1,20 +1,17 @@
 #include "shim/platform/preparation.h"
 
-#include <unistd.h>
-
 #include <array>
 
 #include "base/file.h"
 #include "model/core/host_paths.h"
 #include "shim/decide/job_plan.h"
-#include "shim/launch/container_plan.h"
 #include "shim/launch/host_plans.h"
 #include "shim/os/interpreter.h"
 #include "shim/os/ports.h"
 #include "shim/releases/generation_files.h"
 #include "shim/releases/linked_release.h"
 #include "shim/releases/verification.h"
-#include "shim/storage/owners.h"
+#include "shim/storage/owner_pass.h"
 #include "shim/storage/presence.h"
 #include "shim/supervise/cores.h"
 
@@ -65,7 +62,7 @@ class HostPreparation final : public Preparation {
     size_t step = 0;
     std::shared_ptr<const ReleaseManifest> release;
     StorageCheck storage;
-    std::optional<Worker> owners;
+    OwnerPass owners;
     std::optional<ReleaseLinker> linker;
     std::optional<Verification> verification;
   };
@@ -187,24 +184,8 @@ class HostPreparation final : public Preparation {
   }
 
   void passFilesToUser() {
-    if (::geteuid() != 0 ||
-        !mayNeedNewOwners(readStorageRecord(host_.root, {spec_.service, spec_.index}), spec_,
-                          run_->cause != StartCause::kRequestOrBoot))
-      return next();
-    const auto user = userOf(spec_);
-    const auto image = spec_.container ? imageOf(host_, spec_) : ImageConfig();
-    if (!user || !image) return next();  // the launch reports it
-    const auto work = [&]() -> Result<std::string> {
-      CCTL_CHECK(spec_.container ? passVolumesToUser(host_.root, spec_, image->user)
-                                 : passDataToUser(host_.root, spec_, *user));
-      return "";
-    };
-    const auto done = [this](const Result<std::string>& passed) {
-      if (!passed) return refuse({"cannot give its files to its user: " + passed.error().message});
-      host_.storage.follow({spec_.service, spec_.index});
-      next();
-    };
-    run_->owners.emplace(host_.loop, work, done, Worker::Options{});
+    run_->owners.begin(host_, spec_, run_->cause != StartCause::kRequestOrBoot,
+                       [this](const Result<void>& passed) { continueIf(passed); });
   }
 
   void checkPorts() {

@@ -157,7 +157,8 @@ Result<PreparedRun> Runs::prepare(const protocol::RunRequest& request) {
   CCTL_CHECK(makeDirs(dir));
   CCTL_TRY(Fd locked_result, createResultFile(dir));
   CCTL_CHECK(recordRunUses(dir, spec));
-  if (!exists(paths::dataDir(host_.root, service, spec.index)))
+  if (!exists(paths::dataDir(host_.root, service, spec.index)) ||
+      !exists(paths::logDir(host_.root, service, spec.index)))
     CCTL_CHECK(claimDirs(host_.root, spec));
   if (!request.inside) CCTL_CHECK(writeGenerationFiles(files, spec));
   return PreparedRun{dir, files, std::move(spec), std::move(locked_result)};

@@ -49,11 +49,20 @@ std::vector<OwnerIds> ownersToReplace(const OwnerQuestion& question, const Stora
     if (top.uid == question.own_auto_id) add(top);
     if (record.user == kAutoUser && record.uid != 0) add({record.uid, record.uid});
   }
+  if (heir.uid == 0 || (place.is_mount && !isOwnMount(question, place, top))) return owners;
   // Otherwise the image has chosen the owner, or its entry point has.
   const bool is_ours = (!question.user.empty() && question.ids.uid != 0) || isAutoId(top.uid) ||
                        (record.uid != 0 && top.uid == record.uid);
-  if (is_ours && heir.uid != 0 && (!place.is_mount || isOwnMount(question, place, top))) add(top);
+  if (is_ours) add(top);
+  if (record.is_root && question.ids.uid != 0 && (is_ours || top.uid == 0 || top.uid == heir.uid))
+    add({0, 0});
   return owners;
+}
+
+bool hasOwnersOfArchive(const StorageRecord& record, const StoragePlace& place) {
+  return !place.is_mount && std::ranges::any_of(record.imported, [&](const std::string& dir) {
+    return place.path == dir || isBelow(place.path, dir);
+  });
 }
 
 }  // namespace cctl::shim

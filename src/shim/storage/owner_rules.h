@@ -21,4 +21,7 @@ OwnerIds heirOf(const OwnerQuestion& question, const StoragePlace& place, OwnerI
 std::vector<OwnerIds> ownersToReplace(const OwnerQuestion& question, const StoragePlace& place,
                                       OwnerIds top, OwnerIds heir);
 
+// Whether an import has filled `place` since the owners were last set.
+bool hasOwnersOfArchive(const StorageRecord& record, const StoragePlace& place);
+
 }  // namespace cctl::shim

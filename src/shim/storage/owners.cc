@@ -29,6 +29,7 @@ struct OwnerChange {
   const std::vector<OwnerIds>& from;
   OwnerIds to;
   Disks disks;
+  bool from_anyone = false;
 };
 
 // Another process may use the tree, so each entry is inspected and changed through one descriptor.
@@ -42,16 +43,20 @@ Result<void> changeTree(const Fd& entry, const std::string& path, const OwnerCha
   const Fd dir(
       S_ISDIR(info.st_mode) ? ::openat(entry.get(), ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC) : -1);
   if (S_ISDIR(info.st_mode)) {
-    CCTL_TRY(const auto names, entriesOf(dir, path));
+    CCTL_TRY(const auto names, listDir(fmt::format("/proc/self/fd/{}/.", dir.get())));
     for (const std::string& name : names) {
+      // A staged copy stays root's. One that was set aside follows, because a program such as
+      // pg_basebackup reads the whole directory.
+      if (paths::join(path, name).starts_with(paths::incomingDirInside(path))) continue;
       const Fd child(::openat(dir.get(), name.c_str(), O_PATH | O_NOFOLLOW | O_CLOEXEC));
       if (!child && errno != ENOENT) return failErrno(errno, paths::join(path, name));
       if (child)
         CCTL_CHECK(changeTree(child, paths::join(path, name), change, info.st_dev, depth + 1));
     }
   }
-  const bool has_group = std::ranges::count(change.from, info.st_gid, &OwnerIds::gid) > 0;
-  if (std::ranges::count(change.from, info.st_uid, &OwnerIds::uid) > 0 &&
+  const bool has_group =
+      change.from_anyone || std::ranges::count(change.from, info.st_gid, &OwnerIds::gid) > 0;
+  if ((change.from_anyone || std::ranges::count(change.from, info.st_uid, &OwnerIds::uid) > 0) &&
       ::fchownat(entry.get(), "", change.to.uid, has_group ? change.to.gid : info.st_gid,
                  AT_EMPTY_PATH) != 0)
     return failErrno(errno, path);
@@ -67,10 +72,24 @@ Result<void> changeOwners(const std::string& dir, const OwnerChange& change) {
   return changeTree(*top, dir, change, 0, 0);
 }
 
+Result<void> passAllFiles(const std::string& dir, OwnerIds to) {
+  const std::vector<OwnerIds> none;
+  return changeOwners(dir,
+                      {.from = none, .to = to, .disks = Disks::kOnlyItsOwn, .from_anyone = true});
+}
+
 std::optional<OwnerIds> ownerOfDir(const std::string& path) {
   struct stat info {};
   if (::stat(path.c_str(), &info) != 0 || !S_ISDIR(info.st_mode)) return std::nullopt;
   return OwnerIds{info.st_uid, info.st_gid};
+}
+
+// A link in the place of a volume, as from an archive, leads to files that are not the service's.
+std::optional<OwnerIds> ownerOfPlace(const StoragePlace& place) {
+  struct stat info {};
+  if (!place.is_mount && ::lstat(place.path.c_str(), &info) == 0 && S_ISLNK(info.st_mode))
+    return std::nullopt;
+  return ownerOfDir(place.path);
 }
 
 Result<void> setFormerOwners(const std::string& root, const InstanceRef& ref,
@@ -100,6 +119,8 @@ void noteUser(const std::string& root, const GenerationSpec& spec, uint32_t uid)
   std::ignore = editStorageRecord(root, {spec.service, spec.index}, [&](StorageRecord& record) {
     record.user = spec.user;
     record.uid = uid;
+    record.is_root = uid == 0;
+    record.imported.clear();
   });
 }
 
@@ -142,10 +163,21 @@ Result<void> noteFormerOwners(const std::string& root, const InstanceRef& ref, c
   });
 }
 
+Result<void> noteImport(const std::string& root, const InstanceRef& ref, const std::string& dir) {
+  return editStorageRecord(root, ref, [&](StorageRecord& record) {
+    if (std::ranges::count(record.imported, dir) == 0) record.imported.push_back(dir);
+  });
+}
+
 bool mayNeedNewOwners(const StorageRecord& record, const GenerationSpec& spec, bool is_restart) {
-  if (!spec.container)
-    return !record.places.front().former_owners.empty() ||
-           (!record.user.empty() && record.user != spec.user);
+  if (!record.imported.empty() && !is_restart) return true;
+  if (!spec.container) {
+    const StoragePlace& data = record.places.front();
+    if (!data.former_owners.empty()) return true;
+    if (record.is_root || !record.user.empty()) return record.user != spec.user;
+    // Root is about to write into the directory of another user, which must be noted.
+    return spec.user.empty() && ownerOfDir(data.path).value_or(OwnerIds()).uid != 0;
+  }
   return std::ranges::any_of(record.places, [&](const StoragePlace& place) {
     return place.in_use && !place.inside.empty() && (!is_restart || !place.former_owners.empty());
   });
@@ -155,7 +187,13 @@ Result<void> passDataToUser(const std::string& root, const GenerationSpec& spec,
                             const std::optional<User>& user) {
   const InstanceRef ref{spec.service, spec.index};
   if (user) CCTL_CHECK(noteFormerOwners(root, ref, *user));
-  const StoragePlace data = readStorageRecord(root, ref).places.front();
+  const StorageRecord record = readStorageRecord(root, ref);
+  StoragePlace data = record.places.front();
+  if (user && user->uid != 0) {
+    const OwnerIds ids{user->uid, user->gid};
+    if (hasOwnersOfArchive(record, data)) CCTL_CHECK(passAllFiles(data.path, ids));
+    if (record.is_root) data.former_owners = withOwner(withOwner(data.former_owners, ids), {0, 0});
+  }
   if (!data.former_owners.empty()) {
     const OwnerIds heir = user ? OwnerIds{user->uid, user->gid} : data.former_owners.front();
     std::vector<OwnerIds> writers = data.former_owners;
@@ -187,9 +225,16 @@ Result<void> passVolumesToUser(const std::string& root, const GenerationSpec& sp
     if (other != ref) others.push_back(readStorageRecord(root, other));
   const OwnerQuestion question{
       record, others, spec.user, {image.user->uid, image.user->gid}, autoId(spec.service)};
+  // Before the first start, the record has no volumes. An archive of this user keeps its owners.
+  for (const auto& [name, inside] : spec.container->volumes) {
+    const StoragePlace volume{.path = paths::join(record.places.front().path, name)};
+    if (question.ids.uid != 0 && hasOwnersOfArchive(record, volume) &&
+        ownerOfPlace(volume).value_or(question.ids).uid != question.ids.uid)
+      CCTL_CHECK(passAllFiles(volume.path, question.ids));
+  }
   for (const StoragePlace& place : record.places) {
     if (!place.in_use || place.inside.empty()) continue;
-    const std::optional<OwnerIds> top = ownerOfDir(place.path);
+    const std::optional<OwnerIds> top = ownerOfPlace(place);
     if (!top) continue;
     const OwnerIds heir = heirOf(question, place, image.of_path.at(place.inside));
     CCTL_CHECK(passPlace(root, ref, place, ownersToReplace(question, place, *top, heir), heir));

@@ -17,6 +17,10 @@ uint32_t autoIdOf(const protocol::GenerationSpec& spec);
 [[nodiscard]] Result<void> noteFormerOwners(const std::string& root,
                                             const protocol::InstanceRef& ref, const User& user);
 
+// The next start gives the files that an import brings into `dir` to its user.
+[[nodiscard]] Result<void> noteImport(const std::string& root, const protocol::InstanceRef& ref,
+                                      const std::string& dir);
+
 // A quick test. A restart has the user of the start before it.
 bool mayNeedNewOwners(const StorageRecord& record, const protocol::GenerationSpec& spec,
                       bool is_restart);

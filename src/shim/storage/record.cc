@@ -33,6 +33,7 @@ CCTL_DESCRIBE(RecordFile) {
   v("own_mount", m.data.own_mount), v.maybe("places", m.record.places);
   v.maybe("stateful", m.record.stateful), v.maybe("application", m.record.application);
   v.maybe("user", m.record.user), v.maybe("uid", m.record.uid);
+  v.maybe("root", m.record.is_root), v.maybe("imported", m.record.imported);
   v.maybe("missing_disk", m.record.missing_disk), v.maybe("moved_to", m.record.moved_to);
 }
 

@@ -50,8 +50,10 @@ struct StorageRecord {
   bool stateful = false;
   StoragePlaces places{};  // the data directory is the first
   std::string application{};
-  std::string user{};  // of the spec for which the owners were last set
-  uint32_t uid = 0;    // that this user had
+  std::string user{};    // of the spec for which the owners were last set
+  uint32_t uid = 0;      // that this user had
+  bool is_root = false;  // that user is known to be root, which writes without owning the directory
+  std::vector<std::string> imported{};  // directories that still have the owners of an archive
 
   std::string missing_disk{};  // what its last start went without
   std::string moved_to{};      // the outdated copy, after the instance has left this host
