@@ -1,5 +1,7 @@
 #include "ops/artifacts/tar_to_data.h"
 
+#include <fmt/ranges.h>
+
 #include <algorithm>
 #include <ctime>
 #include <utility>
@@ -30,15 +32,36 @@ Result<PathSteps> pathStepsOf(std::string_view name) {
   return steps;
 }
 
+// `found` are the volumes for which the archive has a directory.
+Result<void> checkLayout(const VolumeLayout& layout, const std::set<std::string>& found,
+                         bool may_be_export) {
+  if (layout.only.empty() && found.empty())
+    return fail(Code::kBadInput,
+                "it has no directory with the name of a volume ({}); if it has the contents of "
+                "one, pass --volume",
+                fmt::join(layout.volumes, ", "));
+  if (may_be_export && found.contains(layout.only))
+    return fail(Code::kBadInput,
+                "it looks like an export, with a directory for each volume; omit --volume, or "
+                "unpack it as root and import the output of `tar -c -C {} .`",
+                layout.only);
+  return {};
+}
+
 // The shim's format nests its entries, and a tar archive may list them in any order.
 class TarConverter {
  public:
-  TarConverter(release::ArchiveReader& tar, const DataSink& sink) : tar_(tar), sink_(sink) {}
+  TarConverter(release::ArchiveReader& tar, const DataSink& sink,
+               const std::optional<VolumeLayout>& layout)
+      : tar_(tar), sink_(sink), layout_(layout) {}
 
   Result<void> run() {
     CCTL_TRY(std::optional<ArchiveEntry> entry, tar_.next());
     if (!entry) return fail(Code::kBadInput, "it has no entries");
     CCTL_TRY(const PathSteps first, pathStepsOf(entry->name));
+    // The data directory of a container is always like this.
+    const bool may_be_export =
+        first.empty() && entry->user.number == 0 && (entry->mode & 0777) == 0700;
     putHeader(packed::kDirectory, "",
               first.empty() ? *entry
                             : ArchiveEntry{.name = "", .mode = 0700, .modified = ::time(nullptr)});
@@ -47,6 +70,7 @@ class TarConverter {
       CCTL_TRY(entry, tar_.next());
     }
     CCTL_CHECK(tar_.verify([](size_t) { return Result<void>(); }));
+    if (layout_) CCTL_CHECK(checkLayout(*layout_, found_volumes_, may_be_export));
     out_.append(open_.size() + 1, packed::kEndOfDirectory);
     return sink_(out_);
   }
@@ -100,6 +124,9 @@ class TarConverter {
     if (parents.empty() || entry.kind == Kind::kOther)
       return fail(Code::kBadInput, "its entry \"{}\" is no file, directory, link or FIFO",
                   printable(entry.name));
+    if (layout_ && layout_->volumes.contains(parents.front()) &&
+        (parents.size() > 1 || entry.kind == Kind::kDirectory))
+      found_volumes_.insert(parents.front());
     const std::string name = parents.back();
     parents.pop_back();
     changeDirectory(parents);
@@ -125,14 +152,17 @@ class TarConverter {
 
   release::ArchiveReader& tar_;
   const DataSink& sink_;
+  const std::optional<VolumeLayout>& layout_;
+  std::set<std::string> found_volumes_;
   std::string out_{packed::kMagic};
   PathSteps open_;
 };
 
 }  // namespace
 
-Result<void> convertTarToData(release::ArchiveReader& tar, const DataSink& sink) {
-  return TarConverter(tar, sink).run();
+Result<void> convertTarToData(release::ArchiveReader& tar, const DataSink& sink,
+                              const std::optional<VolumeLayout>& layout) {
+  return TarConverter(tar, sink, layout).run();
 }
 
 }  // namespace cctl::ops

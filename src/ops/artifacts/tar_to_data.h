@@ -2,6 +2,7 @@
 #pragma once
 
 #include <functional>
+#include <set>
 
 #include "release/archive_reader.h"
 
@@ -9,7 +10,15 @@ namespace cctl::ops {
 
 using DataSink = std::function<Result<void>(std::string_view)>;
 
-// The output is complete only if the whole archive is intact. kBadInput if it is not.
-[[nodiscard]] Result<void> convertTarToData(release::ArchiveReader& tar, const DataSink& sink);
+// What an archive for a container must look like, so that its files end up in the volumes.
+struct VolumeLayout {
+  std::set<std::string> volumes;
+  std::string only{};  // the archive has the contents of this one; empty: a directory for each
+};
+
+// The output is complete only if the whole archive is intact, and has the `layout`. kBadInput
+// otherwise.
+[[nodiscard]] Result<void> convertTarToData(release::ArchiveReader& tar, const DataSink& sink,
+                                            const std::optional<VolumeLayout>& layout = {});
 
 }  // namespace cctl::ops

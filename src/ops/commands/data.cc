@@ -12,6 +12,7 @@
 #include "ops/engine/intents.h"
 #include "ops/engine/renewals.h"
 #include "ops/plan/handovers.h"
+#include "ops/plan/storage_warnings.h"
 #include "ops/plan/work_in_progress.h"
 #include "ops/state/data_owners.h"
 
@@ -63,6 +64,20 @@ Result<const ContainerSettings*> containerOf(Operation& operation, const DataReq
     return container;
   return fail(Code::kUsage, "{} has no volume \"{}\"; see `volumes` in its manifest",
               request.id.service, request.volume);
+}
+
+// Nullopt if the service has no image.
+Result<std::optional<VolumeLayout>> layoutOf(Operation& operation, const DataRequest& request) {
+  CCTL_TRY(const ContainerSettings* container, containerOf(operation, request));
+  if (container == nullptr) return std::nullopt;
+  if (container->volumes.empty())
+    return fail(Code::kUsage,
+                "{} has no `volumes`, so it would not see the imported files; restore its `mounts` "
+                "on the host",
+                request.id.service);
+  VolumeLayout layout{.volumes = {}, .only = request.volume};
+  for (const auto& [name, inside] : container->volumes) layout.volumes.insert(name);
+  return layout;
 }
 
 Result<Planned> planPauseOf(Operation& operation, const Placed& where) {
@@ -189,14 +204,16 @@ Result<void> readArchive(Operation& operation, HostConnection& host,
 }
 
 Result<protocol::DataSummary> stageArchive(const Effects& effects, HostConnection& host,
-                                           const DataRequest& request, bool has_volumes) {
+                                           const DataRequest& request,
+                                           const std::optional<VolumeLayout>& layout) {
   Operation& operation = effects.operation();
   operation.events.step(request.id.text(), fmt::format("sending the archive to {}", host.name));
   std::optional<Result<void>> sent;
   const auto on_item = [&](const protocol::Frame&, ShimClient::Upload& upload) -> Result<void> {
     if (sent) return {};  // a heartbeat
     sent = release::ArchiveReader::openStream(request.fd).and_then([&](const auto& tar) {
-      return convertTarToData(*tar, [&](std::string_view bytes) { return upload.data(bytes); });
+      return convertTarToData(
+          *tar, [&](std::string_view bytes) { return upload.data(bytes); }, layout);
     });
     return sent->and_then([&] { return upload.end(); });
   };
@@ -205,7 +222,7 @@ Result<protocol::DataSummary> stageArchive(const Effects& effects, HostConnectio
                                  .caller = effects.caller(),
                                  .imports = true,
                                  .volume = request.volume,
-                                 .has_volumes = has_volumes},
+                                 .has_volumes = layout.has_value()},
       Deadline::never(), operation.cancel, on_item, kCopySilence);
   if (sent && !*sent && sent->error().code == Code::kBadInput)
     return fail(sent->error().context("nothing was changed: the archive cannot be used"));
@@ -217,6 +234,9 @@ Result<protocol::DataSummary> stageArchive(const Effects& effects, HostConnectio
 
 Result<DataOutcome> exportData(Operation& operation, const DataRequest& request) {
   connectForChange(operation, {request.id.service}, Need::kStarted);
+  if (const ContainerSettings* container = containerOf(operation, request).value_or(nullptr))
+    for (const std::string& path : writtenMounts(container->mounts))
+      operation.warnOnce(request.id.text(), "the archive omits its mount " + path);
   DataOutcome outcome;
   const protocol::InstanceRef ref = operation.ref(request.id);
   const auto transfer = [&](const Effects& effects, HostConnection& host, const Pause& pause) {
@@ -244,8 +264,7 @@ Result<DataOutcome> exportData(Operation& operation, const DataRequest& request)
 // mounted there, that can only be inside the data, where the instance must not see it.
 Result<DataOutcome> importData(Operation& operation, const DataRequest& request) {
   connectForChange(operation, {request.id.service}, Need::kPlaced);
-  CCTL_TRY(const ContainerSettings* container, containerOf(operation, request));
-  const bool has_volumes = container != nullptr;
+  CCTL_TRY(const auto layout, layoutOf(operation, request));
   DataOutcome outcome;
   const auto transfer = [&](const Effects& effects, HostConnection& host,
                             const Pause& pause) -> Result<void> {
@@ -254,7 +273,7 @@ Result<DataOutcome> importData(Operation& operation, const DataRequest& request)
              inspectData(operation, host.name,
                          {.instance = operation.ref(request.id), .volume = request.volume}));
     const auto stage = [&]() -> Result<void> {
-      CCTL_TRY(outcome.summary, stageArchive(effects, host, request, has_volumes));
+      CCTL_TRY(outcome.summary, stageArchive(effects, host, request, layout));
       return {};
     };
     if (!found.in_place) CCTL_CHECK(stage());

@@ -5,6 +5,8 @@
 #include "ops/core/probe.h"
 #include "ops/engine/data_copy.h"
 #include "ops/plan/ownership.h"
+#include "ops/plan/storage_warnings.h"
+#include "protocol/features.h"
 #include "protocol/storage_use.h"
 
 namespace cctl::ops {
@@ -42,16 +44,21 @@ Error dataIsAbsent(const Planned& planned, const Placed& where, const std::strin
                       id, where.host, why, withoutDataCommand(planned, where, can_start))};
 }
 
+std::string renameCommand(const std::string& from, const std::string& to) {
+  if (!to.starts_with(from + "/")) return fmt::format("mv -T {} {}", from, to);
+  return fmt::format("mv -T {0} {0}.new && mkdir {0} && mv -T {0}.new {1}", from, to);
+}
+
 Error dataIsDisplaced(const Planned& planned, const Placed& where,
                       const protocol::StorageVerdict& storage) {
-  return {
-      Code::kRefused,
-      fmt::format("{0} was not changed, because on {1} the empty {2} would take the place of "
-                  "{3}, which has files\nto keep them, undo that change of the manifest; or "
-                  "stop the instance, run `mv -T {3} {2}` there as root, deploy again and start "
-                  "it\n{4} goes on with the empty volume, and deletes nothing",
-                  where.instance, where.host, storage.displaced_by, storage.displaced,
-                  withoutDataCommand(planned, where, planned.intent.action != Action::kDeploy))};
+  return {Code::kRefused,
+          fmt::format("{0} was not changed, because on {1} the empty {2} would take the place of "
+                      "{3}, which has files\nto keep them, undo that change of the manifest; or "
+                      "stop the instance, run `{5}` there as root, deploy again and start "
+                      "it\n{4} goes on with the empty volume, and deletes nothing",
+                      where.instance, where.host, storage.displaced_by, storage.displaced,
+                      withoutDataCommand(planned, where, planned.intent.action != Action::kDeploy),
+                      renameCommand(storage.displaced, storage.displaced_by))};
 }
 
 // Whether it matters if the files in its volumes are left behind.
@@ -67,11 +74,52 @@ Result<void> checkVolumesKept(Operation& operation, const Planned& planned, cons
   if (!storage.displaced.empty() && !planned.intent.without_data)
     return fail(dataIsDisplaced(planned, where, storage));
   std::set<std::string> left(storage.left.begin(), storage.left.end());
+  // The source of a move was not asked about its mounts.
+  if (const auto& container = planned.intent.manifest().container)
+    for (const HostMount& mount : container->mounts) left.erase(mount.host);
   if (!storage.displaced.empty()) left.insert(storage.displaced);
   if (!left.empty())
     operation.warnOnce(where.instance.text(),
                        fmt::format("no volume has these files any more, which stay on {}: {}",
                                    where.host, fmt::join(left, ", ")));
+  return {};
+}
+
+Result<protocol::DataInfo> examine(Operation& operation, const Placed& where,
+                                   const protocol::StorageUse& use) {
+  auto found =
+      inspectData(operation, where.host, {.instance = operation.ref(where.instance), .use = use});
+  if (found) return found;
+  return fail(
+      found.error().context(fmt::format("cannot examine the storage of {}", where.instance)));
+}
+
+// A move copies no mount. The source is asked only if that matters, because its disk may hang.
+Result<void> checkMountsFollow(Operation& operation, const Intent& intent, const Move& move) {
+  const protocol::StorageUse use = protocol::storageUseOf(intent.manifest().container, true);
+  std::vector<std::string> paths = writtenMounts(use.mounts);
+  if (paths.empty()) return {};
+  operation.warnOnce(move.id.text(),
+                     fmt::format("a move does not copy `mounts`, so it gets what {} has in {}",
+                                 move.to, fmt::join(paths, ", ")));
+  if (intent.without_data) return {};
+  for (const HostName& name : {move.from, move.to}) {
+    CCTL_TRY(const HostConnection* host, operation.fleet.await(name));
+    if (host->asleep || host->bare || !protocol::hasFeature(host->hello, protocol::kStorageFeature))
+      return {};
+  }
+  CCTL_TRY(const auto target, examine(operation, {move.id, move.to}, use));
+  for (const std::string& path : target.storage.filled) std::erase(paths, path);
+  if (paths.empty()) return {};
+  CCTL_TRY(const auto source, examine(operation, {move.id, move.from}, use));
+  for (const std::string& path : paths)
+    if (std::ranges::count(source.storage.filled, path) > 0 || source.storage.displaced_by == path)
+      return fail(Code::kRefused,
+                  "{0} was not moved, because its mount {1} is empty on {2}, and its files would "
+                  "stay on {3}\nto keep them, run 'clusterctl stop {0}', copy or mount them on "
+                  "{2}, repeat this command and start it\n--without-data goes on with the empty "
+                  "mount, and still copies the volumes",
+                  move.id, path, move.to, move.from);
   return {};
 }
 
@@ -95,24 +143,21 @@ Result<Placement> checkDataPresent(Operation& operation, const Planned& planned)
     if (host->asleep) continue;  // only in a dry run
     protocol::StorageUse use = protocol::storageUseOf(intent.manifest().container, stateful);
     if (is_source) use.mounts.clear();
-    const auto found =
-        inspectData(operation, where.host, {.instance = operation.ref(where.instance), .use = use});
-    if (!found)
-      return fail(
-          found.error().context(fmt::format("cannot examine the storage of {}", where.instance)));
-    if (intent.without_data && !is_source && !found->storage.absent.empty())
+    CCTL_TRY(const auto found, examine(operation, where, use));
+    if (intent.without_data && !is_source && !found.storage.absent.empty())
       accepted.push_back(where);
     if (is_target) continue;
-    const std::string why =
-        stateful ? whyDataIsAbsent(planned.snapshot, owners, where, *found) : "";
+    const std::string why = stateful ? whyDataIsAbsent(planned.snapshot, owners, where, found) : "";
     if (!why.empty() && !intent.without_data) return fail(dataIsAbsent(planned, where, why));
     if (!why.empty())
       operation.warnOnce(
           where.instance.text(),
           fmt::format("goes on without the data that it had on {}: {}", where.host, why));
     if (keepsVolumes(intent))
-      CCTL_CHECK(checkVolumesKept(operation, planned, where, found->storage));
+      CCTL_CHECK(checkVolumesKept(operation, planned, where, found.storage));
   }
+  for (const Move& move : itemsOf<CopyDataStep>(planned.plan))
+    CCTL_CHECK(checkMountsFollow(operation, intent, move));
   return accepted;
 }
 

@@ -28,6 +28,13 @@ bool inheritsSame(const Manifest& a, const Manifest& b, const char* key) {
 
 }  // namespace
 
+std::vector<std::string> writtenMounts(const std::vector<HostMount>& mounts) {
+  std::vector<std::string> paths;
+  for (const HostMount& mount : mounts)
+    if (!mount.read_only) paths.push_back(mount.host);
+  return paths;
+}
+
 std::string majorityWarning(const Planned& planned) {
   const Intent& intent = planned.intent;
   Placement members = placementOf(intent.service(), planned.snapshot.desired);

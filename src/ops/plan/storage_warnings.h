@@ -5,6 +5,9 @@
 
 namespace cctl::ops {
 
+// The paths of the host at which a container may keep data. Moves and exports omit them.
+std::vector<std::string> writtenMounts(const std::vector<HostMount>& mounts);
+
 // Each is empty if there is nothing to say.
 
 // If the plan stops a stateful instance, of three or more, and no majority runs meanwhile.

@@ -47,6 +47,13 @@ const StoragePlace* findDisplaced(const StoragePlaces& noted, const StoragePlace
   return nullptr;
 }
 
+// Only its note is asked, because a mount may be dropped for the reason that it hangs.
+bool isDroppedMount(const StoragePlace& old, const StoragePlaces& found) {
+  return old.in_use && old.is_mount && old.has_files && !old.inside.empty() &&
+         findPlace(found, old.path) == nullptr &&
+         std::ranges::count(found, old.inside, &StoragePlace::inside) == 0;
+}
+
 }  // namespace
 
 StoragePlaces placesOf(const std::string& data_dir, const protocol::StorageUse& use) {
@@ -82,9 +89,10 @@ protocol::StorageVerdict compareStorage(const StoragePlaces& noted, const Storag
         verdict.left.push_back(place.path);
       continue;
     }
-    if (verdict.absent.empty())
-      verdict.absent = whyAbsent(findPlace(noted, place.path), place, stateful);
-    if (place.has_files && (has_volumes ? place.isVolume() : &place == found.data()))
+    const std::string absent = whyAbsent(findPlace(noted, place.path), place, stateful);
+    if (verdict.absent.empty()) verdict.absent = absent;
+    const bool is_written = !place.inside.empty() || (!has_volumes && &place == found.data());
+    if (is_written && (place.has_files || (place.is_mount && !absent.empty())))
       verdict.filled.push_back(place.path);
     if (place.has_files || place.inside.empty() || !verdict.displaced.empty()) continue;
     if (const StoragePlace* displaced = findDisplaced(noted, found, place)) {
@@ -92,6 +100,8 @@ protocol::StorageVerdict compareStorage(const StoragePlaces& noted, const Storag
       verdict.displaced_by = place.path;
     }
   }
+  for (const StoragePlace& old : noted)
+    if (isDroppedMount(old, found)) verdict.left.push_back(old.path);
   return verdict;
 }
 

@@ -10,6 +10,7 @@
 #include "model/core/host_paths.h"
 #include "protocol/storage_use.h"
 #include "shim/data/disk_swap.h"
+#include "shim/data/volumes_mark.h"
 #include "shim/storage/compare.h"
 #include "shim/storage/mount_table.h"
 #include "shim/storage/owners.h"
@@ -80,6 +81,10 @@ protocol::StorageVerdict examineStorage(const std::string& root, const InstanceR
                      use ? use->stateful : record.stateful);
   if (!verdict.absent.empty() && !record.moved_to.empty() && exists(record.moved_to))
     verdict.absent = "it was moved to another host, and has left the outdated " + record.moved_to;
+  // A service without an image has used the whole directory, so its entries are no volumes.
+  if (const std::string dir = dataDirOf(root, ref);
+      isBelow(verdict.displaced, dir) && !hasVolumes(root, ref))
+    verdict.displaced = dir;
   return verdict;
 }
 

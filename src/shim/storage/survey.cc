@@ -28,8 +28,11 @@ void addFormerVolumes(const StoragePlaces& noted, StoragePlaces& wanted) {
   for (const StoragePlace& place : noted)
     if (place.in_use && place.isVolume()) former.push_back(place.path);
   // An older shim, an import or a service without an image has filled the data directory.
-  if (std::ranges::none_of(noted, &StoragePlace::isVolume) &&
-      std::ranges::any_of(wanted, &StoragePlace::isVolume))
+  const auto is_first = [&](auto is_kind) {
+    return std::ranges::none_of(noted, is_kind) && std::ranges::any_of(wanted, is_kind);
+  };
+  if (is_first(&StoragePlace::isVolume) ||
+      is_first([](const StoragePlace& place) { return !place.inside.empty(); }))
     for (const std::string& name : entriesAt(data_dir, kMaxSearchedDirs))
       if (!name.starts_with('.')) former.push_back(paths::join(data_dir, name));
   for (const std::string& path : former)
