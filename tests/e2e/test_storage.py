@@ -43,9 +43,10 @@ class Store:
         self.keys = {key: value for key, value in {**self.keys, **keys}.items() if value is not None}
         self.c.manifest(self.service, json.dumps(self.keys))
 
-    def deploy(self, *options, check=0, image=None):
+    def deploy(self, *options, check=0, image=None, version="1"):
         if self.has_image:
-            options = ("1", "--image", (image or images.shell()).oci(tempfile.mkdtemp(dir=self.c.directory)), *options)
+            source = (image or images.shell()).oci(tempfile.mkdtemp(dir=self.c.directory))
+            options = (version, "--image", source, *options)
         done = self.c.run("deploy", self.service, *options, check=check)
         return done.stdout + done.stderr
 
@@ -81,6 +82,10 @@ class Store:
             places = json.loads(self.record().read_text()).get("places", [])
             return any(one["path"] == self.path and one["has_files"] for one in places)
         wait_for(is_noted, what=f"the note of {self.path}")
+
+    def export(self):
+        return subprocess.run(self.c.command("data", "export", self.instance, "-y"), check=True,
+                              env=self.c.environment(), capture_output=True, timeout=180)
 
     def load(self, *options, check=0, rows=b"restored\n"):
         name = {"below": "wal/rows", "volume": "rows" if options else "db/rows"}.get(self.kind, "rows")
@@ -241,14 +246,34 @@ class RenameTest(StorageCase):
         volume.deploy()
         self.assertEqual(volume.rows(), "orders")
 
+    def test_a_service_that_becomes_an_image_is_told_to_move_all_its_files(self):
+        [store] = self.stores("packaged", ["below"])
+        store.has_image, store.inside = True, "/db/wal"
+        store.edit(image=True, release=None, run=None, network="host", user="redis", volumes={"db": "/db"})
+        advice = re.search("`(mv .*)`", store.deploy(check=77))[1]
+        self.c.run("stop", store.service, "-y")
+        self.c.bed.exec(1, advice)
+        store.deploy()
+        self.c.run("start", store.service)
+        self.assertEqual(store.rows(), "orders")
+
+    def test_a_change_from_or_to_a_mount_names_the_files_that_it_leaves(self):
+        data, mount = self.stores("left", ["data", "mount"])
+        mount.await_note()
+        mount.edit(mounts=None)
+        data.has_image = True
+        data.edit(image=True, release=None, run=None, network="host", user="redis",
+                  mounts=[{"host": "/opt/mounts/new", "inside": "/db", "create": True}])
+        for store in data, mount:
+            self.assertRegex(store.deploy(), f"no volume has these files.*{store.path}")
+
     def test_a_renamed_service_is_warned_of_its_data(self):
         [old] = self.stores("before", ["data"])
         Path(self.c.inventory, "services", f"{old.service}.yaml").unlink()
         new = Store(self.c, "data", "after")
         self.assertIn(f"starts without the data of {old.service}", new.deploy("--dry-run"))
         self.assertIn("its data stays on host1", self.c.run("plan", old.service, check=None).stderr)
-        new.load_archive(subprocess.run(self.c.command("data", "export", old.instance, "-y"), check=True,
-                                        env=self.c.environment(), capture_output=True).stdout)
+        new.load_archive(old.export().stdout)
         self.assertNotIn("starts without", new.deploy())
         self.assertEqual(new.rows(), "orders")
         self.c.run("retire", old.service, "-y")
@@ -267,6 +292,43 @@ class OwnersTest(StorageCase):
                     store.edit(user=user)
                     store.deploy()
                     self.assertEqual(store.shell(f"cd {store.inside}; : >new; : >>rows; cat rows"), "orders")
+
+    def test_a_rollback_from_root_takes_the_files_that_root_has_written(self):
+        for store in self.stores("root", ["data", "volume"]):
+            with self.subTest(store.kind):
+                store.edit(user=None)
+                store.deploy()
+                store.shell(f"umask 077; echo later >{store.inside}/log")
+                self.c.run("rollback", store.service, "-y")
+                self.assertEqual(store.shell(f"cd {store.inside}; cat rows log"), "orders\nlater")
+
+    def test_a_new_image_that_drops_root_takes_the_files(self):
+        store = Store(self.c, "volume", "dropped", user=None).fill()
+        store.deploy(version="2", image=images.shell(User="redis"))
+        self.assertEqual(store.rows(), "orders")
+
+    def test_a_failed_image_returns_the_files_to_the_one_that_kept_running(self):
+        store = Store(self.c, "volume", "overlap", user=None, stateful=False, health={"ready": {"exec": ["ls", "/ok"]}},
+                      upgrade={"order": "start-first", "drain": "0s", "observe": "0s"})
+        store.deploy(image=images.shell(images.file("ok"), User="redis"))
+        store.shell("umask 077; echo orders >/db/rows")
+        pids = self.pids(store.service)
+        store.deploy(version="2", image=images.shell(User="nginx", Cmd=["sh", "-c", "exit 1"]), check=3)
+        self.assertEqual((store.rows(), self.pids(store.service)), ("orders", pids))
+
+    def test_a_copy_that_was_set_aside_on_the_disk_follows_too(self):
+        [store] = self.stores("aside", ["data"], on_disk=True)
+        store.load()
+        store.edit(user="daemon")
+        store.deploy()
+        self.assertEqual(store.shell("cat .clusterctl-data.old-*/rows"), "orders")
+
+    def test_a_link_in_the_place_of_a_volume_is_not_followed(self):
+        store = Store(self.c, "volume", "linked", volumes={"db": "/db", "other": "/other"})
+        self.c.bed.exec(1, "mkdir /opt/foreign && chown 77 /opt/foreign")
+        store.load_archive(images.layer(images.file("db/rows"), images.link("other", "/opt/foreign")))
+        self.assertIn("is not a directory", store.deploy(check=3))
+        self.assertEqual(self.c.bed.exec(1, "stat", "-c", "%u", "/opt/foreign").stdout, "77\n")
 
     def test_the_processes_of_an_application_share_their_automatic_user(self):
         shop = Store(self.c, "mount", "shop", user="auto", stateful=False, processes={"web": {}, "worker": {}})
@@ -296,6 +358,25 @@ class ImportTest(StorageCase):
                 store.load(*(("--volume", "db") if store.has_image else ()))
                 store.deploy()
                 self.assertEqual(store.shell(f"cd {store.inside}; : >>rows; cat rows"), "restored")
+
+    def test_files_of_another_machine_pass_to_the_user_before_the_first_hook(self):
+        for kind, path in ("data", "{{data_dir}}/rows"), ("volume", "/db/rows"):
+            with self.subTest(kind):
+                store = Store(self.c, kind, "foreign", hooks={"pre_deploy": ["sh", "-c", f"echo migrated >>{path}"]})
+                archive = images.layer(images.file("db/rows" if store.has_image else "rows", "old\n", 0o600, 1234))
+                store.load_archive(archive)
+                store.deploy()
+                self.assertEqual(store.rows(), "old\nmigrated")
+                store.load_archive(archive)
+                self.assertEqual(store.rows(), "old")
+
+    def test_an_archive_whose_files_would_miss_the_volume_is_refused(self):
+        volume, mount = self.stores("layout", ["volume", "mount"])
+        self.assertIn("pass --volume", volume.load_archive(tar_of(("rows", b"flat")), check=65))
+        self.assertIn("omit --volume", volume.load_archive(volume.export().stdout, "--volume", "db", check=65))
+        self.assertEqual(volume.rows(), "orders")
+        self.assertIn(f"omits its mount {mount.path}", mount.export().stderr.decode())
+        self.assertIn("has no `volumes`", mount.load(check=64))
 
     def test_one_volume_is_replaced(self):
         store = Store(self.c, "volume", "single", volumes={"db": "/db", "other": "/other"}).fill()
@@ -376,6 +457,21 @@ class HostEventsTest(StorageCase):
             store.edit(place={"hosts": ["host1"]})
             store.deploy("--without-data", "--skip-unreachable", check=None)
             self.assertEqual(store.rows(), "orders")
+
+    def test_a_move_does_not_start_on_an_empty_mount(self):
+        kept, given_up = (Store(self.c, "mount", name).fill() for name in ("kept", "lost"))
+        for store in kept, given_up:
+            store.edit(place={"hosts": ["host2"]})
+            self.assertIn(f"{store.path} is empty on host2", store.deploy("--dry-run", check=77))
+            store.deploy(check=77)
+        self.assertIn("does not copy `mounts`", given_up.deploy("--without-data"))
+        self.assertEqual(given_up.shell("ls /db"), "")
+
+        self.c.run("stop", kept.instance, "-y")
+        subprocess.run(["cp", "-a", *(self.c.bed.live_root(host) / kept.path[1:] for host in (1, 2))], check=True)
+        kept.deploy()
+        self.c.run("start", kept.instance)
+        self.assertEqual((kept.rows(), self.c.instances(kept.service)[kept.instance]["host"]), ("orders", "host2"))
 
     def test_a_reinstalled_host_needs_an_import_or_consent(self):
         stores = [Store(self.c, kind, "wiped", place={"hosts": ["host2"]}).fill() for kind in KINDS]
