@@ -486,6 +486,25 @@ class HostEventsTest(StorageCase):
                 self.assertEqual(store.rows(), "orders" if store.kind == "mount" else "restored")
 
 
+class DrainTest(StorageCase):
+    HOSTS = 2
+
+    def test_a_refused_drain_says_how_to_take_the_mount_along(self):
+        store = Store(self.c, "mount", "drained", place={"group": "all", "count": 1})
+        store.edit(mounts=[{"host": store.path, "inside": "/db"}])
+        for host in 1, 2:
+            self.c.bed.exec(host, f"mkdir -p -m 777 {store.path}")
+        store.fill()
+        done = self.c.run("drain", "host1", "-y", check=77)
+        self.assertIn("`place` that has host2 instead of host1", done.stdout + done.stderr)
+        self.c.run("stop", store.instance, "-y")
+        subprocess.run(["cp", "-aT", *(self.c.bed.live_root(host) / store.path[1:] for host in (1, 2))], check=True)
+        store.edit(place={"hosts": ["host2"]})
+        store.deploy()
+        self.c.run("start", store.instance)
+        self.assertEqual((store.rows(), self.c.instances(store.service)[store.instance]["host"]), ("orders", "host2"))
+
+
 class PowerCutTest(StorageCase):
     OPTIONS = {"containers": True, "real_disks": True}
     FILES = 6_000

@@ -112,13 +112,14 @@ Result<void> checkMountsFollow(Operation& operation, const Intent& intent, const
   for (const std::string& path : target.storage.filled) std::erase(paths, path);
   if (paths.empty()) return {};
   CCTL_TRY(const auto source, examine(operation, {move.id, move.from}, use));
+  // Neither `drain` nor `migrate` moves a stopped instance, so the advice is a deploy.
   for (const std::string& path : paths)
     if (std::ranges::count(source.storage.filled, path) > 0 || source.storage.displaced_by == path)
       return fail(Code::kRefused,
                   "{0} was not moved, because its mount {1} is empty on {2}, and its files would "
-                  "stay on {3}\nto keep them, run 'clusterctl stop {0}', copy or mount them on "
-                  "{2}, repeat this command and start it\n--without-data goes on with the empty "
-                  "mount, and still copies the volumes",
+                  "stay on {3}\nto keep them, mount them on {2} too; or run 'clusterctl stop {0}', "
+                  "copy them, deploy with a `place` that has {2} instead of {3}, and start "
+                  "it\n--without-data goes on with the empty mount, and still copies the volumes",
                   move.id, path, move.to, move.from);
   return {};
 }
