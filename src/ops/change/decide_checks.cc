@@ -17,6 +17,7 @@
 #include "ops/ingress/passing_routes.h"
 #include "ops/plan/ownership.h"
 #include "ops/plan/restore_plan.h"
+#include "ops/plan/storage_warnings.h"
 #include "ops/plan/work_in_progress.h"
 #include "protocol/ingress.h"
 #include "protocol/runs.h"
@@ -37,6 +38,9 @@ struct Check : CheckInput {
   void warn(std::string subject, std::string text, std::optional<NextStep> next = {}) {
     found.push_back(
         {Severity::kWarning, std::move(subject), {Code::kError, std::move(text)}, std::move(next)});
+  }
+  void warnIfAny(std::string text) {
+    if (!text.empty()) warn(wanted.service.str(), std::move(text));
   }
   void refuse(Code code, std::string text, std::optional<NextStep> next = {}) {
     found.push_back({severity, "", {code, std::move(text)}, std::move(next)});
@@ -237,6 +241,23 @@ void dataIsKept(Check& c) {
              fmt::format("moves without its data on {}: {}", handover.from, kWhatIsLost));
 }
 
+void storageIsNotInherited(Check& c) {
+  if (c.wanted.from_checkout) c.warnIfAny(inheritedStorageWarning(c.inventory(), c.manifest()));
+}
+
+void dataKeepsItsService(Check& c) {
+  if (c.plan.isGone()) c.warnIfAny(removedDataWarning(c.planned().snapshot));
+  for (const ServiceName& former : c.seen.plan->possible_former_names)
+    c.warn(
+        c.wanted.service.str(),
+        fmt::format("starts without the data of {0}, which has left the inventory; if that is its "
+                    "old name, "
+                    "first run 'clusterctl data export {0}/0', and 'clusterctl data import {1}/0'",
+                    former, c.wanted.service));
+}
+
+void majorityRuns(Check& c) { c.warnIfAny(majorityWarning(c.planned())); }
+
 void dataCanBeCopied(Check& c) {
   constexpr uint64_t kLargeCopy = 100U << 20U;  // 40 s at 20 Mbit/s
   for (const auto& [move, source, target] : c.seen.plan->copies) {
@@ -283,6 +304,10 @@ void restoreIsSafe(Check& c) {
     c.warn(id.text(),
            fmt::format("these volumes are not in the snapshot, and cannot be copied from {}: {}",
                        handover.from, fmt::join(kept, ", ")));
+  if (c.manifest().container && handover.from != host)
+    for (const std::string& path : writtenMounts(c.manifest().container->mounts))
+      c.warn(id.text(),
+             fmt::format("no backup has `mounts`, so it gets what {} has in {}", host, path));
   const Manifest loading = manifestForLoad(c.inventory(), c.manifest());
   for (const Port& port : loading.ports)
     if (snapshot.is_dump && (port.fixed || port.socket))
@@ -463,6 +488,9 @@ constexpr CheckRow kChecks[] = {
     {Known::kPreview,    Applies::kToSpec,  Severity::kInvalid,  [](Check& c) { c.require(c.seen.preview->data_present); }},
     {Known::kPreview,    Applies::kToSpec,  Severity::kRefusal,  [](Check& c) { c.require(c.seen.preview->views_follow); }},
     {Known::kPlan,       Applies::kToWork,  Severity::kRefusal,  hooksCanRun},
+    {Known::kNone,       Applies::kToSpec,  Severity::kWarning,  storageIsNotInherited},
+    {Known::kPlan,       Applies::kAlways,  Severity::kWarning,  dataKeepsItsService},
+    {Known::kPlan,       Applies::kToSpec,  Severity::kWarning,  majorityRuns},
 };
 // clang-format on
 

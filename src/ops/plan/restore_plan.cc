@@ -2,6 +2,7 @@
 
 #include "model/render/member_uses.h"
 #include "model/render/render.h"
+#include "ops/plan/storage_warnings.h"
 
 namespace cctl::ops {
 namespace {
@@ -57,8 +58,8 @@ std::vector<std::string> storageWithoutBackup(const Manifest& manifest) {
   if (!manifest.backup->dump.empty())
     for (const std::string& name : volumesKeptBy({.is_dump = true}, manifest))
       places.push_back("the volume " + name);
-  for (const HostMount& mount : manifest.container->mounts)
-    if (!mount.read_only) places.push_back("the mount " + mount.host);
+  for (const std::string& path : writtenMounts(manifest.container->mounts))
+    places.push_back("the mount " + path);
   return places;
 }
 

@@ -34,6 +34,7 @@ CCTL_DESCRIBE(RecordFile) {
   v("own_mount", m.data.own_mount), v.maybe("places", m.record.places);
   v.maybe("stateful", m.record.stateful), v.maybe("application", m.record.application);
   v.maybe("user", m.record.user), v.maybe("uid", m.record.uid);
+  v.maybe("root", m.record.is_root), v.maybe("imported", m.record.imported);
   v.maybe("missing_disk", m.record.missing_disk), v.maybe("moved_to", m.record.moved_to);
   v.maybe("backup", m.record.backup);
 }
@@ -46,12 +47,6 @@ const StoragePlace* findPlace(const StoragePlaces& places, const std::string& pa
 StoragePlace* findPlace(StoragePlaces& places, const std::string& path) {
   const auto found = std::ranges::find(places, path, &StoragePlace::path);
   return found == places.end() ? nullptr : &*found;
-}
-
-bool StorageRecord::isChangingOwners() const {
-  return std::ranges::any_of(places, [](const StoragePlace& place) {
-    return place.in_use && !place.former_owners.empty();
-  });
 }
 
 bool hasStorageRecord(const std::string& root, const protocol::InstanceRef& ref) {
