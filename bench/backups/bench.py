@@ -63,7 +63,8 @@ def run(options: Options) -> list[Figure]:
         sampler = threading.Thread(target=sample)
         sampler.start()
         try:
-            times = [(time_backup(cluster, f"db{i}"), time_bare_pipe(cluster)) for i in range(1 if options.quick else 3)]
+            times = [(time_backup(cluster, f"db{i}"), time_bare_pipe(cluster))
+                     for i in range(1 if options.quick else 3)]
         finally:
             done.set()
             sampler.join()

@@ -58,7 +58,8 @@ class Notes:
         self.c, self.service, self.instance, self.host = c, service, f"{service}/0", host
         self.data = f"{ROOT}/services/{service}/instances/0/data"
         hook = f"[ ! -e /opt/{service}-$0 ] || . /opt/{service}-$0"
-        commands = {"dump": ["sh", "-ec", f"cat rows; {hook}", "dump"], "load": ["sh", "-ec", f"cat >rows; {hook}", "load"]}
+        commands = {"dump": ["sh", "-ec", f"cat rows; {hook}", "dump"],
+                    "load": ["sh", "-ec", f"cat >rows; {hook}", "load"]}
         self.keys = {"service": service, "release": "none", "stateful": True, "place": {"hosts": [f"host{host}"]},
                      "run": ["sh", "-ec", f"[ -e rows ] || echo none >rows; {hook}; exec sleep 100000", "run"],
                      "user": "auto", "health": {"ready": {"exec": ["sh", "-c", "pgrep -u $(id -u) -x sleep"]}},

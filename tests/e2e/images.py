@@ -205,7 +205,7 @@ exec "$@"
 
 
 def postgres(init_script):
-    """Like the official image, it creates POSTGRES_DB and runs init scripts. Mount the machine's /usr for its programs."""
+    """Like the official image, it creates POSTGRES_DB and runs init scripts. It needs the host's /usr."""
     binaries = max(Path("/usr/lib/postgresql").glob("*/bin"))
     files = layer(*(link(name, f"usr/{name}") for name in ("bin", "lib", "lib64")), directory("usr"),
                   directory("tmp", 0o1777), directory("var/run/postgresql", owner=999),

@@ -35,7 +35,8 @@ def follow(c, heading):
 
 
 def describe(c, service, **keys):
-    c.manifest(service, json.dumps({"service": service, "stateful": True, "place": {"group": "database", "count": 1}, **keys}))
+    c.manifest(service, json.dumps({"service": service, "stateful": True,
+                                    "place": {"group": "database", "count": 1}, **keys}))
 
 
 def inside(c, service, *command):
@@ -105,7 +106,8 @@ class RecipeTest(unittest.TestCase):
         c = self.enterContext(BackupCluster(2))
         busy = ("{ echo '.timeout 60000'; echo 'pragma journal_mode=wal; create table if not exists t as "
                 "select randomblob(200) as b from generate_series(1, 5000); create index if not exists i on t(b);'; "
-                "while sleep 0.05; do echo 'update t set b = randomblob(200) where random() % 50 = 0;'; done; } | sqlite3 db")
+                "while sleep 0.05; do echo 'update t set b = randomblob(200) where random() % 50 = 0;'; "
+                "done; } | sqlite3 db")
         describe(c, "db", release="none", user="auto", run=["sh", "-c", busy], backup=lines_for("SQLite"))
         c.text("deploy", "db")
         follow(c, "Try a restore")
@@ -129,7 +131,8 @@ class RecipeTest(unittest.TestCase):
     def test_s3_and_sftp_with_both_versions_of_restic(self):
         c = self.enterContext(BackupCluster(2))
         tools = f"{c.directory}/tools"
-        subprocess.run(["micromamba", "create", "-qy", "-p", tools, "-c", "conda-forge", "rclone", "restic=0.18"], check=True)
+        subprocess.run(["micromamba", "create", "-qy", "-p", tools, "-c", "conda-forge", "rclone", "restic=0.18"],
+                       check=True)
         shutil.copy(f"{tools}/bin/rclone", c.bed.live_root(1) / "opt")
         shutil.copy(f"{tools}/bin/restic", c.bed.live_root(2) / "opt")
         address = f"{c.bed.addr(1)}:9000"

@@ -8,6 +8,7 @@
 #include <string>
 
 #include "sim/cluster/cluster.h"
+#include "sim/ops/commands.h"
 
 namespace cctl::opsim {
 
