@@ -84,7 +84,7 @@ std::vector<MutantTrial> repairMutants() {
       {"remove orphans", {{Wrong::kOrphan}}, "power-off host4; wait 20000; boot host4"},
       {"stop what an operator stopped",
        {{Wrong::kRunsStopped}},
-       "power-off host4; wait 4000; $ stop front --skip-unreachable; wait 20000; boot host4"},
+       "cut host5; wait 4000; $ stop db --skip-unreachable; wait 20000; heal host5"},
       {"record stops and starts",
        {{Wrong::kUnrecordedStop, Wrong::kUnrecordedStart}},
        "$ stop front/1 --without-quorum"},
@@ -108,11 +108,11 @@ std::vector<MutantTrial> repairMutants() {
        "power-off host5; wait 4000; $ deploy web 2 --skip-unreachable; wait 20000; boot host5"},
       {"reconfigure dependent services",
        {{Wrong::kStaleRendering}},
-       "power-off host4; wait 20000; boot host4"},
+       "power-off host1; wait 4000; $ deploy web 2 --skip-unreachable; wait 20000; boot host1"},
       {"push endpoints", {{}, true}, "power-off host4"},
       {"recover",
        {{Wrong::kStaleLock, Wrong::kInterrupted, Wrong::kNotStarted, Wrong::kUnrecordedMove}},
-       "$ migrate db/0 host4; wait 1200; kill-command"},
+       "$ restart db; wait 30; kill-command"},
   };
 }
 
