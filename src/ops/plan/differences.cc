@@ -63,7 +63,9 @@ bool missedRollout(const Facts& facts, const HostName& host, const InstanceStatu
 void checkStopped(const Facts& facts, const Placed& placed, const InstanceStatus* status,
                   Differences& found) {
   const Held& held = facts.desired.held.at(placed.instance.index);
-  const bool runs = status != nullptr && isStartedByHand(*status);
+  // After a boot, a host that has missed the stop starts a waiting instance by itself.
+  const bool runs = status != nullptr &&
+                    (isStartedByHand(*status) || (status->waits && facts.wasSkipped(placed.host)));
   if (runs && !status->remade && !facts.wasSkipped(placed.host)) {
     StateDifference& start = found.emplace_back(about(Wrong::kUnrecordedStart, placed));
     start.repaired = fmt::format("{} runs, and the registry had it as stopped", placed.instance);

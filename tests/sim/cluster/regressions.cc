@@ -47,6 +47,9 @@ constexpr Regression kRegressions[] = {
      "power-off host4; wait 4000; $ stop front --skip-unreachable; wait 20000; boot host4; wait "
      "10000",
      "front", ""},
+    {"a stop also holds for a stateful instance that waits after its host's boot",
+     "power-off host5; wait 4000; $ stop db --skip-unreachable; wait 20000; boot host5; wait 30000",
+     "db", ""},
     {"a rollout reaches a host that it skipped",
      "power-off host4; wait 4000; $ deploy front 2 --skip-unreachable; wait 20000; boot host4; "
      "wait 15000",
