@@ -152,6 +152,55 @@ class Pasta(NatTest):
         self.assertEqual(self.client_address("web", 2), bed.addr(2))
 
 
+class WithoutNft(NatTest):
+    def test_a_container_starts_again_with_pasta_and_returns_to_nat(self) -> None:
+        bed = self.c.bed
+        bed.exec(1, "mount --bind /dev/null /usr/sbin/nft")
+        self.manifest("web", ports={"main": {"inside": 80}})
+        self.assertIn("install the package nftables", self.deploy("web", images.nginx("1")))
+        self.c.run("restart", "web")
+        self.assertIn("SSH-", self.connects("web", bed.addr(2), 22))
+        self.assertEqual(self.client_address("web", 2), "10.213.251.1")
+
+        bed.exec(1, "umount /usr/sbin/nft")
+        self.c.run("restart", "web")
+        self.assertIn("SSH-", self.connects("web", bed.addr(2), 22))
+        self.assertEqual(self.client_address("web", 2), bed.addr(2))
+
+
+class OldFirewallRecipe(NatTest):
+    # From docs/recipes/public-addresses.md of 0.4.0.
+    RULES = """table inet clusterctl
+delete table inet clusterctl
+table inet clusterctl {
+  chain input {
+    type filter hook input priority filter; policy drop
+    ct state established,related accept
+    iifname { "lo", "wg0" } accept
+    meta l4proto { icmp, ipv6-icmp } accept
+    ip6 daddr fe80::/64 udp dport 546 accept
+    udp dport 51820 accept
+    tcp dport { 22, 80, 443 } accept
+  }
+}"""
+
+    def test_outbound_traffic_passes_and_the_advice_opens_the_hosts_ports(self) -> None:
+        bed = self.c.bed
+        bed.exec(1, "nft", self.RULES)
+        self.manifest("old", ports={"main": {"inside": 80}}, network="pasta")
+        self.deploy("old", images.nginx("1"))
+        self.manifest("web", ports={"main": {"inside": 80}}, network="nat")
+        [advice] = set(re.findall(r"`(iifname \S+ accept)`", self.deploy("web", images.nginx("1"))))
+        for _ in range(2):
+            for service in "old", "web":
+                self.assertIn("SSH-", self.connects(service, bed.addr(2), 22))
+            bed.exec(1, "nft", self.RULES)
+
+        # The recipe drops packets to this closed port, so a refusal shows that they pass.
+        bed.exec(1, "nft", f"add rule inet clusterctl input {advice}")
+        self.assertIn("refused", self.connects("web", "host.docker.internal", 23))
+
+
 class Links(ImageTest):
     def test_a_link_delivers_what_a_command_wrote_before_its_exit(self) -> None:
         # The sink is so slow that the buffers are full when the command ends.
