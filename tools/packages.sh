@@ -27,6 +27,8 @@ install_packages() {
   # shellcheck disable=SC2086 # a list of words
   output=$(DEBIAN_FRONTEND=noninteractive apt-get install -y -q --no-install-recommends $chosen 2>&1) || status=1
   [ -z "$policy" ] || rm -f "$policy"
+  # The package enables its unit, which would close this machine's ports at the next boot.
+  case "$chosen " in *" firewalld "*) systemctl --quiet disable firewalld || true ;; esac
   [ "$status" = 0 ] || printf '%s\ndev: apt-get could not install%s\n' "$output" "$chosen" >&2
   return "$status"
 }

@@ -125,6 +125,18 @@ class StoredData(unittest.TestCase):
             for host in 1, 2, 3:
                 self.assertNotIn("cctl", self.c.bed.exec(host, "nft list ruleset; ip link").stdout)
 
+    @needs_containers
+    def test_the_container_of_0_4_0_starts_without_nft(self):
+        with CompatCluster(containers=True) as self.c:
+            for host in 1, 2, 3:
+                self.c.bed.exec(host, "mount --bind /dev/null /usr/sbin/nft")
+            self.open(stored_data.restore(self.c, HERE / "0.4.0/data.tar.gz"), "worker/0", "db/0", "nightly/0",
+                      "shop-site/0", "shop-site/1", "shop-mailer/0", "clusterctl-ingress/0", "box/0")
+            self.c.run("restart", "box")
+            self.assertIn("shop-site", self.c.run("run", "--inside", "box", "--", "sh", "-c", "curl -sf $SITE").stdout)
+            for host in 1, 2, 3:
+                self.c.bed.exec(host, "test ! -x /usr/sbin/nft")
+
     def test_the_etcd_engine_of_0_2_0_opens(self):
         with CompatCluster() as self.c, etcd_data.restored(self.c, "0.2.0") as answers:
             self.open(answers)

@@ -133,6 +133,36 @@ class Ufw(NatTest):
         self.assertEqual(self.client_address("web", 2), bed.addr(2))
 
 
+class Firewalld(NatTest):
+    BUS = """<busconfig><listen>unix:path=/run/dbus/system_bus_socket</listen><policy context="default">
+<allow own="*"/><allow send_destination="*"/><allow receive_sender="*"/></policy></busconfig>"""
+
+    def start_firewalld(self) -> None:
+        bed = self.c.bed
+        bed.exec(1, "mkdir -p /run/dbus /etc/firewalld")
+        (bed.live_root(1) / "etc/bus.conf").write_text(self.BUS)
+        (bed.live_root(1) / "etc/firewalld/firewalld.conf").write_text("DefaultZone=public\nIPv6_rpfilter=no\n")
+        bed.exec(1, "dbus-daemon --config-file /etc/bus.conf --fork && firewalld --log-target file")
+        wait_for(lambda: bed.exec(1, "firewall-cmd --state || true").stdout == "running\n", what="firewalld")
+
+    def test_outbound_traffic_passes_and_a_published_port_obeys(self) -> None:
+        bed = self.c.bed
+        self.start_firewalld()
+        self.manifest("web", ports={"main": {"inside": 80, "port": 8080}}, network="nat")
+        self.deploy("web", images.nginx("1"))
+        self.assertIn("SSH-", self.connects("web", bed.addr(2), 22))
+        bed.exec(1, "firewall-cmd --reload")
+        self.assertIn("SSH-", self.connects("web", bed.addr(2), 22))
+        self.assertRaises(OSError, self.client_address, "web", 2)
+        bed.exec(1, "firewall-cmd --add-port 8080/tcp")
+        self.assertEqual(self.client_address("web", 2), bed.addr(2))
+
+        trusted = "firewall-cmd --permanent --zone trusted --list-interfaces"
+        self.assertIn("cctl", bed.exec(1, trusted).stdout)
+        self.c.run("unbootstrap", "host1", "--yes")
+        self.assertNotIn("cctl", bed.exec(1, trusted).stdout + self.ruleset())
+
+
 class Pasta(NatTest):
     def test_a_host_whose_firewall_drops_falls_back_and_names_the_remedy(self) -> None:
         bed = self.c.bed
