@@ -88,7 +88,11 @@ class ServiceProblems {
   }
 
  private:
-  const ops::Desired& desired() const { return service_.view->desired; }
+  // A host can report a new service before the master has read its registers.
+  const ops::Desired& desired() const {
+    static const ops::Desired kUnknown;
+    return service_.view != nullptr ? service_.view->desired : kUnknown;
+  }
 
   bool hasLeftInventory() const {
     return name_.str() != kMasterService && !summary_.snapshot->inventory->hasService(name_);

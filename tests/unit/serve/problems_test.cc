@@ -70,6 +70,16 @@ TEST_CASE_FIXTURE(ThreeInstances, "a missing instance is a problem except during
   CHECK(health() == ServiceHealth::kDeploying);
 }
 
+TEST_CASE_FIXTURE(ThreeInstances, "a host may report a new service before the master knows it") {
+  cluster.model().updateHost(HostName("host1"), [](HostView& host) {
+    protocol::InstanceStatus first = host.instances.front();
+    first.service = "new";
+    host.instances.push_back(first);
+  });
+  REQUIRE(summarize(cluster.model().snapshot()).services.at(ServiceName("new")).view == nullptr);
+  CHECK(problems() == "");
+}
+
 TEST_CASE_FIXTURE(ThreeInstances, "an instance with two generations counts once, as ready") {
   cluster.model().updateHost(HostName("host1"), [](HostView& host) {
     protocol::InstanceStatus next = host.instances.front();
