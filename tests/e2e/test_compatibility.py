@@ -80,7 +80,7 @@ class StoredData(unittest.TestCase):
             self.check_changes()
             self.c.run("serve", "--uninstall")  # the recording lacks the masters' executable
             self.assertNotIn(f"desired/{MASTERS}", self.c.json("registry", "show")["keys"])
-            self.check_host_files()
+            self.check_host_files(("warning", "the data of db is not backed up"))
             self.check_data_and_secret_move()
             with Master(self.c) as master:
                 master.request("GET", "/api/v1/overview", token=(self.c.path / "token").read_text().strip(), check=200)
@@ -176,13 +176,14 @@ class StoredData(unittest.TestCase):
                 lost = [line for line in recorded if all(surface.changed_values(line, one) for one in current)]
                 self.assertEqual(lost, [])
 
-    def check_host_files(self):
+    def check_host_files(self, *expected):
         self.c.run("verify")
         findings = self.c.json("doctor", check=None)["findings"]
         about_the_machine = {"disk", "inodes", "ports", "clock"}
         # The recording has an interrupted rollout, which is a finding once its lock is stale.
         findings = [one for one in findings if not one["problem"].startswith("locked: the interrupted roll-out")]
-        self.assertEqual([one for one in findings if one["check"] not in about_the_machine], [])
+        self.assertEqual([(one["level"], one["problem"]) for one in findings if one["check"] not in about_the_machine],
+                         list(expected))
         self.assertEqual(self.c.instances("worker")["worker/1"]["state"], "stopped")
         self.assertFalse(any(one.get("remade") for one in self.c.instances().values()))
         self.assertTrue(self.c.json("plan", "worker")["empty"])
