@@ -174,10 +174,12 @@ bool differsOnlyInConfig(GenerationSpec running, const GenerationSpec& fresh) {
 }
 
 // A secret that only `dump` uses also decides whether the config files are private.
-bool differsOnlyInBackup(GenerationSpec running, const GenerationSpec& fresh) {
-  running.private_files = fresh.private_files;
-  return std::exchange(running.backup, fresh.backup) != fresh.backup &&
-         sameForService(std::move(running), fresh);
+bool differsOnlyInBackup(const GenerationSpec& running, const GenerationSpec& fresh) {
+  if (running.backup == fresh.backup) return false;
+  GenerationSpec updated = running;
+  updated.backup = fresh.backup;
+  updated.private_files = fresh.private_files;
+  return sameForService(std::move(updated), fresh);
 }
 
 // A default that only the host or the version of clusterctl decides is no reason for a restart.
