@@ -14,10 +14,10 @@ import yaml
 import images
 from backups import PASSWORD, ROOT, VAULT, BackupCluster, Notes
 from harness import wait_for
-from recipe_steps import read_recipe
+from recipe_steps import read_recipe, sections_of
 
 PAGE = read_recipe("backup.md")
-SECTIONS = dict(re.findall(r"^## (.*?)\n(.*?)(?=^## |\Z)", PAGE, re.M | re.S))
+SECTIONS = sections_of(PAGE)
 
 
 def lines_for(program):

@@ -1,14 +1,13 @@
 """Follows docs/recipes/postgresql.md with Debian's PostgreSQL and restic."""
 
 import os
-import re
 import unittest
 
 from backups import BackupCluster
-from recipe_steps import follow_steps, read_recipe
+from recipe_steps import follow_steps, read_recipe, sections_of
 
 PAGE = read_recipe("postgresql.md")
-SECTIONS = dict(re.findall(r"^## (.*?)\n(.*?)(?=^## |\Z)", PAGE, re.M | re.S))
+SECTIONS = sections_of(PAGE)
 
 
 @unittest.skipUnless(os.environ.get("TEST_VARIANTS") == "all", "runs with --full")
