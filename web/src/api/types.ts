@@ -137,8 +137,8 @@ export interface Instance {
   note: string;
   status_text?: string;
   last_exit?: Exit | null;
-  /** Only for a scheduled job. */
   backup?: { last?: { at: string; bytes: number }; failure?: string } | null;
+  /** Only for a scheduled job. */
   job?: { next_run?: string; last_run?: { started: string; result: string } } | null;
 }
 
