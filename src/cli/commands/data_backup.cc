@@ -1,6 +1,7 @@
 #include "cli/commands/data_backup.h"
 
 #include <CLI/CLI.hpp>
+#include "base/append.h"
 #include "cli/exit_codes.h"
 #include "cli/format/plan_text.h"
 #include "cli/format/report.h"
@@ -53,7 +54,7 @@ Result<std::vector<ops::BackedUp>> backUpProcesses(Context& context, const std::
   std::vector<ops::BackedUp> all;
   for (const Target& one : targets) {
     CCTL_TRY(const auto more, ops::backUp(*operation, {one, force, context.globals().dry_run}));
-    all.insert(all.end(), more.begin(), more.end());
+    appendTo(all, more);
   }
   return all;
 }

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <set>
+#include "base/append.h"
 #include "model/render/member_uses.h"
 
 namespace cctl {
@@ -114,7 +115,7 @@ Result<Spec> withBackupOf(const Manifest& now, Spec then, const Json& keys) {
   if (!now.backup) return withManifest(then, merged);
   const Manifest& old = then.manifest;
   std::vector<TemplateText> words = now.backup->dump;
-  words.insert(words.end(), now.backup->load.begin(), now.backup->load.end());
+  appendTo(words, now.backup->load);
   bool fits = old.container.has_value() == now.container.has_value();
   for (const std::string& name : membersNamedIn(words, "port"))
     fits &= old.findPort(name) != nullptr;

@@ -1,5 +1,6 @@
 #include "model/render/repository.h"
 
+#include "base/append.h"
 #include "model/core/secrets.h"
 #include "model/render/member_uses.h"
 #include "model/render/secret_uses.h"
@@ -26,8 +27,7 @@ Result<Repository> renderRepository(const RepositorySettings& settings, const st
   if (!problems.empty()) return fail(toError(problems.sorted()));
   for (const std::string& name : membersNamedIn(repositoryTexts(settings), "secret"))
     if (secrets.contains(name)) repository.secrets.push_back(secrets.at(name));
-  for (std::string& encoded : secretsFoundIn({base}, repository.secrets))
-    repository.secrets.push_back(std::move(encoded));
+  appendTo(repository.secrets, secretsFoundIn({base}, repository.secrets));
   return repository;
 }
 

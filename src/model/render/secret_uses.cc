@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <nlohmann/json.hpp>
 
+#include "base/append.h"
 #include "base/url.h"
 #include "model/render/member_uses.h"
 #include "model/render/repository.h"
@@ -41,9 +42,7 @@ std::vector<TemplateText> textsWithSecrets(const Inventory& inventory, const Man
   std::vector<TemplateText> texts = templateTexts(manifest, inventory.templates, deploy_hooks);
   for (const std::string& name : ingressSecretsOf(manifest))
     texts.push_back({fmt::format("{{{{secret.{}}}}}", name), manifest.where});
-  if (manifest.backup)
-    for (TemplateText& text : repositoryTexts(manifest.backup->repository))
-      texts.push_back(std::move(text));
+  if (manifest.backup) appendTo(texts, repositoryTexts(manifest.backup->repository));
   return texts;
 }
 
