@@ -157,10 +157,14 @@ class WorkInProgressTest(DataCluster):
                          [{"instance": "report/0", "host": "host1", "command": None}])
         self.assertEqual(c.json("apply", "report")["applied"][0]["stopped_runs"], ["report/0"])
 
+        # On its schedule, the next run could begin before the change has seen the end of this one.
+        c.edit("report", "* * * * * *", "0 0 29 2 *")
+        c.run("apply", "report")
         flag.unlink()
+        self.addCleanup(self.enterContext(c.start("start", "report", "--now")).kill)
         wait_for(flag.exists, what="a run of the new generation")
         c.edit("report", "drain: 1s", "drain: 1m")
-        c.edit("report", "* * * * * *", "0 0 1 1 *")
+        c.edit("report", "A: b", "A: c")
         with c.start("apply", "report") as applying:
             self.assertTrue(any("waiting up to 1m for its run" in line for line in applying.stderr))
             flag.unlink()
