@@ -481,6 +481,7 @@ class HostEventsTest(StorageCase):
         self.c.run("bootstrap", "host2")
         for store in stores:
             with self.subTest(store.kind):
+                self.assertIn("is absent", self.c.run("run", store.service, "--", "touch", "stray", check=77).stderr)
                 self.assertIn("data import", store.deploy(check=77))
                 store.deploy("--without-data") if store.kind == "mount" else store.load()
                 self.assertEqual(store.rows(), "orders" if store.kind == "mount" else "restored")

@@ -10,6 +10,7 @@
 #include "ops/core/probe.h"
 #include "ops/core/render_context.h"
 #include "ops/engine/change.h"
+#include "ops/engine/data_presence.h"
 #include "ops/engine/deployed.h"
 #include "ops/plan/targets.h"
 
@@ -161,6 +162,7 @@ Result<RunCommandOutcome> runCommand(Operation& operation, const RunCommandReque
   CCTL_TRY(const RunPlace place, chooseRunPlace(operation, request, desired, placement));
   const Placed& where = place.where;
   const Version& version = place.version;
+  if (!request.inside) CCTL_CHECK(checkDataPresent(operation, manifest, where));
   CCTL_TRY(context->peers, peersFor(operation, inventory, manifest, placement));
   CCTL_TRY(const ReleaseSource release, releaseForRun(operation, request, version));
   CCTL_TRY(const OneOffRendering rendering,

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "ops/core/observe.h"
 #include "ops/core/probe.h"
 #include "ops/engine/data_copy.h"
 #include "ops/plan/ownership.h"
@@ -35,18 +36,23 @@ std::string withoutDataCommand(const Planned& planned, const Placed& where, bool
                                              planned.intent.setting.version));
 }
 
-Error dataIsAbsent(const Planned& planned, const Placed& where, const std::string& why) {
-  const InstanceId& id = where.instance;
-  const Desired& desired = planned.snapshot.desired;
-  const bool can_start =
-      planned.intent.action != Action::kDeploy ||
-      (isPlacedOn(desired, id.index, where.host) && !desired.spec_digest.empty());
+Error dataIsAbsent(const Placed& where, const std::string& why, bool can_restore,
+                   const std::string& without_data) {
   return {Code::kRefused,
           fmt::format("{0} was not changed, because its data on {1} is absent: {2}\nbring the data "
                       "back, or restore a backup with 'clusterctl data {4} {0}'; {3} starts it "
                       "with the directory as it is",
-                      id, where.host, why, withoutDataCommand(planned, where, can_start),
-                      can_start && planned.intent.manifest().backup ? "restore" : "import")};
+                      where.instance, where.host, why, without_data,
+                      can_restore ? "restore" : "import")};
+}
+
+Error dataIsAbsent(const Planned& planned, const Placed& where, const std::string& why) {
+  const Desired& desired = planned.snapshot.desired;
+  const bool can_start =
+      planned.intent.action != Action::kDeploy ||
+      (isPlacedOn(desired, where.instance.index, where.host) && !desired.spec_digest.empty());
+  return dataIsAbsent(where, why, can_start && planned.intent.manifest().backup,
+                      withoutDataCommand(planned, where, can_start));
 }
 
 std::string renameCommand(const std::string& from, const std::string& to) {
@@ -175,6 +181,21 @@ Result<void> requireData(const Effects& effects, const Planned& planned) {
     CCTL_CHECK(askHost(operation.fleet, host,
                        protocol::DataAcceptRequest{operation.ref(id), effects.caller()}));
   return {};
+}
+
+Result<void> checkDataPresent(Operation& operation, const Manifest& manifest, const Placed& where) {
+  CCTL_TRY(const HostConnection* host, operation.fleet.await(where.host));
+  if (!manifest.stateful || host->asleep) return {};
+  CCTL_TRY(const Snapshot snapshot,
+           observeService(operation, manifest.service, std::vector{where.host}));
+  if (snapshot.current(where.host, where.instance.index) != nullptr) return {};  // its shim decides
+  CCTL_TRY(const DataOwners owners, readDataOwners(operation.registers, manifest.service));
+  CCTL_TRY(const auto found,
+           examine(operation, where, protocol::storageUseOf(manifest.container, true)));
+  const std::string why = whyDataIsAbsent(snapshot, owners, where, found);
+  if (why.empty()) return {};
+  return fail(dataIsAbsent(where, why, manifest.backup.has_value(),
+                           fmt::format("'clusterctl start {} --without-data'", where.instance)));
 }
 
 void warnOfHalfFilledData(Operation& operation, const Placed& where) {

@@ -12,6 +12,11 @@ namespace cctl::ops {
 // The same under the lock, where it has them accepted.
 [[nodiscard]] Result<void> requireData(const Effects& effects, const Planned& planned);
 
+// The same for a one-off command, whose files would later pass for the data. A host that was
+// installed again cannot know that by itself.
+[[nodiscard]] Result<void> checkDataPresent(Operation& operation, const Manifest& manifest,
+                                            const Placed& where);
+
 // After a failed start: if the instance has never been ready, names the files that it has left.
 void warnOfHalfFilledData(Operation& operation, const Placed& where);
 
