@@ -30,6 +30,17 @@ Result<void> swapContents(const DiskSwap& swap) {
   return {};
 }
 
+// Without root, a directory must be writable to get another parent.
+bool moveEntry(const Fd& source, const char* name, const Fd& target) {
+  if (::renameat(source.get(), name, target.get(), name) == 0) return true;
+  struct stat info {};
+  if (errno != EACCES || ::fstatat(source.get(), name, &info, AT_SYMLINK_NOFOLLOW) != 0 ||
+      !S_ISDIR(info.st_mode) || ::fchmodat(source.get(), name, info.st_mode | S_IWUSR, 0) != 0)
+    return false;
+  const bool moved = ::renameat(source.get(), name, target.get(), name) == 0;
+  return ::fchmodat((moved ? target : source).get(), name, info.st_mode, 0) == 0 && moved;
+}
+
 }  // namespace
 
 Result<void> beginSwap(const std::string& root, const protocol::InstanceRef& ref,
@@ -71,8 +82,7 @@ Result<void> moveContents(const std::string& from, const std::string& to) {
   if (::fstat(source.get(), &info) != 0) return failErrno(errno, from);
   CCTL_TRY(const auto names, entriesOf(source, from));
   for (const std::string& name : names)
-    if (name != "lost+found" &&
-        ::renameat(source.get(), name.c_str(), target.get(), name.c_str()) != 0)
+    if (name != "lost+found" && !moveEntry(source, name.c_str(), target))
       return failErrno(errno, paths::join(from, name));
   if ((::geteuid() == 0 && (::fchown(target.get(), info.st_uid, info.st_gid) != 0 ||
                             ::fchmod(target.get(), info.st_mode & 07777) != 0)) ||
