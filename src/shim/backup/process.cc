@@ -16,7 +16,7 @@ namespace {
 
 constexpr Millis kProcessTick{100};
 constexpr Millis kInterruptGrace{1'000};
-constexpr off_t kKeptErrorBytes = 64 << 10;
+constexpr off_t kKeptErrorBytes = 1 << 20;
 constexpr size_t kShownErrorLines = 5;
 constexpr size_t kShownLineBytes = 400;
 constexpr int kRelayBytes = 1 << 20;
@@ -81,11 +81,20 @@ bool BlockingProcess::endsWithin(Millis time) {
   return exit_.has_value();
 }
 
-// Without the stack trace with which restic 0.14 follows some errors.
-std::string BlockingProcess::lastWords() const {
+std::string BlockingProcess::keptErrors() const {
   std::string text(kKeptErrorBytes, '\0');
   const ssize_t got = ::pread(errors_.get(), text.data(), text.size(), keptErrorsStart(errors_));
-  text = redact({text.data(), static_cast<size_t>(std::max<ssize_t>(got, 0))}, secrets_);
+  text.resize(static_cast<size_t>(std::max<ssize_t>(got, 0)));
+  return text;
+}
+
+std::string BlockingProcess::allErrors() const {
+  return keptErrorsStart(errors_) == 0 ? keptErrors() : "";
+}
+
+// Without the stack trace with which restic 0.14 follows some errors.
+std::string BlockingProcess::lastWords() const {
+  std::string text = redact(keptErrors(), secrets_);
   text.resize(std::min(text.size(), text.find("\ngithub.com/")));
   std::vector<std::string_view> lines;
   for (const std::string_view line : splitAt(text, "\r\n"))

@@ -29,9 +29,13 @@ class BlockingProcess {
                                   const std::function<void(int pid)>& on_tick = {});
 
   const std::string& name() const { return name_; }
+  bool exitedWith(int status) const { return exit_ && exit_->exit_status == status; }
+  // With its secrets. Empty if there was too much to keep.
+  std::string allErrors() const;
 
  private:
   BlockingProcess() = default;
+  std::string keptErrors() const;
   std::string lastWords() const;
 
   std::string name_;

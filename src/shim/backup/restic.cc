@@ -2,11 +2,13 @@
 
 #include <fcntl.h>
 #include <sys/socket.h>
+#include <sys/stat.h>
 #include <unistd.h>
 #include "base/file.h"
 #include "model/core/host_paths.h"
 #include "shim/launch/host_plans.h"
 #include "shim/runs/run_input.h"
+#include "shim/storage/mount_table.h"
 
 namespace cctl::shim {
 namespace {
@@ -22,6 +24,31 @@ std::vector<std::string> backupWords(const BackupSnapshot& snapshot,
 Result<std::string> contentsOf(const Fd& file) {
   if (::lseek(file.get(), 0, SEEK_SET) != 0) return failErrno(errno, "cannot read restic's output");
   return readAll(file.get(), 1U << 30);
+}
+
+// restic 0.14 does not say why it has skipped a file. A journal may already be there again.
+bool hasVanishedSince(const std::string& path, time_t since) {
+  struct statx info {};
+  if (::statx(AT_FDCWD, path.c_str(), AT_SYMLINK_NOFOLLOW, STATX_BTIME | STATX_CTIME, &info) != 0)
+    return errno == ENOENT;
+  const statx_timestamp made = (info.stx_mask & STATX_BTIME) != 0 ? info.stx_btime : info.stx_ctime;
+  return made.tv_sec >= since && (::access(path.c_str(), R_OK) == 0 || errno == ENOENT);
+}
+
+// A snapshot is whole also without the files that were deleted while it was made.
+Result<void> checkAllSaved(const BlockingProcess& restic, const std::string& cwd, time_t began) {
+  constexpr int kSkippedFiles = 3;
+  const std::vector<std::string> skipped =
+      parseSkippedPaths(restic.exitedWith(kSkippedFiles) ? restic.allErrors() : "");
+  if (skipped.empty()) return restic.outcome();
+  for (const std::string& item : skipped) {
+    const std::string path = item.starts_with('/') ? item : paths::join(cwd, item);
+    // JSON cannot spell every name, and a misspelled one would seem to be gone.
+    if (!path.starts_with(cwd) || path.find("\uFFFD") != std::string::npos ||
+        !hasVanishedSince(path, began))
+      return fail(Code::kFailed, "restic cannot read {}", path);
+  }
+  return {};
 }
 
 uint64_t bytesMovedBy(int pid, std::string_view line) {
@@ -51,10 +78,9 @@ Result<std::unique_ptr<BlockingProcess>> Restic::start(const Words& arguments,
                                 repository_.secrets);
 }
 
-Result<std::string> Restic::run(const Words& arguments, const char* counted,
-                                const std::string& cwd) const {
+Result<std::string> Restic::run(const Words& arguments, const char* counted) const {
   CCTL_TRY(const Fd output, makeInputFile(""));
-  CCTL_TRY(const auto restic, start(arguments, {.out = output.get()}, cwd));
+  CCTL_TRY(const auto restic, start(arguments, {.out = output.get()}));
   CCTL_CHECK(restic->wait(deadline_, [&](int pid) {
     if (counted != nullptr) *counter_ = bytesMovedBy(pid, counted);
   }));
@@ -85,8 +111,15 @@ Result<SavedSnapshot> Restic::saveFiles(const std::string& instance_dir,
                                         const BackupSnapshot& snapshot) const {
   const Words words = backupWords(snapshot, {"--exclude", std::string(paths::kOwnEntryPrefix) + "*",
                                              "--exclude", "lost+found", "data"});
-  return pastStaleLocks([&] { return run(words, "rchar:", instance_dir); })
-      .and_then(parseBackupSummary);
+  const auto attempt = [&]() -> Result<std::string> {
+    const time_t began = ::time(nullptr);
+    CCTL_TRY(const Fd output, makeInputFile(""));
+    CCTL_TRY(const auto restic, start(words, {.out = output.get()}, instance_dir));
+    if (!restic->wait(deadline_, [&](int pid) { *counter_ = bytesMovedBy(pid, "rchar:"); }))
+      CCTL_CHECK(checkAllSaved(*restic, withoutLinks(instance_dir), began));
+    return contentsOf(output);
+  };
+  return pastStaleLocks(attempt).and_then(parseBackupSummary);
 }
 
 // restic itself holds the writing end of its input. So only shutdown(2) ends that, and the death of

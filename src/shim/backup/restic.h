@@ -45,8 +45,7 @@ class Restic {
   Result<std::unique_ptr<BlockingProcess>> start(const Words& arguments, const Streams& streams,
                                                  const std::string& cwd = "/") const;
   // These return restic's output. `counted` is the line of /proc/PID/io that shows the progress.
-  Result<std::string> run(const Words& arguments, const char* counted = nullptr,
-                          const std::string& cwd = "/") const;
+  Result<std::string> run(const Words& arguments, const char* counted = nullptr) const;
   Result<std::string> pipeDump(const InsideCommand& dump, const Words& arguments) const;
   Result<std::string> pastStaleLocks(const std::function<Result<std::string>()>& attempt) const;
 

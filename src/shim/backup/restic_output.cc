@@ -14,6 +14,11 @@ struct ListedSnapshot {
 };
 CCTL_DESCRIBE(ListedSnapshot) { v("id", m.id), v("time", m.time), v.maybe("tags", m.tags); }
 
+struct SkippedLine {
+  std::string item;
+};
+CCTL_DESCRIBE(SkippedLine) { v("item", m.item); }
+
 struct SummaryLine : SavedSnapshot {};
 CCTL_DESCRIBE(SummaryLine) { v("snapshot_id", m.id), v("total_bytes_processed", m.bytes); }
 
@@ -71,6 +76,14 @@ Result<SavedSnapshot> parseBackupSummary(std::string_view output) {
         summary && !summary->id.empty())
       return SavedSnapshot{summary->id, summary->bytes};
   return fail(Code::kFailed, "restic did not name a new snapshot");
+}
+
+std::vector<std::string> parseSkippedPaths(std::string_view errors) {
+  std::vector<std::string> skipped;
+  for (const std::string_view line : splitAt(errors, "\n"))
+    if (const auto error = parseJson(line).and_then(protocol::decodeFields<SkippedLine>))
+      skipped.push_back(error->item);
+  return skipped;
 }
 
 bool saysRepositoryIsMissing(std::string_view message) {

@@ -19,6 +19,8 @@ struct SavedSnapshot {
 };
 // The output of `backup --json`.
 [[nodiscard]] Result<SavedSnapshot> parseBackupSummary(std::string_view output);
+// The paths that its standard error names as not saved.
+std::vector<std::string> parseSkippedPaths(std::string_view errors);
 
 // restic 0.14 has one exit status for all errors, so these go by its words.
 bool saysRepositoryIsMissing(std::string_view message);
