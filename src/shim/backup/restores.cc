@@ -2,6 +2,7 @@
 
 #include "base/digest.h"
 #include "shim/backup/host_tools.h"
+#include "shim/backup/load_check.h"
 #include "shim/backup/replacement.h"
 #include "shim/decide/backup_rules.h"
 #include "shim/decide/reports.h"
@@ -120,7 +121,12 @@ void Restores::load(Restore& restore, const protocol::StartReply& started) {
     CCTL_TRY(const InsideCommand command,
              planInsideCommand(host_, restore.spec, backup.load, started.pid));
     const Restic restic(host_.root, backup.repository, Deadline::never(), restore.counter);
-    return withoutPayload(restic.loadDump(restore.request.snapshot.id, command));
+    CCTL_TRY(const InsideCommand dump,
+             planInsideCommand(host_, restore.spec, backup.dump, started.pid));
+    return withoutPayload(loadAndCheck(dump, [&]() -> Result<uint64_t> {
+      CCTL_CHECK(restic.loadDump(restore.request.snapshot.id, command));
+      return restore.counter->load();
+    }));
   };
   restore.worker = std::make_unique<Worker>(host_.loop, work, then(restore, &Restores::stopLoaded),
                                             Worker::Options());

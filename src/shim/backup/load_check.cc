@@ -1,0 +1,51 @@
+#include "shim/backup/load_check.h"
+
+#include <poll.h>
+#include <unistd.h>
+#include <array>
+#include "base/clock.h"
+
+namespace cctl::shim {
+namespace {
+
+constexpr Millis kTrialDumpTime{20'000};
+constexpr uint64_t kLargestEmptyDump = 16 << 20;
+constexpr uint64_t kDumpNoise = 64;  // dumps of the same data differ, as by their dates
+constexpr uint64_t kConvincingGrowth = 4 << 10;
+
+// nullopt unless it succeeds with fewer bytes than `limit`.
+std::optional<uint64_t> dumpSizeBelow(const InsideCommand& dump, uint64_t limit) {
+  Result<PipeEnds> pipe = makePipe();
+  if (!pipe) return std::nullopt;
+  const auto process =
+      BlockingProcess::start("dump", dump.launcher, dump.launch, {.out = pipe->write.get()}, {});
+  pipe->write.reset();
+  const Fd output = std::move(pipe->read);  // is closed first, which ends the writer
+  const Deadline deadline = Deadline::in(kTrialDumpTime);
+  std::array<char, 16 << 10> buffer{};
+  for (uint64_t size = 0; process && size < limit && !deadline.passed();) {
+    if (pollfd entry{output.get(), POLLIN, 0}; ::poll(&entry, 1, 100) <= 0) continue;
+    const ssize_t got = ::read(output.get(), buffer.data(), buffer.size());
+    if (got == 0) return (*process)->wait(deadline) ? std::optional(size) : std::nullopt;
+    if (got > 0) size += static_cast<uint64_t>(got);
+  }
+  return std::nullopt;
+}
+
+}  // namespace
+
+Result<void> loadAndCheck(const InsideCommand& dump,
+                          const std::function<Result<uint64_t>()>& load) {
+  const std::optional<uint64_t> before = dumpSizeBelow(dump, kLargestEmptyDump);
+  CCTL_TRY(const uint64_t loaded, load());
+  if (!before || loaded < *before + kDumpNoise) return {};
+  const auto after =
+      dumpSizeBelow(dump, *before + std::min((loaded - *before) / 4, kConvincingGrowth));
+  if (!after) return {};
+  return fail(Code::kFailed,
+              "load has read {}, but the instance is still empty: its dump has only {}; `load` "
+              "must pass the data to the running program",
+              humanSize(loaded), humanSize(*after));
+}
+
+}  // namespace cctl::shim
