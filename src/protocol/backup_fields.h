@@ -23,7 +23,8 @@ CCTL_DESCRIBE(BackupSuccess) {
 }
 CCTL_DESCRIBE(BackupRecord) {
   v("epoch", m.epoch), v("serial", m.serial), v.maybe("volume", m.volume);
-  v.maybe("was_empty", m.was_empty);
+  v.maybe("was_empty", m.was_empty), v.maybe("filled", m.filled);
+  v.maybe("may_be_empty", m.may_be_empty);
   v.maybe("repository", m.repository), v("since", m.since), v("attempted", m.attempted);
   v.maybe("retry_at", m.retry_at), v.maybe("last", m.last), v.maybe("proven", m.proven);
   v.maybe("failure", m.failure), v.maybe("failing_since", m.failing_since);
@@ -31,6 +32,7 @@ CCTL_DESCRIBE(BackupRecord) {
 CCTL_DESCRIBE(BackupStatus) {
   v.maybe("last", m.last), v.maybe("failure", m.failure), v.maybe("failing_since", m.failing_since);
   v("overdue_at", m.overdue_at), v.maybe("running", m.running), v.maybe("paused", m.paused);
+  v.maybe("unproven", m.unproven);
 }
 
 }  // namespace cctl::protocol

@@ -42,6 +42,10 @@ struct BackupRecord {
   std::string volume{};      // as in BackupSpec
   std::string repository{};  // the SHA-256 of the URL
   bool was_empty = false;    // the data had no file at the last backup
+  // Volumes, or "" for the data directory: those that had files at the last backup, and those that
+  // an operator has had saved after they were emptied.
+  std::vector<std::string> filled{};
+  std::vector<std::string> may_be_empty{};
 
   WallTime since{};      // when backups were turned on
   WallTime attempted{};  // when the last one ended
@@ -59,7 +63,8 @@ struct BackupStatus {
   WallTime failing_since{};
   WallTime overdue_at{};
   bool running = false;
-  bool paused = false;  // the instance is briefly stopped for it, and still counts as ready
+  bool paused = false;    // the instance is briefly stopped for it, and still counts as ready
+  bool unproven = false;  // none has succeeded with these settings
   bool operator==(const BackupStatus&) const = default;
 };
 

@@ -16,8 +16,10 @@ struct BackupRequest {
 };
 struct BackupReply {
   std::optional<BackupSuccess> made{};
-  bool created = false;   // the repository
-  std::string warning{};  // old snapshots were not removed
+  bool created = false;       // the repository
+  std::string warning{};      // stays a problem until the next backup
+  bool on_same_disk = false;  // the repository is on the file system of the data
+  bool stays_down = false;    // the instance did not become ready after its stop
 };
 struct BackupProgress {
   std::string stage{};

@@ -102,8 +102,9 @@ struct DataInfo {
   std::vector<std::string> outside_links{};  // a few, as "PATH -> TARGET"
   std::string unreadable{};                  // why it cannot be copied
   std::string irreplaceable{};               // why a copy cannot take its place
-  bool is_noted = false;  // a stateful instance has used a data directory on this host
-  bool in_place = false;  // an import is unpacked inside it, so the instance must stop first
+  bool is_noted = false;    // a stateful instance has used a data directory on this host
+  bool is_unknown = false;  // its files come from no import, and no backup was made of them
+  bool in_place = false;    // an import is unpacked inside it, so the instance must stop first
   StorageVerdict storage{};
 };
 

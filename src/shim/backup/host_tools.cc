@@ -1,11 +1,13 @@
 #include "shim/backup/host_tools.h"
 
+#include <sys/stat.h>
 #include "model/core/host_paths.h"
 #include "protocol/backup_fields.h"
 #include "shim/data/workers.h"
 #include "shim/decide/job_plan.h"
 #include "shim/host.h"
 #include "shim/launch/host_plans.h"
+#include "shim/runs/in_progress.h"
 #include "shim/storage/presence.h"
 #include "shim/storage/survey.h"
 
@@ -14,6 +16,8 @@ namespace cctl::shim {
 CCTL_DESCRIBE(BackupFindings) {
   v("exists", m.repository_exists), v("snapshots", m.snapshots), v("empty", m.is_empty);
   v("saved", m.saved), v("bytes", m.bytes);
+  v("filled_volumes", m.filled_volumes), v("empty_volumes", m.empty_volumes);
+  v("on_same_disk", m.on_same_disk);
 }
 
 namespace {
@@ -35,9 +39,28 @@ Result<BackupFindings> surveyForBackup(const std::string& root, const Generation
     return fail(Code::kRefused, "its data is absent: {}", absent);
   const Result<BackupSnapshots> listed = restic.list();
   if (!listed && listed.error().code != Code::kNotFound) return fail(listed.error());
+  VolumeFilling volumes = examineVolumes(root, spec);
+  if (!spec.backup->dump
+           .empty()) {  // the running program has the data, whatever became of its files
+    std::erase_if(volumes.filled,
+                  [&](const std::string& one) { return one != spec.backup->volume; });
+    volumes.empty.clear();
+  }
   return BackupFindings{.repository_exists = listed.has_value(),
                         .snapshots = newestSnapshots(listed.value_or(BackupSnapshots())),
-                        .is_empty = !hasAnyFile(paths::dataDir(root, spec.service, spec.index))};
+                        .is_empty = !hasAnyFile(paths::dataDir(root, spec.service, spec.index)),
+                        .filled_volumes = std::move(volumes.filled),
+                        .empty_volumes = std::move(volumes.empty)};
+}
+
+bool isRepositoryOnDataDisk(const std::string& root, const GenerationSpec& spec) {
+  std::string path = spec.backup->repository.url;
+  if (path.starts_with("local:")) path.erase(0, path.find(':') + 1);
+  struct stat repository {};
+  struct stat data {};
+  return ::stat(path.c_str(), &repository) == 0 &&
+         ::stat(paths::dataDir(root, spec.service, spec.index).c_str(), &data) == 0 &&
+         repository.st_dev == data.st_dev;
 }
 
 Result<SavedSnapshot> saveData(const Host& host, const GenerationSpec& spec, const BackupStep& step,
@@ -79,7 +102,9 @@ Result<BackupFindings> performStep(const Host& host, const GenerationSpec& spec,
   if (step.kind == Kind::kMark) return markSnapshot(step.snapshot, restic);
   if (step.kind == Kind::kSave) {
     CCTL_TRY(const SavedSnapshot saved, saveData(host, spec, step, restic));
-    return BackupFindings{.saved = saved.id, .bytes = saved.bytes};
+    return BackupFindings{.on_same_disk = isRepositoryOnDataDisk(host.root, spec),
+                          .saved = saved.id,
+                          .bytes = saved.bytes};
   }
   CCTL_CHECK(step.kind == Kind::kCreate ? restic.create() : forgetSnapshots(step.expired, restic));
   return BackupFindings();
@@ -123,6 +148,11 @@ class HostBackupTools final : public BackupTools {
     }));
     if (is_changed) host_.storage.follow(ref);
     return {};
+  }
+
+  bool hasCommand(const protocol::InstanceRef& ref) override {
+    return std::ranges::any_of(runsInProgress(host_.root, ref.service),
+                               [&](const RunInProgress& run) { return run.mayUse(ref.index); });
   }
 
   std::unique_ptr<BackupTask> start(const GenerationSpec& spec, const BackupStep& step,

@@ -264,8 +264,10 @@ KeptRequest beginDataCommit(const Parts& parts, Workers& workers,
     CCTL_CHECK(syncDir(paths::instanceDir(root, ref.service, ref.index)));
     CCTL_CHECK(acceptStorage(root, ref, to->dir));
     if (backup != protocol::BackupRecord())
-      CCTL_CHECK(
-          editStorageRecord(root, ref, [&](StorageRecord& record) { record.backup = backup; }));
+      CCTL_CHECK(editStorageRecord(root, ref, [&](StorageRecord& record) {
+        record.backup = backup;
+        record.backup.proven.clear();  // this host may lack restic, or a key
+      }));
     return payloadOf(reply);
   };
   const auto done = [&host, ref = request.instance, responder](const Result<std::string>& payload) {

@@ -14,6 +14,7 @@
 #include "shim/runs/run_input.h"
 #include "shim/storage/owner_pass.h"
 #include "shim/storage/presence.h"
+#include "shim/supervise/backups.h"
 #include "shim/supervise/supervisor.h"
 
 namespace cctl::shim {
@@ -153,6 +154,7 @@ class RunStream final : public Request {
                   "{}/{} is being moved or copied, so what the command writes could be lost; run "
                   "it afterwards",
                   spec.service, spec.index);
+    parts_.supervisor.backups().beforeCommand({spec.service, spec.index});
     links_.openForRun(spec.links);
     CCTL_TRY(RunHandle handle, runs_.start(request, std::move(prepared_)));
     protocol::Event event;

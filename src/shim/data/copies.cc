@@ -50,7 +50,9 @@ Result<protocol::DataInfo> inspectDataCopy(const std::string& root,
   if (hasVolumes(root, request.instance)) info.outside_links.clear();
   CCTL_TRY(const CopyTarget to, copyTargetOf(root, request.instance, request.volume));
   addRoomForCopy(root, request.instance, to, info);
-  info.is_noted = readStorageRecord(root, request.instance).stateful;
+  const StorageRecord record = readStorageRecord(root, request.instance);
+  info.is_noted = record.stateful;
+  info.is_unknown = record.backup.epoch == 0 && record.imported.empty();
   if (request.set_aside.empty()) info.storage = examineStorage(root, request.instance, request.use);
   if (isRestoreIncomplete(root, request.instance))
     info.storage.absent = "a restore is in progress, or is being undone";

@@ -8,7 +8,8 @@ namespace {
 
 // With a time zone that the host has lost, backups are due at the wrong hour, but still due.
 WallTime backupTimeAfter(const protocol::BackupSpec& spec, int index, WallTime after) {
-  const Millis turn = index * spec.max_stop;
+  const Millis turn =
+      spec.max_stop > Millis(0) ? index * std::max(spec.max_stop, Millis(60'000)) : Millis(0);
   return nextJobRun({spec.cron, spec.time_zone}, after - turn)
              .value_or(after + std::chrono::days(1)) +
          turn;
@@ -24,9 +25,15 @@ const BackupSnapshot* newestComplete(const BackupSnapshots& snapshots) {
 std::string whyNotSuccessor(const BackupQuestion& question, const BackupSnapshot& newest) {
   const protocol::BackupRecord& record = question.record;
   if (record.epoch == 0) return "its data has replaced the data of its snapshots";
+  // Epochs of two repositories cannot be compared. One that was only moved has the same snapshots.
+  if (!question.repository_was_used && (!record.last || record.last->snapshot != newest.shortId()))
+    return "its repository has changed, and the snapshots there may be of other data";
   if (std::pair(record.epoch, record.serial) < std::pair(newest.epoch, newest.serial))
     return "its data is an outdated copy, because a newer one was backed up since";
-  return question.is_empty && !newest.is_empty ? "all of its files are gone" : "";
+  const std::vector<std::string> emptied = emptiedVolumes(record, question.empty_volumes);
+  if ((question.is_empty && !newest.is_empty) || (!emptied.empty() && emptied.front().empty()))
+    return "all of its files are gone";
+  return emptied.empty() ? "" : fmt::format("the files of its volume {} are gone", emptied.front());
 }
 
 }  // namespace
@@ -67,6 +74,15 @@ Result<int> epochForBackup(const BackupQuestion& question) {
       "{0}; 'clusterctl data restore {1}' brings back the data of {2}, and 'clusterctl data "
       "backup {1} --force' goes on with the present data",
       why, name, formatTime(newest->time));
+}
+
+std::vector<std::string> emptiedVolumes(const protocol::BackupRecord& record,
+                                        std::vector<std::string> empty) {
+  std::erase_if(empty, [&](const std::string& name) {
+    return std::ranges::count(record.filled, name) == 0 ||
+           std::ranges::count(record.may_be_empty, name) > 0;
+  });
+  return empty;
 }
 
 void dropEpoch(protocol::BackupRecord& record) {

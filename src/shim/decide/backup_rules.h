@@ -25,9 +25,14 @@ struct BackupQuestion {
   bool repository_was_used = false;  // by this data
   const BackupSnapshots& snapshots;
   bool is_empty = false;
+  std::vector<std::string> empty_volumes{};
 };
 // The epoch of the new snapshot. kRefused if that could pass for better data than it has.
 [[nodiscard]] Result<int> epochForBackup(const BackupQuestion& question);
+
+// Those of `empty` that had files at the last backup, and are expected to keep some.
+std::vector<std::string> emptiedVolumes(const protocol::BackupRecord& record,
+                                        std::vector<std::string> empty);
 
 // The data was replaced. An attempt follows at once, so that its refusal is seen.
 void dropEpoch(protocol::BackupRecord& record);

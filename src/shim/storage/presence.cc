@@ -10,6 +10,7 @@
 #include "model/core/host_paths.h"
 #include "protocol/storage_use.h"
 #include "shim/data/disk_swap.h"
+#include "shim/data/entries.h"
 #include "shim/data/volumes_mark.h"
 #include "shim/decide/backup_rules.h"
 #include "shim/storage/compare.h"
@@ -72,11 +73,13 @@ Result<std::string> checkStorage(const std::string& root, const GenerationSpec& 
   const StoragePlaces found = surveyPlaces(root, before.places, placesOfSpec(root, spec));
   const std::string absent = compareStorage(before.places, found, spec.stateful).absent;
   if (spec.stateful && !absent.empty()) return absent;
+  const bool is_emptied = !before.backup.filled.empty() &&
+                          !emptiedVolumes(before.backup, examineVolumes(root, spec).empty).empty();
   // A full disk must not keep it down. The next start tries again.
   if (purpose == StorageCheck::For::kInstance)
     std::ignore = editStorageRecord(root, ref, [&](StorageRecord& record) {
       noteSpec(spec, record);
-      if (hasLostBackedUpFiles(record, spec, found)) dropEpoch(record.backup);
+      if (is_emptied || hasLostBackedUpFiles(record, spec, found)) dropEpoch(record.backup);
       record.places = placesAfterUse(record.places, found, spec.stateful);
       record.missing_disk = absent;
     });
@@ -88,6 +91,26 @@ Result<std::string> checkStorage(const std::string& root, const GenerationSpec& 
 bool needsStorageRecord(const GenerationSpec& spec) {
   return spec.stateful ||
          (spec.container && !(spec.container->volumes.empty() && spec.container->mounts.empty()));
+}
+
+VolumeFilling examineVolumes(const std::string& root, const GenerationSpec& spec) {
+  constexpr size_t kMostEntries = 1'000;
+  VolumeFilling filling;
+  const auto add = [&](const std::string& volume) {
+    const std::string dir = paths::dataDir(root, spec.service, spec.index) + "/" + volume;
+    const std::vector<std::string> names = entriesAt(dir, kMostEntries);
+    const auto counts = [&](const std::string& name) {
+      return !name.starts_with('.') && hasAnyFile(paths::join(dir, name));
+    };
+    (names.size() >= kMostEntries || std::ranges::any_of(names, counts) ? filling.filled
+                                                                        : filling.empty)
+        .push_back(volume);
+  };
+  if (spec.container)
+    for (const auto& [name, inside] : spec.container->volumes) add(name);
+  else
+    add("");
+  return filling;
 }
 
 protocol::StorageVerdict examineStorage(const std::string& root, const InstanceRef& ref,

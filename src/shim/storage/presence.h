@@ -18,6 +18,12 @@ bool needsStorageRecord(const protocol::GenerationSpec& spec);
 protocol::StorageVerdict examineStorage(const std::string& root, const protocol::InstanceRef& ref,
                                         const std::optional<protocol::StorageUse>& use = {});
 
+// Blocks. Hidden entries at the top do not count, because `rm -r *` leaves them.
+struct VolumeFilling {
+  std::vector<std::string> filled{}, empty{};  // without an image, "" is the data directory
+};
+VolumeFilling examineVolumes(const std::string& root, const protocol::GenerationSpec& spec);
+
 // Asks whether a process of a spec may start, and never blocks on another disk than its own.
 class StorageCheck {
  public:

@@ -1,5 +1,7 @@
 #include "shim/supervise/backup_run.h"
 
+#include <csignal>
+#include "base/append.h"
 #include "base/digest.h"
 #include "shim/decide/backup_rules.h"
 #include "shim/decide/redaction.h"
@@ -12,6 +14,11 @@ using StepKind = BackupStep::Kind;
 
 // A step ends itself at its timeout, with restic's last words, unless it hangs on a disk.
 constexpr Millis kBackupStepSlack{2'000};
+
+Error backupMeetsCommand() {
+  return {Code::kCancelled,
+          "a hook or a `run` command may be writing its files; try again once that has ended"};
+}
 
 Error backupInterrupted() {
   return {Code::kCancelled, "the instance was stopped or changed during the backup"};
@@ -67,9 +74,13 @@ void BackupRun::onSurveyed(const BackupFindings& found) {
        .repository_exists = found.repository_exists,
        .repository_was_used = order_.record.repository == sha256Hex(settings().repository.url),
        .snapshots = snapshots_,
-       .is_empty = fresh_.is_empty});
+       .is_empty = fresh_.is_empty,
+       .empty_volumes = found.empty_volumes});
   if (!epoch) return failWith(epoch.error());
   fresh_.epoch = *epoch;
+  filled_ = found.filled_volumes;
+  if (order_.request.force) emptied_ = emptiedVolumes(order_.record, found.empty_volumes);
+  if (competesWithCommand()) return failWith(backupMeetsCommand());
   if (found.repository_exists) return save({});
   reply_.created = true;
   run("creating the repository", {StepKind::kCreate}, &BackupRun::save);
@@ -83,7 +94,10 @@ Result<void> BackupRun::recordLineage() {
       platform_.backup_tools.edit(order_.id.ref, [&](protocol::BackupRecord& record) {
         was_replaced = record.epoch != order_.record.epoch;
         if (was_replaced) return;
+        if (record.epoch == 0) record.last.reset();  // it was of other data
         record.epoch = fresh_.epoch;
+        record.filled = filled_;
+        appendTo(record.may_be_empty, emptied_);
         record.serial = fresh_.serial + 1;
         record.volume = settings().volume;
         record.was_empty = fresh_.is_empty;
@@ -104,6 +118,7 @@ void BackupRun::pause(const BackupFindings& /*found*/) {
   Generation& generation = *generations_.find(order_.id);
   if (const Result<void> possible = generation.preparation().predict(); !possible)
     return failWith(possible.error().context("the instance could not start again after a stop"));
+  if (competesWithCommand()) return failWith(backupMeetsCommand());
   stage_ = "stopping it";
   pause_ = Pause::kStopping;
   platform_.storage.journal(
@@ -116,7 +131,20 @@ void BackupRun::follow() {
   if (isDisturbed()) return failWith(backupInterrupted());
   if (pause_ != Pause::kStopping || !generations_.find(order_.id)->isDownForPause()) return;
   pause_ = Pause::kDown;
+  if (const auto& exit = generations_.find(order_.id)->state().last_exit;
+      exit && exit->signal == SIGKILL && spec_.stop_signal != SIGKILL)
+    reply_.warning =
+        "the instance was killed at the end of `stop.grace`, so the snapshot lacks what it had not "
+        "yet saved; raise `stop.grace`";
   run("saving the changes while it is stopped", {StepKind::kSave}, &BackupRun::onSaved);
+}
+
+void BackupRun::yieldToCommand() {
+  if (pause_ == Pause::kStopping || pause_ == Pause::kDown) failWith(backupMeetsCommand());
+}
+
+bool BackupRun::competesWithCommand() const {
+  return settings().max_stop > Millis(0) && platform_.backup_tools.hasCommand(order_.id.ref);
 }
 
 bool BackupRun::isDisturbed() const {
@@ -135,6 +163,7 @@ void BackupRun::onSaved(const BackupFindings& found) {
   resume();
   fresh_.id = found.saved;
   bytes_ = found.bytes;
+  reply_.on_same_disk = found.on_same_disk;
   if (!fresh_.is_dump)
     return run("completing the snapshot", {StepKind::kMark}, &BackupRun::onMarked);
   snapshots_.push_back(fresh_);

@@ -25,6 +25,8 @@ class BackupRun {
 
   // Call it after each change of the generation.
   void follow();
+  // A hook or a one-off command begins, so files no longer hold still during the stop.
+  void yieldToCommand();
 
   // kCancelled if something else has stopped or changed the instance.
   const std::optional<Result<protocol::BackupReply>>& outcome() const { return outcome_; }
@@ -50,6 +52,7 @@ class BackupRun {
   void end(Result<protocol::BackupReply> outcome);
   void resume();
   bool isDisturbed() const;
+  bool competesWithCommand() const;
 
   const Platform& platform_;
   Generations& generations_;
@@ -65,6 +68,7 @@ class BackupRun {
   BackupSnapshot fresh_;
   uint64_t bytes_ = 0;
   BackupSnapshots snapshots_;
+  std::vector<std::string> filled_, emptied_;
   protocol::BackupReply reply_;
   std::optional<Result<protocol::BackupReply>> outcome_;
   std::unique_ptr<BackupTask> task_;

@@ -28,6 +28,8 @@ struct BackupFindings {
   bool repository_exists = true;
   BackupSnapshots snapshots{};
   bool is_empty = false;
+  std::vector<std::string> filled_volumes{}, empty_volumes{};  // of those that it covers
+  bool on_same_disk = false;
   std::string saved{};  // the ID of the new snapshot
   uint64_t bytes = 0;
 };
@@ -49,6 +51,8 @@ class BackupTools {
   virtual protocol::BackupRecord read(const protocol::InstanceRef& ref) = 0;
   // Durable when it returns.
   [[nodiscard]] virtual Result<void> edit(const protocol::InstanceRef& ref, const Edit& edit) = 0;
+  // Whether a hook or a one-off command may be writing to the data.
+  virtual bool hasCommand(const protocol::InstanceRef& ref) = 0;
   virtual std::unique_ptr<BackupTask> start(const protocol::GenerationSpec& spec,
                                             const BackupStep& step, BackupTask::Done done) = 0;
 };

@@ -57,6 +57,11 @@ void Backups::onChange(const Generation& generation) {
     updateIn(generation.id().ref, Millis(0));
 }
 
+void Backups::beforeCommand(const InstanceRef& ref) {
+  if (const auto found = instances_.find(ref); found != instances_.end() && found->second.run)
+    found->second.run->yieldToCommand();
+}
+
 void Backups::request(const protocol::BackupRequest& request, ReplyTo<protocol::BackupReply> done) {
   if (const auto known = generations_.instance(request.instance); !known)
     return done(fail(known.error()));
@@ -74,7 +79,8 @@ protocol::BackupStatus Backups::status(const Generation& generation) {
           .failing_since = record.failing_since,
           .overdue_at = backupOverdueAt(*generation.spec().backup, ref.index, record),
           .running = instance.run != nullptr,
-          .paused = generation.isPaused()};
+          .paused = generation.isPaused(),
+          .unproven = record.proven != generation.spec().backup->digest};
 }
 
 protocol::BackupProgress Backups::progress(const InstanceRef& ref) const {
@@ -136,8 +142,9 @@ void Backups::answerWithoutRun(const InstanceRef& ref, const Generation* current
   waiting.pop_front();
   updateIn(ref, Millis(0));
   if (canBeBackedUp(current)) return first.done(protocol::BackupReply());
-  first.done(fail(Code::kRefused,
-                  "it is not ready, or runs without `backup`; see 'clusterctl status {}'",
+  first.done(fail(Code::kRefused, "{}; see 'clusterctl status {}'",
+                  current == nullptr ? "it runs without `backup`"
+                                     : "only an instance that runs and is ready is backed up",
                   ref.service));
 }
 
@@ -170,6 +177,7 @@ void Backups::finish(const InstanceRef& ref) {
   instance.waiting.pop_front();
   Result<protocol::BackupReply> outcome = *run->outcome();
   if (!outcome && outcome.error().code != Code::kRefused) outcome.error().code = Code::kFailed;
+  if (outcome) outcome->stays_down = run->hasPaused() && !canBeBackedUp(currentOf(ref));
   first.done(std::move(outcome));
 }
 

@@ -14,6 +14,7 @@ class Backups {
       : platform_(platform), generations_(generations) {}
 
   void onChange(const Generation& generation);
+  void beforeCommand(const protocol::InstanceRef& ref);
   void request(const protocol::BackupRequest& request, ReplyTo<protocol::BackupReply> done);
 
   // Of a current generation that has backups.

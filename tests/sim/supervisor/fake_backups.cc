@@ -86,6 +86,8 @@ class FakeBackupTools final : public BackupTools {
     return {};
   }
 
+  bool hasCommand(const protocol::InstanceRef&) override { return false; }
+
   std::unique_ptr<BackupTask> start(const protocol::GenerationSpec&, const BackupStep& step,
                                     BackupTask::Done done) override {
     machine_.last_backup_step = machine_.now();

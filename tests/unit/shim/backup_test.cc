@@ -24,6 +24,7 @@ TEST_CASE("backups: only the data that the newest snapshot was made of is saved"
     return epochForBackup({.record = record,
                            .request = {{"db"}, {}, force},
                            .repository_exists = true,
+                           .repository_was_used = true,
                            .snapshots = snapshots,
                            .is_empty = is_empty})
         .value_or(-1);
@@ -36,6 +37,25 @@ TEST_CASE("backups: only the data that the newest snapshot was made of is saved"
   CHECK(epoch_of({2, 5}, false, true) == -1);
   CHECK(epoch_of({0, 0}, true) == 3);
   CHECK(epoch_of({2, 5}, true) == 2);
+}
+
+TEST_CASE("backups: another repository must have the data's last snapshot") {
+  const BackupSnapshots snapshots{completeAt(5)};
+  const auto is_accepted = [&](const std::string& last) {
+    return epochForBackup({.record = {.epoch = 1, .serial = 9, .last = {{last}}},
+                           .request = {{"db"}, {}},
+                           .repository_exists = true,
+                           .snapshots = snapshots})
+        .has_value();
+  };
+  CHECK(is_accepted("5"));
+  CHECK_FALSE(is_accepted("9"));
+}
+
+TEST_CASE(
+    "backups: a volume counts as emptied if it had files, unless an operator has allowed that") {
+  CHECK(emptiedVolumes({.filled = {"a", "b", "spool"}, .may_be_empty = {"spool"}},
+                       {"b", "new", "spool"}) == std::vector<std::string>{"b"});
 }
 
 TEST_CASE("backups: two days are kept whole, and then one snapshot a day") {
