@@ -51,7 +51,8 @@ class RecipeTest(unittest.TestCase):
                  volumes={"data": "/var/lib/postgresql/data", "exports": "/exports"}, health={"ready": {"tcp": "main"}},
                  mounts=[{"host": "/usr", "inside": "/usr", "read_only": True}],
                  backup={**lines_for("PostgreSQL"), "volume": "data"})
-        image = images.postgres("create table orders (n int primary key); insert into orders values (0)")
+        image = images.postgres("create table orders (n int primary key); insert into orders values (0);"
+                                "create table drafts ()")
         c.run("release", "add", "db", "15", "--image", image.oci(tempfile.mkdtemp(dir=c.directory)))
         describe(c, "client", stateful=False, release="none", place={"hosts": ["host1"]}, run=["sleep", "100000"],
                  connect={"db": "db"}, env={"PGHOST": "{{connect.db.host}}", "PGPORT": "{{connect.db.port}}"})
@@ -65,6 +66,8 @@ class RecipeTest(unittest.TestCase):
         self.assertIn("do not cover the volume exports", c.text("deploy", "db", "15"))
         c.run("deploy", "client")
         query("insert into orders select generate_series(1, 200000)")
+        query("create role reader; grant select on orders to reader; drop table drafts")
+        query("create database other")
         inside(c, "db", "sh", "-c", "echo kept >/exports/report")
         c.text("data", "backup", "db")
         query("create table items (n int references orders); delete from orders where n > 5")
@@ -77,10 +80,12 @@ class RecipeTest(unittest.TestCase):
         self.assertIn("clusterctl data restore db/0", json.dumps(c.problems("db")["host"]["next"]))
         follow(c, "Lose a host")
         self.assertEqual(query("select count(*), min(n) from orders"), "200001|0")
+        self.assertEqual(query("select has_table_privilege('reader', 'orders', 'select'), to_regclass('drafts'), "
+                               "has_database_privilege('other', 'connect')"), "t||t")
 
         alone = commands_of("Restore with restic alone").replace("s3:https://s3.example.com/acme", VAULT)
-        listing = c.bed.exec(1, f"set -e; cd /tmp; export RESTIC_PASSWORD={PASSWORD}\n{alone}pg_restore -l shop.dump")
-        self.assertIn("TABLE DATA public orders", listing.stdout)
+        listing = c.bed.exec(1, f"set -e; cd /tmp; export RESTIC_PASSWORD={PASSWORD}\n{alone}grep COPY shop.dump")
+        self.assertIn("COPY public.orders", listing.stdout)
 
         lost, c = c, self.cluster_with_postgres()
         subprocess.run(["cp", "-a", f"{lost.bed.live_root(1)}{VAULT}/demo", f"{c.bed.live_root(1)}{VAULT}"], check=True)
@@ -121,6 +126,8 @@ class RecipeTest(unittest.TestCase):
         c.text("deploy", "db", "1", "--image", images.shell().oci(tempfile.mkdtemp(dir=c.directory)))
         inside(c, "db", "sh", "-c", "umask 77; echo 1 >/a/photo; echo 2 >/ab/photo")
         c.text("data", "backup", "db")
+        c.bed.exec(2, f"rm {ROOT}/services/db/instances/0/data/a/photo")
+        self.assertIn("volume a are gone", c.text("data", "backup", "db", check=77))
         c.bed.exec(2, f"rm {ROOT}/services/db/instances/0/data/*/photo")
         self.assertIn("all of its files are gone", c.text("data", "backup", "db", check=77))
         c.bed.kill(2)

@@ -1,8 +1,10 @@
 """Backups and restores with the real restic."""
 
+import os
 import re
 import signal
 import unittest
+from pathlib import Path
 
 from backups import PASSWORD, ROOT, VAULT, BackupCluster, Notes
 from harness import SharedCluster, wait_for
@@ -162,6 +164,122 @@ class FilesTest(WithRepository):
         c.use_repository(f"sftp:vault:{VAULT}", RESTIC_PASSWORD_COMMAND="sh /opt/password")
         self.assertIn("`backup.max_stop`", c.text("apply", "slow", "-y", check=2))
         self.assertIsNotNone(notes.status()["pid"])
+
+
+@unittest.skipUnless(os.environ.get("TEST_VARIANTS") == "all", "runs with --full")
+class FilesInUseTest(WithRepository):
+    HOSTS = 2
+
+    def test_a_file_may_vanish_during_a_backup(self):
+        notes = Notes(self.c, "vanishes", dumps=False)
+        notes.edit_backup(live=True)
+        notes.sabotage("run", "while :; do seq 200 | xargs touch; seq 200 | xargs rm; done &")
+        self.addCleanup(self.c.run, "retire", "vanishes", "-y")
+        notes.saved().back_up()
+
+    def test_a_hidden_file_does_not_pass_for_the_data(self):
+        notes = Notes(self.c, "hidden", dumps=False).saved()
+        self.c.bed.exec(2, f"cd {notes.data} && touch .lock && rm *")
+        self.assertIn("files are gone", notes.back_up(check=77))
+        self.c.run("restart", "hidden", "-y")
+        self.assertIn("has replaced", notes.back_up(check=77))
+
+    def test_files_are_not_saved_while_a_command_may_write(self):
+        c, notes = self.c, Notes(self.c, "busy", dumps=False, stop={"grace": "2m"})
+        notes.sabotage("run", "trap 'touch stops; until [ -e go ]; do sleep 0.1; done; exit' TERM; sleep 9999 & wait")
+        c.bed.exec(2, f"mkdir -p {notes.data}; touch {notes.data}/go")
+        c.text("deploy", "busy")
+        c.bed.exec(2, f"cd {notes.data} && rm go stops")
+        with c.start("data", "backup", "busy") as backup:
+            wait_for(lambda: "stops" in c.bed.exec(2, f"ls {notes.data}").stdout, what="the stop")
+            c.run("run", "busy", "--", "touch", "go")
+            self.assertIn("may be writing", backup.communicate()[0])
+        self.start_until(notes, "command", "run", "busy", "--", "sh", "-c", "exec sleep 54321")
+        self.assertIn("may be writing", notes.back_up(check=2))
+
+    def test_a_kill_and_a_failed_start_are_reported(self):
+        notes = Notes(self.c, "stubborn", dumps=False, stop={"grace": "1s"})
+        notes.sabotage("run", "trap '' TERM")
+        self.assertIn("raise `stop.grace`", self.c.text("deploy", "stubborn"))
+        notes.sabotage("run", "exit 1")
+        self.assertIn("NOT ready again", notes.back_up(check=2))
+
+
+@unittest.skipUnless(os.environ.get("TEST_VARIANTS") == "all", "runs with --full")
+class RecoveryTest(WithRepository):
+    def test_a_load_without_effect_is_undone(self):
+        notes = Notes(self.c, "ignored").saved()
+        notes.write("$(seq 100)")
+        notes.back_up()
+        notes.sabotage("load", "echo none >rows")
+        self.c.run("stop", "ignored", "-y")
+        said = notes.restore(check=3)
+        self.assertIn("still empty", said)
+        self.assertIn("was stopped by an operator", said)
+        self.assertEqual(len(notes.rows().split()), 100)
+
+    def test_stray_files_do_not_pass_for_the_data_and_hooks_are_not_lost(self):
+        c = self.c
+        Notes(c, "earlier").saved()
+        c.bed.exec(1, f"cp -a {VAULT}/demo/earlier {VAULT}/demo/stray")
+        notes = Notes(c, "stray", hooks={"pre_deploy": {"run": ["echo", "migrated"]}})
+        c.bed.exec(2, f"mkdir -p {notes.data}; touch {notes.data}/log")
+        self.assertIn("--run-hooks", c.text("deploy", "stray", check=2))
+        self.assertIn("waits for its data", c.text("apply", "stray", "-y", check=2))
+        notes.edit(place={"hosts": ["host2", "host3"]})
+        self.assertIn("running pre_deploy on host3", c.text("deploy", "stray", "--run-hooks", check=2))
+        notes.restore()
+        self.assertEqual(notes.rows(), "saved")
+
+    def test_a_move_tries_the_new_host(self):
+        notes = Notes(self.c, "tried").saved()
+        notes.place_on(3)
+        notes.sabotage("dump", "exit 1")
+        for _ in range(2):
+            self.assertIn("its backup failed", self.c.text("apply", "tried", "-y", check=2))
+        notes.sabotage("dump")
+        self.assertIn("as snapshot", self.c.text("apply", "tried", "-y"))
+
+    def test_a_repaired_load_reaches_an_instance_whose_host_is_dead(self):
+        c, notes = self.c, Notes(self.c, "repaired", place={"group": "database", "count": 1})
+        load = notes.keys["backup"]["load"]
+        notes.edit_backup(load=["false"])
+        c.text("deploy", "repaired")
+        host = int(notes.status()["host"][-1])
+        c.bed.kill(host)
+        self.addCleanup(self.boot, host)
+        notes.edit_backup(load=load)
+        self.assertIn("apply repaired --skip-unreachable", notes.restore(check=3))
+        c.text("apply", "repaired", "--skip-unreachable", "-y", check=4)
+        notes.restore()
+
+
+@unittest.skipUnless(os.environ.get("TEST_VARIANTS") == "all", "runs with --full")
+class OtherClustersTest(unittest.TestCase):
+    def test_installed_masters_learn_the_new_place(self):
+        c = self.enterContext(BackupCluster(3))
+        notes = Notes(c, "db").saved()
+        c.text("serve", "--install")
+        notes.place_on(3)
+        notes.restore("--to", "host3")
+        token = c.run("token", "add", "ci", "--role", "deploy", "--service", "db").stdout.strip()
+        [binary] = Path(c.live_path(1, "services/clusterctl-master")).glob("[0-9]*/**/clusterctl")
+        deploy = ["env", "CLUSTERCTL_SERVER=http://127.0.0.1:8470", f"CLUSTERCTL_TOKEN={token}",
+                  f"/{binary.relative_to(c.bed.live_root(1))}", "deploy", "db"]
+        wait_for(lambda: c.bed.exec(1, *deploy, check=False).returncode == 0, what="the pipeline's deploy")
+        self.assertEqual(notes.status()["host"], "host3")
+
+    def test_without_root_and_with_a_local_repository(self):
+        c = self.enterContext(BackupCluster(1, user="plain"))
+        c.use_repository("/home/plain/vault")
+        notes = Notes(c, "db", dumps=False, host=1, user="plain")
+        self.assertIn("on the same disk", c.text("deploy", "db"))
+        c.run("run", "db", "--", "sh", "-c", "mkdir fixed; touch fixed/file secret; chmod 555 fixed; chmod 0 secret")
+        self.assertRegex(notes.back_up(check=2), "cannot read .*/data/secret")
+        c.run("run", "db", "--", "rm", "-f", "secret")
+        notes.back_up()
+        notes.restore()
+        self.assertEqual(c.run("run", "db", "--", "stat", "-c%a", "fixed").stdout, "555\n")
 
 
 class MasterTest(WithRepository):

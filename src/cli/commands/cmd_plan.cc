@@ -40,6 +40,8 @@ std::string leftoverText(const ops::ServicePlan& plan, const Painter& painter) {
                      plan.stale_lock));
   if (plan.edited && !plan.names_version)
     line("its manifest was edited, and no instance is replaced for that; 'apply' takes it up");
+  if (plan.backup_is_open)
+    line("an instance still needs its first backup with these settings, or a restore");
   if (plan.secrets_behind)
     line("a host lacks the current values of its secrets or variables; 'apply' stores them");
   if (plan.keepsCanary())

@@ -7,6 +7,7 @@
 #include "cli/format/report.h"
 #include "cli/processes.h"
 #include "ops/commands/backup.h"
+#include "ops/engine/backups.h"
 
 namespace cctl::cli {
 namespace {
@@ -71,6 +72,11 @@ Result<int> runDataBackup(Context& context, const std::string& name, bool force)
                        {"error", one.reply ? Json() : Json(one.reply.error().message)}});
     text += backedUpText(one);
     if (!one.reply) exit_code = exitCodeOf(one.reply.error().code);
+    if (!one.reply || !one.reply->stays_down) continue;
+    const std::string problem = ops::downAfterBackup(one.where.instance);
+    backups.back()["error"] = problem;
+    text += fmt::format("{} {}\n", one.where.instance, problem);
+    exit_code = kExitFailed;
   }
   context.printEither({{"format", 1},
                        {"backups", backups},

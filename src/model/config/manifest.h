@@ -211,7 +211,7 @@ struct BackupSettings {
   std::vector<TemplateText> load{};
   std::string volume{};  // that a dump of an image covers
   bool live = false;
-  Millis max_stop{60'000};
+  Millis max_stop{20'000};  // less than a route waits
   // Part of the spec, so that a change takes effect only with a deploy.
   RepositorySettings repository{};
 

@@ -153,6 +153,13 @@ Result<Spec> placedAsNow(const Spec& then, const Manifest& now) {
   return withBackupOf(now, then, keys).value_or(merged);
 }
 
+bool differsOnlyInPlace(const Spec& then, const Spec& now) {
+  Json keys = keysOfManifest(then.manifest);
+  copyKey(keysOfManifest(now.manifest), "place", keys);
+  const Result<Spec> moved = withManifest(then, keys);
+  return moved && specDigest(*moved) == specDigest(now);
+}
+
 bool runsTheSame(const Spec& then, const Spec& now) {
   const Result<Spec> merged = placedAsNow(then, now.manifest);
   return merged && specDigest(*merged) == specDigest(now);

@@ -12,6 +12,8 @@ namespace cctl {
 // Whether a rollback from `now` to `then` would change nothing.
 bool runsTheSame(const Spec& then, const Spec& now);
 
+bool differsOnlyInPlace(const Spec& then, const Spec& now);
+
 // The route that serves this address: the one with the longest matching path. Null if none does.
 const HttpRoute* routeServing(const std::vector<HttpRoute>& routes, const std::string& host,
                               const std::string& path);

@@ -420,7 +420,7 @@ R"json({
        "pattern": "^(true|True|TRUE|false|False|FALSE)$"
       },
       "max_stop": {
-       "description": "The longest time for which a backup of files keeps the instance stopped, from 1s to 1h. The backup then fails, and the instance starts. Default: `1m`.",
+       "description": "The longest time for which a backup of files keeps the instance stopped, from 1s to 1h. The backup then fails, and the instance starts. Default: `20s`.",
        "type": "string",
        "pattern": "^[0-9]+(ms|s|m|h|d)$"
       }

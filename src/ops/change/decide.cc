@@ -73,6 +73,16 @@ std::vector<std::string> routeChanges(const ServiceName& service, std::vector<Ht
   return changes;
 }
 
+bool hasOpenBackup(const Planned& planned) {
+  const auto has_failed = [&](const Placed& one) {
+    const protocol::InstanceStatus* status = planned.snapshot.current(one.host, one.instance.index);
+    return status != nullptr && status->state == protocol::InstanceState::kReady &&
+           status->backup && status->backup->unproven && !status->backup->failure.empty();
+  };
+  return !planned.intent.awaiting_restore.empty() ||
+         std::ranges::any_of(planned.intent.instances, has_failed);
+}
+
 // The work that replaces no instance.
 void addOtherWork(const WantedService& wanted, const SeenPlan& seen, ServicePlan& plan) {
   const Desired& desired = seen.planned.snapshot.desired;
@@ -81,6 +91,7 @@ void addOtherWork(const WantedService& wanted, const SeenPlan& seen, ServicePlan
                           wanted.options.repeat_hooks);
   if (wanted.options.canary_only) std::erase(plan.hooks, DeployHook::kPostDeploy);
   if (!plan.plan.empty()) return;
+  plan.backup_is_open = wanted.manifest().backup && hasOpenBackup(seen.planned);
   // Only a skipped host may know the variables that it runs with.
   plan.secrets_behind =
       seen.values.is_changed || seen.values.is_lacking ||
@@ -144,7 +155,7 @@ bool hasWork(const ServicePlan& plan) {
   if (plan.isGone() || !plan.stale_lock.empty()) return true;
   return plan.goal == Goal::kRollOut &&
          (plan.planned.manifest == nullptr || !plan.plan.empty() || !plan.hooks.empty() ||
-          plan.edited || plan.secrets_behind || !plan.unfinished.empty());
+          plan.edited || plan.secrets_behind || plan.backup_is_open || !plan.unfinished.empty());
 }
 
 // The processes of an application form one group. If there is any work, each service whose version

@@ -291,6 +291,14 @@ void backupsAreUnderstood(Check& c) {
   for (const Placed& one : c.planned().intent.awaiting_restore)
     c.warn(one.instance.text(),
            "has no data, and its repository has snapshots, so it is placed but not started");
+  const ServiceHooks& hooks = c.manifest().hooks;
+  if (const Intent& intent = c.planned().intent; !intent.awaiting_restore.empty() &&
+                                                 !intent.canRunHooks() &&
+                                                 (hooks.pre_deploy || hooks.post_deploy))
+    c.warn(c.wanted.service.str(),
+           fmt::format("its deploy hooks are skipped, because no instance has data; after the "
+                       "restore, 'clusterctl deploy {} {} --run-hooks' runs them",
+                       c.inventory().applicationOf(c.wanted.service), c.wanted.version));
 }
 
 void restoreIsSafe(Check& c) {

@@ -29,6 +29,7 @@ struct ServicePlan {
   std::string stale_lock;           // its holder
   bool edited = false;              // only the registry changes
   bool secrets_behind = false;      // a host lacks its current values, and no instance changes
+  bool backup_is_open = false;  // an instance awaits its restore, or its first backup has failed
   std::vector<DependantChange> dependants;
   std::vector<HostName> skipped;
 

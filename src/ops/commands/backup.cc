@@ -1,10 +1,12 @@
 #include "ops/commands/backup.h"
 
+#include "model/config/rollback_spec.h"
 #include "ops/change/finish.h"
 #include "ops/core/contacts.h"
 #include "ops/core/render_context.h"
 #include "ops/engine/backups.h"
 #include "ops/engine/deployed.h"
+#include "ops/masters/inventory_commit.h"
 #include "ops/plan/restore_plan.h"
 #include "ops/plan/targets.h"
 
@@ -61,6 +63,45 @@ Result<RestoreChoice> chooseRestoreHost(Operation& operation, const Manifest& ma
   return choice;
 }
 
+std::string howToDeployEdits(const ServiceName& service) {
+  return fmt::format(
+      "a restore uses the deployed manifest, repository and secrets; 'clusterctl apply {} "
+      "--skip-unreachable' deploys the inventory's",
+      service);
+}
+
+// With the old `place`, the masters would take the instance back at a pipeline's next deploy. They
+// get no other edit, because a restore deploys none.
+Sent sentByRestore(Operation& operation, const RunSetting& deployed, const Manifest& now) {
+  const Inventory& inventory = operation.inventory();
+  const std::string today = canonicalSpec(inventory, now, deployed.version);
+  if (today == deployed.spec()) return {};
+  const Result<Spec> before = parseSpec(deployed.spec());
+  const Result<Spec> after = parseSpec(today);
+  if (before && after && differsOnlyInPlace(*before, *after) &&
+      inventory.applicationOf(now.service) == now.service && checkCommitted(operation))
+    return {.services = {now.service}};
+  operation.events.warning(
+      now.service.str(), "the inventory has edits that are not in effect, also for the masters: " +
+                             howToDeployEdits(now.service));
+  return {};
+}
+
+void warnBeforeRestore(Operation& operation, const RunSetting& setting, const Desired& desired,
+                       const RestoreChoice& choice) {
+  const InstanceId& id = choice.move.id;
+  if (desired.held.contains(id.index))
+    operation.events.warning(id.text(),
+                             "was stopped by an operator; the restore starts and publishes it");
+  if (choice.snapshot.version == setting.version.str()) return;
+  std::string text = fmt::format("the snapshot was made by version {}, and {} is deployed",
+                                 choice.snapshot.version, setting.version);
+  if (setting.manifest->hooks.pre_deploy)
+    text += fmt::format("; afterwards, 'clusterctl deploy {} {} --run-hooks' migrates it",
+                        operation.inventory().applicationOf(id.service), setting.version);
+  operation.events.warning(id.text(), text);
+}
+
 }  // namespace
 
 Result<std::vector<BackedUp>> backUp(Operation& operation, const BackUpRequest& request) {
@@ -96,21 +137,25 @@ Result<RestoreOutcome> restoreData(Operation& operation, const RestoreDataReques
   const Placed target{id, choice.move.to};
   operation.fleet.begin({target.host}, Need::kPlaced);
   CCTL_TRY(setting, withDeployedContext(operation, setting, {target}));
-  CCTL_TRY(const auto list, listSnapshots(operation, setting, target, request.snapshot));
+  const Sent sent = sentByRestore(operation, setting, *manifest);
+  auto list = listSnapshots(operation, setting, target, request.snapshot);
+  if (!list && list.error().code == Code::kFailed)
+    list.error().message += "\n" + howToDeployEdits(id.service);
+  CCTL_CHECK(list);
   MoveSettings settings{request, "restore"};
   settings.only_there = true;
-  CCTL_TRY(settings.restore, chooseSnapshot(id, *setting.manifest, list, request.snapshot));
+  CCTL_TRY(settings.restore, chooseSnapshot(id, *setting.manifest, *list, request.snapshot));
   choice.snapshot = settings.restore->snapshot;
-  if (choice.snapshot.version != setting.version.str())
-    operation.events.warning(id.text(),
-                             fmt::format("the snapshot was made by version {}, and {} is deployed",
-                                         choice.snapshot.version, setting.version));
+  warnBeforeRestore(operation, setting, desired, choice);
   if (request.confirm && !request.dry_run) CCTL_CHECK(request.confirm(choice));
   outcome.services.emplace_back(id.service, desired, std::vector{choice.move});
   CCTL_CHECK(carryOutMoves(operation, settings, outcome));
   if (outcome.error && !outcome.services.front().outcome) return fail(*outcome.error);
+  const bool is_placed_as_edited = choice.move.to != choice.move.from;
   if (!request.dry_run)
-    outcome.propagation = finish(operation, {outcome.propagation, std::nullopt});
+    outcome.propagation = finish(
+        operation,
+        {outcome.propagation, std::nullopt, outcome.error || !is_placed_as_edited ? Sent() : sent});
   return outcome;
 }
 

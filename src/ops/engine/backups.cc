@@ -15,6 +15,9 @@ template <typename Reply, typename Request>
 Result<Reply> callWithProgress(Operation& operation, const Placed& where, const Request& request) {
   constexpr Millis kReportEvery{5'000};
   CCTL_TRY(const HostConnection* host, operation.fleet.await(where.host));
+  if (host->bare || host->asleep)  // only in a dry run
+    return fail(Code::kRefused, "no shim runs on {0}; 'clusterctl bootstrap {0}' starts one",
+                where.host);
   CCTL_CHECK(checkFeatures(*host, {protocol::kBackupFeature}));
   protocol::BackupProgress reported;
   WallTime reported_at{};
@@ -36,8 +39,10 @@ Result<Reply> callWithProgress(Operation& operation, const Placed& where, const 
                                  kCopySilence);
 }
 
+// Stray files, as of a command or a failed start, are not its data.
 // A deployed instance that has lost its data is refused by checkDataPresent() instead.
-Result<bool> wouldStartEmpty(Operation& operation, const Planned& planned, const Placed& where) {
+Result<bool> wouldStartWithoutData(Operation& operation, const Planned& planned,
+                                   const Placed& where) {
   const Snapshot& snapshot = planned.snapshot;
   const InstanceId& id = where.instance;
   if (snapshot.current(where.host, id.index) != nullptr || planned.intent.handovers.contains(id))
@@ -46,7 +51,7 @@ Result<bool> wouldStartEmpty(Operation& operation, const Planned& planned, const
   if (host->bare || host->asleep || !protocol::hasFeature(host->hello, protocol::kBackupFeature))
     return false;  // only in a dry run
   CCTL_TRY(const protocol::DataInfo found, inspectData(operation, where.host, {operation.ref(id)}));
-  if (!found.storage.filled.empty()) return false;
+  if (!found.storage.filled.empty()) return found.is_unknown && found.storage.absent.empty();
   if (snapshot.desired.spec_digest.empty() || !isPlacedOn(snapshot.desired, id.index, where.host))
     return true;
   CCTL_TRY(const DataOwners owners, readDataOwners(operation.registers, id.service));
@@ -71,6 +76,10 @@ Result<protocol::BackupReply> backUpOnHost(Operation& operation, const Placed& w
   CCTL_TRY(auto reply, callWithProgress<protocol::BackupReply>(operation, where, request));
   if (reply.created) operation.events.step(where.instance.text(), "its repository was created");
   if (!reply.warning.empty()) operation.events.warning(where.instance.text(), reply.warning);
+  if (reply.on_same_disk)
+    operation.events.warning(where.instance.text(),
+                             "its repository is on the same disk as its data, and would be lost "
+                             "with it; name one outside the cluster in `backups.repository`");
   return reply;
 }
 
@@ -79,12 +88,17 @@ Result<protocol::RestoreReply> restoreOnHost(Operation& operation, const Placed&
   return callWithProgress<protocol::RestoreReply>(operation, where, request);
 }
 
+std::string downAfterBackup(const InstanceId& id) {
+  return fmt::format("was stopped for its backup, and is NOT ready again; see 'clusterctl logs {}'",
+                     id);
+}
+
 Result<Placement> findAwaitingRestore(Operation& operation, const Planned& planned) {
   const Intent& intent = planned.intent;
   Placement awaiting;
   if (!intent.manifest().backup || intent.without_data) return awaiting;
   for (const Placed& where : itemsOf<StartStep>(planned.plan)) {
-    CCTL_TRY(const bool is_empty, wouldStartEmpty(operation, planned, where));
+    CCTL_TRY(const bool is_empty, wouldStartWithoutData(operation, planned, where));
     if (!is_empty) continue;
     const Result<protocol::SnapshotList> list = listSnapshots(operation, intent.setting, where);
     if (!list && list.error().code != Code::kFailed) return fail(list.error());
@@ -109,7 +123,7 @@ std::vector<InstanceFailure> makeFirstBackups(Operation& operation, const Planne
         {id, host,
          fmt::format(
              "waits for its data: 'clusterctl data restore {0}' brings back its last backup, "
-             "and 'clusterctl start {0} --without-data' starts it empty",
+             "and 'clusterctl start {0} --without-data' starts it with the directory as it is",
              id)});
   for (const Placed& where : intent.reachable()) {
     const InstanceId& id = where.instance;
@@ -123,6 +137,7 @@ std::vector<InstanceFailure> makeFirstBackups(Operation& operation, const Planne
       operation.events.step(id.text(),
                             fmt::format("saved {} as snapshot {}", humanSize(reply->made->bytes),
                                         reply->made->snapshot));
+    if (reply && reply->stays_down) open.push_back({id, where.host, downAfterBackup(id)});
     if (reply) continue;
     InstanceFailure failure = failureOf(id, where.host, reply.error());
     failure.problem = reply.error().code == Code::kCancelled

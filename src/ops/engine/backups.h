@@ -20,6 +20,8 @@ namespace cctl::ops {
                                                            const Placed& where,
                                                            const protocol::RestoreRequest& request);
 
+std::string downAfterBackup(const InstanceId& id);  // for BackupReply::stays_down
+
 // The new instances of a deploy that have no data, although their repositories have some.
 // kRefused if a repository cannot be read.
 [[nodiscard]] Result<Placement> findAwaitingRestore(Operation& operation, const Planned& planned);

@@ -179,7 +179,7 @@ HookResult runPreDeploy(const Effects& effects, const Planned& planned, bool rep
     CCTL_CHECK(updateHookRecord(registers, effects.service(),
                                 [&](HookRecord& now) { now.post_due = version; }));
   if (due.front() != DeployHook::kPreDeploy) return std::nullopt;
-  return runHook(effects, setting, planned.intent.reachable().front(), DeployHook::kPreDeploy);
+  return runHook(effects, setting, planned.intent.withData().front(), DeployHook::kPreDeploy);
 }
 
 HookResult runPostDeploy(const Effects& effects, const RunSetting& setting, const Placed& where) {

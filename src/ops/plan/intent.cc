@@ -90,6 +90,12 @@ bool Intent::skips(const HostName& host) const {
   return std::find(limits.skipped.begin(), limits.skipped.end(), host) != limits.skipped.end();
 }
 
+Placement Intent::withData() const {
+  Placement all = reachable();
+  for (const Placed& one : awaiting_restore) std::erase(all, one);
+  return all;
+}
+
 Placement Intent::reachable() const {
   Placement rest = instances;
   std::erase_if(rest, [this](const Placed& one) { return skips(one.host); });

@@ -49,9 +49,12 @@ struct Intent {
   const ServiceName& service() const { return setting.manifest->service; }
   bool isMove() const { return action == Action::kMove; }
   bool isRollout() const { return action == Action::kDeploy || isMove(); }
-  bool canRunHooks() const { return !instances.empty() && awaiting_restore.empty(); }
+  bool canRunHooks() const {
+    return awaiting_restore.empty() ? !instances.empty() : !withData().empty();
+  }
   bool skips(const HostName& host) const;
   Placement reachable() const;  // `instances`, except those on skipped hosts
+  Placement withData() const;   // of these, the ones that await no restore
 };
 
 // What a deploy, a move or a removal is planned from. Its changes are explained from the same.

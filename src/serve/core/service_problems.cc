@@ -125,6 +125,9 @@ class ServiceProblems {
   std::vector<NextStep> stepsAfterInterruption() const {
     if (!desired().moving.empty()) {
       const auto& [index, host] = *desired().moving.begin();
+      if (isPlacedOn(desired(), index,
+                     HostName(host)))  // as after a restore, nothing is left to move
+        return {commandStep("Recover", "sync")};
       return {serviceStep("Finish", "migrate", {name_, index}, {{"to", host}})};
     }
     if (!desired().rolling_back_to.empty())
@@ -165,7 +168,8 @@ class ServiceProblems {
       add("instance", trouble, std::nullopt,
           {commandStep("Start it", is_master ? "serve --install" : "apply " + name_.str())});
       if (hasBackups())
-        found_.back().next.push_back(
+        found_.back().next.insert(
+            found_.back().next.begin(),
             commandStep("If its data is gone, restore it",
                         "data restore " + InstanceId{name_, row.index}.text()));
     } else if (!trouble.empty()) {
