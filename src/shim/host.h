@@ -14,6 +14,7 @@
 #include "shim/logs/log_mover.h"
 #include "shim/os/cgroup.h"
 #include "shim/os/event_loop.h"
+#include "shim/os/oom_kill.h"
 #include "shim/persist/journal.h"
 #include "shim/persist/state.h"
 #include "shim/releases/store.h"
@@ -56,6 +57,7 @@ struct Host {
   // A container is about to start.
   std::function<void()> on_container = {};
   StorageWatch storage{loop, root};
+  OomLog oom_log = OomLog();
 
   Launcher launcher() const { return Launcher(&store.cache(), &cgroups); }
 };

@@ -21,20 +21,40 @@ bool reportsOomKill(std::string_view record, int pid, Millis since) {
   return std::chrono::microseconds(time) >= since;
 }
 
-bool wasOomKilled(int pid, uint64_t start_ticks) {
-  // The restart waits for this, and most hosts have never killed a process.
-  if (readFile("/proc/vmstat").value_or("").find("\noom_kill 0\n") != std::string::npos)
-    return false;
-  const Result<Fd> log = openFile("/dev/kmsg", O_RDONLY | O_NONBLOCK);
-  if (!log) return false;
-  constexpr Millis kClocksDiffer{60'000};  // the log's clock follows no NTP server
-  const Millis since = ticksToMillis(start_ticks) - kClocksDiffer;
-  std::array<char, 8192> record{};
+OomLog::OomLog(std::string log, std::string counters)
+    : log_path_(std::move(log)), counters_path_(std::move(counters)) {
+  readNewRecords();
+}
+
+void OomLog::readNewRecords() {
+  constexpr std::string_view kCounter = "\noom_kill ";
+  constexpr size_t kMostKills = 256;
+  std::string count = readFile(counters_path_).value_or("");
+  const size_t at = count.find(kCounter);
+  if (at == std::string::npos) return;
+  count.erase(0, at + kCounter.size());
+  count.resize(std::min(count.find('\n'), count.size()));
+  if (count == count_ && is_complete_) return;
+  is_complete_ = std::exchange(count_, count) == count;
+  if (!log_) log_ = openFile(log_path_, O_RDONLY | O_NONBLOCK).value_or(Fd());
+
+  std::array<char, 8192> buffer{};
   for (;;) {
-    const ssize_t size = ::read(log->get(), record.data(), record.size());
-    if (size <= 0) return false;
-    if (reportsOomKill({record.data(), static_cast<size_t>(size)}, pid, since)) return true;
+    const ssize_t size = ::read(log_.get(), buffer.data(), buffer.size());
+    if (size < 0 && errno == EPIPE) continue;  // the next records were overwritten
+    if (size <= 0) return;
+    const std::string_view record(buffer.data(), static_cast<size_t>(size));
+    if (record.find("Killed process ") != std::string_view::npos) kills_.emplace_back(record);
+    if (kills_.size() > kMostKills) kills_.pop_front();
   }
+}
+
+bool OomLog::hasKilled(int pid, uint64_t start_ticks) {
+  constexpr Millis kClocksDiffer{60'000};  // the log's clock follows no NTP server
+  readNewRecords();
+  const Millis since = ticksToMillis(start_ticks) - kClocksDiffer;
+  return std::ranges::any_of(
+      kills_, [&](const std::string& record) { return reportsOomKill(record, pid, since); });
 }
 
 }  // namespace cctl::shim

@@ -362,8 +362,8 @@ class HostTree final : public ProcessTree {
     report.last_lines = output_.drain();
     // A shell or an init passes its child's signal on as an exit status.
     if (report.signal == SIGKILL || report.exit_status == 128 + SIGKILL)
-      report.out_of_memory =
-          oomKills() > run_.earlier_oom_kills || wasOomKilled(main_.pid, main_.start_ticks);
+      report.out_of_memory = oomKills() > run_.earlier_oom_kills ||
+                             host_.oom_log.hasKilled(main_.pid, main_.start_ticks);
     if (exit.hasStatus() && !report.core) return exit;
     report.core_file = collectCore(host_.root, readCorePattern(),
                                    {.ref = id().ref,
