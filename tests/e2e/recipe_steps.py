@@ -2,7 +2,10 @@
 
 import re
 import shlex
+import subprocess
 from pathlib import Path
+
+from harness import CLUSTERCTL
 
 
 def read_recipe(name):
@@ -13,11 +16,19 @@ def sections_of(page):
     return dict(re.findall(r"^## (.*?)\n(.*?)(?=^## |\Z)", page, re.M | re.S))
 
 
+def paste(cluster, block, *options):
+    """Runs it as a user's shell does, without -e. Each clusterctl command also gets `options`."""
+    script = f'clusterctl() {{ {shlex.join([CLUSTERCTL, *options])} "$@"; }}\n{block}'
+    done = subprocess.run(["sh", "-c", script], cwd=cluster.directory, env=cluster.environment(), text=True,
+                          stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, timeout=900)
+    assert done.returncode == 0, f"{block}exit {done.returncode}\n{done.stdout}"
+    return done.stdout
+
+
 def follow_steps(cluster, text):
-    """Runs each line of the shell blocks. Any other block must name its file in the inventory, and is written there."""
+    """Runs the shell blocks. Any other block must name its file in the inventory, and is written there."""
     for language, block in re.findall(r"```(\w+)\n(.*?)```", text, re.S):
-        if language != "sh":
+        if language == "sh":
+            paste(cluster, block)
+        else:
             cluster.write(re.search(r"inventory/(\S+)", block)[1], block)
-            continue
-        for line in block.splitlines():
-            cluster.run(*shlex.split(line, comments=True)[1:], check=0)

@@ -3,7 +3,6 @@
 import json
 import os
 import re
-import shlex
 import shutil
 import subprocess
 import tempfile
@@ -14,7 +13,7 @@ import yaml
 import images
 from backups import PASSWORD, ROOT, VAULT, BackupCluster, Notes
 from harness import wait_for
-from recipe_steps import read_recipe, sections_of
+from recipe_steps import paste, read_recipe, sections_of
 
 PAGE = read_recipe("backup.md")
 SECTIONS = sections_of(PAGE)
@@ -29,9 +28,7 @@ def commands_of(heading):
 
 
 def follow(c, heading):
-    for line in commands_of(heading).splitlines():
-        words = shlex.split(line, comments=True)[1:]
-        c.text(*words, *(["-y"] if "restore" in words else []), check=2 if "exits 2" in line else 0)
+    return paste(c, commands_of(heading), "--yes")
 
 
 def describe(c, service, **keys):
@@ -84,12 +81,12 @@ class RecipeTest(unittest.TestCase):
                                "has_database_privilege('other', 'connect')"), "t||t")
 
         alone = commands_of("Restore with restic alone").replace("s3:https://s3.example.com/acme", VAULT)
-        listing = c.bed.exec(1, f"set -e; cd /tmp; export RESTIC_PASSWORD={PASSWORD}\n{alone}grep COPY shop.dump")
+        listing = c.bed.exec(1, f"cd /tmp; export RESTIC_PASSWORD={PASSWORD}\n{alone}grep COPY shop.dump")
         self.assertIn("COPY public.orders", listing.stdout)
 
         lost, c = c, self.cluster_with_postgres()
         subprocess.run(["cp", "-a", f"{lost.bed.live_root(1)}{VAULT}/demo", f"{c.bed.live_root(1)}{VAULT}"], check=True)
-        follow(c, "Lose all hosts")
+        self.assertIn("waits for its data", follow(c, "Lose all hosts"))
         c.run("deploy", "client")
         self.assertEqual(query("select count(*) from orders"), "200001")
 

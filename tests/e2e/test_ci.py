@@ -17,7 +17,7 @@ def commands():
 
 class Pipeline(unittest.TestCase):
     def shell(self, block, directory, environment):
-        done = subprocess.run(["sh", "-ec", block], cwd=directory, env=environment, capture_output=True, text=True,
+        done = subprocess.run(["sh", "-c", block], cwd=directory, env=environment, capture_output=True, text=True,
                               timeout=240, stdin=subprocess.DEVNULL)
         self.assertEqual(done.returncode, 0, f"{block}\n{done.stdout}\n{done.stderr}")
         return done.stdout

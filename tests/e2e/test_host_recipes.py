@@ -11,7 +11,8 @@ from test_host_shutdown import EXEC_STOP
 from test_manual import read_sections
 
 # Test hosts have no systemd. wg-quick uses wireguard-go if the kernel has no WireGuard.
-SYSTEMCTL = '[ "$1" = enable ] || { wg-quick down wg0; wg-quick up wg0; } >/var/log/wg-quick 2>&1'
+SYSTEMCTL = """exec >/var/log/wg-quick 2>&1
+[ "$1" != reload-or-restart ] || wg-quick up wg0 || bash -c 'wg syncconf wg0 <(wg-quick strip wg0)'"""
 
 
 class RecipeCase(NetworkCase):
@@ -20,13 +21,14 @@ class RecipeCase(NetworkCase):
         path.write_text(f"#!/bin/sh\n{script}\n")
         path.chmod(0o755)
 
-    def start_blocks(self, page, heading):
+    def start_blocks(self, page, heading, without=""):
         script = "".join(text for language, text in read_sections(f"docs/recipes/{page}")[heading] if language == "sh")
+        script = script.replace(without, "")
         for host in 1, 2, 3:
             script = script.replace(f"203.0.113.1{host}", self.c.bed.addr(host))
         self.output = Path(self.c.directory, "output")
         with self.output.open("w") as output:
-            return subprocess.Popen(["sh", "-ec", script], cwd=self.c.directory, stdin=subprocess.DEVNULL,
+            return subprocess.Popen(["sh", "-c", script], cwd=self.c.directory, stdin=subprocess.DEVNULL,
                                     stdout=output, stderr=output,
                                     env={**self.c.environment(), "PATH": f"{BUILD_DIR}:{os.environ['PATH']}"})
 
@@ -42,8 +44,23 @@ class RecipeCase(NetworkCase):
 
 
 class PublicAddressesTest(RecipeCase):
-    def follow(self, heading):
-        self.assertEqual(self.start_blocks("public-addresses.md", heading).wait(300), 0, self.output.read_text())
+    def follow(self, heading, without="", check=0):
+        self.assertEqual(self.start_blocks("public-addresses.md", heading, without).wait(300), check,
+                         self.output.read_text())
+
+    def test_hosts_come_and_go_and_the_others_stay_connected(self):
+        c = self.cluster(3, containers=True)
+        third = "\nhost3 203.0.113.13 10.99.0.3"
+        for host in 1, 2, 3:
+            self.install(host, "systemctl", SYSTEMCTL)
+        self.follow("Connect the hosts", without=third)
+        self.follow("Connect the hosts")
+        self.assertIn("SSH", self.greeting(1, 22, "10.99.0.3"))
+        c.bed.shutdown(3)
+        for without, check in ("", 1), (third, 0):
+            self.follow("Connect the hosts", without, check)
+            self.assertIn("SSH", self.greeting(1, 22, "10.99.0.2"))
+            self.assertEqual("10.99.0.3" in c.bed.exec(1, "wg show wg0 allowed-ips").stdout, not without)
 
     def test_only_ssh_the_tunnel_and_the_ingress_stay_open(self):
         c = self.cluster(3, containers=True)  # for /dev/net/tun
