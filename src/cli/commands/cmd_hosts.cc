@@ -96,6 +96,26 @@ std::string placingText(const ops::HostConnection& connection, bool dry_run, boo
   return broken.empty() ? "is there already" : "is there already; would be repaired: " + broken;
 }
 
+// One host after the other, until one fails. Returns what has become of each.
+std::map<HostName, std::string> makeShimsRoot(
+    ops::Fleet& fleet, std::map<HostName, Result<ops::HostConnection*>>& results, bool dry_run) {
+  std::map<HostName, std::string> texts;
+  std::optional<HostName> failed;
+  for (auto& [host, result] : results) {
+    if (!result || !fleet.lacksRoot(**result)) continue;
+    texts[host] = fmt::format("{} as root; its instances stay {}'s until they are replaced",
+                              dry_run ? "would run" : "now runs", (*result)->hello.user);
+    if (dry_run) continue;
+    if (failed) {
+      result = fail(Code::kFailed, "was left without root, because {} has failed", *failed);
+    } else if (const Result<void> made = fleet.makeRoot(**result); !made) {
+      result = fail(made.error());
+      failed = host;
+    }
+  }
+  return texts;
+}
+
 Result<int> runBootstrap(Context& context, const std::vector<std::string>& names, bool force) {
   CCTL_TRY(const std::vector<HostName> hosts, hostsNamed(context, names));
   CCTL_TRY(ops::Fleet * fleet, context.fleet(force));
@@ -103,7 +123,8 @@ Result<int> runBootstrap(Context& context, const std::vector<std::string>& names
   if (!dry_run)
     context.progress().phase(fmt::format("placing the shim on {}", counted(hosts.size(), "host")));
   fleet->begin(hosts, ops::Need::kPlaced);
-  const auto results = fleet->awaitAll(hosts);
+  auto results = fleet->awaitAll(hosts);
+  const auto made_root = makeShimsRoot(*fleet, results, dry_run);
   Json list = Json::array();
   Table table({"HOST", "SHIM", "ROOT", "DETAIL"});
   size_t good = 0;
@@ -112,7 +133,8 @@ Result<int> runBootstrap(Context& context, const std::vector<std::string>& names
     if (result) {
       ++good;
       const ops::HostConnection& connection = **result;
-      const std::string what = placingText(connection, dry_run, force);
+      const std::string what =
+          made_root.contains(host) ? made_root.at(host) : placingText(connection, dry_run, force);
       table.add(
           {host.str(), connection.bare ? "-" : connection.hello.version, connection.root, what});
       list.push_back({{"host", host.str()},

@@ -174,8 +174,8 @@ FindingText user(const Finding& finding) {
             fmt::format("{} is to run as another user, and the shim runs as {}, which cannot "
                         "become one",
                         joined(finding.names), finding.detail),
-            fmt::format("set `become: sudo`, then remove the shim and bootstrap it again, or log "
-                        "in as that user: clusterctl unbootstrap {}",
+            fmt::format("set `become: sudo`, which keeps its services and data, and run: "
+                        "clusterctl bootstrap {}",
                         finding.host)};
   if (finding.trouble == Trouble::kNoUser) {
     // `useradd 4711` would make a user of that name.
@@ -188,7 +188,7 @@ FindingText user(const Finding& finding) {
   }
   return {"user",
           fmt::format("the inventory says become: sudo, and the shim runs as {}", finding.detail),
-          fmt::format("clusterctl unbootstrap {0}, then clusterctl bootstrap {0}", finding.host)};
+          fmt::format("clusterctl bootstrap {}", finding.host)};
 }
 
 }  // namespace

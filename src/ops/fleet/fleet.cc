@@ -10,18 +10,13 @@
 #include "ops/fleet/absent_shim.h"
 #include "ops/fleet/connect_errors.h"
 #include "ops/fleet/published_address.h"
+#include "ops/fleet/shim_install.h"
 #include "protocol/watch.h"
 #include "transport/bootstrap.h"
 
 namespace cctl::ops {
 namespace {
 
-// Beyond the connect time-out of SSH itself, and beyond what it takes to send the shim to all that
-// are served at once over a line as slow as this.
-constexpr Millis kBootstrapTimeout{120'000};
-constexpr int kBootstrapSessions = 4;
-constexpr size_t kSlowLine = 64;  // bytes a millisecond
-constexpr Millis kLongestSending{600'000};
 constexpr Millis kHelloTimeout{10'000};
 // The connect time-out holds for each host alone, not for the time until it is its turn at a jump
 // host, nor for whoever types a passphrase there. An end all the same: jump hosts that are reached
@@ -384,26 +379,30 @@ Result<std::unique_ptr<ShimClient>> Fleet::reopen(const HostConnection& connecti
   return openOn(*way, connection.name, connection.root, cancel, hello);
 }
 
+bool Fleet::lacksRoot(const HostConnection& connection) const {
+  return !connection.hello.version.empty() && connection.hello.uid != 0 &&
+         inventory_.findHost(connection.name)->ssh.become == Become::kSudo;
+}
+
+Result<void> Fleet::makeRoot(HostConnection& connection) {
+  CCTL_CHECK(place(*inventory_.findHost(connection.name), connection));
+  CCTL_CHECK(openShim(connection, cancel_));
+  if (!lacksRoot(connection)) return {};
+  return fail(
+      Code::kRefused,
+      "{}: its shim still runs as {}; a clusterctl of its own build or newer can make it root",
+      connection.name, connection.hello.user);
+}
+
 Result<void> Fleet::place(const Host& host, HostConnection& connection) {
-  ssh::BootstrapRequest request;
-  request.root = inventory_.root;
-  request.cluster = inventory_.cluster;
-  request.host = host.name.str();
-  request.advertise = host.publishedAddress();
-  request.shim = options_.shim.bytes;
-  request.shim_aarch64 = options_.shim.aarch64_bytes;
-  request.shim_sha256 = options_.shim.sha256;
-  request.shim_version = options_.shim.version;
-  request.shim_commit_time = thisBuild().commit_time;
-  request.become = targetOf(host).become;
-  request.force = options_.force_bootstrap || !connection.mended.empty();
-  const size_t at_once = std::min(options_.forks, inventory_.hosts.size());
-  const size_t size = std::max(request.shim.size(), request.shim_aarch64.size());
-  const Millis sending = std::min(Millis(size * at_once / kSlowLine), kLongestSending);
-  const Millis sessions = kBootstrapSessions * connection.linkInfo().connect_timeout;
+  // An installer that is root makes the shim root, which restarts that host's proxy and master.
+  static std::mutex turn;
+  const auto my_turn =
+      lacksRoot(connection) ? std::unique_lock(turn) : std::unique_lock<std::mutex>();
+  const bool force =
+      options_.force_bootstrap || !connection.mended.empty() || lacksRoot(connection);
   CCTL_TRY(const ssh::BootstrapResult result,
-           ssh::bootstrap(*connection.link, request,
-                          Deadline::in(std::max(kBootstrapTimeout, sessions) + sending), cancel_));
+           installShim(inventory_, options_, connection, force, cancel_));
   connection.root = result.probe.root;
   if (result.boot_hook_problem)
     events_.warning(host.name.str(), fmt::format("services will not start after a reboot: {}",

@@ -71,6 +71,9 @@ class Fleet final : public HostPool {
   [[nodiscard]] Result<std::unique_ptr<HostConnection>> connectAgain(
       const HostName& host, const CancelToken* cancel, Need need = Need::kShim) override;
   bool noteLost(const std::vector<HostConnection*>& hosts) override;
+  // Whether its shim runs as a login, although the inventory has `become: sudo`.
+  bool lacksRoot(const HostConnection& connection) const;
+  [[nodiscard]] Result<void> makeRoot(HostConnection& connection);
   bool isNews(const HostName& host) override;
   // `find` names hosts that are not worth waiting for, with their errors. It is called at most
   // once, when a host is slow and a master watches the others.
@@ -136,7 +139,7 @@ class Fleet final : public HostPool {
   const FleetOptions options_;
   EventSink& events_;
   const CancelToken* cancel_;
-  CancelToken ending_;  // of the fleet, or with what it is for
+  CancelToken ending_;   // of the fleet, or with what it is for
   CancelToken closing_;  // only with the fleet
   std::shared_ptr<ssh::SshContext> context_;
 

@@ -62,8 +62,8 @@ Result<Fd> connectShim(const std::string& root) {
               root);
 }
 
-Result<std::string> askShim(const std::string& root, const std::string& request,
-                            Deadline deadline) {
+Result<std::string> askShim(const std::string& root, const std::string& request, Deadline deadline,
+                            const std::function<void(const std::string&)>& on_item) {
   CCTL_TRY(const Fd fd, connectShim(root));
   // A shim that refuses the connection closes it early, and its reply can still be read.
   if (!sendWhole(fd, protocol::encodeFrame(FrameKind::kRequest, 1, request)))
@@ -73,6 +73,7 @@ Result<std::string> askShim(const std::string& root, const std::string& request,
   for (;;) {
     CCTL_TRY(auto frame, decoder.next());
     if (frame && frame->kind == FrameKind::kReply) return std::move(frame->payload);
+    if (frame && on_item) on_item(frame->payload);
     if (frame) continue;
     pollfd waiting{fd.get(), POLLIN, 0};
     const int ready = ::poll(&waiting, 1, deadline.pollTimeout());

@@ -14,9 +14,10 @@ namespace cctl::shim {
 // To ROOT's control socket.
 [[nodiscard]] Result<Fd> connectShim(const std::string& root);
 
-// The payload of the reply; items are passed over. Blocks until the deadline.
-[[nodiscard]] Result<std::string> askShim(const std::string& root, const std::string& request,
-                                          Deadline deadline);
+// The payload of the reply; items go to `on_item`. Blocks until the deadline.
+[[nodiscard]] Result<std::string> askShim(
+    const std::string& root, const std::string& request, Deadline deadline,
+    const std::function<void(const std::string&)>& on_item = {});
 
 template <typename Reply, typename RequestMessage>
 [[nodiscard]] Result<Reply> ask(const std::string& root, const RequestMessage& request,

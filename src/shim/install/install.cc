@@ -26,6 +26,7 @@
 #include "shim/install/bootstrap_lock.h"
 #include "shim/install/identity.h"
 #include "shim/install/purge.h"
+#include "shim/install/rootless.h"
 #include "shim/nat/host_setup.h"
 #include "shim/os/proc.h"
 #include "shim/os/spawn.h"
@@ -374,6 +375,12 @@ Result<InstallOutcome> install(const InstallRequest& request) {
       currentBuild(request.root), buildOf(request.root, runningShimFacts(request.root), kLockLeft));
   if (installed > thisBuild()) return leaveNewer(request, installed);
   CCTL_CHECK(checkStateFormat(paths::stateFile(request.root)));
+  const std::optional<User> login = rootlessOwner(request.root);
+  if (login) {
+    CCTL_CHECK(removeRootlessBootHook(request.root, request.cluster));
+    CCTL_CHECK(takeDown(request.root, false, kUpgrade));
+    CCTL_CHECK(passShimToRoot(request.root, *login));
+  }
   CCTL_TRY(const Placed placed, place(request));
 
   InstallOutcome outcome;
@@ -383,7 +390,7 @@ Result<InstallOutcome> install(const InstallRequest& request) {
   outcome.reason = placed.hook.reason;
   if (request.boot_hook) outcome.boot_hook_problem = placed.hook.reason;
   const bool systemd = placed.hook.kind == BootHook::Kind::kSystemd;
-  if (runningShim(request.root) != 0) {
+  if (runningShim(request.root) != 0 && !login) {
     const auto hello = greet(request.root);
     if (hello && hello->digest == placed.digest && !placed.identity_changed) return outcome;
     outcome.action = hello && hello->digest == placed.digest ? InstallOutcome::Action::kUnchanged
@@ -393,6 +400,7 @@ Result<InstallOutcome> install(const InstallRequest& request) {
   }
   outcome.action = InstallOutcome::Action::kStarted;
   CCTL_CHECK(bringUp(request, systemd));
+  if (login) CCTL_CHECK(restartBuiltInServices(request.root));
   return outcome;
 }
 
@@ -415,6 +423,7 @@ Result<void> uninstall(const UninstallRequest& request) {
   CCTL_CHECK(checkRoot(request.root));
   CCTL_TRY(const Identity identity, loadIdentity(request.root));
   CCTL_TRY(const BootstrapLock lock, lockBootstrap(request.root));
+  CCTL_CHECK(removeRootlessBootHook(request.root, identity.cluster));
   // Where there was none, there need not be anything that could take it away.
   if (auto removed = removeBootHook(request.root, identity.cluster); !removed && identity.boot_hook)
     return removed;

@@ -509,4 +509,6 @@ std::string LogFile::read(Position& position, size_t limit) {
   return {};
 }
 
+bool isCapturedLogName(std::string_view name) { return name == kCurrent || isRotatedName(name); }
+
 }  // namespace cctl::shim

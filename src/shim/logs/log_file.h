@@ -127,4 +127,7 @@ class LogFile {
   std::map<uint64_t, std::function<void()>> writers_;
 };
 
+// Whether the shim writes a file of this name in a log directory.
+bool isCapturedLogName(std::string_view name);
+
 }  // namespace cctl::shim

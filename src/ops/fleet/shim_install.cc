@@ -1,0 +1,40 @@
+#include "ops/fleet/shim_install.h"
+
+#include "base/build.h"
+
+namespace cctl::ops {
+namespace {
+
+// The time limit also allows for uploads to all concurrent hosts over one slow line.
+constexpr Millis kBootstrapTimeout{120'000};
+constexpr int kBootstrapSessions = 4;
+constexpr size_t kSlowLine = 64;  // bytes a millisecond
+constexpr Millis kLongestSending{600'000};
+
+}  // namespace
+
+Result<ssh::BootstrapResult> installShim(const Inventory& inventory, const FleetOptions& options,
+                                         HostConnection& connection, bool force,
+                                         const CancelToken* cancel) {
+  const Host& host = *inventory.findHost(connection.name);
+  ssh::BootstrapRequest request;
+  request.root = inventory.root;
+  request.cluster = inventory.cluster;
+  request.host = host.name.str();
+  request.advertise = host.publishedAddress();
+  request.shim = options.shim.bytes;
+  request.shim_aarch64 = options.shim.aarch64_bytes;
+  request.shim_sha256 = options.shim.sha256;
+  request.shim_version = options.shim.version;
+  request.shim_commit_time = thisBuild().commit_time;
+  request.become = targetOf(host).become;
+  request.force = force;
+  const size_t at_once = std::min(options.forks, inventory.hosts.size());
+  const size_t size = std::max(request.shim.size(), request.shim_aarch64.size());
+  const Millis sending = std::min(Millis(size * at_once / kSlowLine), kLongestSending);
+  const Millis sessions = kBootstrapSessions * connection.linkInfo().connect_timeout;
+  return ssh::bootstrap(*connection.link, request,
+                        Deadline::in(std::max(kBootstrapTimeout, sessions) + sending), cancel);
+}
+
+}  // namespace cctl::ops
