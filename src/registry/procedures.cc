@@ -9,11 +9,11 @@ namespace cctl::registry {
 
 Error noQuorum(const std::string& why) {
   return {Code::kNoQuorum,
-          fmt::format("the registry has no quorum: {}\n  It decides again once a majority of its "
-                      "hosts serves it ('clusterctl registry status' shows them); until then "
-                      "start, stop and restart work with --without-quorum. Where they are lost for "
-                      "ever, 'clusterctl registry recover' goes on without them",
-                      why)};
+          fmt::format(
+              "the registry has no quorum: {}\n  Bring back a majority of its members; 'clusterctl "
+              "registry status' lists them. Until then, start, stop and restart work with "
+              "--without-quorum. If they are lost for good, run 'clusterctl registry recover'",
+              why)};
 }
 
 namespace {

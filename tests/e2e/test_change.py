@@ -119,7 +119,7 @@ class ChangeTest(Scenarios):
         self.c.release("reflex", "1.2.0", mode="crash")
         self.c.run("deploy", "reflex", "1.2.0", check=3)
         done = self.c.run("rollback", "reflex")
-        self.assertIn("to 1.2.0, did not come to a good end: 1.1.0 as it was before is the newest", done.stderr)
+        self.assertIn("to 1.2.0, failed, so this returns to 1.1.0, the last known good", done.stderr)
         self.assertEqual(self.c.versions("reflex"), ["1.1.0", "1.1.0"])
         # The same where the version stays, and only the manifest is new.
         self.c.append("services/reflex.yaml", "env: {A: b}\n")

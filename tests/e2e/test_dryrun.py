@@ -51,7 +51,7 @@ class DryRunTest(Scenarios):
             (["deploy", "web", "1.2.0"], 0, "replace as 1.2.0"),
             (["deploy", "web", "9.9.9"], 1, "not in the store"),
             (["rollback", "web"], 0, "replace as 1.0.0"),
-            (["rollback", "web", "1.2.0"], 1, "never brought to a good end"),
+            (["rollback", "web", "1.2.0"], 1, "never deployed successfully"),
             (["plan", "--out", out], 0, "would be saved"),
             (["apply"], 0, "2 to replace; dry run"),
             (["start", "web"], 0, "start web/0"),

@@ -385,7 +385,7 @@ Run defineUndrain(CLI::App& app) {
 
 std::vector<Command> moveCommands() {
   return {
-      {"migrate", "Move instances to another host without downtime", "Changes", defineMigrate, {}},
+      {"migrate", "Move instances to another host", "Changes", defineMigrate, {}},
       {"drain", "Move all instances away from a host", "Changes", defineDrain, {}},
       {"undrain", "Return a drained host to service", "Changes", defineUndrain, {}},
   };

@@ -39,7 +39,7 @@ std::string leftoverText(const ops::ServicePlan& plan, const Painter& painter) {
     line(fmt::format("an interrupted operation left a stale lock: {}; 'apply' takes it over",
                      plan.stale_lock));
   if (plan.edited && !plan.names_version)
-    line("its manifest was edited, and no instance is replaced for that; 'apply' takes it up");
+    line("its manifest was edited; the edit is only recorded, and no instance is replaced");
   if (plan.backup_is_open)
     line("an instance still needs its first backup with these settings, or a restore");
   if (plan.secrets_behind)

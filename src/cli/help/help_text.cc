@@ -33,6 +33,14 @@ std::string syntaxOf(const ArgumentShape& argument) {
   return argument.name + (argument.many ? "..." : "");
 }
 
+// Without those that only clusterctl itself passes.
+std::vector<OptionShape> optionsForUsers(const CommandShape& command) {
+  std::vector<OptionShape> options = command.options;
+  std::erase_if(options,
+                [](const OptionShape& one) { return one.help.text.starts_with("Internal:"); });
+  return options;
+}
+
 std::string usageOf(const CommandShape& command) {
   std::string usage = command.path + " [options]";
   for (const ArgumentShape& argument : command.arguments) {
@@ -101,7 +109,7 @@ std::string commonHelp(const CommandShape& command) {
          (command.description.empty() ? "" : "\n" + paragraph(command.description)) +
          commandsText(command) + section("Arguments", parametersText(command.arguments)) +
          section(isProgram(command) ? "Global options" : "Options",
-                 parametersText(command.options)) +
+                 parametersText(optionsForUsers(command))) +
          section("Examples", examplesText(command));
 }
 
@@ -165,7 +173,7 @@ Json helpJson(const CommandShape& command) {
           {"description", command.description},
           {"runs", command.runs},
           {"arguments", parametersJson(command.arguments)},
-          {"options", parametersJson(command.options)},
+          {"options", parametersJson(optionsForUsers(command))},
           {"examples", examples},
           {"json", command.json},
           {"notes", command.notes},

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 
+#include "model/config/master_service.h"
 #include "model/core/auto_account.h"
 #include "model/core/node_set.h"
 #include "model/core/utf8.h"
@@ -98,6 +99,13 @@ Result<const Manifest*> Inventory::service(std::string_view name) const {
       found != applications.end())
     return fail(Code::kBadInput, "{} has several processes; name one of {}", name,
                 fmt::join(found->second.processes, ", "));
+  if (name == kMasterService)
+    return fail(Code::kBadInput,
+                "{} has no manifest; 'clusterctl serve --install' starts or upgrades the masters, "
+                "and 'clusterctl serve --uninstall' removes them",
+                name);
+  if (name == kIngressService)
+    return fail(Code::kBadInput, "there is no service \"{}\"; add `ingress` to cluster.yaml", name);
   std::vector<std::string> known;
   for (const auto& [other, application] : applications) known.push_back(other.str());
   for (const auto& [other, manifest] : services) known.push_back(other.str());

@@ -906,7 +906,7 @@ R"json({
         "pattern": "^[a-z0-9][a-z0-9_-]{0,62}$"
        },
        "port": {
-        "description": "The name of a TCP port of that service. It cannot be a `local` port. Default: the service's only TCP port.",
+        "description": "The name of a TCP port of that service. A `local` port is reached only on the same host. Default: the service's only TCP port.",
         "type": [
          "string",
          "number",

@@ -185,8 +185,8 @@ void warnOfChoice(Operation& operation, const std::vector<Earlier>& processes,
   const Desired& desired = processes.front().desired;
   operation.events.warning(
       name.str(),
-      fmt::format("the last change, to {}, did not come to a good end: {} as it was before is "
-                  "the newest that did; 'clusterctl rollback {} VERSION' goes back further",
+      fmt::format("the last change, to {}, failed, so this returns to {}, the last known good "
+                  "version; 'clusterctl rollback {} VERSION' goes back further",
                   desired.rolling_to, desired.last_good, name));
 }
 
@@ -283,11 +283,11 @@ Result<GoodSpec> chooseGood(const ServiceName& service, const Desired& desired,
   if (version)
     return fail(
         Code::kNotFound,
-        "{} {} was never brought to a good end here, or is pruned (good: {}); to try it, use "
+        "{} {} was never deployed successfully here, or is pruned (good: {}); to try it, use "
         "'clusterctl deploy {} {}'",
         service, *version, goodVersions(desired), service, *version);
   return fail(Code::kNotFound, "there is nothing to go back to: {} has {}", service,
-              desired.good.empty() ? std::string("no version that came to a good end")
+              desired.good.empty() ? std::string("no successfully deployed version")
                                    : "no good version but " + goodVersions(desired));
 }
 

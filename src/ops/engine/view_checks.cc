@@ -33,6 +33,11 @@ Result<void> tolerateStaleViews(Operation& operation, const Limits& limits, std:
   }
   const auto& [host, why] = *stale.begin();
   operation.reported->isNew(host.str() + why);  // the error says it
+  if (!operation.fleet.await(host))
+    return fail(Code::kFailed,
+                "{}: {}\n  If that host still runs, it would send clients to instances that are "
+                "about to stop: bring it back, or continue with --skip-unreachable",
+                host, why);
   return fail(
       Code::kFailed,
       "{}: {}\n  Its readers would be sent to instances that are about to stop: fix the view, or "

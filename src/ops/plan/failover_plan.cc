@@ -39,8 +39,9 @@ std::string howToMove(const Manifest* manifest, const ServiceName& service, cons
                               : "'";
   if (manifest != nullptr && !manifest->place.count)
     return fmt::format(
-        "replace {0} in the `place` of {1}, then run 'clusterctl apply {1} --skip-unreachable{2}",
-        host, service, end);
+        "replace {} in {}, then run 'clusterctl apply {} --skip-unreachable{}", host,
+        service.str() == kIngressService ? "`ingress.hosts`" : "the `place` of " + service.str(),
+        service, end);
   return fmt::format("run 'clusterctl migrate {} --from {} --skip-unreachable{}", service, host,
                      end);
 }

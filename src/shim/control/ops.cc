@@ -369,8 +369,8 @@ void Ops::applyNames(const std::vector<NamedService>& services, const Responder&
       Event event;
       event.kind = EventKind::kNames;
       event.service = service;
-      event.text =
-          fmt::format("names of {} are now at revision {}", service, names_.revisionOf(service));
+      event.text = fmt::format("the endpoints of {} are now at revision {}", service,
+                               names_.revisionOf(service));
       host_.journal.append(std::move(event));
     }
     if (!written) return responder.error(written.error());
