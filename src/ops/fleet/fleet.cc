@@ -10,7 +10,6 @@
 #include "ops/fleet/absent_shim.h"
 #include "ops/fleet/connect_errors.h"
 #include "ops/fleet/published_address.h"
-#include "ops/fleet/shim_install.h"
 #include "protocol/watch.h"
 #include "transport/bootstrap.h"
 
@@ -402,7 +401,7 @@ Result<void> Fleet::place(const Host& host, HostConnection& connection) {
   const bool force =
       options_.force_bootstrap || !connection.mended.empty() || lacksRoot(connection);
   CCTL_TRY(const ssh::BootstrapResult result,
-           installShim(inventory_, options_, connection, force, cancel_));
+           installShim(inventory_, {options_.shim, options_.forks, force}, connection, cancel_));
   connection.root = result.probe.root;
   if (result.boot_hook_problem)
     events_.warning(host.name.str(), fmt::format("services will not start after a reboot: {}",

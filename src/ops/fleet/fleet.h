@@ -19,6 +19,7 @@
 #include "model/config/inventory.h"
 #include "ops/fleet/event.h"
 #include "ops/fleet/host_pool.h"
+#include "ops/fleet/shim_install.h"
 #include "transport/context.h"
 #include "transport/fan_out.h"
 
@@ -30,14 +31,6 @@ bool hasNoShim(const Error& error);
 
 // Whether the shim is from an older build than this one, and so is due for an upgrade.
 bool isOlderShim(const protocol::HelloReply& hello);
-
-// The executable that is placed on hosts, as it is embedded in clusterctl.
-struct ShimImage {
-  std::string_view bytes;
-  std::string sha256;
-  std::string version;
-  std::string_view aarch64_bytes{};  // the same shim for aarch64; empty: not embedded
-};
 
 struct FleetOptions {
   size_t forks = 64;  // connections being made at one time

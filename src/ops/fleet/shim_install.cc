@@ -13,23 +13,22 @@ constexpr Millis kLongestSending{600'000};
 
 }  // namespace
 
-Result<ssh::BootstrapResult> installShim(const Inventory& inventory, const FleetOptions& options,
-                                         HostConnection& connection, bool force,
-                                         const CancelToken* cancel) {
+Result<ssh::BootstrapResult> installShim(const Inventory& inventory, const ShimInstall& install,
+                                         HostConnection& connection, const CancelToken* cancel) {
   const Host& host = *inventory.findHost(connection.name);
   ssh::BootstrapRequest request;
   request.root = inventory.root;
   request.cluster = inventory.cluster;
   request.host = host.name.str();
   request.advertise = host.publishedAddress();
-  request.shim = options.shim.bytes;
-  request.shim_aarch64 = options.shim.aarch64_bytes;
-  request.shim_sha256 = options.shim.sha256;
-  request.shim_version = options.shim.version;
+  request.shim = install.shim.bytes;
+  request.shim_aarch64 = install.shim.aarch64_bytes;
+  request.shim_sha256 = install.shim.sha256;
+  request.shim_version = install.shim.version;
   request.shim_commit_time = thisBuild().commit_time;
-  request.become = targetOf(host).become;
-  request.force = force;
-  const size_t at_once = std::min(options.forks, inventory.hosts.size());
+  if (host.ssh.become == Become::kSudo) request.become = ssh::Become::kSudo;
+  request.force = install.force;
+  const size_t at_once = std::min(install.forks, inventory.hosts.size());
   const size_t size = std::max(request.shim.size(), request.shim_aarch64.size());
   const Millis sending = std::min(Millis(size * at_once / kSlowLine), kLongestSending);
   const Millis sessions = kBootstrapSessions * connection.linkInfo().connect_timeout;
