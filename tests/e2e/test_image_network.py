@@ -6,6 +6,7 @@ import shutil
 import socket
 import subprocess
 import unittest
+from pathlib import Path
 
 import images
 from harness import wait_for
@@ -229,6 +230,28 @@ table inet clusterctl {
         # The recipe drops packets to this closed port, so a refusal shows that they pass.
         bed.exec(1, "nft", f"add rule inet clusterctl input {advice}")
         self.assertIn("refused", self.connects("web", "host.docker.internal", 23))
+
+
+class NewAddress(ImageTest):
+    def test_a_container_keeps_its_address_until_it_is_replaced(self) -> None:
+        def published() -> str:
+            [endpoint] = self.c.endpoints("web")
+            self.c.bed.exec(1, "bash", "-c", f": </dev/tcp/{endpoint['address']}/{endpoint['ports']['main']}")
+            return str(endpoint["address"])
+
+        old, new = self.c.bed.addr(1), "10.99.0.1"
+        self.manifest("web", ports={"main": {"inside": 80}})
+        self.deploy("web", images.nginx("1"))
+        self.c.bed.exec(1, f"ip address add {new}/24 dev eth0")
+        settings = Path(self.c.inventory, "cluster.yaml")
+        settings.write_text(settings.read_text().replace(f"address: {old}", f"address: {old}, advertise: {new}"))
+        self.c.run("sync")
+        self.assertEqual(published(), old)
+        for command in "start", "restart":
+            self.c.run(command, "web")
+            published()
+        self.c.run("apply", "--yes")
+        self.assertEqual(published(), new)
 
 
 class Links(ImageTest):

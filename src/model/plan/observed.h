@@ -48,6 +48,7 @@ struct ObservedInstance {
   bool has_data = false;            // the instance's data directory on this host is not empty
   bool job_runs = false;            // a scheduled run is in progress
   std::vector<std::string> runs{};  // hooks and one-off commands in progress
+  std::string bound_address{};      // see InstanceStatus
 };
 
 }  // namespace cctl

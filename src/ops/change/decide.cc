@@ -5,6 +5,7 @@
 #include "ops/change/decide_checks.h"
 #include "ops/change/decide_ports.h"
 #include "ops/engine/deploy_hooks.h"
+#include "ops/plan/endpoint_health.h"
 #include "ops/plan/targets.h"
 
 namespace cctl::ops {
@@ -41,7 +42,7 @@ bool isMisrecorded(const ServicePlan& plan, const Snapshot& snapshot) {
     return desired.targets.behind.contains(id.index);
   };
   const auto has_old_address = [&](const Endpoint& one) {
-    return snapshot.hosts.contains(one.host) && snapshot.hosts.at(one.host).address != one.address;
+    return desiredAddress(snapshot, one) != one.address;
   };
   const bool has_become_process =
       desired.application == "" && plan.inventory->applicationOf(plan.service) != plan.service;

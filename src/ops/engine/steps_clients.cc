@@ -48,7 +48,9 @@ Result<void> publishEntries(const Execution& run, const std::vector<Endpoint>& e
 
 Result<Endpoint> endpointOf(const Execution& run, const InstanceId& id, const Running& running) {
   CCTL_TRY(const HostConnection* host, run.operation.fleet.await(running.host));
-  return readyEndpoint({id, running.host}, host->published_address, running.version, running.ports);
+  const std::string& address =
+      running.bound_address.empty() ? host->published_address : running.bound_address;
+  return readyEndpoint({id, running.host}, address, running.version, running.ports);
 }
 
 // Of those that were started. A job has none.
@@ -127,6 +129,7 @@ Result<std::vector<Endpoint>> endpointsToKeep(const Execution& run, const Plan& 
   for (const ObservedInstance& one : plan.kept_running) {
     if (lost.contains(one.host)) continue;
     Running running{one.host, one.generation, one.version, one.ports};
+    running.bound_address = one.bound_address;
     if (failed.contains(one.id)) {
       const auto older = std::ranges::find_if(orphans, [&](const OldGeneration& old) {
         return old.id == one.id && old.host == one.host;
@@ -135,6 +138,7 @@ Result<std::vector<Endpoint>> endpointsToKeep(const Execution& run, const Plan& 
       CCTL_TRY(const auto spec, generationOn(run.operation, {one.id, one.host}, older->generation));
       running = {one.host, std::exchange(older->generation, one.generation), Version(spec.version),
                  spec.ports};
+      if (spec.container) running.bound_address = spec.container->address;
     }
     CCTL_TRY(Endpoint endpoint, endpointOf(run, one.id, running));
     if (!one.job && std::find(progress.published.begin(), progress.published.end(), endpoint) ==

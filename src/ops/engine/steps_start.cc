@@ -127,7 +127,7 @@ Attempt attemptFrom(const Execution& run, const Placed& where,
   run.operation.events.step(where.instance.text(), fmt::format("ready on {} in {}", where.host,
                                                                humanDuration(reply->took)));
   return {Running{where.host, reply->generation, Version(spec->version), spec->ports, 0, 0,
-                  spec->schedule.has_value()}};
+                  spec->schedule.has_value(), spec->container ? spec->container->address : ""}};
 }
 
 Result<void> startOld(const Execution& run, const OldGeneration& old) {

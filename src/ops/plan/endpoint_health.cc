@@ -5,6 +5,17 @@
 namespace cctl::ops {
 namespace {
 
+// Several generations may share the endpoint's ports, if those are fixed or passed.
+bool isGenerationOf(const Endpoint& endpoint, const protocol::InstanceStatus& status) {
+  const auto has_port = [&](const auto& port) {
+    const auto found = status.ports.find(port.first);
+    return found != status.ports.end() && found->second == port.second;
+  };
+  return status.index == endpoint.instance.index &&
+         status.service == endpoint.instance.service.str() &&
+         status.version == endpoint.version.str() && std::ranges::all_of(endpoint.ports, has_port);
+}
+
 Sight sightIn(const Snapshot& snapshot, const Endpoint& endpoint) {
   if (snapshot.lost.contains(endpoint.host)) return Sight::kHostDown;
   const auto host = snapshot.hosts.find(endpoint.host);
@@ -31,11 +42,9 @@ StateDifference switched(Endpoint endpoint, Sight because, Millis due_in = Milli
 
 void addAddresses(const Snapshot& snapshot, std::vector<StateDifference>& found) {
   for (Endpoint endpoint : snapshot.published) {
-    const auto host = snapshot.hosts.find(endpoint.host);
-    if (host == snapshot.hosts.end() || host->second.address.empty() ||
-        host->second.address == endpoint.address)
-      continue;
-    endpoint.address = host->second.address;
+    const std::string address = desiredAddress(snapshot, endpoint);
+    if (address == endpoint.address) continue;
+    endpoint.address = address;
     found.push_back({.kind = Wrong::kAddress,
                      .id = endpoint.instance,
                      .host = endpoint.host,
@@ -55,18 +64,22 @@ bool isFailing(const protocol::InstanceStatus& status) {
          (status.state == InstanceState::kStarting && status.restarts > 0);
 }
 
-// Several generations may share the endpoint's ports, if those are fixed or passed.
+std::string desiredAddress(const Snapshot& snapshot, const Endpoint& endpoint) {
+  const auto host = snapshot.hosts.find(endpoint.host);
+  if (host == snapshot.hosts.end() || host->second.address.empty()) return endpoint.address;
+  std::string bound;
+  for (const protocol::InstanceStatus& status : host->second.instances) {
+    if (!isGenerationOf(endpoint, status)) continue;
+    bound = status.bound_address;
+    if (status.state == protocol::InstanceState::kReady) break;
+  }
+  return bound.empty() ? host->second.address : bound;
+}
+
 Sight sightOf(const Endpoint& endpoint, const std::vector<protocol::InstanceStatus>& report) {
   Sight sight = Sight::kAbsent;
   for (const protocol::InstanceStatus& status : report) {
-    const auto has_port = [&](const auto& port) {
-      const auto found = status.ports.find(port.first);
-      return found != status.ports.end() && found->second == port.second;
-    };
-    if (status.index != endpoint.instance.index ||
-        status.service != endpoint.instance.service.str() ||
-        status.version != endpoint.version.str() || !std::ranges::all_of(endpoint.ports, has_port))
-      continue;
+    if (!isGenerationOf(endpoint, status)) continue;
     if (status.state == protocol::InstanceState::kReady) return Sight::kReady;
     if (isFailing(status)) sight = Sight::kFailing;
   }

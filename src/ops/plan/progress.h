@@ -37,6 +37,7 @@ struct Running {
   std::optional<int> restarts = 0;  // when it was first observed; nullopt: not known
   int before = 0;                   // the generation that a boot would have started
   bool is_job = false;
+  std::string bound_address{};  // empty: it listens at its host's published address
 };
 
 // What a plan may tolerate, and what it does about the rest.

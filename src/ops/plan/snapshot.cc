@@ -63,7 +63,8 @@ size_t Snapshot::countServing(const std::vector<InstanceId>& except) const {
 }
 
 Endpoint Snapshot::endpointFor(const HostName& host, const protocol::InstanceStatus& status) const {
-  return readyEndpoint({{service, status.index}, host}, hosts.at(host).address,
+  return readyEndpoint({{service, status.index}, host},
+                       status.bound_address.empty() ? hosts.at(host).address : status.bound_address,
                        Version(status.version), status.ports);
 }
 
@@ -98,6 +99,7 @@ ObservedInstance observedFrom(const HostName& host, const protocol::InstanceStat
   observed.job = status.job.has_value();
   observed.has_data = status.has_data;
   observed.job_runs = status.job && status.job->running_since;
+  observed.bound_address = status.bound_address;
   observed.runs = status.runs;
   return observed;
 }

@@ -62,6 +62,7 @@ protocol::InstanceStatus statusOf(const Lifecycle& state, const Situation& situa
   status.release_digest = spec.release_digest;
   status.spec_digest = spec.spec_digest;
   status.ports = spec.ports;
+  if (spec.container) status.bound_address = spec.container->address;
   status.stateful = spec.stateful;
   status.state = reportedState(state, record);
   status.since = state.since;
