@@ -160,6 +160,9 @@ class Firewalld(NatTest):
 
         trusted = "firewall-cmd --permanent --zone trusted --list-interfaces"
         self.assertIn("cctl", bed.exec(1, trusted).stdout)
+        bed.exec(1, "firewall-cmd --permanent --zone trusted --remove-interface cctl+ && firewall-cmd --reload")
+        wait_for(lambda: "cctl" in bed.exec(1, trusted).stdout, seconds=120, what="the restored entry")
+        self.assertIn("SSH-", self.connects("web", bed.addr(2), 22))
         self.c.run("unbootstrap", "host1", "--yes")
         self.assertNotIn("cctl", bed.exec(1, trusted).stdout + self.ruleset())
 

@@ -85,6 +85,14 @@ Result<void> changeTrustedZone(const char* action) {
   return {};
 }
 
+// firewall-cmd is slow, so it is asked only if nftables does not show the entry.
+bool isInTrustedZone(std::string_view ruleset) {
+  const std::string rule = fmt::format("\"{}*\" goto filter_IN_trusted", kNatInterfacePrefix);
+  return ruleset.find(rule) != std::string_view::npos ||
+         runHostProgram({"firewall-cmd", "--zone=trusted",
+                         fmt::format("--query-interface={}+", kNatInterfacePrefix)});
+}
+
 // The rules of iptables also serve a ufw or a Docker that comes later.
 void askOtherFirewalls(NatState& state, std::string_view ruleset) {
   for (const std::vector<std::string>& rule : natIptablesRules()) {
@@ -98,7 +106,9 @@ void askOtherFirewalls(NatState& state, std::string_view ruleset) {
   }
   const bool has_firewalld =
       ruleset.find("table inet firewalld") != std::string_view::npos || exists("/run/firewalld");
-  if (state.in_firewalld || !has_firewalld || !runHostProgram({"firewall-cmd", "--state"})) return;
+  if (!has_firewalld || (state.in_firewalld && isInTrustedZone(ruleset)) ||
+      !runHostProgram({"firewall-cmd", "--state"}))
+    return;
   const Result<void> trusted = changeTrustedZone("add");
   state.in_firewalld = trusted.has_value();
   if (!trusted)
