@@ -201,7 +201,8 @@ struct InstanceStatus {
   std::vector<BlockedEndpoint> blocked{};  // a few, for its service on this host
   std::string missing_disk{};              // it was started without this disk of its `mounts`
   std::optional<BackupStatus> backup{};
-  std::string bound_address{};  // at which the ports of its private network listen
+  std::string bound_address{};    // at which the ports of its private network listen
+  std::string network_problem{};  // a helper of that network keeps ending
 };
 
 // Items InstanceStatus, reply HostStatus.

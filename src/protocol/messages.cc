@@ -278,6 +278,7 @@ CCTL_FIELDS(InstanceStatus) {
   v.maybe("stopped_by", m.stopped_by), v.maybe("runs", m.runs), v.maybe("crashes", m.crashes);
   v.maybe("awaits_data", m.awaits_data), v.maybe("blocked", m.blocked);
   v.maybe("missing_disk", m.missing_disk), v.maybe("bound_address", m.bound_address);
+  v.maybe("network_problem", m.network_problem);
 }
 CCTL_FIELDS(LinkStatus) {
   v("service", m.service), v("name", m.name), v("target", m.target), v("local_port", m.local_port);

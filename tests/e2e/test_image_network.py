@@ -11,6 +11,7 @@ from pathlib import Path
 import images
 from harness import wait_for
 from images import Image, programs
+from serve_harness import Master
 from test_images import ImageTest
 
 # Answers every query for an IPv4 address with the bytes of its second argument.
@@ -255,6 +256,29 @@ class NewAddress(ImageTest):
             published()
         self.c.run("apply", "--yes")
         self.assertEqual(published(), new)
+
+
+class Helpers(ImageTest):
+    def test_a_helper_that_keeps_dying_is_a_problem(self) -> None:
+        def child_of(parent: object) -> str:
+            return str(self.c.bed.exec(1, f"pgrep -P {parent} -x container", check=False).stdout.strip())
+
+        def is_reported() -> bool:
+            return "the resolver keeps ending" in json.dumps(master.get("/api/v1/problems"))
+
+        self.manifest("app")
+        self.deploy("app", images.shell())
+        master = self.enterContext(Master(self.c))
+        runner, killed = child_of(self.pids("app")["app/0"]), {""}
+        for _ in range(3):
+            self.assertFalse(is_reported())
+            [resolver] = wait_for(lambda: {child_of(runner)} - killed, what="another resolver")
+            self.c.bed.exec(1, "kill", "-KILL", resolver)
+            killed.add(resolver)
+        wait_for(is_reported, what="the problem")
+        self.assertIn("the resolver keeps ending", self.c.run("doctor", check=None).stdout)
+        self.c.run("restart", "app")
+        wait_for(lambda: not is_reported(), what="the end of the problem")
 
 
 class Links(ImageTest):

@@ -178,6 +178,9 @@ class ServiceProblems {
                       "that disk up, run 'clusterctl start {} --without-data'",
                       status->missing_disk, InstanceId{name_, row.index}),
           status->since, {serviceStep("Restart", "restart", {name_, row.index})});
+    } else if (status != nullptr && !status->network_problem.empty()) {
+      add("instance", status->network_problem, std::nullopt,
+          {readLogs(row.index), serviceStep("Restart", "restart", {name_, row.index})});
     } else if (status != nullptr && status->job) {
       const protocol::JobStatus& job = *status->job;
       if (job.last_run && !job.last_run->succeeded)

@@ -22,7 +22,8 @@ inline constexpr char kHosts[] = "/run/user/0/container/hosts";
 inline constexpr char kHostname[] = "/run/user/0/container/hostname";
 inline constexpr char kResolvConf[] = "/run/user/0/container/resolv.conf";
 inline constexpr char kPastaLog[] = "/run/user/0/container/pasta.log";
-inline constexpr char kNetworkGate[] = "/run/user/0/container/gate";  // a FIFO
+inline constexpr char kNetworkGate[] = "/run/user/0/container/gate";                // a FIFO
+inline constexpr char kNetworkProblem[] = "/run/user/0/container/network-problem";  // a text
 inline constexpr char kContainerId[] = "clusterctl";
 
 // In the container's directory below paths::containersDir().

@@ -22,6 +22,8 @@ namespace cctl::shim {
 namespace {
 
 constexpr Millis kBetweenHelperStarts{1'000};
+constexpr int kHelperExitsForProblem = 3;
+constexpr Millis kHelperStableAfter{600'000};
 constexpr Millis kFlushWithin{1'000};
 constexpr Millis kLinksFlushWithin{120'000};
 
@@ -72,11 +74,22 @@ void NetworkHelpers::onExit(int pid) {
                                                         : "a gateway";
     reportToLog(fmt::format("{} ended, and its connections with it{}; starting another", name,
                             is_pasta ? pastaOutput() : ""));
+    helper.exits = helper.series_ends.passed() ? 1 : helper.exits + 1;
+    helper.series_ends = Deadline::in(kHelperStableAfter);
+    if (helper.exits < kHelperExitsForProblem) continue;
+    problem_ends_ = helper.series_ends;
+    std::ignore = replaceFile(layout::kNetworkProblem,
+                              fmt::format("its network is unreliable: {} keeps ending", name), 0600,
+                              Sync::kNo);
   }
 }
 
 Deadline NetworkHelpers::revive() {
-  Deadline next = Deadline::never();
+  if (problem_ends_.passed()) {
+    std::ignore = removeTree(layout::kNetworkProblem);
+    problem_ends_ = Deadline::never();
+  }
+  Deadline next = problem_ends_;
   for (Helper& helper : helpers_) {
     if (helper.pid == 0 && helper.next_start.passed()) {
       helper.pid = helper.start().value_or(0);

@@ -23,7 +23,7 @@ class NetworkHelpers {
   // Connects it, starts the helpers, and then lets the runtime's hook end.
   [[nodiscard]] Result<void> start();
 
-  // For any child of the runner.
+  // For any child of the runner. A helper that keeps ending is noted in layout::kNetworkProblem.
   void onExit(int pid);
   // Restarts those that have ended. Returns when to call it again.
   Deadline revive();
@@ -39,6 +39,8 @@ class NetworkHelpers {
     std::function<Result<int>()> start;
     int pid = 0;
     Deadline next_start = Deadline::in(Millis(0));
+    int exits = 0;  // in the current series
+    Deadline series_ends = Deadline::never();
   };
 
   // Returns whether all of them have ended.
@@ -52,6 +54,7 @@ class NetworkHelpers {
   Gateway ports_;
   Gateway links_;
   std::vector<Helper> helpers_;
+  Deadline problem_ends_ = Deadline::never();
 };
 
 }  // namespace cctl::shim

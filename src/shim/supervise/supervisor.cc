@@ -376,6 +376,7 @@ std::vector<protocol::InstanceStatus> Supervisor::status(const std::string& serv
           is_current ? generations_->load(id).value_or(nullptr) : generations_->find(id);
       if (!loaded || (!is_current && loaded->state().phase == Phase::kStopped)) continue;
       protocol::InstanceStatus& status = found.emplace_back(statusIn(instance, *loaded));
+      if (status.pid != 0) status.network_problem = loaded->tree().networkProblem();
       if (!instance.held) status.blocked = platform_.blocked(status.service);
       status.missing_disk = platform_.missing_disk(instance.ref);
       if (is_current && loaded->spec().backup) status.backup = backups_->status(*loaded);
