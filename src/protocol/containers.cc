@@ -4,7 +4,10 @@
 
 namespace cctl::protocol {
 
-CCTL_DESCRIBE(ContainerTrialRequest) { v("private_network", m.private_network), v("init", m.init); }
+CCTL_DESCRIBE(ContainerTrialRequest) {
+  v("private_network", m.private_network), v("init", m.init);
+  v.maybe("peer_address", m.peer_address), v.maybe("peer_port", m.peer_port);
+}
 CCTL_DESCRIBE(ContainerTrialReply) { v("problem", m.problem), v("warnings", m.warnings); }
 CCTL_DESCRIBE(NatRequest) {}
 CCTL_DESCRIBE(NatReply) {

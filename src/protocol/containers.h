@@ -17,6 +17,8 @@ constexpr char kImageFeature[] = "image";
 struct ContainerTrialRequest {
   bool private_network = false;
   bool init = false;
+  std::string peer_address{};  // an IPv4 address that the container connects to; may be empty
+  int peer_port = 0;
 };
 
 struct ContainerTrialReply {

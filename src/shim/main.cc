@@ -13,6 +13,7 @@
 #include "base/version.h"
 #include "model/core/host_paths.h"
 #include "shim/container/holder.h"
+#include "shim/container/network_trial.h"
 #include "shim/control/control_client.h"
 #include "shim/control/relay.h"
 #include "shim/daemon.h"
@@ -267,6 +268,15 @@ Result<int> runNat(Arguments& arguments) {
   return setUpNat().map([](const NatState&) { return 0; });
 }
 
+Result<int> runTryNetwork(Arguments& arguments) {
+  const std::string address = arguments.take("--address");
+  const std::string port_text = arguments.take("--port");
+  CCTL_CHECK(nothingElse(arguments));
+  int port = 0;
+  std::from_chars(port_text.data(), port_text.data() + port_text.size(), port);
+  return tryNetwork(address, port).map([] { return 0; });
+}
+
 Result<int> runVersion(Arguments&) {
   say(1, std::string("clusterctl-shim ") + kVersion);
   return 0;
@@ -290,6 +300,7 @@ int dispatch(int argc, char** argv) {
                                                                 {"start", runStart},
                                                                 {"supervise", runSupervisor},
                                                                 {"stop-with-host", runStopWithHost},
+                                                                {"try-network", runTryNetwork},
                                                                 {"uninstall", runUninstall},
                                                                 {"version", runVersion}};
   const auto command = argc > 1 ? kCommands.find(argv[1]) : kCommands.end();

@@ -115,6 +115,22 @@ class Nat(NatTest):
         self.assertEqual(bed.exec(1, "cat /proc/sys/net/ipv4/conf/eth0/forwarding").stdout, "0\n")
 
 
+class Trial(NatTest):
+    def test_doctor_finds_a_rule_that_stops_only_containers(self) -> None:
+        self.manifest("app")
+        self.deploy("app", images.shell())
+        self.assertNotIn("container", self.c.run("doctor", check=None).stdout)
+        self.c.bed.exec(1, "nft", "table ip own { chain out { type filter hook forward priority 0; drop; }; }")
+        self.assertRegex(" ".join(self.c.run("doctor", check=None).stdout.split()),
+                         f"a container cannot connect .*{self.c.bed.addr(2)}:22")
+
+    def test_the_trial_fails_without_a_resolver(self) -> None:
+        self.c.run("bootstrap")
+        done = self.c.bed.exec(1, "/opt/clusterctl/shim/current try-network", check=False)
+        self.assertEqual(done.returncode, 1)
+        self.assertIn("its resolver failed", done.stderr)
+
+
 class Ufw(NatTest):
     def test_outbound_traffic_passes_and_a_published_port_obeys(self) -> None:
         bed = self.c.bed

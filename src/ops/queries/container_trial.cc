@@ -8,9 +8,36 @@
 #include "protocol/features.h"
 
 namespace cctl::ops {
+namespace {
 
-Result<protocol::ContainerTrialReply> tryContainer(HostConnection& host, const Inventory& inventory,
+constexpr size_t kTrialPeersTried = 3;
+
+// An SSH server that the host itself reaches, so that a failure is the container's. Each host
+// begins with its successor, because sshd limits the connections that have not logged in.
+void chooseTrialPeer(HostConnection& host, HostPool& fleet, const std::vector<HostName>& peers,
+                     protocol::ContainerTrialRequest& request, const CancelToken* cancel) {
+  const auto own = static_cast<size_t>(std::ranges::find(peers, host.name) - peers.begin());
+  for (size_t step = 1; step < peers.size() && step <= kTrialPeersTried; ++step) {
+    const auto peer = fleet.await(peers[(own + step) % peers.size()]);
+    if (!peer) continue;
+    const std::string& address = (*peer)->published_address;
+    if (address.find(':') != std::string::npos || address.starts_with("127.")) continue;
+    const auto reached = host.shim->call<protocol::ReachReply>(
+        protocol::ReachRequest{address, {(*peer)->linkInfo().port}}, Deadline::in(kRequestTimeout),
+        cancel);
+    if (!reached || reached->answering.empty()) continue;
+    request.peer_address = address;
+    request.peer_port = reached->answering.front();
+    return;
+  }
+}
+
+}  // namespace
+
+Result<protocol::ContainerTrialReply> tryContainer(HostConnection& host, HostPool& fleet,
+                                                   const std::vector<HostName>& peers,
                                                    const CancelToken* cancel) {
+  const Inventory& inventory = fleet.inventory();
   protocol::ContainerTrialRequest request;
   bool is_needed = false;
   for (const auto& [name, manifest] : inventory.services) {
@@ -23,6 +50,7 @@ Result<protocol::ContainerTrialReply> tryContainer(HostConnection& host, const I
   }
   if (!is_needed || !protocol::hasFeature(host.hello, protocol::kImageFeature))
     return protocol::ContainerTrialReply();
+  if (request.private_network) chooseTrialPeer(host, fleet, peers, request, cancel);
   return host.shim->call<protocol::ContainerTrialReply>(request, Deadline::in(kRequestTimeout),
                                                         cancel);
 }

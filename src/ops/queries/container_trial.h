@@ -7,9 +7,11 @@
 
 namespace cctl::ops {
 
-// The reply is empty if no service with `image` may run there, or if the shim is too old.
+// The reply is empty if no service with `image` may run there, or if the shim is too old. The
+// container connects to one of `peers`, which `fleet` must have begun.
 [[nodiscard]] Result<protocol::ContainerTrialReply> tryContainer(HostConnection& host,
-                                                                 const Inventory& inventory,
+                                                                 HostPool& fleet,
+                                                                 const std::vector<HostName>& peers,
                                                                  const CancelToken* cancel);
 
 }  // namespace cctl::ops

@@ -74,7 +74,8 @@ void askRoom(HostConnection& connection, HostExam& exam, const CancelToken* canc
                                  .value_or(protocol::DiskRoom());
 }
 
-HostExam examine(HostPool& fleet, const HostName& host, const CancelToken* cancel) {
+HostExam examine(HostPool& fleet, const HostName& host, const std::vector<HostName>& peers,
+                 const CancelToken* cancel) {
   HostExam exam;
   exam.host = host;
   const auto connection = fleet.await(host);
@@ -87,7 +88,7 @@ HostExam examine(HostPool& fleet, const HostName& host, const CancelToken* cance
   if (asked) asked = askUsers(**connection, exam, fleet.inventory(), cancel);
   if (asked) asked = askProxy(**connection, exam, fleet.inventory(), cancel);
   if (asked)
-    asked = tryContainer(**connection, fleet.inventory(), cancel).map([&](const auto& reply) {
+    asked = tryContainer(**connection, fleet, peers, cancel).map([&](const auto& reply) {
       exam.containers = reply;
     });
   if (!asked) exam.error = asked.error();
@@ -380,7 +381,7 @@ std::vector<HostExam> examineHosts(HostPool& fleet, const std::vector<HostName>&
   options.forks = fleet.forks();
   std::vector<HostExam> exams(hosts.size());
   ssh::fanOut(hosts.size(), options,
-              [&](size_t i) { exams[i] = examine(fleet, hosts[i], cancel); });
+              [&](size_t i) { exams[i] = examine(fleet, hosts[i], hosts, cancel); });
   return exams;
 }
 

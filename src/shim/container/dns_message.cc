@@ -78,6 +78,14 @@ std::string dnsResponse(std::string_view query, unsigned flags, std::string_view
 
 }  // namespace
 
+std::string dnsQueryFor(std::string_view label) {
+  return dnsWords({1, kDnsRecursionDesired, 1, 0, 0, 0})
+      .append(1, static_cast<char>(label.size()))
+      .append(label)
+      .append(1, '\0')
+      .append(dnsWords({kDnsTypeA, kDnsClassInternet}));
+}
+
 bool isDnsQuery(std::string_view message) {
   return message.size() >= kDnsHeaderBytes && (dnsWordAt(message, kDnsFlagsAt) & kDnsResponse) == 0;
 }

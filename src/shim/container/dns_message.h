@@ -14,6 +14,9 @@ inline constexpr size_t kLongestDnsMessage = 65'535;
 // IPv4 addresses by lower-case name, in network byte order.
 using DnsNames = std::map<std::string, uint32_t>;
 
+// Asks for the IPv4 address of a name without dots.
+std::string dnsQueryFor(std::string_view label);
+
 // It has a whole header, and is no response. Anything else gets no answer.
 bool isDnsQuery(std::string_view message);
 

@@ -3,7 +3,9 @@
 #include <fmt/ranges.h>
 
 #include "base/file.h"
+#include "base/split.h"
 #include "protocol/containers.h"
+#include "shim/container/network_trial.h"
 #include "shim/host.h"
 #include "shim/launch/command.h"
 #include "shim/launch/container_plan.h"
@@ -13,7 +15,7 @@
 namespace cctl::shim {
 namespace {
 
-constexpr Millis kTrialTimeout{10'000};
+constexpr Millis kTrialTimeout{12'000};
 constexpr Millis kVersionTimeout{2'000};
 
 // Debian 12's pasta, which has the fault, prints no version. Debian 13's has this option.
@@ -25,8 +27,8 @@ class ContainerTrial final : public Request {
  public:
   ContainerTrial(Host& host, const protocol::ContainerTrialRequest& request,
                  const Responder& responder) {
-    const auto on_version = [responder](const CommandResult& result) {
-      protocol::ContainerTrialReply reply;
+    const auto on_version = [this, responder](const CommandResult& result) {
+      protocol::ContainerTrialReply reply{.warnings = warnings_};
       if (isOldPasta(result))
         reply.warnings.emplace_back(
             "with this pasta, outbound connections can hang or end early; a service that uses it "
@@ -34,13 +36,16 @@ class ContainerTrial final : public Request {
       responder.reply(protocol::encodeReply(reply));
     };
     const auto on_trial = [=, this, &host](const CommandResult& result) {
+      for (const std::string_view line : splitAt(result.output, "\n"))
+        if (line.starts_with(kTrialWarning))
+          warnings_.emplace_back(line.substr(kTrialWarning.size()));
       const std::optional<NatState> nat = readNatState();
       if (result.succeeded() && request.private_network && !(nat && nat->problem.empty())) {
         command_ = startTool(host.loop, {"pasta", "--help"}, "", kVersionTimeout, on_version);
         return;
       }
-      protocol::ContainerTrialReply reply;
-      if (nat) reply.warnings = nat->warnings;
+      if (nat) warnings_.insert(warnings_.end(), nat->warnings.begin(), nat->warnings.end());
+      protocol::ContainerTrialReply reply{.warnings = warnings_};
       if (result.not_started)
         reply.problem = result.describe();
       else if (!result.succeeded())
@@ -53,6 +58,7 @@ class ContainerTrial final : public Request {
   }
 
  private:
+  std::vector<std::string> warnings_;
   std::unique_ptr<Command> command_;
 };
 

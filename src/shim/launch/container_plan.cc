@@ -13,6 +13,7 @@
 #include "protocol/generation_spec.h"
 #include "shim/container/image_root.h"
 #include "shim/container/name_files.h"
+#include "shim/container/network_trial.h"
 #include "shim/container/order.h"
 #include "shim/host.h"
 #include "shim/launch/host_plans.h"
@@ -216,9 +217,12 @@ Result<Launch> planContainerTrial(const Host& host,
     order.pasta = hostProgram({"pasta"}, "passt").value_or("");
     if (order.pasta.empty()) CCTL_CHECK(hostProgram({"nft"}, "nftables"));
   }
-  order.hostname = "trial";
+  order.hostname = kTrialHostname;
   order.mounts = {{paths::shimCurrent(host.root), "/shim", true}};
-  order.argv = {"/shim", "self-check"};
+  order.argv = {"/shim", request.private_network ? "try-network" : "self-check"};
+  if (!request.peer_address.empty() && (order.wants_nat || !order.pasta.empty()))
+    order.argv.insert(order.argv.end(), {"--address", request.peer_address, "--port",
+                                         std::to_string(request.peer_port)});
   if (request.init) CCTL_CHECK(addInit(order));
   Launch launch;
   launch.purpose = Purpose::kCheck;
