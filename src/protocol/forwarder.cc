@@ -8,6 +8,7 @@ CCTL_DESCRIBE(TcpAddress) { v("ip", m.ip), v("port", m.port), v.maybe("source", 
 CCTL_DESCRIBE(SuspectMessage) { v("address", m.address); }
 CCTL_DESCRIBE(RouteMessage) { v("link", m.link), v("ready", m.ready); }
 CCTL_DESCRIBE(UnrouteMessage) { v("local_port", m.local_port); }
+CCTL_DESCRIBE(EntranceMessage) { v("local_port", m.local_port); }
 CCTL_DESCRIBE(RetireMessage) {}
 CCTL_DESCRIBE(SurveyMessage) { v("id", m.id), v.maybe("to", m.to); }
 CCTL_DESCRIBE(GreetingMessage) {
@@ -21,6 +22,7 @@ CCTL_DESCRIBE(LinkCounts) {
 }
 CCTL_DESCRIBE(ForwardedConnection) {
   v("client", m.client), v("listener", m.listener), v("local", m.local), v("peer", m.peer);
+  v.maybe("runner", m.runner);
 }
 CCTL_DESCRIBE(ReportMessage) {
   v("id", m.id), v("links", m.links), v("connections", m.connections);
@@ -28,6 +30,7 @@ CCTL_DESCRIBE(ReportMessage) {
 
 CCTL_DEFINE_REQUEST(RouteMessage, "route")
 CCTL_DEFINE_REQUEST(UnrouteMessage, "unroute")
+CCTL_DEFINE_REQUEST(EntranceMessage, "entrance")
 CCTL_DEFINE_REQUEST(RetireMessage, "retire")
 CCTL_DEFINE_REQUEST(SurveyMessage, "survey")
 CCTL_DEFINE_REQUEST(GreetingMessage, "greeting")

@@ -43,6 +43,11 @@ struct SurveyMessage {
   std::vector<std::string> to{};  // "ADDRESS:PORT": also list the connections to these
 };
 
+// From a container's runner: the attached socket listens for this link too, until the runner ends.
+struct EntranceMessage {
+  int local_port = 0;
+};
+
 // ---- from a forwarder ----
 
 // Follows one RouteMessage for each link that the forwarder has, when a supervisor connects.
@@ -76,6 +81,7 @@ struct ForwardedConnection {
   std::string listener;  // its peer
   std::string local;     // the forwarder's socket to the endpoint
   std::string peer;      // the endpoint
+  int runner = 0;        // the PID of the runner, if the program is in a private network
 };
 // The answer to a SurveyMessage.
 struct ReportMessage {
@@ -86,6 +92,7 @@ struct ReportMessage {
 
 CCTL_DECLARE_REQUEST(RouteMessage);
 CCTL_DECLARE_REQUEST(UnrouteMessage);
+CCTL_DECLARE_REQUEST(EntranceMessage);
 CCTL_DECLARE_REQUEST(RetireMessage);
 CCTL_DECLARE_REQUEST(SurveyMessage);
 CCTL_DECLARE_REQUEST(GreetingMessage);

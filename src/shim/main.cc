@@ -22,6 +22,7 @@
 #include "shim/install/identity.h"
 #include "shim/install/install.h"
 #include "shim/launch/keeper.h"
+#include "shim/links/forwarder_process.h"
 #include "shim/nat/host_setup.h"
 #include "shim/os/spawn.h"
 
@@ -253,14 +254,16 @@ Result<int> runKeepRun(Arguments&) {
 // Its argument only shows in `ps` whose container it is.
 Result<int> runHold(Arguments&) { return runHolder(); }
 
-// --root only shows in `ps` whose forwarder it is.
 Result<int> runForward(Arguments& arguments) {
   CCTL_TRY(Fd control, takeFd(arguments, "--control-fd"));
-  CCTL_CHECK(takeRoot(arguments));
+  CCTL_TRY(const std::string root, takeRoot(arguments));
   std::string digest = arguments.take("--digest");
   CCTL_CHECK(nothingElse(arguments));
   if (!control) return fail(Code::kUsage, "only the shim itself starts `forward`");
-  return runForwarder(std::move(control), std::move(digest)).map([] { return 0; });
+  CCTL_TRY(Fd for_runners, listenForRunners(root));
+  return runForwarder(std::move(control), std::move(for_runners), std::move(digest)).map([] {
+    return 0;
+  });
 }
 
 Result<int> runNat(Arguments& arguments) {

@@ -297,6 +297,37 @@ class Helpers(ImageTest):
         wait_for(lambda: not is_reported(), what="the end of the problem")
 
 
+class Forwarder(ImageTest):
+    def forwarders(self) -> list[int]:
+        return list(self.c.processes(1, "^clusterctl-shim forward"))
+
+    def ping(self) -> None:
+        self.c.run("run", "--inside", "app", "--", "bash", "-ec",
+                   "exec 3<>/dev/tcp/db/6379; echo PING >&3; read -t 60 line <&3; [[ $line = +PONG* ]]")
+
+    def test_each_forwarder_serves_a_containers_links_itself(self) -> None:
+        bed = self.c.bed
+        self.manifest("db", ports={"main": {"inside": 6379}}, stateful=False)
+        self.deploy("db", images.redis())
+        self.manifest("app", connect={"db": "db"}, run=["bash", "-c", f"exec 3<>/dev/tcp/db/6379; {images.IDLE}"])
+        self.deploy("app", images.shell())
+        wait_for(lambda: "app/0" in self.c.run("clients", "db").stdout, what="the client")
+        self.assertEqual(bed.exec(1, "ss -Htn dst 127.0.0.1").stdout, "")
+
+        # A shim with another digest retires the forwarder, which keeps the program's connection.
+        [first] = self.forwarders()
+        bed.exec(1, "cp /opt/clusterctl/shim/current /opt/next && echo >>/opt/next && "
+                    "/opt/next install --root /opt/clusterctl --cluster demo --host host1")
+        [second] = wait_for(lambda: set(self.forwarders()) - {first}, what="the next forwarder")
+        wait_for(lambda: f"pid={first}," not in bed.exec(1, "ss -Htlp").stdout, what="the retirement")
+        self.ping()
+        self.assertIn(first, self.forwarders())
+        bed.exec(1, "kill", "-KILL", str(second))
+        self.ping()
+        self.c.run("stop", "app", "--yes")
+        wait_for(lambda: not self.forwarders(), what="the end of the forwarders")
+
+
 class Links(ImageTest):
     def test_a_link_delivers_what_a_command_wrote_before_its_exit(self) -> None:
         # The sink is so slow that the buffers are full when the command ends.

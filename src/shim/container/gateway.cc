@@ -12,7 +12,6 @@
 #include <memory>
 
 #include "base/file.h"
-#include "model/render/links.h"
 #include "shim/container/layout.h"
 #include "shim/container/netlink.h"
 #include "shim/container/network.h"
@@ -69,10 +68,7 @@ class GatewayServer {
       if (signalfd_siginfo info{}; ::read(signals.get(), &info, sizeof info) > 0)
         order = info.ssi_signo;
     });
-    if (gateway_.program_sockets)
-      mirrorProgram(kFirstMirrorPause);
-    else
-      for (size_t i = 0; i < routes_.size(); ++i) setListening(i, true);
+    mirrorProgram(kFirstMirrorPause);
     while (order == 0) loop_.turn(std::chrono::hours(1));
     mirror_.reset();
     for (size_t i = 0; i < routes_.size(); ++i) setListening(i, false);
@@ -129,21 +125,8 @@ Result<Gateway> bindPorts(const std::vector<PublishedPort>& ports) {
   return gateway;
 }
 
-Result<Gateway> bindLinks(const std::vector<ContainerLink>& links) {
-  Gateway gateway;
-  for (const ContainerLink& link : links) {
-    const auto bind = [&] {
-      return bindSocket(layout::linkAddress(link.address), link.inside, SOCK_STREAM);
-    };
-    CCTL_TRY(Fd socket, openInNetwork(layout::kSideNetwork, bind));
-    if (::listen(socket.get(), kGatewayBacklog) != 0) return failErrno(errno, "listen");
-    gateway.entrances.push_back({std::move(socket), {kLinkHost, link.local_port}});
-  }
-  return gateway;
-}
-
 Result<int> serveGateway(const Gateway& gateway) {
-  if (gateway.program_sockets) CCTL_CHECK(enterNetwork(layout::kSideNetwork));
+  CCTL_CHECK(enterNetwork(layout::kSideNetwork));
   CCTL_CHECK(dropPrivileges());
   sigset_t stop;
   sigemptyset(&stop);

@@ -1,4 +1,4 @@
-// Carries traffic into a container's private network, or out of it to the host's links.
+// Carries the traffic of published ports into a container's private network.
 //
 // The runner binds the sockets, and an unprivileged copy of it serves them. A published port
 // listens only while the program does, so links and the ingress never take the gateway for the
@@ -23,11 +23,10 @@ struct Gateway {
   };
   std::vector<Entrance> entrances;
   std::vector<Entrance> udp_entrances;
-  Fd program_sockets;  // see openSocketTable(); invalid for links
+  Fd program_sockets;  // see openSocketTable()
 };
 
 [[nodiscard]] Result<Gateway> bindPorts(const std::vector<PublishedPort>& ports);
-[[nodiscard]] Result<Gateway> bindLinks(const std::vector<ContainerLink>& links);
 
 // It accepts nothing more, and ends with its last connection.
 inline constexpr int kGatewayDrain = SIGUSR1;

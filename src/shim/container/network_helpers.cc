@@ -5,14 +5,12 @@
 
 #include <algorithm>
 #include <csignal>
-#include <set>
 #include <tuple>
 
 #include "base/file.h"
 #include "shim/container/children.h"
 #include "shim/container/layout.h"
 #include "shim/container/name_files.h"
-#include "shim/container/netlink.h"
 #include "shim/container/network.h"
 #include "shim/container/outbound.h"
 #include "shim/container/uplink.h"
@@ -26,6 +24,7 @@ constexpr int kHelperExitsForProblem = 3;
 constexpr Millis kHelperStableAfter{600'000};
 constexpr Millis kFlushWithin{1'000};
 constexpr Millis kLinksFlushWithin{120'000};
+constexpr Millis kBacklogCheckEvery{50};
 
 }  // namespace
 
@@ -36,8 +35,7 @@ Result<void> NetworkHelpers::create() {
   CCTL_TRY(gate_, openFile(layout::kNetworkGate, O_RDWR));
   CCTL_TRY(resolver_, bindResolver());
   CCTL_TRY(ports_, bindPorts(order_.ports));
-  CCTL_TRY(links_, bindLinks(order_.links));
-  return {};
+  return links_.bind();
 }
 
 Result<void> NetworkHelpers::start() {
@@ -52,10 +50,9 @@ Result<void> NetworkHelpers::start() {
   helpers_.push_back({Kind::kResolver, [this] {
                         return startCopy([&] { return serveResolver(resolver_, order_); });
                       }});
-  for (const Gateway* gateway : {&ports_, &links_})
-    if (!gateway->entrances.empty() || !gateway->udp_entrances.empty())
-      helpers_.push_back({Kind::kGateway,
-                          [gateway] { return startCopy([&] { return serveGateway(*gateway); }); }});
+  if (!order_.ports.empty())
+    helpers_.push_back(
+        {Kind::kGateway, [this] { return startCopy([&] { return serveGateway(ports_); }); }});
   for (Helper& helper : helpers_) {
     CCTL_TRY(helper.pid, helper.start());
   }
@@ -71,7 +68,7 @@ void NetworkHelpers::onExit(int pid) {
     const bool is_pasta = helper.kind == Kind::kPasta;
     const char* name = is_pasta                         ? "pasta"
                        : helper.kind == Kind::kResolver ? "the resolver"
-                                                        : "a gateway";
+                                                        : "the gateway";
     reportToLog(fmt::format("{} ended, and its connections with it{}; starting another", name,
                             is_pasta ? pastaOutput() : ""));
     helper.exits = helper.series_ends.passed() ? 1 : helper.exits + 1;
@@ -99,48 +96,43 @@ Deadline NetworkHelpers::revive() {
     }
     if (helper.pid == 0) next = helper.next_start;
   }
-  return next;
+  return std::ranges::min(next, links_.lend(), {}, &Deadline::time);
 }
 
-// Once a gateway has read all bytes, the host's kernel delivers them without it.
+// The forwarder outlives the container. The wait lets a job end only when its bytes are on their
+// way.
 void NetworkHelpers::flush(bool has_succeeded) {
-  signalGateways(kGatewayDrain);
-  const Deadline end = Deadline::in(has_succeeded ? kLinksFlushWithin : Millis(0));
-  while (!awaitGateways(kFlushWithin))
-    if (end.passed() || !linksHaveUnreadBytes()) break;
-  if (has_succeeded && linksHaveUnreadBytes())
-    reportToLog("a link has not taken all that the program wrote; its connection is reset");
-  signalGateways(kGatewayGiveUp);
-  awaitGateways(kFlushWithin);
+  signalGateway(kGatewayDrain);
+  const Deadline gateway_end = Deadline::in(kFlushWithin);
+  const Deadline links_end = Deadline::in(has_succeeded ? kLinksFlushWithin : kFlushWithin);
+  while (!links_end.passed() && links_.hasBacklog()) {
+    links_.lend();
+    awaitSignal(Deadline::in(kBacklogCheckEvery));
+  }
+  if (has_succeeded && links_end.passed())
+    reportToLog("a link has not taken all that the program wrote; its connection may be reset");
+  awaitGateway(gateway_end);
+  signalGateway(kGatewayGiveUp);
+  awaitGateway(Deadline::in(kFlushWithin));
 }
 
-bool NetworkHelpers::awaitGateways(Millis longest) {
+void NetworkHelpers::awaitGateway(Deadline end) {
   const auto runs = [](const Helper& one) { return one.kind == Kind::kGateway && one.pid != 0; };
-  for (const Deadline end = Deadline::in(longest); std::ranges::any_of(helpers_, runs);) {
+  while (std::ranges::any_of(helpers_, runs)) {
     if (const auto child = reapAny()) {
       for (Helper& helper : helpers_)
         if (helper.pid == child->pid) helper.pid = 0;
     } else if (end.passed()) {
-      return false;
+      return;
     } else {
       awaitSignal(end);
     }
   }
-  return true;
 }
 
-void NetworkHelpers::signalGateways(int signal) const {
+void NetworkHelpers::signalGateway(int signal) const {
   for (const Helper& helper : helpers_)
     if (helper.kind == Kind::kGateway && helper.pid != 0) ::kill(helper.pid, signal);
-}
-
-bool NetworkHelpers::linksHaveUnreadBytes() const {
-  std::set<std::string> addresses;
-  for (const ContainerLink& link : order_.links)
-    addresses.insert(layout::linkAddress(link.address));
-  if (addresses.empty()) return false;
-  const Result<Fd> table = openInNetwork(layout::kSideNetwork, openSocketTable);
-  return table && hasUnreadBytes(*table, addresses);
 }
 
 }  // namespace cctl::shim

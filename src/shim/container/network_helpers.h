@@ -1,4 +1,4 @@
-// The processes that serve a container's private network: the resolver, the two gateways, and pasta
+// The processes that serve a container's private network: the resolver, the gateway, and pasta
 // where the kernel does not carry the outbound traffic.
 #pragma once
 
@@ -8,6 +8,7 @@
 #include "base/cancel.h"
 #include "base/result.h"
 #include "shim/container/gateway.h"
+#include "shim/container/link_entrances.h"
 #include "shim/container/order.h"
 #include "shim/container/resolver.h"
 
@@ -16,7 +17,7 @@ namespace cctl::shim {
 class NetworkHelpers {
  public:
   // `order` must outlive it. With the host's network, nothing here has an effect.
-  explicit NetworkHelpers(const ContainerOrder& order) : order_(order) {}
+  explicit NetworkHelpers(const ContainerOrder& order) : order_(order), links_(order) {}
 
   // Creates the network, so that the runtime can start.
   [[nodiscard]] Result<void> create();
@@ -25,11 +26,11 @@ class NetworkHelpers {
 
   // For any child of the runner. A helper that keeps ending is noted in layout::kNetworkProblem.
   void onExit(int pid);
-  // Restarts those that have ended. Returns when to call it again.
+  // Restarts those that have ended, and follows the forwarder. Returns when to call it again.
   Deadline revive();
 
-  // Gives the gateways a moment to deliver what the program wrote last, and then resets their
-  // connections. After a success, its links get longer.
+  // Gives the gateway a moment to deliver what the program wrote last, and then resets its
+  // connections. After a success, it also waits for the links.
   void flush(bool has_succeeded);
 
  private:
@@ -43,16 +44,14 @@ class NetworkHelpers {
     Deadline series_ends = Deadline::never();
   };
 
-  // Returns whether all of them have ended.
-  bool awaitGateways(Millis longest);
-  void signalGateways(int signal) const;
-  bool linksHaveUnreadBytes() const;
+  void awaitGateway(Deadline end);
+  void signalGateway(int signal) const;
 
   const ContainerOrder& order_;
   Fd gate_;
   ResolverSockets resolver_;
   Gateway ports_;
-  Gateway links_;
+  LinkEntrances links_;
   std::vector<Helper> helpers_;
   Deadline problem_ends_ = Deadline::never();
 };

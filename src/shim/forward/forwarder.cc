@@ -65,11 +65,14 @@ namespace {
 
 class Forwarder {
  public:
-  Forwarder(Fd control, std::string digest, unsigned shim_user)
+  Forwarder(Fd control, Fd for_runners, std::string digest, unsigned shim_user)
       : control_(std::move(control)),
+        for_runners_(std::move(for_runners)),
         digest_(std::move(digest)),
         shim_user_(shim_user),
-        control_watch_(loop_.watch(control_.get(), EPOLLIN, [this](uint32_t) { admit(); })) {
+        control_watch_(loop_.watch(control_.get(), EPOLLIN, [this](uint32_t) { admit(); })),
+        runners_watch_(
+            loop_.watch(for_runners_.get(), EPOLLIN, [this](uint32_t) { admitRunner(); })) {
     shared_.on_failure = [this](const protocol::TcpAddress& address) { suspect(address); };
     shared_.on_use = [this] {
       if (!uses_due_.pending()) uses_due_ = loop_.after(kUsesApart, [this] { reportUses(); });
@@ -88,6 +91,12 @@ class Forwarder {
   }
 
  private:
+  struct Runner {
+    std::shared_ptr<ClientContainer> container;
+    std::optional<MessageChannel> channel;
+    std::multimap<int, Fd> entrances;  // by local port; the route may come later
+  };
+
   bool isFinished() const {
     return shared_.connections == 0 && (retired_ || (supervisor_left_ && routes_.empty()));
   }
@@ -106,6 +115,38 @@ class Forwarder {
     for (const auto& [port, route] : routes_)
       supervisor_->send(protocol::RouteMessage{route->link()}, route->listener().get());
     supervisor_->send(protocol::GreetingMessage{.digest = digest_, .retired = retired_});
+  }
+
+  void admitRunner() {
+    Fd socket(::accept4(for_runners_.get(), nullptr, nullptr, SOCK_NONBLOCK | SOCK_CLOEXEC));
+    if (!socket || peerUserOf(socket) != shim_user_) return;
+    const auto runner = runners_.emplace(runners_.end());
+    runner->container = std::make_shared<ClientContainer>(ClientContainer{peerPidOf(socket)});
+    runner->channel.emplace(
+        loop_, std::move(socket),
+        [this, runner](ChannelMessage message) { addEntrance(*runner, std::move(message)); },
+        [this, runner] {
+          runner->container->has_ended = true;
+          for (const auto& [port, route] : routes_) route->removeEntrance(runner->container);
+          for (const auto& route : closed_) route->removeEntrance(runner->container);
+          runners_.erase(runner);
+        });
+  }
+
+  void addEntrance(Runner& runner, ChannelMessage message) {
+    const auto entrance = message.as<protocol::EntranceMessage>();
+    if (!entrance || !message.socket || retired_) return;
+    if (const auto route = routes_.find(entrance->local_port); route != routes_.end())
+      route->second->addEntrance(runner.container, Fd(::dup(message.socket.get())));
+    runner.entrances.emplace(entrance->local_port, std::move(message.socket));
+  }
+
+  std::unique_ptr<Route> makeRoute(int local_port) {
+    auto route = std::make_unique<Route>(shared_);
+    for (const Runner& runner : runners_)
+      for (const auto& [port, socket] : runner.entrances)
+        if (port == local_port) route->addEntrance(runner.container, Fd(::dup(socket.get())));
+    return route;
   }
 
   // Without a supervisor, the counts wait for the next one's first message.
@@ -138,7 +179,7 @@ class Forwarder {
 
   void setRoute(const protocol::RouteMessage& message, Fd listener) {
     std::unique_ptr<Route>& route = routes_[message.link.local_port];
-    if (!route) route = std::make_unique<Route>(shared_);
+    if (!route) route = makeRoute(message.link.local_port);
     route->update(message);
     if (listener && !retired_) route->listenOn(std::move(listener));
   }
@@ -146,13 +187,19 @@ class Forwarder {
   void close(int port) {
     auto route = routes_.extract(port);
     if (route.empty()) return;
-    route.mapped()->listenOn(Fd());
+    route.mapped()->stopListening();
     closed_.push_back(std::move(route.mapped()));
   }
 
   void retire() {
     retired_ = true;
-    for (const auto& [port, route] : routes_) route->listenOn(Fd());
+    for (const auto& [port, route] : routes_) route->stopListening();
+    runners_watch_.reset();
+    for_runners_.reset();
+    for (Runner& runner : runners_) {
+      runner.entrances.clear();
+      runner.channel->send(protocol::RetireMessage{});
+    }
   }
 
   protocol::ReportMessage report(const protocol::SurveyMessage& survey) const {
@@ -169,6 +216,7 @@ class Forwarder {
   SystemClock clock_;
   EventLoop loop_{clock_};
   const Fd control_;
+  Fd for_runners_;
   const std::string digest_;
   const unsigned shim_user_;
   // Not zeroed, so that it takes no memory until large transfers use it.
@@ -178,22 +226,24 @@ class Forwarder {
   std::map<int, std::unique_ptr<Route>> routes_;  // by local port
   std::list<std::unique_ptr<Route>> closed_;      // until their connections have ended
   std::optional<MessageChannel> supervisor_;
+  std::list<Runner> runners_;
   std::set<protocol::TcpAddress> suspected_;
   Timer suspicion_ends_;
   Timer uses_due_;
   bool supervisor_left_ = false;
   bool retired_ = false;
   Watch control_watch_;
+  Watch runners_watch_;
 };
 
 }  // namespace
 
-Result<void> runForwarder(Fd control, std::string digest) {
+Result<void> runForwarder(Fd control, Fd for_runners, std::string digest) {
   const unsigned shim_user = ::geteuid();
   ::prctl(PR_SET_NAME, "clusterctl-shim");  // instead of "exe"
   raiseOwnFileLimit();
   CCTL_CHECK(dropPrivileges());
-  Forwarder(std::move(control), std::move(digest), shim_user).run();
+  Forwarder(std::move(control), std::move(for_runners), std::move(digest), shim_user).run();
   return {};
 }
 

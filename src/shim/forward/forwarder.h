@@ -16,8 +16,8 @@ namespace cctl::shim {
 size_t connectionLimit();
 
 // Gives up all privileges, and serves until it has neither connections nor a reason to expect any.
-// `control` is the listening Unix socket to which supervisors connect. `digest` is that of this
-// executable.
-[[nodiscard]] Result<void> runForwarder(Fd control, std::string digest);
+// `control` is the listening Unix socket to which supervisors connect, and `for_runners` the one
+// for the runners of containers. `digest` is that of this executable.
+[[nodiscard]] Result<void> runForwarder(Fd control, Fd for_runners, std::string digest);
 
 }  // namespace cctl::shim

@@ -119,6 +119,17 @@ bool MessageChannel::awaitInput(Deadline deadline) {
   return ::poll(&waiting, 1, deadline.pollTimeout()) > 0 && receive();
 }
 
+bool sendWithSocket(const Fd& connection, const std::string& message, const Fd& attached) {
+  std::string line = kAttachedMark + message + '\n';
+  return sendAttached(connection, line, attached) == std::ssize(line);
+}
+
+int peerPidOf(const Fd& socket) {
+  ucred peer{};
+  socklen_t size = sizeof peer;
+  return ::getsockopt(socket.get(), SOL_SOCKET, SO_PEERCRED, &peer, &size) == 0 ? peer.pid : 0;
+}
+
 std::optional<unsigned> peerUserOf(const Fd& socket) {
   ucred peer{};
   socklen_t size = sizeof peer;

@@ -65,6 +65,11 @@ class MessageChannel {
   Watch watch_;
 };
 
+// For a process without an event loop. False unless the socket took the whole message.
+bool sendWithSocket(const Fd& connection, const std::string& message, const Fd& attached);
+
+// 0 if it is not known.
+int peerPidOf(const Fd& socket);
 // The user of the process that connected this Unix socket, or that listens at its other end.
 std::optional<unsigned> peerUserOf(const Fd& socket);
 

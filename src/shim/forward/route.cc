@@ -21,30 +21,51 @@ void Route::update(const protocol::RouteMessage& message) {
   if (!open_.empty()) checkTunnels();
 }
 
-void Route::listenOn(Fd socket) {
-  listener_watch_.reset();
-  accept_pause_.reset();
-  listener_ = std::move(socket);
-  if (!listener_) return;
+void Route::listenOn(Fd socket) { setSocket(listener_, std::move(socket)); }
+
+void Route::addEntrance(const ClientOrigin& origin, Fd socket) {
+  entrances_.emplace_back().origin = origin;
+  setSocket(entrances_.back(), std::move(socket));
+}
+
+void Route::removeEntrance(const ClientOrigin& origin) {
+  for (Listener& entrance : entrances_)
+    while (entrance.origin == origin && accept(entrance)) continue;
+  entrances_.remove_if([&](const Listener& entrance) { return entrance.origin == origin; });
+  if (!open_.empty()) checkSoon();
+}
+
+void Route::stopListening() {
+  listenOn(Fd());
+  entrances_.clear();
+}
+
+void Route::setSocket(Listener& listener, Fd socket) {
+  listener.watch.reset();
+  listener.pause.reset();
+  listener.socket = std::move(socket);
+  if (!listener.socket) return;
   // Accepted sockets inherit both. Keepalive finds a client that has closed its socket while the
   // server keeps its own direction open.
-  sendWithoutDelay(listener_);
-  keepAlive(listener_, kOrdinaryKeepalive);
-  watchListener();
+  sendWithoutDelay(listener.socket);
+  keepAlive(listener.socket, kOrdinaryKeepalive);
+  watchListener(listener);
 }
 
-void Route::watchListener() {
-  listener_watch_ = shared_.loop.watch(listener_.get(), EPOLLIN, [this](uint32_t) { accept(); });
+void Route::watchListener(Listener& listener) {
+  listener.watch = shared_.loop.watch(listener.socket.get(), EPOLLIN,
+                                      [this, &listener](uint32_t) { accept(listener); });
 }
 
-void Route::accept() {
+bool Route::accept(Listener& listener) {
   for (int i = 0; i < kAcceptsPerTurn; ++i) {
-    Fd client(::accept4(listener_.get(), nullptr, nullptr, SOCK_NONBLOCK | SOCK_CLOEXEC));
+    Fd client(::accept4(listener.socket.get(), nullptr, nullptr, SOCK_NONBLOCK | SOCK_CLOEXEC));
     if (!client) {
-      if (errno == EAGAIN || errno == ECONNABORTED) return;
-      listener_watch_.reset();
-      accept_pause_ = shared_.loop.after(kAcceptPause, [this] { watchListener(); });
-      return;
+      if (errno == EAGAIN || errno == ECONNABORTED) return errno != EAGAIN;
+      listener.watch.reset();
+      listener.pause =
+          shared_.loop.after(kAcceptPause, [this, &listener] { watchListener(listener); });
+      return false;
     }
     if (uses_++ == 0 && shared_.on_use) shared_.on_use();
     if (shared_.connections >= shared_.most_connections ||
@@ -54,21 +75,24 @@ void Route::accept() {
     }
     ++shared_.connections;
     const uint64_t id = next_id_++;
-    waiting_.try_emplace(id, shared_.loop, balancer_, std::move(client), link_.wait,
-                         [this, id](Fd same, std::optional<Upstream> upstream) {
-                           onDialed(id, std::move(same), std::move(upstream));
-                         });
+    waiting_.try_emplace(
+        id, shared_.loop, balancer_, std::move(client), link_.wait,
+        [this, id, origin = listener.origin](Fd same, std::optional<Upstream> upstream) {
+          onDialed(id, std::move(same), origin, std::move(upstream));
+        });
   }
+  return true;
 }
 
-void Route::onDialed(uint64_t id, Fd client, std::optional<Upstream> upstream) {
+void Route::onDialed(uint64_t id, Fd client, ClientOrigin origin,
+                     std::optional<Upstream> upstream) {
   waiting_.erase(id);
   if (!upstream) {
     --shared_.connections;
     return turnAway(client);
   }
-  open_.try_emplace(id, shared_.loop, shared_.scratch, std::move(client), std::move(*upstream),
-                    [this, id] {
+  open_.try_emplace(id, shared_.loop, shared_.scratch, std::move(client), std::move(origin),
+                    std::move(*upstream), [this, id] {
                       --shared_.connections;
                       open_.erase(id);
                     });

@@ -1,6 +1,7 @@
-// One link in the forwarder: its listening socket, its endpoints and its connections.
+// One link in the forwarder: its listening sockets, its endpoints and its connections.
 #pragma once
 
+#include <list>
 #include <map>
 #include <set>
 #include <span>
@@ -34,9 +35,14 @@ class Route {
   void update(const protocol::RouteMessage& message);
   // `socket` is listening and non-blocking. An invalid one ends the listening.
   void listenOn(Fd socket);
+  // A further listening socket, in the private network of a container.
+  void addEntrance(const ClientOrigin& origin, Fd socket);
+  // For a container that has ended. What it has sent is still delivered.
+  void removeEntrance(const ClientOrigin& origin);
+  void stopListening();
 
   const protocol::Link& link() const { return link_; }
-  const Fd& listener() const { return listener_; }
+  const Fd& listener() const { return listener_.socket; }
   bool hasConnections() const { return !waiting_.empty() || !open_.empty(); }
   protocol::LinkCounts counts() const;
   // The number of connections since the last call.
@@ -46,9 +52,18 @@ class Route {
                        std::vector<protocol::ForwardedConnection>& found) const;
 
  private:
-  void watchListener();
-  void accept();
-  void onDialed(uint64_t id, Fd client, std::optional<Upstream> upstream);
+  struct Listener {
+    ClientOrigin origin;
+    Fd socket;
+    Watch watch;
+    Timer pause;
+  };
+
+  void setSocket(Listener& listener, Fd socket);
+  void watchListener(Listener& listener);
+  // Returns whether more connections may be waiting.
+  bool accept(Listener& listener);
+  void onDialed(uint64_t id, Fd client, ClientOrigin origin, std::optional<Upstream> upstream);
   void turnAway(const Fd& client);
   void checkSoon();
   void checkTunnels();
@@ -56,9 +71,8 @@ class Route {
   RouteResources& shared_;
   protocol::Link link_;
   Balancer balancer_;
-  Fd listener_;
-  Watch listener_watch_;
-  Timer accept_pause_;
+  Listener listener_;
+  std::list<Listener> entrances_;
   uint64_t next_id_ = 0;
   std::map<uint64_t, Dialer> waiting_;  // in the order of arrival
   std::map<uint64_t, Tunnel> open_;

@@ -14,11 +14,12 @@ constexpr int kCopiesPerTurn = 4;  // then other connections have their turn
 
 }  // namespace
 
-Tunnel::Tunnel(EventLoop& loop, std::span<char> scratch, Fd client, Upstream upstream,
-               std::function<void()> on_end)
+Tunnel::Tunnel(EventLoop& loop, std::span<char> scratch, Fd client, ClientOrigin origin,
+               Upstream upstream, std::function<void()> on_end)
     : loop_(loop),
       scratch_(scratch),
       client_{std::move(client)},
+      origin_(std::move(origin)),
       server_{std::move(upstream.socket)},
       backend_(std::move(upstream.backend)),
       on_end_(std::move(on_end)) {
@@ -44,6 +45,11 @@ void Tunnel::onEvents(Side& side, uint32_t events) {
 void Tunnel::pump() {
   if (!copy(client_, server_) || !copy(server_, client_)) return abort();
   if (client_.ended && server_.ended) return end();
+  // The network of an ended container sends no reset, so a server that keeps writing would hang.
+  if (client_.ended && isClientGone()) {
+    resetOnClose(client_.socket);
+    return end();
+  }
   if ((client_.readable && !client_.ended && server_.writable) ||
       (server_.readable && !server_.ended && client_.writable))
     resume_ = loop_.after(Millis(0), [this] { pump(); });
@@ -88,6 +94,7 @@ bool Tunnel::copy(Side& from, Side& to) {
 }
 
 Tunnel::Health Tunnel::check() {
+  if (isClientGone()) resume_ = loop_.after(Millis(0), [this] { pump(); });
   const bool ready = backend_->ready;
   if (std::exchange(was_ready_, ready) != ready)
     keepAlive(server_.socket, ready ? kOrdinaryKeepalive : kUrgentKeepalive);
@@ -99,7 +106,8 @@ Tunnel::Health Tunnel::check() {
 
 protocol::ForwardedConnection Tunnel::ends() const {
   return {peerEndOf(client_.socket.get()), localEndOf(client_.socket.get()),
-          localEndOf(server_.socket.get()), peerEndOf(server_.socket.get())};
+          localEndOf(server_.socket.get()), peerEndOf(server_.socket.get()),
+          origin_ ? origin_->runner : 0};
 }
 
 // A FIN would make a truncated stream look complete.

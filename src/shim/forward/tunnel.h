@@ -5,6 +5,7 @@
 #pragma once
 
 #include <functional>
+#include <memory>
 #include <span>
 
 #include "protocol/forwarder.h"
@@ -12,12 +13,19 @@
 
 namespace cctl::shim {
 
+// The container from whose private network connections come.
+struct ClientContainer {
+  int runner = 0;  // a PID
+  bool has_ended = false;
+};
+using ClientOrigin = std::shared_ptr<const ClientContainer>;  // null: the host's network
+
 class Tunnel {
  public:
   // `scratch` is shared with other tunnels, and must outlive it like `loop`. `on_end` is called
   // from the loop, and must destroy the Tunnel.
-  Tunnel(EventLoop& loop, std::span<char> scratch, Fd client, Upstream upstream,
-         std::function<void()> on_end);
+  Tunnel(EventLoop& loop, std::span<char> scratch, Fd client, ClientOrigin origin,
+         Upstream upstream, std::function<void()> on_end);
   Tunnel(const Tunnel&) = delete;
   Tunnel& operator=(const Tunnel&) = delete;
 
@@ -45,6 +53,7 @@ class Tunnel {
 
   void watch(Side& side);
   void onEvents(Side& side, uint32_t events);
+  bool isClientGone() const { return origin_ && origin_->has_ended; }
   void pump();
   void abort();
   bool copy(Side& from, Side& to);
@@ -54,6 +63,7 @@ class Tunnel {
   EventLoop& loop_;
   const std::span<char> scratch_;
   Side client_;
+  const ClientOrigin origin_;
   Side server_;
   const BackendUse backend_;
   std::function<void()> on_end_;

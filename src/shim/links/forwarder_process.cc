@@ -19,15 +19,17 @@
 namespace cctl::shim {
 namespace {
 
+constexpr char kForSupervisors[] = "forward";
+constexpr char kForRunners[] = "entrances";
 constexpr size_t kForwarderTagBytes = 8;
 constexpr uint64_t kForwarderFiles = 1U << 18;  // more than its limit of connections needs
 
 // Containers may share a network, and have different directories under one path.
-std::string forwarderPrefix(const std::string& root) {
+std::string forwarderPrefix(const char* kind, const std::string& root) {
   struct stat info {};
   ::stat(root.c_str(), &info);
   const std::string identity = fmt::format("{} {} {}", root, info.st_dev, info.st_ino);
-  return fmt::format("clusterctl-forward-{:.16}-", sha256Hex(identity));
+  return fmt::format("clusterctl-{}-{:.16}-", kind, sha256Hex(identity));
 }
 
 // `attach` is bind(2) or connect(2).
@@ -44,10 +46,25 @@ Result<Fd> abstractSocket(const std::string& name, Attach attach) {
   return socket;
 }
 
+std::vector<Fd> connectByPrefix(const std::string& name_prefix) {
+  const std::string table = readFile("/proc/net/unix").value_or("");
+  const std::string prefix = " @" + name_prefix;
+  std::set<std::string> names;  // accepted sockets repeat the name
+  for (const std::string_view line : splitAt(table, "\n"))
+    if (const size_t at = line.find(prefix); at != std::string_view::npos)
+      names.emplace(line.substr(at + 2));
+  std::vector<Fd> connections;
+  // Any user can bind such a name, and must not be given the listening sockets.
+  for (const std::string& name : names)
+    if (auto socket = abstractSocket(name, ::connect); socket && peerUserOf(*socket) == ::geteuid())
+      connections.push_back(std::move(*socket));
+  return connections;
+}
+
 }  // namespace
 
 Result<StartedForwarder> startForwarder(const std::string& root, const std::string& digest) {
-  const std::string name = forwarderPrefix(root) + randomHex(kForwarderTagBytes);
+  const std::string name = forwarderPrefix(kForSupervisors, root) + randomHex(kForwarderTagBytes);
   CCTL_TRY(const Fd control, abstractSocket(name, ::bind));
   if (::listen(control.get(), 64) != 0) return failErrno(errno, "@" + name);
   CCTL_TRY(Fd connection, abstractSocket(name, ::connect));
@@ -62,18 +79,19 @@ Result<StartedForwarder> startForwarder(const std::string& root, const std::stri
 }
 
 std::vector<Fd> connectToForwarders(const std::string& root) {
-  const std::string table = readFile("/proc/net/unix").value_or("");
-  const std::string prefix = " @" + forwarderPrefix(root);
-  std::set<std::string> names;  // accepted sockets repeat the name
-  for (const std::string_view line : splitAt(table, "\n"))
-    if (const size_t at = line.find(prefix); at != std::string_view::npos)
-      names.emplace(line.substr(at + 2));
-  std::vector<Fd> connections;
-  // Any user can bind such a name, and must not be given the listening sockets.
-  for (const std::string& name : names)
-    if (auto socket = abstractSocket(name, ::connect); socket && peerUserOf(*socket) == ::geteuid())
-      connections.push_back(std::move(*socket));
-  return connections;
+  return connectByPrefix(forwarderPrefix(kForSupervisors, root));
+}
+
+Result<Fd> listenForRunners(const std::string& root) {
+  const std::string name = forwarderPrefix(kForRunners, root) + randomHex(kForwarderTagBytes);
+  CCTL_TRY(Fd socket, abstractSocket(name, ::bind));
+  if (::listen(socket.get(), SOMAXCONN) != 0) return failErrno(errno, "@" + name);
+  return socket;
+}
+
+Fd connectAsRunner(const std::string& root) {
+  std::vector<Fd> connections = connectByPrefix(forwarderPrefix(kForRunners, root));
+  return connections.empty() ? Fd() : std::move(connections.front());
 }
 
 }  // namespace cctl::shim

@@ -23,4 +23,9 @@ struct StartedForwarder {
 // A connection to each forwarder that this user has started for `root`.
 std::vector<Fd> connectToForwarders(const std::string& root);
 
+// The runners of containers have a socket of their own, which a retired forwarder closes.
+[[nodiscard]] Result<Fd> listenForRunners(const std::string& root);
+// Invalid if no forwarder listens there.
+Fd connectAsRunner(const std::string& root);
+
 }  // namespace cctl::shim

@@ -204,18 +204,24 @@ Owners ownersAmongAll(const std::set<uint64_t>& inodes) {
 }
 
 // Gives the forwarder's socket to each endpoint the inode of the client's socket to the forwarder.
-// That is 0 if the client has closed it.
-void creditClients(const std::vector<protocol::ForwardedConnection>& forwarded,
-                   std::vector<TcpSocket>& sockets) {
-  if (forwarded.empty()) return;
+// That is 0 if the client has closed it. A client in a private network has no socket in this table;
+// the result has its runner as the owner of the forwarder's socket.
+Owners creditClients(const std::vector<protocol::ForwardedConnection>& forwarded,
+                     std::vector<TcpSocket>& sockets) {
+  Owners runners;
+  if (forwarded.empty()) return runners;
   std::map<std::pair<std::string, std::string>, TcpSocket*> by_ends;
   for (TcpSocket& socket : sockets) by_ends[{socket.local(), socket.peer()}] = &socket;
   for (const protocol::ForwardedConnection& one : forwarded) {
     const auto upstream = by_ends.find({one.local, one.peer});
     const auto client = by_ends.find({one.client, one.listener});
-    if (upstream != by_ends.end())
+    if (upstream == by_ends.end()) continue;
+    if (one.runner != 0)
+      runners[upstream->second->inode] = one.runner;
+    else
       upstream->second->inode = client != by_ends.end() ? client->second->inode : 0;
   }
+  return runners;
 }
 
 }  // namespace
@@ -317,13 +323,13 @@ std::vector<TcpConnection> connectionsFromHere(
     const std::vector<protocol::ForwardedConnection>& forwarded) {
   const std::set<std::string> wanted(to.begin(), to.end());
   std::vector<TcpSocket> sockets = tcpSockets();
-  creditClients(forwarded, sockets);
+  Owners owners = creditClients(forwarded, sockets);
   std::erase_if(sockets, [&](const TcpSocket& socket) {
     return !isAlive(socket) || socket.inode == 0 || wanted.count(socket.peer()) == 0;
   });
   std::set<uint64_t> inodes;
   for (const TcpSocket& socket : sockets) inodes.insert(socket.inode);
-  const Owners owners = ownersAmongAll(inodes);
+  owners.merge(ownersAmongAll(inodes));
   std::vector<TcpConnection> found;
   for (const TcpSocket& socket : sockets) {
     const auto owner = owners.find(socket.inode);

@@ -193,6 +193,33 @@ TEST_CASE("route: a server speaks first, and answers a half-closed client") {
   CHECK(bench.shared.connections == 0);
 }
 
+TEST_CASE("route: an ended container's last bytes arrive, and its connection does not linger") {
+  const Server server;
+  const Server entrance;
+  server.listen();
+  entrance.listen();
+  Bench bench({server.address});
+  const auto container = std::make_shared<ClientContainer>();
+  bench.route.addEntrance(container, Fd(::dup(entrance.socket.get())));
+  const Fd client = entrance.connect();
+  sendText(client, "last");
+  ::shutdown(client.get(), SHUT_WR);
+  SUBCASE("it was accepted") {
+    turnUntil(bench.loop, [&] { return bench.route.counts().open == 1; });
+  }
+  SUBCASE("it was not accepted yet") {
+    pollfd waiting{entrance.socket.get(), POLLIN, 0};
+    REQUIRE(::poll(&waiting, 1, 30'000) == 1);
+  }
+  container->has_ended = true;
+  bench.route.removeEntrance(container);
+  const Fd accepted = bench.acceptAt(server);
+  CHECK(bench.next(accepted) == "last");
+  CHECK(bench.next(accepted) == "FIN");
+  bench.pass(Route::kCheckEvery);
+  turnUntil(bench.loop, [&] { return bench.shared.connections == 0; });
+}
+
 TEST_CASE("route: a reset is passed on as a reset, after the last bytes") {
   const Server server;
   server.listen();
