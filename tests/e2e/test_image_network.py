@@ -280,7 +280,7 @@ class Helpers(ImageTest):
             return str(self.c.bed.exec(1, f"pgrep -P {parent} -x container", check=False).stdout.strip())
 
         def is_reported() -> bool:
-            return "the resolver keeps ending" in json.dumps(master.get("/api/v1/problems"))
+            return "the resolver keeps ending" in json.dumps(master.get("problems"))
 
         self.manifest("app")
         self.deploy("app", images.shell())

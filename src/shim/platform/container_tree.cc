@@ -21,7 +21,6 @@ namespace {
 
 constexpr Millis kLeastProgramAge{250};
 constexpr Millis kLeastAgeForProbe{1'000};
-constexpr Millis kNetworkCheckEvery{5'000};
 
 std::set<int> portsOpenAt(const Result<Fd>& table, const char* address) {
   return table ? listeningPorts(*table, address).value_or(std::set<int>()) : std::set<int>();
@@ -33,13 +32,8 @@ class ContainerTree final : public ProcessTree {
                 std::unique_ptr<ProcessTree> holder, EventSink sink)
       : host_(host), spec_(spec), holder_(std::move(holder)), sink_(std::move(sink)) {}
 
-  void start(Purpose purpose) override {
-    network_problem_.clear();
-    checkNetworkSoon();
-    holder_->start(purpose);
-  }
+  void start(Purpose purpose) override { holder_->start(purpose); }
   std::optional<on::Adopted> adopt(const ProcessRecord& process) override {
-    checkNetworkSoon();
     return holder_->adopt(process);
   }
   ProcessExit clearMissed(const ProcessRecord& process, bool is_newest) override {
@@ -55,7 +49,6 @@ class ContainerTree final : public ProcessTree {
   }
 
   void close() override {
-    network_check_.reset();
     holder_->close();
     host_.cgroups.removeEverywhere(GenerationId::of(spec_).name());
   }
@@ -121,7 +114,10 @@ class ContainerTree final : public ProcessTree {
     return whyNotUp(spec_.ready.kind == protocol::ProbeKind::kNone ? kLeastProgramAge : Millis(0));
   }
 
-  std::string networkProblem() const override { return network_problem_; }
+  // The runner outlives supervisors, so it leaves its report in a file.
+  std::string networkProblem() const override {
+    return readFile(runnerPath(holderPid(), layout::kNetworkProblem)).value_or("");
+  }
 
   int programPid() const override {
     const int program = containerProgramOf(holderPid());
@@ -134,20 +130,6 @@ class ContainerTree final : public ProcessTree {
 
  private:
   int holderPid() const { return holder_->programPid(); }
-
-  // The runner outlives supervisors, so it leaves its report in a file.
-  void checkNetworkSoon() {
-    if (spec_.container->host_network) return;
-    network_check_ = host_.loop.after(kNetworkCheckEvery, [this] {
-      checkNetworkSoon();
-      if (runnerOf(holderPid()) == 0) return;
-      const std::string problem =
-          readFile(runnerPath(holderPid(), layout::kNetworkProblem)).value_or("");
-      if (std::exchange(network_problem_, problem) == problem) return;
-      sink_(problem.empty() ? on::Note{protocol::EventKind::kHealthy, "its network is stable again"}
-                            : on::Note{protocol::EventKind::kLost, problem});
-    });
-  }
 
   // Docker runs an image's check only after its first interval.
   Millis firstProbeAge() const {
@@ -192,8 +174,6 @@ class ContainerTree final : public ProcessTree {
   const protocol::GenerationSpec& spec_;
   const std::unique_ptr<ProcessTree> holder_;
   const EventSink sink_;
-  std::string network_problem_;
-  Timer network_check_;
 };
 
 }  // namespace

@@ -62,7 +62,7 @@ class ProcessTree {
   virtual void aim(ProbeTarget& /*target*/) const {}
   // Why clients could not reach a program that has passed its probe; empty if they could.
   virtual std::string whyUnreachable() const { return {}; }
-  // Empty unless a helper of its network keeps ending. Each change sends a Note.
+  // Empty unless a helper of its network keeps ending.
   virtual std::string networkProblem() const { return {}; }
 
   // The main process, or the one that it stands for.
