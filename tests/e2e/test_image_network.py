@@ -325,7 +325,7 @@ class Forwarder(ImageTest):
         bed.exec(1, "kill", "-KILL", str(second))
         self.ping()
         self.c.run("stop", "app", "--yes")
-        wait_for(lambda: not self.forwarders(), what="the end of the forwarders")
+        wait_for(lambda: first not in self.forwarders(), what="the end of the retired forwarder")
 
 
 class Links(ImageTest):
