@@ -37,6 +37,7 @@ class Start(ImageTest):
         self.assertEqual(self.inside("files", "stat -c %h /one /two /twin; id -un; id -gn; cat /a/b*/file;"
                                               "(echo >'/a/b c/new') 2>/dev/null || echo refused"),
                          ["1", "2", "2", "files", "files", "below", "refused"])
+        self.assertEqual(self.inside("files", "ls /.dockerenv; readlink /etc/mtab"), ["/.dockerenv", "/proc/mounts"])
         self.c.run("verify", "files")
 
     def test_privileges_need_a_key_and_ping_needs_none(self) -> None:

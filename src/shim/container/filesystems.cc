@@ -47,6 +47,17 @@ Result<void> addAccount(const char* path, const std::string& name, uint32_t id,
   return file.error().code == Code::kNoSpace ? fail(file.error()) : Result<void>();
 }
 
+// Programs look for /.dockerenv to learn that they are in a container. An image that was exported
+// from a container may have an empty /etc/mtab. One that has no place for either runs without.
+Result<void> addFilesOfDocker() {
+  ::mknod("/.dockerenv", S_IFREG | 0755, 0);
+  ::mkdir("/etc", 0755);
+  ::unlink("/etc/mtab");
+  if (::symlink("/proc/mounts", "/etc/mtab") != 0 && errno == ENOSPC)
+    return failErrno(errno, "/etc/mtab");
+  return {};
+}
+
 // The paths are relative, because a comma or a colon would end them.
 Result<void> mountOverlay(const std::string& image_root, const std::string& dir) {
   struct stat top {};
@@ -149,7 +160,8 @@ Result<void> mountContainerRoot(const ContainerOrder& order, const std::string& 
       ::mount("tmpfs", layout::kPrivateMount, "tmpfs", MS_NOSUID, "mode=700,size=64m") != 0)
     return failErrno(errno, "cannot create a mount namespace");
   CCTL_CHECK(makeDirs(layout::kRootfs));
-  return mountOverlay(order.image_root, dir);
+  CCTL_CHECK(mountOverlay(order.image_root, dir));
+  return insideImage(addFilesOfDocker);
 }
 
 Result<User> findContainerUser(const ContainerOrder& order) {
