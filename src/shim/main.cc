@@ -13,6 +13,7 @@
 #include "base/version.h"
 #include "model/core/host_paths.h"
 #include "shim/container/holder.h"
+#include "shim/container/network_trial.h"
 #include "shim/control/control_client.h"
 #include "shim/control/relay.h"
 #include "shim/daemon.h"
@@ -21,6 +22,7 @@
 #include "shim/install/identity.h"
 #include "shim/install/install.h"
 #include "shim/launch/keeper.h"
+#include "shim/links/forwarder_process.h"
 #include "shim/nat/host_setup.h"
 #include "shim/os/spawn.h"
 
@@ -252,19 +254,30 @@ Result<int> runKeepRun(Arguments&) {
 // Its argument only shows in `ps` whose container it is.
 Result<int> runHold(Arguments&) { return runHolder(); }
 
-// --root only shows in `ps` whose forwarder it is.
 Result<int> runForward(Arguments& arguments) {
   CCTL_TRY(Fd control, takeFd(arguments, "--control-fd"));
-  CCTL_CHECK(takeRoot(arguments));
+  CCTL_TRY(const std::string root, takeRoot(arguments));
   std::string digest = arguments.take("--digest");
   CCTL_CHECK(nothingElse(arguments));
   if (!control) return fail(Code::kUsage, "only the shim itself starts `forward`");
-  return runForwarder(std::move(control), std::move(digest)).map([] { return 0; });
+  CCTL_TRY(Fd for_runners, listenForRunners(root));
+  return runForwarder(std::move(control), std::move(for_runners), std::move(digest)).map([] {
+    return 0;
+  });
 }
 
 Result<int> runNat(Arguments& arguments) {
   CCTL_CHECK(nothingElse(arguments));
   return setUpNat().map([](const NatState&) { return 0; });
+}
+
+Result<int> runTryNetwork(Arguments& arguments) {
+  const std::string address = arguments.take("--address");
+  const std::string port_text = arguments.take("--port");
+  CCTL_CHECK(nothingElse(arguments));
+  int port = 0;
+  std::from_chars(port_text.data(), port_text.data() + port_text.size(), port);
+  return tryNetwork(address, port).map([] { return 0; });
 }
 
 Result<int> runVersion(Arguments&) {
@@ -290,6 +303,7 @@ int dispatch(int argc, char** argv) {
                                                                 {"start", runStart},
                                                                 {"supervise", runSupervisor},
                                                                 {"stop-with-host", runStopWithHost},
+                                                                {"try-network", runTryNetwork},
                                                                 {"uninstall", runUninstall},
                                                                 {"version", runVersion}};
   const auto command = argc > 1 ? kCommands.find(argv[1]) : kCommands.end();

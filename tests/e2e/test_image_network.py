@@ -6,10 +6,12 @@ import shutil
 import socket
 import subprocess
 import unittest
+from pathlib import Path
 
 import images
 from harness import wait_for
 from images import Image, programs
+from serve_harness import Master
 from test_images import ImageTest
 
 # Answers every query for an IPv4 address with the bytes of its second argument.
@@ -113,6 +115,22 @@ class Nat(NatTest):
         self.assertEqual(bed.exec(1, "cat /proc/sys/net/ipv4/conf/eth0/forwarding").stdout, "0\n")
 
 
+class Trial(NatTest):
+    def test_doctor_finds_a_rule_that_stops_only_containers(self) -> None:
+        self.manifest("app")
+        self.deploy("app", images.shell())
+        self.assertNotIn("container", self.c.run("doctor", check=None).stdout)
+        self.c.bed.exec(1, "nft", "table ip own { chain out { type filter hook forward priority 0; drop; }; }")
+        self.assertRegex(" ".join(self.c.run("doctor", check=None).stdout.split()),
+                         f"a container cannot connect .*{self.c.bed.addr(2)}:22")
+
+    def test_the_trial_fails_without_a_resolver(self) -> None:
+        self.c.run("bootstrap")
+        done = self.c.bed.exec(1, "/opt/clusterctl/shim/current try-network", check=False)
+        self.assertEqual(done.returncode, 1)
+        self.assertIn("its resolver failed", done.stderr)
+
+
 class Ufw(NatTest):
     def test_outbound_traffic_passes_and_a_published_port_obeys(self) -> None:
         bed = self.c.bed
@@ -159,6 +177,9 @@ class Firewalld(NatTest):
 
         trusted = "firewall-cmd --permanent --zone trusted --list-interfaces"
         self.assertIn("cctl", bed.exec(1, trusted).stdout)
+        bed.exec(1, "firewall-cmd --permanent --zone trusted --remove-interface cctl+ && firewall-cmd --reload")
+        wait_for(lambda: "cctl" in bed.exec(1, trusted).stdout, seconds=120, what="the restored entry")
+        self.assertIn("SSH-", self.connects("web", bed.addr(2), 22))
         self.c.run("unbootstrap", "host1", "--yes")
         self.assertNotIn("cctl", bed.exec(1, trusted).stdout + self.ruleset())
 
@@ -229,6 +250,82 @@ table inet clusterctl {
         # The recipe drops packets to this closed port, so a refusal shows that they pass.
         bed.exec(1, "nft", f"add rule inet clusterctl input {advice}")
         self.assertIn("refused", self.connects("web", "host.docker.internal", 23))
+
+
+class NewAddress(ImageTest):
+    def test_a_container_keeps_its_address_until_it_is_replaced(self) -> None:
+        def published() -> str:
+            [endpoint] = self.c.endpoints("web")
+            self.c.bed.exec(1, "bash", "-c", f": </dev/tcp/{endpoint['address']}/{endpoint['ports']['main']}")
+            return str(endpoint["address"])
+
+        old, new = self.c.bed.addr(1), "10.99.0.1"
+        self.manifest("web", ports={"main": {"inside": 80}})
+        self.deploy("web", images.nginx("1"))
+        self.c.bed.exec(1, f"ip address add {new}/24 dev eth0")
+        settings = Path(self.c.inventory, "cluster.yaml")
+        settings.write_text(settings.read_text().replace(f"address: {old}", f"address: {old}, advertise: {new}"))
+        self.c.run("sync")
+        self.assertEqual(published(), old)
+        for command in "start", "restart":
+            self.c.run(command, "web")
+            published()
+        self.c.run("apply", "--yes")
+        self.assertEqual(published(), new)
+
+
+class Helpers(ImageTest):
+    def test_a_helper_that_keeps_dying_is_a_problem(self) -> None:
+        def child_of(parent: object) -> str:
+            return str(self.c.bed.exec(1, f"pgrep -P {parent} -x container", check=False).stdout.strip())
+
+        def is_reported() -> bool:
+            return "the resolver keeps ending" in json.dumps(master.get("problems"))
+
+        self.manifest("app")
+        self.deploy("app", images.shell())
+        master = self.enterContext(Master(self.c))
+        runner, killed = child_of(self.pids("app")["app/0"]), {""}
+        for _ in range(3):
+            self.assertFalse(is_reported())
+            [resolver] = wait_for(lambda: {child_of(runner)} - killed, what="another resolver")
+            self.c.bed.exec(1, "kill", "-KILL", resolver)
+            killed.add(resolver)
+        wait_for(is_reported, what="the problem")
+        self.assertIn("the resolver keeps ending", self.c.run("doctor", check=None).stdout)
+        self.c.run("restart", "app")
+        wait_for(lambda: not is_reported(), what="the end of the problem")
+
+
+class Forwarder(ImageTest):
+    def forwarders(self) -> list[int]:
+        return list(self.c.processes(1, "^clusterctl-shim forward"))
+
+    def ping(self) -> None:
+        self.c.run("run", "--inside", "app", "--", "bash", "-ec",
+                   "exec 3<>/dev/tcp/db/6379; echo PING >&3; read -t 60 line <&3; [[ $line = +PONG* ]]")
+
+    def test_each_forwarder_serves_a_containers_links_itself(self) -> None:
+        bed = self.c.bed
+        self.manifest("db", ports={"main": {"inside": 6379}}, stateful=False)
+        self.deploy("db", images.redis())
+        self.manifest("app", connect={"db": "db"}, run=["bash", "-c", f"exec 3<>/dev/tcp/db/6379; {images.IDLE}"])
+        self.deploy("app", images.shell())
+        wait_for(lambda: "app/0" in self.c.run("clients", "db").stdout, what="the client")
+        self.assertEqual(bed.exec(1, "ss -Htn dst 127.0.0.1").stdout, "")
+
+        # A shim with another digest retires the forwarder, which keeps the program's connection.
+        [first] = self.forwarders()
+        bed.exec(1, "cp /opt/clusterctl/shim/current /opt/next && echo >>/opt/next && "
+                    "/opt/next install --root /opt/clusterctl --cluster demo --host host1")
+        [second] = wait_for(lambda: set(self.forwarders()) - {first}, what="the next forwarder")
+        wait_for(lambda: f"pid={first}," not in bed.exec(1, "ss -Htlp").stdout, what="the retirement")
+        self.ping()
+        self.assertIn(first, self.forwarders())
+        bed.exec(1, "kill", "-KILL", str(second))
+        self.ping()
+        self.c.run("stop", "app", "--yes")
+        wait_for(lambda: first not in self.forwarders(), what="the end of the retired forwarder")
 
 
 class Links(ImageTest):

@@ -5,6 +5,7 @@
 
 #include <csignal>
 
+#include "base/file.h"
 #include "model/render/links.h"
 #include "protocol/generation_spec.h"
 #include "shim/container/layout.h"
@@ -111,6 +112,11 @@ class ContainerTree final : public ProcessTree {
   // The images of databases first run a server without TCP, which passes an exec probe.
   std::string whyUnreachable() const override {
     return whyNotUp(spec_.ready.kind == protocol::ProbeKind::kNone ? kLeastProgramAge : Millis(0));
+  }
+
+  // The runner outlives supervisors, so it leaves its report in a file.
+  std::string networkProblem() const override {
+    return readFile(runnerPath(holderPid(), layout::kNetworkProblem)).value_or("");
   }
 
   int programPid() const override {
