@@ -293,6 +293,7 @@ Verdict judge(const Inventory& inventory, const protocol::VerifyItem& item) {
     for (const std::string& problem : item.problems) text += (text.empty() ? "" : "; ") + problem;
     return {false, text};
   }
+  if (item.digest.empty() && item.version == kSystemVersion) return {true, "has no release"};
   if (item.digest.empty()) return {false, "is not installed there any more: deploy it again"};
   const Version version(item.version);
   const auto local =
