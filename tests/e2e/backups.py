@@ -36,7 +36,7 @@ class BackupCluster(Cluster):
         self.write("cluster.yaml", f"{self.without_backups}backups: {json.dumps(settings)}\n")
 
     def environment(self):
-        return {**super().environment(), "RESTIC_PASSWORD": self.password, "DB_PASSWORD": "database-password"}
+        return {**super().environment(), "RESTIC_PASSWORD": self.password, "DB_PASSWORD": "database'password"}
 
     def text(self, *args, check=0):
         done = self.run(*args, check=check, timeout=400)
