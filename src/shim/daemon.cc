@@ -24,6 +24,7 @@
 #include "shim/persist/lost_state.h"
 #include "shim/persist/permissions.h"
 #include "shim/records/client_sources.h"
+#include "shim/releases/default_user.h"
 
 namespace cctl::shim {
 namespace {
@@ -230,6 +231,7 @@ Result<std::unique_ptr<Daemon>> Daemon::open(const std::string& root, SharedFds 
   ::umask(022);
   fillStandardFiles();
   CCTL_TRY(Identity identity, loadIdentity(root));
+  setDefaultUser(identity.default_user);
   // kError, because only exit status 1 tells the anchor not to start another supervisor.
   if (const auto known = checkStateFormat(paths::stateFile(root)); !known)
     return fail(Code::kError, "{}", known.error().message);

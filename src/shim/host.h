@@ -4,6 +4,7 @@
 #include <functional>
 #include <string>
 
+#include <set>
 #include "base/clock.h"
 #include "protocol/instances.h"
 #include "protocol/messages.h"
@@ -29,6 +30,10 @@ struct Identity {
   std::string host;
   std::string advertise;  // may be empty
   bool boot_hook = false;
+  // The login whose shim this was before it became root.
+  std::string default_user{};
+  // Set until that change is complete: the built-in services that it has stopped.
+  std::optional<std::set<std::string>> stopped_for_root{};
 };
 
 // References to what the daemon owns; all outlive every part that is given this.

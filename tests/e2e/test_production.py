@@ -56,6 +56,8 @@ class RootShimTest(NetworkCase):
         pids = self.pids()
         self.change_to_root()
         self.assertEqual((self.pids(), self.crontab()), (pids, ""))
+        self.assertTrue(c.json("plan")["empty"])
+        self.assertIn("has no release", c.run("verify", "-v").stdout)
 
         c.bed.exec(1, f"kill -9 {pids[1]}")
         wait_for(lambda: c.run("logs", "app").stdout.count("runs as deploy") == 2, what="the restart")
@@ -64,6 +66,9 @@ class RootShimTest(NetworkCase):
         c.run("deploy", "db")
         self.assertEqual(c.run("run", "db", "--", "cat", "rows").stdout, "orders\n")
         self.assertIn("host1", self.greeting(1, self.link_port()))
+        c.run("rollback", "db")
+        self.assertEqual(c.run("run", "--inside", "db", "--", "sh", "-c", "id -un; cat rows").stdout,
+                         "deploy\norders\n")
 
     @full_only
     def test_with_masters_a_proxy_and_a_reboot(self):
@@ -75,7 +80,13 @@ class RootShimTest(NetworkCase):
         c.run("apply", "--yes", "--set", "web=1")
         c.run("serve", "--install")
         pids = self.pids()
-        self.change_to_root()
+        c.edit("../cluster", "become: none", "become: sudo")
+        c.bed.exec(2, "mount --bind /bin/false /usr/sbin/haproxy")
+        self.assertIn("was left without root", c.run("bootstrap", check=2).stdout)
+        self.assertIn("is incomplete", c.run("doctor", check=None).stdout)
+        c.bed.exec(2, "umount /usr/sbin/haproxy")
+        c.run("bootstrap")
+        self.assertNotIn("Permission denied", c.run("events").stdout)
         c.run("sync")
         wait_for(lambda: not c.json("status", check=None)["problems"], what="the end of all problems")
         self.assertEqual(self.pids(), pids)

@@ -101,9 +101,11 @@ std::map<HostName, std::string> makeShimsRoot(
     ops::Fleet& fleet, std::map<HostName, Result<ops::HostConnection*>>& results, bool dry_run) {
   std::map<HostName, std::string> texts;
   std::optional<HostName> failed;
+  for (const auto& [host, result] : results)
+    if (!result) failed = host;
   for (auto& [host, result] : results) {
     if (!result || !fleet.lacksRoot(**result)) continue;
-    texts[host] = fmt::format("{} as root; its instances stay {}'s until they are replaced",
+    texts[host] = fmt::format("{} as root; services without `user` still run as {}",
                               dry_run ? "would run" : "now runs", (*result)->hello.user);
     if (dry_run) continue;
     if (failed) {
@@ -125,6 +127,11 @@ Result<int> runBootstrap(Context& context, const std::vector<std::string>& names
   fleet->begin(hosts, ops::Need::kPlaced);
   auto results = fleet->awaitAll(hosts);
   const auto made_root = makeShimsRoot(*fleet, results, dry_run);
+  if (!made_root.empty())
+    context.progress().warning(
+        "",
+        "with a root shim, backups over SFTP need root's SSH key, and a service with its own user "
+        "must be able to pass through the directories above `root` (chmod o+x); see docs/hosts.md");
   Json list = Json::array();
   Table table({"HOST", "SHIM", "ROOT", "DETAIL"});
   size_t good = 0;

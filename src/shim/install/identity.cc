@@ -34,16 +34,23 @@ Result<Identity> loadIdentity(const std::string& root) {
   identity.advertise = textOf(*json, "advertise");
   const auto hook = json->find("boot_hook");
   identity.boot_hook = hook != json->end() && hook->is_boolean() && hook->get<bool>();
+  identity.default_user = textOf(*json, "default_user");
+  if (const auto stopped = json->find("stopped_for_root"); stopped != json->end()) {
+    identity.stopped_for_root.emplace();
+    for (const Json& name : *stopped)
+      if (name.is_string()) identity.stopped_for_root->insert(name.get<std::string>());
+  }
   return identity;
 }
 
 Result<void> saveIdentity(const std::string& root, const Identity& identity) {
-  return writeSealed(paths::clusterFile(root), "identity",
-                     Json{{"cluster", identity.cluster},
-                          {"host", identity.host},
-                          {"advertise", identity.advertise},
-                          {"boot_hook", identity.boot_hook}},
-                     Sync::kYes, 0644);
+  Json json{{"cluster", identity.cluster},
+            {"host", identity.host},
+            {"advertise", identity.advertise},
+            {"boot_hook", identity.boot_hook}};
+  if (!identity.default_user.empty()) json["default_user"] = identity.default_user;
+  if (identity.stopped_for_root) json["stopped_for_root"] = *identity.stopped_for_root;
+  return writeSealed(paths::clusterFile(root), "identity", json, Sync::kYes, 0644);
 }
 
 std::set<unsigned> loadOperators(const std::string& root) {

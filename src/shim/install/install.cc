@@ -305,7 +305,9 @@ Result<Placed> place(const InstallRequest& request) {
   // One that cannot be put back is missing still.
   const bool has_hook =
       placed.hook.kind != BootHook::Kind::kNone || (request.boot_hook && known && known->boot_hook);
-  const Identity identity{request.cluster, request.host, request.advertise, has_hook};
+  Identity identity = known.value_or(Identity{request.cluster, request.host, {}});
+  identity.advertise = request.advertise;
+  identity.boot_hook = has_hook;
   placed.identity_changed =
       !known || known->advertise != identity.advertise || known->boot_hook != identity.boot_hook;
   if (placed.identity_changed) CCTL_CHECK(saveIdentity(request.root, identity));
@@ -375,9 +377,8 @@ Result<InstallOutcome> install(const InstallRequest& request) {
       currentBuild(request.root), buildOf(request.root, runningShimFacts(request.root), kLockLeft));
   if (installed > thisBuild()) return leaveNewer(request, installed);
   CCTL_CHECK(checkStateFormat(paths::stateFile(request.root)));
-  const std::optional<User> login = rootlessOwner(request.root);
-  if (login) {
-    CCTL_CHECK(removeRootlessBootHook(request.root, request.cluster));
+  if (const std::optional<User> login = rootlessOwner(request.root)) {
+    CCTL_CHECK(beginChangeToRoot(request.root, *login));
     CCTL_CHECK(takeDown(request.root, false, kUpgrade));
     CCTL_CHECK(passShimToRoot(request.root, *login));
   }
@@ -390,17 +391,17 @@ Result<InstallOutcome> install(const InstallRequest& request) {
   outcome.reason = placed.hook.reason;
   if (request.boot_hook) outcome.boot_hook_problem = placed.hook.reason;
   const bool systemd = placed.hook.kind == BootHook::Kind::kSystemd;
-  if (runningShim(request.root) != 0 && !login) {
+  if (runningShim(request.root) != 0) {
     const auto hello = greet(request.root);
-    if (hello && hello->digest == placed.digest && !placed.identity_changed) return outcome;
+    const bool stays = hello && hello->digest == placed.digest && !placed.identity_changed;
     outcome.action = hello && hello->digest == placed.digest ? InstallOutcome::Action::kUnchanged
                                                              : InstallOutcome::Action::kUpgraded;
-    CCTL_CHECK(handOver(request, placed.digest, systemd));
-    return outcome;
+    if (!stays) CCTL_CHECK(handOver(request, placed.digest, systemd));
+  } else {
+    outcome.action = InstallOutcome::Action::kStarted;
+    CCTL_CHECK(bringUp(request, systemd));
   }
-  outcome.action = InstallOutcome::Action::kStarted;
-  CCTL_CHECK(bringUp(request, systemd));
-  if (login) CCTL_CHECK(restartBuiltInServices(request.root));
+  CCTL_CHECK(finishChangeToRoot(request.root));
   return outcome;
 }
 
@@ -468,6 +469,7 @@ std::string brokenLink(const std::string& root, const std::string& digest) {
   }
   if (!holds(binary, digest)) return binary + " is damaged";
   const auto identity = loadIdentity(root);
+  if (identity && identity->stopped_for_root) return "the change to a root shim is incomplete";
   if (identity) return identity->boot_hook ? lostBootFile(identity->cluster) : "";
   return identity.error().code == Code::kNotFound ? paths::clusterFile(root) + " is missing"
                                                   : identity.error().message;

@@ -6,26 +6,24 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include <charconv>
+#include <csignal>
 
 #include "base/file.h"
 #include "model/core/host_paths.h"
-#include "model/core/route.h"
 #include "protocol/forwarder.h"
 #include "protocol/messages.h"
 #include "shim/control/control_client.h"
-#include "shim/data/entries.h"
 #include "shim/forward/message_channel.h"
 #include "shim/install/boot_hook.h"
+#include "shim/install/identity.h"
 #include "shim/links/forwarder_process.h"
 #include "shim/logs/log_file.h"
-#include "shim/releases/generation_files.h"
-#include "shim/storage/record.h"
+#include "shim/releases/default_user.h"
 
 namespace cctl::shim {
 namespace {
 
-constexpr Millis kForwarderAnswerTime{10'000};
+constexpr Millis kLocalAnswerTime{10'000};
 constexpr Millis kBuiltInRestartTime{300'000};
 
 std::optional<User> loginThatOwns(const std::string& path) {
@@ -48,9 +46,18 @@ Result<void> actAs(const User& login, const std::function<Result<void>()>& work)
   return result;
 }
 
-bool isBuiltInService(const std::string& name) {
-  return name == kIngressService || name == "clusterctl-master";
+Result<std::vector<protocol::InstanceStatus>> builtInInstances(const std::string& root) {
+  std::vector<protocol::InstanceStatus> all;
+  const auto add = [&](const std::string& item) {
+    const auto one = protocol::decodeReply<protocol::InstanceStatus>(item);
+    if (one && isBuiltInService(one->service) && one->current) all.push_back(*one);
+  };
+  CCTL_CHECK(askShim(root, protocol::encodeRequest(protocol::StatusRequest{}),
+                     Deadline::in(kLocalAnswerTime), add));
+  return all;
 }
+
+protocol::Caller callerForRoot() { return {"bootstrap", "the shim becomes root", 0}; }
 
 // `below` is the path in ROOT, and begins with a slash.
 Result<void> passTreeToRoot(const std::string& root, const std::string& below, uid_t login) {
@@ -78,20 +85,6 @@ Result<void> passTreeToRoot(const std::string& root, const std::string& below, u
   return {};
 }
 
-// Otherwise its next restart would be as root, which some programs refuse and no deploy has tried.
-Result<void> keepUserOfGenerations(const std::string& root, const protocol::InstanceRef& ref,
-                                   const User& login) {
-  for (const std::string& name : entriesAt(paths::generationsDir(root, ref.service, ref.index))) {
-    int number = 0;
-    std::from_chars(name.data(), name.data() + name.size(), number);
-    Result<protocol::GenerationSpec> spec = readGeneration(root, ref, number);
-    if (!spec || !spec->user.empty()) continue;  // one without a spec never starts
-    spec->user = login.name;
-    CCTL_CHECK(rewriteConfig(root, *spec));
-  }
-  return {};
-}
-
 // They obey only their own user. Each frees its ports, and ends with its last connection.
 Result<void> retireForwarders(const std::string& root) {
   SystemClock clock;
@@ -106,7 +99,7 @@ Result<void> retireForwarders(const std::string& root) {
         [&] { is_done = true; });
     channel.send(protocol::RetireMessage{});
     channel.send(protocol::SurveyMessage{});
-    const Deadline deadline = Deadline::in(kForwarderAnswerTime);
+    const Deadline deadline = Deadline::in(kLocalAnswerTime);
     while (!is_done && channel.awaitInput(deadline)) {
     }
     if (!is_done && deadline.passed())
@@ -127,13 +120,31 @@ Result<void> removeRootlessBootHook(const std::string& root, const std::string& 
   return login ? actAs(*login, [&] { return removeBootHook(root, cluster); }) : Result<void>();
 }
 
+Result<void> beginChangeToRoot(const std::string& root, const User& login) {
+  // An interrupted client must not leave the host without a shim. No child inherits a handler.
+  for (const int number : {SIGHUP, SIGINT, SIGTERM}) std::ignore = std::signal(number, [](int) {});
+  CCTL_TRY(Identity identity, loadIdentity(root));
+  auto running = builtInInstances(root).value_or(std::vector<protocol::InstanceStatus>());
+  std::erase_if(running, [](const auto& one) { return one.pid == 0; });
+  identity.default_user = login.name;
+  if (!identity.stopped_for_root) identity.stopped_for_root.emplace();
+  for (const protocol::InstanceStatus& one : running)
+    identity.stopped_for_root->insert(one.service);
+  CCTL_CHECK(saveIdentity(root, identity));
+  CCTL_CHECK(removeRootlessBootHook(root, identity.cluster));
+  for (const protocol::InstanceStatus& one : running) {
+    const protocol::StopRequest request{.instance = {one.service, one.index},
+                                        .caller = callerForRoot()};
+    CCTL_CHECK(ask<protocol::StopReply>(root, request, Deadline::in(kBuiltInRestartTime)));
+  }
+  return {};
+}
+
 Result<void> passShimToRoot(const std::string& root, const User& login) {
   CCTL_TRY(const Fd lock, openFile(paths::shimLock(root), O_RDWR | O_CREAT, 0600));
   if (::flock(lock.get(), LOCK_EX | LOCK_NB) != 0)
     return fail(Code::kFailed, "the shim of {} was started again meanwhile; repeat the command",
                 login.name);
-  for (const protocol::InstanceRef& ref : instancesOnDisk(root))
-    if (!isBuiltInService(ref.service)) CCTL_CHECK(keepUserOfGenerations(root, ref, login));
   CCTL_CHECK(passTreeToRoot(root, "", login.uid));
   if (::syncfs(lock.get()) != 0) return failErrno(errno, root);
   CCTL_CHECK(actAs(login, [&] { return retireForwarders(root); }));
@@ -142,24 +153,21 @@ Result<void> passShimToRoot(const std::string& root, const User& login) {
   return {};
 }
 
-Result<void> restartBuiltInServices(const std::string& root) {
-  const Deadline deadline = Deadline::in(kBuiltInRestartTime);
-  std::vector<protocol::InstanceRef> running;
-  CCTL_CHECK(askShim(root, protocol::encodeRequest(protocol::StatusRequest{}), deadline,
-                     [&](const std::string& item) {
-                       const auto one = protocol::decodeReply<protocol::InstanceStatus>(item);
-                       if (one && isBuiltInService(one->service) && one->current && one->pid != 0)
-                         running.push_back({one->service, one->index});
-                     }));
-  for (const protocol::InstanceRef& one : running) {
-    const protocol::RestartRequest request{
-        one, {"bootstrap", "the shim is root now", 0}, std::nullopt};
-    CCTL_TRY(const auto reply, ask<protocol::StartReply>(root, request, deadline));
+Result<void> finishChangeToRoot(const std::string& root) {
+  CCTL_TRY(Identity identity, loadIdentity(root));
+  const auto stopped = std::exchange(identity.stopped_for_root, std::nullopt);
+  if (!stopped) return {};
+  CCTL_TRY(const auto instances, builtInInstances(root));
+  for (const protocol::InstanceStatus& one : instances) {
+    if (one.pid == 0 && !stopped->contains(one.service)) continue;
+    const protocol::RestartRequest request{{one.service, one.index}, callerForRoot(), std::nullopt};
+    CCTL_TRY(const auto reply,
+             ask<protocol::StartReply>(root, request, Deadline::in(kBuiltInRestartTime)));
     if (reply.state != protocol::InstanceState::kReady)
       return fail(Code::kFailed, "the shim is root now, but {} did not start again: {}",
                   one.service, reply.problem);
   }
-  return {};
+  return saveIdentity(root, identity);
 }
 
 }  // namespace cctl::shim

@@ -14,11 +14,13 @@ std::optional<User> rootlessOwner(const std::string& root);
 [[nodiscard]] Result<void> removeRootlessBootHook(const std::string& root,
                                                   const std::string& cluster);
 
-// Gives the shim's files to root, while no shim runs. Each generation keeps the login as its user,
-// with its data and its process. It can be repeated: rootlessOwner() changes last.
-[[nodiscard]] Result<void> passShimToRoot(const std::string& root, const User& login);
+// The steps that make it a root shim. Each can be repeated.
 
-// Once the root shim runs. The proxy and the master use its private files, so they become root too.
-[[nodiscard]] Result<void> restartBuiltInServices(const std::string& root);
+// Records the change, removes the login's boot hook, and stops the built-in services.
+[[nodiscard]] Result<void> beginChangeToRoot(const std::string& root, const User& login);
+// Gives the shim's files to root, while no shim runs. rootlessOwner() changes last.
+[[nodiscard]] Result<void> passShimToRoot(const std::string& root, const User& login);
+// Starts the built-in services under the root shim. It does nothing unless a change has begun.
+[[nodiscard]] Result<void> finishChangeToRoot(const std::string& root);
 
 }  // namespace cctl::shim

@@ -22,6 +22,7 @@
 #include "shim/data/volumes_mark.h"
 #include "shim/links/link_rules.h"
 #include "shim/os/spawn.h"
+#include "shim/releases/default_user.h"
 #include "shim/releases/release_manifest.h"
 #include "shim/storage/owners.h"
 
@@ -377,9 +378,9 @@ Result<void> checkSpec(const GenerationSpec& spec) {
 }
 
 Result<std::optional<User>> userOf(const GenerationSpec& spec) {
-  if (spec.user.empty() || spec.container) return std::nullopt;
+  if (userNameOf(spec).empty() || spec.container) return std::nullopt;
   CCTL_CHECK(ensureAutoAccount(spec.user));
-  CCTL_TRY(User user, lookUpUser(spec.user));
+  CCTL_TRY(User user, lookUpUser(userNameOf(spec)));
   if (::geteuid() == 0) return user;
   if (user.uid == ::geteuid()) return std::nullopt;
   return fail(Code::kRefused,

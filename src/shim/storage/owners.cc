@@ -12,6 +12,7 @@
 #include "model/core/host_paths.h"
 #include "shim/container/image_user.h"
 #include "shim/data/entries.h"
+#include "shim/releases/default_user.h"
 #include "shim/storage/owner_rules.h"
 
 namespace cctl::shim {
@@ -117,7 +118,7 @@ Result<void> passPlace(const std::string& root, const InstanceRef& ref, const St
 // It only spares the next start some work, so a full disk is no reason to fail.
 void noteUser(const std::string& root, const GenerationSpec& spec, uint32_t uid) {
   std::ignore = editStorageRecord(root, {spec.service, spec.index}, [&](StorageRecord& record) {
-    record.user = spec.user;
+    record.user = userNameOf(spec);
     record.uid = uid;
     record.is_root = uid == 0;
     record.imported.clear();
@@ -174,9 +175,9 @@ bool mayNeedNewOwners(const StorageRecord& record, const GenerationSpec& spec, b
   if (!spec.container) {
     const StoragePlace& data = record.places.front();
     if (!data.former_owners.empty()) return true;
-    if (record.is_root || !record.user.empty()) return record.user != spec.user;
+    if (record.is_root || !record.user.empty()) return record.user != userNameOf(spec);
     // Root is about to write into the directory of another user, which must be noted.
-    return spec.user.empty() && ownerOfDir(data.path).value_or(OwnerIds()).uid != 0;
+    return userNameOf(spec).empty() && ownerOfDir(data.path).value_or(OwnerIds()).uid != 0;
   }
   return std::ranges::any_of(record.places, [&](const StoragePlace& place) {
     return place.in_use && !place.inside.empty() && (!is_restart || !place.former_owners.empty());
