@@ -154,11 +154,13 @@ class ForwarderTest(Linked):
         for line in r"Uid:(\t65534){4}", r"Groups:\s*", r"CapPrm:\t0+", r"NoNewPrivs:\t1":
             self.assertRegex(status, f"(?m)^{line}$")
 
+        cut = self.greeted(port)
         self.send_signal("STOP", [first])
         queued = self.dial(port)
         self.await_link("app", problem="the forwarder does not answer")
         self.assertIn("1 client now; could not be asked: host1", c.run("clients", "app-db", check=4).stdout)
         self.send_signal("KILL", [first])
+        self.assertRaises(ConnectionResetError, cut.recv, 1)
         self.assertEqual(queued.recv(5), b"host1")
         self.assertIn("the forwarder ended", c.run("events").stdout)
 

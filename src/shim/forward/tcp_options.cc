@@ -32,6 +32,11 @@ void resetOnClose(const Fd& socket) {
   ::setsockopt(socket.get(), SOL_SOCKET, SO_LINGER, &at_once, sizeof at_once);
 }
 
+void deliverOnClose(const Fd& socket) {
+  const linger off{0, 0};
+  ::setsockopt(socket.get(), SOL_SOCKET, SO_LINGER, &off, sizeof off);
+}
+
 int pendingError(const Fd& socket) {
   int error = 0;
   socklen_t size = sizeof error;

@@ -19,6 +19,7 @@ void keepAlive(const Fd& socket, const Keepalive& keepalive);
 void sendWithoutDelay(const Fd& socket);
 // Closing the socket will send RST instead of FIN.
 void resetOnClose(const Fd& socket);
+void deliverOnClose(const Fd& socket);  // undoes that
 int pendingError(const Fd& socket);
 // Whether the peer has stopped acknowledging data or window probes. Keepalive covers only a
 // connection without unacknowledged data.

@@ -23,6 +23,7 @@ Tunnel::Tunnel(EventLoop& loop, std::span<char> scratch, Fd client, ClientOrigin
       server_{std::move(upstream.socket)},
       backend_(std::move(upstream.backend)),
       on_end_(std::move(on_end)) {
+  resetBoth();  // in case this process is killed
   watch(client_);
   watch(server_);
   if (!client_.watch || !server_.watch) resume_ = loop_.after(Millis(0), [this] { abort(); });
@@ -77,6 +78,7 @@ bool Tunnel::copy(Side& from, Side& to) {
     }
     if (got == 0) {
       from.ended = true;
+      deliverOnClose(to.socket);
       // A failed socket also reads as ended, once its error has been reported.
       return aborted_ || to.ended || ::shutdown(to.socket.get(), SHUT_WR) == 0;
     }
