@@ -345,6 +345,10 @@ class Links(ImageTest):
         self.await_log("sink", "received")
         self.assertIn("received 16000000", self.c.run("logs", "sink").stdout)
 
+        self.c.run("stop", "sink", "--yes")
+        lost = self.c.run("run", "source", "--", "bash", "-c", "echo lost >/dev/tcp/sink/7000")
+        self.assertIn("NOT delivered", lost.stderr)
+
     def test_a_link_reuses_the_ports_of_closed_connections(self) -> None:
         server = ("import contextlib, socket\nserver = socket.create_server(('', 7001))\nwhile True:\n"
                   " with server.accept()[0] as one, contextlib.suppress(OSError): one.send(b'hi\\n'); one.recv(1)")

@@ -9,6 +9,9 @@
 #include <csignal>
 #include <set>
 
+#include <charconv>
+#include "base/file.h"
+#include "base/split.h"
 #include "protocol/forwarder.h"
 #include "shim/container/layout.h"
 #include "shim/container/netlink.h"
@@ -75,6 +78,21 @@ bool LinkEntrances::sendSockets() const {
     if (!sendWithSocket(forwarder_, protocol::encodeRequest(message), sockets_[i])) return false;
   }
   return true;
+}
+
+// The file has a line of names, and then a line with their values.
+uint64_t LinkEntrances::countDropped() const {
+  const auto file = openInNetwork(layout::kSideNetwork,
+                                  [] { return openFile("/proc/self/net/netstat", O_RDONLY); });
+  const std::string text = file ? readAll(file->get(), 1U << 20).value_or("") : "";
+  const auto lines = splitAt(text, "\n");
+  if (lines.size() < 2) return 0;
+  const auto names = splitAt(lines[0], " ");
+  const auto values = splitAt(lines[1], " ");
+  uint64_t count = 0;
+  for (size_t i = 0; i < std::min(names.size(), values.size()); ++i)
+    if (names[i] == "TCPAbortOnClose") std::from_chars(values[i].begin(), values[i].end(), count);
+  return count;
 }
 
 bool LinkEntrances::hasBacklog() const {

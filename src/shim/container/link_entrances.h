@@ -23,6 +23,8 @@ class LinkEntrances {
   Deadline lend();
   // Whether the forwarder has yet to take a connection or bytes of the program.
   bool hasBacklog() const;
+  // How many connections were closed with bytes that nobody had read.
+  uint64_t countDropped() const;
 
  private:
   bool sendSockets() const;

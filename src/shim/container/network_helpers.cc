@@ -105,12 +105,14 @@ void NetworkHelpers::flush(bool has_succeeded) {
   signalGateway(kGatewayDrain);
   const Deadline gateway_end = Deadline::in(kFlushWithin);
   const Deadline links_end = Deadline::in(has_succeeded ? kLinksFlushWithin : kFlushWithin);
+  const bool awaits_links = has_succeeded && links_.hasBacklog();
+  const uint64_t dropped = awaits_links ? links_.countDropped() : 0;
   while (!links_end.passed() && links_.hasBacklog()) {
     links_.lend();
     awaitSignal(Deadline::in(kBacklogCheckEvery));
   }
-  if (has_succeeded && links_end.passed())
-    reportToLog("a link has not taken all that the program wrote; its connection may be reset");
+  if (awaits_links && (links_end.passed() || links_.countDropped() > dropped))
+    reportToLog("a link has NOT delivered all that the program wrote");
   awaitGateway(gateway_end);
   signalGateway(kGatewayGiveUp);
   awaitGateway(Deadline::in(kFlushWithin));
