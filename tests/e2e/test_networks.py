@@ -19,9 +19,14 @@ class AddressTest(NetworkCase):
         private = self.second_address(1)
         self.add_address(1, private)
         self.advertise(1, private)
+        for command in ["sync"], ["restart", "db", "--yes"]:
+            c.run(*command)
+            self.assertEqual(c.endpoints("db")[0]["address"], c.bed.addr(1))
         c.run("apply", "--yes")
         self.assertEqual(c.endpoints("db")[0]["address"], private)
         self.assertEqual(self.greeting(1, 5432, private), f"host1 {private}")
+        c.bed.exec(1, f"ip address del {private}/32 dev eth0")
+        self.assertIn("which its host does not have", str(c.json("status")["problems"]))
 
     def test_config_file_none_reads_no_file(self):
         c = self.cluster(1)

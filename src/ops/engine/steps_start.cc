@@ -10,6 +10,7 @@
 #include "ops/engine/reachability.h"
 #include "ops/engine/steps.h"
 #include "ops/state/data_owners.h"
+#include "protocol/rendered_address.h"
 
 namespace cctl::ops {
 namespace {
@@ -109,6 +110,18 @@ void warnOfLimits(const Execution& run,
                                                fmt::join(hosts, ", "), limit));
 }
 
+// The host is asked only if its address has changed since the rendering.
+std::string boundAddressOf(const Execution& run, const Placed& where,
+                           const protocol::GenerationSpec& spec) {
+  const auto host = run.operation.fleet.await(where.host);
+  if (!host || (*host)->published_address == protocol::renderedAddress(spec)) return "";
+  if (const auto report = reportOf(run.operation.fleet, where.host, spec.service, nullptr))
+    for (const protocol::InstanceStatus& status : report->instances)
+      if (status.index == spec.index && status.generation == spec.generation)
+        return status.bound_address;
+  return "";
+}
+
 // What a start or restart of an existing generation came to.
 Attempt attemptFrom(const Execution& run, const Placed& where,
                     const Result<protocol::StartReply>& reply) {
@@ -127,7 +140,7 @@ Attempt attemptFrom(const Execution& run, const Placed& where,
   run.operation.events.step(where.instance.text(), fmt::format("ready on {} in {}", where.host,
                                                                humanDuration(reply->took)));
   return {Running{where.host, reply->generation, Version(spec->version), spec->ports, 0, 0,
-                  spec->schedule.has_value(), spec->container ? spec->container->address : ""}};
+                  spec->schedule.has_value(), boundAddressOf(run, where, *spec)}};
 }
 
 Result<void> startOld(const Execution& run, const OldGeneration& old) {

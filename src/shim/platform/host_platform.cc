@@ -3,6 +3,7 @@
 #include <random>
 
 #include "shim/backup/host_tools.h"
+#include "shim/platform/bound_addresses.h"
 #include "shim/platform/host_driver.h"
 #include "shim/platform/host_storage.h"
 
@@ -30,7 +31,8 @@ HostPlatform::HostPlatform(Host& host)
           [&host](const std::string& service) {
             return host.blocked ? host.blocked(service) : std::vector<protocol::BlockedEndpoint>();
           },
-      .missing_disk = [&host](const auto& ref) { return host.storage.missingDisk(ref); }});
+      .missing_disk = [&host](const auto& ref) { return host.storage.missingDisk(ref); },
+      .add_address = BoundAddresses()});
   for (const InstanceRecord& instance : host.state.data().instances)
     host.storage.follow(instance.ref);
 }

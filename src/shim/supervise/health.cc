@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <charconv>
 #include <nlohmann/json.hpp>
+#include "protocol/rendered_address.h"
 
 namespace cctl::shim {
 namespace {
@@ -20,17 +21,10 @@ T notifiedNumber(const std::string& text) {
   return std::from_chars(text.data(), end, number).ptr == end ? number : 0;
 }
 
-std::string renderedAddress(const protocol::GenerationSpec& spec) {
-  const Json facts = Json::parse(spec.facts, nullptr, false);
-  if (!facts.contains("host") || !facts["host"].contains("address")) return "";
-  const Json& address = facts["host"]["address"];
-  return address.is_string() ? address.get<std::string>() : "";
-}
-
 }  // namespace
 
 void Health::followAddress() {
-  if (renderedAddress(spec_) != address_) run(checks_);
+  if (protocol::renderedAddress(spec_) != address_) run(checks_);
 }
 
 void Health::run(HealthChecks checks) {
@@ -41,7 +35,7 @@ void Health::run(HealthChecks checks) {
   memory_.reset();
   watchdog_.reset();
   if (checks == HealthChecks::kNone) return;
-  address_ = renderedAddress(spec_);
+  address_ = protocol::renderedAddress(spec_);
   if (checks == HealthChecks::kReadiness) return checkReadiness();
   checkMemory();
   if (checks == HealthChecks::kLivenessAndMemory) checkLiveness();

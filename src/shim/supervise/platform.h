@@ -129,6 +129,7 @@ struct Platform {
   std::function<uint64_t()> names_revision;  // the highest that was pushed to this host
   std::function<std::vector<protocol::BlockedEndpoint>(const std::string& service)> blocked;
   std::function<std::string(const protocol::InstanceRef&)> missing_disk;
+  std::function<void(const protocol::GenerationSpec&, protocol::InstanceStatus&)> add_address{};
 };
 
 }  // namespace cctl::shim

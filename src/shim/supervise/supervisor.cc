@@ -377,6 +377,7 @@ std::vector<protocol::InstanceStatus> Supervisor::status(const std::string& serv
       if (!loaded || (!is_current && loaded->state().phase == Phase::kStopped)) continue;
       protocol::InstanceStatus& status = found.emplace_back(statusIn(instance, *loaded));
       if (status.pid != 0) status.network_problem = loaded->tree().networkProblem();
+      if (platform_.add_address) platform_.add_address(loaded->spec(), status);
       if (!instance.held) status.blocked = platform_.blocked(status.service);
       status.missing_disk = platform_.missing_disk(instance.ref);
       if (is_current && loaded->spec().backup) status.backup = backups_->status(*loaded);
