@@ -280,6 +280,21 @@ class Features(ImageTest):
         self.c.run("stop", "entered", "--yes")
         self.assertIn("entered/0 does not run", self.c.run(*inside, "id", check=2).stderr)
 
+    def test_no_process_of_an_interrupted_command_sees_the_end_of_its_input(self):
+        self.manifest("loads")
+        self.deploy("loads", Image([*images.base(), images.programs("setsid")], Cmd=["sh", "-c", images.IDLE]))
+        pids = self.pids("loads")
+        inside = ("run", "--inside", "--stdin", "loads", "--", "sh", "-c")
+        load = "setsid sh -c 'echo reads; cat; : >/tmp/committed'; true"
+        with subprocess.Popen(self.c.command(*inside, load), env=self.c.environment(), stdin=subprocess.PIPE,
+                              stdout=subprocess.PIPE, stderr=subprocess.DEVNULL) as process:
+            self.assertEqual(process.stdout.readline(), b"reads\n")
+            process.send_signal(signal.SIGINT)
+            process.wait()
+        wait_for(lambda: not self.c.processes(1, "^sh -c echo reads"), what="the command's end")
+        self.c.run(*inside, "[ ! -e /tmp/committed ]")
+        self.assertEqual(self.pids("loads"), pids)
+
     def test_a_command_inside_a_service_without_an_image_has_its_files(self):
         self.c.template("note", "noted")
         self.c.manifest("plain", json.dumps({

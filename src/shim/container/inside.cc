@@ -9,17 +9,52 @@
 #include <cstdlib>
 #include <nlohmann/json.hpp>
 
+#include <set>
 #include "base/file.h"
 #include "base/json.h"
 #include "shim/container/children.h"
 #include "shim/container/layout.h"
 #include "shim/container/processes.h"
 #include "shim/container/runner.h"
+#include "shim/os/proc.h"
 
 namespace cctl::shim {
 namespace {
 
 constexpr Millis kPidFilePoll{10};
+
+std::set<std::string> pipesHeldBy(int pid, bool with_input = true) {
+  std::set<std::string> pipes;
+  if (const auto descriptors = descriptorsOf(pid))
+    for (const auto& [number, target] : *descriptors)
+      if (target.starts_with("pipe:") && (with_input || number != "0")) pipes.insert(target);
+  return pipes;
+}
+
+// `su` and `setsid` leave the command's group. All of its processes are stopped before the first is
+// killed, because one that saw the end of its input could commit half a dump.
+void killInsideCommand(int runtime, int command) {
+  ::kill(runtime, SIGSTOP);
+  std::set<std::string> pipes = pipesHeldBy(runtime);
+  // The output may be the instance's log.
+  for (const std::string& shared : pipesHeldBy(::getpid(), /*with_input=*/false))
+    pipes.erase(shared);
+  std::set<int> members{runtime};
+  const auto add = [&](int pid) {
+    if (pid != ::getpid() && members.insert(pid).second) ::kill(pid, SIGSTOP);
+  };
+  add(command);
+  for (size_t known = 0; std::exchange(known, members.size()) != members.size();) {
+    for (const int member : members)
+      for (const int child : childrenOf(member).value_or(std::vector<int>())) add(child);
+    for (const int pid : allPids())
+      if (std::ranges::any_of(pipesHeldBy(pid),
+                              [&](const auto& one) { return pipes.contains(one); }))
+        add(pid);
+  }
+  // The kernel wakes a stopped group whose parent has ended, so the youngest go first.
+  for (auto member = members.rbegin(); member != members.rend(); ++member) ::kill(*member, SIGKILL);
+}
 
 // Killing the runtime would leave the command running. The command leads its own group.
 int awaitInsideCommand(int runtime, const std::string& pid_file) {
@@ -27,8 +62,8 @@ int awaitInsideCommand(int runtime, const std::string& pid_file) {
     must_end |= awaitSignal(must_end ? Deadline::in(kPidFilePoll) : Deadline::never()) == SIGTERM;
     const auto ended = reapAny();
     if (const int command = readPidFile(pid_file); command > 1 && (must_end || ended)) {
+      if (!ended) killInsideCommand(runtime, command);
       ::kill(-command, SIGKILL);
-      if (!ended) ::kill(runtime, SIGKILL);
     }
     if (ended) return ended->status;
   }
