@@ -288,12 +288,33 @@ Result<void> limitUploads(const std::string& bwlimit) {
   return {};
 }
 
+void unprotectOperands(CLI::App& app) {
+  for (CLI::Option* option : app.get_options())
+    if (option->get_positional())
+      option->transform([](const std::string& word) { return word.substr(0, word.find('\0')); });
+  for (CLI::App* command : app.get_subcommands({})) unprotectOperands(*command);
+}
+
+// CLI11 reads "[a,b]" as two values, and so would rewrite the command "[ -e file ]". A final NUL
+// prevents that for the words after "--".
+std::vector<std::string> protectBrackets(CLI::App& app, std::vector<std::string> arguments) {
+  bool has_any = false;
+  for (auto word = std::ranges::find(arguments, "--"); word != arguments.end(); ++word) {
+    if (!word->starts_with('[')) continue;
+    word->push_back('\0');
+    has_any = true;
+  }
+  if (has_any) unprotectOperands(app);
+  return arguments;
+}
+
 Result<ParsedLine> parseLine(const std::vector<Command>& table,
                              const std::vector<std::string>& arguments, std::string& output) {
   CLI::App app(kAbout, "clusterctl");
   ParsedLine parsed;
   const std::vector<Registered> all = buildApp(app, table, parsed.globals, output);
-  std::vector<std::string> reversed(arguments.rbegin(), arguments.rend());
+  std::vector<std::string> reversed = protectBrackets(app, arguments);
+  std::ranges::reverse(reversed);
   try {
     app.parse(reversed);
   } catch (const CLI::CallForHelp&) {

@@ -292,7 +292,7 @@ class Features(ImageTest):
             process.send_signal(signal.SIGINT)
             process.wait()
         wait_for(lambda: not self.c.processes(1, "^sh -c echo reads"), what="the command's end")
-        self.c.run(*inside, "[ ! -e /tmp/committed ]")
+        self.c.run(*inside, "test ! -e /tmp/committed")
         self.assertEqual(self.pids("loads"), pids)
 
     def test_a_command_inside_a_service_without_an_image_has_its_files(self):
@@ -304,6 +304,8 @@ class Features(ImageTest):
         script = 'cat {{conf_dir}}/note; p=$CLUSTERCTL_PID; grep -qz "^CONF=$CONF$" /proc/$p/environ && echo " $p"'
         self.assertEqual(self.c.run("run", "--inside", "plain", "--", "sh", "-c", script).stdout.split(),
                          ["noted", str(self.pids("plain")["plain/0"])])
+        for command in ("run", "--inside", "plain"), ("exec", "host1"):
+            self.assertIn("[1,2] [ -e x ]\n", self.c.run(*command, "--", "echo", "[1,2]", "[ -e x ]").stdout)
 
     def test_a_mounted_config_is_checked_and_reloaded(self):
         site = "server { listen 127.0.0.1:3000; return 200 '{\"version\": \"%s\"}'; }"
