@@ -112,23 +112,40 @@ Result<int> runDataExport(Context& context, const std::string& instance, bool li
   return dataExitCode(context, outcome);
 }
 
-Result<int> runDataImport(Context& context, const std::string& instance,
-                          const std::string& volume) {
+// Otherwise the program that writes the archive would fail with SIGPIPE.
+void drainInput(const CancelToken& cancel) {
+  if (::lseek(STDIN_FILENO, 0, SEEK_END) >= 0) return;
+  std::vector<char> buffer(1U << 16U);
+  while (!cancel.cancelled() && ::read(STDIN_FILENO, buffer.data(), buffer.size()) > 0) {
+  }
+}
+
+Result<int> runDataImport(Context& context, const std::string& instance, const std::string& volume,
+                          bool if_new) {
   CCTL_TRY(ops::DataRequest request, dataRequest(context, instance, STDIN_FILENO));
   request.volume = volume;
+  request.if_new = if_new;
   const std::string what = volume.empty() ? "the data" : "the volume " + volume;
   request.confirm = [&](const HostName& host, bool stops) {
+    if (if_new && !stops) return Result<void>();
     return context.confirmBesideInput(fmt::format("Replace {} of {} on {}{}?", what, instance, host,
                                                   stops ? ", and restart it" : ""));
   };
   CCTL_TRY(ops::Operation * operation, context.operation());
   CCTL_TRY(const ops::DataOutcome outcome, ops::importData(*operation, request));
   const int exit_code = dataExitCode(context, outcome);
+  const bool is_skipped = !outcome.skipped.empty();
+  if (is_skipped)
+    context.progress().warning(
+        instance, fmt::format("{} is skipped, because {}; to replace it, omit --if-new", what,
+                              outcome.skipped));
   if (request.dry_run) {
-    context.printDryRun(fmt::format("replace {} of {} on {}{}", what, instance, outcome.host,
-                                    outcome.stops ? ", and restart it" : ""));
+    context.printDryRun(fmt::format("{} {} of {} on {}{}", is_skipped ? "keep" : "replace", what,
+                                    instance, outcome.host,
+                                    outcome.stops && !is_skipped ? ", and restart it" : ""));
     return exit_code;
   }
+  if (is_skipped) drainInput(context.cancel());
   context.printEither(
       withPropagation(
           outcome.propagation,
@@ -137,12 +154,15 @@ Result<int> runDataImport(Context& context, const std::string& instance,
                {"host", outcome.host.str()},
                {"files", outcome.summary.entries},
                {"bytes", outcome.summary.bytes},
+               {"skipped", is_skipped},
                {"set_aside", outcome.set_aside.empty() ? Json() : Json(outcome.set_aside)},
                {"error", outcome.error ? Json(outcome.error->message) : Json()},
                {"exit", exit_code}}),
-      fmt::format(
-          "{}: imported {} on {}{}\n", instance, transferText(outcome), outcome.host,
-          outcome.set_aside.empty() ? "" : "; the previous data is in " + outcome.set_aside));
+      is_skipped
+          ? ""
+          : fmt::format(
+                "{}: imported {} on {}{}\n", instance, transferText(outcome), outcome.host,
+                outcome.set_aside.empty() ? "" : "; the previous data is in " + outcome.set_aside));
   return exit_code;
 }
 
@@ -169,8 +189,11 @@ Run defineDataImport(CLI::App& app) {
   app.add_option("--volume", *volume)->type_name("NAME")->check([](const std::string& name) {
     return name.empty() ? "needs the name of a volume" : "";
   });
-  return
-      [instance, volume](Context& context) { return runDataImport(context, *instance, *volume); };
+  auto if_new = std::make_shared<bool>(false);
+  app.add_flag("--if-new", *if_new);
+  return [instance, volume, if_new](Context& context) {
+    return runDataImport(context, *instance, *volume, *if_new);
+  };
 }
 
 }  // namespace

@@ -149,6 +149,21 @@ Result<void> startIfMissing(Operation& operation, Lease& lease, const Placed& wh
   return {};
 }
 
+// Empty if it is new. An import is all or nothing, so files never come from a part of one.
+Result<std::string> whyNotNew(Operation& operation, const DataRequest& request,
+                              const Placed& where) {
+  CCTL_TRY(const Desired desired, readDesired(operation.registers, request.id.service));
+  if (!desired.spec_digest.empty() && desired.placement.contains(request.id.index))
+    return "the instance is deployed";
+  CCTL_TRY(const ContainerSettings* container, containerOf(operation, request));
+  protocol::StorageUse use{.stateful = true};
+  if (container != nullptr) use.volumes = container->volumes;
+  if (!request.volume.empty()) use.volumes = {{request.volume, use.volumes.at(request.volume)}};
+  CCTL_TRY(const auto found,
+           inspectData(operation, where.host, {.instance = operation.ref(request.id), .use = use}));
+  return found.storage.filled.empty() ? "" : "it has files";
+}
+
 enum class Direction { kExport, kImport };
 
 Result<void> transferLocked(Operation& operation, const DataRequest& request, Direction direction,
@@ -158,6 +173,10 @@ Result<void> transferLocked(Operation& operation, const DataRequest& request, Di
   CCTL_TRY(const Planned planned, planPauseOf(operation, seen));
   outcome.host = seen.host;
   outcome.stops = !planned.plan.empty();
+  if (request.if_new) {
+    CCTL_TRY(outcome.skipped, whyNotNew(operation, request, seen));
+    if (!outcome.skipped.empty()) return {};
+  }
   if (request.dry_run) return checkUnlocked(operation, {request.id.service}, request.lock_wait);
   if (request.confirm) CCTL_CHECK(request.confirm(seen.host, outcome.stops));
   const auto work = [&](Change& change) -> Result<ChangeEnd> {
@@ -166,6 +185,10 @@ Result<void> transferLocked(Operation& operation, const DataRequest& request, Di
     CCTL_TRY(const Placed where, findData(operation, request.id, imports));
     outcome.host = where.host;
     if (!imports) CCTL_CHECK(checkExport(operation, where));
+    if (request.if_new) {
+      CCTL_TRY(outcome.skipped, whyNotNew(operation, request, where));
+      if (!outcome.skipped.empty()) return ChangeEnd();
+    }
     CCTL_TRY(const auto host, copyConnection(operation, where.host));
     CCTL_CHECK(transfer(Effects(operation, lease), *host, [&](const auto& paused) {
       return whilePaused(operation, lease, where, paused, outcome);
@@ -268,7 +291,8 @@ Result<DataOutcome> importData(Operation& operation, const DataRequest& request)
   DataOutcome outcome;
   const auto transfer = [&](const Effects& effects, HostConnection& host,
                             const Pause& pause) -> Result<void> {
-    if (!request.volume.empty()) CCTL_CHECK(checkFeatures(host, {protocol::kStorageFeature}));
+    if (!request.volume.empty() || request.if_new)
+      CCTL_CHECK(checkFeatures(host, {protocol::kStorageFeature}));
     CCTL_TRY(const protocol::DataInfo found,
              inspectData(operation, host.name,
                          {.instance = operation.ref(request.id), .volume = request.volume}));

@@ -11,6 +11,7 @@ struct DataRequest : ChangeOptions {
   int fd = -1;           // of the archive
   bool live = false;     // an export that neither locks nor stops the instance
   std::string volume{};  // an import replaces only this one
+  bool if_new = false;   // an import replaces no files, and leaves a deployed instance alone
   // Asked before the lock. An error ends the command.
   std::function<Result<void>(const HostName& host, bool stops)> confirm{};
 };
@@ -20,6 +21,7 @@ struct DataOutcome : ChangeOutcome {
   bool stops = false;  // the instance is stopped meanwhile, and started again
   protocol::DataSummary summary{};
   std::string set_aside{};  // where an import has put the previous data
+  std::string skipped{};    // why `if_new` has imported nothing
 };
 
 // An error means that no data was changed, and that the archive of an export is incomplete. The
