@@ -27,6 +27,7 @@ CCTL_DESCRIBE(ContainerSettings) {
   v.maybe("address", m.address), v.maybe("read_only", m.read_only), v.maybe("tmpfs", m.tmpfs);
   v.maybe("hostname", m.hostname), v.maybe("optional_ports", m.optional_ports);
   v.maybe("link_aliases", m.link_aliases), v.maybe("setuid", m.setuid);
+  v.maybe("aliases", m.aliases);
   v.maybe("default_start_timeout", m.default_start_timeout), v.maybe("outbound", m.outbound);
   v.maybe("prefers_nat", m.prefers_nat);
 }

@@ -4,6 +4,7 @@
 #include <array>
 
 #include "model/core/auto_account.h"
+#include "model/core/schedule.h"
 #include "protocol/containers.h"
 #include "protocol/generation_spec.h"
 #include "protocol/links.h"
@@ -19,6 +20,8 @@ struct Feature {
 };
 
 constexpr auto kFeatures = std::to_array<Feature>({
+    {"aliases",
+     [](const auto& spec) { return spec.container && !spec.container->aliases.empty(); }},
     {kBackupFeature, [](const auto& spec) { return spec.backup.has_value(); },
      [](const auto& request) { return request.backup.has_value(); }},
     {"capabilities", [](const auto& spec) { return !spec.capabilities.empty(); }},
@@ -42,6 +45,8 @@ constexpr auto kFeatures = std::to_array<Feature>({
     {"restart.memory", [](const auto& spec) { return spec.restart.memory_above.has_value(); }},
     {kRunInsideFeature},
     {"schedule", [](const auto& spec) { return spec.schedule.has_value(); }},
+    {"schedule.deploy",
+     [](const auto& spec) { return spec.schedule && spec.schedule->cron == kAtDeploy; }},
     {"secrets", [](const auto& spec) { return spec.private_files; },
      [](const auto& request) { return request.private_files; }},
     {"setuid", [](const auto& spec) { return spec.container && spec.container->setuid; }},

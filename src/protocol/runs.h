@@ -42,8 +42,8 @@ struct RunRequest {
   // allocated, and its number may be 0. The run gets its own conf and run directories: the shim
   // replaces the generation's paths with them in `argv`, the environment and the config.
   GenerationSpec spec;
-  std::vector<std::string> argv;
-  Millis timeout{0};  // 0: none
+  std::vector<std::string> argv;  // empty: the spec's program, with the entry point of its image
+  Millis timeout{0};              // 0: none
   // A detached run outlives the connection and the shim, and its result is stored. Its stderr is
   // merged into stdout. Any other run ends when its request is cancelled.
   bool detached = false;

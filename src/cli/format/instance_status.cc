@@ -45,7 +45,8 @@ std::string jobText(const protocol::JobStatus& job) {
   const auto timeText = [](WallTime time) {
     return formatTime(std::chrono::floor<std::chrono::seconds>(time));
   };
-  std::string text = "no run has finished yet";
+  std::string text =
+      job.next_run || job.running_since ? "no run has finished yet" : "no run is scheduled";
   if (job.last_run)
     text = fmt::format("last run at {} {}", timeText(job.last_run->started),
                        job.last_run->succeeded ? "succeeded" : "FAILED: " + job.last_run->result);

@@ -17,6 +17,11 @@ std::string localTimeText(WallTime time, const ScopedTimeZone& zone) {
 }
 
 void addJobTimes(const ServiceName& job, const JobSchedule& schedule, WallTime now, JobTimes& all) {
+  if (schedule.cron == kAtDeploy) {
+    all.utc[job.str()] = {};
+    all.text += fmt::format("{}: runs once for each deployed version\n", job);
+    return;
+  }
   const Result<CronSchedule> cron = parseCron(schedule.cron);
   if (!cron || !hasTimeZone(schedule.timezone)) {
     all.text += fmt::format("{}: its next runs are not known: this machine has no time zone {}\n",

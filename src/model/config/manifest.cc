@@ -1,6 +1,7 @@
 #include "model/config/manifest.h"
 
 #include <algorithm>
+#include "model/core/schedule.h"
 
 namespace cctl {
 
@@ -46,5 +47,7 @@ std::string_view onChangeName(OnChange action) {
   }
   return "none";
 }
+
+bool Manifest::isTask() const { return schedule && schedule->cron == kAtDeploy; }
 
 }  // namespace cctl

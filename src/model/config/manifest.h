@@ -176,7 +176,7 @@ struct LogLimits {
 
 // A command that runs to completion with the service's user, environment and config.
 struct HookCommand {
-  std::vector<TemplateText> run{};  // never empty
+  std::vector<TemplateText> run{};  // empty: the program of a task
   Millis timeout{600'000};
 };
 
@@ -275,6 +275,8 @@ struct Manifest {
   Node source;     // the file with its overrides merged: what the spec digest is made of
 
   bool isJob() const { return schedule.has_value(); }
+  // A job whose program is its pre_deploy hook.
+  bool isTask() const;
   bool hasPrivateNetwork() const { return container && !container->host_network; }
   bool hasAutoAccount() const { return !container && user == kAutoUser; }
   // The account that its hosts must already have; empty if it needs none.

@@ -43,6 +43,7 @@ struct ContainerSettings {
   bool default_start_timeout = false;
   Outbound outbound = Outbound::kDefault;
   bool prefers_nat = false;  // for Outbound::kDefault; a host that cannot do NAT uses pasta
+  std::vector<std::string> aliases{};  // further names of the container, for itself
   bool operator==(const ContainerSettings&) const = default;
 };
 

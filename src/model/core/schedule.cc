@@ -207,6 +207,7 @@ Result<CronSchedule> readCron(std::string_view text, std::vector<std::string>& d
 }  // namespace
 
 Result<CronSchedule> parseCron(std::string_view text) {
+  if (text == kAtDeploy) return CronSchedule();
   std::vector<std::string> doubts;
   return readCron(text, doubts);
 }

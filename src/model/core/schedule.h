@@ -26,6 +26,9 @@ struct CronSchedule {
   bool operator==(const CronSchedule&) const = default;
 };
 
+// The schedule of a task, which names no time: a deploy runs it.
+inline constexpr std::string_view kAtDeploy = "@deploy";
+
 // "MINUTE HOUR DAY MONTH WEEKDAY" as in crontab(5), optionally after a field for the second, or a
 // shorthand such as "@daily". It accepts what Debian's crontab accepts, except "@reboot".
 [[nodiscard]] Result<CronSchedule> parseCron(std::string_view text);

@@ -201,7 +201,7 @@ class ServiceChecker {
     if (node == nullptr) return;
     for (const Node& item : node->items()) {
       const Manifest* other = inventory_.findService(ServiceName(item.text()));
-      if (other != nullptr && other->isJob())
+      if (other != nullptr && other->isJob() && !other->isTask())
         problems_.add(item.where(),
                       fmt::format("depends_on: {} is a job and has no endpoints", item.text()),
                       "remove it from depends_on");

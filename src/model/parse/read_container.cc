@@ -161,27 +161,40 @@ class ContainerReader {
     if (inside != nullptr) settings_.tmpfs[readMountPoint(*inside, "tmpfs")] = bytes;
   }
 
+  std::vector<std::string> readNames(const Node* node, const std::string& what) {
+    std::vector<std::string> names;
+    if (node == nullptr || !readList(*node, what, "[db.internal]", problems_)) return names;
+    if (settings_.host_network)
+      problems_.add(node->where(), what + " does not apply to `network: host`", "remove it");
+    for (const Node& item : node->items())
+      if (auto name = readParsed(item, what, parseContainerName, problems_))
+        names.push_back(std::move(*name));
+    return names;
+  }
+
   void readAliases() {
     std::map<std::string, const ServiceLink*> named;
+    const auto report = [&](const Node& node, const std::string& what, const std::string& alias) {
+      problems_.add(std::ranges::find(node.items(), alias, &Node::text)->where(),
+                    fmt::format("{}: {} is also a name of the link {}, which leads elsewhere", what,
+                                alias, named.at(alias)->name),
+                    "remove one");
+    };
     for (const ServiceLink& link : manifest_.links) named[link.name] = &link;
     for (const ServiceLink& link : manifest_.links) {
       const std::string what = fmt::format("connect.{}.aliases", link.name);
       const Node* node = onlyWithImage(at({"connect", link.name, "aliases"}), what);
-      if (node == nullptr || !readList(*node, what, "[db.internal]", problems_)) continue;
-      if (settings_.host_network)
-        problems_.add(node->where(), what + " does not apply to `network: host`", "remove it");
-      for (const Node& item : node->items()) {
-        const auto alias = readParsed(item, what, parseContainerName, problems_);
-        if (!alias) continue;
-        const ServiceLink& first = *named.emplace(*alias, &link).first->second;
+      for (const std::string& alias : readNames(node, what)) {
+        const ServiceLink& first = *named.emplace(alias, &link).first->second;
         if (first.target != link.target || first.instance != link.instance)
-          problems_.add(item.where(),
-                        fmt::format("{}: {} is also a name of the link {}, which leads elsewhere",
-                                    what, *alias, first.name),
-                        "remove one");
-        settings_.link_aliases[link.name].push_back(*alias);
+          report(*node, what, alias);
+        settings_.link_aliases[link.name].push_back(alias);
       }
     }
+    const Node* own = find("aliases");
+    settings_.aliases = readNames(own, "aliases");
+    for (const std::string& alias : settings_.aliases)
+      if (named.contains(alias)) report(*own, "aliases", alias);
   }
 
   void readMount(const Node& node) {

@@ -91,6 +91,7 @@ class WorkloadReader {
 
     if (!manifest_.has_release) checkWithoutRelease();
     if (manifest_.isJob()) checkJob();
+    if (manifest_.isTask()) addTaskHook();
     if (manifest_.isJob() || manifest_.stateful) requireOneProcess();
   }
 
@@ -248,6 +249,14 @@ class WorkloadReader {
         problems_.add(node->where(), fmt::format("{} does not apply to a job", key),
                       "remove it, or remove schedule");
     }
+  }
+
+  void addTaskHook() {
+    if (manifest_.hooks.pre_deploy || manifest_.hooks.pre_start)
+      problems_.add(locationOf("hooks"), "a task cannot have pre_deploy or pre_start",
+                    "make that command a part of `run`, or a task of its own");
+    manifest_.hooks.pre_deploy = {.timeout =
+                                      manifest_.schedule->timeout.value_or(kDeployHookTimeout)};
   }
 
   // Two processes of one instance must never run at once.

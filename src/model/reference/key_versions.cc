@@ -56,6 +56,8 @@ constexpr ValueVersion kValueVersions[] = {
        return std::ranges::any_of(
            one.links, [&](const ServiceLink& link) { return leadsToLocalPort(inventory, link); });
      }},
+    {"schedule @deploy", "0.5.0",
+     [](const Inventory&, const Manifest& one) { return one.isTask(); }},
     {"value of `network`", "0.5.0",
      [](const Inventory&, const Manifest& one) {
        return one.container && one.container->outbound != Outbound::kDefault;

@@ -149,6 +149,17 @@ R"json({
     "boolean"
    ]
   },
+  "aliases": {
+   "description": "Further names by which the container reaches itself. Other containers use the names of their links.",
+   "type": "array",
+   "items": {
+    "type": [
+     "string",
+     "number",
+     "boolean"
+    ]
+   }
+  },
   "read_only": {
    "description": "Makes the files of the `image` read-only. Volumes, mounts and `tmpfs` stay writable. Default: `false`.",
    "type": [
@@ -485,7 +496,7 @@ R"json({
        ]
       },
       "timeout": {
-       "description": "The time after which a run is stopped and counts as failed, from 100ms to 30d. Default: no limit.",
+       "description": "The time after which a run is stopped and counts as failed, from 100ms to 30d. Default: no limit, or `10m` when a deploy runs a task.",
        "type": "string",
        "pattern": "^[0-9]+(ms|s|m|h|d)$"
       }

@@ -12,6 +12,7 @@
 {"service", "entrypoint", "0.4.0"},
 {"service", "init", "0.4.0"},
 {"service", "hostname", "0.4.0"},
+{"service", "aliases", "0.5.0"},
 {"service", "read_only", "0.4.0"},
 {"service", "setuid", "0.5.0"},
 {"service", "tmpfs", "0.4.0"},

@@ -52,7 +52,7 @@ Result<void> checkProgram(const Manifest& manifest, const ReleaseInfo& release) 
 
 Result<void> checkHookPrograms(const Manifest& manifest, const ReleaseInfo& release) {
   if (manifest.container) return {};
-  if (const auto& hook = manifest.hooks.pre_deploy)
+  if (const auto& hook = manifest.hooks.pre_deploy; hook && !manifest.isTask())
     CCTL_CHECK(checkExecutable(hook->run.front().text, "pre_deploy", release));
   if (const auto& hook = manifest.hooks.post_deploy)
     CCTL_CHECK(checkExecutable(hook->run.front().text, "post_deploy", release));

@@ -331,11 +331,15 @@ void restoreIsSafe(Check& c) {
 void dependenciesAreDeployed(Check& c) {
   const bool removes_any =
       std::ranges::count(c.command.services, Goal::kRemove, &WantedService::goal) > 0;
-  if (!c.wanted.hasSpec() || !c.wanted.requires_dependencies ||
-      (c.plan.plan.waves.empty() && !removes_any))
-    return;
+  if (!c.wanted.hasSpec() || (c.plan.plan.waves.empty() && !removes_any)) return;
+  const auto is_required = [&](const ServiceName& needed) {
+    const Manifest* other = c.inventory().findService(needed);
+    return c.wanted.requires_dependencies ||
+           (c.wanted.names_version && other != nullptr && other->isTask());
+  };
   for (const ServiceName& needed : c.manifest().depends_on)
-    if (c.cluster.desired.at(needed).version.empty() && !c.command.scope.contains(needed))
+    if (is_required(needed) && c.cluster.desired.at(needed).version.empty() &&
+        !c.command.scope.contains(needed))
       c.refuse(Code::kBadInput,
                fmt::format("nothing was changed: {} depends on {}, which is not deployed",
                            c.wanted.service, needed),

@@ -23,6 +23,7 @@ std::vector<std::pair<std::string, std::string>> ownNames(const ContainerOrder& 
     for (const std::string& name : link.names)
       names.emplace_back(name, layout::linkAddress(link.address));
   names.emplace_back(order.hostname, layout::kInnerAddress);
+  for (const std::string& name : order.aliases) names.emplace_back(name, layout::kInnerAddress);
   if (!order.service.empty()) names.emplace_back(order.service, layout::kInnerAddress);
   if (!order.host_address.empty()) names.emplace_back(kNameOfHost, order.host_address);
   return names;

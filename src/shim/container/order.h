@@ -36,6 +36,7 @@ struct ContainerOrder {
   std::string cgroup;      // a name for Cgroups
   std::string cgroup_path;
   std::string hostname;
+  std::vector<std::string> aliases;
   std::string service;       // a further name of its own address; may be empty
   std::string host_address;  // for host.docker.internal; may be empty
   std::map<std::string, std::string> env;

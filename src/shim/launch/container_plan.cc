@@ -195,9 +195,11 @@ Result<Launch> planContainer(const Host& host, const protocol::GenerationSpec& s
   addContainerFiles(spec, invocation.files_dir, order);
   if (!settings.host_network) CCTL_CHECK(addPrivateNetwork(settings, order));
   order.service = spec.service;
+  order.aliases = settings.aliases;
   order.host_address = hostAddressFor(host, settings);
   order.links = containerLinksOf(spec);
-  if (invocation.purpose == Purpose::kProgram || invocation.purpose == Purpose::kJob) {
+  if (invocation.purpose == Purpose::kProgram || invocation.purpose == Purpose::kJob ||
+      invocation.is_task) {
     order.argv = containerCommand(image, settings, invocation.argv);
     order.ports = publishedPortsOf(spec);
   }

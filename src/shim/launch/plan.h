@@ -62,6 +62,7 @@ struct Invocation {
   int main_pid = 0;         // for Place::kInside
   std::string run_id{};     // for Lifetime::kKept
   std::string files_dir{};  // replaces the generation's directory
+  bool is_task = false;     // a run of the service's own program
 };
 
 // A relative argv[0] is a file of the release. A bare name that the release lacks is searched in

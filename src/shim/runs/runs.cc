@@ -83,7 +83,7 @@ Result<Fd> createResultFile(const std::string& dir) {
 protocol::GenerationSpec specOfRun(const protocol::RunRequest& request, const std::string& root,
                                    const std::string& dir) {
   protocol::GenerationSpec spec = request.spec;
-  spec.argv = request.argv;
+  if (!request.argv.empty()) spec.argv = request.argv;
   if (request.inside) return spec;
   const std::string from =
       paths::generationDir(root, spec.service, spec.index, static_cast<uint64_t>(spec.generation)) +
@@ -176,7 +176,8 @@ Result<RunHandle> Runs::launch(const protocol::RunRequest& request, const Prepar
                               .argv = spec.argv,
                               .main_pid = main_pid,
                               .run_id = request.id,
-                              .files_dir = files};
+                              .files_dir = files,
+                              .is_task = request.argv.empty()};
   CCTL_TRY(Launch plan, planOnHost(host_, spec, invocation));
 
   PipeEnds out;

@@ -54,6 +54,7 @@ init: false
 setuid: true
 network: nat
 hostname: app
+aliases: [app.internal]
 read_only: true
 tmpfs: [{inside: /tmp, size: 1M}]
 shm_size: 1M
