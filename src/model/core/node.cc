@@ -85,4 +85,12 @@ std::string Node::canonical() const { return dumpJson(toCanonicalJson(*this)); }
 
 bool operator==(const Node& a, const Node& b) { return a.canonical() == b.canonical(); }
 
+size_t textBytesOf(const Node& node) {
+  size_t bytes = node.text().size();
+  for (const Node& item : node.items()) bytes += textBytesOf(item);
+  for (const Node::Member& member : node.members())
+    bytes += member.key.size() + textBytesOf(member.value);
+  return bytes;
+}
+
 }  // namespace cctl

@@ -71,8 +71,12 @@ struct Node::Member {
   Node value;
 };
 
+// Of all keys and scalars.
+size_t textBytesOf(const Node& node);
+
 // Limits on one document, against bombs and accidents.
 inline constexpr size_t kMaxYamlBytes = 4u << 20;
+inline constexpr size_t kMaxYamlAliasBytes = 64u << 20;
 inline constexpr size_t kMaxYamlNodes = 200'000;
 inline constexpr int kMaxYamlDepth = 32;
 

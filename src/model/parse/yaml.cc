@@ -118,6 +118,11 @@ class TreeBuilder final : public YAML::EventHandler {
       abandon(place(mark), "this alias refers to something that contains it",
               "write the content out");
     count(place(mark), countNodes(found->second));
+    alias_bytes_ += textBytesOf(found->second);
+    if (alias_bytes_ > kMaxYamlAliasBytes)
+      abandon(place(mark),
+              fmt::format("aliases expand to more than {} MiB", kMaxYamlAliasBytes >> 20U),
+              "make the file smaller");
     checkDepth(place(mark), depthOf(found->second));
     add(Node(found->second), YAML::NullAnchor);
   }
@@ -260,6 +265,7 @@ class TreeBuilder final : public YAML::EventHandler {
   std::vector<Open> open_;
   std::map<YAML::anchor_t, Node> anchors_;
   size_t nodes_ = 0;
+  size_t alias_bytes_ = 0;
   int documents_ = 0;
   Location document_;  // where the current one starts
 };
