@@ -1,4 +1,4 @@
-"""Requests to the examples' proxy, which listens on port 80 of host 1."""
+"""Requests to the examples' proxy, which listens on port 80."""
 
 import concurrent.futures
 import contextlib
@@ -7,22 +7,22 @@ import threading
 from harness import TestbedError
 
 
-def get_from_proxy(cluster, path="/"):
+def get_from_proxy(cluster, path="/", host=1):
     """Returns (status, parsed body)."""
     try:
-        return cluster.get({"address": cluster.bed.addr(1), "ports": {"main": 80}}, path, Host="shop.example.com")
+        return cluster.get({"address": cluster.bed.addr(host), "ports": {"main": 80}}, path, Host="shop.example.com")
     except (TestbedError, ValueError) as error:  # a proxy's error pages are not JSON
         return None, repr(error)
 
 
 @contextlib.contextmanager
-def requests_to_proxy(cluster):
+def requests_to_proxy(cluster, host=1):
     """Sends requests throughout the block, and yields the growing list of responses. None may fail."""
-    responses, finished = [get_from_proxy(cluster)], threading.Event()
+    responses, finished = [get_from_proxy(cluster, host=host)], threading.Event()
 
     def send():
         while not finished.wait(0.03):
-            responses.append(get_from_proxy(cluster))
+            responses.append(get_from_proxy(cluster, host=host))
 
     with concurrent.futures.ThreadPoolExecutor(2) as pool:
         clients = [pool.submit(send) for _ in range(2)]

@@ -1,6 +1,5 @@
 """`import` of Compose projects, and the commands that it prints."""
 
-import json
 import os
 import re
 import subprocess
@@ -11,10 +10,11 @@ from pathlib import Path
 import images
 from harness import CLUSTERCTL, wait_for
 from images import Image, directory, file, layer, programs
-from proxy_load import get_from_proxy
+from proxy_load import get_from_proxy, requests_to_proxy
 from test_images import ImageTest
 
 PASSWORD = "s3same{{x}}"
+NO_DOCKER = "docker() { :; }\n"  # as if the project had never run
 SHOP = """
 name: shop
 x-app: &app
@@ -117,11 +117,15 @@ class ComposeTest(ImageTest):
         for name, image in ("app:1.4", app), ("nginx:latest", images.nginx("1")):
             self.tool("skopeo", "copy", image.oci(tempfile.mkdtemp(dir=home), 1), f"docker://{registry}/{name}")
         write_files(f"{home}/shop", {".env": f"REGISTRY={registry}\nDB_PASSWORD={PASSWORD}\n", **files})
-        for command in json.loads(self.c.run("-o", "json", "import", f"{home}/shop/compose.yaml").stdout)["commands"]:
-            script = ('clusterctl() { "$0" --yes "$@"; }; sudo() { "$@"; }; '
-                      f'ssh() {{ command ssh -F {self.c.bed.ssh_config} "$@"; }}; {command}')
-            done = self.c.execute(["bash", "-o", "pipefail", "-c", script, CLUSTERCTL], 400)
-            self.assertEqual(done.returncode, 0, command + done.stdout + done.stderr)
+        self.report = self.c.run("import", f"{home}/shop/compose.yaml").stdout
+        self.paste(self.report, NO_DOCKER)
+
+    def paste(self, report, functions="", check=0):
+        """Runs the printed commands as a user's shell does, without -e and pipefail."""
+        script = 'clusterctl() { "$0" --yes "$@"; }; sudo() { "$@"; }\n' + functions + report.rpartition(", run:")[2]
+        done = self.c.execute(["bash", "-c", script, CLUSTERCTL], 900)
+        self.assertEqual(done.returncode, check, script + done.stdout + done.stderr)
+        return done.stdout + done.stderr
 
 
 class Shop(ComposeTest):
@@ -140,6 +144,28 @@ class Shop(ComposeTest):
         for pattern in ["overlay / overlay ro", "/scratch tmpfs rw.*size=1024k", "/dev/shm tmpfs .*size=2048k",
                         "HOSTNAME=hand", r"log.level=\{\{debug}}"]:
             self.assertRegex(seen, pattern)
+        self.assertIn("shop-db-1", self.shell("db", "echo newer >/data/old; getent hosts shop-db-1"))
+        self.assertIn("skipped, because the instance is deployed", self.paste(self.report, NO_DOCKER))
+        self.assertEqual(self.shell("db", "cat /data/old"), "newer")
+
+
+class Tasks(ImageTest):
+    def test_a_task_runs_once_for_each_version_before_those_that_wait(self):
+        self.manifest("task", schedule="@deploy", stateful=True, volumes={"runs": "/runs"})
+        self.manifest("web", depends_on=["task"])
+        script = "echo $CLUSTERCTL_VERSION >>/runs/log; [ -e /runs/works ]"
+        task = self.source(images.shell(Entrypoint=["sh", "-c"], Cmd=[script]))
+        for version in "12":
+            self.c.run("release", "add", "task", version, "--image", task)
+        self.assertIn("task, which is not deployed", self.deploy("web", images.shell(), check=65))
+        both = ["apply", "--yes", "--set", "task=1", "--set", "web=1"]
+        self.c.run(*both, check=3)
+        self.assertEqual(self.c.instances(check=None), {})
+        Path(self.c.live_path(1, "services/task/instances/0/data/runs/works")).touch()
+        for command in both, both, ["deploy", "task", "2"], ["rollback", "task"], ["restart", "task", "web", "--yes"]:
+            self.c.run(*command)
+        self.assertEqual(self.shell("task", "cat /runs/log").split(), ["1", "1", "2"])
+        self.c.run("status", "--strict")
 
 
 class ThreeHosts(ComposeTest):
@@ -160,15 +186,19 @@ class ThreeHosts(ComposeTest):
               db: {image: "${REGISTRY}/app:1.4", command: redis-server --requirepass $DB_PASSWORD, volumes: [/data]}
             """})
         cluster.write_text(three_hosts)
-        self.c.run("registry", "members", "add", "host[2-3]", "--yes")
-        self.c.edit("web", "{hosts: [host1]}", "{group: all, count: 3}\nfailover: true")
-        self.c.edit("web", "port: 80, inside: 80, public: true", "inside: 80")
-        self.assertIn("remove `local`", self.c.run("validate", check=65).stderr)
-        self.c.edit("db", ", local: true", "")
-        self.c.run("apply", "--yes", timeout=400)
-        self.c.append("cluster.yaml", '\ningress: {hosts: "host[1-3]"}\n')
-        self.c.append("services/web.yaml", "route: {host: shop.example.com}\n")
-        self.c.run("apply", "--yes", timeout=400)
+        with requests_to_proxy(self.c):
+            self.c.run("registry", "members", "add", "host[2-3]", "--yes")
+            self.c.append("cluster.yaml", '\ningress: {hosts: "host[2-3]"}\n')
+            self.c.append("services/web.yaml", "route: {host: shop.example.com}\n")
+            self.c.run("apply", "--yes", timeout=400)
+        with requests_to_proxy(self.c, host=2):
+            self.c.edit("web", "{hosts: [host1]}", "{group: all, count: 3}\nfailover: true")
+            self.c.edit("web", "port: 80, inside: 80, public: true", "inside: 80")
+            self.assertIn("remove `local`", self.c.run("validate", check=65).stderr)
+            self.c.edit("db", ", local: true", "")
+            self.c.run("apply", "--yes", timeout=400)
+            self.c.edit("../cluster", "host[2-3]", "host[1-3]")
+            self.c.run("apply", "--yes", timeout=400)
         self.assertEqual(len(self.c.json("serve", "--install")["masters"]), 3)
         self.assertEqual(self.c.versions("web"), ["1"] * 3)
         wait_for(lambda: get_from_proxy(self.c)[0] == 200)

@@ -1,7 +1,6 @@
 #include "cli/import/import_command.h"
 
 #include <CLI/CLI.hpp>
-#include <cstdlib>
 #include <filesystem>
 #include <future>
 #include <nlohmann/json.hpp>
@@ -11,7 +10,9 @@
 #include "cli/format/report.h"
 #include "cli/import/import_report.h"
 #include "cli/import/new_files.h"
+#include "cli/import/this_machine.h"
 #include "model/compose/read_project.h"
+#include "model/compose/service_names.h"
 #include "model/parse/disk_files.h"
 #include "release/image/fetch.h"
 #include "release/release_store.h"
@@ -25,37 +26,6 @@ struct ImportOptions {
   compose::Sources sources;
   std::string host;
 };
-
-std::optional<std::string> ownVariable(const std::string& name) {
-  const char* value = std::getenv(name.c_str());
-  return value != nullptr ? std::optional<std::string>(value) : std::nullopt;
-}
-
-compose::LocalPath surveyPath(const std::string& path) {
-  using Kind = compose::LocalPath::Kind;
-  std::error_code error;
-  const fs::file_status top = fs::status(path, error);
-  if (top.type() == fs::file_type::not_found) return {};
-  const auto is_executable = [](fs::file_status status) {
-    return (status.permissions() & fs::perms::owner_exec) != fs::perms::none;
-  };
-  compose::LocalPath found{Kind::kDirectory};
-  if (fs::is_symlink(path, error)) found.link_target = fs::canonical(path, error);
-  if (fs::exists(top) && !fs::is_directory(top)) {
-    found.kind = Kind::kFile;
-    found.files[path] = is_executable(top);
-    return found;
-  }
-  for (fs::recursive_directory_iterator entry(path, error);
-       !error && !found.has_more && entry != fs::end(entry); entry.increment(error)) {
-    const fs::file_status status = entry->symlink_status(error);
-    if (fs::is_directory(status)) continue;
-    found.files[entry->path()] = is_executable(status);
-    found.has_more = !fs::is_regular_file(status) || found.files.size() > compose::kMostConfigFiles;
-  }
-  if (error) found.has_more = true;
-  return found;
-}
 
 // Empty if the inventory has a cluster file.
 Result<NewFiles> newClusterFile(const std::string& dir, const std::string& name,
@@ -71,9 +41,9 @@ Result<NewFiles> newClusterFile(const std::string& dir, const std::string& name,
 }
 
 Result<ImageConfig> storedImageConfig(const Inventory& inventory, const compose::Service& service) {
-  const std::string dir = release::ReleaseStore(inventory.releases)
-                              .filesDirectory(ServiceName(compose::plainName(service.name)),
-                                              Version(service.release.version));
+  const std::string dir =
+      release::ReleaseStore(inventory.releases)
+          .filesDirectory(ServiceName(service.cluster_name), Version(service.release.version));
   for (const ImageArchitecture& one : kImageArchitectures)
     if (const auto text = readFile(fmt::format("{}/{}", dir, one.config), kMaxImageConfig))
       return parseImageConfig(*text);
@@ -118,6 +88,19 @@ Result<std::set<std::string>> readImageConfigs(Context& context, const Inventory
   return stored;
 }
 
+// By the names that they take. A manifest that is invalid takes that of its file.
+std::map<std::string, std::string> manifestTexts(const Inventory& inventory) {
+  const DiskFiles disk;
+  std::map<std::string, std::string> texts;
+  const std::string dir = inventory.directory + "/services/";
+  for (const std::string& file : disk.list(dir).value_or(compose::Words()))
+    texts.emplace(fs::path(file).stem(), disk.read(dir + file).value_or(""));
+  for (const auto& [name, manifest] : inventory.services)
+    texts[name.str()] = texts[inventory.applicationOf(name).str()] =
+        disk.read(manifest.where.file).value_or("");
+  return texts;
+}
+
 // A new file would hide that of an inventory which this one extends.
 Result<void> checkNothingIsHidden(const Inventory& inventory, const NewFiles& files) {
   const auto check = [&](const std::string& name, const Location& where) -> Result<void> {
@@ -134,19 +117,21 @@ Result<void> checkNothingIsHidden(const Inventory& inventory, const NewFiles& fi
   return {};
 }
 
-compose::Destination destinationIn(const Inventory& inventory, const Host& host) {
+compose::Destination destinationIn(const Inventory& inventory, const Host& host,
+                                   const compose::Project& project) {
   compose::Destination destination{inventory.cluster, host.name.str(),
                                    host.publishedAddress().value_or("")};
   for (const auto& [name, source] : inventory.secret_sources) destination.secret_names.insert(name);
+  std::error_code error;
+  destination.source =
+      fs::proximate(project.directory, fs::absolute(inventory.directory, error), error);
   return destination;
 }
 
 Result<int> runImport(Context& context, const ImportOptions& options) {
   const std::string& dir = context.globals().inventory;
   const DiskFiles disk;
-  std::error_code error;
-  const compose::Machine machine{disk, ownVariable, fs::current_path(error), surveyPath};
-  CCTL_TRY(compose::Project project, compose::readProject(options.sources, machine));
+  CCTL_TRY(compose::Project project, compose::readProject(options.sources, thisMachine(disk)));
   CCTL_TRY(NewFiles files, newClusterFile(dir, project.name, options.host));
   CCTL_TRY(const Inventory inventory, loadClusterWith(dir, files));
   const Host* host = inventory.findHost(options.host.empty() ? inventory.host_order.front()
@@ -155,14 +140,17 @@ Result<int> runImport(Context& context, const ImportOptions& options) {
     return fail(Code::kUsage, "--host: the inventory has no host \"{}\"; see 'clusterctl hosts'",
                 printable(options.host));
 
+  compose::nameServices(project, manifestTexts(inventory));
+  const compose::Destination destination = destinationIn(inventory, *host, project);
   ImportReport report;
+  report.project = project.name;
   report.inventory = dir;
   report.host = *host;
   report.dry_run = context.globals().dry_run;
   report.ignored = project.ignored.sorted();
   CCTL_TRY(report.stored, readImageConfigs(context, inventory, project));
-  report.conversion =
-      compose::convertProject(std::move(project), destinationIn(inventory, *host), machine);
+  report.conversion = compose::convertProject(std::move(project), destination,
+                                              thisMachine(disk, {dir, inventory.releases}));
   if (!report.conversion.services.empty()) {
     files.merge(report.conversion.files);
     CCTL_CHECK(checkNothingIsHidden(inventory, files));

@@ -17,6 +17,7 @@ struct ImportReport {
   std::vector<std::string> written;
   std::set<std::string> stored;  // the services whose image is in the release store
   std::string inventory;
+  std::string project;
   Host host;
   bool dry_run = false;
 };

@@ -60,8 +60,9 @@ Result<std::vector<std::string>> writeNewFiles(const std::string& dir, const New
   }
   if (!different.empty())
     return fail(Code::kUsage,
-                "nothing was written, because these files exist with other content; move them "
-                "away, or name another inventory with -i:\n  {}",
+                "nothing was written, because these files exist with other content:\n  {}\n"
+                "if they come from an earlier import of this very project, delete them to import "
+                "it again; otherwise give this project another name with COMPOSE_PROJECT_NAME",
                 ssh::shellJoin(different));
   if (const auto whole = loadInventoryOrError(FilesOverDisk(dir, files), dir); !whole)
     return fail(Code::kBadInput, "nothing was written, because the inventory would be invalid:\n{}",

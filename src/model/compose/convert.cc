@@ -3,10 +3,13 @@
 #include <algorithm>
 
 #include "base/split.h"
-#include "model/compose/hooks.h"
+#include "model/compose/nearby_config.h"
 #include "model/compose/network.h"
 #include "model/compose/nodes.h"
 #include "model/compose/read_project.h"
+#include "model/compose/service_names.h"
+#include "model/compose/tasks.h"
+#include "model/core/schedule.h"
 #include "model/parse/flatten.h"
 #include "model/parse/reader.h"
 
@@ -56,6 +59,7 @@ void addCommands(const Service& service, Secrets& secrets, Node& manifest) {
   Words run = entrypoint;
   run.insert(run.end(), service.command.begin(), service.command.end());
   run = secrets.command(run);
+  for (std::string& word : entrypoint) word = plainText(word);
   if (!std::equal(entrypoint.begin(), entrypoint.end(), run.begin())) entrypoint.clear();
   run.erase(run.begin(), run.begin() + std::ssize(entrypoint));
   if (service.entrypoint) setMember(manifest, "entrypoint", listNode(service.where, entrypoint));
@@ -83,6 +87,8 @@ void addEnvironment(const Service& service, Secrets& secrets, Node& manifest) {
 void addSupervision(const Service& service, Secrets& secrets, Node& manifest, Problems& notes) {
   const HealthCheck& health = service.health;
   const Location& where = service.where;
+  if (service.is_task)
+    return setMember(manifest, "schedule", textNode(where, std::string(kAtDeploy)));
   std::string awaited_port;
   for (const Node::Member& port : memberOf(manifest, "ports").members())
     if (awaited_port.empty() && port.value.find("optional") == nullptr &&
@@ -108,7 +114,8 @@ void addSupervision(const Service& service, Secrets& secrets, Node& manifest, Pr
             textNode(where, service.restart.empty() ? "on-failure" : service.restart));
   if (!is_server)
     notes.add(where, "a deploy expects this service to keep running",
-              "if it is a one-off task, make it a hook or use 'clusterctl run'");
+              "if it runs to completion, replace `ports`, `health` and `restart` with `schedule: "
+              "\"@deploy\"`");
 }
 
 bool usesSecrets(const Node& manifest) {
@@ -126,7 +133,7 @@ Node manifestOf(const Service& service, const Destination& destination, const Ne
                 Storage& storage) {
   const Location& where = service.where;
   Node manifest =
-      mapNode(where, {{"service", plainName(service.name)},
+      mapNode(where, {{"service", service.cluster_name},
                       {"image", service.release.is_tag ? service.release.repository : "true"}});
   setMember(manifest, "place", "hosts", listNode(where, {destination.host}));
   if (service.replicas > 1)
@@ -142,11 +149,13 @@ Node manifestOf(const Service& service, const Destination& destination, const Ne
   if (usesSecrets(manifest) && !storage.secrets.values().empty())
     setMember(manifest, "secrets_from",
               mapNode(where, {{"file", secretsFileOf(storage.project)}, {"format", "yaml"}}));
-  for (const std::string& name : storage.secrets.takeTooShort())
-    storage.notes.add(
-        where,
-        fmt::format("the value of {} is too short to be a secret, and stays in the inventory",
-                    name));
+  for (const std::string& note : storage.secrets.takeNotes()) storage.notes.add(where, note);
+  for (const Node::Member& member : manifest.members())
+    if (isOneOf(member.key, "image user workdir hostname mounts volumes aliases"))
+      for (const std::string& name : storage.secrets.passwordsIn(flowYaml(member.value)))
+        storage.notes.add(
+            where, fmt::format("`{}` cannot have a secret, so it shows the value of {}", member.key,
+                               name));
   return manifest;
 }
 
@@ -196,7 +205,8 @@ Conversion convertServices(Project& project, Secrets secrets, const Destination&
   for (auto& [name, service] : project.services) {
     const Node manifest = manifestOf(service, destination, network, storage);
     service.refusals = mistakesIn(manifest, service);
-    result.files[fmt::format("services/{}.yaml", plainName(name))] = manifestText(manifest);
+    result.files[fmt::format("services/{}.yaml", service.cluster_name)] =
+        manifestHeading(project.name, destination.source) + manifestText(manifest);
   }
   for (const auto& [name, text] : storage.templates) result.files["templates/" + name] = text;
   if (!secrets.values().empty()) {
@@ -216,9 +226,15 @@ bool takeRefused(Project& project, std::map<std::string, std::vector<Problem>>& 
       std::erase_if(project.services, [&](const auto& one) { return refused.contains(one.first); });
   for (auto& [name, service] : project.services)
     for (const auto& [other, why] : refused)
-      if (const auto needed = service.depends_on.extract(other))
+      if (const auto needed = service.depends_on.extract(other);
+          needed && needed.mapped().must_complete)
+        service.refusals.push_back({needed.mapped().where,
+                                    other + " must complete first, and is refused",
+                                    "remove the dependency, and do that step yourself"});
+      else if (needed)
         project.notes.add(needed.mapped().where,
                           fmt::format("{} depends on {}, and is imported without it", name, other));
+  if (count > 0) takeRefused(project, refused);
   return count > 0;
 }
 
@@ -226,7 +242,8 @@ bool takeRefused(Project& project, std::map<std::string, std::vector<Problem>>& 
 
 Conversion convertProject(Project project, const Destination& destination, const Machine& machine) {
   const Secrets secrets(project, destination.secret_names);
-  turnTasksIntoHooks(project);
+  readNearbyConfig(project, machine);
+  convertTasks(project);
   readMountedFiles(project, machine);
   std::map<std::string, std::vector<Problem>> refused;
   takeRefused(project, refused);

@@ -15,6 +15,7 @@ struct Destination {
   std::string host;
   std::string host_address{};
   std::set<std::string> secret_names{};  // that the cluster defines
+  std::string source = ".";              // the project's directory, from the inventory
 };
 
 struct Conversion {

@@ -2,8 +2,10 @@
 
 #include <algorithm>
 
+#include <memory>
 #include "base/split.h"
 #include "model/compose/nodes.h"
+#include "model/compose/passwords.h"
 #include "model/parse/schema.h"
 
 namespace cctl::compose {
@@ -13,11 +15,23 @@ constexpr int kDeepestReference = 16;
 constexpr int kMostDocuments = 1'000;
 
 EnvironmentLookup withFallback(const EnvironmentLookup& first, const SecretValues& values) {
-  return [first, values](const std::string& name) {
+  return [first, own = std::make_shared<SecretValues>(values)](const std::string& name) {
     std::optional<std::string> value = first(name);
-    if (!value && values.contains(name)) value = values.at(name);
+    if (!value && own->contains(name)) value = own->at(name);
     return value;
   };
+}
+
+EnvironmentLookup withoutMarks(const EnvironmentLookup& marked) {
+  return [marked](const std::string& name) { return FileScope{"", marked}.variables(name); };
+}
+
+// Whether the manifest has a template for the value below these keys.
+bool becomesTemplate(const Words& keys) {
+  if (keys.size() < 3) return false;
+  if (keys[0] != "services") return isOneOf(keys[0], "configs secrets") && keys[2] == "content";
+  return isOneOf(keys[2], "environment command entrypoint") ||
+         (keys[2] == "healthcheck" && keys.back() == "test");
 }
 
 std::string withLineFeeds(std::string_view text) {
@@ -40,7 +54,7 @@ Node listAsMap(const Node& list, Problems& problems) {
   if (!list.isSequence()) return list;
   Node map(list.where(), Node::Map());
   for (const Node& item : list.items()) {
-    const std::string& text = item.text();
+    const std::string text = plainText(item.text());
     const size_t equals = text.find('=');
     if (!item.isScalar() || item.isNull())
       problems.add(item.where(), "expected NAME or NAME=VALUE", "quote an item that has \": \"");
@@ -48,7 +62,7 @@ Node listAsMap(const Node& list, Problems& problems) {
       setMember(map, text.substr(0, equals),
                 equals == std::string::npos
                     ? Node(item.where(), Node::Scalar())
-                    : Node(item.where(), Node::Scalar{text.substr(equals + 1), true}));
+                    : Node(item.where(), Node::Scalar{markedFrom(item.text(), equals + 1), true}));
   }
   return map;
 }
@@ -114,14 +128,15 @@ class DocumentLoader {
   // The files may use the name as a variable, so it is read first.
   void nameProject(const Words& files) {
     FileScope& scope = document_.main;
-    std::string name = baseName(joinPath(machine_.working_dir, scope.directory));
+    project_.directory = joinPath(machine_.working_dir, scope.directory);
+    std::string name = baseName(project_.directory);
     for (const std::string& file : files)
       if (const Node root = parse(file, {}); !memberOf(root, "name").text().empty())
         name = substitute(memberOf(root, "name"), scope).text();
     name = scope.variables("COMPOSE_PROJECT_NAME").value_or(name);
     std::erase_if(name, [](char c) { return !isLetterOrDigit(c) && c != '_' && c != '-'; });
     project_.name = plainName(name);
-    scope.variables = withFallback(scope.variables, {{"COMPOSE_PROJECT_NAME", project_.name}});
+    scope.marked = withFallback(scope.marked, {{"COMPOSE_PROJECT_NAME", project_.name}});
   }
 
   void reportFile(const std::string& file, const Location& named_at, std::string message) {
@@ -135,15 +150,19 @@ class DocumentLoader {
       env_files = {usual};
     SecretValues values;
     for (const std::string& file : env_files) {
+      if (project_.budget.isSpent()) break;
       const auto added = machine_.files.read(file).and_then([&](const std::string& text) {
         return addEnvFile(file, text, outer, values, project_.notes);
       });
       if (!added) reportFile(file, {}, added.error().message);
+      for (const auto& [name, value] : values)
+        project_.budget.spend(value.size(), {file}, problems_);
     }
     project_.variables.insert(values.begin(), values.end());
     return {directory, [lookup = withFallback(outer, values),
                         &used = project_.variables](const std::string& name) {
               std::optional<std::string> value = lookup(name);
+              if (value && isPassword(name, plainText(*value))) value = withOrigin(name, *value);
               if (value) used[name] = *value;
               return value;
             }};
@@ -159,16 +178,28 @@ class DocumentLoader {
     return root;
   }
 
-  Node substitute(const Node& node, const FileScope& scope) {
+  // `keys` lead to the node.
+  Node substitute(const Node& node, const FileScope& scope, Words keys = {}) {
     Node::Sequence items = node.items();
-    for (Node& item : items) item = substitute(item, scope);
+    for (Node& item : items) item = substitute(item, scope, keys);
     Node::Map members = node.members();
-    for (Node::Member& member : members) member.value = substitute(member.value, scope);
+    for (Node::Member& member : members) {
+      keys.push_back(member.key);
+      member.value = substitute(member.value, scope, keys);
+      keys.pop_back();
+    }
     if (node.isSequence()) return {node.where(), std::move(items)};
     if (node.isMap()) return {node.where(), std::move(members)};
+    if (!project_.budget.spend(node.text().size(), node.where(), problems_))
+      return {node.where(), Node::Scalar{"", true}};
     if (node.text().find('$') == std::string::npos) return node;
     std::set<std::string> unset;
-    const Result<std::string> text = substituteVariables(node.text(), scope.variables, unset);
+    const EnvironmentLookup lookup = [&](const std::string& name) {
+      auto value = becomesTemplate(keys) ? scope.marked(name) : scope.variables(name);
+      if (value) project_.budget.spend(value->size(), node.where(), problems_);
+      return value;
+    };
+    const Result<std::string> text = substituteVariables(node.text(), lookup, unset);
     if (!text) problems_.add(node.where(), printable(text.error().message));
     std::erase_if(unset, [&](const std::string& name) { return !unset_.insert(name).second; });
     noteUnset(unset, node.where(), project_.notes);
@@ -207,6 +238,7 @@ class DocumentLoader {
   }
 
   bool mayFollow(const Location& where, int depth) {
+    if (project_.budget.isSpent()) return false;
     if (depth < kDeepestReference && ++followed_ < kMostDocuments) return true;
     problems_.add(where, "this refers to itself, or is nested too deeply", "remove the cycle");
     return false;
@@ -224,8 +256,10 @@ class DocumentLoader {
       base_root = read(path, base_scope, file->where());
     }
     const std::string& name = memberOf(extends, "service").text();
-    if (const Node* base = memberOf(base_root, "services").find(name))
+    if (const Node* base = memberOf(base_root, "services").find(name)) {
+      project_.budget.spend(textBytesOf(*base), extends.where(), problems_);
       return merge(extended(base_root, *base, base_scope, depth + 1), service);
+    }
     if (!base_root.isNull())
       problems_.add(extends.where(),
                     fmt::format("extends: there is no service \"{}\"", printable(name)));
@@ -243,7 +277,7 @@ class DocumentLoader {
     if (files.empty() || !mayFollow(item.where(), depth)) return {};
     const Words directory = paths(memberOf(item, "project_directory"));
     const FileScope own = scopeIn(directory.empty() ? parentPath(files[0]) : directory[0],
-                                  paths(memberOf(item, "env_file")), scope.variables);
+                                  paths(memberOf(item, "env_file")), scope.marked);
     return loadMerged(files, own, item.where(), depth + 1);
   }
 
@@ -274,6 +308,11 @@ class DocumentLoader {
 
 }  // namespace
 
+std::optional<std::string> FileScope::variables(const std::string& name) const {
+  const std::optional<std::string> value = marked(name);
+  return value ? std::optional(plainText(*value)) : std::nullopt;
+}
+
 const FileScope& Document::scopeOf(const Node& node) const {
   const auto found = scopes.find(node.where().file);
   return found != scopes.end() ? found->second : main;
@@ -296,12 +335,21 @@ Result<void> addEnvFile(const std::string& path, std::string_view text,
   if (text.find('\0') != std::string_view::npos)
     return fail(Code::kBadInput, "{}: it is not UTF-8 text", path);
   std::set<std::string> unset;
-  const auto added = parseComposeEnv(withLineFeeds(text), withFallback(outer, values), unset);
+  const std::string lines = withLineFeeds(text);
+  const EnvironmentLookup before = withoutMarks(withFallback(outer, values));
+  const auto added = parseComposeEnv(lines, before, unset);
   if (!added) return fail(added.error().context(path));
+  // A second reading shows where a value refers to a password, so that it can follow a rotation.
+  const auto mark_password = [all = withFallback(before, *added),
+                              &before](const std::string& name) {
+    const std::optional<std::string> value = all(name);
+    return value && isPassword(name, *value) ? withOrigin(name, *value) : before(name);
+  };
+  SecretValues traced = parseComposeEnv(lines, mark_password, unset).value_or(*added);
   for (const auto& [name, value] : *added) {
     if (findBadByte(value))
       return fail(Code::kBadInput, "{}: the value of {} is not UTF-8 text", path, name);
-    values[name] = value;
+    values[name] = withOrigin(name, plainText(traced[name]) == value ? traced[name] : value);
   }
   noteUnset(unset, {path}, notes);
   return {};

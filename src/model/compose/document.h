@@ -17,7 +17,9 @@ struct Sources {
 // What the paths and variables of one file refer to.
 struct FileScope {
   std::string directory;
-  EnvironmentLookup variables;
+  EnvironmentLookup marked;  // see origin.h
+
+  std::optional<std::string> variables(const std::string& name) const;
 };
 
 struct Document {
@@ -34,7 +36,7 @@ struct Document {
 Document loadDocument(const Sources& sources, const Machine& machine, Project& project,
                       Problems& problems);
 
-// The variables of a file are added to `values`, and may refer to them.
+// The variables of a file are added to `values`, and may refer to them. All are marked text.
 [[nodiscard]] Result<void> addEnvFile(const std::string& path, std::string_view text,
                                       const EnvironmentLookup& outer, SecretValues& values,
                                       Problems& notes);

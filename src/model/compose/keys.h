@@ -22,6 +22,9 @@ struct Reading {
   void refuse(const Location& where, std::string why, std::string hint = {}) const {
     service.refusals.push_back({where, std::move(why), std::move(hint)});
   }
+  bool spend(size_t bytes, const Location& where) const {
+    return project.budget.spend(bytes, where, problems);
+  }
   // The entry of the top-level `section`. Reports it if there is none.
   const Node& definitionOf(const char* section, const std::string& name,
                            const Location& where) const;

@@ -3,22 +3,13 @@
 #include <algorithm>
 #include <charconv>
 
+#include "model/compose/nearby_config.h"
 #include "model/compose/nodes.h"
 #include "model/config/limits.h"
 #include "model/parse/schema.h"
 
 namespace cctl::compose {
 namespace {
-
-std::set<std::string> namesOf(const Service& target, const Service& client) {
-  std::set<std::string> names;
-  for (const auto& [network, own] : target.networks)
-    if (client.networks.contains(network)) names.insert(own.begin(), own.end());
-  if (const auto given = client.nicknames.find(target.name);
-      given != client.nicknames.end() && !client.host_network)
-    names.insert(given->second.begin(), given->second.end());
-  return names;
-}
 
 std::string settingsTextOf(const Service& service) {
   std::string text = "\n";
@@ -33,8 +24,9 @@ std::string settingsTextOf(const Service& service) {
                         host != std::string::npos && port != service.env.end() ? port->second : "");
   }
   for (const auto& [inside, mount] : service.mounts)
-    if (mount.kind == Mount::Kind::kConfig) text.append(mount.source).append("\n");
-  return text;
+    if (mount.kind == Mount::Kind::kConfig)
+      text += effectiveLines(plainText(mount.source), service);
+  return plainText(text);
 }
 
 // 0 stands for an address without a port. `text` starts and ends with a line end.
@@ -42,15 +34,18 @@ std::set<int> portsAfter(const std::string& host, std::string_view text) {
   const auto in_name = [](char c) {
     return isLetterOrDigit(c) || c == '.' || c == '-' || c == '_';
   };
+  // To nginx, http://NAME then means that group of servers.
+  const bool is_upstream = text.find(fmt::format("upstream {} ", host)) != std::string_view::npos;
   std::set<int> ports;
   for (size_t at = text.find(host, 1); at != std::string_view::npos; at = text.find(host, at + 1)) {
     const std::string_view before = text.substr(0, at);
     const std::string_view after = text.substr(at + host.size());
     if (after.empty() || in_name(before.back()) || in_name(after[0]) || after.starts_with("://") ||
-        after.find('@') < after.find_first_of(" /,;\n"))
+        after[after.find_first_of("@ /,;\n")] == '@')
       continue;
-    uint16_t port = before.ends_with("http://") ? 80 : 0;
-    if (after[0] == ':') std::from_chars(after.begin() + 1, after.end(), port);
+    const bool has_number = after[0] == ':' && after[1] != '\n';
+    uint16_t port = before.ends_with("http://") && !has_number && !is_upstream ? 80 : 0;
+    if (has_number) std::from_chars(after.begin() + 1, after.end(), port);
     if (port != 0 || before.ends_with("//") || before.ends_with('@') || before.ends_with("-h "))
       ports.insert(port);
   }
@@ -102,13 +97,31 @@ void namePorts(std::vector<NamedPort>& ports) {
 
 Network::Network(const Services& services) : services_(services) {
   for (const auto& [client_name, client] : services) {
-    const std::string text = settingsTextOf(client);
-    for (const auto& [name, target] : services)
-      for (const std::string& host : namesOf(target, client))
-        for (const int port : portsAfter(host, text))
-          if (name != client_name) used_[{client_name, name}].insert(port);
+    const std::string& text = settings_[client_name] = settingsTextOf(client);
+    const std::string nearby = "\n" + client.nearby_config;
+    for (const auto& [name, target] : services) {
+      if (name == client_name) continue;
+      for (const std::string& host : namesOf(target, client)) {
+        for (const int port : portsAfter(host, text)) used_[{client_name, name}].insert(port);
+        for (const int port : portsAfter(host, nearby)) mentioned_[name].insert(port);
+      }
+    }
   }
   for (const auto& [name, service] : services) ports_[name] = gatherPorts(service);
+}
+
+std::set<std::string> Network::namesOf(const Service& target, const Service& client) const {
+  std::set<std::string> names;
+  for (const auto& [network, own] : target.networks)
+    if (client.networks.contains(network)) names.insert(own.begin(), own.end());
+  for (const std::string& former : target.former_names)
+    if (!names.empty() && (containsAny(settings_.at(client.name), former) ||
+                           containsAny(client.nearby_config, former)))
+      names.insert(former);
+  if (const auto given = client.nicknames.find(target.name);
+      given != client.nicknames.end() && !client.host_network)
+    names.insert(given->second.begin(), given->second.end());
+  return names;
 }
 
 bool Network::isUsed(const Service& service) const {
@@ -117,28 +130,47 @@ bool Network::isUsed(const Service& service) const {
   });
 }
 
+bool Network::isAddressed(const std::string& service) const {
+  return mentioned_.contains(service) || std::ranges::any_of(services_, [&](const auto& other) {
+           return uses(other.first, service);
+         });
+}
+
+// Such a file may be unused, so the service does not have to open them.
+void Network::addMentionedPorts(const Service& service, std::vector<NamedPort>& ports) const {
+  constexpr size_t kMostPorts = 16;
+  constexpr int kLowestPort = 21;  // a lower number is the tag of an image
+  if (!mentioned_.contains(service.name)) return;
+  for (const int number : mentioned_.at(service.name))
+    if (number >= kLowestPort && ports.size() < kMostPorts)
+      addPort({.mapping = {number}, .is_optional = true}, ports);
+}
+
 // A worker often runs the image of a server, and opens none of its ports.
 std::vector<NamedPort> Network::gatherPorts(const Service& service) const {
   std::vector<NamedPort> ports;
+  if (service.is_task) return ports;
   for (const PortMapping& port : service.ports) addPort({port}, ports);
   if (!service.host_network && services_.size() > 1) {
     for (const auto& [pair, numbers] : used_)
       for (const int number : numbers)
         if (pair.second == service.name) addPort({{number}}, ports);
     for (const char* host : {"localhost", "127.0.0.1"})
-      for (const int number :
-           portsAfter(host, fmt::format("\n{}\n", fmt::join(service.health.command, " "))))
+      for (const int number : portsAfter(
+               host, plainText(fmt::format("\n{}\n", fmt::join(service.health.command, " ")))))
         addPort({.mapping = {number}, .is_optional = true}, ports);
     const bool shares_image = std::ranges::count(services_, service.image, [](const auto& one) {
                                 return one.second.image;
                               }) > 1;
     const bool has_command =
-        service.entrypoint || (!service.command.empty() && !service.command[0].starts_with('-'));
+        service.entrypoint ||
+        (!service.command.empty() && !plainText(service.command[0]).starts_with('-'));
     for (const std::string& text : exposedBy(service))
       if (const auto parsed = parsePorts(text); parsed && parsed->size() == 1)
         addPort({.mapping = parsed->front(),
                  .is_optional = shares_image || has_command || service.build || !isUsed(service)},
                 ports);
+    addMentionedPorts(service, ports);
   }
   namePorts(ports);
   return ports;
@@ -164,7 +196,7 @@ void Network::addPorts(const Service& service, const std::string& host_address, 
                                 {is_public ? "public" : "local", "true"},
                                 {"optional", is_optional ? "true" : ""}}));
   }
-  if (services_.size() == 1) return;
+  if (services_.size() == 1 || service.is_task) return;
   if (std::ranges::any_of(service.ports, &PortMapping::udp))
     notes.add(service.where, fmt::format("links carry no UDP, so other services reach the UDP "
                                          "ports of {} only where they are published",
@@ -206,7 +238,7 @@ void Network::addLinksTo(const Service& target, const Service& client, std::set<
                      : unusedName(fmt::format("{}-{}", plainName(target.name, 22), number), taken);
     taken.insert(name);
     std::erase(aliases, name);
-    Node link = mapNode(client.where, {{"service", plainName(target.name)},
+    Node link = mapNode(client.where, {{"service", target.cluster_name},
                                        {"port", ports_.at(target.name).size() > 1 ? port : ""},
                                        {"ordered", is_ordered ? "" : "false"}});
     if (!aliases.empty())
@@ -230,18 +262,13 @@ void Network::addLinks(const Service& client, Node& manifest, Problems& notes) c
     addLinksTo(*target, client, taken, manifest, notes);
     if (client.depends_on.contains(target->name) &&
         memberOf(manifest, "connect").find(target->name) == nullptr)
-      appendItem(manifest, "depends_on", textNode(client.where, plainName(target->name)));
+      appendItem(manifest, "depends_on", textNode(client.where, target->cluster_name));
   }
   // A container knows itself by its service's name and its host name.
-  for (const std::string& name : namesOf(client, client)) {
-    if (name == plainName(client.name) || portsAfter(name, settingsTextOf(client)).empty())
-      continue;
-    if (manifest.find("hostname") == nullptr)
-      setMember(manifest, "hostname", textNode(client.where, name));
-    if (memberOf(manifest, "hostname").text() != name)
-      notes.add(client.where, fmt::format("{} cannot reach itself as {}", client.name, name),
-                "use its service's name");
-  }
+  for (const std::string& name : namesOf(client, client))
+    if (name != client.cluster_name && name != memberOf(manifest, "hostname").text() &&
+        (name == client.name || !taken.contains(name)) && parseHostName(name))
+      appendItem(manifest, "aliases", textNode(client.where, name));
 }
 
 }  // namespace cctl::compose

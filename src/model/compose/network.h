@@ -1,7 +1,7 @@
 // Gives services ports and links.
 //
 // In Compose, a name leads to every port of its service. A link needs a number, so the ports are
-// gathered from the image, and from the addresses in the settings of other services.
+// gathered from the image, and from the addresses in the settings and config files of others.
 #pragma once
 
 #include <map>
@@ -30,8 +30,12 @@ class Network {
   bool uses(const std::string& client, const std::string& target) const {
     return used_.contains({client, target});
   }
+  // Whether any other service has an address of it.
+  bool isAddressed(const std::string& service) const;
 
  private:
+  std::set<std::string> namesOf(const Service& target, const Service& client) const;
+  void addMentionedPorts(const Service& service, std::vector<NamedPort>& ports) const;
   std::vector<NamedPort> gatherPorts(const Service& service) const;
   bool isUsed(const Service& service) const;
   void addLinksTo(const Service& target, const Service& client, std::set<std::string>& taken,
@@ -39,6 +43,8 @@ class Network {
 
   const Services& services_;
   std::map<std::pair<std::string, std::string>, std::set<int>> used_;  // by client and target
+  std::map<std::string, std::set<int>> mentioned_;  // by target; in `nearby_config`
+  std::map<std::string, std::string> settings_;
   std::map<std::string, std::vector<NamedPort>> ports_;
 };
 

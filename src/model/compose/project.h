@@ -1,4 +1,6 @@
 // A Compose project after its files are merged, with every key in one form.
+//
+// Commands, the values of variables, and the content of files are marked text; see origin.h.
 #pragma once
 
 #include <functional>
@@ -8,6 +10,7 @@
 #include <string>
 #include <vector>
 
+#include "model/compose/origin.h"
 #include "model/compose/words.h"
 #include "model/core/image_config.h"
 #include "model/core/node.h"
@@ -33,6 +36,9 @@ struct Machine {
   EnvironmentLookup environment;
   std::string working_dir;
   std::function<LocalPath(const std::string& path)> survey;
+  // The small regular files at or below a path, the nearest first. It may omit some of a large
+  // tree.
+  std::function<Words(const std::string& path)> small_files;
 };
 
 struct Mount {
@@ -74,15 +80,18 @@ struct HealthCheck {
 
 struct Service {
   std::string name;  // in Compose
+  std::string cluster_name;
   Location where;
   std::string image;
   ImageName release;
   std::optional<ImageBuild> build;
   std::optional<ImageConfig> image_config;  // nullopt: unknown
+  bool builds_entrypoint = false;           // its Dockerfile has one
 
   std::optional<Words> entrypoint;
   Words command;
   Words hook;
+  bool is_task = false;
   std::map<std::string, std::string> env;
   HealthCheck health;
   std::string restart;  // the manifest's policy; empty if Compose has none
@@ -91,7 +100,9 @@ struct Service {
 
   bool host_network = false;
   std::vector<PortMapping> ports;
-  Words built_ports;                       // EXPOSE in its Dockerfile
+  Words built_ports;          // EXPOSE in its Dockerfile
+  std::string nearby_config;  // lines of the config files in its mounts and its build context
+  Words former_names;         // that version 1 of Compose gives its containers
   std::map<std::string, Words> networks;   // its names in each
   std::map<std::string, Words> nicknames;  // for other services, from `links`
   std::map<std::string, Dependency> depends_on;
@@ -102,10 +113,31 @@ struct Service {
 
 using Services = std::map<std::string, Service>;
 
+// Limits the text that variables, `extends` and files multiply.
+class TextBudget {
+ public:
+  // Reports the first excess.
+  bool spend(size_t bytes, const Location& where, Problems& problems) {
+    if (isSpent()) return false;
+    spent_ += bytes;
+    if (isSpent())
+      problems.add(where, fmt::format("the project expands to more than {} MiB", kMostBytes >> 20U),
+                   "put long values into mounted files");
+    return !isSpent();
+  }
+  bool isSpent() const { return spent_ > kMostBytes; }
+
+ private:
+  static constexpr size_t kMostBytes = 16U << 20U;
+  size_t spent_ = 0;
+};
+
 struct Project {
   std::string name;
+  std::string directory;  // absolute
+  TextBudget budget;
   Services services;
-  std::map<std::string, std::string> variables;  // those that were substituted
+  std::map<std::string, std::string> variables;  // of .env, and those that were substituted
   Problems ignored;
   Problems notes;
 };

@@ -105,15 +105,17 @@ std::string contentOf(Keys& definition, const Reading& r) {
   const Node& file = definition.get("file");
   const Node& variable = definition.get("environment");
   const Location& where = file.isNull() ? variable.where() : file.where();
+  if (r.project.budget.isSpent()) return "";
   if (!file.isNull()) content = r.machine.files.read(r.document.pathOf(file, file.text()));
   if (!variable.isNull()) {
     content = fail(Code::kBadInput, "{} is not set", variable.text());
-    if (const auto value = r.document.scopeOf(variable).variables(variable.text()))
-      content = *value;
+    if (const auto value = r.document.scopeOf(variable).marked(variable.text()))
+      content = withOrigin(variable.text(), *value);
   }
   if (!content) r.problems.add(where, printable(content.error().message));
-  if (content && findBadByte(*content))
+  if (content && findBadByte(file.isNull() ? plainText(*content) : *content))
     r.refuse(where, "a config or a secret must be UTF-8 text", "mount it with `volumes`");
+  if (content) r.spend(content->size(), r.service.where);
   return content.value_or("");
 }
 

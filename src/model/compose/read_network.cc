@@ -1,6 +1,7 @@
 #include "model/compose/read_network.h"
 
 #include <algorithm>
+#include "model/core/names.h"
 
 namespace cctl::compose {
 namespace {
@@ -46,6 +47,17 @@ void joinNetwork(const Node::Member& entry, Words names, const Reading& r) {
   network.ignore("external", "only the services of this import are linked");
 }
 
+// As in "shop-db-1".
+Words containerNames(char separator, const Reading& r) {
+  constexpr int kMostNamed = 16;
+  Words names;
+  for (int number = 1; number <= std::min(r.service.replicas, kMostNamed); ++number)
+    if (const auto name = parseHostName(
+            fmt::format("{1}{0}{2}{0}{3}", separator, r.project.name, r.service.name, number)))
+      names.push_back(name->str());
+  return names;
+}
+
 void readDependencies(Keys& keys, const Reading& r) {
   for (const auto& [name, where, value] : keys.entries("depends_on")) {
     Keys entry(value, "depends_on." + name, r);
@@ -80,7 +92,12 @@ void readNetwork(Keys& keys, const Reading& reading) {
     else
       readPortList(keys, key, reading);
   }
-  const Words names{service.name, keys.text("container_name"), keys.text("hostname")};
+  Words names{keys.text("container_name")};
+  if (names[0].empty()) {
+    names = containerNames('-', reading);
+    service.former_names = containerNames('_', reading);
+  }
+  names.insert(names.end(), {service.name, keys.text("hostname")});
   for (const Node::Member& entry : keys.entries("networks")) joinNetwork(entry, names, reading);
   if (service.networks.empty() && mode.empty())
     joinNetwork({"default", service.where, {}}, names, reading);

@@ -42,6 +42,7 @@ void readServices(const Document& document, Words profiles, const Machine& machi
     }
     Service& service = project.services[name];
     service.name = name;
+    service.cluster_name = plainName(name);
     service.where = where;
     readService(node, {document, machine, project, problems, service});
   }
@@ -81,6 +82,7 @@ void shareBuilds(Services& services) {
       service.image = builder.image;
       service.build = builder.build;
       service.built_ports = builder.built_ports;
+      service.builds_entrypoint = builder.builds_entrypoint;
     }
   }
   for (auto& [name, service] : services) {

@@ -5,6 +5,7 @@
 #include "base/split.h"
 #include "model/compose/read_mounts.h"
 #include "model/compose/read_network.h"
+#include "model/config/limits.h"
 
 namespace cctl::compose {
 namespace {
@@ -33,12 +34,14 @@ void addVariables(const Node::Map& entries, std::map<std::string, std::string>& 
     values.erase(name);
     if (!value.isNull())
       values[name] = variableText(value);
-    else if (const auto inherited = r.document.scopeOf(value).variables(name))
+    else if (const auto inherited = r.document.scopeOf(value).marked(name);
+             inherited && r.spend(inherited->size(), where))
       values[name] = *inherited;
   }
 }
 
 void readEnvFile(const Node& item, const Reading& r) {
+  if (r.project.budget.isSpent()) return;
   const Node entry = item.isScalar() ? mapNode(item.where(), {{"path", item.text()}}) : item;
   Keys keys(entry, "env_file", r);
   const std::string path = r.document.pathOf(item, keys.text("path"));
@@ -47,22 +50,40 @@ void readEnvFile(const Node& item, const Reading& r) {
   if (!keys.flag("required", true) && !text && text.error().code == Code::kNotFound) return;
   const Result<void> added = text.and_then([&](const std::string& lines) -> Result<void> {
     if (!is_raw)
-      return addEnvFile(path, lines, r.document.scopeOf(item).variables, r.service.env,
+      return addEnvFile(path, lines, r.document.scopeOf(item).marked, r.service.env,
                         r.project.notes);
+    if (lines.find('\0') != std::string::npos)
+      return fail(Code::kBadInput, "{}: it is not UTF-8 text", path);
     for (const std::string_view line : splitAt(lines, "\n"))
       if (const size_t equals = line.find('=');
           equals != std::string_view::npos && !line.starts_with('#'))
-        r.service.env[std::string(line.substr(0, equals))] = line.substr(equals + 1);
+        r.service.env[std::string(line.substr(0, equals))] =
+            withOrigin(line.substr(0, equals), line.substr(equals + 1));
     return {};
   });
   if (!added) r.problems.add(item.where(), "env_file: " + printable(added.error().message, 400));
+  for (const auto& [name, value] : r.service.env) r.spend(value.size(), item.where());
 }
 
-// Those of the last stage that has any.
-Words exposedIn(std::string_view dockerfile) {
-  Words ports;
+void checkEnvironment(const Reading& r) {
+  for (const auto& [name, marked] : r.service.env) {
+    const std::string value = plainText(marked);
+    if (findBadByte(value))
+      r.problems.add(r.service.where,
+                     fmt::format("the value of {} is not UTF-8 text", printable(name)));
+    if (name.size() + value.size() >= kMaxArgumentBytes)
+      r.problems.add(r.service.where,
+                     fmt::format("the value of {} is longer than Linux allows", printable(name)),
+                     "put it into a mounted file");
+  }
+}
+
+// The ports are those of the last stage that has any.
+void readDockerfile(std::string_view dockerfile, Service& service) {
+  Words& ports = service.built_ports;
   bool is_new_stage = false;
   for (const std::string_view line : splitAt(dockerfile, "\r\n")) {
+    service.builds_entrypoint |= toLowerAscii(line).starts_with("entrypoint");
     const Words words =
         splitCommand(toLowerAscii(line.substr(0, line.find('#')))).value_or(Words());
     if (words.empty()) continue;
@@ -71,7 +92,6 @@ Words exposedIn(std::string_view dockerfile) {
     if (std::exchange(is_new_stage, false)) ports.clear();
     ports.insert(ports.end(), words.begin() + 1, words.end());
   }
-  return ports;
 }
 
 void readBuild(const Node& node, const Reading& r) {
@@ -89,10 +109,11 @@ void readBuild(const Node& node, const Reading& r) {
     if (!keys.text(option).empty())
       build.options.push_back(fmt::format("--{}={}", option, keys.text(option)));
   addVariables(keys.entries("args"), build.arguments, r);
+  for (auto& [name, value] : build.arguments) value = plainText(value);
   keys.refuse("dockerfile_inline", "put it into a Dockerfile");
   for (const char* key : {"secrets", "ssh", "additional_contexts"})
     keys.ignore(key, "add it to the `docker build` command");
-  r.service.built_ports = exposedIn(r.machine.files.read(dockerfile).value_or(""));
+  readDockerfile(r.machine.files.read(dockerfile).value_or(""), r.service);
 }
 
 void readImage(Keys& keys, const Reading& r) {
@@ -114,7 +135,8 @@ std::optional<Words> readCommandLine(Keys& keys, const char* key) {
 void readHealthCheck(Keys keys, const Reading& r) {
   HealthCheck& health = r.service.health;
   const Node& node = keys.get("test");
-  const Words test = node.text().empty() ? keys.words("test") : Words{"CMD-SHELL", node.text()};
+  Words test = node.text().empty() ? keys.words("test") : Words{"CMD-SHELL", node.text()};
+  if (!test.empty()) test[0] = plainText(test[0]);
   health.is_disabled = keys.flag("disable") || (!test.empty() && test[0] == "NONE");
   if (!test.empty() && !health.is_disabled) {
     if (test.size() < 2 || !isOneOf(test[0], "CMD CMD-SHELL"))
@@ -245,10 +267,7 @@ void readService(const Node& node, const Reading& reading) {
   service.command = readCommandLine(keys, "command").value_or(Words());
   for (const Node& item : keys.list("env_file")) readEnvFile(item, reading);
   addVariables(keys.entries("environment"), service.env, reading);
-  for (const auto& [name, value] : service.env)
-    if (findBadByte(value))
-      reading.problems.add(service.where,
-                           fmt::format("the value of {} is not UTF-8 text", printable(name)));
+  checkEnvironment(reading);
   readHealthCheck(keys.map("healthcheck"), reading);
   readRestartPolicy(keys, "restart", reading);
   readSettings(keys, service.settings);

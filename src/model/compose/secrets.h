@@ -1,4 +1,7 @@
-// Finds passwords by the words around them, and replaces them with {{secret.NAME}}.
+// Replaces the values of .env files, and other passwords, with {{secret.NAME}}.
+//
+// A secret is named after the variable that its value came from. A password that is written out,
+// as in a config file, refers to the variable that has the same value.
 #pragma once
 
 #include <map>
@@ -9,34 +12,44 @@
 
 namespace cctl::compose {
 
-bool isPassword(std::string_view name, std::string_view value);
+struct FileTemplate {
+  std::string text;
+  bool has_tags = false;   // otherwise `text` is the file itself
+  bool is_hidden = false;  // all of the file is in secrets
+};
 
 class Secrets {
  public:
   // `reserved` are names that the cluster defines itself.
   Secrets(const Project& project, std::set<std::string> reserved);
 
-  // Each gives a template that renders as its argument.
+  // Each takes marked text, and gives a template that renders as its plain text.
   std::string variable(const std::string& name, const std::string& value);
   Words command(const Words& words);
-  std::string wholeFile(const std::string& name, const std::string& content);
+  FileTemplate file(const std::string& name, const std::string& content, bool is_secret);
 
-  bool appearIn(const std::string& text) const;
+  // The variables whose passwords stand in a plain text.
+  std::set<std::string> passwordsIn(const std::string& text) const;
   const SecretValues& values() const { return used_; }
-  // The names of the passwords that were too short to be secrets, since the last call.
-  std::set<std::string> takeTooShort() { return std::exchange(too_short_, {}); }
+  // What the user should know of the calls since the last one.
+  std::set<std::string> takeNotes() { return std::exchange(notes_, {}); }
 
  private:
-  using Spans = std::map<size_t, size_t>;  // lengths by offset
-
-  Spans find(const std::string& text, size_t from) const;
-  std::string replace(const std::string& name, const std::string& text, size_t from);
+  void learn(const std::string& name, const std::string& value);
+  bool isPrivate(const std::string& name, const std::string& value) const;
+  Origins variablesIn(const std::string& marked, size_t from);
+  std::string chooseName(const std::string& value, std::string_view before);
+  std::string replace(const std::string& name, const std::string& marked, size_t from);
+  std::string replaceAll(const std::string& name, const std::string& marked);
+  std::string withTags(const std::string& text, const Origins& origins, size_t from);
   std::string tagFor(const std::string& name, const std::string& value);
 
-  std::map<std::string, std::string> known_;  // names by value
+  std::map<std::string, std::set<std::string>> known_;  // the names of each password
+  std::set<std::string> public_;                        // the names of the project and its services
   std::set<std::string> common_;  // words that are passwords only where the context says so
   std::set<std::string> taken_;
-  std::set<std::string> too_short_;
+  std::set<std::string> notes_;
+  std::map<std::pair<std::string, std::string>, std::string> tags_;  // by name and value
   SecretValues used_;
 };
 

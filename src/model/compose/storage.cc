@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "model/compose/nearby_config.h"
 #include "model/compose/nodes.h"
 #include "model/core/utf8.h"
 
@@ -61,24 +62,10 @@ MountMap asConfigFiles(const std::string& inside, const Mount& mount, const Loca
   return files;
 }
 
-// `data import` needs a deployed instance, so it comes too late for these.
-bool isNeededToStart(const Service& service, const std::string& inside, const Mount& mount,
-                     const Machine& machine) {
-  if (isAtOrBelow(machine.working_dir, mount.source) ||
-      isAtOrBelow(memberOf(service.settings, "workdir").text(), inside))
-    return true;
-  if (service.build && joinPath(machine.working_dir, service.build->context) == mount.source)
-    return true;
-  for (const Words& words : {service.command, service.entrypoint.value_or(Words()), service.hook,
-                             service.health.command})
-    for (const std::string& word : words)
-      if (const size_t at = word.find(inside + "/"); at != std::string::npos) {
-        const std::string rest = word.substr(at + inside.size());
-        if (machine.survey(mount.source + rest.substr(0, rest.find(' '))).kind ==
-            LocalPath::Kind::kFile)
-          return true;
-      }
-  return false;
+// It is no data of the instance, and the user will want to update it in place.
+bool isSourceTree(const Service& service, const Mount& mount, const Machine& machine) {
+  return isAtOrBelow(machine.working_dir, mount.source) ||
+         (service.build && joinPath(machine.working_dir, service.build->context) == mount.source);
 }
 
 bool looksLikeFile(const std::string& path) {
@@ -98,11 +85,11 @@ class ServiceStorage {
     for (const std::string& inside : image.volumes)
       if (std::ranges::none_of(service_.mounts,
                                [&](const auto& one) { return isAtOrBelow(inside, one.first); }))
-        addVolume(inside, {.where = service_.where});
+        addAnonymous(inside, {.where = service_.where});
     const bool is_stateful = !volumes_.empty() && service_.replicas == 1;
-    if (!volumes_.empty())
+    if (!volumes_.empty() || service_.is_task)
       setMember(manifest_, "stateful", textNode(service_.where, is_stateful ? "true" : "false"));
-    if (!is_stateful && (writes_to_host_ || !volumes_.empty()))
+    if (!is_stateful && !service_.is_task && (writes_to_host_ || !volumes_.empty()))
       setMember(manifest_, "upgrade", "order", textNode(service_.where, "stop-first"));
   }
 
@@ -126,35 +113,55 @@ class ServiceStorage {
     const auto same = mountsOfSameFiles(storage_.project.services, mount);
     const bool is_shared = same.size() > 1 || (!same.empty() && service_.replicas > 1);
     if (mount.kind == Mount::Kind::kLocalPath) return addLocal(inside, mount, is_shared);
-    std::string place = joinPath(storage_.host_dir, plainName(mount.source, 200));
-    if (is_shared || (mount.read_only && !same.empty()))
-      addHostMount(inside, mount, place, true);
-    else
-      place =
-          fmt::format("the volume {} of {}/0", addVolume(inside, mount), plainName(service_.name));
-    if (!mount.source.empty()) storage_.data.docker_volumes[mount.source] = place;
+    if (mount.source.empty()) return addAnonymous(inside, mount);
+    const DataSource source{DataSource::Kind::kVolume, mount.source, service_.name};
+    if (!is_shared && !mount.read_only) return fillVolume(addVolume(inside, mount), source);
+    const std::string path = joinPath(storage_.host_dir, plainName(mount.source, 200));
+    addHostMount(inside, mount, path, true);
+    storage_.data.to_host.emplace(path, source);
+    storage_.data.may_change = true;
+  }
+
+  // A task often runs a database's image only for its client.
+  void addAnonymous(const std::string& inside, const Mount& mount) {
+    if (service_.is_task) return;
+    const std::string name = addVolume(inside, mount);
+    if (service_.replicas == 1)
+      fillVolume(name, {DataSource::Kind::kAnonymousVolume, inside, service_.name});
+  }
+
+  void fillVolume(const std::string& name, const DataSource& source) {
+    storage_.data.to_volumes[service_.cluster_name][name] = source;
+    storage_.data.may_change = true;
   }
 
   void addLocal(const std::string& inside, const Mount& mount, bool is_shared) {
     const LocalPath found = storage_.machine.survey(mount.source);
     const bool has_files = found.has_more || !found.files.empty();
-    const bool is_absent_file = found.kind == LocalPath::Kind::kMissing && looksLikeFile(inside) &&
-                                looksLikeFile(mount.source);
+    const bool exists = found.kind != LocalPath::Kind::kMissing;
+    const bool is_absent_file = !exists && looksLikeFile(inside) && looksLikeFile(mount.source);
     const bool is_file = is_absent_file || found.kind == LocalPath::Kind::kFile;
-    if (found.kind == LocalPath::Kind::kMissing)
+    if (!exists)
       storage_.notes.add(
           mount.where,
           is_absent_file
               ? "the mounted file does not exist; create it, and import again"
               : "the mounted directory does not exist, so it starts with the image's files");
+    for (const std::string& name :
+         storage_.secrets.passwordsIn(configTextAt(mount.source, storage_.machine)))
+      storage_.notes.add(
+          mount.where,
+          fmt::format("a mounted file has the value of {}, and does not follow a rotation", name),
+          "to make it config, mount that file by itself");
     if (!is_shared && !is_file && !mount.read_only &&
-        !(has_files && isNeededToStart(service_, inside, mount, storage_.machine))) {
+        !(has_files && isSourceTree(service_, mount, storage_.machine))) {
       const std::string name = addVolume(inside, mount);
-      if (has_files) storage_.data.to_volumes[plainName(service_.name)][name] = mount.source;
+      if (exists) fillVolume(name, {.name = mount.source});
       return;
     }
     const std::string path = hostPathOf(mount.source);
-    if (has_files || is_file) storage_.data.to_host[path] = mount.source;
+    if (exists || is_file) storage_.data.to_host[path] = {.name = mount.source};
+    storage_.data.may_change |= exists && !mount.read_only;
     addHostMount(inside, mount, path, !has_files && !is_file);
   }
 
@@ -193,18 +200,17 @@ class ServiceStorage {
   void addConfig(const std::string& inside, const Mount& mount) {
     const std::string path = unusedName(baseName(inside), config_paths_);
     config_paths_.insert(path);
-    const bool is_secret =
-        mount.kind == Mount::Kind::kSecret || storage_.secrets.appearIn(mount.source);
-    if (is_secret && mount.kind != Mount::Kind::kSecret)
+    const FileTemplate file =
+        storage_.secrets.file(path, mount.source, mount.kind == Mount::Kind::kSecret);
+    if (file.is_hidden && mount.kind != Mount::Kind::kSecret)
       storage_.notes.add(
           mount.where,
           fmt::format("{} may contain a password, so the whole file is a secret", path));
     const std::string name =
-        unusedName(fmt::format("{}-{}", plainName(service_.name), path), storage_.templates);
-    storage_.templates[name] =
-        is_secret ? storage_.secrets.wholeFile(path, mount.source) : mount.source;
+        unusedName(fmt::format("{}-{}", service_.cluster_name, path), storage_.templates);
+    storage_.templates[name] = file.text;
     appendItem(manifest_, "config",
-               mapNode(mount.where, {{is_secret ? "template" : "file", name},
+               mapNode(mount.where, {{file.has_tags ? "template" : "file", name},
                                      {"path", path},
                                      {"mount", inside},
                                      {"mode", mount.is_executable ? "0755" : ""}}));
@@ -235,8 +241,9 @@ void readMountedFiles(Project& project, const Machine& machine) {
       MountMap files = asConfigFiles(inside, mount, found, machine);
       if (files.empty()) continue;
       for (const auto& [variable, value] : service.env)
-        if (value == inside && found.kind == LocalPath::Kind::kFile && isNamedLikeSecret(variable))
-          files.at(value).kind = Mount::Kind::kSecret;
+        if (plainText(value) == inside && found.kind == LocalPath::Kind::kFile &&
+            isNamedLikeSecret(variable))
+          files.at(inside).kind = Mount::Kind::kSecret;
       if (!mount.read_only)
         project.notes.add(mount.where,
                           "the mounted file becomes config, which the program cannot change");

@@ -12,11 +12,18 @@ namespace cctl::compose {
 // Replaces mounts of small text files on this machine by their content.
 void readMountedFiles(Project& project, const Machine& machine);
 
-// Files on this machine that the user must bring along.
+struct DataSource {
+  enum class Kind { kPath, kVolume, kAnonymousVolume };
+  Kind kind = Kind::kPath;
+  std::string name{};     // the path on this machine, Docker's name, or the path in the container
+  std::string service{};  // in Compose; one that mounts it
+};
+
+// What must arrive before the first start.
 struct DataToCopy {
-  std::map<std::string, std::string> to_host;  // sources by the path there; before the deploy
-  std::map<std::string, std::map<std::string, std::string>> to_volumes;  // by service and volume
-  std::map<std::string, std::string> docker_volumes;                     // what each has become
+  std::map<std::string, DataSource> to_host;                            // by the path there
+  std::map<std::string, std::map<std::string, DataSource>> to_volumes;  // by service and volume
+  bool may_change = false;                                              // while Compose runs
 };
 
 struct Storage {

@@ -7,6 +7,7 @@
 #include <map>
 
 #include "base/split.h"
+#include "model/compose/origin.h"
 #include "model/core/names.h"
 #include "model/parse/schema.h"
 
@@ -47,6 +48,40 @@ char unescapedChar(char c) {
   if (c == 'n') return '\n';
   return c == 't' ? '\t' : c;
 }
+
+// Builds words from the characters of a text, which keep their origins.
+class MarkedWords {
+ public:
+  explicit MarkedWords(Origins origins) : origins_(std::move(origins)) {}
+
+  void begin() {
+    endPart();
+    words_.emplace_back();
+  }
+  void append(char c, size_t offset) {
+    std::string_view name;
+    if (const auto after = origins_.upper_bound(offset); after != origins_.begin())
+      if (const auto& [at, origin] = *std::prev(after); offset < at + origin.size)
+        name = origin.name;
+    if (name != name_) endPart();
+    name_ = name;
+    part_ += c;
+  }
+  Words finish() {
+    endPart();
+    return std::move(words_);
+  }
+
+ private:
+  void endPart() {
+    if (!part_.empty()) words_.back() += withOrigin(name_, std::exchange(part_, {}));
+  }
+
+  const Origins origins_;
+  Words words_;
+  std::string part_;
+  std::string_view name_;
+};
 
 std::string_view takeLastField(std::string_view& text) {
   const size_t colon = text.rfind(':');
@@ -89,8 +124,9 @@ bool isAtOrBelow(const std::string& path, const std::string& dir) {
   return (path + "/").starts_with(dir + "/");
 }
 
-Result<Words> splitCommand(std::string_view text) {
-  Words words;
+Result<Words> splitCommand(std::string_view marked) {
+  const std::string text = plainText(marked);
+  MarkedWords words(originsIn(marked));
   bool in_word = false;
   char quote = 0;
   for (size_t i = 0; i < text.size(); ++i) {
@@ -104,18 +140,20 @@ Result<Words> splitCommand(std::string_view text) {
           Code::kBadInput,
           "no shell runs it, so Compose drops all from the '{}' on; remove that part, or use sh -c",
           c);
-    if (!std::exchange(in_word, true)) words.emplace_back();
-    if (c == '\\' && quote != '\'' && i + 1 < text.size())
-      words.back() += unescapedChar(text[++i]);
-    else if (c == quote)
+    if (!std::exchange(in_word, true)) words.begin();
+    if (c == '\\' && quote != '\'' && i + 1 < text.size()) {
+      ++i;
+      words.append(unescapedChar(text[i]), i);
+    } else if (c == quote) {
       quote = 0;
-    else if (quote == 0 && (c == '"' || c == '\''))
+    } else if (quote == 0 && (c == '"' || c == '\'')) {
       quote = c;
-    else
-      words.back() += c;
+    } else {
+      words.append(c, i);
+    }
   }
   if (quote != 0) return fail(Code::kBadInput, "a quote is not closed");
-  return words;
+  return words.finish();
 }
 
 Result<bool> parseFlag(std::string_view text) {

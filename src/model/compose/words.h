@@ -36,8 +36,8 @@ std::string baseName(const std::string& path);
 std::string joinPath(const std::string& dir, const std::string& path);
 bool isAtOrBelow(const std::string& path, const std::string& dir);
 
-// Follows a shell's quotes, and expands nothing.
-[[nodiscard]] Result<Words> splitCommand(std::string_view text);
+// Follows a shell's quotes, and expands nothing. The words keep the marks of origin.h.
+[[nodiscard]] Result<Words> splitCommand(std::string_view marked);
 [[nodiscard]] Result<bool> parseFlag(std::string_view text);
 [[nodiscard]] Result<Millis> parseTimeSpan(std::string_view text);     // "1m30s"
 [[nodiscard]] Result<uint64_t> parseByteCount(std::string_view text);  // "1.5gb"

@@ -1,8 +1,10 @@
 // The conversion of Compose projects, from files in memory.
 #include <doctest/doctest.h>
 
+#include "compose_machine.h"
 #include "model/compose/convert.h"
 #include "model/compose/read_project.h"
+#include "model/compose/service_names.h"
 #include "model/parse/load.h"
 #include "model/parse/secret_collection.h"
 #include "model/render/render.h"
@@ -10,32 +12,18 @@
 namespace cctl::compose {
 namespace {
 
-using Texts = std::map<std::string, std::string>;
-
-std::optional<std::string> shellVariable(const std::string& name) {
-  return name == "SHELL_SET" ? std::optional<std::string>("shell") : std::nullopt;
-}
-
 class Imported {
  public:
-  explicit Imported(const std::string& yaml, Texts others = {}) {
+  explicit Imported(const std::string& yaml, Texts others = {}, const Texts& manifests = {}) {
     others["compose.yaml"] = yaml;
-    MemoryFiles files(others);
-    for (const auto& [name, text] : others) files.put("/p/" + name, text);
-    const auto survey = [&](const std::string& path) {
-      LocalPath found;
-      for (const auto& [name, text] : others)
-        if (isAtOrBelow("/p/" + name, joinPath("/p", path))) found.files["/p/" + name] = false;
-      if (!found.files.empty())
-        found.kind = files.read(path) ? LocalPath::Kind::kFile : LocalPath::Kind::kDirectory;
-      return found;
-    };
-    const Machine machine{files, shellVariable, "/p", survey};
-    const Result<Project> project = readProject({}, machine);
+    const MemoryMachine memory(others);
+    const Machine machine = memory.get();
+    Result<Project> project = readProject({}, machine);
     if (!project) {
       findings_ = project.error().message;
       return;
     }
+    nameServices(*project, manifests);
     result_ = convertProject(*project, {"c", "h"}, machine);
     for (const Problems& list : {project->ignored, result_.notes})
       for (const Problem& one : list.sorted()) findings_.append(one.text()).append("\n");
@@ -53,7 +41,13 @@ class Imported {
     CHECK_MESSAGE(manifest.find(text) != std::string::npos, text, " in ", manifest);
   }
 
-  Rendered render(const char* service) const {
+  void hides(const char* word) const {
+    for (const auto& file : result_.files)
+      CHECK_MESSAGE(containsAny(file.second, word) == (file.first == "secrets/p/values.yaml"),
+                    file.second);
+  }
+
+  Rendered render(const char* service, const Texts& rotated = {}) const {
     INFO(findings_);
     MemoryFiles files;
     files.put("i/cluster.yaml", "cluster: c\nhosts: {h: {}}\n");
@@ -63,6 +57,7 @@ class Imported {
     RenderInput input = sampleInput(*inventory, inventory->services.at(ServiceName(service)));
     if (const auto text = files.read("i/secrets/p/values.yaml"))
       input.secrets = parseSecretCollection(*text, SecretFormat::kYaml, shellVariable).value();
+    for (const auto& [name, value] : rotated) input.secrets.at(name) = value;
     return renderInstance(input).value();
   }
 
@@ -98,7 +93,8 @@ TEST_CASE("compose: numbers, escapes and comments mean what they do in Compose")
       "services: {a: {image: a, command: 'a\\nb', env_file: e, environment: {A: 022, B: 1.10, C: "
       "'022'}}}",
       {{"e", "D=a\t#b"}});
-  project.has("a", "A: 18\n  B: 1.1\n  C: 022\n  D: \"a\\t#b\"");
+  project.has("a", "A: 18\n  B: 1.1\n  C: 022\n");
+  CHECK(project.render("a").env.at("D") == "a\t#b");
   CHECK(project.render("a").argv == Words{"a\nb"});
 }
 
@@ -166,9 +162,7 @@ secrets: {s: {file: s.txt}})",
                           {"t", "hush9"},
                           {"db_password", "hush0"},
                           {"s.txt", "hush8\n"}});
-  for (const auto& file : project.result().files)
-    CHECK_MESSAGE(containsAny(file.second, "hush") == (file.first == "secrets/p/values.yaml"),
-                  file.second);
+  project.hides("hush");
   const Rendered a = project.render("a");
   CHECK(a.argv == Words{"serve", "--requirepass", "hush1 x", "-phush2"});
   CHECK(a.env.at("URL") == "pg://me:hush4%40@db/x?password=hush5");
@@ -184,9 +178,7 @@ TEST_CASE("compose: a short option takes a password only in the clients that def
   b: {image: a, command: [mysqladmin, ping, -uroot, -phush3]}
   c: {image: a, command: [sh, -c, "sqlcmd -P 'x hush4'; redis-cli -a hush5 && cp -a /from /to"]}
   d: {image: a, command: [sh, -c, "mysql -p$$FROM_ENV"], healthcheck: {test: "probe -p 8080"}})");
-  for (const auto& file : project.result().files)
-    CHECK_MESSAGE(containsAny(file.second, "hush") == (file.first == "secrets/p/values.yaml"),
-                  file.second);
+  project.hides("hush");
   CHECK(project.render("b").argv == Words{"mysqladmin", "ping", "-uroot", "-phush3"});
   project.has("c", "cp -a /from /to");
   project.has("d", "mysql -p$FROM_ENV");
@@ -202,8 +194,8 @@ networks: {back: })");
   project.has("db", "ports: {main: {inside: 5432, local: true}}");
   project.has("api", "{inside: 8000, local: true}");
   project.has("api", "db: {service: db, ordered: false, aliases: [pg.local]}");
-  project.has("api", "web: {service: web, port: tcp80, ordered: false}");
-  project.has("web", "connect: {api: api}");
+  project.has("api", "web: {service: web, port: tcp80, ordered: false, aliases: [p-web-1]}");
+  project.has("web", "connect: {api: {service: api, aliases: [p-api-1]}}");
   CHECK(project.render("web").env.at("PORT_UDP53") == "53");
   CHECK(project.result().rounds == std::vector<Words>{{"db"}, {"api", "web"}});
 }
@@ -218,12 +210,14 @@ volumes: {own: , both: })",
   project.has("a", "mount: /conf/a.conf");
   project.has("b", "{host: /srv/clusterctl-volumes/c/p_both, inside: /both, create: true}");
   project.has("b", "order: stop-first");
-  CHECK(project.result().data.to_volumes.at("a") == Texts{{"data", "/p/data"}});
-  CHECK(project.result().data.to_host ==
-        Texts{{"/srv/clusterctl-volumes/c/p/blob.bin", "/p/blob.bin"}});
+  const DataToCopy& data = project.result().data;
+  CHECK(data.to_volumes.at("a").at("data").name == "/p/data");
+  CHECK(data.to_volumes.at("a").at("own").name == "p_own");
+  CHECK(data.to_host.at("/srv/clusterctl-volumes/c/p/blob.bin").name == "/p/blob.bin");
+  CHECK(data.to_host.at("/srv/clusterctl-volumes/c/p_both").name == "p_both");
 }
 
-TEST_CASE("compose: a task with the same image becomes one hook") {
+TEST_CASE("compose: a task with the same image becomes one hook, and any other a job") {
   const std::string start = R"(services:
   db: {image: redis}
   a: &a {build: ., depends_on: {task: {condition: service_completed_successfully}}}
@@ -232,11 +226,121 @@ TEST_CASE("compose: a task with the same image becomes one hook") {
   const Imported same(start + "build: .}");
   CHECK(same.render("a").pre_deploy == Words{"env", "MODE=up", "migrate"});
   CHECK(same.render("b").pre_deploy.empty());
-  same.has("a", "connect: {db: db}");
+  same.has("a", "connect: {db: {service: db, aliases");
   same.has("b", "depends_on: [a]");
   const Imported other(start + "image: other}");
-  other.reports("it has another image");
-  CHECK(other.result().refused.size() == 3);
+  other.has("task", "@deploy");
+  other.has("b", "depends_on: [task]");
+  CHECK(other.render("task").argv == Words{"migrate"});
+  Imported(start + "build: .}", {{"Dockerfile", "FROM x\nENTRYPOINT [\"app\"]"}})
+      .has("task", "@deploy");
+  CHECK(Imported(start + "image: other, privileged: true}").result().refused.size() == 3);
+}
+
+TEST_CASE("compose: tasks that wait for each other keep their order") {
+  const std::string start = R"(services:
+  z: {image: a, command: first}
+  y: {image: a, command: second, depends_on: {z: {condition: service_completed_successfully}}}
+  web: {depends_on: {y: {condition: service_completed_successfully}}, image: )";
+  const Words hook = Imported(start + "a}").render("web").pre_deploy;
+  CHECK(Words(hook.end() - 2, hook.end()) == Words{"first", "second"});
+  Imported(start + "b}").has("y", "depends_on: [z]");
+}
+
+TEST_CASE("compose: a task that nothing waits for is told from a worker") {
+  const Imported project(R"(services:
+  buckets: {image: mc, entrypoint: "sh -c 'mc alias set s http://s3:9000; mc mb s/a; exit 0'"}
+  db-init: {image: a}
+  once: {image: a, command: ./fill, restart: "no"}
+  queue: {image: a, command: "sh -c 'app migrate && app consume'"}
+  setup: {image: a, restart: always}
+  s3: {image: minio})");
+  for (const auto& one : project.result().services)
+    CHECK_MESSAGE(one.second.is_task == isOneOf(one.first, "buckets db-init once"), one.first);
+}
+
+TEST_CASE("compose: a second project gets a prefix, and its containers keep their names") {
+  const std::string yaml =
+      "services: {db: {image: redis}, web: {image: w, depends_on: [db], command: 'w p_db_1:6379'}}";
+  const std::string own = manifestHeading("p", ".");
+  const Imported project(yaml, {}, {{"db", manifestHeading("other", ".")}});
+  project.has("p-web", "db: {service: p-db, aliases: [p-db-1, p_db_1]}");
+  project.has("p-db", "aliases: [db, p-db-1]");
+  CHECK(project.render("p-web").argv.size() == 2);
+  Imported(yaml, {}, {{"db", own}, {"mail", ""}}).has("web", "service: db,");
+  Imported(yaml, {}, {{"p-db", own}}).has("p-web", "service: p-db,");
+  Imported(yaml, {}, {{"db", own}, {"web", ""}}).has("p-web", "service: db,");
+  Imported(yaml, {}, {{"db", ""}, {"p-db", ""}}).has("p-web", "service: p-db-2,");
+}
+
+TEST_CASE("compose: a value of an env file is a secret under its own name") {
+  const Imported project(
+      R"(services:
+  test:
+    image: a
+    env_file: .env
+    command: /etc/tracker/start.sh tracker $FLAGS --owner=$OWNER
+    environment: [COPY=$OWNER, "$PAIR", APP=tracker])",
+      {{".env",
+        "OWNER=me:hush\nS3_SECRET=tracker\nA_KEY=same-hush\nB_KEY=same-hush\nWORKERS=1024\nMODE="
+        "production\nPIN=4711\n"
+        "FLAGS='--hush \"hush two\"'\nPAIR=N=hush\nURL=pg://hush:${A_KEY}@db/hush"}});
+  project.hides("hush");
+  project.hides("4711");
+  for (const char* text : {"WORKERS: 1024", "MODE: production", "APP: tracker"})
+    project.has("test", text);
+  const Rendered after =
+      project.render("test", {{"a_key", "new-a"}, {"s3_secret", "new-s3"}, {"owner", "you:new"}});
+  CHECK(after.argv ==
+        Words{"/etc/tracker/start.sh", "tracker", "--hush", "hush two", "--owner=you:new"});
+  for (const auto& one : Texts{{"A_KEY", "new-a"},
+                               {"B_KEY", "same-hush"},
+                               {"COPY", "you:new"},
+                               {"N", "hush"},
+                               {"URL", "pg://hush:new-a@db/hush"}})
+    CHECK(after.env.at(one.first) == one.second);
+}
+
+TEST_CASE("compose: a password in a config file follows a rotation") {
+  const Imported project(
+      "services: {a: {image: a, environment: [PW=$DB_PASSWORD], volumes: ['./a:/a', './b:/b', "
+      "'./c:/c']}}",
+      {{".env", "DB_PASSWORD=hushword"},
+       {"a", "x = {{y}}\npassword = hushword\n"},
+       {"b", "dir = /hushword/x\ntoken = hush-too\nurl = pg://me:hushword@db/x\n"},
+       {"c/app.ini", "password = hushword"}});
+  project.hides("hush");
+  const Rendered after = project.render("a", {{"db_password", "fresh"}});
+  CHECK(after.files.at(0).content == "x = {{y}}\npassword = fresh\n");
+  CHECK(after.files.at(1).content ==
+        "dir = /hushword/x\ntoken = hush-too\nurl = pg://me:fresh@db/x\n");
+  project.reports("has the value of DB_PASSWORD, and does not follow");
+}
+
+TEST_CASE("compose: ports are found in the config files of mounts and build contexts") {
+  const Imported project(
+      R"(services:
+  proxy: {build: proxy, volumes: ["./sites:/sites"], environment: [API=8000]}
+  django: {image: d}
+  api: {image: a})",
+      {{"proxy/nginx.conf",
+        "upstream django { server django:5000; }\nproxy_pass http://django;\n# django:5001"},
+       {"proxy/Dockerfile", "FROM api:22"},
+       {"proxy/notes.md", "django:5002"},
+       {"sites/default", "proxy_pass http://api:${API};"}});
+  project.has("django", "ports: {main: {inside: 5000,");
+  project.has("api", "ports: {main: {inside: 8000,");
+}
+
+TEST_CASE("compose: nothing multiplies a long value without limit") {
+  const std::string value(100'000, 'x');
+  for (const char* keys : {"command: $V", "environment: [V]", "env_file: .env", "configs: [c]",
+                           "extends: base", "command: [*v, *v, *v, *v]"}) {
+    std::string yaml = fmt::format(
+        "configs: {{c: {{file: .env}}}}\nservices:\n  base: {{image: a, command: &v {}}}\n", value);
+    for (int i = 0; i < 190; ++i) yaml += fmt::format("  s{}: {{image: a, {}}}\n", i, keys);
+    Imported(yaml, {{".env", "V=" + value}}).reports(" MiB");
+  }
 }
 
 }  // namespace

@@ -1,0 +1,114 @@
+"""A project moves from Docker Compose to clusterctl on the same test host."""
+
+import json
+import unittest
+from pathlib import Path
+
+import images
+from docker_host import CLUSTER_OPTIONS, Docker
+from harness import wait_for
+from ingress_harness import fetch_plain
+from test_compose import ComposeTest, write_files
+
+PROJECT = """
+services:
+  proxy:
+    build: proxy
+    ports: ["${SITE_PORT}:80"]
+    volumes: ["uploads:/uploads:ro"]
+    depends_on: [app]
+  app:
+    build: app
+    init: true
+    env_file: .env
+    volumes: ["/usr:/usr:ro", "uploads:/uploads", /cache]
+    depends_on: {migrate: {condition: service_completed_successfully}}
+  migrate:
+    build: migrate
+    env_file: .env
+    volumes: ["/usr:/usr:ro"]
+    depends_on: {db: {condition: service_healthy}}
+  db:
+    build: db
+    environment: {POSTGRES_USER: $PGUSER, POSTGRES_DB: $PGUSER}
+    healthcheck: {test: pg_isready -h localhost, interval: 1s, retries: 200}
+    volumes: ["/usr:/usr:ro", "rows:/var/lib/postgresql/data"]
+volumes: {rows: {}, uploads: {}}
+"""
+APP = """
+import http.server, json, os, pathlib, subprocess
+def sql(text):
+    return subprocess.check_output(["psql", "-Atc", text], text=True).split()
+class Handler(http.server.BaseHTTPRequestHandler):
+    def do_POST(self):
+        sql(f"insert into orders values ('{self.path[1:]}')")
+        for directory in "/uploads", "/cache":
+            pathlib.Path(directory + self.path).write_text("file of " + self.path[1:])
+        self.do_GET()
+    def do_GET(self):
+        body = json.dumps({"rows": sql("select * from orders"), "cache": sorted(os.listdir("/cache"))})
+        self.send_response(200)
+        self.end_headers()
+        self.wfile.write(body.encode())
+http.server.HTTPServer(("", 5000), Handler).serve_forever()
+"""
+MIGRATION = "create table if not exists orders (name text); insert into orders values ('migrated')"
+FILES = {
+    "compose.yaml": PROJECT,
+    ".env": "SITE_PORT=8081\nPGHOST=db\nPGUSER=storekeeper\n",
+    "proxy/Dockerfile": "FROM test-nginx\nCOPY site.conf /etc/nginx/conf.d/\n",
+    "proxy/site.conf": "server { listen 127.0.0.1:3000; location /uploads { root /; }\n"
+                       "location / { proxy_pass http://app:5000; } }",
+    "app/Dockerfile": 'FROM test-postgres\nCOPY app.py /\nSTOPSIGNAL SIGTERM\nENTRYPOINT ["python3", "/app.py"]\n',
+    "app/app.py": APP,
+    "migrate/Dockerfile": f'FROM test-postgres\nENTRYPOINT ["psql", "-c"]\nCMD ["{MIGRATION}"]\n',
+    "db/Dockerfile": "FROM test-postgres\nEXPOSE 5432\n",
+}
+
+
+def failing_copy(volume):
+    """Its archive is well-formed, but the command that has written it fails."""
+    return f'docker() {{ command docker "$@" && [ "$1 $found" != "cp {volume}" ]; }}\n'
+
+
+class Move(ComposeTest):
+    OPTIONS = CLUSTER_OPTIONS
+
+    def visit(self, port, path="/", method="GET"):
+        response = fetch_plain(f"{self.c.bed.addr(1)}:{port}", "shop.test", path, method=method)
+        return response.status == 200 and response.body.decode()
+
+    def test_it_keeps_its_rows_and_uploads_and_a_copy_runs_beside_it(self):
+        docker = Docker(self.c.bed)
+        docker.load("test-nginx:latest", images.nginx("1"))
+        docker.load("test-postgres:latest", images.postgres(""))
+        environment = {**self.c.environment(), **docker.environment(), "DOCKER_BUILDKIT": "0"}
+        self.c.environment = lambda: environment
+        file = Path(self.c.directory, "shop/compose.yaml")
+        write_files(file.parent, FILES)
+        self.tool("docker-compose", "-f", file, "up", "-d")
+        wait_for(lambda: self.visit(8081), what="the site under Compose")
+        for order in "/one", "/two":
+            self.assertTrue(self.visit(8081, order, "POST"))
+
+        report = self.c.run("import", file).stdout
+        self.paste(report, failing_copy("shop_uploads"), check=1)
+        self.assertNotIn("skipped", self.paste(report, failing_copy("shop_rows"), check=65))
+        self.assertEqual((self.c.instances(), docker("ps", "-q")), ({}, ""))
+        output = self.paste(report)
+        for text in "shop_uploads is skipped", "cache is skipped", "db/0: imported":
+            self.assertIn(text, output)
+        moved = {"rows": ["migrated", "one", "two", "migrated"], "cache": ["one", "two"]}
+        self.assertEqual(json.loads(self.visit(8081)), moved)
+        self.assertEqual(self.visit(8081, "/uploads/two"), "file of two")
+
+        environment.update(COMPOSE_PROJECT_NAME="blog", SITE_PORT="8082")
+        self.assertIn("no volume blog_rows", self.paste(self.c.run("import", file).stdout))
+        self.assertEqual(json.loads(self.visit(8082, "/post", "POST"))["rows"], ["migrated", "post"])
+        self.assertFalse(self.visit(8082, "/uploads/two"))
+        self.assertEqual(json.loads(self.visit(8081)), moved)
+        self.assertTrue(self.c.json("plan")["empty"])
+
+
+if __name__ == "__main__":
+    unittest.main()
