@@ -13,12 +13,21 @@ constexpr uint64_t kLeastRouteErrors = 10;
 constexpr uint64_t kHistoryToSearch = 5;
 constexpr Millis kRecentDeploy = std::chrono::hours(1);
 
-// The shortest window in which a quarter of the requests and at least kLeastRouteErrors failed. A
+// Visitors who wait long for each error send few requests. The longest window then has enough
+// errors, but also all the good answers from before them.
+bool hasEnoughErrors(const protocol::RecentAnswers& recent, size_t window) {
+  constexpr uint64_t kLeastSlowErrors = 4;
+  return recent[window].errors >= kLeastRouteErrors ||
+         (window > 0 && recent[window].errors >= kLeastSlowErrors &&
+          recent.back().errors >= kLeastRouteErrors);
+}
+
+// The shortest window in which a quarter of the requests failed, if those are enough. A
 // shorter window with mostly good answers shows that the failure has ended.
 std::optional<size_t> failingWindow(const protocol::RecentAnswers& recent) {
   for (size_t i = 0; i < std::min(recent.size(), protocol::kAnswerWindows.size()); ++i) {
     if (4 * recent[i].errors < recent[i].total) break;
-    if (recent[i].errors >= kLeastRouteErrors) return i;
+    if (hasEnoughErrors(recent, i)) return i;
   }
   return std::nullopt;
 }
@@ -28,7 +37,7 @@ std::optional<size_t> failingWindow(const protocol::RecentAnswers& recent) {
 std::optional<size_t> hangingWindow(const protocol::RecentAnswers& recent) {
   for (size_t i = 0; i < std::min(recent.size(), protocol::kAnswerWindows.size()); ++i) {
     if (10 * recent[i].succeeded > recent[i].total) break;
-    if (recent[i].errors >= kLeastRouteErrors) return i;
+    if (hasEnoughErrors(recent, i)) return i;
   }
   return std::nullopt;
 }

@@ -188,6 +188,7 @@ TEST_CASE("route errors: a few failures are no problem, and good answers end one
         "10 of 12 requests to a.test/ failed in the last 30s");
   CHECK(text({{}, {1, 1}, {12, 12}}) == "12 of 12 requests to a.test/ failed in the last 5m");
   CHECK(text({{2, 0}, {6, 4}, {60, 58}}).empty());
+  CHECK(text({{4, 4}, {12, 8}, {900, 12}}) == "8 of 12 requests to a.test/ failed in the last 30s");
 }
 
 TEST_CASE("route errors: requests that visitors give up count only if nothing is answered") {
