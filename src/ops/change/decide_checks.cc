@@ -277,6 +277,15 @@ void dataCanBeCopied(Check& c) {
   c.require(checkCopies(c.seen.plan->copies, c.wanted.options.accept_links));
 }
 
+void taskRunsWithItsSettings(Check& c) {
+  if (c.manifest().isTask() && c.wanted.from_checkout && !c.wanted.hasHooks() &&
+      !c.plan.plan.waves.empty())
+    c.warn(c.wanted.service.str(),
+           fmt::format("gets its new settings, but does not run with them; 'clusterctl deploy {} "
+                       "{} --run-hooks' runs the task again",
+                       c.wanted.service, c.wanted.version));
+}
+
 void backupsAreUnderstood(Check& c) {
   const std::optional<BackupSettings>& backup = c.manifest().backup;
   if (!backup || !c.wanted.from_checkout) return;
@@ -487,6 +496,7 @@ constexpr CheckRow kChecks[] = {
     {Known::kPlan,       Applies::kToSpec,  Severity::kWarning,  hooksHaveRun},
     {Known::kPlan,       Applies::kToSpec,  Severity::kInvalid,  dataCanBeCopied},
     {Known::kPlan,       Applies::kToWork,  Severity::kWarning,  backupsAreUnderstood},
+    {Known::kPlan,       Applies::kToWork,  Severity::kWarning,  taskRunsWithItsSettings},
     {Known::kPlan,       Applies::kToSpec,  Severity::kInvalid,  restoreIsSafe},
     {Known::kPlan,       Applies::kToSpec,  Severity::kInvalid,  routesAreFree},
     {Known::kPlan,       Applies::kToSpec,  Severity::kInvalid,  localLinksHold},

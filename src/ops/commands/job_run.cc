@@ -23,7 +23,8 @@ Result<protocol::JobRun> awaitJobResult(Operation& operation, const Placed& wher
       if (!status.job || status.index != where.instance.index) continue;
       if (status.job->last_run && status.job->last_run->started >= started)
         return *status.job->last_run;
-      is_scheduled |= status.job->next_run || status.job->running_since;
+      is_scheduled |= status.job->next_run || status.job->running_since ||
+                      (status.wanted && status.state != protocol::InstanceState::kFailed);
     }
     if (!is_scheduled) return fail(Code::kFailed, "the job was stopped or removed meanwhile");
   }

@@ -44,7 +44,8 @@ Result<void> compareInstances(Operation& operation, const Intent& intent,
   for (auto& [needed, list] : endpoints)
     if (earlier.contains(needed))
       list = predicted.at(needed);
-    else if (list.empty() && !intent.isMove())
+    else if (const Manifest* other = operation.inventory().findService(needed);
+             list.empty() && !intent.isMove() && (other == nullptr || !other->isTask()))
       operation.warnOnce(
           intent.service().str(),
           fmt::format("depends on {0}, of which nothing serves: see 'clusterctl status {0}'",
