@@ -96,6 +96,22 @@ class Files(unittest.TestCase):
         self.assertIn("services/web.yaml", self.clusterctl("import", check=64))
         self.assertEqual((web.read_text()[-7:], db.exists()), ("# mine\n", False))
 
+    def test_the_commands_protect_secrets_and_other_projects(self):
+        project = "services: {web: {build: {context: ., args: [MAPS=$MAPS_ID]}, ports: ['8080:80']}}"
+        write_files(self.home, {"compose.yaml": project, "blog/compose.yaml": project, ".env": "MAPS_ID=hush-1234"})
+        self.clusterctl("import")
+        subprocess.run([CLUSTERCTL, "release", "add", "web", "1", "--image", "-"], cwd=self.home, check=True,
+                       input=Image([layer(file("a"))]).saved(), capture_output=True)
+        report = self.clusterctl("import")
+        for text in "inventory >>.dockerignore", 'MAPS="${MAPS_ID:?}"', "\n  docker save":
+            self.assertIn(text, report)
+
+        commands = self.clusterctl("import", "blog/compose.yaml").rpartition(", run:")[2]
+        self.assertTrue(commands.endswith("clusterctl deploy blog-web 1\n"), commands)
+        done = subprocess.run(["bash", "-c", f'clusterctl() {{ "$0" "$@"; }}; {NO_DOCKER}{commands}', CLUSTERCTL],
+                              cwd=self.home, capture_output=True, text=True)
+        self.assertIn("error: choose another port", done.stdout)
+
     def test_a_refused_service_leaves_the_others(self):
         write_files(self.home, {"c.yml": "name: p\nservices:\n  vpn: {image: vpn, privileged: true}\n"
                                          "  app: {build: {context: src, args: [NPM_TOKEN=hush-hush]}, tty: true}\n"})
@@ -165,6 +181,11 @@ class Tasks(ImageTest):
         for command in both, both, ["deploy", "task", "2"], ["rollback", "task"], ["restart", "task", "web", "--yes"]:
             self.c.run(*command)
         self.assertEqual(self.shell("task", "cat /runs/log").split(), ["1", "1", "2"])
+        self.c.run("start", "task", "--now")
+        self.c.edit("task", '"schedule"', '"env": {"A": "1"}, "schedule"')
+        warnings = self.c.run("apply", "--yes").stderr
+        self.assertIn("--run-hooks", warnings)
+        self.assertNotIn("nothing serves", warnings)
         self.c.run("status", "--strict")
 
 

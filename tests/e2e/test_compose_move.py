@@ -8,6 +8,7 @@ import images
 from docker_host import CLUSTER_OPTIONS, Docker
 from harness import wait_for
 from ingress_harness import fetch_plain
+from reserved_port import reserved_port
 from test_compose import ComposeTest, write_files
 
 PROJECT = """
@@ -21,7 +22,7 @@ services:
     build: app
     init: true
     env_file: .env
-    volumes: ["/usr:/usr:ro", "uploads:/uploads", /cache]
+    volumes: ["/usr:/usr:ro", "uploads:/uploads"]
     depends_on: {migrate: {condition: service_completed_successfully}}
   migrate:
     build: migrate
@@ -29,7 +30,7 @@ services:
     volumes: ["/usr:/usr:ro"]
     depends_on: {db: {condition: service_healthy}}
   db:
-    build: db
+    image: ${REGISTRY}/postgres:15
     environment: {POSTGRES_USER: $PGUSER, POSTGRES_DB: $PGUSER}
     healthcheck: {test: pg_isready -h localhost, interval: 1s, retries: 200}
     volumes: ["/usr:/usr:ro", "rows:/var/lib/postgresql/data"]
@@ -59,10 +60,10 @@ FILES = {
     "proxy/Dockerfile": "FROM test-nginx\nCOPY site.conf /etc/nginx/conf.d/\n",
     "proxy/site.conf": "server { listen 127.0.0.1:3000; location /uploads { root /; }\n"
                        "location / { proxy_pass http://app:5000; } }",
-    "app/Dockerfile": 'FROM test-postgres\nCOPY app.py /\nSTOPSIGNAL SIGTERM\nENTRYPOINT ["python3", "/app.py"]\n',
+    "app/Dockerfile": 'FROM test-postgres\nENV CACHE=/cache\nVOLUME $CACHE\n'
+                      'COPY app.py /\nSTOPSIGNAL SIGTERM\nENTRYPOINT ["python3", "/app.py"]\n',
     "app/app.py": APP,
     "migrate/Dockerfile": f'FROM test-postgres\nENTRYPOINT ["psql", "-c"]\nCMD ["{MIGRATION}"]\n',
-    "db/Dockerfile": "FROM test-postgres\nEXPOSE 5432\n",
 }
 
 
@@ -82,7 +83,9 @@ class Move(ComposeTest):
         docker = Docker(self.c.bed)
         docker.load("test-nginx:latest", images.nginx("1"))
         docker.load("test-postgres:latest", images.postgres(""))
-        environment = {**self.c.environment(), **docker.environment(), "DOCKER_BUILDKIT": "0"}
+        registry = f"127.0.0.1:{reserved_port()}"  # nothing listens, so only Docker has that image
+        docker("tag", "test-postgres", f"{registry}/postgres:15")
+        environment = {**self.c.environment(), **docker.environment(), "DOCKER_BUILDKIT": "0", "REGISTRY": registry}
         self.c.environment = lambda: environment
         file = Path(self.c.directory, "shop/compose.yaml")
         write_files(file.parent, FILES)
@@ -91,8 +94,14 @@ class Move(ComposeTest):
         for order in "/one", "/two":
             self.assertTrue(self.visit(8081, order, "POST"))
 
+        self.assertIn("/cache/\nerror: the image has data", self.paste(self.c.run("import", file).stdout, check=1))
+        Path(self.c.inventory, "services/app.yaml").unlink()
         report = self.c.run("import", file).stdout
+        self.assertIn("runs under that name", self.paste(report.replace("project=shop", "project=other"), check=1))
         self.paste(report, failing_copy("shop_uploads"), check=1)
+        database = docker("start", docker("ps", "-aqf", "name=db"))
+        self.assertIn("copies are outdated", self.paste(report, check=1))
+        docker("stop", database)
         self.assertNotIn("skipped", self.paste(report, failing_copy("shop_rows"), check=65))
         self.assertEqual((self.c.instances(), docker("ps", "-q")), ({}, ""))
         output = self.paste(report)
@@ -102,6 +111,7 @@ class Move(ComposeTest):
         self.assertEqual(json.loads(self.visit(8081)), moved)
         self.assertEqual(self.visit(8081, "/uploads/two"), "file of two")
 
+        write_files(file.parent, {"app/Dockerfile": FILES["app/Dockerfile"].replace("$CACHE", "/cache")})
         environment.update(COMPOSE_PROJECT_NAME="blog", SITE_PORT="8082")
         self.assertIn("no volume blog_rows", self.paste(self.c.run("import", file).stdout))
         self.assertEqual(json.loads(self.visit(8082, "/post", "POST"))["rows"], ["migrated", "post"])

@@ -14,7 +14,9 @@
 #include "model/compose/read_project.h"
 #include "model/compose/service_names.h"
 #include "model/parse/disk_files.h"
+#include "model/plan/placement.h"
 #include "release/image/fetch.h"
+#include "release/image/provenance.h"
 #include "release/release_store.h"
 
 namespace cctl::cli {
@@ -50,14 +52,22 @@ Result<ImageConfig> storedImageConfig(const Inventory& inventory, const compose:
   return fail(Code::kNotFound, "not stored");
 }
 
-// Returns the services whose version is in the release store. Registries are asked side by side.
-Result<std::set<std::string>> readImageConfigs(Context& context, const Inventory& inventory,
-                                               compose::Project& project) {
-  std::set<std::string> stored;
+// Names such as "web 1" are common. A release that came from a file was added on purpose.
+bool isOwnRelease(const Inventory& inventory, const compose::Service& service) {
+  const release::ReleaseStore store(inventory.releases);
+  const auto info = store.load(ServiceName(service.cluster_name), Version(service.release.version));
+  const auto source = info ? release::readProvenance(store, *info) : std::nullopt;
+  return !source || compose::containsAny(source->name, "oci: .tar") ||
+         source->name.starts_with(service.image);
+}
+
+// Registries are asked side by side.
+Result<void> readImageConfigs(Context& context, const Inventory& inventory,
+                              compose::Project& project, ImportReport& report) {
   std::map<std::string, ImageConfig> configs;
   for (const auto& [name, service] : project.services)
     if (const auto config = storedImageConfig(inventory, service)) {
-      stored.insert(name);
+      (isOwnRelease(inventory, service) ? report.stored : report.doubtful).insert(name);
       configs[service.image] = *config;
     }
   std::map<std::string, std::future<Result<ImageConfig>>> asked;
@@ -85,7 +95,7 @@ Result<std::set<std::string>> readImageConfigs(Context& context, const Inventory
                                     service.build ? "is not built yet" : "could not be read"),
                         "check `ports` and `volumes` in the manifest");
   }
-  return stored;
+  return {};
 }
 
 // By the names that they take. A manifest that is invalid takes that of its file.
@@ -99,6 +109,28 @@ std::map<std::string, std::string> manifestTexts(const Inventory& inventory) {
     texts[name.str()] = texts[inventory.applicationOf(name).str()] =
         disk.read(manifest.where.file).value_or("");
   return texts;
+}
+
+void findNeighbors(const Inventory& inventory, compose::Project& project, ImportReport& report) {
+  ServiceMap others = inventory.services;
+  for (const auto& [name, service] : project.services)
+    others.erase(ServiceName(service.cluster_name));
+  report.has_neighbors = !others.empty();
+  std::map<std::pair<int, bool>, ServiceName> holders;
+  for (const auto& [name, manifest] : others)
+    for (const Port& port : manifest.ports)
+      if (port.fixed &&
+          std::ranges::count(eligibleHosts(inventory, manifest), report.host.name) > 0)
+        holders[{*port.fixed, port.udp}] = name;
+  for (const auto& [name, service] : project.services)
+    for (const compose::PortMapping& port : service.ports)
+      if (const auto holder = holders.find({port.host_port, port.udp}); holder != holders.end()) {
+        report.taken_ports.insert(port.host_port);
+        project.notes.add(
+            service.where,
+            fmt::format("{} has port {} of this host", holder->second, port.host_port),
+            "in the new manifest, choose another or replace it with a `route`");
+      }
 }
 
 // A new file would hide that of an inventory which this one extends.
@@ -140,17 +172,22 @@ Result<int> runImport(Context& context, const ImportOptions& options) {
     return fail(Code::kUsage, "--host: the inventory has no host \"{}\"; see 'clusterctl hosts'",
                 printable(options.host));
 
-  compose::nameServices(project, manifestTexts(inventory));
   const compose::Destination destination = destinationIn(inventory, *host, project);
+  compose::nameServices(project, destination.source, manifestTexts(inventory));
+  const compose::Machine machine = thisMachine(disk, {dir, inventory.releases});
   ImportReport report;
+  report.working_dir = machine.working_dir;
+  report.own_dirs = {compose::joinPath(machine.working_dir, dir),
+                     compose::joinPath(machine.working_dir, inventory.releases)};
+  report.project_dir = project.directory;
   report.project = project.name;
   report.inventory = dir;
   report.host = *host;
   report.dry_run = context.globals().dry_run;
   report.ignored = project.ignored.sorted();
-  CCTL_TRY(report.stored, readImageConfigs(context, inventory, project));
-  report.conversion = compose::convertProject(std::move(project), destination,
-                                              thisMachine(disk, {dir, inventory.releases}));
+  CCTL_CHECK(readImageConfigs(context, inventory, project, report));
+  findNeighbors(inventory, project, report);
+  report.conversion = compose::convertProject(std::move(project), destination, machine);
   if (!report.conversion.services.empty()) {
     files.merge(report.conversion.files);
     CCTL_CHECK(checkNothingIsHidden(inventory, files));

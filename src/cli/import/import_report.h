@@ -15,7 +15,13 @@ struct ImportReport {
   compose::Conversion conversion;
   std::vector<Problem> ignored;
   std::vector<std::string> written;
-  std::set<std::string> stored;  // the services whose image is in the release store
+  std::set<std::string> stored;       // the services whose image is in the release store
+  std::set<std::string> doubtful;     // those whose version is there, but may be another project's
+  std::set<int> taken_ports;          // that another service has on the host
+  bool has_neighbors = false;         // the inventory has other services
+  std::vector<std::string> own_dirs;  // the inventory and the release store, absolute
+  std::string working_dir;
+  std::string project_dir;
   std::string inventory;
   std::string project;
   Host host;

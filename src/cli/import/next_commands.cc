@@ -1,5 +1,6 @@
 #include "cli/import/next_commands.h"
 
+#include <algorithm>
 #include "model/compose/passwords.h"
 #include "transport/shell_quote.h"
 
@@ -12,16 +13,31 @@ using ssh::shellJoin;
 using ssh::shellQuote;
 
 // A password is taken from the environment, and not printed.
+std::string buildArgument(const std::string& name, const std::string& marked) {
+  const std::string value = compose::plainText(marked);
+  std::string variable = name;
+  bool is_secret = compose::isPassword(name, value) || !compose::findPasswords(value).empty();
+  for (const auto& [at, origin] : compose::originsIn(marked)) {
+    const std::string part = value.substr(at, origin.size);
+    is_secret |= compose::isPassword(origin.name, part) ||
+                 (compose::isDistinctive(part) && !compose::namesSomething(origin.name) &&
+                  !compose::isHarmless(origin.name, part) && !compose::containsAny(part, "://"));
+    if (part == value) variable = origin.name;
+  }
+  return is_secret ? fmt::format("\"${{{}:?}}\"", shellQuote(variable)) : shellQuote(value);
+}
+
+// Fails with the advice if `command` prints anything.
+std::string refuseIfAny(const std::string& command, const std::string& advice) {
+  return fmt::format("if {} | grep .; then echo {}; false; fi", command,
+                     shellQuote("error: " + advice));
+}
+
 std::string buildCommand(const std::string& image, const compose::ImageBuild& build) {
   std::string text = "docker build -t " + shellQuote(image);
   for (const std::string& option : build.options) text.append(" ").append(shellQuote(option));
-  for (const auto& [name, value] : build.arguments) {
-    const bool is_secret =
-        compose::isPassword(name, value) || !compose::findPasswords(value).empty();
-    text +=
-        fmt::format(" --build-arg {}={}", shellQuote(name),
-                    is_secret ? fmt::format("\"${{{}:?}}\"", shellQuote(name)) : shellQuote(value));
-  }
+  for (const auto& [name, value] : build.arguments)
+    text += fmt::format(" --build-arg {}={}", shellQuote(name), buildArgument(name, value));
   return fmt::format("{} {}", text, shellQuote(build.context));
 }
 
@@ -36,37 +52,83 @@ class CommandWriter {
 
   // Whatever is slow or likely to fail comes before the stop.
   Words write() {
-    addImages();
+    for (const int port : report_.taken_ports)
+      add(refuseIfAny(fmt::format("{} validate 2>&1 | grep -w 'port {}'", program_, port),
+                      "choose another port in the new manifest"));
+    for (const auto& [name, service] : result_.services)
+      if (!report_.stored.contains(name)) addImage(service);
     if (result_.data.may_change) addStops();
     for (const auto& [path, source] : result_.data.to_host)
-      commands_.push_back(ifFound(source, copyToHost(source, path)));
+      if (!isCopiedWithParent(path)) add(ifFound(source, copyToHost(source, path)));
     for (const auto& [service, sources] : result_.data.to_volumes)
       for (const auto& [volume, source] : sources)
-        commands_.push_back(ifFound(source, copyToVolume(source, service, volume)));
-    for (const Words& round : result_.rounds) commands_.push_back(applyCommand(round));
+        add(ifFound(source, copyToVolume(source, service, volume)));
+    for (const Words& round : result_.rounds) addDeploys(round);
     return std::move(commands_);
   }
 
  private:
-  // A second build or fetch may give other content, which the stored version would refuse.
-  void addImages() {
-    std::set<std::string> built;
-    for (const auto& [name, service] : result_.services) {
-      if (report_.stored.contains(name) || (service.release.is_tag && !result_.data.may_change))
-        continue;
-      const std::string release =
-          fmt::format("{} {}", service.cluster_name, service.release.version);
-      if (service.build && built.insert(service.image).second)
-        commands_.push_back(buildCommand(service.image, *service.build));
-      // Without a tag, `docker save` writes every image of the repository.
-      const char* tag =
-          compose::containsAny(compose::baseName(service.image), ":") ? "" : ":latest";
-      const std::string image = shellQuote(service.image + tag);
-      commands_.push_back(fmt::format(
-          "{{ {0} release show {1} >/dev/null 2>&1 || {2}{0} release add {1} --image {3}; }}",
-          program_, release, service.build ? fmt::format("docker save {} | ", image) : "",
-          service.build ? "-" : image));
-    }
+  // Services share builds.
+  void add(std::string command) {
+    if (std::ranges::count(commands_, command) == 0) commands_.push_back(std::move(command));
+  }
+
+  // `COPY .` would put the secrets and the stored images into the image.
+  void addBuild(const compose::Service& service) {
+    const std::string context = compose::joinPath(report_.working_dir, service.build->context);
+    for (const std::string& dir : report_.own_dirs)
+      if (dir.starts_with(context + "/") || dir == context)
+        add(fmt::format(
+            R"({{ grep -qsxF {0} {1} || printf '\n%s\n' {0} >>{1}; }})",
+            shellQuote(dir == context ? result_.private_dir : dir.substr(context.size() + 1)),
+            shellQuote(compose::joinPath(service.build->context, ".dockerignore"))));
+    add(buildCommand(service.image, *service.build));
+  }
+
+  void addImage(const compose::Service& service) {
+    const bool is_doubtful = report_.doubtful.contains(service.name);
+    if (service.release.is_tag && !result_.data.may_change && !is_doubtful) return;
+    if (service.build) addBuild(service);
+    // Without a tag, `docker save` writes every image of the repository.
+    const std::string image =
+        shellQuote(service.image +
+                   (compose::containsAny(compose::baseName(service.image), ":") ? "" : ":latest"));
+    const std::string release = fmt::format("{} {}", service.cluster_name, service.release.version);
+    const std::string fetch = fmt::format("{} release add {} --image {}", program_, release, image);
+    std::string command =
+        fmt::format("docker save {} | {} release add {} --image -", image, program_, release);
+    // The tag may have moved since Docker pulled the image that has written the data.
+    if (!service.build)
+      command = service.release.is_tag
+                    ? fmt::format("if [ \"$(docker images -q {})\" ]; then {}; else {}; fi", image,
+                                  command, fetch)
+                    : fetch;
+    // A stored version refuses other content, which a second build may give.
+    add(is_doubtful ? command
+                    : fmt::format("{{ {} release show {} >/dev/null 2>&1 || {}; }}", program_,
+                                  release, command));
+    if (!service.image_config && !service.is_task) addVolumeCheck(service, image);
+  }
+
+  // A new import finds the image in the store.
+  void addVolumeCheck(const compose::Service& service, const std::string& image) {
+    std::string known;
+    for (const auto& [inside, mount] : service.mounts)
+      known += " -e " + shellQuote(fmt::format("^{}/", inside));
+    for (const std::string& inside : service.dockerfile.volumes)
+      known += " -e " + shellQuote(fmt::format("^{}/", inside));
+    add(refuseIfAny(
+        fmt::format(
+            R"(docker image inspect -f '{{{{range $v, $_ := .Config.Volumes}}}}{{{{$v}}}}/{{{{println}}}}{{{{end}}}}' {}{}{})",
+            image, known.empty() ? "" : " | grep -v", known),
+        fmt::format("the image has data there; delete the manifest of {}, and import again",
+                    service.cluster_name)));
+  }
+
+  bool isCopiedWithParent(const std::string& path) const {
+    return std::ranges::any_of(result_.data.to_host, [&](const auto& other) {
+      return path.starts_with(other.first + "/");
+    });
   }
 
   std::string containerFilter(const std::string& service) const {
@@ -76,18 +138,31 @@ class CommandWriter {
                                          shellQuote("label=com.docker.compose.service=" + service));
   }
 
-  // A refused service keeps running. Docker lists the newest first, and so a client before its
-  // server.
+  // A refused service keeps running. Docker lists the newest first, which is usually a client.
   void addStops() {
-    const auto stop = [&](const std::string& service) {
-      commands_.push_back(
-          fmt::format(R"(found=$(docker ps -q {}) && echo "$found" | xargs -rn1 docker stop)",
-                      containerFilter(service)));
-    };
-    commands_.push_back(fmt::format("{} bootstrap {}", program_, report_.host.name));
-    if (!result_.data.to_host.empty()) commands_.push_back(onHost("sudo true"));
-    if (result_.refused.empty()) return stop("");
-    for (const auto& [name, service] : result_.services) stop(name);
+    add(fmt::format("{} bootstrap {}", program_, report_.host.name));
+    if (!result_.data.to_host.empty()) add(onHost("sudo true"));
+    add(fmt::format(
+        "found=$(docker ps -aq {}) && {}", containerFilter(""),
+        refuseIfAny(
+            fmt::format(
+                R"([ -z "$found" ] && docker ps --format '{{{{.Label "com.docker.compose.project"}}}}' -f {})",
+                shellQuote("label=com.docker.compose.project.working_dir=" + report_.project_dir)),
+            "the project runs under that name; import it with COMPOSE_PROJECT_NAME, or omit this "
+            "line for an empty copy")));
+    Words lists;
+    for (const auto& [name, service] : result_.services)
+      if (lists.empty() || !result_.refused.empty())
+        lists.push_back("docker ps --format '{{.Names}}' " +
+                        containerFilter(result_.refused.empty() ? "" : name));
+    const std::string mark =
+        fmt::format("{}/{}/compose-stopped", report_.inventory, result_.private_dir);
+    add(fmt::format(R"(found=$({}) && {} && echo "$found" | xargs -rn1 docker stop && touch {})",
+                    fmt::join(lists, " && "),
+                    refuseIfAny(fmt::format(R"([ -e {} ] && echo "$found")", shellQuote(mark)),
+                                "Compose has run since the last attempt, so its copies are "
+                                "outdated; see \"The move\" in compose.md"),
+                    shellQuote(mark)));
   }
 
   // A project that has never run has no volumes. Docker that cannot be asked is a failure.
@@ -133,21 +208,22 @@ class CommandWriter {
   std::string copyToHost(const DataSource& source, const std::string& path) const {
     const bool is_path = source.kind == DataSource::Kind::kPath;  // and so may be a file
     const std::string name = compose::baseName(source.name);
-    const std::string part = path + ".incomplete";
     const std::string archive = is_path ? shellJoin({"sudo", "tar", "-c", "--numeric-owner", "-C",
                                                      compose::parentPath(source.name), "./" + name})
                                         : pack(source);
-    const std::string unpack = fmt::format(
-        "sudo rm -rf {1} && sudo mkdir -p -m 700 {0} {1} && sudo tar -x --numeric-owner -C {1}",
-        shellQuote(compose::parentPath(path)), shellQuote(part));
+    const std::string unpack =
+        R"(sudo rm -rf "$p.incomplete" && sudo mkdir -p -m 700 "${p%/*}" "$p.incomplete" && sudo tar -x --numeric-owner -C "$p.incomplete")";
     const std::string rename =
-        fmt::format("sudo sync -f {} && sudo mv -T {} {}{}", shellQuote(part),
-                    shellQuote(is_path ? compose::joinPath(part, name) : part), shellQuote(path),
-                    is_path ? " && sudo rmdir " + shellQuote(part) : "");
-    return fmt::format("if {}; then echo {}; else (set -o pipefail; {{ {}; }} | {}) && {}; fi",
-                       onHost("sudo test -e " + shellQuote(path)),
-                       shellQuote(fmt::format("warning: {} is skipped, because it exists", path)),
-                       archive, onHost(unpack), onHost(rename));
+        is_path
+            ? R"(sudo sync -f "${p%/*}" && sudo mv -T "$p.incomplete/${p##*/}" "$p" && sudo rmdir "$p.incomplete")"
+            : R"(sudo sync -f "${p%/*}" && sudo mv -T "$p.incomplete" "$p")";
+    const auto with_path = [&](const std::string& script) {
+      return onHost(fmt::format("p={}; {}", shellQuote(path), script));
+    };
+    return fmt::format(
+        "if ! {}; then (set -o pipefail; {{ {}; }} | {}) && {}; fi",
+        with_path(R"(sudo test -e "$p" && echo "warning: $p is skipped, because it exists")"),
+        archive, with_path(unpack), with_path(rename));
   }
 
   std::string onHost(const std::string& command) const {
@@ -165,13 +241,17 @@ class CommandWriter {
     return shellJoin(words);
   }
 
-  std::string applyCommand(const Words& round) const {
-    std::string command = program_ + " apply";
+  // `apply` would also deploy the edits of other services.
+  void addDeploys(const Words& round) {
+    std::string apply = program_ + " apply";
     for (const std::string& name : round) {
       const compose::Service& service = result_.services.at(name);
-      command += fmt::format(" --set {}={}", service.cluster_name, service.release.version);
+      apply += fmt::format(" --set {}={}", service.cluster_name, service.release.version);
+      if (report_.has_neighbors)
+        add(fmt::format("{} deploy {} {}", program_, service.cluster_name,
+                        service.release.version));
     }
-    return command;
+    if (!report_.has_neighbors) add(apply);
   }
 
   const ImportReport& report_;

@@ -94,12 +94,20 @@ void addSupervision(const Service& service, Secrets& secrets, Node& manifest, Pr
     if (awaited_port.empty() && port.value.find("optional") == nullptr &&
         port.value.find("protocol") == nullptr)
       awaited_port = port.key;
+  // It is usually that of a server whose image a worker shares. Compose does not act on its
+  // failure.
+  const bool has_foreign_check = awaited_port.empty() && health.command.empty() &&
+                                 (service.entrypoint || !service.command.empty()) &&
+                                 (service.image_config ? !service.image_config->health_check.empty()
+                                                       : service.dockerfile.has_health_check);
+  if (has_foreign_check && !health.is_disabled)
+    notes.add(where, "it has its own command and no port, so the image's HEALTHCHECK is not used");
   const bool image_may_check = !service.image_config || !service.image_config->health_check.empty();
   Node ready;
   if (!health.command.empty()) {
     setMember(ready, "exec", listNode(where, secrets.command(health.command)));
     setMember(ready, "timeout", textNode(where, formatDuration(health.timeout)));
-  } else if (health.is_disabled && image_may_check) {
+  } else if (has_foreign_check || (health.is_disabled && image_may_check)) {
     setMember(ready, awaited_port.empty() ? "exec" : "tcp",
               awaited_port.empty() ? listNode(where, {"true"}) : textNode(where, awaited_port));
   }
@@ -125,7 +133,7 @@ bool usesSecrets(const Node& manifest) {
 }
 
 std::string secretsFileOf(const Project& project) {
-  return fmt::format("secrets/{}/values.yaml", project.name);
+  return fmt::format("secrets/{}/values.yaml", project.cluster_name);
 }
 
 // Its nodes have their places in the Compose file.
@@ -206,13 +214,14 @@ Conversion convertServices(Project& project, Secrets secrets, const Destination&
     const Node manifest = manifestOf(service, destination, network, storage);
     service.refusals = mistakesIn(manifest, service);
     result.files[fmt::format("services/{}.yaml", service.cluster_name)] =
-        manifestHeading(project.name, destination.source) + manifestText(manifest);
+        manifestHeading(project.cluster_name, destination.source) + manifestText(manifest);
   }
   for (const auto& [name, text] : storage.templates) result.files["templates/" + name] = text;
-  if (!secrets.values().empty()) {
+  if (!secrets.values().empty())
     result.files[secretsFileOf(project)] = secretsText(secrets.values());
-    result.files[parentPath(secretsFileOf(project)) + "/.gitignore"] = "*\n";
-  }
+  result.private_dir = parentPath(secretsFileOf(project));
+  if (!secrets.values().empty() || storage.data.may_change)
+    result.files[result.private_dir + "/.gitignore"] = "*\n";
   result.data = std::move(storage.data);
   result.rounds = roundsOf(project.services, network);
   return result;

@@ -24,6 +24,7 @@ struct Conversion {
   std::map<std::string, std::vector<Problem>> refused;
   Problems notes;
   DataToCopy data;
+  std::string private_dir;  // in the inventory; git ignores it
   // A service that uses another without `depends_on` may not get ready before it, and so comes in a
   // later round.
   std::vector<Words> rounds;

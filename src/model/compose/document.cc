@@ -26,11 +26,12 @@ EnvironmentLookup withoutMarks(const EnvironmentLookup& marked) {
   return [marked](const std::string& name) { return FileScope{"", marked}.variables(name); };
 }
 
-// Whether the manifest has a template for the value below these keys.
-bool becomesTemplate(const Words& keys) {
+// Whether a reference can take the place of the value below these keys.
+bool canBeHidden(const Words& keys) {
   if (keys.size() < 3) return false;
   if (keys[0] != "services") return isOneOf(keys[0], "configs secrets") && keys[2] == "content";
   return isOneOf(keys[2], "environment command entrypoint") ||
+         (keys[2] == "build" && keys.size() > 3 && keys[3] == "args") ||
          (keys[2] == "healthcheck" && keys.back() == "test");
 }
 
@@ -135,7 +136,7 @@ class DocumentLoader {
         name = substitute(memberOf(root, "name"), scope).text();
     name = scope.variables("COMPOSE_PROJECT_NAME").value_or(name);
     std::erase_if(name, [](char c) { return !isLetterOrDigit(c) && c != '_' && c != '-'; });
-    project_.name = plainName(name);
+    project_.cluster_name = project_.name = plainName(name);
     scope.marked = withFallback(scope.marked, {{"COMPOSE_PROJECT_NAME", project_.name}});
   }
 
@@ -195,7 +196,7 @@ class DocumentLoader {
     if (node.text().find('$') == std::string::npos) return node;
     std::set<std::string> unset;
     const EnvironmentLookup lookup = [&](const std::string& name) {
-      auto value = becomesTemplate(keys) ? scope.marked(name) : scope.variables(name);
+      auto value = canBeHidden(keys) ? scope.marked(name) : scope.variables(name);
       if (value) project_.budget.spend(value->size(), node.where(), problems_);
       return value;
     };

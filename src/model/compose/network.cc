@@ -54,6 +54,7 @@ std::set<int> portsAfter(const std::string& host, std::string_view text) {
 
 Words exposedBy(const Service& service) {
   if (service.image_config) return service.image_config->exposed;
+  if (!service.dockerfile.ports.empty()) return service.dockerfile.ports;
   for (const auto& [images, port] : {std::pair("postgres postgresql postgis pgvector", "5432"),
                                      {"mysql mariadb", "3306"},
                                      {"redis valkey", "6379"},
@@ -61,8 +62,10 @@ Words exposedBy(const Service& service) {
                                      {"memcached", "11211"},
                                      {"rabbitmq", "5672"},
                                      {"elasticsearch opensearch", "9200"}})
-    if (isOneOf(baseName(service.release.repository), images)) return {port};
-  return service.built_ports;
+    if (isOneOf(baseName(service.build ? service.dockerfile.base : service.release.repository),
+                images))
+      return {port};
+  return {};
 }
 
 bool isEveryAddress(const std::string& ip) { return ip.empty() || isOneOf(ip, "0.0.0.0 ::"); }

@@ -147,10 +147,15 @@ bool isHarmless(std::string_view name, std::string_view value) {
                  "sqlite redis");
 }
 
+bool namesSomething(std::string_view variable) {
+  return isOneOf(splitAt(toLowerAscii(variable), "_").back(),
+                 "user username db database name host hostname domain version tag image dir");
+}
+
 bool isDistinctive(std::string_view value) {
-  constexpr char kDigits[] = "0123456789";
-  return value.size() >= 8 && value.find_first_of("0123456789!#$%&*+=?^") != kNone &&
-         value.find_first_not_of(kDigits) != kNone;
+  if (value.size() < 8 || value.find_first_not_of("0123456789") == kNone) return false;
+  return value.find_first_of("0123456789!#$%&*+=?^") != kNone ||
+         (value.size() >= 16 && toLowerAscii(value) != value && value.find(' ') == kNone);
 }
 
 Spans findPasswords(const std::string& text) {
@@ -168,9 +173,12 @@ Spans findWord(const std::string& text, const std::string& password) {
   Spans spans;
   for (size_t at = text.find(password); at != kNone;
        at = text.find(password, at + password.size())) {
-    const bool is_alone = (at == 0 || !joins(text[at - 1]) ||
-                           std::string_view(text).substr(0, at).ends_with(" -p")) &&
-                          !joins(text[at + password.size()]);
+    const std::string_view before = std::string_view(text).substr(0, at);
+    const char after = text[at + password.size()];
+    // As in "-pWORD", "${NAME:-WORD}" and "user/WORD@server".
+    const bool is_alone =
+        !joins(after) && (at == 0 || !joins(before.back()) || before.ends_with(" -p") ||
+                          before.ends_with(":-") || (before.ends_with('/') && after == '@'));
     if (is_alone ||
         (isDistinctive(password) && (password.size() >= kTokenLength || !isInFilePath(text, at))))
       spans[at] = password.size();

@@ -15,6 +15,8 @@ bool isSettingChar(char c);
 bool isPassword(std::string_view name, std::string_view value);
 // Whether it is plain from the value that it reveals nothing, as with a port or a log level.
 bool isHarmless(std::string_view name, std::string_view value);
+// As DB_USER and APP_VERSION do.
+bool namesSomething(std::string_view variable);
 // Whether it is unlikely to stand in a text by chance.
 bool isDistinctive(std::string_view value);
 

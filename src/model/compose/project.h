@@ -71,6 +71,15 @@ struct ImageBuild {
   bool operator==(const ImageBuild&) const = default;
 };
 
+// What is known of an image before it is built.
+struct Dockerfile {
+  std::string base;
+  Words ports;
+  Words volumes;
+  bool has_entrypoint = false;
+  bool has_health_check = false;
+};
+
 struct HealthCheck {
   Words command;
   bool is_disabled = false;
@@ -86,7 +95,7 @@ struct Service {
   ImageName release;
   std::optional<ImageBuild> build;
   std::optional<ImageConfig> image_config;  // nullopt: unknown
-  bool builds_entrypoint = false;           // its Dockerfile has one
+  Dockerfile dockerfile;
 
   std::optional<Words> entrypoint;
   Words command;
@@ -100,7 +109,6 @@ struct Service {
 
   bool host_network = false;
   std::vector<PortMapping> ports;
-  Words built_ports;          // EXPOSE in its Dockerfile
   std::string nearby_config;  // lines of the config files in its mounts and its build context
   Words former_names;         // that version 1 of Compose gives its containers
   std::map<std::string, Words> networks;   // its names in each
@@ -133,8 +141,9 @@ class TextBudget {
 };
 
 struct Project {
-  std::string name;
-  std::string directory;  // absolute
+  std::string name;          // in Docker
+  std::string cluster_name;  // another one if a project from another directory has that
+  std::string directory;     // absolute
   TextBudget budget;
   Services services;
   std::map<std::string, std::string> variables;  // of .env, and those that were substituted

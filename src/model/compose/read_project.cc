@@ -81,8 +81,7 @@ void shareBuilds(Services& services) {
         continue;
       service.image = builder.image;
       service.build = builder.build;
-      service.built_ports = builder.built_ports;
-      service.builds_entrypoint = builder.builds_entrypoint;
+      service.dockerfile = builder.dockerfile;
     }
   }
   for (auto& [name, service] : services) {

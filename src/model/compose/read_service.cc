@@ -79,19 +79,31 @@ void checkEnvironment(const Reading& r) {
 }
 
 // The ports are those of the last stage that has any.
-void readDockerfile(std::string_view dockerfile, Service& service) {
-  Words& ports = service.built_ports;
+Dockerfile readDockerfile(std::string_view text) {
+  Dockerfile found;
   bool is_new_stage = false;
-  for (const std::string_view line : splitAt(dockerfile, "\r\n")) {
-    service.builds_entrypoint |= toLowerAscii(line).starts_with("entrypoint");
-    const Words words =
-        splitCommand(toLowerAscii(line.substr(0, line.find('#')))).value_or(Words());
-    if (words.empty()) continue;
-    is_new_stage |= words[0] == "from";
-    if (words[0] != "expose") continue;
-    if (std::exchange(is_new_stage, false)) ports.clear();
-    ports.insert(ports.end(), words.begin() + 1, words.end());
+  for (const std::string_view line : splitAt(text, "\r\n")) {
+    std::vector<std::string_view> words = splitAt(line.substr(0, line.find('#')), " \t[],\"");
+    std::erase_if(words,
+                  [](std::string_view word) { return word.empty() || word.starts_with("--"); });
+    if (words.size() < 2 || findBadByte(line)) continue;
+    const std::string instruction = toLowerAscii(words[0]);
+    words.erase(words.begin());
+    found.has_entrypoint |= instruction == "entrypoint";
+    if (instruction == "healthcheck") found.has_health_check = words[0] != "NONE";
+    if (instruction == "from") {
+      is_new_stage = true;
+      found.base = words[0].substr(0, words[0].rfind(':'));
+      found.volumes.clear();
+    } else if (instruction == "expose") {
+      if (std::exchange(is_new_stage, false)) found.ports.clear();
+      found.ports.insert(found.ports.end(), words.begin(), words.end());
+    } else if (instruction == "volume" && !containsAny(line, "$ \\")) {
+      for (const std::string_view path : words)
+        found.volumes.push_back(joinPath("/", std::string(path)));
+    }
   }
+  return found;
 }
 
 void readBuild(const Node& node, const Reading& r) {
@@ -109,11 +121,10 @@ void readBuild(const Node& node, const Reading& r) {
     if (!keys.text(option).empty())
       build.options.push_back(fmt::format("--{}={}", option, keys.text(option)));
   addVariables(keys.entries("args"), build.arguments, r);
-  for (auto& [name, value] : build.arguments) value = plainText(value);
   keys.refuse("dockerfile_inline", "put it into a Dockerfile");
   for (const char* key : {"secrets", "ssh", "additional_contexts"})
     keys.ignore(key, "add it to the `docker build` command");
-  readDockerfile(r.machine.files.read(dockerfile).value_or(""), r.service);
+  r.service.dockerfile = readDockerfile(r.machine.files.read(dockerfile).value_or(""));
 }
 
 void readImage(Keys& keys, const Reading& r) {

@@ -74,6 +74,7 @@ Secrets::Secrets(const Project& project, std::set<std::string> reserved)
       known_.emplace(text.substr(at, size), std::set{name + "_password"});
   }
   std::erase_if(known_, [](const auto& one) { return one.first.size() < kShortestSecret; });
+  std::erase_if(hidden_, [&](const std::string& one) { return common_.contains(one); });
 }
 
 void Secrets::learn(const std::string& name, const std::string& value) {
@@ -81,8 +82,8 @@ void Secrets::learn(const std::string& name, const std::string& value) {
   const Origins origins = originsIn(value);
   const bool is_variable = origins.contains(0) && origins.at(0).size == text.size();
   const std::string& own = is_variable ? origins.at(0).name : name;
-  const bool is_name = isOneOf(splitAt(toLowerAscii(name), "_").back(),
-                               "user username db database name host version tag");
+  const bool is_name = namesSomething(name);
+  if (is_variable && !is_name && !isShortWord(text) && isPrivate(own, text)) hidden_.insert(text);
   if (isPassword(name, text) ||
       (is_variable && !is_name && isDistinctive(text) && isPrivate(own, text)))
     known_[text].insert(own);
@@ -219,6 +220,10 @@ FileTemplate Secrets::file(const std::string& name, const std::string& content, 
   is_secret |= isPassword("", text) || has_unnamed(findPasswords(text));
   for (const auto& [value, names] : known_)
     is_secret |= !common_.contains(value) && has_unnamed(findWord(text, value));
+  for (const std::string& value : hidden_)
+    for (size_t at = text.find(value); at != std::string::npos && !is_secret;
+         at = text.find(value, at + value.size()))
+      is_secret = has_unnamed({{at, value.size()}});
   if (!is_secret && origins.empty()) return {text};
   // White space around a secret would get a warning at every deploy.
   const bool is_whole = origins.empty();

@@ -47,6 +47,7 @@ class Secrets {
   std::map<std::string, std::set<std::string>> known_;  // the names of each password
   std::set<std::string> public_;                        // the names of the project and its services
   std::set<std::string> common_;  // words that are passwords only where the context says so
+  std::set<std::string> hidden_;  // values of env files that make a config file a secret
   std::set<std::string> taken_;
   std::set<std::string> notes_;
   std::map<std::pair<std::string, std::string>, std::string> tags_;  // by name and value

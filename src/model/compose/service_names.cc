@@ -17,19 +17,38 @@ bool belongsTo(const std::string& manifest, const std::string& project) {
          containsAny(manifest, fmt::format("secrets/{}/values.yaml", project));
 }
 
+// Compose names a project after its directory, which is often just "docker" or "deploy".
+void nameProject(Project& project, const std::string& source,
+                 const std::map<std::string, std::string>& manifests) {
+  const auto has = [&](const std::string& text) {
+    return std::ranges::any_of(
+        manifests, [&](const auto& one) { return one.second.find(text) != std::string::npos; });
+  };
+  std::string& name = project.cluster_name;
+  for (int number = 2; has(headingStart(name)) && !has(manifestHeading(name, source)); ++number)
+    name = fmt::format("{}{}", project.name, number);
+  if (name != project.name && !project.services.empty())
+    project.notes.add(
+        project.services.begin()->second.where,
+        fmt::format("a project {} was imported from another directory, so this one becomes {}",
+                    project.name, name));
+}
+
 }  // namespace
 
 std::string manifestHeading(const std::string& project, const std::string& source) {
   return fmt::format("{}{}/\n", headingStart(project), printable(source));
 }
 
-void nameServices(Project& project, const std::map<std::string, std::string>& manifests) {
+void nameServices(Project& project, const std::string& source,
+                  const std::map<std::string, std::string>& manifests) {
+  nameProject(project, source, manifests);
   std::set<std::string> own;
   std::set<std::string> taken;
   for (const auto& [name, text] : manifests)
-    (belongsTo(text, project.name) ? own : taken).insert(name);
+    (belongsTo(text, project.cluster_name) ? own : taken).insert(name);
   const auto prefixed = [&](const std::string& name) {
-    return plainName(fmt::format("{:.30}-{}", project.name, name), 60);
+    return plainName(fmt::format("{:.30}-{}", project.cluster_name, name), 60);
   };
   const auto clash = std::ranges::find_if(project.services, [&](const auto& one) {
     return taken.contains(plainName(one.first)) ||
@@ -39,7 +58,7 @@ void nameServices(Project& project, const std::map<std::string, std::string>& ma
   project.notes.add(
       clash->second.where,
       fmt::format("another project uses the name {}, so the services get the prefix {:.30}-",
-                  plainName(clash->first), project.name),
+                  plainName(clash->first), project.cluster_name),
       "inside the containers, the names stay");
   // A service that was imported before keeps its name, and so its data.
   for (auto& [name, service] : project.services) {

@@ -9,6 +9,7 @@ namespace cctl::compose {
 std::string manifestHeading(const std::string& project, const std::string& source);
 
 // Sets each `cluster_name`. `manifests` has the text for every name that the inventory uses.
-void nameServices(Project& project, const std::map<std::string, std::string>& manifests);
+void nameServices(Project& project, const std::string& source,
+                  const std::map<std::string, std::string>& manifests);
 
 }  // namespace cctl::compose

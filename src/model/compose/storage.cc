@@ -81,8 +81,8 @@ class ServiceStorage {
 
   void addAll() {
     for (const auto& [inside, mount] : service_.mounts) add(inside, mount);
-    const ImageConfig image = service_.image_config.value_or(ImageConfig());
-    for (const std::string& inside : image.volumes)
+    for (const std::string& inside :
+         service_.image_config ? service_.image_config->volumes : service_.dockerfile.volumes)
       if (std::ranges::none_of(service_.mounts,
                                [&](const auto& one) { return isAtOrBelow(inside, one.first); }))
         addAnonymous(inside, {.where = service_.where});
@@ -115,8 +115,15 @@ class ServiceStorage {
     if (mount.kind == Mount::Kind::kLocalPath) return addLocal(inside, mount, is_shared);
     if (mount.source.empty()) return addAnonymous(inside, mount);
     const DataSource source{DataSource::Kind::kVolume, mount.source, service_.name};
+    if (withoutPrefix(mount.source) == mount.source)
+      storage_.notes.add(
+          mount.where,
+          "this project gets its own copy of the volume, which no other project shares");
     if (!is_shared && !mount.read_only) return fillVolume(addVolume(inside, mount), source);
-    const std::string path = joinPath(storage_.host_dir, plainName(mount.source, 200));
+    const std::string path = joinPath(
+        storage_.host_dir,
+        plainName(fmt::format("{}_{}", storage_.project.cluster_name, withoutPrefix(mount.source)),
+                  200));
     addHostMount(inside, mount, path, true);
     storage_.data.to_host.emplace(path, source);
     storage_.data.may_change = true;
@@ -173,15 +180,20 @@ class ServiceStorage {
         while (mount.kind == Mount::Kind::kLocalPath && top != "/" &&
                !isAtOrBelow(parentPath(mount.source), top))
           top = parentPath(top);
-    return joinPath("/", fmt::format("{}/{}/{}", storage_.host_dir, storage_.project.name,
+    return joinPath("/", fmt::format("{}/{}/{}", storage_.host_dir, storage_.project.cluster_name,
                                      source.substr(top.size())));
   }
 
+  std::string withoutPrefix(const std::string& volume) const {
+    return volume.starts_with(storage_.project.name + "_")
+               ? volume.substr(storage_.project.name.size() + 1)
+               : volume;
+  }
+
   std::string addVolume(const std::string& inside, const Mount& mount) {
-    std::string name = baseName(mount.source.empty() ? inside : mount.source);
-    if (const std::string prefix = storage_.project.name + "_"; name.starts_with(prefix))
-      name.erase(0, prefix.size());
-    name = unusedName(plainName(name, 60), volumes_);
+    std::string name = unusedName(
+        plainName(withoutPrefix(baseName(mount.source.empty() ? inside : mount.source)), 60),
+        volumes_);
     volumes_.insert(name);
     setMember(manifest_, "volumes", name, textNode(mount.where, inside));
     return name;
@@ -205,7 +217,8 @@ class ServiceStorage {
     if (file.is_hidden && mount.kind != Mount::Kind::kSecret)
       storage_.notes.add(
           mount.where,
-          fmt::format("{} may contain a password, so the whole file is a secret", path));
+          fmt::format("{} may contain a password, so the whole file is a secret", path),
+          "it follows a rotation only where its template names that secret");
     const std::string name =
         unusedName(fmt::format("{}-{}", service_.cluster_name, path), storage_.templates);
     storage_.templates[name] = file.text;

@@ -27,7 +27,8 @@ Words wholeCommandOf(const Service& task) {
 bool canBeHook(const Services& services, const Service& task, const Service& owner) {
   if (!task.refusals.empty() || !owner.refusals.empty() || owner.is_task ||
       task.image != owner.image || wholeCommandOf(task).empty() ||
-      (task.builds_entrypoint && !task.entrypoint) || task.host_network != owner.host_network)
+      (task.dockerfile.has_entrypoint && !task.entrypoint) ||
+      task.host_network != owner.host_network)
     return false;
   for (const char* key : {"user", "workdir", "capabilities"})
     if (memberOf(task.settings, key) != memberOf(owner.settings, key)) return false;
@@ -127,16 +128,17 @@ bool looksLikeTask(const Service& service, const Services& services, const Netwo
       plainText(fmt::format("{} {}", fmt::join(service.entrypoint.value_or(Words()), " "),
                             fmt::join(service.command, " "))));
   const std::string name = plainName(service.name);
-  if (hasAnyWord(
-          fmt::format("{} {}", name, last), " /-_:.",
-          "worker work server serve service api daemon scheduler cron watch tail sleep wait"))
+  if (hasAnyWord(fmt::format("{} {}", name, last), " /-_:.",
+                 "worker work server serve service api daemon scheduler cron beat mirror watch "
+                 "tail sleep wait"))
     return false;
   const bool others_restart = std::ranges::any_of(
-      services, [](const auto& other) { return other.second.restart != "never"; });
-  return (service.restart == "never" && others_restart && !last.empty()) ||
+      services, [](const auto& other) { return other.second.restart == "always"; });
+  return (service.restart == "never" && !last.empty() &&
+          (others_restart || hasAnyWord(last, " /", "echo cp mkdir touch psql mysql curl wget"))) ||
          name.starts_with("create") ||
          hasAnyWord(name, "-_",
-                    "init initdb setup bootstrap migrate migration migrations migrator seeder "
+                    "init initdb setup bootstrap migrate migration migrations migrator seed seeder "
                     "flyway liquibase") ||
          hasAnyWord(last, " /:", "migrate collectstatic alembic mc chown chmod");
 }

@@ -23,7 +23,7 @@ class Imported {
       findings_ = project.error().message;
       return;
     }
-    nameServices(*project, manifests);
+    nameServices(*project, ".", manifests);
     result_ = convertProject(*project, {"c", "h"}, machine);
     for (const Problems& list : {project->ignored, result_.notes})
       for (const Problem& one : list.sorted()) findings_.append(one.text()).append("\n");
@@ -268,6 +268,8 @@ TEST_CASE("compose: a second project gets a prefix, and its containers keep thei
   project.has("p-db", "aliases: [db, p-db-1]");
   CHECK(project.render("p-web").argv.size() == 2);
   Imported(yaml, {}, {{"db", own}, {"mail", ""}}).has("web", "service: db,");
+  Imported(yaml, {}, {{"db", manifestHeading("p", "../other/p")}})
+      .has("p2-web", "service: p2-db, aliases: [p-db-1");
   Imported(yaml, {}, {{"p-db", own}}).has("p-web", "service: p-db,");
   Imported(yaml, {}, {{"db", own}, {"web", ""}}).has("p-web", "service: db,");
   Imported(yaml, {}, {{"db", ""}, {"p-db", ""}}).has("p-web", "service: p-db-2,");
@@ -315,6 +317,27 @@ TEST_CASE("compose: a password in a config file follows a rotation") {
   CHECK(after.files.at(1).content ==
         "dir = /hushword/x\ntoken = hush-too\nurl = pg://me:fresh@db/x\n");
   project.reports("has the value of DB_PASSWORD, and does not follow");
+}
+
+TEST_CASE("compose: no config file shows a value of an env file") {
+  for (const char* line : {"P=${P:-hushhorse}", "sqlplus app/hushhorse@db",
+                           "stripe = sk_hush_abcdefXYZ", "x-hush-licence"})
+    Imported("services: {a: {image: a, env_file: .env, volumes: ['./a:/a']}}",
+             {{".env", "DB_PASSWORD=hushhorse\nSTRIPE=sk_hush_abcdefXYZ\nTERMS=hush-licence"},
+              {"a", line}})
+        .hides("hush");
+}
+
+TEST_CASE("compose: a Dockerfile stands in for an image that is not built yet") {
+  const Imported project(
+      R"(services:
+  db: {build: db, volumes: ["m:/m"]}
+  bot: {build: bot, command: python bot.py, restart: "no", volumes: ["m:/m"]}
+volumes: {m: {name: media}})",
+      {{"db/Dockerfile", "FROM postgres:15\nVOLUME [\"/rows\"]"},
+       {"bot/Dockerfile", "FROM x\nHEALTHCHECK --retries=1 CMD curl localhost"}});
+  for (const char* text : {"inside: 5432", "rows: /rows", "/c/p_media"}) project.has("db", text);
+  CHECK(project.render("bot").ready_exec == Words{"true"});
 }
 
 TEST_CASE("compose: ports are found in the config files of mounts and build contexts") {
