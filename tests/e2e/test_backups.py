@@ -231,6 +231,14 @@ class RecoveryTest(WithRepository):
         notes.restore()
         self.assertEqual(notes.rows(), "saved")
 
+    def test_a_restore_names_the_clients_whose_migrations_it_undoes(self):
+        notes = Notes(self.c, "migrated").saved()
+        self.c.web("client", more="depends_on: [migrated]\nhooks: {pre_deploy: [/bin/true]}\n")
+        self.c.release("client", "1")
+        self.c.run("apply", "client", "--yes", "--set", "client=1")
+        self.assertIn("deploy client 1 --run-hooks", notes.restore())
+        self.assertNotIn("--run-hooks", notes.restore("--dry-run"))
+
     def test_a_move_tries_the_new_host(self):
         notes = Notes(self.c, "tried").saved()
         notes.place_on(3)
