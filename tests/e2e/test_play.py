@@ -4,7 +4,7 @@ import json
 import os
 import unittest
 
-from harness import TOP, Cluster, wait_for
+from harness import TOP, Cluster, namespaces_permitted, wait_for
 
 SHIPPED = os.path.join(TOP, "playbooks")
 
@@ -35,6 +35,13 @@ class Play(unittest.TestCase):
 
     def pids(self):
         return {name: one["pid"] for name, one in self.cluster.instances("web").items()}
+
+    @unittest.skipUnless(namespaces_permitted(), "a firewall needs a host with its own network")
+    def test_endpoints_are_checked_behind_a_firewall(self):
+        rules = "table inet closed { chain in { type filter hook input priority 0; iif != lo tcp dport 21000-29999 drop; }; }"
+        self.cluster.bed.exec(2, "nft", rules)
+        self.addCleanup(self.cluster.bed.exec, 2, "nft delete table inet closed")
+        self.cluster.run("play", self.playbook("play: p\nsteps: [{check: {http: {service: web, port: main, path: /}}}]"))
 
     def test_release_with_canary(self):
         args = ("play", shipped("release-canary"), "-e", "service=web", "-e", "patience=20s")

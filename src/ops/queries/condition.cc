@@ -1,25 +1,17 @@
 #include "ops/queries/condition.h"
 
-#include <poll.h>
-#include <sys/socket.h>
-
-#include <cerrno>
 #include <set>
 
 #include "ops/core/probe.h"
+#include "ops/queries/network_condition.h"
 #include "ops/state/records.h"
 #include "transport/fan_out.h"
-#include "transport/tcp_connect.h"
-#include "transport/wait.h"
 
 namespace cctl::ops {
 namespace {
 
 // Of one look; the playbook's own patience is in the caller.
-constexpr Millis kConnectPatience{3'000};
-constexpr Millis kAnswerPatience{10'000};
 constexpr Millis kCommandPatience{60'000};
-constexpr size_t kStatusLine = 256;
 
 // ---- instances -------------------------------------------------------------------------------
 
@@ -132,75 +124,6 @@ Result<std::string> instancesProblem(Operation& operation, const PlayCondition& 
            probeHosts(operation, condition.hosts.empty() ? placesOf(operation, condition, all)
                                                          : condition.hosts));
   return placedProblem(condition, all, statuses);
-}
-
-// ---- tcp and http ----------------------------------------------------------------------------
-
-struct Address {
-  std::string host;
-  int port = 0;
-};
-
-// "HTTP/1.1 200 OK"
-Result<std::string> askHttp(const Fd& socket, const std::string& request,
-                            const CancelToken* cancel) {
-  const Deadline deadline = Deadline::in(kAnswerPatience);
-  if (::send(socket.get(), request.data(), request.size(), MSG_NOSIGNAL) !=
-      static_cast<ssize_t>(request.size()))
-    return failErrno(errno, "send");
-  std::string line;
-  while (line.size() < kStatusLine && line.find('\n') == std::string::npos) {
-    CCTL_CHECK(ssh::waitFor(socket.get(), POLLIN, deadline, cancel));
-    char bytes[kStatusLine];
-    const ssize_t got = ::recv(socket.get(), bytes, sizeof bytes, 0);
-    if (got < 0 && (errno == EINTR || errno == EAGAIN)) continue;
-    if (got < 0) return failErrno(errno, "recv");
-    if (got == 0) break;
-    line.append(bytes, static_cast<size_t>(got));
-  }
-  return line.substr(0, line.find_first_of("\r\n"));
-}
-
-std::string addressProblem(const PlayCondition& condition, const Address& address,
-                           const CancelToken* cancel) {
-  const std::string name = fmt::format("{}:{}", address.host, address.port);
-  const auto socket = ssh::connectTcp(address.host, address.port, AF_UNSPEC,
-                                      Deadline::in(kConnectPatience), cancel);
-  if (!socket) return socket.error().message;
-  if (condition.kind == PlayCondition::Kind::kTcp) return {};
-  const auto line = askHttp(
-      *socket,
-      fmt::format("GET {} HTTP/1.0\r\nHost: {}\r\nConnection: close\r\n\r\n", condition.path, name),
-      cancel);
-  if (!line) return fmt::format("{}: {}", name, line.error().message);
-  if (line->starts_with("HTTP/1.") && line->size() >= 12 &&
-      line->substr(9, 3) == std::to_string(condition.status))
-    return {};
-  return fmt::format("{}{} answers \"{}\"", name, condition.path, *line);
-}
-
-// The address that was named, or those of the service's published endpoints.
-Result<std::vector<Address>> addressesOf(Operation& operation, const PlayCondition& condition) {
-  if (!condition.service) return std::vector<Address>{{condition.address, condition.port}};
-  operation.fleet.begin({operation.inventory().registry_hosts.front()}, Need::kShim);
-  CCTL_TRY(const ServiceEndpoints endpoints,
-           readEndpoints(operation.registers, *condition.service));
-  std::vector<Address> addresses;
-  for (const Endpoint& endpoint : endpoints.endpoints) {
-    const auto port = endpoint.ports.find(condition.address);
-    if (port != endpoint.ports.end()) addresses.push_back({endpoint.address, port->second});
-  }
-  return addresses;
-}
-
-Result<std::string> networkProblem(Operation& operation, const PlayCondition& condition) {
-  CCTL_TRY(const std::vector<Address> addresses, addressesOf(operation, condition));
-  if (addresses.empty()) return fmt::format("{} has no published endpoint", *condition.service);
-  for (const Address& address : addresses) {
-    std::string problem = addressProblem(condition, address, operation.cancel);
-    if (!problem.empty()) return problem;
-  }
-  return std::string();
 }
 
 // ---- commands --------------------------------------------------------------------------------
