@@ -11,6 +11,13 @@ VAULT = "/opt/vault"
 PASSWORD = "password-of-the-repository"
 
 
+def trust_vault(bed, index, vault):
+    config = (f"Host vault\n HostName {bed.addr(vault)}\n Port {bed.port(vault)}\n User deploy\n"
+              " IdentityFile ~/.ssh/vault\n StrictHostKeyChecking accept-new\n")
+    for name, text in {"config": config, "vault": Path(bed.key).read_text()}.items():
+        bed.exec(index, f"umask 77; mkdir -p /root/.ssh; printf %s {shlex.quote(text)} >/root/.ssh/{name}")
+
+
 class BackupCluster(Cluster):
     """Its hosts reach the repository over SFTP."""
 
@@ -26,10 +33,7 @@ class BackupCluster(Cluster):
         self.use_repository(f"sftp:vault:{VAULT}")
 
     def trust_vault(self, index):
-        config = (f"Host vault\n HostName {self.bed.addr(1)}\n Port {self.bed.port(1)}\n User deploy\n"
-                  " IdentityFile ~/.ssh/vault\n StrictHostKeyChecking accept-new\n")
-        for name, text in {"config": config, "vault": Path(self.bed.key).read_text()}.items():
-            self.bed.exec(index, f"umask 77; mkdir -p /root/.ssh; printf %s {shlex.quote(text)} >/root/.ssh/{name}")
+        trust_vault(self.bed, index, 1)
 
     def use_repository(self, repository, **env):
         settings = {"repository": repository, "env": {"RESTIC_PASSWORD": "{{secret.restic}}", **env}}

@@ -118,22 +118,24 @@ def load(addresses, name):
 class Authority(contextlib.ExitStack):
     """Pebble on loopback. Every name resolves to a balancer, which passes challenges to the proxies in turn."""
 
-    def __init__(self, directory, proxies):
+    def __init__(self, directory, proxies, address="127.0.0.1"):
+        """`proxies` may be a function that chooses one. The caller relays `port` of any other `address` to loopback."""
         super().__init__()
+        self._address = address
         self.directory = Path(tempfile.mkdtemp(dir=directory))
         self.root = self.directory / "root.pem"
         self.answered_by = set()
         self.on_challenge = lambda host: True  # False: the name does not lead to the proxies
-        self._cert, self._key = self_signed(self.directory, "IP:127.0.0.1")
-        self._port, self._management, self._dns = reserved_port(), reserved_port(), reserved_port()
+        self._cert, self._key = self_signed(self.directory, f"IP:127.0.0.1,IP:{address}")
+        self.port, self._management, self._dns = reserved_port(), reserved_port(), reserved_port()
         self._pebble = None
-        self._balancer = self._balance(itertools.cycle(proxies))
+        self._balancer = self._balance(iter(proxies, None) if callable(proxies) else itertools.cycle(proxies))
         self._spawn("pebble-challtestsrv", "-dns01", f"127.0.0.1:{self._dns}", "-defaultIPv6", "", "-http01", "",
                     "-https01", "", "-tlsalpn01", "", "-management", f"127.0.0.1:{reserved_port()}")
 
     def settings(self):
         return {"email": "ops@example.com", "accept_terms": True, "ca_file": str(self._cert),
-                "directory": f"https://127.0.0.1:{self._port}/dir"}
+                "directory": f"https://{self._address}:{self.port}/dir"}
 
     def start(self, lifetime=90 * 86400, **settings):
         """Also restarts it, with a new root and without accounts."""
@@ -142,11 +144,11 @@ class Authority(contextlib.ExitStack):
             self._pebble.wait()
         config = self.directory / "pebble.json"
         config.write_text(json.dumps({"pebble": {
-            "listenAddress": f"127.0.0.1:{self._port}", "managementListenAddress": f"127.0.0.1:{self._management}",
+            "listenAddress": f"127.0.0.1:{self.port}", "managementListenAddress": f"127.0.0.1:{self._management}",
             "certificate": str(self._cert), "privateKey": str(self._key), "httpPort": self._balancer,
             "certificateValidityPeriod": lifetime, **settings}}))
         self._pebble = self._spawn("pebble", "-strict", "-config", config, "-dnsserver", f"127.0.0.1:{self._dns}")
-        wait_for(lambda: all(map(self._listens, (self._port, self._management, self._dns))), 180, "the start of pebble")
+        wait_for(lambda: all(map(self._listens, (self.port, self._management, self._dns))), 180, "the start of pebble")
         subprocess.run(["curl", "-fsS", "--noproxy", "*", "--cacert", self._cert, "-o", self.root,
                         f"https://127.0.0.1:{self._management}/roots/0"], check=True)
 
