@@ -21,9 +21,10 @@ std::set<Placed> directoriesUsedBy(const Planned& planned) {
       (intent.action == Action::kDeploy && intent.manifest().hooks.pre_deploy &&
        intent.setting.version.str() != snapshot.desired.version))
     used = intent.reachable();
-  std::erase_if(used, [&intent = intent](const Placed& one) {
-    return std::ranges::count(intent.awaiting_restore, one) > 0 ||
-           (intent.handovers.contains(one.instance) && intent.handovers.at(one.instance).restore);
+  std::erase_if(used, [&](const Placed& one) {
+    const auto& handovers = planned.intent.handovers;
+    return std::ranges::count(planned.intent.awaiting_restore, one) > 0 ||
+           (handovers.contains(one.instance) && handovers.at(one.instance).restore);
   });
   for (const Move& move : itemsOf<CopyDataStep>(plan)) used.push_back({move.id, move.from});
   return {used.begin(), used.end()};

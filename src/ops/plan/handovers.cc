@@ -63,8 +63,8 @@ Result<std::map<InstanceId, Handover>> findHandovers(const std::vector<Move>& mo
 Result<void> checkCopies(const std::vector<PlannedCopy>& copies, bool accepts_links) {
   std::map<HostName, uint64_t> needed;
   for (const auto& [move, source, target] : copies) {
-    const auto refuse = [&move = move](const std::string& why) {
-      return fail(Code::kRefused, "{} was not moved from {} to {}: {}", move.id, move.from, move.to,
+    const auto refuse = [&one = move](const std::string& why) {
+      return fail(Code::kRefused, "{} was not moved from {} to {}: {}", one.id, one.from, one.to,
                   why);
     };
     if (!source.unreadable.empty()) return refuse("in its data directory, " + source.unreadable);
