@@ -2,7 +2,6 @@
 
 import contextlib
 import datetime
-import re
 import time
 
 import changes
@@ -10,45 +9,56 @@ from record import Span
 from team import Breach
 from world import SPARE_HOST
 
+OLDEST_SNAPSHOT = 300  # seconds: two scheduled times, and one minute to make the backup
+
 
 def busy_host(year):
     service = year.random.choice(["postgres", "shop-web", "shop-worker", "shop-report", "clusterctl-ingress"])
     return year.random.choice(year.hosts_of(service))
 
 
-def any_change(year):
-    return year.meanwhile(year.random.choice(changes.REPEATABLE))
+@contextlib.contextmanager
+def any_change(year, excuse=None):
+    """Nothing is excused before the block, in which the fault strikes."""
+    with year.meanwhile(year.random.choice(changes.REPEATABLE)):
+        if excuse:
+            excuse.start = time.time()
+        yield
 
 
 def reboot(year):
     host = busy_host(year)
-    with year.disturbance(f"a reboot of host{host}"), any_change(year):
+    with year.disturbance(f"a reboot of host{host}") as excuse, any_change(year, excuse):
         year.bed.shutdown(host)
         year.bed.boot(host)
 
 
 def power_loss(year):
-    host = busy_host(year)
-    with year.disturbance(f"a power loss of host{host}"):
-        with any_change(year):
+    host, database = busy_host(year), year.hosts_of("postgres")
+    with year.disturbance(f"a power loss of host{host}") as excuse:
+        with any_change(year, excuse):
             year.bed.kill(host)
             year.let_it_last(time.time())
+        if host not in database:  # then failover is enough
+            year.on_call.served("version")
+            year.on_call.await_call("charge", time.time())
         year.bed.boot(host)
 
 
 def rollback_while_a_host_is_dead(year):
     year.world.pipeline.run(changes.new_deploy(year)[1])
-    host = year.random.choice(year.hosts_of("shop"))
+    host = year.random.choice(sorted(set(year.hosts_of("shop")) - set(year.hosts_of("postgres"))))
     with year.disturbance(f"a power loss of host{host} before a rollback"):
         year.bed.kill(host)
         year.change(year.operator(), f"rollback shop {year.version}")
+        changes.expect_served(year, "version", year.version)
         year.bed.boot(host)
 
 
 def full_disk(year):
     host = busy_host(year)
-    with year.disturbance(f"a full disk on host{host}"):
-        with any_change(year):
+    with year.disturbance(f"a full disk on host{host}") as excuse:
+        with any_change(year, excuse):
             year.bed.exec(host, "fallocate -l 2G /opt/filler; ! cat /dev/zero >>/opt/filler")
             year.let_it_last(time.time())
         year.bed.exec(host, "rm /opt/filler")
@@ -89,9 +99,10 @@ def restore_as_advised(year, lost_at):
     newest = max(snapshots, key=lambda one: one["at"])
     if newest["id"][:8] not in output:
         raise Breach(f"the advice has not restored the newest snapshot, {newest}: {output}")
-    for command in re.findall(r"after the restore, run '(.*?)'", output):
-        year.on_call.paste({"command": command})
-    year.record.restores.append(Span(datetime.datetime.fromisoformat(newest["at"]).timestamp(), lost_at))
+    saved_at = datetime.datetime.fromisoformat(newest["at"]).timestamp()
+    if lost_at - saved_at > OLDEST_SNAPSHOT:
+        raise Breach(f"the newest snapshot is {lost_at - saved_at:.0f} s older than the loss")
+    year.record.restores.append(Span(saved_at, lost_at))
 
 
 def replace_host(year, dead):
@@ -124,7 +135,6 @@ def loss_of_the_database_host(year):
         year.bed.kill(host)
         year.let_it_last(lost_at := time.time())
         restore_as_advised(year, lost_at)
-        year.on_call.served("version")
         replace_host(year, host)
 
 

@@ -3,6 +3,7 @@
 from record import Span
 
 MINUTE = 60
+PATIENCE = 15  # of a visitor, whose request may therefore fail that long after the cause has ended
 LONGEST_GAP = 10  # between the failures of one outage
 
 
@@ -34,11 +35,11 @@ def unreported_outages(record):
     for outage in outages(record):
         for minutes in range(1, int(outage.end - outage.start) // MINUTE + 1):
             due = outage.start + minutes * MINUTE
-            lately = Span(due - 2 * LONGEST_GAP, due)
-            if not any(lately.start <= when <= due for when in record.problem_times):
-                yield f"visitors had failed for a minute at {record.clock(due)}, and no problem was listed"
-            if not any(map(lately.overlaps, record.alerts.values())):
-                yield f"visitors had failed for a minute at {record.clock(due)}, and no alert had arrived"
+            for reports, lack in (record.problems, "no problem was listed"), \
+                    (record.alerts.values(), "no alert had arrived"):
+                # An earlier one is about something else.
+                if not any(outage.start - LONGEST_GAP <= one.start <= due <= one.end + PATIENCE for one in reports):
+                    yield f"visitors had failed for a minute at {record.clock(due)}, and {lack}"
 
 
 def breaches(record):
@@ -52,3 +53,4 @@ def summary(record):
     for excuse in record.excuses:
         if count := sum(map(excuse.overlaps, record.failures)):
             yield f"excused: {count} failed requests during {excuse.text}"
+    yield from record.remarks

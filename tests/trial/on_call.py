@@ -8,7 +8,7 @@ from team import Breach
 
 PATIENCE = 25  # seconds for which a problem may last before its advice is pasted, and again before the next
 LONGEST_REPAIR = 240
-ONLY_SHOW = ("logs", "doctor", "events", "plan", "top", "alerts", "registry status", "data list")
+ONLY_SHOW = ("status", "logs", "doctor", "events", "plan", "top", "alerts", "registry status", "data list")
 
 
 class OnCall:
@@ -20,6 +20,7 @@ class OnCall:
         return status.get("problems", [{"id": "status", "text": str(status), "kind": "no status", "next": []}])
 
     def paste(self, step):
+        self.world.record.remarks.append(f"pasted: {step['command']}")
         return self.world.operators[0].run(step["command"].removeprefix("clusterctl "), expect=None)
 
     @staticmethod
@@ -27,19 +28,19 @@ class OnCall:
         return [step for step in problem["next"]
                 if not step["command"].removeprefix("clusterctl ").startswith(ONLY_SHOW)]
 
-    def repair(self):
+    def repair(self, may_paste=True):
         self.world.operators[0].pull()
         seen, attempts, deadline = {}, collections.Counter(), time.time() + LONGEST_REPAIR
 
         def is_repaired():
             problems = self.problems()
             if problems and time.time() > deadline:
-                raise Breach(f"the advice leaves problems: {problems}")
+                raise Breach(f"problems are left: {problems}")
             for problem in problems:
                 if (key := problem["id"]) not in seen:
                     self.world.record.note(f"problem {key}: {problem['text']}")
                 steps = self.repairs_of(problem) or problem["next"]
-                if steps and time.time() > seen.setdefault(key, time.time()) + PATIENCE:
+                if time.time() > seen.setdefault(key, time.time()) + PATIENCE and steps and may_paste:
                     self.paste(steps[attempts[key] % len(steps)])
                     attempts[key] += 1
                     del seen[key]
@@ -48,18 +49,25 @@ class OnCall:
 
         wait_for(is_repaired, float("inf"))
 
-    def served(self, key):
-        since = time.time()
+    def served(self, key, since=None):
+        since = since or time.time()
         return wait_for(lambda: self.visitors.see(key, since), 90, "answers for every visitor")
+
+    def await_call(self, what, since):
+        """Returns the version of the process that has made it."""
+        calls = self.world.outside.last_calls
+        wait_for(lambda: calls.get(what, (0,))[0] > since, 60, f"a {what} at the payment service")
+        return calls[what][1]
 
     def check_all_is_well(self, version):
         """Returns the version that runs, which must be `version` unless that is None."""
-        since, calls = time.time(), self.world.outside.last_calls
-        self.repair()
-        running = self.served("version")
-        for what in "charge", "report":
-            wait_for(lambda: calls.get(what, (0,))[0] > since, 60, f"a {what} at the payment service")
-            running.add(calls[what][1])
+        since = time.time()
+        self.repair(may_paste=False)
+        running = self.served("version") | {self.await_call(what, since) for what in ("charge", "report")}
+        if (prices := self.served("price", since) - {None}) != {self.world.price}:
+            raise Breach(f"the prices {prices} run, in place of {self.world.price}")
+        if any(self.world.shows_secret(alert.text) for alert in list(self.world.record.alerts.values())):
+            raise Breach("a secret is in an alert")
         if len(running) != 1 or not running <= ({version} if version else self.world.good_versions):
             raise Breach(f"the versions {running} run, in place of {version or 'one good one'}")
         self.visitors.read_all_orders()

@@ -26,10 +26,11 @@ class Record:
         self.missing = {}       # acknowledged order → when a visitor first did not find it
         self.restores = []      # spans from a snapshot to the loss of its host
         self.alerts = {}        # ID → the span from its arrival to that of its end
-        self.problem_times = []  # when a master listed any
+        self.problems = []      # the span in which the masters listed each
+        self.remarks = []       # each command that had to be repeated, and each pasted advice
 
     def clock(self, when):
-        return "{:02.0f}:{:04.1f}".format(*divmod(when - self.start, 60))
+        return "{:02.0f}:{:04.1f}".format(*divmod(round(when - self.start, 1), 60))
 
     def note(self, text):
         self.log.write(f"{self.clock(time.time())} {text.rstrip()}\n")
@@ -42,12 +43,12 @@ class Record:
         self.note(f"alert {alert['status']}: {alert['event']}: {alert['text']}")
         if alert["event"] == "test":
             return
-        span = self.alerts.setdefault(alert["id"], Span(time.time()))
+        span = self.alerts.setdefault(alert["id"], Span(time.time(), text=alert["text"]))
         if alert["status"] != "firing":
             span.end = time.time()
 
     @contextlib.contextmanager
     def excuse(self, reason):
         self.excuses.append(span := Span(time.time(), text=reason))
-        yield
+        yield span
         span.end = time.time()

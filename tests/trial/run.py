@@ -4,6 +4,7 @@ import argparse
 import random
 import signal
 import sys
+import traceback
 from pathlib import Path
 
 sys.path.insert(1, str(Path(__file__).resolve().parents[1] / "e2e"))
@@ -32,8 +33,9 @@ def run(record, seed, events):
                 (year := Year(world, visitors)).check()
                 for event in events:
                     year.live_through(event, seed)
-            except AssertionError as breach:
-                breaches.append(str(breach))
+            except Exception as breach:
+                record.note(traceback.format_exc())
+                breaches.append(str(breach) or repr(breach))
         if breaches := breaches + judge.breaches(record):
             for line in "-v status", "history", "events", "logs clusterctl-master -n 300", "logs shop", "logs postgres":
                 world.operators[0].pull().run(line, expect=None)

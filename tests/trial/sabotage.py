@@ -3,6 +3,7 @@
 import time
 
 import changes
+from record import Span
 
 
 def drop_a_request(year):
@@ -15,6 +16,7 @@ def delete_an_order(year):
 
 
 def silence_an_outage(year):
+    year.record.alerts["unrelated"] = Span(year.record.start)
     year.operator().run("alerts silence 1h --reason sabotage")
     with year.disturbance("an outage without alerts"):
         changes.run_sql(year, "alter table orders rename to hidden")

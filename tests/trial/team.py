@@ -33,7 +33,7 @@ class User:
             out, errors = process.communicate(timeout=600)
         finally:
             process.kill()
-        if any(secret in out + errors for secret in self.world.secrets.values()):
+        if self.world.shows_secret(out + errors):
             raise Breach(f"a secret is in the output of {process.args}")
         return subprocess.CompletedProcess(process.args, process.returncode, out, errors)
 

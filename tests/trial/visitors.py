@@ -11,6 +11,7 @@ import threading
 import time
 
 from ingress_harness import fetch
+from judge import PATIENCE
 from record import Span
 
 NAME = "shop.example.com"
@@ -26,7 +27,7 @@ class Browser(http.client.HTTPConnection):
 
     def connect(self):
         plain = self.outside.connect_to_site(443, self.number)
-        plain.settimeout(15)
+        plain.settimeout(PATIENCE)
         self.sock = self.context.wrap_socket(plain, server_hostname=NAME)
 
     def ask(self, method, path):
@@ -96,6 +97,10 @@ class Visitors(contextlib.ExitStack):
         return None
 
     def monitor(self):
+        spans = {}
         while not self.finished.wait(3):
-            if any(one["kind"] != "canary" for one in self.listed_problems() or []):
-                self.record.problem_times.append(time.time())
+            listed, now = [one["id"] for one in self.listed_problems() or []], time.time()
+            for key in set(listed) - set(spans):
+                self.record.problems.append(spans.setdefault(key, Span(now, text=key)))
+            for key in set(spans) - set(listed):
+                spans.pop(key).end = now

@@ -3,6 +3,7 @@
 import contextlib
 import itertools
 import re
+import urllib.parse
 from pathlib import Path
 
 import outside
@@ -38,6 +39,7 @@ class World(contextlib.ExitStack):
         super().__init__()
         self.record, self.hosts, self.members = record, [1, 2, 3, 4, 5], [1, 2, 3]
         self.versions, self.good_versions = itertools.count(1), set()
+        self.all_secrets = set()
 
     def set_up(self):
         self.cluster = self.enter_context(Cluster(outside.HOST, fast=False, containers=True, real_disks=True))
@@ -105,6 +107,11 @@ class World(contextlib.ExitStack):
         self.pipeline.token = operator.ask("token add ci --role deploy --service shop --allow-privileged")["token"]
         self.monitor_token = operator.ask("token add monitor --role read")["token"]
 
+    def shows_secret(self, text):
+        """Also a former one, or one that is encoded for a URL."""
+        self.all_secrets = self.all_secrets | set(self.secrets.values())
+        return any(secret in urllib.parse.unquote(text) for secret in self.all_secrets)
+
     def masters(self):
         return [f"{self.bed.addr(host)}:8470" for host in self.members]
 
@@ -121,7 +128,7 @@ class World(contextlib.ExitStack):
         return version, path
 
     def build_prices(self):
-        version = str(next(self.versions))
+        version = self.price = str(next(self.versions))
         (path := Path(self.cluster.directory, f"prices-{version}")).mkdir()
         (path / "price").write_text(version)
         return version, path

@@ -46,14 +46,15 @@ class Year:
             done = user.run(f"{line} --skip-unreachable", expect=None)
         if done.returncode != 0:
             self.unfinished.append((user, line))
+            self.record.remarks.append(f"repeated after exit {done.returncode}: {line.partition(' --')[0]}")
 
     @contextlib.contextmanager
     def disturbance(self, reason):
         """Requests may fail until the block has removed the cause, and no problem is left."""
         self.record.say(f"  {reason}")
         self.is_disturbed = True
-        with self.record.excuse(reason):
-            yield
+        with self.record.excuse(reason) as excuse:
+            yield excuse
             self.on_call.repair()
             self.on_call.served("version")
         self.is_disturbed = False

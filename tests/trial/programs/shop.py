@@ -45,7 +45,7 @@ def call_payments(what):
 
 
 class Orders(http.server.BaseHTTPRequestHandler):
-    has_failed = False
+    has_failed, price = False, None
 
     def orders(self):
         if self.path == "/healthz":
@@ -60,12 +60,14 @@ class Orders(http.server.BaseHTTPRequestHandler):
             return sql("select number from orders")
         number = int(self.path.rpartition("/")[2])
         if self.command == "POST":
-            sql("insert into orders values (%s, %s) on conflict do nothing", number, call(os.environ["PRICES_URL"]))
+            self.price = call(os.environ["PRICES_URL"])
+            sql("insert into orders values (%s, %s) on conflict do nothing", number, self.price)
         return sql("select number from orders where number = %s", number)
 
     def do_GET(self):
         try:
-            status, answer = 200, {"orders": self.orders(), "version": VERSION, "banner": os.environ["BANNER"]}
+            status, answer = 200, {"orders": self.orders(), "version": VERSION, "banner": os.environ["BANNER"],
+                                   "price": self.price}
         except (OSError, psycopg2.Error) as error:
             status, answer = 500, repr(error)
         body = json.dumps(answer).encode()
