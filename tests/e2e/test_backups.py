@@ -206,6 +206,21 @@ class FilesInUseTest(WithRepository):
 
 
 @unittest.skipUnless(os.environ.get("TEST_VARIANTS") == "all", "runs with --full")
+class LossAfterMoveTest(WithRepository):
+    def test_the_move_fails_and_the_restore_offers_the_newer_copy(self):
+        c, notes = self.c, Notes(self.c, "moved", place={"group": "database", "count": 1}).saved()
+        notes.host = 3
+        move = self.start_until(notes, "dump", "migrate", "moved/0", "--to", "host3", "-y")
+        c.bed.kill(3)
+        self.assertIn("became unreachable", "".join(move.communicate(timeout=300)))
+        self.assertEqual(move.returncode, 5)
+        advice = "migrate moved/0 --to host2 --without-data --skip-unreachable"
+        self.assertIn(advice, notes.restore(check=77))
+        c.text(*advice.split(), "-y", check=None)
+        notes.host = 2
+        self.assertEqual((notes.rows(), notes.status()["state"]), ("newer", "ready"))
+
+
 class RecoveryTest(WithRepository):
     def test_a_load_without_effect_is_undone(self):
         notes = Notes(self.c, "ignored").saved()
@@ -238,6 +253,12 @@ class RecoveryTest(WithRepository):
         self.c.run("apply", "client", "--yes", "--set", "client=1")
         self.assertIn("deploy client 1 --run-hooks", notes.restore())
         self.assertNotIn("--run-hooks", notes.restore("--dry-run"))
+        self.c.release("client", "2")
+        self.c.run("deploy", "client", "2", "--canary-only")
+        advice = "deploy client 2 --run-hooks --canary-only"
+        self.assertIn(advice, notes.restore("--dry-run"))
+        self.assertIn("running pre_deploy", self.c.text(*advice.split()))
+        self.assertEqual(self.c.versions("client"), ["1", "2"])
 
     def test_a_move_tries_the_new_host(self):
         notes = Notes(self.c, "tried").saved()

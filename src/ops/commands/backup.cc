@@ -1,16 +1,16 @@
 #include "ops/commands/backup.h"
 
-#include "model/config/dependency_graph.h"
 #include "model/config/rollback_spec.h"
 #include "ops/change/finish.h"
+#include "ops/commands/restore_checks.h"
 #include "ops/core/contacts.h"
 #include "ops/core/render_context.h"
 #include "ops/engine/backups.h"
 #include "ops/engine/deployed.h"
 #include "ops/masters/inventory_commit.h"
+#include "ops/plan/restore_advice.h"
 #include "ops/plan/restore_plan.h"
 #include "ops/plan/targets.h"
-#include "ops/state/history.h"
 
 namespace cctl::ops {
 namespace {
@@ -89,41 +89,6 @@ Sent sentByRestore(Operation& operation, const RunSetting& deployed, const Manif
   return {};
 }
 
-// If the history cannot tell, it may have been.
-bool wasDeployedSince(Operation& operation, const ServiceName& service, WallTime time) {
-  constexpr uint64_t kEntriesToSearch = 20;
-  const Result<History> history = readHistory(operation.registers, service, kEntriesToSearch);
-  if (!history ||
-      (history->entries.size() == kEntriesToSearch && history->entries.front().ended > time))
-    return true;
-  return std::ranges::any_of(history->entries, [&](const HistoryEntry& one) {
-    return one.ended > time && one.change.isDeploy();
-  });
-}
-
-// A migration is usually the hook of a database's client, and runs only once for each version.
-void warnOfUndoneMigrations(Operation& operation, const RestoreDataRequest& request,
-                            WallTime saved_at) {
-  const Inventory& inventory = operation.inventory();
-  for (const ServiceName& client : startOrder(inventory.services)) {
-    const Manifest& manifest = inventory.services.at(client);
-    const bool uses_it =
-        std::ranges::count(allDependencies(inventory.services, client), request.id.service) > 0 ||
-        std::ranges::count(manifest.links, request.id.service, &ServiceLink::target) > 0;
-    if (!uses_it || !manifest.hooks.pre_deploy || !wasDeployedSince(operation, client, saved_at))
-      continue;
-    if (const auto desired = readDesired(operation.registers, client);
-        desired && !desired->version.empty())
-      operation.events.warning(
-          client.str(),
-          fmt::format("was deployed after the snapshot, which may lack its migrations; after the "
-                      "restore, run 'clusterctl deploy {}{} --run-hooks{}'",
-                      inventory.applicationOf(client),
-                      manifest.has_release ? " " + desired->version : "",
-                      request.skip_unreachable ? " --skip-unreachable" : ""));
-  }
-}
-
 void warnBeforeRestore(Operation& operation, const RunSetting& setting, const Desired& desired,
                        const RestoreChoice& choice) {
   const InstanceId& id = choice.move.id;
@@ -179,12 +144,13 @@ Result<RestoreOutcome> restoreData(Operation& operation, const RestoreDataReques
   if (!list && list.error().code == Code::kFailed)
     list.error().message += "\n" + howToDeployEdits(id.service);
   CCTL_CHECK(list);
-  MoveSettings settings{request, "restore"};
+  MoveSettings settings{request, kRestoreAction};
   settings.only_there = true;
   CCTL_TRY(settings.restore, chooseSnapshot(id, *setting.manifest, *list, request.snapshot));
   choice.snapshot = settings.restore->snapshot;
   warnBeforeRestore(operation, setting, desired, choice);
-  warnOfUndoneMigrations(operation, request, choice.snapshot.time);
+  if (choice.abandons_host && request.snapshot.empty())
+    CCTL_CHECK(checkNoNewerCopy(operation, id, choice.snapshot));
   if (request.confirm && !request.dry_run) CCTL_CHECK(request.confirm(choice));
   outcome.services.emplace_back(id.service, desired, std::vector{choice.move});
   CCTL_CHECK(carryOutMoves(operation, settings, outcome));
@@ -194,6 +160,8 @@ Result<RestoreOutcome> restoreData(Operation& operation, const RestoreDataReques
     outcome.propagation = finish(
         operation,
         {outcome.propagation, std::nullopt, outcome.error || !is_placed_as_edited ? Sent() : sent});
+  if (!outcome.error)
+    warnOfUndoneMigrations(operation, id.service, choice.snapshot.time, request.skip_unreachable);
   return outcome;
 }
 

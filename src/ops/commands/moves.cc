@@ -161,6 +161,9 @@ Result<void> carryOutMoves(Operation& operation, const MoveSettings& settings,
     const Result<DeployOutcome> moved = moveOne(operation, settings, moves, wanted[i]);
     outcome.error = moved ? moved->error : moved.error();
     if (!moved) break;
+    if (!outcome.error && !moved->backups.empty())
+      outcome.error = {Code::kPartial,
+                       moved->backups.front().text() + "; keep the copy that it has left behind"};
     outcome.propagation.add(moved->propagation);
     moves.outcome = *moved;
   }

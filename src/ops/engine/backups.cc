@@ -140,6 +140,12 @@ std::vector<InstanceFailure> makeFirstBackups(Operation& operation, const Planne
     if (reply && reply->stays_down) open.push_back({id, where.host, downAfterBackup(id)});
     if (reply) continue;
     InstanceFailure failure = failureOf(id, where.host, reply.error());
+    if (reply.error().code == Code::kUnreachable) {
+      failure.problem =
+          "its host became unreachable before its first backup there: " + failure.problem;
+      open.push_back(std::move(failure));
+      continue;
+    }
     failure.problem = reply.error().code == Code::kCancelled
                           ? "its backup goes on without this command"
                           : "runs, but its backup failed: " + failure.problem;

@@ -40,6 +40,7 @@ struct RouteErrors {
   bool critical = false;
   bool follows_deploy = false;  // its last change is a deploy of the last hour
   std::optional<WallTime> since{};
+  bool follows_restore = false;  // of a dependency, since its own last deploy
   bool operator==(const RouteErrors&) const = default;
 };
 

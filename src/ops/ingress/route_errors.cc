@@ -4,6 +4,7 @@
 
 #include "ops/core/proxy_counts.h"
 #include "ops/plan/answer_verdict.h"
+#include "ops/plan/restore_advice.h"
 #include "ops/state/history.h"
 
 namespace cctl::ops {
@@ -42,9 +43,32 @@ std::optional<size_t> hangingWindow(const protocol::RecentAnswers& recent) {
   return std::nullopt;
 }
 
+// A restore undoes the migrations that the service's hook has made since the snapshot.
+void addRestores(Operation& operation, const ServiceName& service, const History& own,
+                 RouteErrors& errors) {
+  const Manifest* manifest = operation.inventory().findService(service);
+  if (manifest == nullptr) return;
+  const WallTime now = operation.runtime().wall();
+  WallTime since = now - kRecentDeploy;
+  for (const HistoryEntry& one : own.entries)
+    if (one.change.isDeploy() && one.end.ending == Ending::kDone)
+      since = std::max(since, one.ended);
+  for (const ServiceName& needed : manifest->depends_on) {
+    const History history =
+        readHistory(operation.registers, needed, kHistoryToSearch).value_or(History());
+    const auto is_restore = [&](const HistoryEntry& one) {
+      return one.change.action == kRestoreAction && one.ended > since;
+    };
+    if (std::ranges::none_of(history.entries, is_restore)) continue;
+    errors.text += fmt::format("; {} has been restored from a backup", needed);
+    errors.follows_restore = true;
+  }
+}
+
 void addLastChange(Operation& operation, const ServiceName& service, RouteErrors& errors) {
   const History history =
       readHistory(operation.registers, service, kHistoryToSearch).value_or(History());
+  addRestores(operation, service, history, errors);
   const auto last =
       std::find_if(history.entries.rbegin(), history.entries.rend(),
                    [](const HistoryEntry& one) { return !one.change.isOneOffCommand(); });

@@ -7,6 +7,7 @@
 #include "model/core/node_set.h"
 #include "ops/ingress/route_errors.h"
 #include "ops/masters/bundle_loading.h"
+#include "ops/plan/restore_advice.h"
 
 namespace cctl::serve {
 namespace {
@@ -297,17 +298,49 @@ class ServiceProblems {
                         std::vector{commandStep("Authorize their keys again", "serve --install")}});
   }
 
+  bool hasMigration() const {
+    const Inventory& inventory = *summary_.snapshot->inventory;
+    return std::ranges::any_of(inventory.processesOf(application().service),
+                               [&](const ServiceName& process) {
+                                 const Manifest* manifest = summary_.snapshot->manifestOf(process);
+                                 return manifest != nullptr && manifest->hooks.pre_deploy;
+                               });
+  }
+
+  std::optional<ServiceName> downDependency() const {
+    const Manifest* manifest = summary_.snapshot->manifestOf(name_);
+    for (const ServiceName& needed :
+         manifest != nullptr ? manifest->depends_on : std::vector<ServiceName>())
+      if (const auto other = summary_.services.find(needed);
+          other != summary_.services.end() && other->second.health == ServiceHealth::kDown)
+        return needed;
+    return std::nullopt;
+  }
+
   // A service without a ready instance has its own problem, or was stopped on purpose.
   void addRouteErrors() {
     const auto& all = summary_.snapshot->ingress->errors;
     const auto errors = all.find(name_.str());
     if (errors == all.end() || service_.view == nullptr || service_.ready == 0) return;
     std::vector<NextStep> next = {readLogs(std::nullopt)};
-    if (desired().good.size() > 1 || desired().waitsAfterCanary())
+    std::string text = errors->second.text;
+    if (const std::optional<ServiceName> cause = downDependency()) {
+      text += fmt::format("; it depends on {}, which is down", *cause);
+      next.insert(next.begin(), commandStep("See that service", "status " + cause->str()));
+    } else if (errors->second.follows_restore && hasMigration()) {
+      const bool lacks_host = std::ranges::any_of(summary_.snapshot->hosts, [](const auto& one) {
+        return one.second->state != HostState::kUp;
+      });
+      next.insert(next.begin(),
+                  commandStep("Run its migration again",
+                              ops::repeatHooksCommand(application().service, desired()) +
+                                  (lacks_host ? " --skip-unreachable" : "")));
+    } else if (desired().good.size() > 1 || desired().waitsAfterCanary()) {
       next.insert(errors->second.follows_deploy ? next.begin() : next.end(),
                   serviceStep("Roll back", "rollback", application()));
-    found_.push_back({"errors", errors->second.critical, errors->second.text, "", name_.str(),
-                      std::nullopt, errors->second.since, std::move(next)});
+    }
+    found_.push_back({"errors", errors->second.critical, text, "", name_.str(), std::nullopt,
+                      errors->second.since, std::move(next)});
   }
 
   // One problem for each instance and host.

@@ -48,6 +48,28 @@ TEST_CASE_FIXTURE(ThreeInstances,
   CHECK(problems() == "!host/host1// !host/host2// !host/host3// ");
 }
 
+TEST_CASE_FIXTURE(ThreeInstances,
+                  "no rollback is advised for errors after the restore or loss of a dependency") {
+  cluster.deploy("db", 1);
+  cluster.changeService("web", [](ServiceView& view) { view.desired.good.resize(2); });
+  const auto manifest = std::make_shared<Manifest>();
+  manifest->depends_on = {ServiceName("db")};
+  const auto ingress = std::make_shared<ops::IngressReport>();
+  ingress->errors["web"] = {.text = "requests fail", .follows_deploy = true};
+  const auto advice = [&] {
+    const auto snapshot = std::make_shared<ClusterSnapshot>(*cluster.model().snapshot());
+    snapshot->manifests[ServiceName("web")] = manifest;
+    snapshot->ingress = ingress;
+    return currentProblems(summarize(snapshot)).back().next.at(0).command;
+  };
+  CHECK(advice() == "clusterctl rollback web");
+  manifest->hooks.pre_deploy.emplace();
+  ingress->errors["web"].follows_restore = true;
+  CHECK(advice() == "clusterctl deploy web 1.0.0 --run-hooks");
+  cluster.setHostState("host1", HostState::kDown);
+  CHECK(advice() == "clusterctl status db");
+}
+
 TEST_CASE_FIXTURE(ThreeInstances, "a master that is still connecting reports no problems") {
   for (const char* host : {"host1", "host2", "host3"})
     cluster.setHostState(host, HostState::kConnecting);

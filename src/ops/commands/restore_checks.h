@@ -1,0 +1,17 @@
+// What a restore would lose or undo, beyond the instance's present data.
+#pragma once
+
+#include "model/core/repository.h"
+#include "ops/core/operation.h"
+
+namespace cctl::ops {
+
+// kRefused if the instance's host was lost between a move and the next backup.
+[[nodiscard]] Result<void> checkNoNewerCopy(Operation& operation, const InstanceId& id,
+                                            const BackupSnapshot& snapshot);
+
+// A migration is usually the hook of a database's client, and runs only once for each version.
+void warnOfUndoneMigrations(Operation& operation, const ServiceName& restored, WallTime saved_at,
+                            bool skip_unreachable);
+
+}  // namespace cctl::ops
