@@ -15,6 +15,7 @@
 #include "base/file.h"
 #include "model/core/host_paths.h"
 #include "model/core/names.h"
+#include "model/core/schedule.h"
 #include "shim/launch/host_plans.h"
 #include "shim/launch/keeper.h"
 #include "shim/releases/generation_files.h"
@@ -80,10 +81,14 @@ Result<Fd> createResultFile(const std::string& dir) {
   return file;
 }
 
+bool runsTask(const protocol::RunRequest& request) {
+  return request.argv.empty() && request.spec.schedule && request.spec.schedule->cron == kAtDeploy;
+}
+
 protocol::GenerationSpec specOfRun(const protocol::RunRequest& request, const std::string& root,
                                    const std::string& dir) {
   protocol::GenerationSpec spec = request.spec;
-  if (!request.argv.empty()) spec.argv = request.argv;
+  if (!runsTask(request)) spec.argv = request.argv;
   if (request.inside) return spec;
   const std::string from =
       paths::generationDir(root, spec.service, spec.index, static_cast<uint64_t>(spec.generation)) +
@@ -177,7 +182,7 @@ Result<RunHandle> Runs::launch(const protocol::RunRequest& request, const Prepar
                               .main_pid = main_pid,
                               .run_id = request.id,
                               .files_dir = files,
-                              .is_task = request.argv.empty()};
+                              .is_task = runsTask(request)};
   CCTL_TRY(Launch plan, planOnHost(host_, spec, invocation));
 
   PipeEnds out;
