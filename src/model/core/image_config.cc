@@ -20,6 +20,11 @@ T imageMember(const Json& object, const char* key) {
   return object.contains(key) && !object.at(key).is_null() ? object.at(key).get<T>() : T();
 }
 
+// JSON may have a number that no integer can hold.
+int64_t countInImage(const Json& object, const char* key, double most) {
+  return static_cast<int64_t>(std::clamp(imageMember<double>(object, key), 0.0, most));
+}
+
 std::string absoluteInImage(std::string_view path) {
   std::string clean;
   for (const std::string_view name : splitAt(path, "/"))
@@ -38,14 +43,14 @@ std::vector<std::string> healthCommandOf(std::vector<std::string> test) {
 ImageCheckPeriods checkPeriodsOf(const Json& check) {
   ImageCheckPeriods periods;
   const auto read = [&](const char* key, Millis& period) {
-    if (const std::chrono::nanoseconds given(imageMember<int64_t>(check, key)); given >= Millis(1))
+    if (const std::chrono::nanoseconds given(countInImage(check, key, 1e18)); given >= Millis(1))
       period = std::min<Millis>(std::chrono::floor<Millis>(given), kLongestCheckPeriod);
   };
   read("Interval", periods.interval);
   read("Timeout", periods.timeout);
   read("StartPeriod", periods.start_period);
   read("StartInterval", periods.start_interval);
-  if (const int retries = imageMember<int>(check, "Retries"); retries > 0)
+  if (const auto retries = static_cast<int>(countInImage(check, "Retries", 1e9)); retries > 0)
     periods.retries = retries;
   return periods;
 }
