@@ -1,5 +1,6 @@
 """`import` of Compose projects, and the commands that it prints."""
 
+import json
 import os
 import re
 import subprocess
@@ -134,6 +135,8 @@ class ComposeTest(ImageTest):
             self.tool("skopeo", "copy", image.oci(tempfile.mkdtemp(dir=home), 1), f"docker://{registry}/{name}")
         write_files(f"{home}/shop", {".env": f"REGISTRY={registry}\nDB_PASSWORD={PASSWORD}\n", **files})
         self.report = self.c.run("import", f"{home}/shop/compose.yaml").stdout
+        commands = json.loads(self.c.run("-o", "json", "import", f"{home}/shop/compose.yaml").stdout)["commands"]
+        self.assertEqual(self.report.rpartition(", run:")[2].strip().split(" &&\n  "), commands)
         self.paste(self.report, NO_DOCKER)
 
     def paste(self, report, functions="", check=0):

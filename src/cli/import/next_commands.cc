@@ -77,7 +77,7 @@ class CommandWriter {
   void addBuild(const compose::Service& service) {
     const std::string context = compose::joinPath(report_.working_dir, service.build->context);
     for (const std::string& dir : report_.own_dirs)
-      if (dir.starts_with(context + "/") || dir == context)
+      if (compose::isAtOrBelow(dir, context))
         add(fmt::format(
             R"({{ grep -qsxF {0} {1} || printf '\n%s\n' {0} >>{1}; }})",
             shellQuote(dir == context ? result_.private_dir : dir.substr(context.size() + 1)),
@@ -150,11 +150,13 @@ class CommandWriter {
                 shellQuote("label=com.docker.compose.project.working_dir=" + report_.project_dir)),
             "the project runs under that name; import it with COMPOSE_PROJECT_NAME, or omit this "
             "line for an empty copy")));
+    const std::string list = "docker ps --format '{{.Names}}' ";
     Words lists;
-    for (const auto& [name, service] : result_.services)
-      if (lists.empty() || !result_.refused.empty())
-        lists.push_back("docker ps --format '{{.Names}}' " +
-                        containerFilter(result_.refused.empty() ? "" : name));
+    if (result_.refused.empty())
+      lists.push_back(list + containerFilter(""));
+    else
+      for (const auto& [name, service] : result_.services)
+        lists.push_back(list + containerFilter(name));
     const std::string mark =
         fmt::format("{}/{}/compose-stopped", report_.inventory, result_.private_dir);
     add(fmt::format(R"(found=$({}) && {} && echo "$found" | xargs -rn1 docker stop && touch {})",

@@ -3,7 +3,6 @@
 #include <algorithm>
 
 #include "base/split.h"
-#include "model/compose/passwords.h"
 #include "model/core/secrets.h"
 #include "model/parse/schema.h"
 
@@ -83,9 +82,9 @@ void Secrets::learn(const std::string& name, const std::string& value) {
   const bool is_variable = origins.contains(0) && origins.at(0).size == text.size();
   const std::string& own = is_variable ? origins.at(0).name : name;
   const bool is_name = namesSomething(name);
-  if (is_variable && !is_name && !isShortWord(text) && isPrivate(own, text)) hidden_.insert(text);
-  if (isPassword(name, text) ||
-      (is_variable && !is_name && isDistinctive(text) && isPrivate(own, text)))
+  const bool is_private = is_variable && !is_name && isPrivate(own, text);
+  if (is_private && !isShortWord(text)) hidden_.insert(text);
+  if (isPassword(name, text) || (is_private && isDistinctive(text)))
     known_[text].insert(own);
   else if (is_name)
     common_.insert(text);
@@ -96,7 +95,7 @@ bool Secrets::isPrivate(const std::string& name, const std::string& value) const
          (!isHarmless(name, value) && !public_.contains(value));
 }
 
-// Of several variables with this value, the one whose words are nearest before it.
+// Of several variables with this value, the one with the most words earlier on its line.
 std::string Secrets::chooseName(const std::string& value, std::string_view before) {
   const std::set<std::string>& names = known_.at(value);
   const std::string line = toLowerAscii(before.substr(before.rfind('\n') + 1));
@@ -112,9 +111,8 @@ std::string Secrets::chooseName(const std::string& value, std::string_view befor
 
 // The private variables that were substituted, and the known passwords that are written out. The
 // text before `from` is only context.
-Origins Secrets::variablesIn(const std::string& marked, size_t from) {
+Origins Secrets::variablesIn(const std::string& marked, const Spans& announced, size_t from) {
   const std::string text = plainText(marked);
-  const Spans announced = findPasswords(text);
   const Origins substituted = originsIn(marked);
   Origins origins = substituted;
   const auto add = [&](size_t at, const std::string& value) {
@@ -168,8 +166,9 @@ std::string Secrets::withTags(const std::string& text, const Origins& origins, s
 // A password that is no variable's gets `name`.
 std::string Secrets::replace(const std::string& name, const std::string& marked, size_t from) {
   const std::string text = plainText(marked);
-  Origins origins = variablesIn(marked, from);
-  for (const auto& [at, size] : findPasswords(text))
+  const Spans announced = findPasswords(text);
+  Origins origins = variablesIn(marked, announced, from);
+  for (const auto& [at, size] : announced)
     if (at >= from) nameGaps(origins, at, at + size, name);
   return withTags(text, origins, from);
 }
@@ -211,13 +210,14 @@ Words Secrets::command(const Words& words) {
 
 FileTemplate Secrets::file(const std::string& name, const std::string& content, bool is_secret) {
   const std::string text = plainText(content);
-  Origins origins = variablesIn(content, 0);
+  const Spans announced = findPasswords(text);
+  Origins origins = variablesIn(content, announced, 0);
   const auto has_unnamed = [&](const Spans& spans) {
     return std::ranges::any_of(spans, [&](const auto& span) {
       return !gapsIn(origins, span.first, span.first + span.second).empty();
     });
   };
-  is_secret |= isPassword("", text) || has_unnamed(findPasswords(text));
+  is_secret |= isPassword("", text) || has_unnamed(announced);
   for (const auto& [value, names] : known_)
     is_secret |= !common_.contains(value) && has_unnamed(findWord(text, value));
   for (const std::string& value : hidden_)

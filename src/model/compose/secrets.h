@@ -8,6 +8,7 @@
 #include <set>
 #include <string>
 
+#include "model/compose/passwords.h"
 #include "model/compose/project.h"
 
 namespace cctl::compose {
@@ -37,7 +38,7 @@ class Secrets {
  private:
   void learn(const std::string& name, const std::string& value);
   bool isPrivate(const std::string& name, const std::string& value) const;
-  Origins variablesIn(const std::string& marked, size_t from);
+  Origins variablesIn(const std::string& marked, const Spans& announced, size_t from);
   std::string chooseName(const std::string& value, std::string_view before);
   std::string replace(const std::string& name, const std::string& marked, size_t from);
   std::string replaceAll(const std::string& name, const std::string& marked);

@@ -102,7 +102,7 @@ void convertAwaited(const std::string& name, Project& project) {
       "give it a new version whenever it must run again");
 }
 
-// The command that a script ends with, apart from its farewell.
+// The command that a script ends with, apart from `echo`, `exit` and `true`.
 std::string lastStepOf(std::string_view script) {
   std::string last;
   for (std::string_view step : splitAt(script, ";&|\n")) {

@@ -211,6 +211,8 @@ volumes: {own: , both: })",
   project.has("b", "{host: /srv/clusterctl-volumes/c/p_both, inside: /both, create: true}");
   project.has("b", "order: stop-first");
   const DataToCopy& data = project.result().data;
+  CHECK(data.to_volumes.at("a").size() == 2);
+  CHECK(data.to_host.size() == 2);
   CHECK(data.to_volumes.at("a").at("data").name == "/p/data");
   CHECK(data.to_volumes.at("a").at("own").name == "p_own");
   CHECK(data.to_host.at("/srv/clusterctl-volumes/c/p/blob.bin").name == "/p/blob.bin");
@@ -226,7 +228,7 @@ TEST_CASE("compose: a task with the same image becomes one hook, and any other a
   const Imported same(start + "build: .}");
   CHECK(same.render("a").pre_deploy == Words{"env", "MODE=up", "migrate"});
   CHECK(same.render("b").pre_deploy.empty());
-  same.has("a", "connect: {db: {service: db, aliases");
+  same.has("a", "connect: {db: {service: db, aliases: [p-db-1]}}");
   same.has("b", "depends_on: [a]");
   const Imported other(start + "image: other}");
   other.has("task", "@deploy");
