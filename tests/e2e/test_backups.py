@@ -221,6 +221,7 @@ class LossAfterMoveTest(WithRepository):
         self.assertEqual((notes.rows(), notes.status()["state"]), ("newer", "ready"))
 
 
+@unittest.skipUnless(os.environ.get("TEST_VARIANTS") == "all", "runs with --full")
 class RecoveryTest(WithRepository):
     def test_a_load_without_effect_is_undone(self):
         notes = Notes(self.c, "ignored").saved()
