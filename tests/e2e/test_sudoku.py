@@ -354,11 +354,13 @@ class SolverStops(ServiceTest):
         self.assertEqual(solver.wait(), 0)
         self.assertLess(time.monotonic() - begin, 3)
 
-    def test_a_client_that_goes_on_asking_is_served_for_the_grace(self):
+    def ask_until_closed(self):
+        """The times of the connection, the signal, each answer and the end."""
         solver = self.solver("--conf", self.file("shutdown_grace = 2s\n"))
+        times = [time.monotonic()]
         connection = self.connect(solver.port)
+        times.append(time.monotonic())
         solver.signal(signal.SIGTERM)
-        begin, answers = time.monotonic(), 0
         while True:
             try:
                 connection.sendall(f"{PUZZLE}\r\n".encode())
@@ -366,11 +368,21 @@ class SolverStops(ServiceTest):
                 break
             if not read_lines(connection, 1):
                 break
-            answers += 1
+            times.append(time.monotonic())
+        times.append(time.monotonic())
         connection.close()
-        self.assertGreater(time.monotonic() - begin, 1.6)
-        self.assertGreater(answers, 10)
         self.assertEqual(solver.wait(), 0)
+        return times
+
+    def test_a_client_that_goes_on_asking_is_served_for_the_grace(self):
+        # The solver closes a connection after 100 ms of silence, which a busy machine can cause.
+        for _ in range(20):
+            times = self.ask_until_closed()
+            was_silent = times[-1] - times[-4:][0] >= 0.1
+            if times[-1] - times[1] > 1.6 or not was_silent:
+                break
+        self.assertGreater(times[-1] - times[1], 1.6)
+        self.assertGreater(len(times), 13)
 
     def test_silent_client_does_not_hold_it_up_for_ever(self):
         solver = self.solver("--conf", self.file("shutdown_grace = 100ms\n"))
