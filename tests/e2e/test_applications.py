@@ -66,7 +66,7 @@ class Applications(SharedCluster):
         c.run("rollback", "shop")
         self.assertEqual(self.versions("shop"), at_1)
         self.assertIn("warning: shop-web: pre_deploy is skipped", c.run("deploy", "shop", "3", "--dry-run").stderr)
-        c.run("deploy", "shop", "1", "--run-hooks")
+        self.assertIn("no instance was changed", c.run("deploy", "shop", "1", "--run-hooks").stdout)
         self.assertEqual(c.run("run", "shop", "--", "cat", "migrations").stdout.split(), ["1", "2", "3", "1"])
 
         self.assertIn("reported 1\n", c.run("start", "shop", "--now").stdout)

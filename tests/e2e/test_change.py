@@ -203,7 +203,7 @@ class ChangeTest(Scenarios):
     def test_a_rollback_takes_off_what_an_interrupted_roll_out_brought_elsewhere(self):
         self.deployed("astray")
         self.interrupted_on_its_way("astray")
-        self.c.run("rollback", "astray")
+        self.assertIn("this command replaces it with 1.0.0", self.c.run("rollback", "astray").stderr)
         self.assertEqual(self.c.versions("astray"), ["1.0.0"] * 2)
         self.assertEqual(self.c.processes(3, "services/astray/"), [])
 

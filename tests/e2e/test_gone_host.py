@@ -65,7 +65,7 @@ class GoneHostTest(Scenarios):
         self.c.bed.cut(3, 0)
         self.addCleanup(self.c.bed.heal, 3, 0)
         done = self.c.run("deploy", "fronted", "1.1.0", check=4)
-        self.assertRegex(done.stderr, "nothing was changed: host3: it has a view of fronted, and .*no answer")
+        self.assertRegex(done.stderr, "nothing was changed: host3: it has a view of fronted that cannot be updated: .*no answer")
         for order in (["deploy", "fronted", "1.1.0"], ["restart", "fronted"]):
             self.assertIn("host3: it has a view of fronted", self.c.run("--dry-run", *order, check=4).stderr)
         self.assertEqual({i: s["pid"] for i, s in self.c.instances("fronted", check=4).items()},

@@ -88,8 +88,9 @@ std::string deployResult(const ops::DeployRequest& request, const ops::DeployOut
     if (outcome.plan.empty())
       text =
           fmt::format("{}: {}, {} of {} ready", what,
-                      outcome.previous_version == request.version.str() ? "nothing to do"
-                                                                        : "is wanted from now on",
+                      outcome.previous_version != request.version.str() ? "is wanted from now on"
+                      : request.repeat_hooks                            ? "no instance was changed"
+                                                                        : "nothing to do",
                       outcome.ready, counted(static_cast<size_t>(outcome.instances), "instance"));
     if (!outcome.plan.held.empty())
       text += fmt::format(", {} stopped before", outcome.plan.held.size());

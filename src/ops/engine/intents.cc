@@ -109,6 +109,16 @@ bool stagesValues(const Planned& part) {
          part.intent.setting.values != deployedTarget(part.snapshot.desired).values;
 }
 
+std::string effectOnOpenRollout(const Planned& part) {
+  if (part.leavesRolloutOpen())
+    return fmt::format("a move does not resume it; see 'clusterctl plan {}'",
+                       part.intent.service());
+  if (part.intent.setting.version.str() != part.snapshot.desired.rolling_to)
+    return fmt::format("this command replaces it with {}", part.intent.setting.version);
+  return part.plan.empty() ? "this command completes it: all runs as it should"
+                           : "this command completes it";
+}
+
 // Stages and records the target, from which an interrupted command can be recovered.
 Result<void> markBegun(const Execution& run, const Planned& part) {
   Operation& operation = run.operation;
@@ -121,14 +131,8 @@ Result<void> markBegun(const Execution& run, const Planned& part) {
   if (!part.intent.isRollout()) return {};
   if (const std::string unfinished = part.snapshot.desired.unfinished();
       !unfinished.empty() && !part.snapshot.desired.waitsAfterCanary())
-    operation.events.warning(
-        service.str(),
-        fmt::format(
-            "a roll-out of {} is incomplete, and {}", unfinished,
-            part.leavesRolloutOpen()
-                ? fmt::format("a move does not resume it; see 'clusterctl plan {}'", service)
-            : part.plan.empty() ? "this command completes it: all runs as it should"
-                                : "this command completes it"));
+    operation.events.warning(service.str(), fmt::format("a roll-out of {} is incomplete, and {}",
+                                                        unfinished, effectOnOpenRollout(part)));
   if (stagesValues(part)) {
     CCTL_TRY(const ValueUpdate update, valueUpdateOf(run, part));
     CCTL_CHECK(stageValues(operation, update));

@@ -15,7 +15,8 @@ StaleViews unreachableViews(Operation& operation, const ServiceName& service) {
   connectedOf(operation.fleet, {showing.begin(), showing.end()}, unreachable);
   for (const auto& [host, error] : unreachable)
     if (error.code == Code::kUnreachable) found[host] = withoutHost(host, error.message);
-  for (auto& [host, why] : found) why = fmt::format("it has a view of {}, and {}", service, why);
+  for (auto& [host, why] : found)
+    why = fmt::format("it has a view of {} that cannot be updated: {}", service, why);
   return found;
 }
 
