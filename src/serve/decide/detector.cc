@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "serve/core/login_pause.h"
+
 namespace cctl::serve {
 namespace {
 
@@ -59,6 +61,7 @@ void Detector::onHeard(const HostName& name, Millis now) {
   host.heard = host.quiet_from = now;
   host.answer = HostState::kSuspect;
   host.contact = Contact::kNone;
+  host.next_login = {};
   host.error.clear();
   host.found_silent.clear();
 }
@@ -81,6 +84,8 @@ void Detector::onContact(const HostName& name, Contact contact, const std::strin
   const auto found = hosts_.find(name);
   if (found == hosts_.end()) return;
   Watched& host = found->second;
+  if (contact == Contact::kLoginFailed && host.contact == contact)
+    host.next_login = now + kLoginPause;
   host.contact = contact;
   host.error = error;
   if (contact == Contact::kNone) return;
@@ -113,7 +118,7 @@ void Detector::restart(Millis now) {
 
 HostVerdict Detector::judge(const HostName& name, const Watched& host, Millis now) const {
   const Millis silence = now - host.heard;
-  const Millis quiet = now - host.quiet_from;
+  const Millis quiet = host.quietFor(now);
   const std::string error = host.error.empty() ? "" : " (" + host.error + ")";
   if (silence < suspectAfter() && host.is_heard) return {name, HostState::kUp, ""};
   if (silence < suspectAfter()) {  // after a start or a restart
@@ -198,7 +203,7 @@ DetectorActions Detector::tick(Millis now) {
   for (auto& [name, host] : hosts_) {
     if (host.state == HostState::kUp && has_news) qualify(name, host, now, actions);
     const bool is_doubtful = host.state != HostState::kUp && host.state != HostState::kDown;
-    if (is_doubtful && now - host.quiet_from >= suspectAfter() && now >= host.next_probe)
+    if (is_doubtful && host.quietFor(now) >= suspectAfter() && now >= host.next_probe)
       question(name, host, now, actions);
   }
   return actions;

@@ -1,6 +1,7 @@
 // Decides from heartbeats and witnesses whether hosts are down. It has no clock and does no I/O.
 #pragma once
 
+#include <algorithm>
 #include <map>
 #include <set>
 #include <string>
@@ -66,12 +67,15 @@ class Detector {
     Millis heard{0};
     Millis quiet_from{0};  // a heartbeat; or a little after any other sign of life
     Millis next_probe{0};
+    Millis next_login{0};  // until then, this master does not ask, so silence means nothing
     HostState answer = HostState::kSuspect;  // what the last sign of life meant
     Contact contact = Contact::kNone;
     std::string error;
     std::set<HostName> proven;  // witnesses whose probe worked while the host was healthy
     std::set<HostName> tried;
     std::set<HostName> found_silent;  // proven witnesses, since `quiet_from`
+
+    Millis quietFor(Millis now) const { return now - std::max(quiet_from, next_login); }
   };
 
   Millis suspectAfter() const;

@@ -4,6 +4,7 @@
 #include <nlohmann/json.hpp>
 
 #include "protocol/features.h"
+#include "serve/core/login_pause.h"
 
 namespace cctl::serve {
 namespace {
@@ -62,7 +63,9 @@ void SessionPool::setInventory(std::shared_ptr<const Inventory> inventory) {
 
 void SessionPool::dialSoon(const HostName& host, Slot& slot) {
   const size_t noise = std::hash<std::string>{}(fmt::format("{} {}", host, runtime_.now().count()));
-  dials_->post(host.str(), redialDelay(slot.failures++, noise), [this, host] { dial(host); });
+  const Millis delay = redialDelay(slot.failures++, noise);
+  dials_->post(host.str(), slot.refused_logins > 1 ? kLoginPause : delay,
+               [this, host] { dial(host); });
 }
 
 void SessionPool::dial(const HostName& host) {
@@ -116,6 +119,7 @@ void SessionPool::end(const HostName& host, uint64_t epoch, const Error& error, 
   Slot& slot = found->second;
   slot.epoch = ++serial_;
   slot.error = {Code::kUnreachable, error.message, error.cause};
+  slot.refused_logins = error.cause == Cause::kSshLoginFailed ? slot.refused_logins + 1 : 0;
   const Millis now = runtime_.now();
   slot.expected_until =
       may_return ? now + kExpectedBack : std::min(slot.expected_until, now + kExpectedBack);

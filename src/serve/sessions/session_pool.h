@@ -55,6 +55,7 @@ class SessionPool {
     Session session;
     uint64_t epoch = 0;  // of the latest attempt; callbacks of earlier ones are ignored
     int failures = 0;
+    int refused_logins = 0;  // in a row
     Error error{Code::kUnreachable, "not connected yet"};
     Millis expected_until{0};
   };

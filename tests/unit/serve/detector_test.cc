@@ -6,6 +6,8 @@
 #include <algorithm>
 #include <random>
 
+#include "serve/core/login_pause.h"
+
 namespace cctl::serve {
 namespace {
 
@@ -90,6 +92,20 @@ DetectorWorld healthyHosts(int count = 5) {
   world.run(Millis(5'000));
   REQUIRE(world.state(1) == HostState::kUp);
   return world;
+}
+
+TEST_CASE("detector: the pause after refused logins does not count as silence") {
+  DetectorWorld world(3);
+  world.run(Millis(5'000));
+  world.faults[DetectorWorld::host(2)] = HostFault::kCutFromMaster;
+  world.hosts_reach_each_other = false;
+  for (const Millis pause : {Millis(50), kLoginPause, kLoginPause, kLoginPause}) {
+    world.detector.onContact(DetectorWorld::host(2), Contact::kLoginFailed, "denied", world.now);
+    world.run(pause);
+  }
+  CHECK(world.state(2) == HostState::kCutOff);
+  CHECK_FALSE(world.wasEver(2, HostState::kDown));
+  CHECK(world.until(2, HostState::kDown) <= Millis(4'000));
 }
 
 TEST_CASE(
