@@ -1,6 +1,7 @@
 """The shim's fault test with services in containers. Afterwards, nothing of any container may be left."""
 
 import os
+import signal
 import subprocess
 import unittest
 from pathlib import Path
@@ -25,6 +26,7 @@ run = f"{fields[0]}.{fields[21]}"
 class ContainerFaults(faults.Faults):
     SERVICES = {name: faults.SERVICES[name] for name in ("fast-a", "crash-child", "ordered")}
     ORDERED, WORK = ("ordered",), "data/work"
+    CRASH_SIGNAL = signal.SIGUSR1  # on SIGSEGV, a runc that is still starting writes its stack trace to the log
 
     def setUp(self):
         self.enterContext(images.container_host())

@@ -229,6 +229,7 @@ class JournalFiles:
 
 class Faults(ShimTest):
     SERVICES, ORDERED, WORK = SERVICES, ORDERED, "data"
+    CRASH_SIGNAL = signal.SIGSEGV
     # ---- a host with load ----
 
     def setUp(self):
@@ -380,7 +381,7 @@ class Faults(ShimTest):
         if not processes:
             return
         pid, ticks = self.rng.choice(processes)
-        if kill(pid, self.rng.choice([signal.SIGKILL, signal.SIGKILL, signal.SIGSEGV])):
+        if kill(pid, self.rng.choice([signal.SIGKILL, signal.SIGKILL, self.CRASH_SIGNAL])):
             self.did("kill service", pid)
 
     def burst(self):
