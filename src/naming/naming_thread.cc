@@ -139,8 +139,8 @@ class NamingThread::Impl {
       if (on_change == nullptr)
         naming_.unwatch(name);
       else
-        naming_.watch(name, [this, on_change = on_change](const Service& service) {
-          onChange(service, *on_change);
+        naming_.watch(name, [this, callback = on_change](const Service& service) {
+          onChange(service, *callback);
         });
     }
     return true;
