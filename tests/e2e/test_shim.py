@@ -686,7 +686,8 @@ class Releases(ShimTest):
     def test_a_full_disk(self):
         small = os.path.join(self.base, "small")
         os.mkdir(small)
-        subprocess.run(["mount", "-t", "tmpfs", "-o", "size=9m", "none", small], check=True)
+        size = os.path.getsize(SHIM) + (7 << 20)
+        subprocess.run(["mount", "-t", "tmpfs", "-o", f"size={size}", "none", small], check=True)
         try:
             self.client.close()
             self.shim("uninstall", "--root", self.root, "--stop-services")
@@ -700,7 +701,8 @@ class Releases(ShimTest):
             content = os.urandom(1 << 20)
             number = client.begin("push", service="svc", version="1.0", digest=sha256(b"d"), files=[
                 {"path": "a", "sha256": sha256(content), "size": len(content)}])
-            client.frame_of(number)
+            kind, payload = client.frame_of(number)
+            self.assertEqual(kind, ITEM, payload)
             filler = os.open(os.path.join(small, "filler"), os.O_WRONLY | os.O_CREAT)
             try:
                 while os.write(filler, b"x" * 4096):
