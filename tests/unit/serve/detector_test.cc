@@ -95,8 +95,7 @@ DetectorWorld healthyHosts(int count = 5) {
 }
 
 TEST_CASE("detector: the pause after refused logins does not count as silence") {
-  DetectorWorld world(3);
-  world.run(Millis(5'000));
+  DetectorWorld world = healthyHosts(3);
   world.faults[DetectorWorld::host(2)] = HostFault::kCutFromMaster;
   world.hosts_reach_each_other = false;
   for (const Millis pause : {Millis(50), kLoginPause, kLoginPause, kLoginPause}) {
