@@ -309,9 +309,9 @@ class WatchedMastersTest(FailureCase):
         known, began = len(sshd_log.read_text()), time.monotonic()
         keys.write_text("".join(line for line in keys.read_text().splitlines(True) if SERVICE not in line))
         self.c.bed.exec(1, "kill", str(self.c.instances(SERVICE)[f"{SERVICE}/0"]["pid"]))
-        wait_for(lambda: self.kinds() == {"no-leader", "locked-out"}, what="the lockout")
         wait_for(lambda: sshd_log.read_text()[known:].count("authenticating user") >= 3, what="three failed logins")
         self.assertGreater(time.monotonic() - began, 5, "a current sshd would block this master")
+        wait_for(lambda: self.kinds() == {"no-leader", "locked-out"}, what="the lockout")
         self.c.run("serve", "--install")
         wait_for(lambda: not self.kinds() & {"no-leader", "locked-out"}, what="the end of the lockout")
 
