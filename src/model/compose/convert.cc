@@ -136,6 +136,21 @@ std::string secretsFileOf(const Project& project) {
   return fmt::format("secrets/{}/values.yaml", project.cluster_name);
 }
 
+// A password such as "admin" is not replaced where it may be an ordinary word.
+void noteVisiblePasswords(const Node& manifest, const Location& where, Storage& storage) {
+  for (const Node::Member& member : manifest.members())
+    for (const std::string& name : storage.secrets.passwordsIn(flowYaml(member.value))) {
+      if (isOneOf(member.key, "image user workdir hostname mounts volumes aliases"))
+        storage.notes.add(
+            where, fmt::format("`{}` cannot have a secret, so it shows the value of {}", member.key,
+                               name));
+      else if (isOneOf(member.key, "entrypoint run hooks env health"))
+        storage.notes.add(
+            where, fmt::format("`{}` has a word that equals the value of {}", member.key, name),
+            "if it is that password, refer to the secret instead");
+    }
+}
+
 // Its nodes have their places in the Compose file.
 Node manifestOf(const Service& service, const Destination& destination, const Network& network,
                 Storage& storage) {
@@ -158,12 +173,7 @@ Node manifestOf(const Service& service, const Destination& destination, const Ne
     setMember(manifest, "secrets_from",
               mapNode(where, {{"file", secretsFileOf(storage.project)}, {"format", "yaml"}}));
   for (const std::string& note : storage.secrets.takeNotes()) storage.notes.add(where, note);
-  for (const Node::Member& member : manifest.members())
-    if (isOneOf(member.key, "image user workdir hostname mounts volumes aliases"))
-      for (const std::string& name : storage.secrets.passwordsIn(flowYaml(member.value)))
-        storage.notes.add(
-            where, fmt::format("`{}` cannot have a secret, so it shows the value of {}", member.key,
-                               name));
+  noteVisiblePasswords(manifest, where, storage);
   return manifest;
 }
 

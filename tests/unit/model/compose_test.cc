@@ -185,6 +185,15 @@ TEST_CASE("compose: a short option takes a password only in the clients that def
   project.has("d", "probe -p 8080");
 }
 
+TEST_CASE("compose: a password that may be an ordinary word is reported where it stays") {
+  const Imported project(R"(services:
+  db: {image: db, environment: {DB_PASSWORD: secret}}
+  a: {image: a, command: [login, secret], environment: {WORD: secret}, healthcheck: {test: probe secret}})");
+  project.reports("`run` has a word that equals the value of DB_PASSWORD");
+  project.reports("`env` has a word that equals the value of DB_PASSWORD");
+  project.reports("`health` has a word that equals the value of DB_PASSWORD");
+}
+
 TEST_CASE("compose: names lead to the services of a common network, and only depends_on orders") {
   const Imported project(R"(services:
   api: {image: a, environment: {URL: "pg://db:1234@db/x"}, networks: [default, back]}
