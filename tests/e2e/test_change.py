@@ -207,6 +207,12 @@ class ChangeTest(Scenarios):
         self.assertEqual(self.c.versions("astray"), ["1.0.0"] * 2)
         self.assertEqual(self.c.processes(3, "services/astray/"), [])
 
+    def test_a_rollback_replaces_an_interrupted_change_of_settings(self):
+        self.deployed("tuned")
+        self.c.append("services/tuned.yaml", "env: {A: b}\n")
+        self.c.run_faulty(1, "kill", "apply", "tuned", name="publish")
+        self.assertIn("this command replaces it with other settings", self.c.run("rollback", "tuned").stderr)
+
     def test_a_roll_out_that_was_interrupted_on_its_way_can_be_sent_on(self):
         self.c.web("onward", order="stop-first")
         self.c.edit("onward", "{main: auto}", "{main: 19870}")

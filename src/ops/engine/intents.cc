@@ -115,6 +115,9 @@ std::string effectOnOpenRollout(const Planned& part) {
                        part.intent.service());
   if (part.intent.setting.version.str() != part.snapshot.desired.rolling_to)
     return fmt::format("this command replaces it with {}", part.intent.setting.version);
+  if (const auto& open = part.snapshot.desired.targets.open;
+      open && open->target != part.intent.setting.target())
+    return "this command replaces it with other settings";
   return part.plan.empty() ? "this command completes it: all runs as it should"
                            : "this command completes it";
 }
