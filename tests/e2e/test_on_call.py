@@ -16,7 +16,7 @@ from pathlib import Path
 from harness import TOP, wait_for
 from ingress_harness import ECHO, fetch
 from serve_harness import Master
-from test_failover import FailureCase
+from test_failover import FAILOVER, FailureCase
 from test_ingress import SHOP
 from test_ingress_sites import SiteCase
 from test_installed_masters import SERVICE, keys_file
@@ -314,6 +314,28 @@ class WatchedMastersTest(FailureCase):
         wait_for(lambda: self.kinds() == {"no-leader", "locked-out"}, what="the lockout")
         self.c.run("serve", "--install")
         wait_for(lambda: not self.kinds() & {"no-leader", "locked-out"}, what="the end of the lockout")
+
+
+class RefusedMastersTest(FailureCase):
+    def test_a_host_that_refuses_all_three_masters_keeps_its_instance(self):
+        self.deploy("web", [3, 1], count=1, more=FAILOVER)
+        self.c.run("serve", "--install")
+        before = self.c.instances("web")["web/0"]
+        host = int(before["host"][-1])
+        keys, sshd_log = keys_file(self.c, host), self.c.bed.state.console(host)
+        known = len(sshd_log.read_text())
+        keys.write_text("".join(line for line in keys.read_text().splitlines(True) if SERVICE not in line))
+        for master in self.c.instances(SERVICE).values():
+            self.c.bed.exec(int(master["host"][-1]), "kill", str(master["pid"]))
+
+        wait_for(lambda: sshd_log.read_text()[known:].count("authenticating user") >= 21, seconds=120,
+                 what="seven failed logins for each master")
+        self.assertNotIn("drop connection", sshd_log.read_text()[known:])
+        self.assertNotEqual(self.c.json("status")["problems"], [])
+        self.c.run("serve", "--install")
+        wait_for(lambda: not self.c.json("status")["problems"], seconds=120, what="the end of the lockout")
+        after = self.c.instances("web")["web/0"]
+        self.assertEqual((after["host"], after["pid"]), (before["host"], before["pid"]))
 
 
 if __name__ == "__main__":
