@@ -136,7 +136,7 @@ std::string secretsFileOf(const Project& project) {
   return fmt::format("secrets/{}/values.yaml", project.cluster_name);
 }
 
-// A password such as "admin" is not replaced where it may be an ordinary word.
+// A password such as "hunter" is not replaced where it may be an ordinary word.
 void noteVisiblePasswords(const Node& manifest, const Location& where, Storage& storage) {
   for (const Node::Member& member : manifest.members())
     for (const std::string& name : storage.secrets.passwordsIn(flowYaml(member.value))) {

@@ -187,8 +187,8 @@ TEST_CASE("compose: a short option takes a password only in the clients that def
 
 TEST_CASE("compose: a password that may be an ordinary word is reported where it stays") {
   const Imported project(R"(services:
-  db: {image: db, environment: {DB_PASSWORD: secret}}
-  a: {image: a, command: [login, secret], environment: {WORD: secret}, healthcheck: {test: probe secret}})");
+  db: {image: db, environment: {DB_PASSWORD: hunter}}
+  a: {image: a, command: [login, hunter], environment: {WORD: hunter}, healthcheck: {test: probe hunter}})");
   project.reports("`run` has a word that equals the value of DB_PASSWORD");
   project.reports("`env` has a word that equals the value of DB_PASSWORD");
   project.reports("`health` has a word that equals the value of DB_PASSWORD");
