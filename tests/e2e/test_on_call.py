@@ -275,6 +275,16 @@ class PastTest(FailureCase):
         self.assertRegex(self.c.run("logs", "report", "--grep", "order").stderr, r"not searched .*host2")
 
 
+def lock_masters_out(cluster, host):
+    """Removes their keys from the host and restarts them. Returns a function that reads sshd's log from then on."""
+    keys, log = keys_file(cluster, host), cluster.bed.state.console(host)
+    known = len(log.read_text())
+    keys.write_text("".join(line for line in keys.read_text().splitlines(True) if SERVICE not in line))
+    for master in cluster.instances(SERVICE).values():
+        cluster.bed.exec(int(master["host"][-1]), "kill", str(master["pid"]))
+    return lambda: log.read_text()[known:]
+
+
 class WatchedMastersTest(FailureCase):
     HOSTS = 1
 
@@ -304,12 +314,9 @@ class WatchedMastersTest(FailureCase):
         wait_for(lambda: self.kinds() == {"undelivered"}, what="the problem of the webhook")
         self.assertIn("cannot send alerts", self.c.run("doctor", check=None).stdout)
 
-        keys = keys_file(self.c, 1)
-        sshd_log = self.c.bed.state.console(1)
-        known, began = len(sshd_log.read_text()), time.monotonic()
-        keys.write_text("".join(line for line in keys.read_text().splitlines(True) if SERVICE not in line))
-        self.c.bed.exec(1, "kill", str(self.c.instances(SERVICE)[f"{SERVICE}/0"]["pid"]))
-        wait_for(lambda: sshd_log.read_text()[known:].count("authenticating user") >= 3, what="three failed logins")
+        began = time.monotonic()
+        sshd_log = lock_masters_out(self.c, 1)
+        wait_for(lambda: sshd_log().count("authenticating user") >= 3, what="three failed logins")
         self.assertGreater(time.monotonic() - began, 5, "a current sshd would block this master")
         wait_for(lambda: self.kinds() == {"no-leader", "locked-out"}, what="the lockout")
         self.c.run("serve", "--install")
@@ -321,16 +328,10 @@ class RefusedMastersTest(FailureCase):
         self.deploy("web", [3, 1], count=1, more=FAILOVER)
         self.c.run("serve", "--install")
         before = self.c.instances("web")["web/0"]
-        host = int(before["host"][-1])
-        keys, sshd_log = keys_file(self.c, host), self.c.bed.state.console(host)
-        known = len(sshd_log.read_text())
-        keys.write_text("".join(line for line in keys.read_text().splitlines(True) if SERVICE not in line))
-        for master in self.c.instances(SERVICE).values():
-            self.c.bed.exec(int(master["host"][-1]), "kill", str(master["pid"]))
-
-        wait_for(lambda: sshd_log.read_text()[known:].count("authenticating user") >= 21, seconds=120,
+        sshd_log = lock_masters_out(self.c, int(before["host"][-1]))
+        wait_for(lambda: sshd_log().count("authenticating user") >= 21, seconds=120,
                  what="seven failed logins for each master")
-        self.assertNotIn("drop connection", sshd_log.read_text()[known:])
+        self.assertNotIn("drop connection", sshd_log())
         self.assertNotEqual(self.c.json("status")["problems"], [])
         self.c.run("serve", "--install")
         wait_for(lambda: not self.c.json("status")["problems"], seconds=120, what="the end of the lockout")
