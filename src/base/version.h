@@ -3,6 +3,6 @@
 
 namespace cctl {
 
-inline constexpr char kVersion[] = CLUSTERCTL_VERSION;  // e.g. "0.1.0", set by CMake
+extern const char* const kVersion;  // e.g. "0.1.0"; cmake/build_info.cmake defines it
 
 }  // namespace cctl
