@@ -74,6 +74,28 @@ env: {SITE: "http://{{connect.site.host}}:{{connect.site.port}}/"}
 """
 CONTAINER_PROGRAM = "#!/bin/sh\ntrap exit TERM\nid -u >>/notes/starts\nsleep 100000 & wait\n"
 
+# The repository is below the host's root, so that it is recorded with it.
+BACKUPS = """\
+backups: {repository: /opt/clusterctl/vault, env: {RESTIC_PASSWORD: "{{secret.restic}}"}}
+"""
+LEDGER = """\
+service: ledger
+place: {hosts: [host1]}
+release: none
+stateful: true
+run: [/bin/sh, -c, "[ -e rows ] || echo first row >rows; exec sleep 100000"]
+health: {ready: {exec: [/usr/bin/test, -e, rows]}, live: {exec: [/bin/true]}}
+backup: {schedule: "0 0 29 2 *"}
+"""
+BILLING = """\
+service: billing
+place: {hosts: [host1]}
+release: none
+run: [/bin/sleep, "100000"]
+env: {API_KEY: key-of-billing}
+secrets: [API_KEY]
+"""
+
 # The first run writes enough to rotate and compress its log.
 WORKER_PROGRAM = """\
 #!/bin/sh
@@ -143,6 +165,18 @@ def populate_as_of_0_4(c):
     c.run("deploy", "box", "1", "--image", "box.tar")
 
 
+def populate_as_of_0_5(c):
+    """A snapshot, default health checks, and a spec with a hidden variable. This release puts `box` behind NAT."""
+    assert "cctl" in c.bed.exec(1, "nft list ruleset").stdout
+    settings = (c.path / "inventory/cluster.yaml").read_text()
+    c.write("cluster.yaml", settings.replace("[token]", "[token, {restic: {file: restic}}]") + BACKUPS)
+    c.write("restic", "not-a-real-key\n")
+    for service, manifest in ("ledger", LEDGER), ("billing", BILLING):
+        c.manifest(service, manifest)
+        c.run("deploy", service)
+    c.run("data", "backup", "ledger")
+
+
 def populate(c, release):
     """Runs enough commands to create every kind of register and host file."""
     add_fixed_addresses(c)
@@ -176,6 +210,8 @@ def populate(c, release):
         populate_as_of_0_3(c)
     if release >= "0.4.0":
         populate_as_of_0_4(c)
+    if release >= "0.5.0":
+        populate_as_of_0_5(c)
     if release != "0.1.0":
         populate_as_of_0_2(c)
     c.run("drain", "host3", "--yes")

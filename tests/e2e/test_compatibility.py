@@ -137,6 +137,23 @@ class StoredData(unittest.TestCase):
             for host in 1, 2, 3:
                 self.c.bed.exec(host, "test ! -x /usr/sbin/nft")
 
+    @needs_containers
+    def test_all_of_0_5_0_opens_and_its_snapshot_is_restored(self):
+        with CompatCluster(containers=True) as self.c:
+            self.open(stored_data.restore(self.c, HERE / "0.5.0/data.tar.gz"), "worker/0", "db/0", "nightly/0",
+                      "shop-site/0", "shop-site/1", "shop-mailer/0", "clusterctl-ingress/0", "box/0", "ledger/0",
+                      "billing/0")
+            self.check_changes()
+            self.c.run("serve", "--uninstall")
+            for service in "box", "ledger", "billing":
+                self.assertTrue(self.c.json("plan", service)["empty"], service)
+            self.assertIn("cctl", self.c.bed.exec(1, "nft list ruleset").stdout)
+            self.assertIn("shop-site", self.c.run("run", "--inside", "box", "--", "sh", "-c", "curl -sf $SITE").stdout)
+            rows = self.c.bed.live_root(1) / "opt/clusterctl/services/ledger/instances/0/data/rows"
+            rows.write_text("damaged\n")
+            self.c.run("data", "restore", "ledger/0", "--yes")
+            self.assertEqual(rows.read_text(), "first row\n")
+
     def test_the_etcd_engine_of_0_2_0_opens(self):
         with CompatCluster() as self.c, etcd_data.restored(self.c, "0.2.0") as answers:
             self.open(answers)
