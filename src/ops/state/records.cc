@@ -151,16 +151,17 @@ void recordGood(Desired& desired, GoodSpec good) {
   desired.last_good = good.version;
   desired.good.insert(desired.good.begin(), std::move(good));
   if (desired.good.size() <= kMostGood) return;
-  // Changes of its configuration must not crowd out the version before: the oldest spec goes of a
-  // version that has a newer one, else the oldest.
+  // A rollback needs the latest specs, and changes of settings must not crowd out earlier versions.
+  // So of the older half, the oldest spec goes whose version has a newer one, or else the oldest.
+  constexpr size_t kLatest = kMostGood / 2;
   const auto hasNewer = [&](size_t at) {
     return std::any_of(
         desired.good.begin(), desired.good.begin() + static_cast<ptrdiff_t>(at),
         [&](const GoodSpec& one) { return one.version == desired.good[at].version; });
   };
   size_t dropped = desired.good.size() - 1;
-  while (dropped > 0 && !hasNewer(dropped)) --dropped;
-  if (dropped == 0) dropped = desired.good.size() - 1;
+  while (dropped >= kLatest && !hasNewer(dropped)) --dropped;
+  if (dropped < kLatest) dropped = desired.good.size() - 1;
   desired.good.erase(desired.good.begin() + static_cast<ptrdiff_t>(dropped));
 }
 

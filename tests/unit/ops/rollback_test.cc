@@ -72,6 +72,16 @@ TEST_CASE("the list of good specs has none twice and does not grow for ever") {
   CHECK(after(many).good.front().version == "49");
 }
 
+TEST_CASE("many versions do not crowd out the settings before") {
+  Desired desired = after({"0", "1", "2", "3", "4", "5", "6", "7", "8", "9", "10", "11"});
+  for (int i = 0; i < 20; ++i) {
+    const std::string before = std::exchange(desired.spec_digest, "edit " + std::to_string(i));
+    recordGood(desired, {"11", desired.spec_digest, WallTime{}});
+    CHECK(desired.good[1].spec == before);
+    CHECK(chosen(desired, Version("10")) == "10");
+  }
+}
+
 TEST_CASE("changes of its configuration do not crowd out the version before") {
   Desired desired = after({"0", "1"});
   for (int i = 0; i < 50; ++i)
