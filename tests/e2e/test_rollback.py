@@ -26,6 +26,17 @@ class RollbackTest(Scenarios):
                 self.assertEqual(hashlib.sha256(file.read()).hexdigest(), names[0])
             self.assertEqual(os.stat(path).st_mode & 0o777, 0o400)
 
+    def test_a_spec_with_a_hidden_variable_stays_on_the_hosts_of_its_place(self):
+        for service, place, survives in ("pinned", "{hosts: [host1]}", False), ("free", "{group: all, count: 1}", True):
+            self.deployed(service, "1.0.0", place=place, more="env: {KEY: first-key}\nsecrets: [KEY]\n")
+            self.c.edit(service, "first-key", "second-key")
+            self.c.run("apply", service)
+            host = int(self.c.endpoints(service)[0]["host"].removeprefix("host"))
+            self.c.bed.cut(host)
+            done = self.c.run("rollback", service, "--skip-unreachable", check=4 if survives else 1)
+            self.assertEqual("has a hidden variable (KEY)" in done.stderr, not survives, done.stderr)
+            self.c.bed.heal(host)
+
     def test_back_and_back_again(self):
         self.deployed("twice", "1.0.0")
         self.assertIn("nothing to go back to", self.c.run("rollback", "twice", check=1).stderr)

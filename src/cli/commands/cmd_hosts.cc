@@ -11,6 +11,7 @@
 #include "cli/format/report.h"
 #include "model/core/node_set.h"
 #include "model/core/release_info.h"
+#include "ops/artifacts/spare_specs.h"
 #include "ops/commands/withdraw.h"
 #include "ops/core/probe.h"
 #include "ops/engine/change.h"
@@ -118,6 +119,19 @@ std::map<HostName, std::string> makeShimsRoot(
   return texts;
 }
 
+void withdrawSpecs(Context& context, ops::Fleet& fleet, const std::vector<HostName>& names) {
+  const auto hosts = ops::connectedOf(fleet, names);
+  const auto results =
+      ops::forEachOf<std::vector<std::string>>(fleet, hosts, [&](const ops::HostConnection* host) {
+        return ops::withdrawExposedSpecs(fleet, fleet.inventory(), *host);
+      });
+  for (size_t i = 0; i < hosts.size(); ++i)
+    for (const std::string& warning :
+         results[i] ? *results[i]
+                    : std::vector{"its specs were not checked: " + results[i].error().message})
+      context.progress().warning(hosts[i]->name.str(), warning);
+}
+
 Result<int> runBootstrap(Context& context, const std::vector<std::string>& names, bool force) {
   CCTL_TRY(const std::vector<HostName> hosts, hostsNamed(context, names));
   CCTL_TRY(ops::Fleet * fleet, context.fleet(force));
@@ -132,6 +146,7 @@ Result<int> runBootstrap(Context& context, const std::vector<std::string>& names
         "",
         "with a root shim, backups over SFTP need root's SSH key, and a service with its own user "
         "must be able to pass through the directories above `root` (chmod o+x); see docs/hosts.md");
+  if (!dry_run) withdrawSpecs(context, *fleet, hosts);
   Json list = Json::array();
   Table table({"HOST", "SHIM", "ROOT", "DETAIL"});
   size_t good = 0;

@@ -8,6 +8,7 @@
 #include "model/plan/placement.h"
 #include "ops/artifacts/host_check.h"
 #include "ops/artifacts/leader_copy.h"
+#include "ops/artifacts/spare_specs.h"
 #include "ops/artifacts/specs.h"
 #include "ops/core/host_errors.h"
 #include "ops/core/operation.h"
@@ -199,23 +200,14 @@ void stageOnStandbys(Operation& operation, const Staging& staging,
     return skipped.contains(name) || operation.inventory().findHost(name) == nullptr;
   });
   if (stageOrWarn(operation, staging, names, "failover") > 0 || !placed.empty()) return;
-  Staging stored = staging;
-  stored.only_stores = true;
+  const std::string spec =
+      hiddenVariablesIn(operation.inventory(), staging.manifest).empty() ? staging.spec : "";
+  const Staging stored{.release = staging.release,
+                       .manifest = staging.manifest,
+                       .spec = spec,
+                       .verified = staging.verified,
+                       .only_stores = true};
   stageOrWarn(operation, stored, operation.inventory().registry_hosts, "the skipped hosts");
-}
-
-void storeSpareSpec(Operation& operation, const ServiceName& service, const std::string& spec,
-                    const std::vector<HostName>& placed) {
-  std::vector<HostName> members = operation.inventory().registry_hosts;
-  for (const HostName& host : placed) std::erase(members, host);
-  if (members.empty() || members.size() + 2 <= operation.inventory().registry_hosts.size()) return;
-  const auto spare = connectedOf(operation.fleet, {operation.fleet.awaitFirst(members)});
-  if (!pushSpec(operation, service, spec, spare) && !operation.isCancelled())
-    operation.events.warning(
-        spare.front()->name.str(),
-        fmt::format(
-            "has not stored a copy of the spec of {}, so a rollback needs the service's own hosts",
-            service));
 }
 
 Result<void> checkHostsFit(Operation& operation, const ReleaseInfo& info, const Manifest& manifest,

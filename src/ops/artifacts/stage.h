@@ -35,11 +35,6 @@ std::vector<Result<PushOutcome>> stageOnEach(Operation& operation, const Staging
 void stageOnStandbys(Operation& operation, const Staging& staging,
                      const std::vector<HostConnection*>& placed);
 
-// Gives a member of the registry a copy of the spec, unless two of the `placed` hosts are members.
-// A rollback can then do without any one host.
-void storeSpareSpec(Operation& operation, const ServiceName& service, const std::string& spec,
-                    const std::vector<HostName>& placed);
-
 // Only the check of stageRelease(), for dry runs.
 [[nodiscard]] Result<void> checkHostsFit(Operation& operation, const ReleaseInfo& info,
                                          const Manifest& manifest,

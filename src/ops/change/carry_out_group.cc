@@ -3,6 +3,7 @@
 #include <algorithm>
 #include "base/text.h"
 #include "model/core/auto_account.h"
+#include "ops/artifacts/spare_specs.h"
 #include "ops/artifacts/stage.h"
 #include "ops/artifacts/store_use.h"
 #include "ops/change/decide.h"
@@ -151,7 +152,7 @@ Result<Seen> observeUnderLock(GroupRun& run, Change& change) {
   const auto store_specs = [&] {
     for (const WantedService& one : run.wanted.services)
       if (const Intent& intent = intentOf(placed, one); one.from_checkout || one.is_known_good)
-        storeSpareSpec(run.operation, one.service, intent.setting.spec(),
+        storeSpareSpec(run.operation, *one.inventory, one.manifest(), intent.setting.spec(),
                        hostsOf(intent.reachable()));
   };
   runTogether(run.operation,

@@ -5,6 +5,7 @@
 #include "model/config/rollback_spec.h"
 #include "model/render/render.h"
 #include "ops/artifacts/release_source.h"
+#include "ops/artifacts/spare_specs.h"
 #include "ops/artifacts/specs.h"
 #include "ops/core/contacts.h"
 #include "ops/plan/rollback_targets.h"
@@ -190,11 +191,21 @@ void warnOfChoice(Operation& operation, const std::vector<Earlier>& processes,
                   desired.rolling_to, desired.last_good, name));
 }
 
+std::string whyNoSpareSpec(const Inventory& inventory, const ServiceName& service) {
+  const Manifest* today = inventory.findService(service);
+  const auto hidden = today ? hiddenVariablesIn(inventory, *today) : std::set<std::string>();
+  if (hidden.empty()) return "";
+  return fmt::format("; its manifest has a hidden variable ({}), so only the hosts of its `place` "
+                     "keep its specs",
+                     fmt::join(hidden, ", "));
+}
+
 Result<WantedService> resolveProcess(Operation& operation, const DeployRequest& request,
                                      const Earlier& earlier, const GoodSpec& good) {
   auto fetched = findSpec(operation, earlier.service, good, earlier.hosts);
   if (!fetched && fetched.error().code == Code::kNotFound)
     fetched.error().message +=
+        whyNoSpareSpec(operation.inventory(), earlier.service) +
         fmt::format("; 'clusterctl deploy {} {}' returns to that version with today's manifest",
                     request.service, good.version);
   CCTL_TRY(Spec spec, std::move(fetched));

@@ -109,6 +109,18 @@ KeptRequest onSpecGet(const Parts& parts, const SpecGetRequest& request,
   return nullptr;
 }
 
+KeptRequest onSpareSpecs(const Parts& parts, const protocol::SpareSpecsRequest& /*request*/,
+                         const Responder& responder) {
+  responder.reply(encodeReply(listSpareSpecs(parts.host)));
+  return nullptr;
+}
+
+KeptRequest onSpecRemove(const Parts& parts, const protocol::SpecRemoveRequest& request,
+                         const Responder& responder) {
+  answer<Empty>(responder)(removeSpareSpec(parts.host, request.spec));
+  return nullptr;
+}
+
 }  // namespace
 
 void addReleaseRequests(Router& router, const Parts& parts) {
@@ -122,6 +134,8 @@ void addReleaseRequests(Router& router, const Parts& parts) {
   router.add(parts, onPrune);
   router.add(parts, onSpecPut);
   router.add(parts, onSpecGet);
+  router.add(parts, onSpareSpecs);
+  router.add(parts, onSpecRemove);
   addStagingRequests(router, parts);
 }
 

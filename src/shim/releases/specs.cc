@@ -117,6 +117,11 @@ void journalRemoval(Host& host, const std::string& service, const protocol::Call
   host.journal.append(std::move(event));
 }
 
+bool hasInstanceOf(Host& host, const std::string& service) {
+  return std::ranges::any_of(host.state.data().instances,
+                             [&](const InstanceRecord& one) { return one.ref.service == service; });
+}
+
 }  // namespace
 
 Result<void> putSpec(const std::string& root, const protocol::SpecPutRequest& spec) {
@@ -139,6 +144,28 @@ Result<std::string> getSpec(const std::string& root, const protocol::SpecGetRequ
   if (sha256Hex(*text) != request.digest)
     return fail(Code::kCorrupt, "{}: not what was put there", path);
   return text;
+}
+
+protocol::SpareSpecsReply listSpareSpecs(Host& host) {
+  const std::vector<std::string> none;
+  protocol::SpareSpecsReply reply;
+  for (const std::string& service : listDir(paths::servicesDir(host.root)).value_or(none)) {
+    if (hasInstanceOf(host, service)) continue;
+    for (const std::string& digest : listDir(paths::specsDir(host.root, service)).value_or(none))
+      if (const std::string text = getSpec(host.root, {service, digest}).value_or("");
+          text.find("\"secrets\":") != std::string::npos ||
+          text.find("\"vars\":") != std::string::npos)
+        reply.specs.push_back({service, digest});
+  }
+  return reply;
+}
+
+Result<protocol::Empty> removeSpareSpec(Host& host, const protocol::SpareSpec& spec) {
+  CCTL_CHECK(checkName(spec.service, spec.digest));
+  if (hasInstanceOf(host, spec.service))
+    return fail(Code::kRefused, "this host has an instance of {}", spec.service);
+  CCTL_CHECK(removeTree(paths::specDir(host.root, spec.service, spec.digest)));
+  return {};
 }
 
 Result<Fd> openReleaseFile(Host& host, const protocol::ReleaseReadRequest& request) {

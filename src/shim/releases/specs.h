@@ -2,6 +2,7 @@
 #pragma once
 
 #include "protocol/messages.h"
+#include "protocol/spare_specs.h"
 #include "protocol/staging.h"
 #include "shim/host.h"
 
@@ -12,6 +13,9 @@ namespace cctl::shim {
 // kNotFound; kCorrupt when it was changed on the disk.
 [[nodiscard]] Result<std::string> getSpec(const std::string& root,
                                           const protocol::SpecGetRequest& request);
+
+protocol::SpareSpecsReply listSpareSpecs(Host& host);
+[[nodiscard]] Result<protocol::Empty> removeSpareSpec(Host& host, const protocol::SpareSpec& spec);
 
 // A regular file of an installed release, links not followed. kNotFound.
 [[nodiscard]] Result<Fd> openReleaseFile(Host& host, const protocol::ReleaseReadRequest& request);
