@@ -3,6 +3,7 @@
 #include <nlohmann/json.hpp>
 
 #include "base/file.h"
+#include "base/text.h"
 #include "cli/command.h"
 #include "cli/commands/release_sources.h"
 #include "cli/exit_codes.h"
@@ -38,7 +39,7 @@ std::string leftoverText(const ops::ServicePlan& plan, const Painter& painter) {
   if (!plan.stale_lock.empty())
     line(fmt::format("an interrupted operation left a stale lock: {}; 'apply' takes it over",
                      plan.stale_lock));
-  if (plan.edited && !plan.names_version)
+  if (plan.edited && !plan.names_version && plan.routes.empty())
     line("its manifest was edited; the edit is only recorded, and no instance is replaced");
   if (plan.backup_is_open)
     line("an instance still needs its first backup with these settings, or a restore");
@@ -102,6 +103,15 @@ std::vector<PlannedChange> allChanges(const ops::Proposal& plan) {
   for (const ops::ServicePlan& service : plan.services)
     for (PlannedChange& change : service.changes()) all.push_back(std::move(change));
   return all;
+}
+
+std::string summaryText(const ops::Proposal& plan) {
+  const std::vector<PlannedChange> changes = allChanges(plan);
+  size_t routes = 0;
+  for (const ops::ServicePlan& service : plan.services) routes += service.routes.size();
+  if (routes == 0) return countsText(changes);
+  return fmt::format("{}{} to change", changes.empty() ? "" : countsText(changes) + ", ",
+                     counted(routes, "route"));
 }
 
 // Whether there is nothing to say about it beyond "nothing to do".
@@ -222,7 +232,7 @@ Result<int> runPlan(Context& context, const PlanOptions& options) {
     context.printJson(clusterJson(context, plan));
   } else {
     std::string text = clusterText(context, plan);
-    text += fmt::format("plan: {}\n", countsText(allChanges(plan)));
+    text += fmt::format("plan: {}\n", summaryText(plan));
     if (!options.out.empty() && dry_run)
       text += fmt::format("would be saved in {}\n", options.out);
     else if (!options.out.empty())

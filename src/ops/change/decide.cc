@@ -5,6 +5,7 @@
 #include "ops/change/decide_checks.h"
 #include "ops/change/decide_ports.h"
 #include "ops/engine/deploy_hooks.h"
+#include "ops/ingress/route_changes.h"
 #include "ops/plan/endpoint_health.h"
 #include "ops/plan/targets.h"
 
@@ -51,29 +52,6 @@ bool isMisrecorded(const ServicePlan& plan, const Snapshot& snapshot) {
                                    std::ranges::any_of(snapshot.published, has_old_address)));
 }
 
-std::vector<std::string> routeChanges(const ServiceName& service, std::vector<HttpRoute> before,
-                                      const std::vector<HttpRoute>& after) {
-  std::erase_if(before, [&](const HttpRoute& one) { return one.service != service.str(); });
-  std::vector<std::string> changes;
-  const auto add = [&](const HttpRoute& route, const char* what) {
-    changes.push_back(fmt::format("route {} {}", route.address(), what));
-  };
-  for (const HttpRoute& route : after) {
-    const bool is_open = route.auth_secret.empty();
-    if (const auto old = std::ranges::find(before, route.address(), &HttpRoute::address);
-        old == before.end())
-      add(route, is_open ? "is added" : "is added, with a password");
-    else if (old->auth_secret.empty() != is_open)
-      add(route, is_open ? "loses its password" : "gets a password");
-    else if (*old != route)
-      add(route, "changes");
-  }
-  for (const HttpRoute& route : before)
-    if (std::ranges::count(after, route.address(), &HttpRoute::address) == 0)
-      add(route, route.auth_secret.empty() ? "is removed" : "is removed, with its password");
-  return changes;
-}
-
 bool hasOpenBackup(const Planned& planned) {
   const auto has_failed = [&](const Placed& one) {
     const protocol::InstanceStatus* status = planned.snapshot.current(one.host, one.instance.index);
@@ -118,7 +96,8 @@ void addPlan(const WantedService& wanted, const SeenPlan& seen, const IngressRec
   // A canary leaves the routes as they are.
   if (!wanted.options.canary_only &&
       (plan.isGone() || planned.intent.setting.digest() != plan.spec_digest))
-    plan.routes = routeChanges(plan.service, ingress.routes, planned.intent.manifest().routes);
+    plan.routes = routeChanges(ingress, plan.service, planned.intent.manifest().routes,
+                               wanted.inventory->templates);
   if (!plan.isGone()) addOtherWork(wanted, seen, plan);
 }
 
