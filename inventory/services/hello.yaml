@@ -23,12 +23,12 @@ env:
 
 # `ready` decides when an instance has started; without it, running for a moment is enough.
 # `live` is checked from then on. The instance is restarted after `failures` consecutive failures.
-# health: {ready: {tcp: main}, start_timeout: 30s, live: {tcp: main, interval: 1s, failures: 3}}
+# health: {ready: {tcp: main}, live: {tcp: main}}
 
 # Limits for all processes of an instance together.
 # limits: {memory: 512M, cpu: 0.5}
 
-restart: {policy: always, backoff: 100ms..30s, limit: "10 in 1m"}
+restart: {policy: always, backoff: 100ms..30s}
 stop: {signal: TERM, grace: 5s}
 
 # Replace a quarter of the instances at a time. Start each new process before stopping the old one.

@@ -87,6 +87,7 @@ struct ConnectionsRequest {
   int generation = 0;        // 0: all generations
   std::vector<std::string> to;
   int most = 1'000;  // items; 0: only the count
+  bool counts_queued = false;
 };
 struct TcpConnection {
   std::string service;  // whose it is here; empty: of a process that is no service
@@ -100,7 +101,8 @@ struct TcpConnection {
   std::string command;  // name of that process
 };
 struct ConnectionsReply {
-  int total = 0;  // those beyond `most` too
+  int total = 0;   // those beyond `most` too
+  int queued = 0;  // in accept queues that would end with the processes
 };
 
 // Before something is started with them: whether anybody listens there.

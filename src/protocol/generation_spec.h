@@ -144,6 +144,8 @@ struct GenerationSpec {
   // Only of a container that is a process of an application. It decides the ID of `user: auto`.
   std::string application{};
   std::optional<BackupSpec> backup{};
+  // See model/config/unset_keys.h. nullopt: a build before 0.6.0 has rendered or stored it.
+  std::optional<std::vector<std::string>> unset{};
 
   bool operator==(const GenerationSpec&) const = default;
 };

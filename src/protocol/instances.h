@@ -203,6 +203,15 @@ struct InstanceStatus {
   std::optional<BackupStatus> backup{};
   std::string bound_address{};    // at which the ports of its private network listen
   std::string network_problem{};  // a helper of that network keeps ending
+  bool crash_loop = false;  // it is beyond its restart limit and retried slowly, until it is stable
+  bool is_late = false;     // it is beyond its start timeout, and may go on starting
+  bool is_requested = false;      // a command waits for its start or restart
+  bool has_old_defaults = false;  // its generation has no `unset`
+
+  // Quick restarts have not helped.
+  bool keepsFailing() const {
+    return state == InstanceState::kFailed || (crash_loop && state != InstanceState::kReady);
+  }
 };
 
 // Items InstanceStatus, reply HostStatus.

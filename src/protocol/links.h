@@ -19,6 +19,7 @@ struct Link {
   int inside_port = 0;            // in the private network of a container; 0: the same number
 
   bool to_loopback = false;  // the target's port is `local`, so only this host's endpoints count
+  bool waits_once = false;   // `wait` counts for each outage; only the shim sets it
 
   int programPort() const { return inside_port != 0 ? inside_port : local_port; }
   bool operator==(const Link&) const = default;

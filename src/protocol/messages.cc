@@ -165,7 +165,7 @@ CCTL_FIELDS(Link) {
   v("service", m.service), v("name", m.name), v("target", m.target), v("port", m.port);
   v.maybe("instance", m.instance), v("wait", m.wait), v.maybe("local_port", m.local_port);
   v.maybe("inside_port", m.inside_port);
-  v.maybe("to_loopback", m.to_loopback);
+  v.maybe("to_loopback", m.to_loopback), v.maybe("waits_once", m.waits_once);
 }
 CCTL_FIELDS(GenerationSpec) {
   v("service", m.service), v("index", m.index), v("generation", m.generation);
@@ -188,7 +188,7 @@ CCTL_FIELDS(GenerationSpec) {
   v.maybe("udp_ports", m.udp_ports), v.maybe("reload", m.reload);
   v.maybe("reload_signal", m.reload_signal), v.maybe("links", m.links);
   v.maybe("container", m.container), v.maybe("application", m.application);
-  v.maybe("backup", m.backup);
+  v.maybe("backup", m.backup), v.maybe("unset", m.unset);
 }
 CCTL_FIELDS(PortWish) {
   v("name", m.name), v.maybe("fixed", m.fixed), v.maybe("socket", m.socket), v.maybe("udp", m.udp);
@@ -279,6 +279,8 @@ CCTL_FIELDS(InstanceStatus) {
   v.maybe("awaits_data", m.awaits_data), v.maybe("blocked", m.blocked);
   v.maybe("missing_disk", m.missing_disk), v.maybe("bound_address", m.bound_address);
   v.maybe("network_problem", m.network_problem);
+  v.maybe("crash_loop", m.crash_loop), v.maybe("late", m.is_late);
+  v.maybe("requested", m.is_requested), v.maybe("old_defaults", m.has_old_defaults);
 }
 CCTL_FIELDS(LinkStatus) {
   v("service", m.service), v("name", m.name), v("target", m.target), v("local_port", m.local_port);
@@ -338,6 +340,7 @@ CCTL_FIELDS(DoctorReply) {
   v.maybe("disks", m.disks);
 }
 CCTL_FIELDS(ConnectionsRequest) {
+  v.maybe("queued", m.counts_queued);
   v.maybe("service", m.service), v.maybe("index", m.index), v.maybe("generation", m.generation);
   v.maybe("to", m.to), v("most", m.most);
 }
@@ -346,7 +349,7 @@ CCTL_FIELDS(TcpConnection) {
   v.maybe("port", m.port), v("local", m.local), v("peer", m.peer), v("state", m.state);
   v.maybe("pid", m.pid), v.maybe("command", m.command);
 }
-CCTL_FIELDS(ConnectionsReply) { v("total", m.total); }
+CCTL_FIELDS(ConnectionsReply) { v("total", m.total), v.maybe("queued", m.queued); }
 CCTL_FIELDS(PortsRequest) { v("ports", m.ports), v.maybe("udp", m.udp); }
 CCTL_FIELDS(PortsReply) { v.maybe("taken", m.taken); }
 CCTL_FIELDS(ReachRequest) { v("address", m.address), v("ports", m.ports); }

@@ -143,6 +143,8 @@ class StoredData(unittest.TestCase):
             self.open(stored_data.restore(self.c, HERE / "0.5.0/data.tar.gz"), "worker/0", "db/0", "nightly/0",
                       "shop-site/0", "shop-site/1", "shop-mailer/0", "clusterctl-ingress/0", "box/0", "ledger/0",
                       "billing/0")
+            self.assertEqual([host for host in (1, 2, 3) if self.c.bed.exec(
+                host, "grep -rq key-of-billing /opt/clusterctl/services/billing", check=False).returncode == 0], [1])
             self.check_changes()
             self.c.run("serve", "--uninstall")
             for service in "box", "ledger", "billing":
@@ -197,6 +199,8 @@ class StoredData(unittest.TestCase):
         self.c.run("verify")
         findings = self.c.json("doctor", check=None)["findings"]
         about_the_machine = {"disk", "inodes", "ports", "clock"}
+        self.assertTrue(any(one["check"] == "defaults" and "worker" in one["problem"] for one in findings))
+        findings = [one for one in findings if one["check"] != "defaults"]
         # The recording has an interrupted rollout, which is a finding once its lock is stale.
         findings = [one for one in findings if not one["problem"].startswith("locked: the interrupted roll-out")]
         self.assertEqual([(one["level"], one["problem"]) for one in findings if one["check"] not in about_the_machine],

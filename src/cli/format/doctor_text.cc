@@ -279,6 +279,12 @@ FindingText findingText(const Inventory& inventory, const Finding& finding) {
               fmt::format("restic is missing, which the backups of {} need",
                           fmt::join(finding.names, ", ")),
               "install the package restic"};
+    case Trouble::kOldDefaults:
+      return {"defaults",
+              fmt::format("instances of {} still have the defaults from before 0.6.0, which "
+                          "restart a busy server and give up after a crash loop",
+                          fmt::join(finding.names, ", ")),
+              "their next replacement changes that, such as: clusterctl " + finding.detail};
     case Trouble::kNoBackup:
       return {"backups",
               fmt::format("the data of {} is not backed up", fmt::join(finding.names, ", ")),

@@ -935,7 +935,7 @@ R"json({
         "pattern": "^(0|[1-9][0-9]*)$"
        },
        "wait": {
-        "description": "How long a new connection waits for an endpoint to accept it, from `1s` to `1h`. After that, it is reset. Default: `30s`.",
+        "description": "How long a new connection waits for an endpoint to accept it, from `1s` to `1h`. After that, it is reset. Default: until the outage has lasted 30 seconds.",
         "type": "string",
         "pattern": "^[0-9]+(ms|s|m|h|d)$"
        },
@@ -1606,7 +1606,7 @@ R"json({
      ]
     },
     "limit": {
-     "description": "The crash-loop limit, as `COUNT in DURATION`. After more restarts than this, the shim stops restarting the instance. With `none`, it never gives up. Default: `\"10 in 1m\"`.",
+     "description": "The crash-loop limit, as `COUNT in DURATION`. After more restarts than this, the shim stops restarting the instance. With `none`, it never gives up. Default: an alert after 10 in 1m, and slow retries without end.",
      "type": [
       "string",
       "number",

@@ -185,6 +185,7 @@ bool differsOnlyInBackup(const GenerationSpec& running, const GenerationSpec& fr
 // A default that only the host or the version of clusterctl decides is no reason for a restart.
 // Version 0.4.0 gave an image the start timeout of any other service, and did not mark it.
 GenerationSpec withDefaultsOf(const GenerationSpec& running, GenerationSpec fresh) {
+  if (!running.unset) fresh.unset.reset();
   if (!running.container || !fresh.container) return fresh;
   const bool had_default = running.container->default_start_timeout ||
                            running.start_timeout == GenerationSpec().start_timeout;
@@ -253,6 +254,8 @@ Difference differenceOf(const GenerationSpec& running, const GenerationSpec& ren
   addEnvironment(running, fresh, found);
   addPorts(running, fresh, found);
   addSettings(running, fresh, found);
+  if (found.reasons.empty() && running.unset != fresh.unset)
+    found.reasons.emplace_back("defaults for health checks, restarts or links");
   if (found.reasons.empty() && !sameForService(running, fresh))
     found.reasons.emplace_back("settings");
   found.config_only = !found.empty() && differsOnlyInConfig(running, fresh);

@@ -6,6 +6,7 @@
 #include "base/digest.h"
 #include "model/config/limits.h"
 #include "model/config/spec.h"
+#include "model/config/unset_keys.h"
 #include "model/core/host_paths.h"
 #include "model/core/secrets.h"
 #include "model/render/links.h"
@@ -56,6 +57,7 @@ void encodeManifest(const Inventory& inventory, const Manifest& manifest,
   for (const Port& port : manifest.ports)
     if (port.udp) spec.udp_ports.push_back(port.name);
   spec.start_timeout = manifest.health.start_timeout;
+  spec.unset = unsetKeysOf(manifest);
   const Restart& restart = manifest.restart;
   spec.restart = {encodePolicy(restart.policy), restart.backoff_first, restart.backoff_most,
                   restart.limit_count, restart.limit_window};

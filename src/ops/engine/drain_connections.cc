@@ -12,7 +12,9 @@ namespace {
 constexpr Millis kQuiet{500}, kEvery{50};
 
 // nullopt when one of the hosts cannot tell.
-std::optional<int> connectionsTo(Operation& operation, const std::vector<OldGeneration>& items) {
+std::optional<protocol::ConnectionsReply> connectionsTo(Operation& operation,
+                                                        const std::vector<OldGeneration>& items,
+                                                        bool counts_queued) {
   const auto replies = forEachOf<protocol::ConnectionsReply>(
       operation.fleet, items, [&](const OldGeneration& item) -> Result<protocol::ConnectionsReply> {
         protocol::ConnectionsRequest request;
@@ -20,14 +22,16 @@ std::optional<int> connectionsTo(Operation& operation, const std::vector<OldGene
         request.index = item.id.index;
         request.generation = item.generation;
         request.most = 0;
+        request.counts_queued = counts_queued;
         return askHost<protocol::ConnectionsReply>(operation.fleet, item.host, request);
       });
-  int total = 0;
+  protocol::ConnectionsReply sum;
   for (const auto& reply : replies) {
     if (!reply) return std::nullopt;
-    total += reply->total;
+    sum.total += reply->total;
+    sum.queued += reply->queued;
   }
-  return total;
+  return sum;
 }
 
 }  // namespace
@@ -39,20 +43,21 @@ Result<void> drainConnections(Operation& operation, const std::vector<OldGenerat
   const auto since = [&](SteadyTime then) {
     return std::chrono::duration_cast<Millis>(operation.runtime().steady() - then);
   };
-  std::optional<int> open = 0;
+  std::optional<protocol::ConnectionsReply> open;
   SteadyTime busy = begun;
   CCTL_CHECK(operation.runtime().sleep(least - kQuiet, cancel));
   for (;;) {
-    open = connectionsTo(operation, items);
-    if (open != 0) busy = operation.runtime().steady();
+    const bool is_over = since(begun) >= std::max(least, time.most);
+    open = connectionsTo(operation, items, is_over && since(begun) < time.most_if_queued);
+    if (!open || open->total > 0) busy = operation.runtime().steady();
     if (since(begun) >= least && since(busy) >= kQuiet) return {};
-    if (since(begun) >= std::max(least, time.most)) break;
+    if (is_over && (!open || open->queued == 0)) break;
     const Millis left = std::max(least - since(begun), kQuiet - since(busy));
     CCTL_CHECK(operation.runtime().sleep(std::min(kEvery, left), cancel));
   }
-  if (open.value_or(0) > 0)
+  if (open && open->total > 0)
     operation.events.step("", fmt::format("{} open after {}; going on",
-                                          counted(static_cast<size_t>(*open), "connection"),
+                                          counted(static_cast<size_t>(open->total), "connection"),
                                           humanDuration(since(begun))));
   return {};
 }

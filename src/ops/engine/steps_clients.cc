@@ -1,6 +1,7 @@
 // The steps that move clients: they publish, withdraw and drain.
 #include <algorithm>
 
+#include "model/config/unset_keys.h"
 #include "ops/core/contacts.h"
 #include "ops/core/host_settings.h"
 #include "ops/core/name_push.h"
@@ -74,7 +75,13 @@ Result<void> awaitViewsOf(const Execution& run, StaleViews stale, const Progress
 
 Result<void> drainFor(const Execution& run, const std::vector<OldGeneration>& items, Millis most,
                       const CancelToken* cancel) {
-  return drainConnections(run.operation, items, {run.manifest().upgrade.min_drain, most}, cancel);
+  const Manifest& manifest = run.manifest();
+  return drainConnections(
+      run.operation, items,
+      {.least = manifest.upgrade.min_drain,
+       .most = most,
+       .most_if_queued = setsKey(manifest, "upgrade.drain") ? most : manifest.stop.grace},
+      cancel);
 }
 
 // A shim before 0.3.0 obeys a start without a quorum, which would write to the original.

@@ -40,7 +40,7 @@ Result<void> awaitSettled(const Execution& run, const OldGeneration& one) {
     ready_pid = is_ready ? status.pid : 0;
     if (ready_pid != 0 && settled.passed()) return {};
     if (!status.wanted && status.state != InstanceState::kFailed) return {};  // stopped on request
-    if (status.state == InstanceState::kFailed || end.passed())
+    if (status.keepsFailing() || end.passed())
       return fail(Code::kFailed, "{} {} after it was notified of the new endpoints", one.id,
                   is_ready ? "does not stay ready"
                            : "is " + std::string(protocol::stateName(status.state)));
@@ -64,8 +64,8 @@ Result<void> follow(const Execution& run, const ReconfigureStep& step, const Old
   const bool must_serve =
       before.state == InstanceState::kReady || step.must_serve.contains(one.id.index);
   const char* which = step.is_rollback ? "endpoints that are back" : "new endpoints";
-  // Its shim may have given up on it because of the earlier endpoints.
-  if (step.action != OnChange::kRestart && before.state != InstanceState::kFailed) {
+  // It may keep failing because of the earlier endpoints.
+  if (step.action != OnChange::kRestart && !before.keepsFailing()) {
     CCTL_CHECK(run.effects.reconfigure(one.place(), fresh, before.pid != 0 ? SIGHUP : 0));
     following = {rewritten, step.is_rollback};
     run.operation.events.step(one.id.text(), fmt::format("config follows the {}{}", which,

@@ -193,8 +193,8 @@ void checkPublished(const Facts& facts, const Placed& placed, const InstanceStat
 
 void checkGivenUp(const Facts& facts, const Placed& placed, const InstanceStatus& status,
                   Differences& found) {
-  if (status.state != InstanceState::kFailed || facts.manifest == nullptr ||
-      !facts.manifest->failover || facts.isRolling())
+  if (!status.keepsFailing() || facts.manifest == nullptr || !facts.manifest->failover ||
+      facts.isRolling())
     return;
   const auto& placement = facts.desired.placement;
   const bool works_elsewhere = std::ranges::any_of(placement, [&](const auto& other) {

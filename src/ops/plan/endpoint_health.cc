@@ -60,7 +60,7 @@ bool isFailing(const protocol::InstanceStatus& status) {
   using protocol::InstanceState;
   // A requested start resets the count of restarts.
   return status.state == InstanceState::kBackoff || status.state == InstanceState::kFailed ||
-         status.state == InstanceState::kUnhealthy ||
+         status.state == InstanceState::kUnhealthy || status.is_late ||
          (status.state == InstanceState::kStarting && status.restarts > 0);
 }
 

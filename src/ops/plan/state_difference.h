@@ -18,7 +18,7 @@ enum class Wrong {
   kRunsStopped,      // it runs or is published, although an operator stopped it
   kOrphan,           // it runs where it is not placed, or beside its successor
   kLost,             // its host is down
-  kGivenUp,          // its shim no longer restarts it
+  kGivenUp,          // it has failed, or is in a crash loop
   kNotStarted,       // its generation exists
   kMissing,          // its host has no generation of it
   kOutdated,         // it has another spec

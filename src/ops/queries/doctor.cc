@@ -5,6 +5,7 @@
 #include <set>
 
 #include "base/text.h"
+#include "model/config/unset_keys.h"
 #include "model/parse/reader.h"
 #include "model/parse/schema.h"
 #include "model/plan/placement.h"
@@ -133,6 +134,7 @@ class Judge {
     }
     judgeShim();
     judgeInstances();
+    judgeDefaults();
     judgeUser();
     if (auto saved = servicesWith([](const Manifest& one) {
           return one.backup && !one.backup->repository.env.contains("PATH");
@@ -198,6 +200,21 @@ class Judge {
         add(is_given_up ? Trouble::kGivenUp : Trouble::kKeepsEnding, Level::kBad, one.note)
             .names = {InstanceId{ServiceName(one.service), one.index}.text()};
     }
+  }
+
+  void judgeDefaults() {
+    std::set<std::string> names;
+    std::string example;
+    for (const protocol::InstanceStatus& one : exam_.instances) {
+      const Manifest* manifest = inventory_.findService(ServiceName(one.service));
+      if (!one.current || !one.has_old_defaults || !manifest || unsetKeysOf(*manifest).empty())
+        continue;
+      names.insert(one.service);
+      example = fmt::format("deploy {} {} --force", inventory_.applicationOf(manifest->service),
+                            one.version);
+    }
+    if (!names.empty())
+      add(Trouble::kOldDefaults, Level::kWarning, example).names.assign(names.begin(), names.end());
   }
 
   void judgeUser() {

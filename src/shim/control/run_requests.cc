@@ -8,6 +8,7 @@
 #include "base/base64.h"
 #include "model/core/names.h"
 #include "shim/control/heartbeat.h"
+#include "shim/decide/defaults.h"
 #include "shim/os/nss.h"
 #include "shim/releases/linked_release.h"
 #include "shim/releases/verification.h"
@@ -155,7 +156,7 @@ class RunStream final : public Request {
                   "it afterwards",
                   spec.service, spec.index);
     parts_.supervisor.backups().beforeCommand({spec.service, spec.index});
-    links_.openForRun(spec.links);
+    links_.openForRun(forwardedLinks(spec));
     CCTL_TRY(RunHandle handle, runs_.start(request, std::move(prepared_)));
     protocol::Event event;
     event.service = spec.service;

@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <csignal>
 
+#include "shim/decide/defaults.h"
 #include "shim/decide/job_plan.h"
 #include "shim/decide/redaction.h"
 #include "shim/decide/reports.h"
@@ -74,6 +75,7 @@ class LifecycleStep {
     if (is(Phase::kPreStart))
       return timeOut("pre_start timed out after " + formatDuration(hookTimeout()));
     if (is(Phase::kStarting)) return onStartTimeout();
+    if (is(Phase::kReady) && !spec_.schedule) return countReadyTime();
     if (is(Phase::kReady))
       return timeOut("timed out after " + formatDuration(*spec_.schedule->timeout));
     if (is(Phase::kStopping)) return onGraceOver();
@@ -135,7 +137,7 @@ class LifecycleStep {
     if (process_->pre_start) return enter(Phase::kPreStart, hookTimeout() - age);
     if (spec_.schedule) return watchRun(age);
     if (process_->ready) {
-      enter(Phase::kReady);
+      enter(Phase::kReady, state_.retries_slowly ? std::optional(Backoff::kStable) : std::nullopt);
       return emit(act::Check{HealthChecks::kLivenessAndMemory});
     }
     const Millis timeout = spec_.start_timeout;
@@ -172,8 +174,16 @@ class LifecycleStep {
     if (!is(Phase::kStarting)) return;
     attempt_.probe_answer = seen.answer;
     attempt_.taken_ports = seen.taken_ports;
-    timeOut(fmt::format("not ready within {}{}{}", formatDuration(spec_.start_timeout),
-                        seen.answer.empty() ? "" : "; its probe last saw: ", seen.answer));
+    const std::string problem =
+        fmt::format("not ready within {}{}{}", formatDuration(spec_.start_timeout),
+                    seen.answer.empty() ? "" : "; its probe last saw: ", seen.answer);
+    if (!record_.was_ready || !isUnset(spec_, kStartTimeoutKey) || !seen.taken_ports.empty())
+      return timeOut(problem);
+    // A recovery that is killed starts over, and would never finish.
+    attempt_.problem = problem + "; it may be recovering its data, so it keeps running";
+    if (!std::exchange(attempt_.is_late, true)) journal(EventKind::kUnhealthy, attempt_.problem);
+    enter(Phase::kStarting, spec_.start_timeout);  // to answer later requests
+    answerStarts();
   }
 
   void handle(const on::Unhealthy& seen) {
@@ -364,8 +374,9 @@ class LifecycleStep {
       return backOff(pause);
     }
     std::optional<Millis> delay = state_.backoff.next(in_.now);
-    if (!delay && !record_.booting) return failWith(crashLoopText(), AlertKind::kCrashLoop);
-    if (!delay || (record_.booting && state_.retries_slowly)) delay = retrySlowly();
+    if (!delay && !retriesWithoutEnd(ending))
+      return failWith(crashLoopText(), AlertKind::kCrashLoop);
+    if (!delay || state_.retries_slowly) delay = retrySlowly();
     ++record_.restarts;
     if (attempt_.exited && state_.last_exit->uptime >= protocol::CrashSeries::kStableAfter)
       record_.crashes = 0;
@@ -379,9 +390,16 @@ class LifecycleStep {
   }
 
   // A start that is refused with a journal entry, as for an altered release, needs an operator.
+  bool isRefused(Ending ending) const { return !attempt_.exited && ending.journaled; }
+
+  // What it lacks, such as a database or, after a boot, its address, may arrive at any time.
+  bool retriesWithoutEnd(Ending ending) const {
+    return record_.booting || (isUnset(spec_, kRestartLimitKey) && !isRefused(ending));
+  }
+
   bool failedToSetUp(Ending ending) const {
     if (!spec_.container) return false;
-    if (!attempt_.exited) return !ending.journaled;
+    if (!attempt_.exited) return !isRefused(ending);
     return state_.last_exit->exit_status == kContainerFailed && attempt_.ready_at == SteadyTime();
   }
 
@@ -391,10 +409,10 @@ class LifecycleStep {
                        attempt_.problem);
   }
 
-  // After a boot, its address or a service that it needs may arrive at any time.
   Millis retrySlowly() {
     if (!std::exchange(state_.retries_slowly, true))
-      journal(EventKind::kBackoff, crashLoopText() + "; it ran before the boot, so it is retried")
+      journal(EventKind::kBackoff, crashLoopText() + "; it has worked before, so it is retried",
+              state_.last_exit)
           .alert = AlertKind::kCrashLoop;
     return std::max(spec_.restart.backoff_max, kLeastSlowRetry);
   }
@@ -600,8 +618,10 @@ class LifecycleStep {
 
   void countReadyTime() {
     const auto time = std::chrono::duration_cast<Millis>(in_.now - attempt_.ready_at);
-    // The crashes of the boot no longer count.
-    if (time >= Backoff::kStable && std::exchange(record_.booting, false)) forgetBackoff();
+    // The crashes of the boot, or of a crash loop, no longer count.
+    if (time >= Backoff::kStable &&
+        (std::exchange(record_.booting, false) || state_.retries_slowly))
+      forgetBackoff();
     state_.backoff.wasReadyFor(time);
   }
 
@@ -643,7 +663,8 @@ class LifecycleStep {
     const bool may_end =
         process_->pre_start || (record_.was_ready && spec_.restart.when != RestartWhen::kAlways);
     protocol::Event& event = journal(EventKind::kExit, text, report);
-    if (by_itself && !event.job && !(may_end && report.exit_status == 0))
+    // The alert of the crash loop stands for its further crashes.
+    if (by_itself && !event.job && !state_.retries_slowly && !(may_end && report.exit_status == 0))
       event.alert = AlertKind::kCrash;
   }
 

@@ -41,6 +41,7 @@ struct StartAttempt {
   std::vector<std::string> taken_ports;
   SteadyTime ready_at{};
   bool may_have_notified = false;  // READY=1 may have been sent while no shim listened
+  bool is_late = false;            // the start timeout has passed, and it may go on starting
   bool main_ended = false;
   bool main_killed = false;  // the grace period ran out
   bool exited = false;       // Lifecycle::last_exit belongs to this attempt
@@ -71,7 +72,7 @@ struct Lifecycle {
   bool on_schedule = false;              // a job that is scheduled again after this run
   bool awaits_port = false;              // the journal already says so
   bool awaits_data = false;              // likewise
-  bool retries_slowly = false;           // likewise
+  bool retries_slowly = false;           // likewise; until it has been stable
 };
 
 // All else that a step depends on.

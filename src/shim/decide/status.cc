@@ -73,7 +73,11 @@ protocol::InstanceStatus statusOf(const Lifecycle& state, const Situation& situa
   status.restarts = record.restarts;
   if (record.crashes > 0) status.crashes = {record.crashes, record.crashing_since};
   if (spec.schedule) status.job = jobStatusOf(state, situation);
-  if (state.phase == Phase::kBackoff)
+  status.crash_loop = state.retries_slowly && !state.atRest();
+  status.is_late = state.attempt.is_late && state.phase == Phase::kStarting;
+  status.is_requested = state.start_request.has_value();
+  status.has_old_defaults = !spec.unset;
+  if (state.phase == Phase::kBackoff || status.is_late)
     status.note = redact(state.attempt.problem, situation.secrets);
   if (state.phase == Phase::kFailed) status.note = record.failure;
   if (!record.process || state.atRest()) return status;

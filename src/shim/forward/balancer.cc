@@ -5,7 +5,10 @@
 
 namespace cctl::shim {
 
-void Balancer::setReady(const std::vector<protocol::TcpAddress>& addresses) {
+bool Balancer::setReady(const std::vector<protocol::TcpAddress>& addresses) {
+  const bool has_new = std::ranges::any_of(addresses, [&](const protocol::TcpAddress& one) {
+    return !known_.contains(one) || !known_.at(one)->ready;
+  });
   for (const auto& backend : ready_) backend->ready = false;
   ready_.clear();
   for (const protocol::TcpAddress& address : addresses) {
@@ -18,6 +21,7 @@ void Balancer::setReady(const std::vector<protocol::TcpAddress>& addresses) {
     if (!backend->ready) backend->avoid_until.reset();
   std::erase_if(known_,
                 [](const auto& one) { return !one.second->ready && one.second->connections == 0; });
+  return has_new;
 }
 
 std::optional<BackendUse> Balancer::pick(uint64_t since, std::span<const Backend* const> dialing,

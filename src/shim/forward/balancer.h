@@ -56,7 +56,8 @@ class Balancer {
   using OnFailure = std::function<void(const protocol::TcpAddress&)>;
   explicit Balancer(OnFailure on_failure = {}) : on_failure_(std::move(on_failure)) {}
 
-  void setReady(const std::vector<protocol::TcpAddress>& addresses);
+  // Returns whether one of them was not ready before.
+  bool setReady(const std::vector<protocol::TcpAddress>& addresses);
   bool hasReady() const { return !ready_.empty(); }
 
   // A point in the order of picks and failures.

@@ -79,7 +79,8 @@ Dialer::Dialer(EventLoop& loop, Balancer& balancer, Fd client, Millis wait, Done
     : loop_(loop),
       balancer_(balancer),
       client_(std::move(client)),
-      deadline_(loop.now() + wait),
+      began_(loop.now()),
+      wait_(wait),
       done_(std::move(done)),
       round_(balancer.mark()) {
   advance();
@@ -92,9 +93,13 @@ void Dialer::onEndpointsChanged() {
   advance();
 }
 
+SteadyTime Dialer::deadline() const {
+  return began_ + (attempts_.empty() ? wait_ : std::max(wait_, kLeastAttempt));
+}
+
 void Dialer::onTimer() {
   const SteadyTime now = loop_.now();
-  if (now >= deadline_) return finish(std::nullopt);
+  if (now >= deadline()) return finish(std::nullopt);
   if (!attempts_.empty() && !std::exchange(attempts_.back().silent, true))
     balancer_.record(*attempts_.back().upstream.backend, DialOutcome::kSilent, now);
   attempts_.remove_if([&](const Attempt& attempt) { return now >= attempt.began + kAttemptLife; });
@@ -117,8 +122,9 @@ void Dialer::onAnswer(Attempts::iterator attempt, uint32_t events) {
 // Starts the next attempt, unless the newest one still has time, and sets the timer.
 void Dialer::advance() {
   if (!attempts_.empty() && !attempts_.back().silent) return;
-  Millis delay = std::chrono::ceil<Millis>(deadline_ - loop_.now());
-  if (dialNext()) {
+  const bool is_dialing = dialNext();
+  Millis delay = std::max(Millis(0), std::chrono::ceil<Millis>(deadline() - loop_.now()));
+  if (is_dialing) {
     delay = std::min(delay, kSilentAfter);
   } else {
     if (balancer_.hasReady())

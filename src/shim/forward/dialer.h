@@ -25,8 +25,9 @@ class Dialer {
   static constexpr Millis kSilentAfter{200};
   // Replaces the kernel's retries, whose pauses would grow to many seconds.
   static constexpr Millis kAttemptLife{2'000};
-  static constexpr size_t kMostAttempts = 4;  // at once
-  static constexpr Millis kFirstPause{25};    // after all endpoints have refused
+  static constexpr Millis kLeastAttempt{1'000};  // also after `wait`
+  static constexpr size_t kMostAttempts = 4;     // at once
+  static constexpr Millis kFirstPause{25};       // after all endpoints have refused
   static constexpr Millis kLongestPause{500};
 
   // Gets no upstream if `wait` has passed, or if the client has reset its connection. It is called
@@ -49,6 +50,7 @@ class Dialer {
   };
   using Attempts = std::list<Attempt>;
 
+  SteadyTime deadline() const;
   void onTimer();
   void onAnswer(Attempts::iterator attempt, uint32_t events);
   void advance();
@@ -59,7 +61,8 @@ class Dialer {
   EventLoop& loop_;
   Balancer& balancer_;
   Fd client_;
-  const SteadyTime deadline_;
+  const SteadyTime began_;
+  const Millis wait_;
   Done done_;
   uint64_t round_;  // backends that have failed since this mark wait for the next round
   Millis pause_ = kFirstPause;

@@ -16,7 +16,8 @@ constexpr Millis kAcceptPause{100};  // while the host has no descriptor or memo
 
 void Route::update(const protocol::RouteMessage& message) {
   link_ = message.link;
-  balancer_.setReady(message.ready);
+  const bool has_new = balancer_.setReady(message.ready);
+  outage_.onEndpoints(balancer_.hasReady(), has_new, link_.wait, shared_.loop.now());
   for (auto& [id, dialer] : waiting_) dialer.onEndpointsChanged();
   if (!open_.empty()) checkTunnels();
 }
@@ -75,8 +76,9 @@ bool Route::accept(Listener& listener) {
     }
     ++shared_.connections;
     const uint64_t id = next_id_++;
+    const Millis left = outage_.onConnection(link_.wait, shared_.loop.now());
     waiting_.try_emplace(
-        id, shared_.loop, balancer_, std::move(client), link_.wait,
+        id, shared_.loop, balancer_, std::move(client), link_.waits_once ? left : link_.wait,
         [this, id, origin = listener.origin](Fd same, std::optional<Upstream> upstream) {
           onDialed(id, std::move(same), origin, std::move(upstream));
         });
@@ -87,6 +89,7 @@ bool Route::accept(Listener& listener) {
 void Route::onDialed(uint64_t id, Fd client, ClientOrigin origin,
                      std::optional<Upstream> upstream) {
   waiting_.erase(id);
+  outage_.onDialed(upstream.has_value(), shared_.loop.now());
   if (!upstream) {
     --shared_.connections;
     return turnAway(client);

@@ -8,6 +8,7 @@
 #include <string>
 
 #include "protocol/forwarder.h"
+#include "shim/forward/outage.h"
 #include "shim/forward/tunnel.h"
 
 namespace cctl::shim {
@@ -71,6 +72,7 @@ class Route {
   RouteResources& shared_;
   protocol::Link link_;
   Balancer balancer_;
+  LinkOutage outage_;
   Listener listener_;
   std::list<Listener> entrances_;
   uint64_t next_id_ = 0;

@@ -21,8 +21,9 @@ Result<void> checkLink(const protocol::Link& link) {
 std::map<int, protocol::Link> mergeLinks(const std::vector<protocol::Link>& links) {
   std::map<int, protocol::Link> merged;
   for (const protocol::Link& link : links) {
-    Millis& wait = merged.try_emplace(link.local_port, link).first->second.wait;
-    wait = std::max(wait, link.wait);
+    protocol::Link& shared = merged.try_emplace(link.local_port, link).first->second;
+    shared.wait = std::max(shared.wait, link.wait);
+    shared.waits_once &= link.waits_once;
   }
   return merged;
 }

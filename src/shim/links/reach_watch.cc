@@ -13,6 +13,8 @@ constexpr Millis kTrialDelay{1'000};
 constexpr Millis kTrialsApart{5'000};
 constexpr Millis kRefreshTime{100};
 constexpr int kFailuresToBlock = 2;
+// A full accept queue is as silent as a firewall, but lets a connection in now and then.
+constexpr int kSilencesToBlock = 20;
 constexpr size_t kMostBlockedListed = 10;
 
 }  // namespace
@@ -45,6 +47,7 @@ class ReachWatch::Trial : public std::enable_shared_from_this<Trial> {
     target.addresses = {to_.address.ip};
     target.port = to_.address.port;
     timer_.reset();
+    silent_at_ = owner_.loop_.now() + target.attempt_timeout;
     attempt_ = ProbeAttempt::begin(
         owner_.loop_, target, [this](Verdict verdict, const std::string& answer) {
           onAnswer(verdict, answer.substr(0, answer.find(" from ")));  // without the address
@@ -64,13 +67,17 @@ class ReachWatch::Trial : public std::enable_shared_from_this<Trial> {
                     hostPort(to_.address.ip, static_cast<uint16_t>(to_.address.port)));
     if (verdict == Verdict::kGood || (may_refuse && answer == std::strerror(ECONNREFUSED))) {
       failures_ = 0;
+      has_accepted_ |= verdict == Verdict::kGood;
       if (when_ == When::kRegularly) tryIn(kTrialsApart);
       if (std::exchange(blocked_, std::nullopt))
         owner_.on_change_(client_, false, "reaches " + endpoint);
       return;
     }
     tryIn(blocked_ ? kTrialsApart : kTrialDelay);
-    if (verdict == Verdict::kUnheard || blocked_ || ++failures_ < kFailuresToBlock) return;
+    const bool may_be_busy = has_accepted_ && owner_.loop_.now() >= silent_at_;
+    if (verdict == Verdict::kUnheard || blocked_ ||
+        ++failures_ < (may_be_busy ? kSilencesToBlock : kFailuresToBlock))
+      return;
     blocked_ = {to_.instance.service.str(), to_.instance.index, to_.host.str(),
                 fmt::format("cannot reach {}: {}", endpoint, answer), owner_.loop_.clock().wall()};
     owner_.on_change_(client_, true, blocked_->text);
@@ -82,7 +89,9 @@ class ReachWatch::Trial : public std::enable_shared_from_this<Trial> {
   const When when_;
   std::set<protocol::TcpAddress> covered_;
   bool is_suspect_ = false;  // a real connection has failed
-  int failures_ = 0;         // in a row
+  bool has_accepted_ = false;
+  SteadyTime silent_at_{};  // when the attempt times out
+  int failures_ = 0;        // in a row
   std::optional<protocol::BlockedEndpoint> blocked_;
   std::unique_ptr<ProbeAttempt> attempt_;
   Timer timer_;

@@ -12,6 +12,7 @@
 #include <set>
 
 #include "base/file.h"
+#include "shim/os/accept_queue.h"
 #include "shim/os/proc.h"
 
 namespace cctl::shim {
@@ -86,6 +87,7 @@ std::optional<TcpSocket> parseLine(std::string_view line) {
   std::from_chars(fields[9].data(), fields[9].data() + fields[9].size(), socket.inode);
   std::from_chars(fields[8].data(), fields[8].data() + fields[8].size(), socket.unanswered);
   socket.unanswered += hex(fields[6]).value_or(0);
+  socket.received = hex(fields[4].substr(fields[4].find(':') + 1)).value_or(0);
   return socket;
 }
 
@@ -238,6 +240,8 @@ std::vector<TcpSocket> parseTcpTable(std::string_view text) {
       const auto [entry, is_new] =
           index_by_ends.emplace(socket->local() + " " + socket->peer(), sockets.size());
       if (is_new) sockets.emplace_back();
+      if (socket->state == TcpState::kListen)  // several share a port with SO_REUSEPORT
+        socket->received += sockets[entry->second].received;
       sockets[entry->second] = std::move(*socket);
     }
     text.remove_prefix(std::min(end + 1, text.size()));
@@ -245,10 +249,10 @@ std::vector<TcpSocket> parseTcpTable(std::string_view text) {
   return sockets;
 }
 
-std::vector<TcpSocket> tcpSockets() {
+std::vector<TcpSocket> tcpSockets(const std::string& directory) {
   std::vector<TcpSocket> all;
-  for (const char* path : {"/proc/net/tcp", "/proc/net/tcp6"}) {
-    const auto text = readFile(path, kMostTable);
+  for (const char* name : {"/tcp", "/tcp6"}) {
+    const auto text = readFile(directory + name, kMostTable);
     if (!text) continue;
     std::vector<TcpSocket> some = parseTcpTable(*text);
     all.insert(all.end(), std::make_move_iterator(some.begin()),
@@ -303,6 +307,14 @@ std::vector<TcpConnection> connectionsToServices(const protocol::ConnectionsRequ
   for (const Running& one : running)
     if (isAsked(request, one)) addConnectionsTo(one, sockets, found);
   return found;
+}
+
+int countQueued(const protocol::ConnectionsRequest& request, const std::vector<Running>& running) {
+  int queued = 0;
+  for (const Running& one : running)
+    if (isAsked(request, one) && !one.own_ports.empty())
+      queued += static_cast<int>(readAcceptQueue(one.program_pid, one.own_ports).waiting.size());
+  return queued;
 }
 
 std::optional<int> acceptorOf(const std::string& client_address, int client_port, int port,

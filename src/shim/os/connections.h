@@ -41,6 +41,7 @@ struct TcpSocket {
   TcpState state = TcpState::kClose;
   uint64_t inode = 0;  // 0: no process has it
   uint64_t unanswered = 0;  // retransmissions and probes since the peer last answered
+  uint64_t received = 0;    // unread bytes; of a listener, the length of its accept queue
 
   std::string local() const;  // "10.0.0.1:80", "[::1]:80"
   std::string peer() const;
@@ -51,7 +52,7 @@ struct TcpSocket {
 // appears once in the result, with its last row.
 std::vector<TcpSocket> parseTcpTable(std::string_view text);
 
-std::vector<TcpSocket> tcpSockets();
+std::vector<TcpSocket> tcpSockets(const std::string& directory = "/proc/net");
 std::vector<protocol::TcpListener> tcpListeners();
 // The inodes of those of `sockets` that the process has open.
 std::set<uint64_t> socketsHeldBy(int pid, const std::vector<TcpSocket>& sockets);
@@ -64,6 +65,10 @@ const Supervisor::Running* serviceOf(int pid, const std::vector<Supervisor::Runn
 // has accepted the connection.
 std::vector<protocol::TcpConnection> connectionsToServices(
     const protocol::ConnectionsRequest& request, const std::vector<Supervisor::Running>& running);
+
+// How many of those wait in an accept queue that would end with the process.
+int countQueued(const protocol::ConnectionsRequest& request,
+                const std::vector<Supervisor::Running>& running);
 
 // Who has accepted the connection of this client to that port here: nobody yet (nullopt), one of
 // these processes, or whoever else (0).

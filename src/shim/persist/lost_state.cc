@@ -10,6 +10,7 @@
 #include "base/file.h"
 #include "model/core/host_paths.h"
 #include "model/core/names.h"
+#include "shim/decide/defaults.h"
 #include "shim/releases/generation_files.h"
 
 namespace cctl::shim {
@@ -56,7 +57,7 @@ std::optional<InstanceRecord> recordOnDisk(const std::string& root,
     if (const auto spec = readGeneration(root, ref, number)) {
       generation.ports = spec->ports;
       generation.sockets = spec->sockets;
-      generation.links = spec->links;
+      generation.links = forwardedLinks(*spec);
     }
     generation.prepared = true;  // a directory is there whole or not at all
     generation.was_ready = number == current;

@@ -4,6 +4,7 @@
 #include <charconv>
 #include <nlohmann/json.hpp>
 #include "protocol/rendered_address.h"
+#include "shim/decide/defaults.h"
 
 namespace cctl::shim {
 namespace {
@@ -32,6 +33,7 @@ void Health::run(HealthChecks checks) {
   probe_problem_.clear();
   readiness_.reset();
   liveness_.reset();
+  default_liveness_.reset();
   memory_.reset();
   watchdog_.reset();
   if (checks == HealthChecks::kNone) return;
@@ -83,12 +85,20 @@ void Health::checkLiveness() {
   if (hasWatchdog()) return armWatchdog(kWatchdogParts);
   auto target = targetOf(spec_.live->probe);
   if (!target) return sink_(on::Note{protocol::EventKind::kUnhealthy, target.error().message});
+  const auto on_change = [this](bool healthy, const std::string& answer) {
+    healthy ? sink_(on::Healthy{answer}) : sink_(on::Unhealthy{answer});
+  };
+  if (isUnset(spec_, kLivenessKey)) {
+    const auto read_queue = [this, port = target->port] {
+      return port == 0 ? AcceptQueue() : readAcceptQueue(tree_.programPid(), {port});
+    };
+    default_liveness_ = std::make_unique<DefaultLiveness>(platform_.loop, std::move(*target),
+                                                          read_queue, on_change);
+    return;
+  }
   target->attempt_timeout = spec_.live->timeout;
   liveness_ = std::make_unique<LivenessProbe>(
-      platform_.loop, std::move(*target), spec_.live->interval, spec_.live->failures,
-      [this](bool healthy, const std::string& answer) {
-        healthy ? sink_(on::Healthy{answer}) : sink_(on::Unhealthy{answer});
-      });
+      platform_.loop, std::move(*target), spec_.live->interval, spec_.live->failures, on_change);
 }
 
 void Health::checkMemory() {

@@ -4,6 +4,7 @@
 #include <map>
 #include <memory>
 
+#include "shim/supervise/default_liveness.h"
 #include "shim/supervise/memory_watch.h"
 #include "shim/supervise/platform.h"
 
@@ -42,6 +43,7 @@ class Health {
   std::string probe_problem_;  // why the readiness probe cannot run
   std::unique_ptr<ReadinessProbe> readiness_;
   std::unique_ptr<LivenessProbe> liveness_;
+  std::unique_ptr<DefaultLiveness> default_liveness_;
   std::unique_ptr<MemoryWatch> memory_;
   Timer watchdog_;
 };

@@ -1,5 +1,6 @@
 #include "shim/supervise/renderings.h"
 
+#include "shim/decide/defaults.h"
 #include "shim/decide/redaction.h"
 #include "shim/decide/reports.h"
 #include "shim/releases/generation_files.h"
@@ -109,7 +110,7 @@ Result<GenerationRecord*> Renderings::writeAllocated(const protocol::PrepareRequ
     return fail(Code::kBadInput, "generation {} of {} was allocated other ports", spec.generation,
                 instanceName(ref));
   CCTL_CHECK(storage_.writeFiles(spec));
-  generation->links = spec.links;
+  generation->links = forwardedLinks(spec);
   storage_.touch();
   return generation;
 }

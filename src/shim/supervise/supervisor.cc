@@ -404,12 +404,22 @@ std::optional<bool> Supervisor::isReady(const InstanceRef& ref,
   return ready;
 }
 
+static std::set<int> ownPortsOf(const protocol::GenerationSpec& spec) {
+  std::set<int> ports;
+  for (const auto& [name, number] : spec.ports)
+    if (spec.container && spec.container->inside_ports.contains(name))
+      ports.insert(spec.container->inside_ports.at(name));
+    else if (std::ranges::count(spec.sockets, name) == 0)
+      ports.insert(number);
+  return ports;
+}
+
 std::vector<Supervisor::Running> Supervisor::running() const {
   std::vector<Running> found;
   for (const Generation* one : generations_->all())
     if (const protocol::GenerationSpec& spec = one->spec(); one->hasProcess())
       found.push_back({one->id().ref, spec.version, one->record().process->pid, spec.generation,
-                       spec.ports, spec.sockets, one->tree().programPid()});
+                       spec.ports, spec.sockets, one->tree().programPid(), ownPortsOf(spec)});
   return found;
 }
 

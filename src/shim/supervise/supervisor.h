@@ -5,6 +5,7 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -95,6 +96,7 @@ class Supervisor {
     std::map<std::string, int> ports;
     std::vector<std::string> sockets;  // those of the ports that all generations share
     int program_pid = 0;               // see ProcessTree::programPid()
+    std::set<int> own_ports{};         // those that it binds itself, as its network has them
   };
   std::vector<Running> running() const;
 

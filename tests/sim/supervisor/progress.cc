@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "shim/decide/defaults.h"
 #include "sim/supervisor/machine.h"
 
 namespace cctl::shim::sim {
@@ -57,7 +58,8 @@ bool Progress::mayRest(const GenerationId& id) const {
   if (record->failure.empty())
     return spec.restart.when != RestartWhen::kAlways && ended_cleanly_.contains(id);
   return spec.restart.when == RestartWhen::kNever ||
-         (record->failure.starts_with("crash loop") && attempts_.at(id) > spec.restart.limit_count);
+         (record->failure.starts_with("crash loop") && !isUnset(spec, kRestartLimitKey) &&
+          attempts_.at(id) > spec.restart.limit_count);
 }
 
 std::optional<Violation> Progress::findStalled(WallTime since) {

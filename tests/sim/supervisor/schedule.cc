@@ -3,6 +3,7 @@
 #include <array>
 #include <csignal>
 
+#include "model/config/unset_keys.h"
 #include "shim/supervise/backups.h"
 #include "shim/supervise/supervisor.h"
 #include "sim/supervisor/fake_backups.h"
@@ -42,6 +43,7 @@ protocol::GenerationSpec randomSpec(Machine& machine, const GenerationId& id) {
   spec.reload = command;
   spec.restart.backoff_max = Millis(1'000);
   spec.restart.limit_count = 4;
+  if (id.generation % 2 == 0) spec.unset = {kRestartLimitKey};
   if (machine.oneIn(3)) spec.restart.when = static_cast<protocol::RestartWhen>(machine.below(3));
   protocol::Probe exec;
   exec.kind = ProbeKind::kExec;

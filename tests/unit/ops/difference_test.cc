@@ -31,6 +31,16 @@ TEST_CASE("the number of a generation and the digest of its spec are no differen
   CHECK(ops::differenceOf(before, after).empty());
 }
 
+TEST_CASE("new defaults restart nothing, but writing an old value takes effect") {
+  GenerationSpec running = specOf("1"), fresh = specOf("1");
+  fresh.unset = {"restart.limit"};
+  CHECK(ops::differenceOf(running, fresh).empty());
+  running.unset = fresh.unset;
+  fresh.unset->clear();
+  CHECK_FALSE(ops::differenceOf(running, fresh).empty());
+  CHECK_FALSE(ops::differenceOf(running, fresh).config_only);
+}
+
 TEST_CASE("the default start timeout of an image is no difference, but a chosen one is") {
   GenerationSpec running = specOf("1");
   running.container.emplace();

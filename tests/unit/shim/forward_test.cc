@@ -142,7 +142,7 @@ struct Bench {
     route.listenOn(Fd(::dup(front.socket.get())));
     publish(std::move(ready));
   }
-  void publish(std::vector<TcpAddress> ready) { route.update({{}, std::move(ready)}); }
+  void publish(std::vector<TcpAddress> ready) { route.update({link, std::move(ready)}); }
   void pass(Millis time) {
     clock.advance(time);
     loop.turn(0ms);
@@ -166,6 +166,7 @@ struct Bench {
     return bytes.substr(0, static_cast<size_t>(got));
   }
 
+  protocol::Link link;
   ManualClock clock;
   EventLoop loop{clock};
   std::array<char, 4096> scratch{};
@@ -296,6 +297,39 @@ TEST_CASE("route: a connection waits until an endpoint is published and accepts"
   bench.pass(Dialer::kLongestPause);
   CHECK(bench.next(bench.acceptAt(server)) == "early");
   CHECK(bench.route.counts().failed == 0);
+}
+
+TEST_CASE("route: by default, connections wait once for each outage") {
+  const Server server;
+  Bench bench({});
+  bench.link.waits_once = true;
+  SUBCASE("no endpoint is published") { bench.publish({}); }
+  SUBCASE("the endpoint refuses") { bench.publish({server.address}); }
+  const Fd first = bench.connect();
+  bench.pass(20s);
+  const Fd second = bench.connect();
+  bench.pass(10s);
+  CHECK(bench.next(first) == "RST");
+  CHECK(bench.next(second) == "RST");
+  CHECK(bench.next(bench.connect()) == "RST");
+
+  server.listen();
+  bench.publish({server.address});
+  const Fd served = bench.connect();
+  CHECK(bench.acceptAt(server));
+  bench.publish({});
+  const Fd waiting = bench.connect();
+  bench.pass(29s);
+  CHECK(bench.route.counts().waiting == 1);
+}
+
+TEST_CASE("outage: a failure of long ago does not shorten the wait for a published endpoint") {
+  LinkOutage outage;
+  outage.onEndpoints(true, true, 30s, kNow);
+  CHECK(outage.onConnection(30s, kNow) == 30s);
+  outage.onDialed(false, kNow + 30s);
+  CHECK(outage.onConnection(30s, kNow + 40s) == 0s);
+  CHECK(outage.onConnection(30s, kNow + 1h) == 30s);
 }
 
 TEST_CASE("route: connections are reset after `wait`, and beyond the limit at once") {

@@ -9,6 +9,7 @@
 #include <set>
 
 #include "shim/decide/recovery.h"
+#include "shim/decide/status.h"
 #include "shim/os/oom_kill.h"
 
 namespace cctl::shim {
@@ -32,6 +33,16 @@ struct Stepper {
   int count() const {
     return static_cast<int>(std::ranges::count_if(
         last.actions, [](const auto& one) { return std::holds_alternative<Action>(one); }));
+  }
+  protocol::InstanceStatus status() const {
+    return statusOf(last.state,
+                    {*spec, spec->secrets, last.record, last.job, clock.steady(), clock.wall()});
+  }
+  int alerts(protocol::AlertKind kind) const {
+    return static_cast<int>(std::ranges::count_if(last.actions, [&](const auto& one) {
+      return std::holds_alternative<act::Journal>(one) &&
+             std::get<act::Journal>(one).event.alert == kind;
+    }));
   }
   Phase phase() const { return last.state.phase; }
 
@@ -123,7 +134,8 @@ void sendAndCheck(Stepper& one, const LifecycleEvent& event) {
 }
 
 TEST_CASE("lifecycle: in every phase, each request gets one answer and each wait has a deadline") {
-  std::vector<protocol::GenerationSpec> specs(3);
+  std::vector<protocol::GenerationSpec> specs(4);
+  specs[3].unset = std::vector<std::string>{"health.start_timeout", "restart.limit"};
   specs[0].pre_start = protocol::TimedCommand{{"hook"}};
   specs[1].restart.when = protocol::RestartWhen::kNever;
   specs[2].schedule = {.cron = "* * * * * *", .timeout = Millis(5'000)};
@@ -175,6 +187,38 @@ TEST_CASE("lifecycle: what follows the end of a ready process") {
     one.clock.advance(Backoff::kStable);
     crash_loop();
     CHECK(one.phase() == Phase::kFailed);
+  }
+  SUBCASE("by default, a crash loop alerts once and is retried until the process is stable") {
+    spec.unset = {"restart.limit"};
+    int alerts = 0;
+    for (int i = 0; i < 50; ++i) {
+      one.sendAll({on::MainEnded{}, on::Exited{exitWith(1)}});
+      alerts += one.alerts(protocol::AlertKind::kCrashLoop);
+      CHECK(one.status().keepsFailing() == (i >= 2));
+      one.sendAll({on::Deadline{}, on::Prepared{}, on::Spawned{kSomeProcess}, on::Healthy{}});
+      REQUIRE(one.phase() == Phase::kReady);
+    }
+    CHECK(alerts == 1);
+    one.send(on::Deadline{});
+    CHECK_FALSE(one.status().crash_loop);
+    one.sendAll({on::MainEnded{}, on::Exited{exitWith(1)}});
+    CHECK(one.phase() == Phase::kPreparing);
+  }
+  SUBCASE("by default, a slow recovery alerts once and may finish, but not a slow first start") {
+    spec.unset = {"health.start_timeout"};
+    one.sendAll(
+        {on::MainEnded{}, on::Exited{exitWith(1)}, on::Prepared{}, on::Spawned{kSomeProcess}});
+    for (const int alerts : {1, 0}) {
+      one.sendAll({on::Deadline{}, on::NotReady{"refused"}});
+      CHECK(one.alerts(protocol::AlertKind::kUnhealthy) == alerts);
+      CHECK(one.status().is_late);
+    }
+    one.send(on::Healthy{});
+    CHECK(one.phase() == Phase::kReady);
+    Stepper first(spec);
+    first.sendAll(
+        {on::Start{}, on::Prepared{}, on::Spawned{kSomeProcess}, on::Deadline{}, on::NotReady{}});
+    CHECK(first.phase() == Phase::kStopping);
   }
   SUBCASE("an out-of-memory kill is named") {
     ProcessExit exit = exitWith(137);

@@ -7,6 +7,8 @@
 #include <unistd.h>
 
 #include "base/fd.h"
+#include "shim/links/reach_watch.h"
+#include "shim/supervise/default_liveness.h"
 
 using namespace cctl;
 using namespace cctl::shim;
@@ -177,4 +179,49 @@ TEST_CASE("a check that cannot be begun says nothing of the service, one that fa
   while (!verdict) loop.turn(Millis(1000));
   ::setrlimit(RLIMIT_NOFILE, &before);
   CHECK(*verdict == expected);
+}
+
+TEST_CASE("default liveness: a silent server is unhealthy unless it works off its accept queue") {
+  for (const bool is_busy : {false, true}) {
+    const Listener listener;
+    ManualClock clock;
+    EventLoop loop(clock);
+    uint64_t inode = 0;
+    const auto read_queue = [&] { return AcceptQueue{5, {}, {is_busy ? ++inode : inode}}; };
+    bool is_healthy = true;
+    const DefaultLiveness liveness(loop, targetAt(listener, protocol::ProbeKind::kHttp), read_queue,
+                                   [&](bool healthy, const std::string&) { is_healthy = healthy; });
+    for (int second = 1; second <= 300; ++second) {
+      clock.advance(Millis(1'000));
+      loop.turn(Millis(0));
+      if (second < 35 || second > 40) REQUIRE(is_healthy == (is_busy || second < 35));
+    }
+  }
+}
+
+TEST_CASE("an accept queue that only grows, or that is empty, shows no work") {
+  const AcceptQueue before{2, {"a", "b"}, {7}};
+  CHECK_FALSE(isWorkingOff(before, {6, {"c", "d", "e", "f"}, {7}}));
+  CHECK_FALSE(isWorkingOff(before, {0, {}, {7, 8, 9}}));
+  CHECK(isWorkingOff(before, {3, {"d", "e", "f"}, {8}}));
+  CHECK(isWorkingOff({90, {"a"}, {}}, {80, {"b"}, {}}));
+}
+
+TEST_CASE("an endpoint whose accept queue has filled is not blocked at once") {
+  const Listener listener;
+  REQUIRE(::listen(listener.socket.get(), 0) == 0);
+  ManualClock clock;
+  EventLoop loop(clock);
+  ReachWatch reach(loop, [](const std::string&, bool, const std::string&) {});
+  const auto trials =
+      reach.watch("web", {{{}, {}, {"127.0.0.1", listener.port}}}, ReachWatch::When::kRegularly);
+  const auto blocked_after = [&](int seconds) {
+    for (int tenths = 0; tenths < 10 * seconds; ++tenths) {
+      clock.advance(Millis(100));
+      loop.turn(Millis(0));
+    }
+    return !reach.blocked("web").empty();
+  };
+  CHECK_FALSE(blocked_after(45));
+  CHECK(blocked_after(45));
 }

@@ -1,0 +1,53 @@
+#include "shim/supervise/default_liveness.h"
+
+#include <algorithm>
+
+namespace cctl::shim {
+namespace {
+
+constexpr Millis kReadQueueEvery{2'000};
+
+}  // namespace
+
+DefaultLiveness::DefaultLiveness(EventLoop& loop, ProbeTarget target, ReadQueue read_queue,
+                                 LivenessProbe::OnChange on_change)
+    : loop_(loop),
+      target_(std::move(target)),
+      read_queue_(std::move(read_queue)),
+      on_change_(std::move(on_change)) {
+  timer_ = loop_.after(kInterval, [this] { attempt(); });
+}
+
+void DefaultLiveness::attempt() {
+  begun_ = loop_.now();
+  queue_.reset();
+  has_worked_ = false;
+  target_.attempt_timeout = kInterval * std::max(1, kFailures - failed_);
+  attempt_ = ProbeAttempt::begin(
+      loop_, target_,
+      [this](Verdict verdict, const std::string& answer) { onAnswer(verdict, answer); });
+  watchQueue();
+}
+
+void DefaultLiveness::watchQueue() {
+  timer_ = loop_.after(kReadQueueEvery, [this] {
+    AcceptQueue now = read_queue_();
+    has_worked_ = queue_ && isWorkingOff(*queue_, now);
+    queue_ = std::move(now);
+    if (!has_worked_) watchQueue();
+  });
+}
+
+void DefaultLiveness::onAnswer(Verdict verdict, const std::string& answer) {
+  const auto took = std::chrono::ceil<Millis>(loop_.now() - begun_);
+  const bool was_failing = failed_ >= kFailures;
+  if (verdict == Verdict::kGood)
+    failed_ = 0;
+  else if (verdict == Verdict::kBad && !has_worked_)
+    failed_ = std::min(kFailures, failed_ + std::max(1, static_cast<int>(took / kInterval)));
+  timer_ = loop_.after(std::max(Millis(0), kInterval - took), [this] { attempt(); });
+  const LivenessProbe::OnChange on_change = on_change_;
+  if (was_failing != (failed_ >= kFailures)) on_change(was_failing, answer);
+}
+
+}  // namespace cctl::shim

@@ -1,0 +1,37 @@
+// The liveness check of a manifest that sets none of its numbers. Slow is not dead: a late answer
+// counts, and so does a server that is working off its accept queue.
+#pragma once
+
+#include "shim/os/accept_queue.h"
+#include "shim/supervise/probe.h"
+
+namespace cctl::shim {
+
+class DefaultLiveness {
+ public:
+  static constexpr Millis kInterval{5'000};
+  static constexpr int kFailures = 6;  // each interval without an answer is one
+
+  using ReadQueue = std::function<AcceptQueue()>;
+  // `loop` must outlive it. `on_change` may destroy it.
+  DefaultLiveness(EventLoop& loop, ProbeTarget target, ReadQueue read_queue,
+                  LivenessProbe::OnChange on_change);
+
+ private:
+  void attempt();
+  void watchQueue();
+  void onAnswer(Verdict verdict, const std::string& answer);
+
+  EventLoop& loop_;
+  ProbeTarget target_;
+  const ReadQueue read_queue_;
+  const LivenessProbe::OnChange on_change_;
+  std::unique_ptr<ProbeAttempt> attempt_;
+  SteadyTime begun_{};
+  Timer timer_;
+  int failed_ = 0;                    // in a row
+  std::optional<AcceptQueue> queue_;  // at the last look during this attempt
+  bool has_worked_ = false;           // during this attempt
+};
+
+}  // namespace cctl::shim
