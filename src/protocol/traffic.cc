@@ -16,10 +16,11 @@ CCTL_DESCRIBE(RouteTraffic) {
   v("route", m.route), v("service", m.service), v("total", m.total), v("rate", m.rate);
   v.maybe("recent", m.recent), v.maybe("busy_for", m.busy_for),
       v.maybe("may_be_busy", m.may_be_busy);
+  v.maybe("failing_for", m.failing_for), v.maybe("unusable_for", m.unusable_for);
 }
 CCTL_DESCRIBE(ServerTraffic) {
   v("service", m.service), v("address", m.address), v("total", m.total);
-  v.maybe("recent", m.recent);
+  v.maybe("recent", m.recent), v.maybe("hanging_for", m.hanging_for);
 }
 CCTL_DESCRIBE(TrafficPoint) { v("at", m.at), v("rate", m.rate); }
 CCTL_DESCRIBE(TrafficRequest) {
@@ -70,11 +71,13 @@ TrafficReply sumTraffic(const std::vector<TrafficReply>& replies) {
       addRecent(sum->second.recent, one.recent);
       sum->second.busy_for = std::max(sum->second.busy_for, one.busy_for);
       sum->second.may_be_busy |= one.may_be_busy;
+      sum->second.failing_for = std::max(sum->second.failing_for, one.failing_for);
     }
     for (const ServerTraffic& one : reply.servers) {
       const auto [sum, is_new] = servers.try_emplace(one.address + " " + one.service, one);
       if (is_new) continue;
       sum->second.total += one.total;
+      sum->second.hanging_for = std::max(sum->second.hanging_for, one.hanging_for);
       addRecent(sum->second.recent, one.recent);
     }
     for (const TrafficPoint& point : reply.history) history[point.at].add(point.rate);

@@ -46,6 +46,8 @@ struct RouteTraffic {
   RecentAnswers recent{};
   Millis busy_for{0};        // instances have answered in every 5 seconds of this time, up to now
   bool may_be_busy = false;  // the shim has just started; ask again
+  Millis failing_for{0};     // many requests have failed for this time, up to now
+  Millis unusable_for{0};    // the proxy has had no instance that passes its checks or answers
 };
 
 // The answers of one endpoint.
@@ -54,6 +56,7 @@ struct ServerTraffic {
   std::string address;  // ADDRESS:PORT, without brackets; empty for a sum
   Answers total{};      // starts again with the shim
   RecentAnswers recent{};
+  Millis hanging_for{0};  // it has answered nothing for this time, while its peers have
   bool operator==(const ServerTraffic&) const = default;
 };
 

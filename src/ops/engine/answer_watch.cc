@@ -117,14 +117,19 @@ Result<void> AnswerWatch::judge(Progress& progress) {
     verdict = verdict_now();
   }
   const AnswerEvidence evidence = tally_.evidence();
-  const std::string shares = sharesText(evidence.fresh, evidence.old);
+  const bool hangs = verdict == AnswerVerdict::kHangs;
+  const bool is_worse = hangs || verdict == AnswerVerdict::kWorse;
+  const std::string shares =
+      hangs ? fmt::format("a new instance has answered no request for {}, while the others answer",
+                          humanDuration(evidence.hanging_for))
+            : sharesText(evidence.fresh, evidence.old);
   if (evidence.fresh.total > 0) progress.results.shares = shares;
   const std::string& service = run_.service().str();
   const std::string advice = fmt::format("see 'clusterctl logs {}'", service);
-  if (verdict == AnswerVerdict::kWorse && !run_.manifest().stateful)
+  if (is_worse && !run_.manifest().stateful)
     return fail(Code::kFailed, "{}: {}; {}", service, shares, advice);
   const std::string_view why_not =
-      verdict == AnswerVerdict::kWorse          ? "It may have changed its data"
+      is_worse                                  ? "It may have changed its data"
       : verdict == AnswerVerdict::kUnavailable  ? "A 503 may mean maintenance"
       : hasManyErrors(evidence) && !has_warned_ ? "That is no clear evidence against this version"
                                                 : "";

@@ -41,8 +41,28 @@ struct RouteErrors {
   bool follows_deploy = false;  // its last change is a deploy of the last hour
   std::optional<WallTime> since{};
   bool follows_restore = false;  // of a dependency, since its own last deploy
+  Millis failing_for{0};
+  bool precedes_change = false;  // the errors began before its last change
   bool operator==(const RouteErrors&) const = default;
 };
+
+// An endpoint that fails or hangs while its peers answer.
+struct Outlier {
+  std::string service;
+  std::string address;  // as in ServerTraffic
+  std::string text;
+  bool is_certain = true;  // false: it may only have a few slow requests
+  bool operator==(const Outlier&) const = default;
+};
+
+// The routes of one service for which one proxy can use no instance.
+struct DeadRoutes {
+  std::string service;
+  std::string proxy;
+  std::vector<std::string> routes{};
+  bool operator==(const DeadRoutes&) const = default;
+};
+inline constexpr Millis kRouteDeadAfter{10'000};
 
 struct IngressReport {
   std::vector<RouteStatus> routes{};  // by URL
@@ -51,6 +71,8 @@ struct IngressReport {
   // See route_errors.h.
   std::map<std::string, RouteErrors> errors{};     // by service
   std::vector<protocol::ServerTraffic> servers{};  // only while a canary waits
+  std::vector<Outlier> outliers{};
+  std::vector<DeadRoutes> dead{};
   bool operator==(const IngressReport&) const = default;
 };
 IngressReport reportIngress(const IngressRecord& record, bool has_leader, WallTime now);

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "ops/core/proxy_counts.h"
+#include "ops/ingress/outliers.h"
 #include "ops/plan/answer_verdict.h"
 #include "ops/plan/restore_advice.h"
 #include "ops/state/history.h"
@@ -80,6 +81,9 @@ void addLastChange(Operation& operation, const ServiceName& service, RouteErrors
                              humanDuration(age));
   const Ending ending = last->end.ending;
   if (ending != Ending::kDone) errors.text += fmt::format(" ({})", endingName(ending));
+  errors.precedes_change = !change.to.empty() && errors.failing_for > Millis(0) &&
+                           operation.runtime().wall() - errors.failing_for < change.began;
+  if (errors.precedes_change) errors.text += ", after the errors had begun";
   errors.follows_deploy = change.isDeploy() && ending != Ending::kRolledBack &&
                           ending != Ending::kFailed && age < kRecentDeploy;
 }
@@ -99,6 +103,7 @@ std::map<std::string, RouteErrors> findRouteErrors(const protocol::TrafficReply&
                                errors.text.empty() ? "" : "; ", failed, total, route.route,
                                formatDuration(protocol::kAnswerWindows[*window]));
     errors.critical |= 2 * failed > total;
+    errors.failing_for = std::max(errors.failing_for, route.failing_for);
   }
   std::map<std::string, protocol::RecentAnswers> by_service;
   for (const protocol::ServerTraffic& server : traffic.servers)
@@ -113,11 +118,28 @@ std::map<std::string, RouteErrors> findRouteErrors(const protocol::TrafficReply&
   return found;
 }
 
+void judgeTraffic(const std::map<HostName, protocol::TrafficReply>& replies,
+                  IngressReport& report) {
+  std::vector<protocol::TrafficReply> all;
+  report.dead.clear();
+  for (const auto& [proxy, reply] : replies) {
+    all.push_back(reply);
+    std::map<std::string, std::vector<std::string>> dead;  // by service
+    for (const protocol::RouteTraffic& route : reply.routes)
+      if (route.unusable_for >= kRouteDeadAfter) dead[route.service].push_back(route.route);
+    for (auto& [service, routes] : dead)
+      report.dead.push_back({service, proxy.str(), std::move(routes)});
+  }
+  protocol::TrafficReply traffic = protocol::sumTraffic(all);
+  report.errors = findRouteErrors(traffic);
+  report.outliers = findOutliers(traffic.servers);
+  report.servers = std::move(traffic.servers);
+}
+
 void observeRouteErrors(Operation& operation, const std::vector<HostName>& proxies,
                         bool canary_waits, IngressReport& report) {
-  protocol::TrafficReply traffic = totalTraffic(operation, proxies, {.servers = canary_waits});
-  report.errors = findRouteErrors(traffic);
-  if (canary_waits) report.servers = std::move(traffic.servers);
+  judgeTraffic(askProxies(operation, proxies, {.servers = true}), report);
+  if (!canary_waits) report.servers.clear();
   for (auto& [service, errors] : report.errors)
     addLastChange(operation, ServiceName(service), errors);
 }

@@ -9,7 +9,10 @@ namespace cctl::ops {
 // Pure. By service; the texts do not name the last change.
 std::map<std::string, RouteErrors> findRouteErrors(const protocol::TrafficReply& traffic);
 
-// Sets `errors` and `servers` from the counts of these proxies.
+// Pure. Sets `errors`, `outliers`, `dead` and `servers` from the reply of each proxy.
+void judgeTraffic(const std::map<HostName, protocol::TrafficReply>& replies, IngressReport& report);
+
+// Asks these proxies for that, and names the last change of each service with errors.
 void observeRouteErrors(Operation& operation, const std::vector<HostName>& proxies,
                         bool canary_waits, IngressReport& report);
 

@@ -1,20 +1,22 @@
 #include "ops/plan/answer_verdict.h"
 
 #include <algorithm>
-#include <cmath>
+
+#include "protocol/peer_comparison.h"
 
 namespace cctl::ops {
 namespace {
 
 using protocol::Answers;
+using protocol::errorShare;
+using protocol::kLastingErrorPercent;
+using protocol::kLeastAnswers;
 
 constexpr int kDefaultErrorPercent = 50;
-constexpr int kLastingErrorPercent = 25;  // the default for errors that last through the whole wait
-constexpr uint64_t kNoteworthyErrors = 10;
 constexpr Millis kDefaultAnswerWait{10'000};
-constexpr uint64_t kLeastAnswers = 20;
-// Of the G-test. Chance exceeds it once in several million comparisons.
-constexpr double kClearDifference = 26;
+constexpr Millis kLongestAnswerWait{30'000};  // while the new instances have had no good answer
+// Longer than a proxy sets an instance aside, so that it has had a second chance.
+constexpr Millis kHangsForGood{45'000};
 // The rate is an estimate, so a rollout also waits if it expects a few answers too few.
 constexpr double kHopefulShare = 0.7;
 constexpr Millis kShortestRateSpan{500};
@@ -22,52 +24,24 @@ constexpr Millis kShortestRateSpan{500};
 double asNumber(uint64_t count) { return static_cast<double>(count); }
 double secondsOf(Millis time) { return std::chrono::duration<double>(time).count(); }
 
-Answers minus(const Answers& all, const Answers& part) {
-  const auto rest = [](uint64_t a, uint64_t b) { return a - std::min(a, b); };
-  return {rest(all.total, part.total), rest(all.errors, part.errors),
-          rest(all.unavailable, part.unavailable), rest(all.succeeded, part.succeeded)};
+bool isWorse(const AnswerEvidence& evidence, double limit) {
+  Answers fresh = evidence.fresh;
+  fresh.total = std::max(fresh.total, evidence.fair_total);
+  return protocol::compareWithPeers({.own = fresh,
+                                     .beside = evidence.beside,
+                                     .before = evidence.latest,
+                                     .usual = evidence.old},
+                                    limit) == protocol::Standing::kFails;
 }
 
-double shareOf(const Answers& answers) {
-  return answers.total == 0 ? 0 : std::min(1.0, asNumber(answers.errors) / asNumber(answers.total));
-}
-
-// Never 0 or 1, which no number of answers proves.
-double likelyShareOf(const Answers& answers) {
-  return (shareOf(answers) * asNumber(answers.total) + 1) / (asNumber(answers.total) + 2);
-}
-
-double logLikelihood(const Answers& answers, double share) {
-  const double errors = shareOf(answers) * asNumber(answers.total);
-  const double others = asNumber(answers.total) - errors;
-  return (errors > 0 ? errors * std::log(share) : 0) +
-         (others > 0 ? others * std::log1p(-share) : 0);
-}
-
-bool differClearly(const Answers& a, const Answers& b) {
-  Answers both = a;
-  both += b;
-  return 2 * (logLikelihood(a, shareOf(a)) + logLikelihood(b, shareOf(b)) -
-              logLikelihood(both, shareOf(both))) >=
-         kClearDifference;
-}
-
-// Whether this part of the old answers is more like the new ones than like the other old ones.
-bool sharesFailure(const Answers& part, const AnswerEvidence& evidence) {
-  const Answers others = minus(evidence.old, part);
-  return part.total > 0 && others.total >= kLeastAnswers &&
-         logLikelihood(part, likelyShareOf(evidence.fresh)) >
-             logLikelihood(part, likelyShareOf(others));
-}
-
-// Requests in progress count as good here, because errors often come sooner than answers.
-bool isWorse(AnswerEvidence evidence, double limit) {
-  if (evidence.fresh.total < kLeastAnswers) return false;
-  evidence.fresh.total = std::max(evidence.fresh.total, evidence.fair_total);
-  const double share = shareOf(evidence.fresh);
-  return share > limit && share >= shareOf(evidence.old) + limit / 2 &&
-         differClearly(evidence.fresh, evidence.old) && !sharesFailure(evidence.latest, evidence) &&
-         !sharesFailure(evidence.beside, evidence);
+// A quiet site needs longer to show enough errors. A few good answers rule those out.
+bool mayAllFail(const AnswerEvidence& evidence, Millis waited) {
+  const Answers& fresh = evidence.fresh;
+  const Millis left = kLongestAnswerWait - waited;
+  return left > Millis(0) && fresh.succeeded == 0 && fresh.errors < kLeastAnswers &&
+         (fresh.total > 0 || waited < kDefaultAnswerWait) &&
+         100 * errorShare(evidence.old) < kLastingErrorPercent &&
+         asNumber(fresh.total) + evidence.rate * secondsOf(left) >= protocol::kLeastErrors;
 }
 
 AnswerEvidence withoutUnavailable(AnswerEvidence evidence) {
@@ -85,7 +59,7 @@ Answers newestOf(const protocol::RecentAnswers& recent, uint64_t enough) {
 
 std::string shareText(const Answers& answers, std::string_view noun) {
   return fmt::format("{} of {}{} ({:.3g}%)", std::min(answers.errors, answers.total), answers.total,
-                     noun, 100 * shareOf(answers));
+                     noun, 100 * errorShare(answers));
 }
 
 }  // namespace
@@ -99,27 +73,30 @@ AnswerVerdict judgeAnswers(const AnswerEvidence& evidence, const ErrorLimit& lim
       left > Millis(0) ? limit.percent.value_or(kDefaultErrorPercent) / 100.0 : lasting;
   if (isWorse(limit.percent ? evidence : withoutUnavailable(evidence), most)) return kWorse;
   if (2 * fresh.unavailable >= fresh.errors && isWorse(evidence, most)) return kUnavailable;
+  if (evidence.hanging_for > Millis(0))
+    return evidence.hanging_for < kHangsForGood ? kWait : kHangs;
 
   // Requests in progress count as failed here, because they may never get an answer.
   const double doubtful =
-      shareOf({fresh.total, fresh.total - std::min(fresh.total, fresh.succeeded)});
+      errorShare({fresh.total, fresh.total - std::min(fresh.total, fresh.succeeded)});
   const double enough =
       limit.percent ? std::max(asNumber(kLeastAnswers), 10 / most) : asNumber(kLeastAnswers);
-  const bool is_like_old = doubtful < shareOf(evidence.old) + lasting / 2;
+  const bool is_like_old = doubtful < errorShare(evidence.old) + lasting / 2;
   const bool is_below_limit = asNumber(fresh.total) >= 10 * enough && doubtful <= lasting;
   if (asNumber(fresh.total) >= enough && (is_like_old || is_below_limit) &&
       (!limit.time || left <= Millis(0)))
     return kGood;
   const double expected = asNumber(fresh.total) + evidence.rate * secondsOf(left);
-  const bool can_decide = evidence.old.total > 0 && expected >= kHopefulShare * kLeastAnswers;
-  return left > Millis(0) && can_decide ? kWait : kUnknown;
+  const bool can_decide = (left > Millis(0) && expected >= kHopefulShare * kLeastAnswers) ||
+                          ((!limit.time || left > Millis(0)) && mayAllFail(evidence, waited));
+  return evidence.old.total > 0 && can_decide ? kWait : kUnknown;
 }
 
 bool hasManyErrors(const AnswerEvidence& evidence) {
-  const double share = shareOf(evidence.fresh);
-  return evidence.fresh.errors >= kNoteworthyErrors &&
+  const double share = errorShare(evidence.fresh);
+  return evidence.fresh.errors >= protocol::kLeastErrors &&
          (100 * share > kDefaultErrorPercent ||
-          (share > shareOf(evidence.old) && differClearly(evidence.fresh, evidence.old)));
+          (share > errorShare(evidence.old) && differClearly(evidence.fresh, evidence.old)));
 }
 
 std::string sharesText(const Answers& fresh, const Answers& old) {
@@ -137,37 +114,46 @@ void AnswerTally::take(const Counts& counts, Millis now) {
   const bool is_first = !began_;
   began_ = began_.value_or(now);
   elapsed_ = now - *began_;
+  const size_t index = old_since_.size();
   Answers& old = old_since_.emplace_back();
+  const uint64_t errors_before = fresh_since_.errors;
+  hanging_for_ = Millis(0);
   for (const auto& [proxy, servers] : counts) {
     const auto [known, is_new] = totals_.try_emplace(proxy);
     if (is_first) takePast(servers);
     for (const protocol::ServerTraffic& server : servers) {
       const Answers before = std::exchange(known->second[server.address], server.total);
+      if (fresh_.contains(server.address))
+        hanging_for_ = std::max(hanging_for_, server.hanging_for);
       if (is_new || suspended_.contains(server.address)) continue;
       const Answers added =
-          server.total.total < before.total ? server.total : minus(server.total, before);
+          server.total.total < before.total ? server.total : answersWithout(server.total, before);
       (fresh_.contains(server.address) ? fresh_since_ : old) += added;
       fair_since_ += asNumber(added.total) * share_;
     }
   }
+  if (fresh_since_.errors > errors_before)
+    failed_in_ = {failed_in_ ? failed_in_->first : index, index};
 }
 
 void AnswerTally::open(const Addresses& addresses, double share) {
   fresh_.insert(addresses.begin(), addresses.end());
   suspended_.clear();
-  opened_at_ = old_since_.size();
   share_ = share;
   if (first_share_ == 0) first_share_ = share;
 }
 
 AnswerEvidence AnswerTally::evidence() const {
-  AnswerEvidence evidence{.fresh = newestOf(fresh_past_, kLeastAnswers)};
+  AnswerEvidence evidence{.fresh = newestOf(fresh_past_, kLeastAnswers),
+                          .hanging_for = hanging_for_};
+  const Answers fresh_past = evidence.fresh;
   evidence.fresh += fresh_since_;
+  const auto [first, last] = failed_in_.value_or(std::pair(old_since_.size(), old_since_.size()));
   for (size_t i = old_since_.size(); i-- > 0;) {
     evidence.old += old_since_[i];
-    if (i >= opened_at_)
+    if (first <= i && i <= last)
       evidence.beside += old_since_[i];
-    else if (evidence.latest.total < kLeastAnswers)
+    else if (i < first && evidence.latest.total < kLeastAnswers)
       evidence.latest += old_since_[i];
   }
   // One request in a short time is no rate.
@@ -181,6 +167,10 @@ AnswerEvidence AnswerTally::evidence() const {
   const auto window = static_cast<size_t>(
       std::ranges::find(fresh_past_, newestOf(fresh_past_, kLeastAnswers)) - fresh_past_.begin());
   const double fair_past = fresh_past_.empty() ? 0 : asNumber(past[window].total) * first_share_;
+  if (fresh_past.errors > 0 && window < old_past_.size() && first_share_ > 0)
+    evidence.beside += overSameRequests(
+        old_past_[window],
+        static_cast<uint64_t>(asNumber(fresh_past.total) * (1 / first_share_ - 1)));
   if (is_sticky_) evidence.fair_total = static_cast<uint64_t>(fair_past + fair_since_);
   if (evidence.latest.total < kLeastAnswers)
     evidence.latest += newestOf(old_past_, kLeastAnswers - evidence.latest.total);

@@ -14,12 +14,13 @@ namespace cctl::ops {
 struct AnswerEvidence {
   protocol::Answers fresh{};   // of the new instances
   protocol::Answers old{};     // of the others, since five minutes before the rollout
-  protocol::Answers latest{};  // the last of those before the newest instances got visitors
-  protocol::Answers beside{};  // those since
+  protocol::Answers latest{};  // the last of those before the first error of a new instance
+  protocol::Answers beside{};  // those from that error to the last one
   double rate = 0;             // requests a second that the new instances can expect
   // On a sticky route, the new instances get no old sessions, and so an unusual mix of requests.
   // Their errors then count against this fair part of all requests.
   uint64_t fair_total = 0;
+  Millis hanging_for{0};  // of a new instance, which then gets no more requests
 };
 
 enum class AnswerVerdict {
@@ -28,6 +29,7 @@ enum class AnswerVerdict {
   kGood,
   kUnavailable,  // worse, but through the program's own 503
   kWorse,
+  kHangs,
 };
 // `waited` is the time that the rollout has waited for answers so far.
 AnswerVerdict judgeAnswers(const AnswerEvidence& evidence, const ErrorLimit& limit, Millis waited);
@@ -66,8 +68,9 @@ class AnswerTally {
   protocol::RecentAnswers fresh_past_;
   protocol::RecentAnswers old_past_;
   protocol::Answers fresh_since_;
-  std::vector<protocol::Answers> old_since_;  // one for each take()
-  size_t opened_at_ = 0;                      // an index into that
+  std::vector<protocol::Answers> old_since_;            // one for each take()
+  std::optional<std::pair<size_t, size_t>> failed_in_;  // the first and last with a new one's error
+  Millis hanging_for_{0};
   double share_ = 0;
   double first_share_ = 0;
   double fair_since_ = 0;

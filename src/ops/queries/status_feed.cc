@@ -18,7 +18,7 @@ protocol::TrafficReply askTraffic(Operation& operation, HostConnection* host) {
   const auto& ingress = operation.inventory().ingress;
   if (host == nullptr || !ingress || std::ranges::count(ingress->hosts, host->name) == 0) return {};
   return host->shim
-      ->call<protocol::TrafficReply>(protocol::TrafficRequest{}, Deadline::in(kRequestTimeout),
+      ->call<protocol::TrafficReply>(protocol::TrafficRequest{.servers = true}, Deadline::in(kRequestTimeout),
                                      operation.cancel)
       .value_or(protocol::TrafficReply());
 }
@@ -106,11 +106,10 @@ std::map<HostName, HostFeed> StatusFeed::hosts() const {
 
 WantedView StatusFeed::wanted() const {
   const std::lock_guard lock(mutex_);
-  std::vector<protocol::TrafficReply> traffic;
-  traffic.reserve(hosts_.size());
-  for (const auto& [host, feed] : hosts_) traffic.push_back(feed.traffic);
+  std::map<HostName, protocol::TrafficReply> traffic;
+  for (const auto& [host, feed] : hosts_) traffic[host] = feed.traffic;
   WantedView view = wanted_;
-  view.ingress.errors = findRouteErrors(protocol::sumTraffic(traffic));
+  judgeTraffic(traffic, view.ingress);
   return view;
 }
 

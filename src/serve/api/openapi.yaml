@@ -576,7 +576,7 @@ components:
         kind:
           anyOf:
             - enum: [no-quorum, no-leader, brake, failover-paused, inventory, host, disk, registry, service-down, rollout,
-                     canary, instance, crashing, missed-run, difference, certificate, route, data, blocked, errors,
+                     canary, crowded, instance, crashing, missed-run, difference, certificate, route, data, blocked, errors,
                      backup, undelivered, locked-out]
             - {type: string, pattern: ^alert/, description: "alert/EVENT, an open alert that no other problem explains"}
         severity: {enum: [critical, warning]}

@@ -111,6 +111,7 @@ struct AlertView {
   std::string service;
   std::string text;
   WallTime at{};
+  bool has_ended = false;  // it stays open only because it has been flapping
   bool operator==(const AlertView&) const = default;
 };
 

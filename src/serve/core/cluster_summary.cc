@@ -80,14 +80,6 @@ void findPlacedInstances(const ClusterSnapshot& snapshot, ServiceSummary& servic
   sortRows(service.rows);
 }
 
-bool isInterrupted(const ClusterSnapshot& snapshot, const ServiceName& name) {
-  const auto lasting = snapshot.differences.find(name);
-  return lasting != snapshot.differences.end() &&
-         std::ranges::any_of(*lasting->second, [](const LastingDifference& one) {
-           return one.difference.kind == ops::Wrong::kInterrupted;
-         });
-}
-
 ServiceHealth healthOf(const ServiceSummary& service, bool is_interrupted, WallTime now) {
   const bool is_down = service.desired > 0 && service.ready == 0;
   if (service.isRollingOut())
@@ -104,6 +96,14 @@ ServiceHealth healthOf(const ServiceSummary& service, bool is_interrupted, WallT
 }
 
 }  // namespace
+
+bool isInterrupted(const ClusterSnapshot& snapshot, const ServiceName& name) {
+  const auto lasting = snapshot.differences.find(name);
+  return lasting != snapshot.differences.end() &&
+         std::ranges::any_of(*lasting->second, [](const LastingDifference& one) {
+           return one.difference.kind == ops::Wrong::kInterrupted;
+         });
+}
 
 bool InstanceRow::keepsCrashing(WallTime now) const {
   constexpr int kRepeated = 3;

@@ -74,6 +74,9 @@ struct ClusterSummary {
 ClusterSummary summarize(std::shared_ptr<const ClusterSnapshot> snapshot,
                          WallTime now = SystemClock().wall());
 
+// Whether the service has an open rollout on which no command works.
+bool isInterrupted(const ClusterSnapshot& snapshot, const ServiceName& name);
+
 // Summarizes each revision of a model at most once. Thread-safe.
 class SummaryCache {
  public:

@@ -78,10 +78,12 @@ void addAffected(const ClusterSummary& summary, const HostView& host, ClusterPro
     });
     if (!is_here && !desired.left_on.contains(host.name.str())) continue;
     if (is_here) problem.services.push_back(name.str());
-    problem.critical |=
-        is_here && service.health == ServiceHealth::kDown && host.state != HostState::kSuspect;
-    if (!may_be_lost) continue;
     const Manifest* manifest = cluster.manifestOf(name);
+    if (is_here && service.health == ServiceHealth::kDown && host.state != HostState::kSuspect) {
+      problem.critical = true;
+      problem.takes_service_down |= manifest == nullptr || !manifest->isJob();
+    }
+    if (!may_be_lost) continue;
     const ops::HostLoss loss{host.name, host.state == HostState::kDown, moves_by_itself};
     if (std::string note = ops::outageNote(*cluster.inventory, name, manifest, desired, loss);
         !note.empty())
@@ -162,7 +164,12 @@ void addMemberProblems(const ClusterSnapshot& cluster, ClusterProblems& problems
 
 bool explains(const ClusterProblem& problem, const AlertView& alert) {
   if (alert.event == "quorum-at-risk") return problem.loses_member || problem.kind == "no-quorum";
-  if (alert.event == "problem") return alert.key == problem.id();
+  if (alert.event == "problem")
+    return alert.key == problem.id() ||
+           (problem.isAboutServing() && problem.service == alert.service) ||
+           (problem.kind == "host" &&
+            (problem.host == alert.host ||
+             (!alert.service.empty() && problem.concerns(alert.service))));
   if (problem.host != alert.host) return false;
   if (!alert.service.empty()) return problem.service == alert.service || problem.kind == "host";
   return problem.kind == alert.event || problem.kind == "host";
@@ -184,7 +191,8 @@ void addOpenAlerts(const ClusterSnapshot& cluster, ClusterProblems& problems) {
   addUndelivered(*cluster.alerts, problems);
   ClusterProblems unexplained;
   for (const AlertView& alert : *cluster.alerts)
-    if (std::ranges::none_of(problems, [&](const auto& one) { return explains(one, alert); }))
+    if (!alert.has_ended &&
+        std::ranges::none_of(problems, [&](const auto& one) { return explains(one, alert); }))
       unexplained.push_back(
           {"alert/" + alert.event, false, alert.text, alert.host, alert.service, std::nullopt,
            alert.at,
@@ -214,6 +222,11 @@ std::string ClusterProblem::subject() const {
   if (service.empty()) return host;
   const std::string name = Target{ServiceName(service), index}.text();
   return host.empty() ? name : fmt::format("{} on {}", name, host);
+}
+
+bool ClusterProblem::isAboutServing() const {
+  return kind == "service-down" || kind == "instance" || kind == "crashing" || kind == "errors" ||
+         (kind == "route" && critical && !host.empty() && !service.empty());
 }
 
 bool ClusterProblem::concerns(std::string_view name) const {

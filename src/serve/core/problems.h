@@ -29,9 +29,12 @@ struct ClusterProblem {
   std::vector<std::string> services{};  // that have instances there
   std::vector<std::string> notes{};     // what happens to them, or has to be done
   bool loses_member = false;
+  bool takes_service_down = false;  // one that is no job has no other ready instance
 
   std::string id() const;  // the same for as long as the problem lasts
   std::string subject() const;
+  // Whether it says that a service does not serve well. Such problems often have one cause.
+  bool isAboutServing() const;
   bool concerns(std::string_view name) const;  // a service
 };
 using ClusterProblems = std::vector<ClusterProblem>;

@@ -2,12 +2,14 @@
 
 #include <algorithm>
 
+#include "base/append.h"
 #include "base/text.h"
 #include "model/config/master_service.h"
 #include "model/core/node_set.h"
 #include "ops/ingress/route_errors.h"
 #include "ops/masters/bundle_loading.h"
-#include "ops/plan/restore_advice.h"
+#include "serve/core/crowding.h"
+#include "serve/core/traffic_problems.h"
 
 namespace cctl::serve {
 namespace {
@@ -35,6 +37,7 @@ std::string crashText(const protocol::InstanceStatus& status) {
 std::string stateTrouble(const InstanceRow& row, bool is_changing) {
   if (row.status == nullptr) return is_changing ? "" : "missing on its host";
   const protocol::InstanceStatus& status = *row.status;
+  if (status.is_late) return status.note;
   if (row.condition == Condition::kStarting)
     return status.restarts > 0
                ? "starting again after " + counted(static_cast<size_t>(status.restarts), "failure")
@@ -81,7 +84,8 @@ class ServiceProblems {
       for (const LastingDifference& one : *lasting->second) addDifference(one);
     for (const InstanceRow& row : service_.instances) addBackup(row);
     addBlocked();
-    addRouteErrors();
+    appendTo(found_, trafficProblemsOf(summary_, name_));
+    if (found_.empty()) appendTo(found_, crowdingOf(summary_, name_));
     if (isMasterService(*summary_.snapshot->inventory, name_)) addLockedOut();
     if (hasLeftInventory() && !desired().isRetired())
       for (ClusterProblem& one : found_) adviseRemoval(one);
@@ -163,7 +167,8 @@ class ServiceProblems {
           {commandStep("Finish", "retire " + name_.str())});
     } else if (row.keepsCrashing(summary_.now)) {
       add("crashing", crashText(*status), status->crashes->since, stepsAfterFailure(row.index));
-      found_.back().critical = service_.desired == 1;  // also between its crashes
+      found_.back().critical =
+          service_.desired == 1 || status->crash_loop;  // also between its crashes
     } else if (!trouble.empty() && status == nullptr) {
       const bool is_master = isMasterService(*summary_.snapshot->inventory, name_);
       add("instance", trouble, std::nullopt,
@@ -223,6 +228,16 @@ class ServiceProblems {
                           "Try it now", "data backup " + InstanceId{name_, row.index}.text())}});
   }
 
+  // A command stops and starts it, and nothing has failed so far.
+  bool isOutagePlanned() const {
+    if (!found_.empty()) return false;
+    if (service_.isRollingOut() && !isInterrupted(*summary_.snapshot, name_)) return true;
+    return std::ranges::any_of(service_.instances, [](const InstanceRow& row) {
+      return row.status != nullptr && row.condition != Condition::kUnknown &&
+             row.status->is_requested;
+    });
+  }
+
   // If it has one cause, the problem of that host or instance stands for it.
   void addOutage() {
     const bool has_own_cause = std::ranges::any_of(service_.instances, [&](const auto& row) {
@@ -238,6 +253,7 @@ class ServiceProblems {
       found_.front().critical = true;
       return;
     }
+    const bool is_planned = isOutagePlanned();
     std::optional<WallTime> since;
     for (const InstanceRow& row : service_.instances)
       if (row.status != nullptr) since = std::max(since.value_or(WallTime{}), row.status->since);
@@ -246,6 +262,7 @@ class ServiceProblems {
         {"service-down", true,
          fmt::format("0 of {} ready", counted(static_cast<size_t>(service_.desired), "instance")),
          "", name_.str(), std::nullopt, since, stepsAfterFailure(std::nullopt)});
+    if (is_planned) found_.front().alert.reset();
   }
 
   // An endpoint stays published until a master or a command notices that it is gone.
@@ -296,51 +313,6 @@ class ServiceProblems {
     if (!text.empty())
       found_.push_back({"locked-out", false, text, "", name_.str(), std::nullopt, std::nullopt,
                         std::vector{commandStep("Authorize their keys again", "serve --install")}});
-  }
-
-  bool hasMigration() const {
-    const Inventory& inventory = *summary_.snapshot->inventory;
-    return std::ranges::any_of(inventory.processesOf(application().service),
-                               [&](const ServiceName& process) {
-                                 const Manifest* manifest = summary_.snapshot->manifestOf(process);
-                                 return manifest != nullptr && manifest->hooks.pre_deploy;
-                               });
-  }
-
-  std::optional<ServiceName> downDependency() const {
-    const Manifest* manifest = summary_.snapshot->manifestOf(name_);
-    for (const ServiceName& needed :
-         manifest != nullptr ? manifest->depends_on : std::vector<ServiceName>())
-      if (const auto other = summary_.services.find(needed);
-          other != summary_.services.end() && other->second.health == ServiceHealth::kDown)
-        return needed;
-    return std::nullopt;
-  }
-
-  // A service without a ready instance has its own problem, or was stopped on purpose.
-  void addRouteErrors() {
-    const auto& all = summary_.snapshot->ingress->errors;
-    const auto errors = all.find(name_.str());
-    if (errors == all.end() || service_.view == nullptr || service_.ready == 0) return;
-    std::vector<NextStep> next = {readLogs(std::nullopt)};
-    std::string text = errors->second.text;
-    if (const std::optional<ServiceName> cause = downDependency()) {
-      text += fmt::format("; it depends on {}, which is down", *cause);
-      next.insert(next.begin(), commandStep("See that service", "status " + cause->str()));
-    } else if (errors->second.follows_restore && hasMigration()) {
-      const bool lacks_host = std::ranges::any_of(summary_.snapshot->hosts, [](const auto& one) {
-        return one.second->state != HostState::kUp;
-      });
-      next.insert(next.begin(),
-                  commandStep("Run its migration again",
-                              ops::repeatHooksCommand(application().service, desired()) +
-                                  (lacks_host ? " --skip-unreachable" : "")));
-    } else if (desired().good.size() > 1 || desired().waitsAfterCanary()) {
-      next.insert(errors->second.follows_deploy ? next.begin() : next.end(),
-                  serviceStep("Roll back", "rollback", application()));
-    }
-    found_.push_back({"errors", errors->second.critical, text, "", name_.str(), std::nullopt,
-                      errors->second.since, std::move(next)});
   }
 
   // One problem for each instance and host.

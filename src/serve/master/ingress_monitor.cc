@@ -32,6 +32,8 @@ void IngressMonitor::observe() {
     const std::lock_guard lock(mutex_);
     report.errors = answers_.errors;
     report.servers = answers_.servers;
+    report.outliers = answers_.outliers;
+    report.dead = answers_.dead;
   }
   context_.model.setIngress(std::move(report));
   const std::shared_ptr<Term> term = context_.campaign.term();

@@ -163,7 +163,8 @@ void Repairs::maintain(const ServiceName& name) {
   const auto is_health = [](const StateDifference& one) {
     return one.kind == Wrong::kHealth || one.kind == Wrong::kAddress;
   };
-  if (due.has_stale_lock || due.checks_details || !std::ranges::all_of(found, is_health)) {
+  if (due.has_stale_lock || due.checks_details || isAnyAbsent(snapshot) ||
+      !std::ranges::all_of(found, is_health)) {
     if (!readLockInto(snapshot)) snapshot.lock = ops::LockStatus::kLive;
     if (snapshot.lock != ops::LockStatus::kFree)
       found = ops::findDifferences(snapshot, manifest.get());

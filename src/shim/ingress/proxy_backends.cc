@@ -12,6 +12,16 @@ namespace {
 constexpr int kMostWaitingRequests = 1000;
 constexpr Millis kShortestTunnelTimeout = std::chrono::hours(1);
 
+// A check ends with a FIN. A reset is not repeated if it is lost, and a worker of the program would
+// then wait for a request forever.
+constexpr char kConnectCheck[] = "  option tcp-check\n  tcp-check connect linger\n";
+// Sends the preface and empty settings, and expects the server's settings (RFC 9113, section 3.4).
+// The long timeout is for a busy server, and does not apply to the connection.
+constexpr char kHttp2Check[] =
+    "  tcp-check send-binary 505249202a20485454502f322e300d0a0d0a534d0d0a0d0a000000040000000000\n"
+    "  tcp-check expect min-recv 9 rbinary ^......04\n"
+    "  timeout check 10s\n";
+
 bool backendHas(const std::string& backend, std::string_view mark) {
   return backend.find(mark, poolOfBackend(backend).size()) != std::string::npos;
 }
@@ -100,6 +110,8 @@ std::string backendRules(const protocol::IngressTable& table, const protocol::In
                        userList(name, *users), text, route.service, name);
   else if (options.basic_auth)
     text += "  http-request deny deny_status 503\n";
+  text += kConnectCheck;
+  if (options.h2c) text += kHttp2Check;
   // The cookie's value depends only on the server's address, so all proxies agree on it.
   if (options.sticky)
     text += fmt::format(

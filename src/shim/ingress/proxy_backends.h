@@ -14,6 +14,7 @@ namespace cctl::shim {
 struct ServerPool {
   std::set<std::string> targets{};  // ADDRESS:PORT
   bool is_stopped = false;
+  std::set<std::string> set_aside{};  // the names of those that get no new requests
 };
 using ProxyServers = std::map<std::string, ServerPool>;  // by proxyPoolName()
 using ProxyTexts = std::map<std::string, std::string>;   // users and pages, by digest

@@ -40,7 +40,7 @@ void addTableRow(std::string_view table, const std::vector<std::string_view>& wo
 // A row of `show stat`, whose columns keep their places in all versions. `eresp` counts the
 // requests for which the proxy sent a 502 or 504. No column has those that the visitor gave up
 // before the answer, so they are what the others leave over.
-void addStatRow(const std::vector<std::string_view>& columns, ServerCounters& counters) {
+void addStatRow(const std::vector<std::string_view>& columns, ObservedProxy& proxy) {
   constexpr size_t kScur = 4, kStot = 7, kEcon = 13, kEresp = 14, kWredis = 16, kHrsp1xx = 39,
                    kHrsp5xx = 43, kHrspOther = 44, kCliAbrt = 49;
   if (columns.size() <= kCliAbrt || columns[1].find(':') == std::string_view::npos) return;
@@ -53,10 +53,16 @@ void addStatRow(const std::vector<std::string_view>& columns, ServerCounters& co
   const std::string name = fmt::format("{}/{}", columns[0], columns[1]);
   const uint64_t total = one(kStot);
   const uint64_t explained = one(kScur) + sum(kEcon, kWredis) + sum(kHrsp1xx, kHrspOther);
+  ServerCounters& counters = proxy.server_counters;
   counters.answers[name] = {.total = total,
                             .errors = one(kEresp) + one(kHrsp5xx),
                             .succeeded = sum(kHrsp1xx, kHrspOther) - one(kHrsp5xx)};
   counters.abandoned[name] = std::min(one(kCliAbrt), total - std::min(total, explained));
+  const uint64_t unconnected = sum(kEcon, kWredis) - one(kEresp);
+  proxy.activity[name] = {.requests = total - std::min(total, unconnected),
+                          .answers = sum(kHrsp1xx, kHrspOther),
+                          .succeeded = counters.answers[name].succeeded,
+                          .sessions = one(kScur)};
 }
 
 using ServerStates = std::map<std::string, HaproxyState>;  // by BACKEND/SERVER
@@ -73,9 +79,10 @@ void enableServers(const std::string& backend, const ServerPool& pool, ServerSta
     if (!existing)
       commands.push_back(
           fmt::format("add server {} {} {}", server, target, proxyServerOptions(backend)));
-    if (!existing || existing.mapped() != HaproxyState::kReady)
-      commands.push_back(
-          fmt::format("{0}enable health {1}; set server {1} state ready", set_cookie, server));
+    const bool is_aside = pool.set_aside.contains(proxyServerName(target));
+    if (!existing || existing.mapped() != (is_aside ? HaproxyState::kDrain : HaproxyState::kReady))
+      commands.push_back(fmt::format("{0}enable health {1}; set server {1} state {2}", set_cookie,
+                                     server, is_aside ? "drain" : "ready"));
   }
   for (const char* name : {kWaitingServer, kSuccessorServer})
     if (const auto backup = unused.extract(backend + "/" + name);
@@ -108,7 +115,7 @@ Result<ObservedProxy> parseProxyAnswer(std::string_view answer) {
     else if (words.size() > 2 && words[1] == "table:")
       table = words[2];
     else if (words[0].find(',') != std::string_view::npos)
-      addStatRow(splitAt(line, ","), proxy.server_counters);
+      addStatRow(splitAt(line, ","), proxy);
     else if (words[0].ends_with(".pem"))
       proxy.certificate_files.emplace(words[0]);
     else if (words.size() > 1 && words[1].starts_with("key="))

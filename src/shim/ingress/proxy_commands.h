@@ -2,6 +2,7 @@
 #pragma once
 
 #include "shim/discovery/haproxy.h"
+#include "shim/ingress/pool_watch.h"
 #include "shim/ingress/proxy_config.h"
 #include "shim/ingress/traffic_history.h"
 
@@ -16,6 +17,7 @@ struct ObservedProxy {
   std::set<std::string> certificate_files;
   CountersByRoute counters;
   ServerCounters server_counters;
+  std::map<std::string, ServerActivity> activity;  // by BACKEND/SERVER, without `is_up`
 };
 std::string proxyQuery();
 [[nodiscard]] Result<ObservedProxy> parseProxyAnswer(std::string_view answer);

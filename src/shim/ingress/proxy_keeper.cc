@@ -12,6 +12,7 @@ namespace cctl::shim {
 namespace {
 
 constexpr Millis kProxyRoundEvery{5'000};
+constexpr Millis kProxyRoundInDoubt{2'000};  // while a server may hang
 constexpr Millis kProxyRetryEvery{100};
 constexpr Millis kProxyPatience{20'000};
 // HAProxy ignores the signal while it is starting.
@@ -55,7 +56,14 @@ void ProxyKeeper::onEndpoints(const std::string& service) {
 }
 
 protocol::TrafficReply ProxyKeeper::traffic(const protocol::TrafficRequest& request) const {
-  return traffic_.report(table_, request, host_.loop.clock().wall());
+  protocol::TrafficReply reply = traffic_.report(table_, request, host_.loop.clock().wall());
+  watch_.addTo(reply, table_, host_.loop.now());
+  return reply;
+}
+
+void ProxyKeeper::renew(const std::vector<std::string>& addresses) {
+  traffic_.renew(addresses);
+  watch_.renew(addresses);
 }
 
 void ProxyKeeper::whenCounted(std::function<void()> done) {
@@ -127,6 +135,7 @@ ProxyServers ProxyKeeper::selectServers() {
     trials.push_back(reach_.watch(kIngressService, found.ready, ReachWatch::When::kRegularly));
   }
   trials_ = std::move(trials);
+  watch_.steer(servers, host_.loop.now());
   return servers;
 }
 
@@ -174,10 +183,12 @@ void ProxyKeeper::endRound(const ProxyUpdate::Outcome& outcome, const std::strin
     ::kill(pid, SIGUSR2);
     next_reload_ = now + kProxyReloadEvery;
   }
-  if (!outcome.observed.worker.empty()) recordTraffic(outcome.observed);
+  const bool has_answered = !outcome.observed.worker.empty();
+  if (has_answered) recordTraffic(outcome.observed);
+  const bool must_steer = has_answered && watch_.record(outcome.observed, now);
   for (const auto& done : std::exchange(await_this_round_, {})) done();
-  const bool is_due =
-      workers_.observe(outcome.observed.node) || has_changed_ || !await_next_round_.empty();
+  const bool is_due = workers_.observe(outcome.observed.node) || has_changed_ || must_steer ||
+                      !await_next_round_.empty();
   server_problem_ = outcome.server_problem;
   std::string problem =
       outcome.needs_reload
@@ -186,9 +197,10 @@ void ProxyKeeper::endRound(const ProxyUpdate::Outcome& outcome, const std::strin
           : server_problem_;
   if (!problem.empty() && !busy_until_ && problem != problem_) busy_until_ = now + kProxyPatience;
   const bool retries = !problem.empty() && problem != problem_ && now < *busy_until_;
-  timer_ = host_.loop.after(is_due    ? Millis(0)
-                            : retries ? kProxyRetryEvery
-                                      : kProxyRoundEvery,
+  timer_ = host_.loop.after(is_due                  ? Millis(0)
+                            : retries               ? kProxyRetryEvery
+                            : watch_.isInDoubt(now) ? kProxyRoundInDoubt
+                                                    : kProxyRoundEvery,
                             [this] { beginRound(); });
   if (retries) return;
   busy_until_ = has_changed_ ? std::optional(now + kProxyPatience) : std::nullopt;

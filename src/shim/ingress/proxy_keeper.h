@@ -8,6 +8,7 @@
 #include "shim/host.h"
 #include "shim/ingress/proxy_update.h"
 #include "shim/ingress/proxy_workers.h"
+#include "shim/ingress/server_watch.h"
 #include "shim/launch/command.h"
 #include "shim/links/reach_watch.h"
 #include "shim/records/records.h"
@@ -29,7 +30,7 @@ class ProxyKeeper {
   bool isBusy() const { return busy_until_.has_value(); }
   const std::string& problem() const { return problem_; }
   protocol::TrafficReply traffic(const protocol::TrafficRequest& request) const;
-  void renew(const std::vector<std::string>& addresses) { traffic_.renew(addresses); }
+  void renew(const std::vector<std::string>& addresses);
   // Calls `done` once the counters have been read again, or the proxy has failed to answer.
   void whenCounted(std::function<void()> done);
   // A rollout treats the proxy as a view of each service with a route.
@@ -58,6 +59,7 @@ class ProxyKeeper {
   LoadedCertificates loaded_;
   ProxyWorkers workers_;
   TrafficHistory traffic_;
+  ServerWatch watch_;
   std::vector<std::function<void()>> await_next_round_;
   std::vector<std::function<void()>> await_this_round_;
 

@@ -32,6 +32,16 @@ protocol::Traffic amountOf(const std::map<std::string, protocol::Traffic>& amoun
   return found == amounts.end() ? protocol::Traffic() : found->second;
 }
 
+// A quarter of the latest requests fail, and that is no single error.
+bool isFailing(const protocol::RecentAnswers& recent) {
+  constexpr uint64_t kSeveral = 3;
+  for (const protocol::Answers& window : recent) {
+    if (4 * window.errors < window.total) break;
+    if (window.errors >= kSeveral) return true;
+  }
+  return false;
+}
+
 }  // namespace
 
 TrafficHistory::Growth TrafficHistory::record(const std::string& worker,
@@ -68,8 +78,12 @@ TrafficHistory::Growth TrafficHistory::record(const std::string& worker,
 void TrafficHistory::addRecent(const std::string& key, const protocol::Traffic& added,
                                WallTime from, WallTime now) {
   Recent& recent = recent_[key];
+  if (recent.windows.recent(now).empty()) recent.failing_since.reset();
   recent.windows.add({static_cast<uint64_t>(added.requests), static_cast<uint64_t>(added.errors)},
                      now);
+  recent.failing_since = isFailing(recent.windows.recent(now))
+                             ? std::optional(recent.failing_since.value_or(now))
+                             : std::nullopt;
   if (added.answers == 0) return;
   if (now - recent.last_answer > kLongestBusyPause) recent.busy_since = from;
   recent.last_answer = now;
@@ -103,6 +117,8 @@ protocol::TrafficReply TrafficHistory::report(const protocol::IngressTable& tabl
     const auto recent = recent_.find(key);
     if (recent == recent_.end()) continue;
     reply.routes.back().recent = recent->second.windows.recent(now);
+    reply.routes.back().failing_for =
+        std::max(Millis(0), now - recent->second.failing_since.value_or(now));
     if (now - recent->second.last_answer > kLongestBusyPause) continue;
     reply.routes.back().may_be_busy = recent->second.is_presumed;
     if (!recent->second.is_presumed)

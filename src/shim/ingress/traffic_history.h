@@ -43,6 +43,7 @@ class TrafficHistory {
     WallTime busy_since{};
     WallTime last_answer{};
     bool is_presumed = false;  // both times, because an earlier shim has seen the answers
+    std::optional<WallTime> failing_since{};
   };
   struct Interval {
     WallTime end;

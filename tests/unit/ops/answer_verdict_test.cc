@@ -1,5 +1,6 @@
 // What the answers to visitors decide: rollouts, and the problems of routes.
 #include "ops/plan/answer_verdict.h"
+#include "ops/ingress/outliers.h"
 
 #include <doctest/doctest.h>
 
@@ -22,6 +23,7 @@ struct Rollout {
   double old_share = 0;
   double new_share = 0;
   ErrorLimit limit{};
+  std::pair<Millis, Millis> outage{};  // in which all requests fail
 
   Millis waited{0};
 
@@ -57,8 +59,9 @@ struct Rollout {
 
   void pass(Millis time, int fresh) {
     const double part = static_cast<double>(fresh) / instances;
-    servers_[0].total += draw(time, 1 - part, old_share);
-    servers_[1].total += draw(time, part, new_share);
+    const bool is_out = outage.first <= now_ && now_ < outage.second;
+    servers_[0].total += draw(time, 1 - part, is_out ? 1 : old_share);
+    servers_[1].total += draw(time, part, is_out ? 1 : new_share);
     tally_.take({{HostName("host1"), servers_}}, now_ += time);
   }
 
@@ -98,6 +101,51 @@ TEST_CASE("answers: at 5 requests a second, a version that fails them all is alw
   CHECK(missed == 0);
 }
 
+TEST_CASE("answers: an outage that old and new instances share causes no rollback") {
+  int rolled_back = 0;
+  for (uint64_t seed = 0; seed < 1'000; ++seed) {
+    const Millis begins(2'000 + seed % 5 * 500);
+    Rollout rollout{.seed = seed,
+                    .instances = 2 + static_cast<int>(seed % 4),
+                    .rate = 12,
+                    .outage = {begins, begins + Millis(3'000 + seed % 7 * 5'000)}};
+    rolled_back += static_cast<int>(rollout.run() == kWorse);
+  }
+  CHECK(rolled_back == 0);
+}
+
+TEST_CASE("answers: a quiet site catches a version that fails every request") {
+  int missed = 0;
+  for (uint64_t seed = 0; seed < 1'000; ++seed)
+    missed += static_cast<int>(Rollout{.seed = seed, .rate = 1.3, .new_share = 1}.run() != kWorse);
+  CHECK(missed <= 1);
+}
+
+TEST_CASE("answers: a new instance that hangs holds the rollout up, and then fails it") {
+  AnswerEvidence evidence{.fresh = {4}, .old = {500}, .hanging_for = Millis(35'000)};
+  CHECK(judgeAnswers(evidence, {}, Millis(35'000)) == kWait);
+  evidence.hanging_for = Millis(45'000);
+  CHECK(judgeAnswers(evidence, {}, Millis(45'000)) == kHangs);
+}
+
+TEST_CASE("outliers: an instance is named only if its peers have answered in the same seconds") {
+  const auto named = [](const std::vector<protocol::RecentAnswers>& servers) {
+    std::vector<protocol::ServerTraffic> traffic;
+    traffic.reserve(servers.size());
+    for (const auto& recent : servers)
+      traffic.push_back({"web", std::to_string(traffic.size()), {}, recent});
+    std::string addresses;
+    for (const Outlier& one : findOutliers(traffic)) addresses += one.address;
+    return addresses;
+  };
+  const protocol::RecentAnswers good{{2, 0, 0, 2}, {6, 0, 0, 6}, {379, 0, 0, 379}};
+  const protocol::RecentAnswers bad{{2, 2}, {6, 6}, {13, 13}};
+  CHECK(named({good, bad, good, bad}) == "13");
+  CHECK(named({bad, bad}).empty());
+  CHECK(named({bad, {{2, 1, 0, 1}, {6, 5, 0, 1}, {379, 12, 0, 367}}}).empty());
+  CHECK(named({good, {{2, 0, 0, 2}, {6, 4, 0, 2}, {40, 38, 0, 2}}}).empty());
+}
+
 TEST_CASE("answers: the wait depends on the traffic") {
   Rollout quiet{.rate = 0.2}, busy{.rate = 500},
       watched{.rate = 500, .limit = {.time = Millis(60'000)}};
@@ -120,7 +168,8 @@ TEST_CASE("answers: only plain evidence against the new instances counts") {
   };
   const Answers failed{40, 40}, good{1'000};
   CHECK(judge({failed, good}) == kWorse);
-  CHECK(judge({{19, 19}, good}) == kUnknown);
+  CHECK(judge({{9, 9}, good}) == kUnknown);
+  CHECK(judge({{13, 13}, {379}}) == kWorse);
   CHECK(judge({failed, {}}) == kUnknown);
   CHECK(judge({failed, {1'000, 900}}) == kGood);
   // The database went away just before the new instance got visitors, or just after.
@@ -153,7 +202,7 @@ TEST_CASE("answers: a canary that gets only a crawler on a sticky route is not w
     AnswerTally tally({"new"}, is_sticky);
     tally.take(
         {{HostName("host1"),
-          {{"web", "new", {}, {{}, {}, {50, 50}}}, {"web", "old", {}, {{}, {}, {1'950, 350}}}}}},
+          {{"web", "new", {}, {{}, {}, {50, 50}}}, {"web", "old", {}, {{}, {}, {1'950, 100}}}}}},
         Millis(0));
     tally.open({}, 1.0 / 8);
     CHECK((judgeAnswers(tally.evidence(), {}, Millis(10'000)) == kWorse) != is_sticky);

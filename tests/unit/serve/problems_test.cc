@@ -63,11 +63,34 @@ TEST_CASE_FIXTURE(ThreeInstances,
     return currentProblems(summarize(snapshot)).back().next.at(0).command;
   };
   CHECK(advice() == "clusterctl rollback web");
+  ingress->errors["web"].precedes_change = true;
+  CHECK(advice() == "clusterctl logs web");
   manifest->hooks.pre_deploy.emplace();
   ingress->errors["web"].follows_restore = true;
   CHECK(advice() == "clusterctl deploy web 1.0.0 --run-hooks");
   cluster.setHostState("host1", HostState::kDown);
   CHECK(advice() == "clusterctl status db");
+}
+
+TEST_CASE_FIXTURE(ThreeInstances, "instances on one host are a problem if they can be spread") {
+  const auto manifest = std::make_shared<Manifest>();
+  manifest->service = ServiceName("api");
+  manifest->place.group = "all";
+  manifest->place.count = 2;
+  manifest->failover.emplace();
+  cluster.deploy("api", 1);
+  cluster.model().setManifest(manifest->service, manifest);
+  cluster.changeService("api", [](ServiceView& view) { view.desired.placement[1] = "host1"; });
+  cluster.model().updateHost(HostName("host1"), [](HostView& host) {
+    host.instances.push_back(host.instances.back());
+    host.instances.back().index = 1;
+  });
+  for (const std::string spare : {"host2", "host3"}) {
+    CHECK(first().next.at(0).command == "clusterctl migrate api/1 --to " + spare);
+    CHECK_FALSE(first().alert);
+    cluster.model().updateHost(HostName(spare), [](HostView& host) { host.drained = true; });
+  }
+  CHECK(problems().empty());
 }
 
 TEST_CASE_FIXTURE(ThreeInstances, "a master that is still connecting reports no problems") {

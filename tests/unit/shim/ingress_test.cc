@@ -106,6 +106,21 @@ TEST_CASE("ingress: traffic is counted across a wrap and a reload") {
   CHECK(history.report(kTable, {}, at(30)).routes[0].rate.requests == 0);
 }
 
+TEST_CASE("ingress: a route knows since when its requests fail") {
+  TrafficHistory history;
+  ProxyCounters counters;
+  WallTime now{};
+  const auto failing_after = [&](uint32_t errors) {
+    counters.requests += 20;
+    counters.errors += errors;
+    history.record("1", {{proxyRouteKey(kTable.routes[0]), counters}}, now += Millis(10'000));
+    return history.report(kTable, {}, now).routes[0].failing_for;
+  };
+  for (const uint32_t errors : {0U, 1U, 20U}) CHECK(failing_after(errors) == Millis(0));
+  CHECK(failing_after(20) == Millis(10'000));
+  CHECK(failing_after(0) == Millis(0));
+}
+
 TEST_CASE("ingress: a route is busy only while every reading has answers") {
   const auto at = [](int second) { return WallTime(std::chrono::seconds(1'000 + second)); };
   TrafficHistory history;

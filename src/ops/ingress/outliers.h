@@ -1,0 +1,10 @@
+// Finds the instances that fail or hang while their peers answer. Pure.
+#pragma once
+
+#include "ops/ingress/ingress_report.h"
+
+namespace cctl::ops {
+
+std::vector<Outlier> findOutliers(const std::vector<protocol::ServerTraffic>& servers);
+
+}  // namespace cctl::ops

@@ -1,0 +1,11 @@
+// Finds a service whose instances a failover has left on one host.
+#pragma once
+
+#include "serve/core/problems.h"
+
+namespace cctl::serve {
+
+// Empty unless another host could take one of them.
+ClusterProblems crowdingOf(const ClusterSummary& summary, const ServiceName& name);
+
+}  // namespace cctl::serve
