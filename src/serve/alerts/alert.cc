@@ -32,6 +32,9 @@ void describe(auto& field, Either<OpenAlert> auto& open) {
   field.maybe("variant", open.variant);
   field.maybe("notified", open.notified);
   field.maybe("instances", open.instances);
+  field.maybe("incident", open.incident);
+  field.maybe("stable_after", open.stable_after);
+  field.maybe("ended", open.ended);
 }
 
 void describe(auto& field, Either<PendingAlert> auto& pending) {
@@ -104,8 +107,8 @@ Result<AlertState> readAlertState(registry::Registers& registers, WallTime now) 
 std::vector<AlertView> openAlertsOf(const AlertState& state) {
   std::vector<AlertView> open;
   for (const auto& [key, one] : state.open)
-    open.push_back(
-        {key, one.alert.event, one.alert.host, one.alert.service, one.alert.text, one.alert.at});
+    open.push_back({key, one.alert.event, one.alert.host, one.alert.service, one.alert.text,
+                    one.alert.at, one.ended.has_value()});
   for (const auto& [key, target] : state.failing)
     open.push_back(
         {key, kUndelivered, "", "",

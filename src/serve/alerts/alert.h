@@ -25,9 +25,12 @@ struct Alert {
 struct OpenAlert {
   Alert alert{};                        // its text is a short summary
   std::string variant{};                // a change of it is reported again
-  std::vector<std::string> notified{};  // targets; empty while it is silenced
+  std::vector<std::string> notified{};  // the targets that have got it
   // Of a host: its instances that may fail over. Of an instance: itself.
   std::vector<std::string> instances{};
+  std::string incident{};  // for which it has paged; see incidents.h
+  Millis stable_after{0};  // it has been flapping, so it must stay away this long to be resolved
+  std::optional<WallTime> ended{};  // when it last went away
   bool operator==(const OpenAlert&) const = default;
 };
 

@@ -2,8 +2,10 @@
 
 #include <algorithm>
 
+#include "base/append.h"
 #include "base/text.h"
 #include "serve/alerts/alert_targets.h"
+#include "serve/alerts/incidents.h"
 
 namespace cctl::serve {
 namespace {
@@ -12,6 +14,7 @@ constexpr char kQuorumLost[] = "quorum-lost";
 constexpr Millis kQuorumLostAfter{3'000};
 constexpr Millis kFirstQuorumWithin{15'000};  // after a master's start
 constexpr Millis kProblemAlertAfter{10'000};
+constexpr Millis kPageEventAfter{30'000};
 constexpr size_t kLongestAlertText = 1'000;
 
 bool isUndecided(const HostView& host) {
@@ -37,7 +40,7 @@ bool isStillFailing(const ClusterSnapshot& cluster, const HostName& name, const 
   bool is_there = false;
   for (const protocol::InstanceStatus& status : host->second->instances) {
     if (status.service != id.service.str() || status.index != id.index) continue;
-    if (status.state == protocol::InstanceState::kReady) return false;
+    if (status.state == protocol::InstanceState::kReady) return status.crash_loop;
     is_there |= status.current && status.state != protocol::InstanceState::kStopped;
   }
   return is_there;
@@ -62,6 +65,23 @@ std::optional<double> percentUsed(const HostFigures& figures, LeaderEvent event)
   if (event == LeaderEvent::kDisk) return share(figures.disk_used, figures.disk_total);
   if (event == LeaderEvent::kMemory) return share(figures.memory_used, figures.memory_total);
   return 100 * figures.cpu;
+}
+
+// An alert that returns within this time is flapping. That of a service is short, so that an
+// operator soon learns that a repair has worked.
+Millis flapTimeOf(const OpenAlert& open) {
+  if (open.alert.event == "host-down" || open.alert.event == "quorum-at-risk")
+    return std::chrono::minutes(5);
+  return open.alert.event == "problem" ? std::chrono::minutes(1) : Millis(0);
+}
+
+const std::string& flapKeyOf(const std::string& key, const OpenAlert& open) {
+  return open.alert.event == "problem" ? open.incident : key;
+}
+
+bool isSilenced(const AlertInput& input, const Alert& alert) {
+  return std::ranges::any_of(
+      input.silences, [&](const Silence& silence) { return silence.covers(alert, input.now); });
 }
 
 }  // namespace
@@ -109,10 +129,7 @@ void AlertLedger::update(const AlertInput& input) {
   for (const auto& [name, host] : input.cluster.hosts) followThresholds(input, *host);
   followMembers(input);
   followProblems(input);
-  std::vector<std::string> ended;
-  for (const auto& [key, open] : state.open)
-    if (!held_.contains(key)) ended.push_back(key);
-  for (const std::string& key : ended) resolve(input, key);
+  resolveEnded(input);
   while (state.seen.size() > kMostSeen) {
     const auto oldest =
         std::min_element(state.seen.begin(), state.seen.end(),
@@ -138,13 +155,12 @@ void AlertLedger::takeEvent(const AlertInput& input, const ClusterEvent& event) 
   const std::string name(leaderEventName(kind));
   if (kind == LeaderEvent::kCrashLoop || kind == LeaderEvent::kUnhealthy)
     raise(input, fmt::format("{}/{}/{}", name, event.host, instance),
-          {kind,
-           event.host,
-           fmt::format("{}: {}", subject, event.text),
-           "",
-           "",
-           {instance},
-           event.service});
+          {.event = kind,
+           .host = event.host,
+           .summary = fmt::format("{}: {}", subject, event.text),
+           .instances = {instance},
+           .service = event.service,
+           .pages_after = std::nullopt});
   else
     send(
         input,
@@ -159,8 +175,33 @@ void AlertLedger::followInstances(const AlertInput& input) {
     const std::optional<LeaderEvent> event = leaderEventFromName(open.alert.event);
     held_.erase(key);
     if (id && event && isStillFailing(input.cluster, HostName(open.alert.host), *id))
-      raise(input, key, {*event, open.alert.host, open.alert.text});
+      raise(input, key, conditionOfInstance(input, open, *event));
   }
+}
+
+bool AlertLedger::hasPaged(const std::string& incident) const {
+  return std::ranges::any_of(state.open,
+                             [&](const auto& one) { return one.second.incident == incident; });
+}
+
+// The alert of an instance pages for the incident of its service, unless another alert has.
+AlertLedger::Condition AlertLedger::conditionOfInstance(const AlertInput& input,
+                                                        const OpenAlert& open,
+                                                        LeaderEvent event) const {
+  const std::string& service = open.alert.service;
+  const bool is_critical = std::ranges::any_of(input.problems, [&](const ClusterProblem& one) {
+    return one.critical && one.service == service && one.isAboutServing();
+  });
+  Condition condition{.event = event, .summary = open.alert.text, .pages_after = std::nullopt};
+  const std::string incident = servingIncident(service, is_critical);
+  const Millis delay =
+      is_critical || event == LeaderEvent::kCrashLoop ? Millis(0) : kPageEventAfter;
+  if (open.incident.empty() && !hasPaged(incident) && !hasPaged(servingIncident(service, true)) &&
+      input.now - open.alert.at >= delay && !isSilenced(input, open.alert)) {
+    condition.pages_after = Millis(0);
+    condition.incident = incident;
+  }
+  return condition;
 }
 
 void AlertLedger::followHosts(const AlertInput& input) {
@@ -176,43 +217,83 @@ void AlertLedger::followHosts(const AlertInput& input) {
     const size_t cause = std::min(problem.text.find(": "), problem.text.size());
     std::string detail = problem.text.substr(cause);
     for (const std::string& note : problem.notes) detail += "\n  " + note;
+    const bool lasts = state.open.contains(key) && !state.open.at(key).ended;
     raise(input, key,
-          {*problem.alert, problem.host,
-           fmt::format("{} {}", problem.host, problem.text.substr(0, cause)), detail,
-           std::string(hostStateName(*input.cluster.stateOf(problem.host))),
-           state.open.contains(key) ? std::vector<std::string>()
-                                    : movableInstances(input.cluster, problem.host)});
+          {.event = *problem.alert,
+           .host = problem.host,
+           .summary = fmt::format("{} {}", problem.host, problem.text.substr(0, cause)),
+           .detail = detail,
+           .variant = std::string(hostStateName(*input.cluster.stateOf(problem.host))),
+           .instances =
+               lasts ? std::vector<std::string>() : movableInstances(input.cluster, problem.host),
+           .pages_after = problem.takes_service_down ? Millis(0) : kPageEventAfter});
   }
+}
+
+// Those of the event `problem`. One without `alert` keeps its incident open, but cannot open it.
+ClusterProblems AlertLedger::alertingProblems(const AlertInput& input) const {
+  ClusterProblems problems;
+  for (const ClusterProblem& problem : input.problems) {
+    if (!problem.isAboutServing()) {
+      if (problem.alert == LeaderEvent::kProblem && !problem.kind.starts_with("alert/"))
+        problems.push_back(problem);
+      continue;
+    }
+    problems.push_back(problem);
+    const std::string instance = Target{ServiceName(problem.service), problem.index}.text();
+    const auto has_own = [&](const char* event) {
+      return held_.contains(fmt::format("{}/{}/{}", event, problem.host, instance));
+    };
+    if (has_own("crash-loop") || has_own("unhealthy") ||
+        isSilenced(input, {.event = "problem", .host = problem.host, .service = problem.service}))
+      problems.back().alert.reset();
+  }
+  return problems;
+}
+
+// An incident that becomes critical is reported again, once.
+void AlertLedger::raiseProblem(const AlertInput& input, const ClusterProblem& problem) {
+  const auto open = state.open.find(problem.id());
+  std::string variant = open == state.open.end() ? "" : open->second.variant;
+  if (problem.isAboutServing() && problem.critical && !hasPaged(incidentOf(problem)))
+    variant = "critical";
+  raise(input, problem.id(),
+        {.event = LeaderEvent::kProblem,
+         .host = problem.host,
+         .summary = about(problem.subject(), problem.text),
+         .detail = "\n  next: " + problem.next.front().command,
+         .variant = variant,
+         .service = problem.service,
+         .incident = incidentOf(problem)});
 }
 
 // The problems that have no event of their own wait a little, because many end by themselves.
 void AlertLedger::followProblems(const AlertInput& input) {
   const std::map<std::string, WallTime> before = std::exchange(problem_since_, {});
-  const auto& rules = input.cluster.inventory->leader_alerts;
-  const bool is_wanted = std::ranges::any_of(
-      rules, [](const LeaderAlert& rule) { return rule.on.contains(LeaderEvent::kProblem); });
-  for (const ClusterProblem& problem : input.problems) {
-    if (problem.kind == "brake")
-      raise(input, "brake",
-            {LeaderEvent::kBrake, "", "the brake is on", ": " + input.cluster.master.brake});
-    if (!is_wanted || problem.alert != LeaderEvent::kProblem || problem.kind.starts_with("alert/"))
+  if (std::ranges::count(input.problems, "brake", &ClusterProblem::kind) > 0)
+    raise(input, "brake",
+          {LeaderEvent::kBrake, "", "the brake is on", ": " + input.cluster.master.brake});
+  if (std::ranges::none_of(input.cluster.inventory->leader_alerts, [](const LeaderAlert& rule) {
+        return rule.on.contains(LeaderEvent::kProblem);
+      }))
+    return;
+  const ClusterProblems problems = alertingProblems(input);
+  for (const ClusterProblem& problem : problems)
+    if (state.open.contains(problem.id())) raiseProblem(input, problem);
+  const auto incidents = findIncidents(problems);
+  for (auto& [key, open] : state.open) {
+    if (open.alert.event != "problem") continue;
+    if (incidents.contains(open.incident)) open.ended.reset();
+    if (incidents.contains(open.incident) || isOutOfSight(input.cluster, key, open.alert))
+      held_.insert(key);
+  }
+  for (const auto& [name, problem] : incidents) {
+    if (problem == nullptr || hasPaged(name) ||
+        (problem->isAboutServing() && hasPaged(servingIncident(problem->service, true))))
       continue;
-    const std::string key = problem.id();
-    const std::string instance = Target{ServiceName(problem.service), problem.index}.text();
-    const auto has_own = [&](const char* event) {
-      return held_.contains(fmt::format("{}/{}/{}", event, problem.host, instance));
-    };
-    if (has_own("crash-loop") || has_own("unhealthy")) continue;
-    const WallTime since = problem_since_[key] = before.contains(key) ? before.at(key) : input.now;
-    if (state.open.contains(key) || input.now - since >= kProblemAlertAfter)
-      raise(input, key,
-            {LeaderEvent::kProblem,
-             problem.host,
-             about(problem.subject(), problem.text),
-             "\n  next: " + problem.next.front().command,
-             "",
-             {},
-             problem.service});
+    const WallTime since = problem_since_[name] =
+        before.contains(name) ? before.at(name) : input.now;
+    if (input.now - since >= kProblemAlertAfter) raiseProblem(input, *problem);
   }
 }
 
@@ -278,9 +359,12 @@ void AlertLedger::followMembers(const AlertInput& input) {
   const auto& etcd = input.cluster.inventory->etcd;
   const size_t count = members.empty() && etcd ? etcd->endpoints.size() : members.size();
   if (is_unexpected && count <= lost.size() + count / 2 + 1)
-    raise(input, "quorum-at-risk",
-          {LeaderEvent::kQuorumAtRisk, "", "the registry's quorum is at risk",
-           fmt::format(": without {}, one more lost member ends it", fmt::join(lost, ", "))});
+    raise(
+        input, "quorum-at-risk",
+        {.event = LeaderEvent::kQuorumAtRisk,
+         .summary = "the registry's quorum is at risk",
+         .detail = fmt::format(": without {}, one more lost member ends it", fmt::join(lost, ", ")),
+         .pages_after = kPageEventAfter});
 }
 
 void AlertLedger::watchQuorum(const AlertInput& input) {
@@ -292,9 +376,10 @@ void AlertLedger::watchQuorum(const AlertInput& input) {
   if (!without_quorum_since_) without_quorum_since_ = input.now;
   if (input.now - *without_quorum_since_ >= (master.loaded ? kQuorumLostAfter : kFirstQuorumWithin))
     raise(input, kQuorumLost,
-          {LeaderEvent::kQuorumAtRisk, "",
-           fmt::format("master {} reaches no quorum of the registry", master.name),
-           "; services keep running, but it detects and moves nothing"});
+          {.event = LeaderEvent::kQuorumAtRisk,
+           .summary = fmt::format("master {} reaches no quorum of the registry", master.name),
+           .detail = "; services keep running, but it detects and moves nothing",
+           .pages_after = kPageEventAfter});
 }
 
 void AlertLedger::raise(const AlertInput& input, const std::string& key,
@@ -309,15 +394,39 @@ void AlertLedger::raise(const AlertInput& input, const std::string& key,
                   condition.service,
                   "",
                   input.now};
-    open.instances = condition.instances;
   }
-  if (std::exchange(open.variant, condition.variant) == condition.variant && !open.notified.empty())
-    return;
+  if (!condition.incident.empty()) open.incident = condition.incident;
+  if (is_new && flaps_until_.contains(flapKeyOf(key, open))) open.stable_after = flapTimeOf(open);
+  if (std::exchange(open.ended, std::nullopt) || is_new) open.instances = condition.instances;
+  // A flapping host passes through its states again and again.
+  const bool is_news =
+      std::exchange(open.variant, condition.variant) != condition.variant &&
+      (open.stable_after == Millis(0) || condition.event != LeaderEvent::kHostDown);
+  std::vector<std::string> targets = targetsOf(input, open.alert, condition.event, &condition);
+  const auto has_it = [&](const std::string& one) {
+    return std::ranges::count(open.notified, one) > 0;
+  };
+  if (!is_news) std::erase_if(targets, has_it);
+  if (targets.empty() && !is_new && !is_news) return;
   open.alert.text = condition.summary.substr(0, kLongestAlertText);
   Alert alert = open.alert;
   alert.text += condition.detail;
-  if (auto targets = send(input, alert, condition.event, &condition); !targets.empty())
-    open.notified = std::move(targets);
+  queue(alert, targets);
+  std::erase_if(targets, has_it);
+  appendTo(open.notified, targets);
+}
+
+void AlertLedger::resolveEnded(const AlertInput& input) {
+  std::vector<std::string> over;
+  for (auto& [key, open] : state.open) {
+    if (held_.contains(key)) continue;
+    if (!open.ended) open.ended = input.now;
+    if (input.now - *open.ended < open.stable_after) continue;
+    over.push_back(key);
+    flaps_until_[flapKeyOf(key, open)] = input.now + flapTimeOf(open);
+  }
+  for (const std::string& key : over) resolve(input, key);
+  std::erase_if(flaps_until_, [&](const auto& one) { return one.second <= input.now; });
 }
 
 void AlertLedger::resolve(const AlertInput& input, const std::string& key) {
@@ -329,20 +438,22 @@ void AlertLedger::resolve(const AlertInput& input, const std::string& key) {
   queue(alert, ended.mapped().notified);
 }
 
-std::vector<std::string> AlertLedger::send(const AlertInput& input, const Alert& alert,
-                                           LeaderEvent event, const Condition* lasting) {
-  if (std::any_of(input.silences.begin(), input.silences.end(),
-                  [&](const Silence& silence) { return silence.covers(alert, input.now); }))
-    return {};
+void AlertLedger::send(const AlertInput& input, const Alert& alert, LeaderEvent event) {
+  queue(alert, targetsOf(input, alert, event, nullptr));
+}
+
+std::vector<std::string> AlertLedger::targetsOf(const AlertInput& input, const Alert& alert,
+                                                LeaderEvent event, const Condition* lasting) {
+  if (isSilenced(input, alert)) return {};
+  const bool pages =
+      lasting != nullptr && lasting->pages_after && input.now - alert.at >= *lasting->pages_after;
   std::set<std::string> keys;
   const AlertThreshold* threshold = lasting != nullptr ? lasting->threshold : nullptr;
   for (const LeaderAlert& rule : input.cluster.inventory->leader_alerts)
     if (rule.on.contains(event) ? threshold == nullptr || rule.thresholds.at(event) == *threshold
-                                : lasting != nullptr && rule.on.contains(LeaderEvent::kProblem))
+                                : pages && rule.on.contains(LeaderEvent::kProblem))
       keys.insert(targetKey(rule));
-  std::vector<std::string> targets(keys.begin(), keys.end());
-  queue(alert, targets);
-  return targets;
+  return {keys.begin(), keys.end()};
 }
 
 void AlertLedger::queue(const Alert& alert, const std::vector<std::string>& targets) {

@@ -44,26 +44,37 @@ class AlertLedger {
     std::vector<std::string> instances{};
     std::string service{};
     const AlertThreshold* threshold = nullptr;
+    // When the targets with `problem` get it, unless they name its event. nullopt: not now.
+    std::optional<Millis> pages_after = Millis(0);
+    std::string incident{};
   };
 
   void takeEvent(const AlertInput& input, const ClusterEvent& event);
   void followInstances(const AlertInput& input);
+  Condition conditionOfInstance(const AlertInput& input, const OpenAlert& open,
+                                LeaderEvent event) const;
   void followHosts(const AlertInput& input);
   void followProblems(const AlertInput& input);
+  ClusterProblems alertingProblems(const AlertInput& input) const;
+  void raiseProblem(const AlertInput& input, const ClusterProblem& problem);
+  bool hasPaged(const std::string& incident) const;
   void reportFailovers(const AlertInput& input, OpenAlert& outage);
   void followThresholds(const AlertInput& input, const HostView& host);
   void followMembers(const AlertInput& input);
   void raise(const AlertInput& input, const std::string& key, const Condition& condition);
+  void resolveEnded(const AlertInput& input);
   void resolve(const AlertInput& input, const std::string& key);
-  // Returns the targets; none if the alert is silenced.
-  std::vector<std::string> send(const AlertInput& input, const Alert& alert, LeaderEvent event,
-                                const Condition* lasting = nullptr);
+  // None if the alert is silenced.
+  static std::vector<std::string> targetsOf(const AlertInput& input, const Alert& alert,
+                                            LeaderEvent event, const Condition* lasting);
+  void send(const AlertInput& input, const Alert& alert, LeaderEvent event);
   void queue(const Alert& alert, const std::vector<std::string>& targets);
 
   std::set<std::string> held_;         // open alerts that this update has confirmed or cannot judge
   std::set<std::string> failed_once_;  // targets
   std::map<std::string, WallTime> above_since_;
-  std::map<std::string, WallTime> problem_since_;
+  std::map<std::string, WallTime> problem_since_;  // by incident
+  std::map<std::string, WallTime> flaps_until_;    // by incident, or else by the key of the alert
   std::optional<WallTime> without_quorum_since_;
 };
 

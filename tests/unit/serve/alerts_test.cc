@@ -1,5 +1,6 @@
 #include <doctest/doctest.h>
 
+#include "base/append.h"
 #include "serve/alerts/alert_ledger.h"
 #include "serve/alerts/alert_queue.h"
 #include "serve/alerts/alert_targets.h"
@@ -53,6 +54,21 @@ class AlertWorld {
       sent.push_back(pending.alert);
     }
     return messages;
+  }
+
+  Messages after(int seconds) {
+    Messages messages = turn();
+    for (int i = 0; i < seconds; ++i) {
+      now += Millis(1'000);
+      appendTo(messages, turn());
+    }
+    return messages;
+  }
+
+  void pageForProblems() {
+    Inventory inventory = *cluster.model().inventory();
+    inventory.leader_alerts.front().on = {LeaderEvent::kProblem};
+    cluster.model().setInventory(std::make_shared<const Inventory>(inventory));
   }
 
   void changeLeader() {
@@ -208,9 +224,7 @@ TEST_CASE("alerts: a drained host that is switched off pages nobody") {
 
 TEST_CASE("alerts: a problem without an event of its own is sent once it lasts") {
   AlertWorld world;
-  Inventory inventory = *world.cluster.model().inventory();
-  inventory.leader_alerts.front().on = {LeaderEvent::kProblem};
-  world.cluster.model().setInventory(std::make_shared<const Inventory>(inventory));
+  world.pageForProblems();
   world.cluster.setState("web", 0, protocol::InstanceState::kStopped);
   CHECK(world.turn().empty());
   world.now += Millis(10'000);
@@ -219,8 +233,83 @@ TEST_CASE("alerts: a problem without an event of its own is sent once it lasts")
   CHECK(world.turn().empty());
   world.cluster.setState("web", 0, protocol::InstanceState::kReady);
   CHECK(world.turn() == Messages{"resolved problem"});
-  world.cluster.setHostState("host3", HostState::kDown);
-  CHECK(world.turn() == Messages{"host-down"});
+}
+
+TEST_CASE_FIXTURE(AlertWorld, "alerts: a host pages after 30 s, or at once if a service is down") {
+  pageForProblems();
+  cluster.setHostState("host2", HostState::kDown);
+  CHECK(after(29).empty());
+  SUBCASE("it returns") {
+    cluster.setHostState("host2", HostState::kUp);
+    CHECK(after(60).empty());
+  }
+  SUBCASE("it stays away") {
+    changeLeader();
+    CHECK(after(1) == Messages{"host-down"});
+  }
+  SUBCASE("the other instance goes too") {
+    cluster.setHostState("host1", HostState::kDown);
+    CHECK(turn() == Messages{"host-down", "host-down"});
+  }
+}
+
+TEST_CASE_FIXTURE(AlertWorld, "alerts: a flapping host keeps one alert open until it is stable") {
+  pageForProblems();
+  Messages messages;
+  for (int i = 0; i < 20; ++i) {
+    for (const HostState state : {HostState::kCutOff, HostState::kDown, HostState::kUp}) {
+      cluster.setHostState("host3", state);
+      appendTo(messages, after(5));
+    }
+    if (i == 10) changeLeader();
+  }
+  CHECK(messages == Messages{"host-down"});
+  CHECK(after(290).empty());
+  CHECK(after(10) == Messages{"resolved host-down"});
+}
+
+TEST_CASE_FIXTURE(AlertWorld,
+                  "alerts: a service pages once, and once more if it becomes critical") {
+  pageForProblems();
+  cluster.setState("web", 0, protocol::InstanceState::kBackoff);
+  CHECK(after(20) == Messages{"problem"});
+  cluster.setState("web", 1, protocol::InstanceState::kBackoff);
+  CHECK(after(20) == Messages{"problem"});
+  CHECK(sent.back().text.starts_with("web: 0 of 2"));
+  journal("crash-loop");
+  CHECK(after(60).empty());
+  cluster.setState("web", 0, protocol::InstanceState::kReady);
+  CHECK(after(20) == Messages{"resolved problem"});
+  cluster.setState("web", 1, protocol::InstanceState::kReady);
+  CHECK(after(20) == Messages{"resolved problem"});
+}
+
+TEST_CASE_FIXTURE(AlertWorld, "alerts: an unreachable host resolves none") {
+  pageForProblems();
+  cluster.setState("web", 0, protocol::InstanceState::kBackoff);
+  CHECK(after(10) == Messages{"problem"});
+  cluster.setHostState("host1", HostState::kDown);
+  CHECK(after(60) == Messages{"host-down"});
+}
+
+TEST_CASE_FIXTURE(AlertWorld, "alerts: an unhealthy instance pages only if it does not come back") {
+  pageForProblems();
+  cluster.setState("web", 0, protocol::InstanceState::kUnhealthy);
+  journal("unhealthy");
+  CHECK(after(29).empty());
+  CHECK(after(60) == Messages{"unhealthy"});
+}
+
+TEST_CASE_FIXTURE(AlertWorld, "alerts: a planned restart pages only when it has failed") {
+  pageForProblems();
+  cluster.deploy("db", 1);
+  cluster.setState("db", 0, protocol::InstanceState::kStarting);
+  for (const bool is_requested : {true, false}) {
+    cluster.model().updateHost(HostName("host1"), [&](HostView& host) {
+      host.instances.back().is_requested = is_requested;
+    });
+    CHECK(after(25).empty() == is_requested);
+  }
 }
 
 TEST_CASE("alerts: a target gets groups, and a dead one is retried a bounded number of times") {

@@ -1,0 +1,22 @@
+// Groups problems into incidents, each of which is one alert. Pure.
+//
+// The problems that say how a service serves are one incident, because they tend to come together:
+// each instance crashes, then the route fails. The critical ones among them are a second one, so
+// that an open warning hides no outage. Every other problem is an incident of its own.
+#pragma once
+
+#include "serve/alerts/alert.h"
+#include "serve/core/problems.h"
+
+namespace cctl::serve {
+
+std::string servingIncident(const std::string& service, bool is_critical);
+std::string incidentOf(const ClusterProblem& problem);
+
+// By name, with the problem that an alert would report. That is null if none may raise one.
+std::map<std::string, const ClusterProblem*> findIncidents(const ClusterProblems& problems);
+
+// Whether the hosts that could show the end of this alert's problem are unreachable.
+bool isOutOfSight(const ClusterSnapshot& cluster, const std::string& key, const Alert& alert);
+
+}  // namespace cctl::serve
