@@ -28,12 +28,12 @@ class OnCall:
         return [step for step in problem["next"]
                 if not step["command"].removeprefix("clusterctl ").startswith(ONLY_SHOW)]
 
-    def repair(self, may_paste=True):
+    def repair(self, may_paste=True, ignored=None):
         self.world.operators[0].pull()
         seen, attempts, deadline = {}, collections.Counter(), time.time() + LONGEST_REPAIR
 
         def is_repaired():
-            problems = self.problems()
+            problems = [one for one in self.problems() if one["kind"] != ignored]
             if problems and time.time() > deadline:
                 raise Breach(f"problems are left: {problems}")
             for problem in problems:

@@ -23,6 +23,7 @@ class Outside(contextlib.ExitStack):
         self.bed, self.record, self.address = cluster.bed, record, cluster.bed.addr(HOST)
         self.proxies = [1, 2]  # the hosts that the site's DNS name leads to
         self.accepted_keys = set()
+        self.payments_return = 0  # until then, the payment service answers 503
         self.last_calls = {}  # "charge" or "report" → (time, version)
         command = self.bed.exec_command(HOST, "/usr/bin/python3", "-c", NAME_SERVER, self.address,
                                         socket.inet_aton(self.address).hex())
@@ -65,6 +66,9 @@ class Outside(contextlib.ExitStack):
 class PaymentsAndPager(http.server.BaseHTTPRequestHandler):
     def do_GET(self):
         outside, (_, what, version, key) = self.server.outside, self.path.split("/")
+        if time.time() < outside.payments_return:
+            self.send_response_only(503)
+            return self.end_headers()
         if is_accepted := key in outside.accepted_keys:
             outside.last_calls[what] = (time.time(), version)
         self.send_response_only(204 if is_accepted else 403)

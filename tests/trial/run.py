@@ -13,13 +13,14 @@ import changes  # noqa: E402
 import host_events  # noqa: E402
 import judge  # noqa: E402
 import sabotage  # noqa: E402
+import trouble  # noqa: E402
 from harness import BUILD_DIR, namespaces_permitted  # noqa: E402
 from record import Record  # noqa: E402
 from visitors import Visitors  # noqa: E402
 from world import World  # noqa: E402
 from year import Year  # noqa: E402
 
-EVENTS = changes.EVENTS + host_events.EVENTS
+EVENTS = changes.EVENTS + host_events.EVENTS + trouble.EVENTS
 BY_NAME = {event.__name__: event for event in EVENTS + sabotage.EVENTS}
 
 

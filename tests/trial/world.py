@@ -3,6 +3,7 @@
 import contextlib
 import itertools
 import re
+import shutil
 import urllib.parse
 from pathlib import Path
 
@@ -15,6 +16,7 @@ from recipe_steps import read_recipe
 from team import Operator, Pipeline
 
 SPARE_HOST = 6
+CATALOG = Path(__file__).with_name("programs").joinpath("catalog.py").read_text()
 PRICES = """
 service: prices
 place: {group: all, count: 2}
@@ -85,6 +87,10 @@ class World(contextlib.ExitStack):
             keys["require_committed"] = "true"
             keys["serve"] = {"listen": "0.0.0.0:8470",
                              "tls": {"cert": str(self.master_certificate), "key": str(self.master_key)}}
+        shutil.copy(*(operator.home / f"inventory/services/{name}.yaml" for name in ("shop", "catalog")))
+        with operator.edit("services/catalog.yaml") as keys:
+            del keys["connect"], keys["env"], keys["hooks"]
+            keys["service"], keys["route"]["path"] = "catalog", "/catalog"
         with operator.edit("services/shop.yaml") as keys:
             web = {key: keys.pop(key) for key in ("run", "ports", "route", "health", "failover")}
             web.update(run=["web"], ports={"http": {"inside": "8000"}}, connect={"prices": "prices"},
@@ -100,9 +106,11 @@ class World(contextlib.ExitStack):
     def bring_up(self, operator):
         shop, image = self.build_shop()
         prices, files = self.build_prices()
+        catalog, server = self.build_catalog()
         for line in (f"release add shop {shop} --image {image}", f"release add prices {prices} {files}",
-                     f"apply --set postgres=system --set prices={prices} --set shop={shop}", "serve --install",
-                     "alerts test"):
+                     f"release add catalog {catalog} {server}",
+                     f"apply --set postgres=system --set prices={prices} --set shop={shop} --set catalog={catalog}",
+                     "serve --install", "alerts test"):
             operator.run(line)
         self.pipeline.token = operator.ask("token add ci --role deploy --service shop --allow-privileged")["token"]
         self.monitor_token = operator.ask("token add monitor --role read")["token"]
@@ -126,6 +134,13 @@ class World(contextlib.ExitStack):
         path = Path(self.cluster.directory, f"shop-{version}.tar")
         path.write_bytes(Image([files], Entrypoint=["/shop"], Env=[f"RELEASE={version}", f"FLAW={flaw}"]).saved())
         return version, path
+
+    def build_catalog(self):
+        version = str(next(self.versions))
+        (server := Path(self.cluster.directory, f"catalog-{version}/bin/server")).parent.mkdir(parents=True)
+        server.write_text(CATALOG)
+        server.chmod(0o755)
+        return version, server.parents[1]
 
     def build_prices(self):
         version = self.price = str(next(self.versions))

@@ -95,6 +95,8 @@ def worker():
                 sql("update orders set paid = true where number = any(%s)", unpaid)
         except (OSError, psycopg2.Error) as error:
             print(repr(error))
+            if getattr(error, "code", None) == 503:
+                sys.exit("the payment service is away")
 
 
 def report():
