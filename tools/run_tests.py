@@ -13,7 +13,7 @@ from pathlib import Path
 
 sys.dont_write_bytecode = True
 
-from testrun import catalog, load, pool, schedule  # noqa: E402
+from testrun import catalog, load, pool, schedule, skips  # noqa: E402
 from testrun.model import FAILED, PASSED, TOP, Job, Result, Test, UsageError  # noqa: E402
 from testrun.report import Report  # noqa: E402
 
@@ -129,7 +129,7 @@ def stress(jobs: Sequence[Job], options: argparse.Namespace, report: Report) -> 
 
 
 def run(tests: Sequence[Test], costs: schedule.Costs, times_file: Path, options: argparse.Namespace) -> int:
-    report = Report()
+    report = Report(skips.expected_reasons(options.tests_dir))
     jobs = schedule.make_jobs(tests, costs)
     builds, jobs = plan_builds(tests, jobs, options) if options.compile else ([], jobs)
     report.jobs_left = len(jobs)

@@ -25,6 +25,7 @@ HERE = os.path.dirname(os.path.abspath(__file__))
 TOP = os.path.dirname(os.path.dirname(HERE))
 BUILD_DIR = os.path.abspath(os.environ.get("BUILD_DIR", os.path.join(TOP, "build", "release")))
 CLUSTERCTL = os.path.join(BUILD_DIR, "clusterctl")
+CRASH_SIGNALS = (signal.SIGABRT, signal.SIGBUS, signal.SIGFPE, signal.SIGILL, signal.SIGSEGV, signal.SIGTRAP)
 FAULTS = os.path.join(BUILD_DIR, "tests", "drivers", "clusterctl_faults")
 sys.path.insert(0, os.path.join(TOP, "tests", "testbed"))
 
@@ -251,9 +252,10 @@ class Cluster:
                               stdin=subprocess.DEVNULL)
 
     def run(self, *args, check=0, timeout=180, inventory=None):
-        """Exit status must be `check`, unless None."""
+        """Exit status must be `check`, or one of a tuple. None accepts any, except that of a crash."""
         done = self.execute(self.command(*args, inventory=inventory), timeout)
-        if check is not None and done.returncode != check:
+        accepted = check if isinstance(check, tuple) else (check,)
+        if -done.returncode in CRASH_SIGNALS or (check is not None and done.returncode not in accepted):
             raise AssertionError(f"clusterctl {' '.join(map(str, args))}: exit {done.returncode}, not {check}\n"
                                  f"--- stdout\n{done.stdout}\n--- stderr\n{done.stderr}")
         return done

@@ -119,7 +119,7 @@ class Trial(NatTest):
     def test_doctor_finds_a_rule_that_stops_only_containers(self) -> None:
         self.manifest("app")
         self.deploy("app", images.shell())
-        self.assertNotIn("container", self.c.run("doctor", check=None).stdout)
+        self.assertNotIn("container", self.c.run("doctor", check=(0, 2)).stdout)
         self.c.bed.exec(1, "nft", "table ip own { chain out { type filter hook forward priority 0; drop; }; }")
         self.assertRegex(" ".join(self.c.run("doctor", check=None).stdout.split()),
                          f"a container cannot connect .*{self.c.bed.addr(2)}:22")

@@ -449,7 +449,7 @@ class Runtimes(ImageTest):
     def test_a_missing_program_is_named_and_crun_replaces_runc(self):
         self.manifest("web", ports={"main": {"inside": 80}}, health={"ready": {"exec": ["id"]}})
         self.c.run("bootstrap")
-        self.assertNotIn("trial container", self.c.run("doctor", check=None).stdout)
+        self.assertNotIn("trial container", self.c.run("doctor", check=(0, 2)).stdout)
         self.c.bed.exec(1, "mount --bind /usr/bin/false /usr/sbin/runc")
         self.assertIn("a trial container failed", self.c.run("doctor", check=None).stdout)
         self.c.bed.exec(1, "for name in runc pasta nft; do mount --bind /dev/null $(command -v $name); done")

@@ -55,8 +55,8 @@ class InstalledMastersTest(FailureCase):
         pids = {name: one["pid"] for name, one in self.c.instances(SERVICE).items()}
         self.assertNotIn(SERVICE, self.c.run("plan").stdout)
         self.c.run("apply", "-y")
-        self.assertNotIn(SERVICE, self.c.run("doctor", check=None).stdout)
-        self.assertNotIn(SERVICE, self.c.run("--dry-run", "drain", "host3", "--leave", check=None).stdout)
+        self.assertNotIn(SERVICE, self.c.run("doctor", check=(0, 2)).stdout)
+        self.assertNotIn(SERVICE, self.c.run("--dry-run", "drain", "host3", "--leave").stdout)
         self.assertIn("serve --uninstall", self.c.run("retire", SERVICE, "-y", check=None).stderr)
         self.assertEqual({name: one["pid"] for name, one in self.c.instances(SERVICE).items()}, pids)
 
@@ -78,7 +78,7 @@ class InstalledMastersTest(FailureCase):
             self.assertEqual(self.c.processes(host, "clusterctl serve"), [])
             for left in "master", f"shim/secrets/{SERVICE}", f"services/{SERVICE}/{installed['version']}":
                 self.assertFalse(os.path.exists(self.c.live_path(host, left)), left)
-        self.assertNotIn("ssh-ed25519", self.c.run("registry", "show", "masters", check=None).stdout)
+        self.assertNotIn("ssh-ed25519", self.c.run("registry", "show", "masters").stdout)
 
 
 @unittest.skipUnless(namespaces_permitted(), "test hosts need root and namespaces")

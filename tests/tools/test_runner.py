@@ -19,6 +19,7 @@ from testrun import catalog, model, schedule  # noqa: E402
 class RunnerTest(unittest.TestCase):
     def setUp(self):
         self.dir = Path(self.enterContext(tempfile.TemporaryDirectory())).resolve()
+        self.enterContext(mock.patch.dict(os.environ, CI=""))
         (self.dir / "e2e").mkdir()
         (self.dir / "main").mkdir()
 
@@ -64,6 +65,25 @@ class RunnerTest(unittest.TestCase):
         output = self.run_tests(status=1, last_line="2 passed, 7 failed")
         for text in ("wrong answer", "wrong part", "no hosts", "hosts remain", "ended early", "no_such_module",
                      "1  not today", "1  needs root", "== phases", "== slowest tests"):
+            self.assertIn(text, output)
+
+    def test_an_unexpected_skip_fails_only_in_ci(self):
+        self.script("""
+            class A(unittest.TestCase):
+                def test_long(self): self.skipTest("runs with --full")
+                @unittest.skip("needs fish")
+                def test_shell(self): pass
+            class B(unittest.TestCase):
+                @classmethod
+                def setUpClass(cls): raise unittest.SkipTest("needs root")
+                def test_one(self): pass
+            """)
+        (self.dir / "expected_skips.txt").write_text("# long tests\n\n*--full\n")
+        with mock.patch.dict(os.environ, CI="false"):
+            self.run_tests(status=0, last_line="0 passed, 0 failed")
+        with mock.patch.dict(os.environ, CI="true"):
+            output = self.run_tests(status=1, last_line="0 passed, 2 failed")
+        for text in ("skip in CI: needs fish", "skip in CI: needs root", "1  runs with --full"):
             self.assertIn(text, output)
 
     def test_stress_repeats_a_test_until_it_fails(self):

@@ -2,8 +2,10 @@
 
 import time
 from collections import Counter
+from collections.abc import Sequence
 
 from .model import FAILED, FIXTURE, PASSED, SKIPPED, Job, Result
+from .skips import fail_if_unexpected
 
 SLOWEST = 10
 
@@ -18,7 +20,8 @@ def phase_of(name: str) -> str:
 
 
 class Report:
-    def __init__(self) -> None:
+    def __init__(self, expected_skips: Sequence[str]) -> None:
+        self.expected_skips = expected_skips
         self.began = time.monotonic()
         self.jobs_left = 0
         self.results: list[Result] = []
@@ -33,6 +36,7 @@ class Report:
         self.spans[phase] = (min(start, self.spans.get(phase, (start, end))[0]), end)
 
     def job_ended(self, job: Job, results: list[Result]) -> None:
+        results = [fail_if_unexpected(one, self.expected_skips) for one in results]
         self.add(results)
         self.jobs_left -= 1
         failed = [one.name for one in results if one.outcome == FAILED]

@@ -7,6 +7,7 @@
 #include "base/url.h"
 #include "http/request.h"
 #include "http/server.h"
+#include "serve/api/await_model.h"
 #include "serve/api/rate_limiter.h"
 #include "serve/api/routes.h"
 #include "serve/page/assets.h"
@@ -212,6 +213,14 @@ class ListeningApi final : public ApiServer {
                          host->host));
   }
 
+  // A master that has just started knows neither the tokens nor the services. One that cannot load
+  // them in time answers with what it has.
+  void awaitStartUp(const Call& call) {
+    if (has_loaded_ || start_up_.passed()) return;
+    const auto is_loaded = [](const ClusterSnapshot& one) { return one.master.loaded; };
+    has_loaded_ = is_loaded(*awaitModel(call, start_up_, is_loaded));
+  }
+
   // Sets the principal of `call`, or refuses it. `known` is the result of the cached lookup.
   std::optional<http::Response> authenticate(Access access, const std::optional<Principal>& known,
                                              Call& call) {
@@ -223,6 +232,7 @@ class ListeningApi final : public ApiServer {
           401,
           "send the header 'Authorization: Bearer TOKEN'; 'clusterctl token add' creates a token");
     if (access == Access::kLoginCode) return std::nullopt;
+    awaitStartUp(call);
     const Result<std::optional<Principal>> found =
         known ? known : state_.authenticator.findFresh(call.secret, call.gone);
     if (!found) return errorResponse(503, found.error().message);
@@ -279,6 +289,8 @@ class ListeningApi final : public ApiServer {
   ApiState state_;
   RateLimiter limiter_{kRequestsPerSecond, kRequestBurst};
   std::atomic<int> host_requests_{0};
+  const Deadline start_up_ = Deadline::in(kLoadPatience);
+  std::atomic<bool> has_loaded_{false};
   std::unique_ptr<http::Server> server_;  // last, so that requests end first
 };
 

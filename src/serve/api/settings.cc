@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <nlohmann/json.hpp>
 
+#include "serve/api/await_model.h"
 #include "serve/api/handlers.h"
 
 namespace cctl::serve {
@@ -48,7 +49,10 @@ Json settingsJson(const Manifest& manifest) {
 
 Answer getSettings(const Call& call) {
   CCTL_TRY(const ServiceName service, call.knownService(call.captures[0]));
-  const auto snapshot = call.api.cluster.model().snapshot();
+  const auto snapshot =
+      awaitModel(call, Deadline::in(kLoadPatience), [&](const ClusterSnapshot& one) {
+        return !one.services.contains(service) || one.manifests.contains(service);
+      });
   if (!snapshot->services.contains(service))
     return fail(Code::kNotFound, "{} is not deployed", service);
   if (!snapshot->manifests.contains(service))

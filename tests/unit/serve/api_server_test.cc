@@ -122,6 +122,21 @@ TEST_CASE_FIXTURE(RunningApi, "tokens work at once, outlast the quorum, and can 
   CHECK(becomesTrue([&] { return status() == 401; }));
 }
 
+TEST_CASE_FIXTURE(RunningApi, "a request waits for what a starting master has not loaded yet") {
+  cluster.has_quorum = false;
+  cluster.model().updateMaster([](MasterView& master) { master.loaded = false; });
+  restart();
+  CHECK(get("/healthz").at("loaded") == false);
+  auto status = std::async(std::launch::async,
+                           [&] { return statusOf("GET", "/api/v1/services/web/settings"); });
+  CHECK(status.wait_for(Millis(300)) == std::future_status::timeout);
+  cluster.has_quorum = true;
+  cluster.model().updateMaster([](MasterView& master) { master.loaded = true; });
+  CHECK(status.wait_for(Millis(300)) == std::future_status::timeout);
+  cluster.model().setManifest(ServiceName("web"), std::make_shared<const Manifest>());
+  CHECK(status.get() == 200);
+}
+
 TEST_CASE("a login code works once, and its session expires") {
   test::MemoryRegisters registers;
   ManualClock clock;
