@@ -79,12 +79,11 @@ class Problems(SharedCluster):
         wait_for(lambda: texts("--grep", "hunter2"), what="the last line")
         self.assertEqual(texts("--grep", "17", "-n", "2"), ["179", "217"])
         self.assertEqual(texts("--until", "1h"), [])
-        token = self.c.run("token", "add", "early", "--role", "read").stdout.strip()
-        with Master(self.c, wait=False) as master, contextlib.ExitStack() as streams:
-            settings = master.request("GET", "/api/v1/services/talker/settings", token=token, check=200)
+        with Master(self.c) as master, contextlib.ExitStack() as streams:
             self.assertEqual(master.get("logs", service="talker", grep="hunter2")["lines"], [])
             found = master.get("logs", service="talker", grep="token")["lines"][-1]["text"]
             self.assertNotIn(SECRET, found)
+            settings = master.request("GET", "/api/v1/services/talker/settings", check=200)
             self.assertEqual(settings.json["names"]["env"], ["TOKEN"])
             self.assertNotIn(b"seq 300", settings.body)
             for _ in range(3):

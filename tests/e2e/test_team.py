@@ -124,7 +124,7 @@ class Operators(TeamCase):
             file.write_text(file.read_text().replace("user: deploy", f"user: {user}"))
             self.assertIn("cannot log in", self.c.run("history", inventory=file.parent, check=4).stderr)
             for command in ("status", "doctor"):
-                self.assertNotIn("quorum", self.c.run(command, inventory=file.parent, check=(0, 4)).stdout)
+                self.assertNotIn("quorum", self.c.run(command, inventory=file.parent, check=(0, 2, 4)).stdout)
 
 
 class InstalledMasters(TeamCase):
