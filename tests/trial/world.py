@@ -90,6 +90,7 @@ class World(contextlib.ExitStack):
             web.update(run=["web"], ports={"http": {"inside": "8000"}}, connect={"prices": "prices"},
                        env={"PRICES_URL": "http://prices:{{connect.prices.port}}/price", "BANNER": "plain"})
             keys["env"]["PAYMENT_KEY"] = "{{secret.payment_key}}"
+            del keys["workdir"]  # an image has its own
             keys.update(service="shop", image="true", hooks={"pre_deploy": ["/shop", "migrate"]},
                         mounts=[{"host": "/usr", "inside": "/usr", "read_only": "true"}])
             keys["processes"] = {"web": web, "worker": {"run": ["worker"], "place": {"count": "1"}, "failover": "true"},
