@@ -10,6 +10,7 @@ import unittest
 from pathlib import Path
 
 from harness import TOP, SharedCluster, wait_for
+from ingress_harness import ECHO, load, self_signed
 from serve_harness import Master
 from tblib.net import private_network
 
@@ -132,6 +133,20 @@ class OnCallTest(BrowserTest):
         self.release(service, version)
         self.c.run("deploy", service, version)
 
+    def open_site(self):
+        """Deploys `web` behind the ingress. It has visitors while the result is entered."""
+        site = "shop.example.com"
+        cert, key = self_signed(self.c.directory, f"DNS:{site}")
+        self.c.append("cluster.yaml", "ingress: {hosts: [host1]}\n")
+        self.c.manifest("web", json.dumps({
+            "service": "web", "place": {"hosts": ["host1", "host2"]}, "run": ["bin/echo"], "ports": {"http": "auto"},
+            "health": {"ready": {"http": "http:/"}, "start_timeout": "2m"},
+            "secrets": {"cert": {"file": str(cert)}, "key": {"file": str(key)}},
+            "route": {"host": site, "tls": {"cert": "{{secret.cert}}", "key": "{{secret.key}}"}}}))
+        self.c.release("web", "3.4.0", {"bin/echo": ECHO})
+        self.c.run("apply", "--yes", "--set", "web=3.4.0")
+        return load([self.c.bed.addr(1)], site)
+
     def follow(self, *stories):
         done = run_script("stories.js", {"url": self.master.url, "token": self.token, "stories": stories,
                                          "screenshots": os.environ.get("SCREENSHOTS")})
@@ -150,6 +165,12 @@ class OnCallTest(BrowserTest):
             self.c.run("-y", "migrate", "database/0", "--to", "host3")
         self.deploy("api", "4.1.0", "place: {hosts: [host1, host2]}\ndepends_on: [database]\nenv: {WORKERS: '4'}")
         self.deploy("billing", "2.7.0", "place: {hosts: [host2]}")
+        self.c.write("password", "of-the-repository")
+        self.c.append("cluster.yaml", "secrets: {restic: {file: password}}\n"
+                      "backups: {repository: /opt/vault, env: {RESTIC_PASSWORD: '{{secret.restic}}'}}\n")
+        self.deploy("uploads", "1.3.0", "place: {hosts: [host2]}\nstateful: true\n"
+                    "hooks: {pre_start: [cp, /etc/passwd, file]}\nbackup: {schedule: '@daily', live: true}")
+        visitors = self.open_site()
         self.token = self.c.run("token", "add", "on-call", "--role", "operate").stdout.strip()
         self.master = self.enterContext(Master(self.c))
         self.master.await_leader()
@@ -157,14 +178,19 @@ class OnCallTest(BrowserTest):
         self.release("api", "4.2.0", "echo \"KeyError: 'DATABASE_URL'\" >&2; exit 1")
         self.c.run("deploy", "api", "4.2.0", check=3)
         self.release("api", "4.2.1")
+        with visitors:
+            self.follow("the daily questions")
         self.follow("a failed deploy", "the output of a failed deploy", "a restart with downtime")
         self.release("api", "4.3.0", '[ "$CLUSTERCTL_INSTANCE" = api/0 ] || exit 1')
         self.c.run("deploy", "api", "4.3.0", "--no-rollback", check=5)
         self.follow("an abandoned rollout")
         wait_for(lambda: self.states("api") == [("host1", "4.2.1", "ready"), ("host2", "4.2.1", "ready")])
 
-        for version in ("1.0.0", "1.1.0"):
-            self.deploy("mail", version, "place: {hosts: [host1]}\nprocesses: {inbox: {}, outbox: {}}")
+        processes = "place: {hosts: [host1]}\nprocesses: {inbox: {}, outbox: {}}"
+        self.deploy("mail", "1.0.0", processes)
+        self.release("mail", "1.2.0", '[ "$CLUSTERCTL_SERVICE" = mail-inbox ] || exit 1')
+        self.c.run("deploy", "mail", "1.2.0", check=3)
+        self.deploy("mail", "1.2.1", processes)
         self.follow("an application")
         self.assertEqual([one["version"] for one in self.c.instances("mail").values()], ["1.0.0"] * 2)
 

@@ -21,6 +21,7 @@ import { HostPage, HostsPage } from "./pages/hosts";
 import { InstancePage } from "./pages/instance";
 import { OverviewPage } from "./pages/overview";
 import { ServicePage } from "./pages/service";
+import { ServiceLogsPage } from "./pages/service_logs";
 import { TimelinePage } from "./pages/timeline";
 
 const SECTIONS = [["", "Overview"], ["hosts", "Hosts"], ["dependencies", "Dependencies"], ["timeline", "Timeline"]];
@@ -33,6 +34,7 @@ const CONNECTION_LOOKS = {
 function pageFor([section, name, index]: string[], overview: Resource<Overview>) {
   if (!section) return <Loaded from={overview}>{(data) => <OverviewPage overview={data} />}</Loaded>;
   if (section === "services" && name && !index) return <ServicePage name={name} />;
+  if (section === "services" && name && index === "logs") return <ServiceLogsPage name={name} />;
   if (section === "services" && name && /^\d+$/.test(index ?? "")) {
     return <InstancePage service={name} index={Number(index)} />;
   }

@@ -80,6 +80,7 @@ const STEPS = {
     assert.ok(await hasFocus(button("Restart")), "the focus returns to the button");
     await card("current problem").waitFor({ state: "detached" });
     await checkMarkupIsText(card("Instances")); // the status text
+    assert.doesNotMatch(await card("Instances").innerText(), /bold.*bold/);
   },
 
   async "roll the service back"() {
@@ -95,14 +96,25 @@ const STEPS = {
     await checkFitsPhone();
   },
 
+  async "mark the version that was rolled back, and do not preselect it"() {
+    await appears("Rolled back", card("Versions").getByRole("listitem").filter({ hasText: "1.1.0" }));
+    await button("Deploy").click();
+    await dialog.getByRole("option", { name: "1.1.0 (rolled back)" }).waitFor({ state: "attached" });
+    assert.equal(await dialog.getByRole("combobox").inputValue(), "");
+    await button("Cancel").click();
+  },
+
   async "search the logs of all instances, and read the settings"() {
+    await link("Logs").click();
     const lines = card("Logs").getByRole("log");
     await appears("shop/1", lines);
+    await lines.filter({ hasText: /Version 1.1.0 starts.*version 1.1.0.*Version 1.0.0 starts/ }).waitFor();
     await card("Logs").getByLabel("Search logs").fill("out of stock");
-    await lines.filter({ hasText: "fatal: out of stock", hasNotText: "version" }).waitFor();
+    await lines.filter({ hasText: "fatal: out of stock", hasNotText: /version/ }).waitFor();
     await card("Logs").getByLabel("Time range").selectOption("Last hour");
     await card("Logs").getByLabel("Search logs").fill("version 1.1.0");
-    await lines.filter({ hasText: "version 1.1.0", hasNotText: "fatal" }).waitFor();
+    await lines.filter({ hasText: /version 1.1.0/, hasNotText: "fatal" }).waitFor();
+    await link("shop").click();
     await appears("DATABASE_URL", card("Settings"));
     await appears("{policy: never}", card("Settings"));
     assert.doesNotMatch(await page.locator("body").innerText(), /hunter2/);
@@ -131,7 +143,7 @@ const STEPS = {
     await checkMarkupIsText(card("All hosts"));
     await link("host1").click();
     await page.getByRole("img", { name: "Memory in the last hour" }).waitFor();
-    await appears("version 1.0.0", card("Logs"));
+    await appears(/version 1.0.0/, card("Logs"));
     await checkAccessibility();
   },
 

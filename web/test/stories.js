@@ -25,7 +25,13 @@ async function screenshot(name, colorScheme = "light") {
   if (!screenshots) return;
   await page.emulateMedia({ colorScheme });
   await page.locator(`html[data-theme=${colorScheme}]`).waitFor();
-  await page.screenshot({ path: join(screenshots, `${name}.png`), fullPage: !(await dialog.count()) });
+  const fullPage = !(await dialog.count());
+  for (const [suffix, size] of [["-phone", { width: 360, height: 740 }], ["", page.viewportSize()]]) {
+    await page.setViewportSize(size);
+    await page.evaluate(() => new Promise(globalThis.requestAnimationFrame));
+    await page.getByText(/^(Loading)?…$/).first().waitFor({ state: "detached" });
+    await page.screenshot({ path: join(screenshots, `${name}${suffix}.png`), fullPage });
+  }
 }
 
 /** `story` must start the fix. The browser counts its clicks. */
@@ -42,11 +48,32 @@ async function inThreeClicks(story) {
 }
 
 const STORIES = {
+  async "the daily questions"() {
+    const rowOf = (service) => card("Services").getByRole("row").filter({ has: link(service) });
+    await link("https://shop.example.com", rowOf("web")).waitFor();
+    await appears(/[1-9]0*\/s/, rowOf("web"));
+    await appears(/ago Rolled back/, rowOf("api"));
+    await rowOf("uploads").filter({ hasText: /ago.*ago/ }).waitFor(); // its deploy and its backup
+    assert.equal(await card("Services").locator("a.name").last().innerText(), "clusterctl-ingress");
+    await checkAccessibility();
+    await screenshot("daily");
+    await link("Logs of api").click();
+    await card("Logs").filter({ hasText: /Version 4.2.0 starts.*KeyError/ }).waitFor();
+    await appears("Version 4.2.0 failed", card("Logs"));
+    await checkAccessibility();
+    await screenshot("logs");
+    await link("api").click();
+    await button("Deploy").click();
+    await appears("4.1.0 → 4.2.1", dialog);
+    await dialog.getByRole("option", { name: "4.2.0 (failed)" }).waitFor({ state: "attached" });
+    await button("Cancel").click();
+  },
+
   "a failed deploy": () => inThreeClicks(async () => {
     await appears("4.1.0 → 4.2.0", card("Past problems"));
     await link("api", card("Past problems")).click();
     await appears("KeyError: 'DATABASE_URL'", card("The last deploy failed"));
-    await appears("api/1", card("Logs"));
+    await appears("Failed", card("Versions").getByRole("listitem").filter({ hasText: "4.2.0" }));
     assert.deepEqual(await card("Versions").locator(".name").allInnerTexts(), ["4.2.1", "4.2.0", "4.1.0"]);
     await checkAccessibility();
     await checkFitsPhone();
@@ -66,6 +93,7 @@ const STORIES = {
     await appears("KeyError: 'DATABASE_URL'", card("Logs"));
     await checkFitsPhone();
     await screenshot("log-range");
+    await link("api").click();
     await button("Deploy 4.2.0").click();
     await button("Deploy api", dialog).click();
     await appears("(exit 3)", dialog);
@@ -141,6 +169,9 @@ const STORIES = {
     await checkAccessibility();
     await checkFitsPhone();
     await screenshot("application");
+    await button("Deploy mail").press("Enter");
+    await dialog.getByRole("option", { name: "1.2.0 (failed)" }).waitFor({ state: "attached" });
+    await page.keyboard.press("Escape");
     await button("Roll back mail", card("Services")).click();
     await button("Roll back mail", dialog).click();
   }),

@@ -4,7 +4,7 @@ import { test } from "node:test";
 
 import { buildSync } from "esbuild";
 
-const contents = ["exits", "format", "graph", "log_buffer", "samples", "silence"]
+const contents = ["exits", "format", "graph", "log_buffer", "samples", "silence", "versions"]
   .map((name) => `export * from "./src/lib/${name}";`).join("");
 const bundle = buildSync({ stdin: { contents, resolveDir: "." }, bundle: true, format: "esm", write: false });
 const lib = await import(`data:text/javascript,${encodeURIComponent(bundle.outputFiles[0].text)}`);
@@ -115,4 +115,39 @@ test("an operation that only skipped unreachable hosts went through", () => {
   const lostMidway = { ...skipped, result: { services: [{ failures: [{ instance: "web/0", host: "a" }] }] } };
   const operations = [skipped, lostMidway, { ...skipped, error: "a is unreachable" }, { ...skipped, exit: 2 }];
   assert.deepEqual(operations.map(lib.wentThrough), [true, false, false, false]);
+});
+
+test("a version is marked until a later rollout of it succeeds", () => {
+  const setbackAfter = (...changes) => lib.withSetbacks([{ version: "2" }], changes.map((change) => {
+    const [action, from, to, outcome, service = "web"] = change.split(" ");
+    return { action, from, to, outcome, service };
+  }))[0].setback;
+  assert.equal(setbackAfter(), undefined);
+  assert.equal(setbackAfter("deploy 1 2 rolled-back", "restart 1 1 done"), "failed");
+  assert.equal(setbackAfter("deploy 1 2 failed", "deploy 1 2 done"), undefined);
+  assert.equal(setbackAfter("deploy 1 2 partial"), "partial");
+  assert.equal(setbackAfter("deploy 1 2 done", "deploy 2 2 rolled-back", "deploy 2 3 done"), undefined);
+  assert.equal(setbackAfter("deploy 1 2 done", "rollback 2 1 done"), "rolled-back");
+  assert.equal(setbackAfter("deploy 1 2 failed worker", "deploy 1 2 done web"), "failed");
+});
+
+test("a log marks new and failed versions, but no restart after a crash", () => {
+  const events = ["exit 1", "start 1", "start 2", "start 2", "failed 2", "start 2"].map((event, index) => {
+    const [kind, version] = event.split(" ");
+    return { at: logLine(index + 1).time, service: "web", index: 0, kind, version };
+  });
+  const rows = [logLine(2), { time: null, text: "notice" }, logLine(3)];
+  assert.deepEqual(lib.withMarks(rows, lib.versionMarks(events)).map(({ text }) => text),
+    ["line 2", "notice", "Version 2 starts", "line 3", "Version 2 failed", "Version 2 starts"]);
+});
+
+test("recent traffic ignores old samples", () => {
+  const usage = { time: [0, 900, 915], series: { requests: [99, 6, 2], errors: [99, 2, null] } };
+  assert.deepEqual(lib.recentTraffic(usage, 920), { rate: 4, errorShare: 0.25 });
+  assert.equal(lib.recentTraffic(usage, 2000), null);
+});
+
+test("a note repeats neither the status text nor the last backup", () => {
+  assert.equal(lib.ownNote({ note: "says: ready; idle" }), "");
+  assert.equal(lib.ownNote({ note: "last backup at 2026-01-01T00:00:00Z; not limited; says: ready" }), "not limited");
 });

@@ -110,8 +110,8 @@ Result<void> Change::takeOver(const ServiceName& service, Lease& lease) {
   const Identity& us = operation_.identity;
   const std::string why = holderIsGone(left.holder.identity, us)
                               ? "its process ended before it was done"
-                          : isLeftBehind(left, us) ? "not heard of for " + humanDuration(left.age)
-                                                   : "was at work";
+                          : isLeftBehind(left, us) ? "it was silent for " + humanDuration(left.age)
+                                                   : "it was still running";
   const ChangeEnd end{Ending::kInterrupted,
                       fmt::format("{}; its lock was taken by \"{}\"", why, operation_.command)};
   HistoryEntry entry{0, service, left.holder, operation_.runtime().wall(), end, us.text()};

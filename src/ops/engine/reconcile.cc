@@ -225,7 +225,7 @@ ChangeEnd endOfRepairs(const Reconciled& result, bool was_recovery) {
   if (result.followed)
     return result.followed->result ? ChangeEnd() : ChangeEnd::of(result.followed->result.error());
   std::vector<std::string> parts = repairLines(result.repaired);
-  if (was_recovery) parts.insert(parts.begin(), "looked after what had not ended");
+  if (was_recovery) parts.insert(parts.begin(), "recovered from an interrupted change");
   const FailoverOutcome& failover = result.failover;
   for (const Move& move : failover.moved)
     parts.push_back(fmt::format(

@@ -134,8 +134,32 @@ Json serviceNamesJson(const std::vector<ServiceName>& names) {
   return list;
 }
 
-Json serviceJson(const Inventory& inventory, const ServiceName& name, const ServiceSummary& service,
-                 int cells) {
+Json serviceRoutesJson(const ClusterSnapshot& snapshot, const ServiceName& name) {
+  Json routes = Json::array();
+  for (const ops::RouteStatus& route : snapshot.ingress->routes)
+    if (route.service == name.str() || name.str() == kIngressService)
+      routes.push_back(ops::routeJson(route));
+  return routes;
+}
+
+// The instance with the oldest backup stands for the service.
+Json serviceBackupJson(const ServiceSummary& service) {
+  WallTime oldest = WallTime::max();
+  bool failed = false;
+  for (const InstanceRow& row : service.instances) {
+    if (row.status == nullptr || !row.status->backup) continue;
+    const protocol::BackupStatus& backup = *row.status->backup;
+    oldest = std::min(oldest, backup.last ? backup.last->at : WallTime::min());
+    failed = failed || !backup.failure.empty();
+  }
+  if (oldest == WallTime::max()) return nullptr;
+  return {{"at", oldest == WallTime::min() ? Json() : Json(formatTime(oldest))},
+          {"failed", failed}};
+}
+
+Json serviceJson(const ClusterSnapshot& snapshot, const ServiceName& name,
+                 const ServiceSummary& service, int cells) {
+  const Inventory& inventory = *snapshot.inventory;
   Tally conditions(kConditionNames);
   std::map<std::string, int> versions;
   std::set<std::string_view> hosts;
@@ -160,6 +184,8 @@ Json serviceJson(const Inventory& inventory, const ServiceName& name, const Serv
       {"ready", service.ready},
       {"conditions", conditions.nonZero()},
       {"versions", versions},
+      {"routes", serviceRoutesJson(snapshot, name)},
+      {"backup", serviceBackupJson(service)},
       {"host_count", hosts.size()},
       {"cells", cellsJson(service.instances, static_cast<size_t>(cells))},
       {"depends_on", manifest != nullptr ? serviceNamesJson(manifest->depends_on) : Json::array()},
@@ -297,7 +323,7 @@ Answer getServices(const Call& call) {
     for (const auto& [name, service] : summary->services)
       if (serviceHealthName(service.health) == health && isListed(call.filter, name, service) &&
           page.wantsNext())
-        page.add(serviceJson(*summary->snapshot->inventory, name, service, cells));
+        page.add(serviceJson(*summary->snapshot, name, service, cells));
   }
   return page.response("services");
 }
@@ -307,11 +333,7 @@ Answer getService(const Call& call) {
   const auto summary = call.api.summaries.current();
   const auto found = summary->services.find(ServiceName(call.captures[0]));
   if (found == summary->services.end()) return fail(noSuchService(call.captures[0]));
-  Json json = serviceJson(*summary->snapshot->inventory, found->first, found->second, cells);
-  json["routes"] = Json::array();
-  for (const ops::RouteStatus& route : summary->snapshot->ingress->routes)
-    if (route.service == found->first.str() || found->first.str() == kIngressService)
-      json["routes"].push_back(ops::routeJson(route));
+  Json json = serviceJson(*summary->snapshot, found->first, found->second, cells);
   json["format"] = 1;
   return jsonResponse(json);
 }

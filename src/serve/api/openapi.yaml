@@ -728,9 +728,16 @@ components:
             properties: {index: {type: integer}, host: {type: string}, condition: {$ref: "#/components/schemas/Condition"}}
         depends_on: {type: array, items: {type: string}}
         dependants: {type: array, items: {type: string}}
+        backup:
+          type: [object, "null"]
+          description: Null unless an instance reports that it has backups turned on
+          required: [at, failed]
+          properties:
+            at: {type: [string, "null"], description: The oldest of the instances' last backups. Null if one has none.}
+            failed: {type: boolean, description: The last attempt of some instance failed}
         routes:
           type: array
-          description: Its routes, or all routes for clusterctl-ingress. Lists of services omit this key.
+          description: Its routes, or all routes for clusterctl-ingress.
           items:
             type: object
             required: [service, url, certificate_expires]

@@ -137,6 +137,29 @@ TEST_CASE_FIXTURE(RunningApi, "a request waits for what a starting master has no
   CHECK(status.get() == 200);
 }
 
+TEST_CASE_FIXTURE(RunningApi, "a service's last backup is the oldest among its instances") {
+  const auto listed = [&] {
+    return Json(get("/api/v1/services").at("services").at(0).at("backup"));
+  };
+  protocol::BackupStatus backup;
+  const auto report = [&](const char* host) {
+    cluster.model().updateHost(HostName(host),
+                               [&](HostView& view) { view.instances.at(0).backup = backup; });
+  };
+  CHECK(listed().is_null());
+  const WallTime older = SystemClock().wall();
+  backup.last.emplace().at = older;
+  report("host1");
+  backup.last.emplace().at = older + Millis(5'000);
+  backup.failure = "the repository is full";
+  report("host2");
+  CHECK(listed().at("at") == formatTime(older));
+  CHECK(listed().at("failed") == true);
+  backup.last.reset();
+  report("host3");
+  CHECK(listed().at("at").is_null());
+}
+
 TEST_CASE("a login code works once, and its session expires") {
   test::MemoryRegisters registers;
   ManualClock clock;

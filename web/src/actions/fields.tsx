@@ -1,11 +1,12 @@
 // The options of an action.
 import { useEffect } from "preact/hooks";
 
-import { pathOf } from "../api/client";
+import { useReleases } from "../api/releases";
 import { useResource } from "../api/resource";
-import type { Host, Page, Release } from "../api/types";
+import type { Host, Page } from "../api/types";
 import { Checkbox } from "../components/controls";
 import { Callout } from "../components/layout";
+import { statusLabel } from "../components/status";
 import type { Field, Options } from "./action";
 
 const DURATIONS = { "30m": "30 minutes", "1h": "1 hour", "4h": "4 hours", "12h": "12 hours", "24h": "24 hours" };
@@ -16,25 +17,27 @@ interface ChoiceProps {
 }
 
 function VersionField({ service, onlyGood, value, onChange }: ChoiceProps & { service: string; onlyGood: boolean }) {
-  const { data, error } = useResource<{ releases: Release[] }>(pathOf("services", service, "releases"));
-  const releases = data?.releases.filter(({ good }) => good || !onlyGood) ?? [];
-  const newest = releases[0]?.version;
+  const { data, error, suggested } = useReleases(service);
+  const releases = data?.filter(({ good }) => good || !onlyGood) ?? [];
   useEffect(() => {
-    if (!onlyGood && !value && newest) onChange(newest);
-  }, [newest]);
+    if (!onlyGood && !value && suggested) onChange(suggested);
+  }, [suggested]);
   return (
     <>
       <label class="field">
         Version
         <select value={value} onChange={(event) => onChange(event.currentTarget.value)}>
           {onlyGood && <option value="">The previous good version</option>}
-          {releases.map(({ version, current }) => (
-            <option key={version} value={version}>{version}{current && " (deployed)"}</option>
+          {!onlyGood && !value && <option value="">Choose a version</option>}
+          {releases.map(({ version, current, setback }) => (
+            <option key={version} value={version}>
+              {version}{current && " (deployed)"}{setback && ` (${statusLabel(setback).toLowerCase()})`}
+            </option>
           ))}
         </select>
       </label>
       {error && <Callout tone="warn">{error}</Callout>}
-      {data && !onlyGood && !newest && (
+      {data && !onlyGood && releases.length === 0 && (
         <Callout tone="warn">There is no release. Stage one with <code>clusterctl release push</code>.</Callout>
       )}
     </>

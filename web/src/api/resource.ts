@@ -14,11 +14,23 @@ export interface Resource<T> {
   error?: string;
 }
 
+/** Runs requests one at a time. A browser has six connections, which the rows of a table must not use up. */
+export class Queue {
+  private last: Promise<unknown> = Promise.resolve();
+
+  run<T>(request: () => Promise<T>): Promise<T> {
+    const result = this.last.then(request, request);
+    this.last = result;
+    return result;
+  }
+}
+
 export interface Refresh {
   on?: (notice: Notice) => boolean;
   everyMs?: number;
   /** The average time between requests while notices keep coming. Raise it for requests that ask hosts. */
   spacingMs?: number;
+  queue?: Queue;
 }
 
 /** Runs one load at a time. A few loads in a row start at once; further ones are spaced out. */
@@ -77,9 +89,10 @@ export function useResource<T>(path: string | null, refresh: Refresh = {}): Reso
   useLayoutEffect(() => {
     if (path === null) return undefined;
     const abort = new AbortController();
+    const request = () => get<T>(path, AbortSignal.any([abort.signal, AbortSignal.timeout(TIMEOUT_MS)]));
     const loader = new Loader(async () => {
       try {
-        setResource({ data: await get<T>(path, AbortSignal.any([abort.signal, AbortSignal.timeout(TIMEOUT_MS)])) });
+        setResource({ data: await (latest.current.queue?.run(request) ?? request()) });
         return latest.current.everyMs;
       } catch (error) {
         if (!abort.signal.aborted) setResource(({ data }) => ({ data, error: messageOf(error) }));

@@ -111,6 +111,7 @@ export interface Failure {
 }
 
 export interface JournalEvent {
+  at: string;
   host: string;
   kind: string;
   service?: string;
@@ -163,7 +164,8 @@ export interface Service {
   cells: Cell[];
   depends_on: string[];
   dependants: string[];
-  routes?: ServiceRoute[]; // not in lists of services
+  routes?: ServiceRoute[];
+  backup?: { at: string | null; failed: boolean } | null;
 }
 
 export interface ServiceRoute {

@@ -65,7 +65,7 @@ export function ChangeOutput({ change, onLeave }: { change: HistoryEntry; onLeav
           );
         }}
       </Loaded>
-      <p><a href={url(href("services", service), range)} onClick={onLeave}>Show the logs of that time</a></p>
+      <p><a href={url(href("services", service, "logs"), range)} onClick={onLeave}>Show the logs of that time</a></p>
     </>
   );
 }

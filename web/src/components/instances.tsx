@@ -3,7 +3,7 @@ import { url } from "../api/client";
 import { anyChange } from "../api/live";
 import { useResource } from "../api/resource";
 import type { Instance, Page } from "../api/types";
-import { bytes, integer } from "../lib/format";
+import { bytes, integer, ownNote } from "../lib/format";
 import { useOffset } from "../lib/route";
 import { Pager } from "./controls";
 import { Card, Empty, Loaded } from "./layout";
@@ -43,7 +43,7 @@ function InstanceRow({ instance, showHost, showBackup }: RowProps) {
       <td class="optional muted">{portsText(instance)}</td>
       <td class="optional number">{instance.restarts}</td>
       <td class="optional number">{condition !== "unknown" && <Age of={instance.since} />}</td>
-      <td class="optional fill muted">{[instance.note, instance.status_text].filter(Boolean).join(" · ")}</td>
+      <td class="optional fill muted">{[ownNote(instance), instance.status_text].filter(Boolean).join(" · ")}</td>
       <td class="optional row-action">
         {["failed", "backoff", "unhealthy"].includes(condition) && <LastOutputLink service={service} index={index} />}
       </td>

@@ -2,16 +2,20 @@
 import { useEffect, useLayoutEffect, useMemo, useRef, useState } from "preact/hooks";
 
 import { get, messageOf, url } from "../api/client";
+import { anyChange, serviceChanged } from "../api/live";
+import { useResource } from "../api/resource";
 import { followStream } from "../api/stream";
-import type { LogLine, Progress } from "../api/types";
+import type { JournalEvent, LogLine, Progress } from "../api/types";
 import { day, integer, plural, progressText, timeOfDay } from "../lib/format";
 import { LogBuffer, type LogRow, MAX_LINES } from "../lib/log_buffer";
 import { useParameter } from "../lib/route";
+import { versionMarks, withMarks } from "../lib/versions";
 import { Checkbox, Search, useAfterTyping } from "./controls";
 import { Callout, Card, Empty } from "./layout";
 import { RangePicker, useRange } from "./range";
 
 const REDRAW_MS = 150;
+const MINUTE_MS = 60_000;
 const INITIAL_LINES = 200;
 const AT_END_PIXELS = 24;
 /** The master needs threads for each instance, so a page does not open a larger log by itself. */
@@ -104,6 +108,17 @@ interface LogsProps {
   placement?: string;
 }
 
+/** A log has no versions, so they come from the journals of the same time. */
+function useVersionMarks(subject: LogsProps, rows: LogRow[] | undefined, until: string): LogRow[] {
+  const first = rows?.find(({ time }) => time)?.time;
+  // A start precedes its first line. Whole minutes keep a busy log from repeating the request.
+  const since = first && new Date((Math.floor(Date.parse(first) / MINUTE_MS) - 1) * MINUTE_MS).toISOString();
+  const { data } = useResource<{ events: JournalEvent[] }>(
+    since ? url("events", { ...subject, since, until, limit: 5000 }) : null,
+    { on: subject.service ? serviceChanged(subject.service) : anyChange, spacingMs: 5000 });
+  return useMemo(() => (since && data ? versionMarks(data.events) : []), [data, since]);
+}
+
 export function Logs({ instances = 1, placement = "", ...subject }: LogsProps) {
   const [range] = useRange();
   const [search, setSearch] = useParameter("grep");
@@ -117,13 +132,15 @@ export function Logs({ instances = 1, placement = "", ...subject }: LogsProps) {
   const [frozen, setFrozen] = useState<LogRow[] | null>(null);
   const view = useRef<HTMLDivElement>(null);
   const source = frozen ?? rows;
-  const elements = useMemo(() => rowElements(source ?? [], subject.index === undefined), [source, subject.index]);
+  const marks = useVersionMarks(subject, source, range.until);
+  const elements = useMemo(
+    () => rowElements(withMarks(source ?? [], marks), subject.index === undefined), [source, marks, subject.index]);
 
   useLayoutEffect(() => setFrozen(null), [path, placement]);
   useLayoutEffect(() => {
     if (!frozen) view.current?.scrollTo(0, view.current.scrollHeight);
   }, [elements, frozen]);
-  // A link to a time range leads here, and the card is at the end of its page.
+  // A link to a time range leads here, and the card may be at the end of its page.
   useLayoutEffect(() => {
     if (range.until) view.current?.scrollIntoView({ block: "nearest" });
   }, [range.until]);

@@ -73,3 +73,9 @@ export function flowText(value: unknown): string {
   if (typeof value !== "object" || value === null) return String(value);
   return `{${Object.entries(value).map(([key, inner]) => `${key}: ${flowText(inner)}`).join(", ")}}`;
 }
+
+/** The note is written for `status`. The page has its own places for the last backup and the status text. */
+export function ownNote({ note }: { note: string }): string {
+  return note.replace(/(^|; )says: .*/s, "").split("; ").filter((part) => !part.startsWith("last backup at "))
+    .join("; ");
+}

@@ -8,7 +8,7 @@ const COLOR_CODES = /\x1b\[[0-9;]*m/g;
 
 export interface LogRow {
   id: number;
-  kind: "stdout" | "stderr" | "notice";
+  kind: "stdout" | "stderr" | "notice" | "version";
   instance: string;
   time: string | null;
   text: string;

@@ -1,5 +1,7 @@
 import type { HistoryEntry, Usage } from "../api/types";
+import { isRollout } from "./versions";
 
+const RECENT_S = 300;
 const LONGEST_INTERVAL_S = 45; // hosts take a sample every 15 s
 const STORED_STEP_S = 300; // older samples are means, at multiples of this
 
@@ -11,7 +13,7 @@ export interface ChartMark {
 }
 
 export function deployMarks(entries: HistoryEntry[]): ChartMark[] {
-  return entries.filter(({ action }) => action === "deploy" || action === "rollback")
+  return entries.filter(isRollout)
     .map(({ action, to, began, outcome }) => ({
       time: Date.parse(began) / 1000,
       text: `${action} ${to}${outcome === "done" ? "" : ` (${outcome})`}`,
@@ -32,4 +34,13 @@ export function withGaps({ time, series }: Usage): Usage {
     time: time.flatMap((at, index) => (endsRun[index] ? [at, at + 1] : [at])),
     series: Object.fromEntries(padded),
   };
+}
+
+/** The mean requests per second of the five minutes before `nowS`, and the share that failed. */
+export function recentTraffic({ time, series }: Usage, nowS: number): { rate: number; errorShare: number } | null {
+  const recent = time.flatMap((at, index) => (at > nowS - RECENT_S ? [index] : []));
+  if (recent.length === 0) return null;
+  const sum = (values: (number | null)[] = []) => recent.reduce((total, index) => total + (values[index] ?? 0), 0);
+  const requests = sum(series.requests);
+  return { rate: requests / recent.length, errorShare: requests && Math.min(sum(series.errors) / requests, 1) };
 }

@@ -13,7 +13,7 @@ import { Status, toneOf } from "../components/status";
 import { UsageCharts } from "../components/usage";
 import { Age, HostLink } from "../components/values";
 import { exitText } from "../lib/exits";
-import { dayAndTime } from "../lib/format";
+import { dayAndTime, ownNote } from "../lib/format";
 import { href } from "../lib/route";
 
 /** During a rollout or a move an instance has two generations. The current one stands for it. */
@@ -40,7 +40,8 @@ function LastOutput({ instance }: { instance: Instance }) {
 }
 
 function InstanceDetails({ instance }: { instance: Instance }) {
-  const { service, index, host, condition, note, job } = instance;
+  const { service, index, host, condition, job } = instance;
+  const note = ownNote(instance);
   const reported = condition !== "unknown" && condition !== "missing";
   return (
     <>

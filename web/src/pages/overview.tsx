@@ -64,7 +64,7 @@ function Total({ name, counts, states }: TotalProps) {
             <span key={state} class={toneOf(state)} style={{ flexGrow: count(state) }} />
           ))}
         </span>
-        <span class="detail muted">{exceptions.join(", ") || `All ${good}`}</span>
+        <span class="detail muted">{exceptions.join(", ")}</span>
       </dd>
     </div>
   );
@@ -107,13 +107,9 @@ export function OverviewPage({ overview }: { overview: Overview }) {
           states={["up", "down", "suspect", "shim-down", "sshd-down", "cut-off", "connecting"]} />
         <FailoverState master={master} />
       </dl>
-      <div class="columns">
-        <ServiceGrid hostCount={overview.hosts.total ?? 0} />
-        <div class="stack">
-          <SilenceList />
-          <PastProblems events={past} />
-        </div>
-      </div>
+      <SilenceList />
+      <ServiceGrid hostCount={overview.hosts.total ?? 0} />
+      <PastProblems events={past} />
     </>
   );
 }

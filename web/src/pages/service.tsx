@@ -2,13 +2,13 @@ import { deploy, dialog, restart, rollBack, start, stop } from "../actions/actio
 import { ActionButton } from "../actions/button";
 import { pathOf, url } from "../api/client";
 import { operationEnded, serviceChanged } from "../api/live";
+import { useReleases } from "../api/releases";
 import { type Refresh, type Resource, useResource } from "../api/resource";
-import type { GitCommit, History, HistoryEntry, Release, Service } from "../api/types";
+import type { GitCommit, History, HistoryEntry, Service } from "../api/types";
 import { RecentEvents } from "../components/events";
 import { ChangeOutput } from "../components/failures";
 import { InstanceTable } from "../components/instances";
 import { Callout, Card, Empty, Fact, Facts, Loaded, PageHeader } from "../components/layout";
-import { MAX_INSTANCES_UNASKED, ServiceLogs } from "../components/logs";
 import { ProblemsOf } from "../components/problems";
 import { RouteTable } from "../components/routes";
 import { SettingsCard } from "../components/settings";
@@ -117,20 +117,21 @@ function HistoryCard({ history }: { history: Resource<History> }) {
 
 function Versions({ service: { service, application, versions, version: deployed } }: { service: Service }) {
   const whole = application ?? service;
-  const releases = useResource<{ releases: Release[] }>(pathOf("services", service, "releases"), slowRefresh(service));
+  const releases = useReleases(whole, slowRefresh(service));
   return (
     <Card title="Versions" note="Newest first">
       <Loaded from={releases}>
-        {(data) => data.releases.length === 0 ? <Empty>No releases.</Empty> : (
+        {(data) => data.length === 0 ? <Empty>No releases.</Empty> : (
           <ul class="releases">
-            {data.releases.filter(({ version }, rank) => rank < VERSIONS_SHOWN || versions[version]).map((release) => {
-              const { version, good, added, commit } = release;
+            {data.filter(({ version }, rank) => rank < VERSIONS_SHOWN || versions[version]).map((release) => {
+              const { version, good, added, commit, setback } = release;
               const running = versions[version];
               return (
                 <li key={version}>
                   <span class="name" title={release.digest}>{version}</span>
                   <span class="muted">
-                    {running ? plural(running, "instance") : good && "Known good"}
+                    {setback && <><Status of={setback} />{" "}</>}
+                    {running ? plural(running, "instance") : good && !setback && "Known good"}
                     {commit && <div title={commit.id}>{commitText(commit)}</div>}
                   </span>
                   {added && <span class="age"><Age of={added} suffix=" ago" /></span>}
@@ -161,22 +162,15 @@ function ServiceActions({ service: { service, application, health, conditions } 
   );
 }
 
-function AllLogs({ service: { service, conditions, cells } }: { service: Service }) {
-  const instances = Object.values(conditions).reduce((sum, count) => sum + count, 0);
-  // The cells of a larger service are a sample that changes with their conditions.
-  const placement = instances > cells.length ? [instances] : cells.map(({ index, host }) => `${index} ${host}`);
-  return instances ? <ServiceLogs service={service} instances={instances} placement={placement.join()} /> : null;
-}
-
 export function ServicePage({ name }: { name: string }) {
-  const resource = useResource<Service>(
-    url(pathOf("services", name), { cells: MAX_INSTANCES_UNASKED }), { on: serviceChanged(name) });
+  const resource = useResource<Service>(pathOf("services", name), { on: serviceChanged(name) });
   const history = useResource<History>(url("history", { service: name, limit: 12 }), slowRefresh(name));
   const { data } = resource;
   return (
     <>
       <PageHeader title={name} parents={[{ name: "Services", href: href() }]}
         badges={data && <Status of={data.health} pill />}>
+        <a class="button" href={href("services", name, "logs")}>Logs</a>
         {data && <ServiceActions service={data} />}
       </PageHeader>
       <Loaded from={resource}>
@@ -211,7 +205,6 @@ export function ServicePage({ name }: { name: string }) {
                 <RecentEvents service={name} />
               </div>
             </div>
-            <AllLogs service={service} />
           </>
         )}
       </Loaded>

@@ -12,7 +12,9 @@ import { Mark, Status, statusLabel, toneOf } from "../components/status";
 import { integer, plural } from "../lib/format";
 import { href, useOffset, useParameter } from "../lib/route";
 import { Store, useStore } from "../lib/store";
+import { SERVICE_FACTS, type ServiceFact, SiteLinks } from "./service_facts";
 
+const BUILT_IN = ["clusterctl-ingress", "clusterctl-master"];
 const PAGE_SIZE = 40;
 const MAX_HOST_COLUMNS = 12;
 const MAX_CELLS = 18;
@@ -41,15 +43,44 @@ function Cells({ service, cells }: { service: string; cells: Cell[] }) {
   );
 }
 
-function ServiceRow({ service, columns }: { service: Service; columns: Host[] }) {
+interface Layout {
+  columns: Host[];
+  /** Those that have a column. On a phone, they are in a second row instead. */
+  facts: ServiceFact[];
+  phone: boolean;
+}
+
+function LogsLink({ service }: { service: string }) {
+  return <a class="button small" href={href("services", service, "logs")} aria-label={`Logs of ${service}`}>Logs</a>;
+}
+
+function FactsRow({ service }: { service: Service }) {
+  return (
+    <tr class="facts-row">
+      <td colSpan={3}>
+        <SiteLinks service={service} />
+        {SERVICE_FACTS.filter(({ appliesTo }) => appliesTo(service)).map(({ name, Value }) => (
+          <div key={name}><span class="muted">{name}</span> <Value service={service} /></div>
+        ))}
+      </td>
+      <td><LogsLink service={service.service} /></td>
+    </tr>
+  );
+}
+
+function ServiceRow({ service, layout: { columns, facts, phone } }: { service: Service; layout: Layout }) {
   const { service: name, cells, rollout } = service;
   const omitted = Object.values(service.conditions).reduce((sum, count) => sum + count, 0) - cells.length;
   return (
     <tr class={service.application ? "process" : undefined}>
-      <th scope="row"><a class="name" href={href("services", name)}>{name}</a></th>
+      <th scope="row">
+        <a class="name" href={href("services", name)}>{name}</a>
+        {!phone && <SiteLinks service={service} />}
+      </th>
       <td><Status of={service.health} /></td>
       <td class="number">{service.ready}<span class="muted">/{service.desired}</span></td>
       <td class="optional">{service.version}{rollout && ` → ${rollout.to}`}</td>
+      {facts.map((fact) => <td key={fact.name}>{fact.appliesTo(service) && <fact.Value service={service} />}</td>)}
       {columns.map(({ host }) => (
         <td key={host} class="host-column">
           <Cells service={name} cells={cells.filter((cell) => cell.host === host)} />
@@ -62,6 +93,7 @@ function ServiceRow({ service, columns }: { service: Service; columns: Host[] })
         </td>
       )}
       {columns.length === 0 && <td class="optional number">{integer(service.host_count)}</td>}
+      {!phone && <td class="row-action"><LogsLink service={name} /></td>}
     </tr>
   );
 }
@@ -79,15 +111,22 @@ function ApplicationRow({ name, width }: { name: string; width: number }) {
   );
 }
 
-/** An application takes the place of its first process. */
-function ServiceRows({ services, columns }: { services: Service[]; columns: Host[] }) {
+/** An application takes the place of its first process. clusterctl's own services come last. */
+function ServiceRows({ services, layout }: { services: Service[]; layout: Layout }) {
   const groupOf = (one: Service) => one.application ?? one.service;
-  return [...new Set(services.map(groupOf))].map((name) => {
+  const width = layout.phone ? 4 : 5 + layout.facts.length + (layout.columns.length || 2);
+  const names = [...new Set(services.map(groupOf))].sort((a, b) => BUILT_IN.indexOf(a) - BUILT_IN.indexOf(b));
+  return names.map((name) => {
     const members = services.filter((one) => groupOf(one) === name);
     return (
       <Fragment key={name}>
-        {members.some((one) => one.application) && <ApplicationRow name={name} width={4 + (columns.length || 2)} />}
-        {members.map((one) => <ServiceRow key={one.service} service={one} columns={columns} />)}
+        {members.some((one) => one.application) && <ApplicationRow name={name} width={width} />}
+        {members.map((one) => (
+          <Fragment key={one.service}>
+            <ServiceRow service={one} layout={layout} />
+            {layout.phone && <FactsRow service={one} />}
+          </Fragment>
+        ))}
       </Fragment>
     );
   });
@@ -110,10 +149,11 @@ export function ServiceGrid({ hostCount }: { hostCount: number }) {
   const byHost = hostCount <= MAX_HOST_COLUMNS && !phone;
   const cells = byHost ? 1000 : phone ? MAX_CELLS_ON_PHONE : MAX_CELLS;
   const services = useResource<Page<"services", Service>>(
-    url("services", { q, offset, limit: PAGE_SIZE, cells }), { on: anyChange });
+    url("services", { q, offset, limit: PAGE_SIZE, cells }), { on: anyChange, everyMs: 15_000 });
   const hosts = useResource<Page<"hosts", Host>>(byHost ? "hosts" : null, { on: anyChange });
   const columns = (byHost && hosts.data ? hosts.data.hosts : [])
     .toSorted((left, right) => left.host.localeCompare(right.host, "en", { numeric: true }));
+  const facts = SERVICE_FACTS.filter(({ appliesTo }) => !phone && services.data?.services.some(appliesTo));
   const nothing = q ? "No service, version or host matches." : "No services yet. Add a manifest and deploy it.";
   return (
     <Card title="Services" note={services.data && `${integer(services.data.total)} on ${plural(hostCount, "host")}`}
@@ -129,13 +169,15 @@ export function ServiceGrid({ hostCount }: { hostCount: number }) {
                     <th>Health</th>
                     <th class="number">Ready</th>
                     <th class="optional">Version</th>
+                    {facts.map(({ name }) => <th key={name}>{name}</th>)}
                     {columns.map((host) => <HostHeading key={host.host} host={host} />)}
                     {columns.length === 0 && <th>Instances</th>}
                     {columns.length === 0 && <th class="optional number">Hosts</th>}
+                    {!phone && <td />}
                   </tr>
                 </thead>
                 <tbody>
-                  <ServiceRows services={page.services} columns={columns} />
+                  <ServiceRows services={page.services} layout={{ columns, facts, phone }} />
                 </tbody>
               </table>
             </div>
