@@ -25,13 +25,17 @@ async function screenshot(name, colorScheme = "light") {
   if (!screenshots) return;
   await page.emulateMedia({ colorScheme });
   await page.locator(`html[data-theme=${colorScheme}]`).waitFor();
-  const fullPage = !(await dialog.count());
-  for (const [suffix, size] of [["-phone", { width: 360, height: 740 }], ["", page.viewportSize()]]) {
+  const desktop = page.viewportSize();
+  for (const [suffix, size] of [["", desktop], ["-phone", { width: 360, height: 740 }]]) {
     await page.setViewportSize(size);
     await page.evaluate(() => new Promise(globalThis.requestAnimationFrame));
-    await page.getByText(/^(Loading)?…$/).first().waitFor({ state: "detached" });
-    await page.screenshot({ path: join(screenshots, `${name}${suffix}.png`), fullPage });
+    await page.waitForFunction(() => !/(^|\s|Loading)…/.test(globalThis.document.body.innerText));
+    // With the option fullPage, the picture can show cells that are loading again.
+    const height = await page.evaluate(() => globalThis.document.documentElement.scrollHeight);
+    if (!(await dialog.count())) await page.setViewportSize({ ...size, height });
+    await page.screenshot({ path: join(screenshots, `${name}${suffix}.png`) });
   }
+  await page.setViewportSize(desktop);
 }
 
 /** `story` must start the fix. The browser counts its clicks. */
