@@ -122,6 +122,44 @@ TEST_CASE_FIXTURE(RunningApi, "tokens work at once, outlast the quorum, and can 
   CHECK(becomesTrue([&] { return status() == 401; }));
 }
 
+TEST_CASE_FIXTURE(RunningApi, "a request waits for what a starting master has not loaded yet") {
+  cluster.has_quorum = false;
+  cluster.model().updateMaster([](MasterView& master) { master.loaded = false; });
+  restart();
+  CHECK(get("/healthz").at("loaded") == false);
+  auto status = std::async(std::launch::async,
+                           [&] { return statusOf("GET", "/api/v1/services/web/settings"); });
+  CHECK(status.wait_for(Millis(300)) == std::future_status::timeout);
+  cluster.has_quorum = true;
+  cluster.model().updateMaster([](MasterView& master) { master.loaded = true; });
+  CHECK(status.wait_for(Millis(300)) == std::future_status::timeout);
+  cluster.model().setManifest(ServiceName("web"), std::make_shared<const Manifest>());
+  CHECK(status.get() == 200);
+}
+
+TEST_CASE_FIXTURE(RunningApi, "a service's last backup is the oldest among its instances") {
+  const auto listed = [&] {
+    return Json(get("/api/v1/services").at("services").at(0).at("backup"));
+  };
+  protocol::BackupStatus backup;
+  const auto report = [&](const char* host) {
+    cluster.model().updateHost(HostName(host),
+                               [&](HostView& view) { view.instances.at(0).backup = backup; });
+  };
+  CHECK(listed().is_null());
+  const WallTime older = SystemClock().wall();
+  backup.last.emplace().at = older;
+  report("host1");
+  backup.last.emplace().at = older + Millis(5'000);
+  backup.failure = "the repository is full";
+  report("host2");
+  CHECK(listed().at("at") == formatTime(older));
+  CHECK(listed().at("failed") == true);
+  backup.last.reset();
+  report("host3");
+  CHECK(listed().at("at").is_null());
+}
+
 TEST_CASE("a login code works once, and its session expires") {
   test::MemoryRegisters registers;
   ManualClock clock;
