@@ -17,10 +17,12 @@ CCTL_DESCRIBE(RouteTraffic) {
   v.maybe("recent", m.recent), v.maybe("busy_for", m.busy_for),
       v.maybe("may_be_busy", m.may_be_busy);
   v.maybe("failing_for", m.failing_for), v.maybe("unusable_for", m.unusable_for);
+  v.maybe("recovered", m.has_recovered);
 }
 CCTL_DESCRIBE(ServerTraffic) {
   v("service", m.service), v("address", m.address), v("total", m.total);
   v.maybe("recent", m.recent), v.maybe("hanging_for", m.hanging_for);
+  v.maybe("recovered", m.has_recovered);
 }
 CCTL_DESCRIBE(TrafficPoint) { v("at", m.at), v("rate", m.rate); }
 CCTL_DESCRIBE(TrafficRequest) {
@@ -71,12 +73,14 @@ TrafficReply sumTraffic(const std::vector<TrafficReply>& replies) {
       addRecent(sum->second.recent, one.recent);
       sum->second.busy_for = std::max(sum->second.busy_for, one.busy_for);
       sum->second.may_be_busy |= one.may_be_busy;
+      sum->second.has_recovered |= one.has_recovered;
       sum->second.failing_for = std::max(sum->second.failing_for, one.failing_for);
     }
     for (const ServerTraffic& one : reply.servers) {
       const auto [sum, is_new] = servers.try_emplace(one.address + " " + one.service, one);
       if (is_new) continue;
       sum->second.total += one.total;
+      sum->second.has_recovered |= one.has_recovered;
       sum->second.hanging_for = std::max(sum->second.hanging_for, one.hanging_for);
       addRecent(sum->second.recent, one.recent);
     }

@@ -44,10 +44,11 @@ struct RouteTraffic {
   Traffic total{};  // since the shim started
   Traffic rate{};   // in the last 15 to 30 seconds
   RecentAnswers recent{};
-  Millis busy_for{0};        // instances have answered in every 5 seconds of this time, up to now
-  bool may_be_busy = false;  // the shim has just started; ask again
-  Millis failing_for{0};     // many requests have failed for this time, up to now
-  Millis unusable_for{0};    // the proxy has had no instance that passes its checks or answers
+  Millis busy_for{0};          // instances have answered in every 5 seconds of this time, up to now
+  bool may_be_busy = false;    // the shim has just started; ask again
+  Millis failing_for{0};       // many requests have failed for this time, up to now
+  Millis unusable_for{0};      // the proxy has had no instance that passes its checks or answers
+  bool has_recovered = false;  // its latest requests went well, however long ago
 };
 
 // The answers of one endpoint.
@@ -56,7 +57,8 @@ struct ServerTraffic {
   std::string address;  // ADDRESS:PORT, without brackets; empty for a sum
   Answers total{};      // starts again with the shim
   RecentAnswers recent{};
-  Millis hanging_for{0};  // it has answered nothing for this time, while its peers have
+  Millis hanging_for{0};       // it has answered nothing for this time, while its peers have
+  bool has_recovered = false;  // as for a route
   bool operator==(const ServerTraffic&) const = default;
 };
 
@@ -79,6 +81,11 @@ struct TrafficReply {
   std::vector<TrafficPoint> history{};  // of all those routes together, in the last hour
   std::vector<ServerTraffic> servers{};
 };
+
+// Of a route or a server: the errors in its longer windows are over, and it has been quiet since.
+bool areErrorsOver(const auto& traffic) {
+  return traffic.has_recovered && (traffic.recent.empty() || traffic.recent.front().errors == 0);
+}
 
 // Sorted by route, by time and by address.
 TrafficReply sumTraffic(const std::vector<TrafficReply>& replies);

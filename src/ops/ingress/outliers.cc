@@ -33,6 +33,7 @@ protocol::PeerEvidence evidenceIn(size_t window, const ServerTraffic& server,
 
 // A shorter window with mostly good answers shows that the failure has ended.
 std::string failureOf(const ServerTraffic& server, const std::vector<const ServerTraffic*>& peers) {
+  if (areErrorsOver(server)) return "";
   for (size_t i = 0; i < server.recent.size() && failsOften(server.recent[i]); ++i) {
     const protocol::PeerEvidence evidence = evidenceIn(i, server, peers);
     if (evidence.beside.succeeded >= kLeastPeerAnswers &&

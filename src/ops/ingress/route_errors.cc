@@ -94,7 +94,7 @@ std::map<std::string, RouteErrors> findRouteErrors(const protocol::TrafficReply&
   std::map<std::string, RouteErrors> found;
   for (const protocol::RouteTraffic& route : traffic.routes) {
     const std::optional<size_t> window = failingWindow(route.recent);
-    if (!window) continue;
+    if (!window || areErrorsOver(route)) continue;
     // A request is counted when it begins, and its error when it ends.
     const uint64_t failed = route.recent[*window].errors;
     const uint64_t total = std::max(route.recent[*window].total, failed);
@@ -106,11 +106,14 @@ std::map<std::string, RouteErrors> findRouteErrors(const protocol::TrafficReply&
     errors.failing_for = std::max(errors.failing_for, route.failing_for);
   }
   std::map<std::string, protocol::RecentAnswers> by_service;
-  for (const protocol::ServerTraffic& server : traffic.servers)
+  std::set<std::string> recovered;
+  for (const protocol::ServerTraffic& server : traffic.servers) {
     protocol::addRecent(by_service[server.service], server.recent);
+    if (areErrorsOver(server)) recovered.insert(server.service);
+  }
   for (const auto& [service, recent] : by_service)
     if (const std::optional<size_t> window = hangingWindow(recent);
-        window && !found.contains(service))
+        window && !found.contains(service) && (*window == 0 || !recovered.contains(service)))
       found[service] = {fmt::format("only {} of {} requests got a good answer in the last {}",
                                     recent[*window].succeeded, recent[*window].total,
                                     formatDuration(protocol::kAnswerWindows[*window])),

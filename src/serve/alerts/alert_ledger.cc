@@ -283,7 +283,10 @@ void AlertLedger::followProblems(const AlertInput& input) {
   const auto incidents = findIncidents(problems);
   for (auto& [key, open] : state.open) {
     if (open.alert.event != "problem") continue;
-    if (incidents.contains(open.incident)) open.ended.reset();
+    if (incidents.contains(open.incident))
+      open.ended.reset();
+    else if (mayReturn(open.incident, problems))
+      open.stable_after = flapTimeOf(open);
     if (incidents.contains(open.incident) || isOutOfSight(input.cluster, key, open.alert))
       held_.insert(key);
   }

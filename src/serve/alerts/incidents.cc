@@ -24,6 +24,12 @@ std::map<std::string, const ClusterProblem*> findIncidents(const ClusterProblems
   return incidents;
 }
 
+bool mayReturn(const std::string& incident, const ClusterProblems& problems) {
+  return std::ranges::any_of(problems, [&](const ClusterProblem& one) {
+    return one.kind == "crashing" && servingIncident(one.service, true) == incident;
+  });
+}
+
 bool isOutOfSight(const ClusterSnapshot& cluster, const std::string& key, const Alert& alert) {
   const auto is_silent = [&](const HostName& name) {
     const auto host = cluster.hosts.find(name);

@@ -16,6 +16,9 @@ std::string incidentOf(const ClusterProblem& problem);
 // By name, with the problem that an alert would report. That is null if none may raise one.
 std::map<std::string, const ClusterProblem*> findIncidents(const ClusterProblems& problems);
 
+// An outage comes and goes while the instances of its service keep crashing.
+bool mayReturn(const std::string& incident, const ClusterProblems& problems);
+
 // Whether the hosts that could show the end of this alert's problem are unreachable.
 bool isOutOfSight(const ClusterSnapshot& cluster, const std::string& key, const Alert& alert);
 

@@ -38,6 +38,12 @@ protocol::RecentAnswers AnswerWindows::recent(WallTime now) const {
   return recent;
 }
 
+bool AnswerWindows::hasRecovered() const {
+  if (seconds_.empty()) return false;
+  const protocol::Answers latest = recent(seconds_.back().first).front();
+  return 4 * latest.errors < latest.total;
+}
+
 void ServerHistory::record(const ServerCounters& before, const ServerCounters& counters,
                            WallTime now) {
   std::map<std::string, protocol::Answers> added;
@@ -87,7 +93,11 @@ std::vector<protocol::ServerTraffic> ServerHistory::report(const protocol::Traff
   for (const auto& [service, windows] : replaced_) sums[service] = windows.recent(now);
   for (const auto& [address, server] : servers_)
     if (request.servers)
-      found.push_back({server.service, address, server.total, server.windows.recent(now)});
+      found.push_back({.service = server.service,
+                       .address = address,
+                       .total = server.total,
+                       .recent = server.windows.recent(now),
+                       .has_recovered = server.windows.hasRecovered()});
     else
       protocol::addRecent(sums[server.service], server.windows.recent(now));
   for (auto& [service, recent] : sums)

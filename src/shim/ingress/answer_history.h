@@ -14,6 +14,8 @@ class AnswerWindows {
   void add(const protocol::Answers& answers, WallTime now);
   void takeOver(AnswerWindows& other);
   protocol::RecentAnswers recent(WallTime now) const;
+  // Whether the shortest window was mostly good when it last grew.
+  bool hasRecovered() const;
 
  private:
   std::deque<std::pair<WallTime, protocol::Answers>> seconds_;

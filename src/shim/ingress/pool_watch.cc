@@ -100,7 +100,8 @@ Millis PoolWatch::hangingFor(const std::string& name, SteadyTime now) const {
 
 bool PoolWatch::isInDoubt(SteadyTime now) const {
   return servers_.size() > 1 && std::ranges::any_of(servers_, [&](const auto& one) {
-           return one.second.backlog() > 0 || hangingFor(one.first, now) > Millis(0);
+           return one.second.backlog() > 0 || one.second.silence.peers_succeeded > 0 ||
+                  hangingFor(one.first, now) > Millis(0);
          });
 }
 

@@ -12,7 +12,7 @@ namespace cctl::shim {
 namespace {
 
 constexpr Millis kProxyRoundEvery{5'000};
-constexpr Millis kProxyRoundInDoubt{2'000};  // while a server may hang
+constexpr Millis kProxyRoundInDoubt{2'000};  // while requests could go to one that hangs
 constexpr Millis kProxyRetryEvery{100};
 constexpr Millis kProxyPatience{20'000};
 // HAProxy ignores the signal while it is starting.

@@ -117,6 +117,7 @@ protocol::TrafficReply TrafficHistory::report(const protocol::IngressTable& tabl
     const auto recent = recent_.find(key);
     if (recent == recent_.end()) continue;
     reply.routes.back().recent = recent->second.windows.recent(now);
+    reply.routes.back().has_recovered = recent->second.windows.hasRecovered();
     reply.routes.back().failing_for =
         std::max(Millis(0), now - recent->second.failing_since.value_or(now));
     if (now - recent->second.last_answer > kLongestBusyPause) continue;

@@ -284,6 +284,21 @@ TEST_CASE_FIXTURE(AlertWorld,
   CHECK(after(20) == Messages{"resolved problem"});
 }
 
+TEST_CASE_FIXTURE(AlertWorld, "alerts: an outage that comes and goes with crashes pages once") {
+  pageForProblems();
+  cluster.model().updateHost(HostName("host1"), [&](HostView& host) {
+    host.instances.front().crashes = {5, now};
+  });
+  cluster.setState("web", 0, protocol::InstanceState::kBackoff);
+  Messages messages;
+  for (int i = 0; i < 6; ++i) {
+    cluster.setState(
+        "web", 1, i % 2 == 0 ? protocol::InstanceState::kBackoff : protocol::InstanceState::kReady);
+    appendTo(messages, after(20));
+  }
+  CHECK(messages == Messages{"problem"});
+}
+
 TEST_CASE_FIXTURE(AlertWorld, "alerts: an unreachable host resolves none") {
   pageForProblems();
   cluster.setState("web", 0, protocol::InstanceState::kBackoff);

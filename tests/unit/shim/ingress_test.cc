@@ -106,7 +106,7 @@ TEST_CASE("ingress: traffic is counted across a wrap and a reload") {
   CHECK(history.report(kTable, {}, at(30)).routes[0].rate.requests == 0);
 }
 
-TEST_CASE("ingress: a route knows since when its requests fail") {
+TEST_CASE("ingress: a route knows since when its requests fail, and that this has ended") {
   TrafficHistory history;
   ProxyCounters counters;
   WallTime now{};
@@ -118,7 +118,9 @@ TEST_CASE("ingress: a route knows since when its requests fail") {
   };
   for (const uint32_t errors : {0U, 1U, 20U}) CHECK(failing_after(errors) == Millis(0));
   CHECK(failing_after(20) == Millis(10'000));
+  CHECK_FALSE(areErrorsOver(history.report(kTable, {}, now + Millis(60'000)).routes[0]));
   CHECK(failing_after(0) == Millis(0));
+  CHECK(areErrorsOver(history.report(kTable, {}, now + Millis(60'000)).routes[0]));
 }
 
 TEST_CASE("ingress: a route is busy only while every reading has answers") {
