@@ -11,6 +11,7 @@
 #include "cli/leave.h"
 #include "cli/remote/dispatch.h"
 #include "cli/terminal/output.h"
+#include "cli/version_option.h"
 #include "model/core/problem.h"
 #include "ops/artifacts/throttle.h"
 #include "transport/shell_quote.h"
@@ -214,7 +215,7 @@ constexpr const char* kAbout = "Run services on many Linux hosts over SSH";
 std::vector<Registered> buildApp(CLI::App& app, const std::vector<Command>& table, Globals& globals,
                                  std::string& output) {
   app.allow_extras();
-  app.set_version_flag("--version", std::string("clusterctl ") + kVersion);
+  app.add_flag("--version");
   addGlobals(app, globals, output);
   return registerAll(app, table);
 }
@@ -320,9 +321,8 @@ Result<ParsedLine> parseLine(const std::vector<Command>& table,
   } catch (const CLI::CallForHelp&) {
     CCTL_TRY(parsed.text, helpOf(app, all));
     return parsed;
-  } catch (const CLI::CallForVersion& version) {
-    parsed.text = std::string(version.what()) + "\n";
-    return parsed;
+  } catch (const CLI::RequiredError& error) {
+    if (app.count("--version") == 0) return fail(Code::kUsage, "{}", error.what());
   } catch (const CLI::ArgumentMismatch& mismatch) {
     const std::string text = mismatch.what();
     const size_t twice = text.find(": At Most 1 required");
@@ -331,11 +331,18 @@ Result<ParsedLine> parseLine(const std::vector<Command>& table,
   } catch (const CLI::Error& error) {
     return fail(Code::kUsage, "{}", error.what());
   }
+  for (const Registered* one = parsedOne(all); one != nullptr; one = parsedOne(one->children))
+    addCommandParts(*one->app, parsed);
+  if (app.count("--version") > 0) {
+    const CommandShape program = programShape(app, all);
+    CCTL_TRY(const CommandShape* command, findCommand(program, parsed.words));
+    CCTL_CHECK(checkVersionOption(*command, parsed, arguments));
+    parsed.text = fmt::format("clusterctl {}\n", kVersion);
+    return parsed;
+  }
   CCTL_TRY(parsed.run, chosen(app, all));
   CCTL_CHECK(checkSeparator(all, arguments));
   CCTL_CHECK(checkEmptyValues(app));
-  for (const Registered* one = parsedOne(all); one != nullptr; one = parsedOne(one->children))
-    addCommandParts(*one->app, parsed);
   // Nothing at all is a question; options alone are a script's mistake.
   if (!parsed.run && !arguments.empty())
     return fail(Code::kUsage, "there is no command in this; see 'clusterctl --help'");

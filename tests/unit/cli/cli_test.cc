@@ -156,3 +156,20 @@ TEST_CASE("hosts that failed: unreachable only when all of them are") {
   CHECK(code({Code::kUnreachable, Code::kNoSpace, Code::kUnreachable}) == kExitFailed);
   CHECK(code({Code::kNoSpace, Code::kCancelled}) == kExitInterrupted);
 }
+
+TEST_CASE("--version after a changing command is an error that shows the right line") {
+  for (const std::string version : {"1.2", "0", "false", "82e1a37"}) {
+    const std::string line = "'clusterctl deploy web " + version + "'";
+    CHECK(has(problem({"deploy", "web", "--version=" + version}), line));
+    CHECK(has(problem({"deploy", "web", "--version", version}), line));
+    CHECK(has(problem({"deploy", "--version", version, "web"}), line));
+  }
+  CHECK(has(problem({"-i", "x", "rollback", "web", "--dry-run", "--version=1"}),
+            "'clusterctl -i x rollback web 1 --dry-run'"));
+  CHECK(has(problem({"release", "add", "web", "dist", "--version=1"}), "release add web 1 dist"));
+  CHECK(has(problem({"release", "push", "web", "--version=1"}), "release push web 1"));
+  CHECK(has(problem({"apply", "web", "--version=1"}), "--set web=1"));
+  CHECK(has(problem({"restart", "web", "--version"}), "nothing was done"));
+  CHECK(parse({"status", "--version"})->text == parse({"--version"})->text);
+  CHECK(parse({"run", "web", "--version=1", "--", "sh", "--version"})->run);
+}
