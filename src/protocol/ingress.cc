@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "base/digest.h"
+#include "model/core/route.h"
 #include "protocol/define.h"
 
 namespace cctl::protocol {
@@ -10,7 +11,7 @@ namespace cctl::protocol {
 CCTL_DESCRIBE(RouteOptions) {
   v.maybe("sticky", m.sticky), v.maybe("h2c", m.h2c), v.maybe("timeout", m.timeout);
   v.maybe("redirect_to", m.redirect_to), v.maybe("basic_auth", m.basic_auth);
-  v.maybe("users", m.users), v.maybe("page", m.page);
+  v.maybe("users", m.users), v.maybe("page", m.page), v.maybe("master", m.master);
 }
 CCTL_DESCRIBE(IngressRoute) {
   v("host", m.host), v("path", m.path), v("service", m.service), v("port", m.port);
@@ -36,10 +37,15 @@ CCTL_DEFINE_REPLY(IngressTable)
 
 std::string digestOfTable(const IngressTable& table) { return sha256Hex(encodeReply(table)); }
 
+int formatOfRoute(const IngressRoute& route) {
+  if (isWildcardHost(route.host) || !route.options.master.empty()) return 3;
+  return route.options != RouteOptions() ? 2 : 1;
+}
+
 int formatOfTable(const IngressTable& table) {
-  const bool has_options = std::ranges::any_of(
-      table.routes, [](const IngressRoute& route) { return route.options != RouteOptions(); });
-  return has_options || table.proxy_protocol || !table.health_path.empty() ? kNewestTableFormat : 1;
+  int format = table.proxy_protocol || !table.health_path.empty() ? 2 : 1;
+  for (const IngressRoute& route : table.routes) format = std::max(format, formatOfRoute(route));
+  return format;
 }
 
 }  // namespace cctl::protocol

@@ -24,6 +24,7 @@ struct RouteOptions {
   bool basic_auth = false;  // without `users`, nobody gets in
   std::string users{};      // the digest of a stored secret
   std::string page{};       // the same
+  std::string master{};     // the loopback ADDRESS:PORT that replaces the endpoints
   bool operator==(const RouteOptions&) const = default;
 };
 
@@ -50,8 +51,10 @@ struct IngressTable {
 };
 std::string digestOfTable(const IngressTable& table);
 
-// Format 2 has settings that version 0.3.0 must not ignore.
-constexpr int kNewestTableFormat = 2;
+// Format 2 has settings that version 0.3.0 must not ignore. Format 3 has wildcard hosts, and the
+// route to the masters.
+constexpr int kNewestTableFormat = 3;
+int formatOfRoute(const IngressRoute& route);
 int formatOfTable(const IngressTable& table);
 
 struct IngressRequest {};

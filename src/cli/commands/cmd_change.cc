@@ -145,6 +145,14 @@ Result<int> runJobs(Context& context, ops::Operation& operation, const Placement
 
 Result<int> runLifecycle(Context& context, ops::Action action, const LifecycleOptions& options) {
   CCTL_TRY(const ops::LifecycleRequest request, lifecycleRequest(context, action, options));
+  CCTL_TRY(const Inventory* inventory, context.inventory());
+  if (action == ops::Action::kStop && inventory->serve.route &&
+      std::ranges::count(request.targets, ServiceName(kIngressService), &Target::service) > 0)
+    context.progress().warning(
+        kIngressService,
+        fmt::format(
+            "it serves the dashboard and the API at {}; without it, you need SSH to start it again",
+            inventory->serve.route->host));
   if (action == ops::Action::kStop && !request.dry_run)
     CCTL_CHECK(context.confirm(
         fmt::format("Stop {}? It stays so until started.", selectionText(request))));

@@ -4,6 +4,7 @@
 #include <nlohmann/json.hpp>
 
 #include "base/digest.h"
+#include "cli/commands/ingress_deploy.h"
 #include "cli/exit_codes.h"
 #include "cli/format/report.h"
 #include "model/config/master_service.h"
@@ -32,8 +33,18 @@ std::string skippedHostsLine(const ops::MastersOutcome& outcome) {
                      foldHosts(outcome.skipped));
 }
 
-int showInstalled(Context& context, const ServeSettings& settings,
+std::string masterRouteText(const Inventory& inventory, std::vector<HostName> masters) {
+  if (!inventory.serve.route) return "";
+  std::erase_if(masters, [&](const HostName& host) {
+    return std::ranges::count(inventory.ingress->hosts, host) == 0;
+  });
+  return fmt::format("in DNS, {0} must lead only to {1}\nhttps://{0}/\n",
+                     inventory.serve.route->host, foldHosts(masters));
+}
+
+int showInstalled(Context& context, const Inventory& inventory,
                   const ops::MastersOutcome& outcome) {
+  const ServeSettings& settings = inventory.serve;
   const ops::DeployOutcome& deployed = outcome.deployed;
   const int exit_code = deployed.error ? exitCodeOf(deployed.error->code)
                                        : failuresExitCode(deployed.failures, outcome.skipped);
@@ -52,11 +63,13 @@ int showInstalled(Context& context, const ServeSettings& settings,
     text += fmt::format("{}the masters were not installed{}\n", evidenceText(deployed),
                         deployed.error ? ": " + deployed.error->message : "");
   else
-    text += fmt::format(
-        "masters {} run on {}; {} leads\neach listens on {}://{}; 'clusterctl token add NAME' "
-        "creates a token to log in\nto open the dashboard from here: clusterctl tunnel {}\n",
-        outcome.version, foldHosts(outcome.masters), outcome.leader,
-        settings.tls ? "https" : "http", settings.listen.text(), kMasterService);
+    text +=
+        fmt::format(
+            "masters {} run on {}; {} leads\neach listens on {}://{}; 'clusterctl token add NAME' "
+            "creates a token to log in\nto open the dashboard from here: clusterctl tunnel {}\n",
+            outcome.version, foldHosts(outcome.masters), outcome.leader,
+            settings.tls ? "https" : "http", settings.listen.text(), kMasterService) +
+        masterRouteText(inventory, outcome.masters);
   context.printEither(json, text + skippedHostsLine(outcome));
   return exit_code;
 }
@@ -90,7 +103,11 @@ Result<int> runInstallMasters(Context& context, bool skip_unreachable) {
   CCTL_TRY(const SecretValues alert_secrets, serve::resolveAlertSecrets(*operation));
   CCTL_TRY(const ops::MastersOutcome outcome, ops::installMasters(*operation, request));
   if (!outcome.leader.empty()) CCTL_CHECK(serve::storeAlertSecrets(*operation, alert_secrets));
-  return showInstalled(context, settings, outcome);
+  if (!outcome.leader.empty() && settings.route)
+    CCTL_CHECK(deployIngress(context, {.lock_wait = request.lock_wait,
+                                       .skip_unreachable = skip_unreachable,
+                                       .evidence = request.evidence}));
+  return showInstalled(context, *inventory, outcome);
 }
 
 Result<int> runUninstallMasters(Context& context, bool skip_unreachable) {

@@ -14,6 +14,10 @@ constexpr char kAcmeDirectoryVar[] = "ingress_acme_directory";
 constexpr char kHmacSecretVar[] = "ingress_acme_external_account";
 constexpr char kHealthPathVar[] = "ingress_health_path";
 constexpr char kProxyProtocolVar[] = "ingress_proxy_protocol";
+constexpr char kMasterHostVar[] = "ingress_master_host";
+constexpr char kMasterAddressVar[] = "ingress_master_address";
+constexpr char kMasterCertVar[] = "ingress_master_cert";
+constexpr char kMasterKeyVar[] = "ingress_master_key";
 
 std::string proxySetting(const Manifest& manifest, const char* variable) {
   const auto found = manifest.vars.find(variable);
@@ -37,7 +41,8 @@ Node nodeAt(const Location& where, const Json& json) {
 
 }  // namespace
 
-Node ingressManifest(const IngressSettings& settings, const Location& where) {
+Node ingressManifest(const IngressSettings& settings, const std::optional<HttpRoute>& to_masters,
+                     const Location& where) {
   Json manifest{{"service", kIngressService}, {"release", "none"}};
   for (const HostName& host : settings.hosts) manifest["place"]["hosts"].push_back(host.str());
   const std::string directory = paths::ingressDir(paths::rootOfDataDir("{{data_dir}}"));
@@ -58,6 +63,12 @@ Node ingressManifest(const IngressSettings& settings, const Location& where) {
     manifest["vars"][kHmacSecretVar] = settings.acme->hmac_secret;
   if (!settings.health_path.empty()) manifest["vars"][kHealthPathVar] = settings.health_path;
   if (settings.proxy_protocol) manifest["vars"][kProxyProtocolVar] = true;
+  if (to_masters) {
+    manifest["vars"][kMasterHostVar] = to_masters->host;
+    manifest["vars"][kMasterAddressVar] = to_masters->master;
+    manifest["vars"][kMasterCertVar] = to_masters->cert_secret;
+    manifest["vars"][kMasterKeyVar] = to_masters->key_secret;
+  }
   return nodeAt(where, manifest);
 }
 
@@ -76,6 +87,18 @@ std::string healthPathOf(const Manifest& ingress) { return proxySetting(ingress,
 
 bool usesProxyProtocol(const Manifest& ingress) {
   return !proxySetting(ingress, kProxyProtocolVar).empty();
+}
+
+void addRouteToMasters(Manifest& ingress) {
+  const std::string host = proxySetting(ingress, kMasterHostVar);
+  if (host.empty()) return;
+  ingress.routes.push_back({.host = host,
+                            .service = kIngressService,
+                            .port = "master",
+                            .cert_secret = proxySetting(ingress, kMasterCertVar),
+                            .key_secret = proxySetting(ingress, kMasterKeyVar),
+                            .master = proxySetting(ingress, kMasterAddressVar)});
+  ingress.upgrade.errors.is_on = false;  // the masters' answers say nothing about a new proxy
 }
 
 std::vector<std::string> ingressSecretsOf(const Manifest& manifest) {

@@ -30,13 +30,17 @@ struct IngressSettings {
 };
 
 // The manifest of kIngressService. Problems with it are reported at `where`.
-Node ingressManifest(const IngressSettings& settings, const Location& where);
+Node ingressManifest(const IngressSettings& settings, const std::optional<HttpRoute>& to_masters,
+                     const Location& where);
 
 // The manifest carries these settings, so that they change only when it is deployed.
 std::vector<std::string> trustedProxiesOf(const Manifest& ingress);
 std::string acmeDirectoryOf(const Manifest& ingress);  // empty without `acme`
 std::string healthPathOf(const Manifest& ingress);
 bool usesProxyProtocol(const Manifest& ingress);
+// Gives it the route of `serve.route`. The masters' own service cannot have that route: its stored
+// secrets are the inventory bundle, which leaves no place for a certificate.
+void addRouteToMasters(Manifest& ingress);
 
 // The names of the secrets that the ingress reads from this service.
 std::vector<std::string> ingressSecretsOf(const Manifest& manifest);

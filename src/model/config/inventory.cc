@@ -70,7 +70,8 @@ std::set<HostName> Inventory::hostsWithViews(const ServiceName* of) const {
         std::find(view.services.begin(), view.services.end(), *of) != view.services.end())
       hosts_with.insert(view.hosts.begin(), view.hosts.end());
   const Manifest* manifest = of == nullptr ? nullptr : findService(*of);
-  if (ingress && (of == nullptr || (manifest != nullptr && !manifest->routes.empty())))
+  if (ingress &&
+      (of == nullptr || (manifest != nullptr && !manifest->routes.empty() && !isIngress(*of))))
     hosts_with.insert(ingress->hosts.begin(), ingress->hosts.end());
   return hosts_with;
 }

@@ -40,6 +40,7 @@ struct ServeSettings {
   std::optional<ServeTls> tls;
   bool behind_proxy = false;
   std::vector<std::string> allowed_hosts;  // accepted Host names, in lower case and without a port
+  std::optional<HttpRoute> route;          // a route of kIngressService
 };
 
 enum class LeaderEvent {

@@ -137,6 +137,8 @@ const HttpRoute* routeServing(const std::vector<HttpRoute>& routes, const std::s
     if (one.host == host && (one.path == "/" || (path + "/").starts_with(one.path + "/")) &&
         (best == nullptr || one.path.size() > best->path.size()))
       best = &one;
+  if (best == nullptr && host != wildcardHostOf(host))
+    return routeServing(routes, wildcardHostOf(host), path);
   return best;
 }
 

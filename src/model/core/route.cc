@@ -17,7 +17,7 @@ bool isAlphanumericOr(std::string_view others, std::string_view text) {
   });
 }
 
-Result<std::string> parseRouteHost(std::string_view text) {
+Result<std::string> parseDnsName(std::string_view text) {
   const std::vector<std::string_view> labels = splitAt(text, ".");
   const auto is_label = [](std::string_view label) {
     return isAlphanumericOr("-", label) && label.size() <= 63 && label.front() != '-' &&
@@ -34,6 +34,20 @@ Result<std::string> parseRouteHost(std::string_view text) {
     if (c >= 'A' && c <= 'Z') c = static_cast<char>(c - 'A' + 'a');
   return host;
 }
+
+Result<std::string> parseRouteHost(std::string_view text) {
+  if (text.find('*') == std::string_view::npos) return parseDnsName(text);
+  if (isWildcardHost(text) && text.size() <= 253 && std::ranges::count(text, '.') > 1)
+    if (const auto domain = parseDnsName(text.substr(2))) return "*." + *domain;
+  return fail(Code::kBadInput, "\"{}\" is not a wildcard name; write like \"*.example.com\"",
+              printable(text));
+}
+
+std::string wildcardHostOf(std::string_view host) {
+  return fmt::format("*{}", host.substr(std::min(host.find('.'), host.size())));
+}
+
+bool HttpRoute::isHttpsOnly() const { return isWildcardHost(host) || !master.empty(); }
 
 Result<std::string> parseRoutePath(std::string_view text) {
   if (text == "/") return std::string(text);

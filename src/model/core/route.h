@@ -28,8 +28,10 @@ struct HttpRoute {
   std::string redirect_to{};  // a host name; such a route reaches no instance
   std::string auth_secret{};  // the name of the secret with the users of `basic_auth`
   std::string page{};         // `unavailable_page`, a file in templates/
+  std::string master{};  // for `serve.route`: the loopback ADDRESS:PORT of each proxy's own master
 
   std::string address() const { return host + path; }
+  bool isHttpsOnly() const;  // also while it has no certificate
   bool operator==(const HttpRoute&) const = default;
 };
 
@@ -38,9 +40,14 @@ inline constexpr Millis kLongestRouteTimeout = std::chrono::hours(24);
 inline constexpr size_t kLargestUnavailablePage = 14'000;
 
 // Each returns the canonical form, in which no character has a meaning in HAProxy's config.
-[[nodiscard]] Result<std::string> parseRouteHost(std::string_view text);
+[[nodiscard]] Result<std::string> parseDnsName(std::string_view text);
+[[nodiscard]] Result<std::string> parseRouteHost(std::string_view text);  // also *.NAME
 [[nodiscard]] Result<std::string> parseRoutePath(std::string_view text);
 [[nodiscard]] Result<std::string> parseNetwork(std::string_view text);  // ADDRESS[/BITS]
+
+inline bool isWildcardHost(std::string_view host) { return host.starts_with("*."); }
+// "*.example.com" for "shop.example.com", and for itself.
+std::string wildcardHostOf(std::string_view host);
 
 // Whether the text is not empty, and has only ASCII letters, digits and characters of `others`.
 bool isAlphanumericOr(std::string_view others, std::string_view text);

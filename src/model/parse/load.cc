@@ -232,7 +232,8 @@ class Loader {
         applyOverrides(*overrides, all_known, manifests);
     }
     if (cluster_read_ && inventory_.ingress)
-      addService(ingressManifest(*inventory_.ingress, inventory_.source.find("ingress")->where()));
+      addService(ingressManifest(*inventory_.ingress, inventory_.serve.route,
+                                 inventory_.source.find("ingress")->where()));
     for (const Node& node : manifests)
       if (node.find("processes") == nullptr) addService(node);
     for (const Node& node : manifests)

@@ -20,9 +20,10 @@ struct ShortForm {
   std::string_view key;
 };
 constexpr ShortForm kShortForms[] = {
-    {"cluster:groups.*", "hosts"}, {"service:ports.*", "port"},
-    {"service:hooks.*", "run"},    {"service:check", "run"},
-    {"service:schedule", "cron"},  {"service:restart.memory", "above"}};
+    {"cluster:groups.*", "hosts"},      {"cluster:serve.route", "host"},
+    {"service:ports.*", "port"},        {"service:hooks.*", "run"},
+    {"service:check", "run"},           {"service:schedule", "cron"},
+    {"service:restart.memory", "above"}};
 
 // In the map at `path`, setting `key` drops the inherited keys that cannot be combined with it.
 struct Alternative {

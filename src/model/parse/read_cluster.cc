@@ -356,6 +356,8 @@ class ClusterReader {
                       "name a host, or remove the key to use the registry members");
     }
     readServeSettings(serve, inventory_.serve);
+    if (const Node* route = serve.find("route"))
+      inventory_.serve.route = readServeRoute(*route, inventory_.serve, problems_);
     serve.finish();
   }
 

@@ -18,7 +18,7 @@ constexpr size_t kMostRoutes = 250;
 
 Result<std::string> parseAcmeEmail(std::string_view text) {
   const std::vector<std::string_view> parts = splitAt(text, "@");
-  if (parts.size() == 2 && isAlphanumericOr("._+-='", parts[0]) && parseRouteHost(parts[1]))
+  if (parts.size() == 2 && isAlphanumericOr("._+-='", parts[0]) && parseDnsName(parts[1]))
     return std::string(text);
   return fail(Code::kBadInput, "\"{}\" is not an email address; write like ops@example.com",
               printable(text));
@@ -81,8 +81,8 @@ AcmeSettings readAcme(const Node& node, Problems& problems) {
   return acme;
 }
 
-void readRouteTls(const Node& node, HttpRoute& route, Problems& problems) {
-  MapReader map(node, "service:route.tls", problems);
+void readRouteTls(const Node& node, const char* path, HttpRoute& route, Problems& problems) {
+  MapReader map(node, path, problems);
   const auto read = [&](const char* key) {
     const Node* tag = map.require(key, fmt::format("`{0}: \"{{{{secret.tls_{0}}}}}\"`", key));
     return tag == nullptr
@@ -145,7 +145,8 @@ void addForEachHost(const Node* hosts, std::string_view what, HttpRoute route,
                     std::vector<HttpRoute>& routes, Problems& problems) {
   if (hosts == nullptr) return;
   for (const Node* item : readOneOrMore(*hosts, what, problems))
-    if (const auto host = readParsed(*item, what, parseRouteHost, problems)) {
+    if (const auto host = readParsed(
+            *item, what, route.redirect_to.empty() ? parseRouteHost : parseDnsName, problems)) {
       route.host = *host;
       routes.push_back(route);
     }
@@ -158,11 +159,14 @@ void addRoutes(const Node& node, const Manifest& manifest, std::vector<HttpRoute
   HttpRoute route{"", "/", manifest.service.str(), readRoutePort(map, manifest)};
   if (const Node* path = map.find("path"))
     route.path = readParsed(*path, "route.path", parseRoutePath, problems).value_or("/");
-  if (const Node* tls = map.find("tls")) readRouteTls(*tls, route, problems);
+  if (const Node* tls = map.find("tls")) readRouteTls(*tls, "service:route.tls", route, problems);
   const size_t first = routes.size();
   addForEachHost(map.require("host", "`host: shop.example.com`"), "route.host",
                  withRouteOptions(map, route), routes, problems);
   if (routes.size() > first) route.redirect_to = routes[first].host;
+  if (const Node* from = node.find("redirect_from"); from && isWildcardHost(route.redirect_to))
+    problems.add(from->where(), "route.redirect_from: it cannot redirect to a wildcard",
+                 "put an exact name first in `host`");
   addForEachHost(map.find("redirect_from"), "route.redirect_from", route, routes, problems);
   map.finish();
 }
@@ -195,7 +199,60 @@ void checkRoutePage(const Inventory& inventory, const std::string& name, const L
                  "load large styles and images from another site");
 }
 
+void checkWildcardHasCertificate(const Inventory& inventory, const std::string& host,
+                                 const Location& where, Problems& problems) {
+  for (const auto& [name, manifest] : inventory.services)
+    for (const HttpRoute& route : manifest.routes)
+      if (route.host == host && !route.cert_secret.empty()) return;
+  problems.add(where, fmt::format("route: no certificate can be ordered for {}", host),
+               "supply a wildcard certificate with `tls`");
+}
+
+void checkServeRoute(const Inventory& inventory, Problems& problems) {
+  const HttpRoute& route = *inventory.serve.route;
+  const auto add = [&](const std::string& what, const char* hint) {
+    problems.add(inventory.source.find("serve")->find("route")->where(), "serve.route: " + what,
+                 hint);
+  };
+  if (!inventory.ingress) return add("the cluster has no ingress", "add `ingress: {hosts: all}`");
+  if (!inventory.ingress->acme && route.cert_secret.empty())
+    add("it works only over HTTPS, and has no certificate",
+        "add `ingress.acme`, or write {host: NAME, tls: {cert: ..., key: ...}}");
+  const std::vector<HostName>& masters = inventory.serve.hosts;
+  if (std::ranges::find_first_of(masters, inventory.ingress->hosts) == masters.end())
+    add("no host has both a master and the ingress",
+        "add one of `ingress.hosts` to `serve.hosts`, or use `serve.tls`");
+  // A page of the same origin could read the dashboard's token.
+  for (const auto& [name, manifest] : inventory.services)
+    if (!inventory.isIngress(name) &&
+        std::ranges::count(manifest.routes, route.host, &HttpRoute::host) > 0)
+      add(fmt::format("{} also has a route for {}", name, route.host),
+          "give the masters a host name of their own");
+}
+
 }  // namespace
+
+HttpRoute readServeRoute(const Node& node, const ServeSettings& serve, Problems& problems) {
+  HttpRoute route;
+  const Node* host = &node;
+  if (node.isMap()) {
+    MapReader map(node, "cluster:serve.route", problems);
+    host = map.require("host", "`host: ops.example.com`");
+    if (const Node* tls = map.find("tls"))
+      readRouteTls(*tls, "cluster:serve.route.tls", route, problems);
+    map.finish();
+  }
+  if (host != nullptr)
+    route.host = readParsed(*host, "serve.route", parseDnsName, problems).value_or("");
+  if (serve.tls)
+    problems.add(node.where(), "serve.route: it cannot be combined with serve.tls",
+                 "remove `serve.tls`, because the ingress provides HTTPS");
+  else if (!serve.listen.isLoopback())
+    problems.add(node.where(), "serve.route: the masters must listen on loopback",
+                 "remove `serve.listen`");
+  route.master = serve.listen.text();
+  return route;
+}
 
 IngressSettings readIngress(const Node& node, const Inventory& inventory, Problems& problems) {
   IngressSettings ingress;
@@ -235,9 +292,10 @@ std::vector<HttpRoute> readRoutes(const Node& node, const Manifest& manifest, Pr
 
 void checkRoutes(const Inventory& inventory, Problems& problems, Problems& warnings) {
   std::map<std::string, const HttpRoute*> by_address, with_certificate;
+  if (inventory.serve.route) checkServeRoute(inventory, problems);
   for (const auto& [name, manifest] : inventory.services) {
     checkIngressSecrets(inventory, manifest, problems);
-    if (manifest.routes.empty()) continue;
+    if (manifest.routes.empty() || manifest.source.find("route") == nullptr) continue;
     const Location& where = manifest.source.find("route")->where();
     // Only a warning, because environments share their manifests.
     if (!inventory.ingress)
@@ -252,6 +310,8 @@ void checkRoutes(const Inventory& inventory, Problems& problems, Problems& warni
             where,
             fmt::format("route: {} is already a route of {}", route.address(), owner->service),
             "change the host or the path of one");
+      if (isWildcardHost(route.host))
+        checkWildcardHasCertificate(inventory, route.host, where, problems);
       if (route.cert_secret.empty()) continue;
       const HttpRoute* first = with_certificate.emplace(route.host, &route).first->second;
       if (first->service != route.service || first->cert_secret != route.cert_secret)

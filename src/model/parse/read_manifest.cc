@@ -232,6 +232,7 @@ class ManifestReader {
     readWorkload(map_, manifest_);
     readContainer(map_, manifest_);
     readBackup(map_, manifest_);
+    addRouteToMasters(manifest_);
     map_.finish();
     return std::move(manifest_);
   }

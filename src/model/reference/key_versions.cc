@@ -62,6 +62,10 @@ constexpr ValueVersion kValueVersions[] = {
      [](const Inventory&, const Manifest& one) {
        return one.container && one.container->outbound != Outbound::kDefault;
      }},
+    {"wildcard host", "0.6.0",
+     [](const Inventory&, const Manifest& one) {
+       return std::ranges::any_of(one.routes, isWildcardHost, &HttpRoute::host);
+     }},
     {"name of a real-time signal", "0.5.0",
      [](const Inventory&, const Manifest& one) {
        return std::ranges::any_of(std::array{"stop", "reload"}, [&](const char* key) {

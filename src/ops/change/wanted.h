@@ -16,6 +16,7 @@ struct RolloutOptions : ChangeOptions {
   bool canary_only = false;   // leaves the rollout open after the canary
   bool repeat_hooks = false;  // also if they have succeeded for this version
   std::optional<GitCommit> source_commit{};  // in a master: as its client says
+  bool orders_certificates = false;          // as `apply` does
 };
 
 enum class Goal {

@@ -42,6 +42,8 @@ Result<DeployOutcomes> showRollout(Operation& operation, const Wanted& wanted) {
 
 Result<DeployOutcomes> performRollout(Operation& operation, const Wanted& wanted) {
   CarriedOut done = carryOutGroups(operation, {wanted}, {wanted.settings});
+  done.end.orders_certificates =
+      wanted.services.front().options.orders_certificates && !done.refusal;
   const Propagation propagation =
       done.needs_finish ? finishOrSync(*done.operation, wanted.services.front().options, done.end)
                         : Propagation();

@@ -29,13 +29,16 @@ Result<void> checkOwnCertificate(const IngressRecord& record, WallTime now, cons
               usable.error().message, route.cert_secret, route.key_secret);
 }
 
-// A key that a shim with an older format of the ingress table would ignore, or "".
-std::string keyOfNewestTable(const Inventory& inventory, const Manifest& manifest) {
+// A key that a shim with an older format of the ingress table would ignore, or "", and the format
+// that has it.
+std::pair<std::string, int> keyOfNewestTable(const Inventory& inventory, const Manifest& manifest) {
+  for (const HttpRoute& route : manifest.routes)
+    if (route.isHttpsOnly()) return {route.master.empty() ? route.host : "serve.route", 3};
   for (const VersionedUse& use : inventory.isIngress(manifest.service)
                                      ? versionedUsesOfCluster(inventory)
                                      : versionedUsesOf(inventory, manifest))
-    if (use.what.starts_with("route.") || use.what.starts_with("ingress.")) return use.what;
-  return "";
+    if (use.what.starts_with("route.") || use.what.starts_with("ingress.")) return {use.what, 2};
+  return {"", 1};
 }
 
 }  // namespace
@@ -69,11 +72,11 @@ Result<void> checkProxiesFit(Operation& operation, const Manifest& manifest,
       if (const std::string version = findOutdatedProxy(*host, operation.cancel); !version.empty())
         return fail(Code::kBadInput, "{}: nothing was changed: HAProxy {} on {} is too old; {}",
                     manifest.service, version, host->name, kInstallIngressProgram);
-  const std::string key = keyOfNewestTable(inventory, manifest);
+  const auto [key, format] = keyOfNewestTable(inventory, manifest);
   if (key.empty()) return {};
   for (const HostName& host : inventory.ingress->hosts)
     if (const auto status = statusOfKeeper(operation, host.str());
-        status && status->has_proxy && status->format < protocol::kNewestTableFormat)
+        status && status->has_proxy && status->format < format)
       return fail(
           Code::kRefused,
           "{}: nothing was changed: the shim on {} is too old for `{}`; run 'clusterctl bootstrap'",

@@ -12,7 +12,7 @@ CCTL_DESCRIBE(HttpRoute) {
   v.maybe("cert_secret", m.cert_secret), v.maybe("key_secret", m.key_secret);
   v.maybe("sticky", m.sticky), v.maybe("h2c", m.h2c), v.maybe("timeout", m.timeout);
   v.maybe("redirect_to", m.redirect_to), v.maybe("auth_secret", m.auth_secret);
-  v.maybe("page", m.page);
+  v.maybe("page", m.page), v.maybe("master", m.master);
 }
 
 namespace ops {
@@ -41,7 +41,7 @@ CCTL_DESCRIBE(IngressRecord) {
 namespace {
 
 constexpr char kIngressKey[] = "ingress";
-constexpr int kIngressFormat = 2;
+constexpr int kIngressFormat = 3;
 constexpr int kMostIngressEdits = 20;
 
 // Whether version 0.3.0 would publish the routes without some of their settings.
@@ -53,9 +53,14 @@ bool hasSettingsAfter030(const IngressRecord& record) {
          });
 }
 
+int formatOfRecord(const IngressRecord& record) {
+  if (std::ranges::any_of(record.routes, &HttpRoute::isHttpsOnly)) return 3;
+  return hasSettingsAfter030(record) ? 2 : 1;
+}
+
 JsonText encodeIngressRecord(const IngressRecord& record) {
   protocol::FieldWriter writer;
-  writer("format", hasSettingsAfter030(record) ? kIngressFormat : 1);
+  writer("format", formatOfRecord(record));
   describe(writer, record);
   return {dumpJson(Json::parse(writer.take()))};
 }

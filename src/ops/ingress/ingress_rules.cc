@@ -99,7 +99,7 @@ CertificateSource certificateSourceOf(const IngressRecord& record, const std::st
   CertificateSource source = CertificateSource::kNone;
   for (const HttpRoute& route : record.routes) {
     if (route.host != host) continue;
-    if (!route.cert_secret.empty()) return CertificateSource::kSecrets;
+    if (!route.cert_secret.empty() || isWildcardHost(host)) return CertificateSource::kSecrets;
     if (!record.directory.empty()) source = CertificateSource::kAuthority;
   }
   return source;
@@ -112,6 +112,8 @@ StoredCertificate servedCertificate(const IngressRecord& record, const std::stri
 }
 
 bool servesPlainHttp(const IngressRecord& record, const std::string& host) {
+  for (const HttpRoute& route : record.routes)
+    if (route.host == host && route.isHttpsOnly()) return false;
   if (certificateSourceOf(record, host) == CertificateSource::kNone)
     return std::ranges::count(record.routes, host, &HttpRoute::host) > 0;
   return std::ranges::count(record.plain, host) > 0 &&

@@ -18,20 +18,29 @@ protocol::RouteOptions optionsOf(const IngressRecord& record, const HttpRoute& r
           .redirect_to = route.redirect_to,
           .basic_auth = !route.auth_secret.empty(),
           .users = stored(usersKey(route)),
-          .page = stored(pageKey(route))};
+          .page = stored(pageKey(route)),
+          .master = route.master};
+}
+
+protocol::IngressRoute* longestMatch(std::vector<protocol::IngressRoute>& routes,
+                                     const std::string& host, const std::string& path) {
+  protocol::IngressRoute* best = nullptr;
+  for (protocol::IngressRoute& one : routes)
+    if (one.host == host && (one.path == "/" || (path + "/").starts_with(one.path + "/")) &&
+        (best == nullptr || one.path.size() > best->path.size()))
+      best = &one;
+  return best;
 }
 
 // Requests for the guard's address go where they went before, but need its password.
 void applyGuard(const IngressRecord& record, const HttpRoute& guard,
                 std::vector<protocol::IngressRoute>& routes) {
-  protocol::IngressRoute* serving = nullptr;
-  for (protocol::IngressRoute& one : routes)
-    if (one.host == guard.host &&
-        (one.path == "/" || (guard.path + "/").starts_with(one.path + "/")) &&
-        (serving == nullptr || one.path.size() > serving->path.size()))
-      serving = &one;
+  protocol::IngressRoute* serving = longestMatch(routes, guard.host, guard.path);
+  if (serving == nullptr) serving = longestMatch(routes, wildcardHostOf(guard.host), guard.path);
   if (serving == nullptr) return;
-  if (serving->path != guard.path) serving = &routes.emplace_back(protocol::IngressRoute(*serving));
+  if (serving->host != guard.host || serving->path != guard.path)
+    serving = &routes.emplace_back(protocol::IngressRoute(*serving));
+  serving->host = guard.host;
   serving->path = guard.path;
   serving->options.basic_auth = true;
   serving->options.users = optionsOf(record, guard).users;
@@ -75,6 +84,9 @@ protocol::IngressTable ingressTableOf(const IngressRecord& record) {
 
 protocol::IngressTable tableInFormat(protocol::IngressTable table, int format) {
   if (format >= protocol::kNewestTableFormat) return table;
+  std::erase_if(table.routes, [](const auto& route) { return formatOfRoute(route) > 2; });
+  std::erase_if(table.certificates, [](const auto& one) { return isWildcardHost(one.first); });
+  if (format == 2) return table;
   std::set<std::string> closed;
   for (const protocol::IngressRoute& route : table.routes)
     if (route.options.basic_auth) closed.insert(route.host);

@@ -193,11 +193,26 @@ class ListeningApi final : public ApiServer {
                        Authority{host, server_->port()}.text());
   }
 
+  bool isRoutedName(const std::string& name) const {
+    const auto inventory = state_.cluster.model().inventory();
+    return inventory->serve.route && inventory->serve.route->host == name;
+  }
+
+  // The ingress adds the visitor's address as the last X-Forwarded-For header.
+  std::string clientOf(const http::Request& request) const {
+    std::string client = request.peer;
+    const auto host = parseAuthority(http::findHeader(request.headers, "host").value_or(""));
+    if (!isLoopback(client) || !host || !isRoutedName(host->host)) return client;
+    for (const auto& [name, value] : request.headers)
+      if (http::lowerCase(name) == "x-forwarded-for" && isIpAddress(value)) client = value;
+    return client;
+  }
+
   // Defends against DNS rebinding.
   bool acceptsHost(const std::string& name) const {
     const auto& allowed = options_.allowed_hosts;
     if (allowed.empty() && (hasTls() || options_.behind_proxy)) return true;
-    if (isLoopback(name) || name == address_.host) return true;
+    if (isLoopback(name) || name == address_.host || isRoutedName(name)) return true;
     if (isWildcard(address_.host) && isIpAddress(name)) return true;
     return std::any_of(allowed.begin(), allowed.end(),
                        [&](const std::string& one) { return http::lowerCase(one) == name; });
@@ -243,7 +258,8 @@ class ListeningApi final : public ApiServer {
   bool isWithinRate(const http::Request& request, const Route* route,
                     const std::optional<Principal>& known) {
     if (known && route != nullptr && route->method == "GET" && !route->contacts_hosts) return true;
-    return limiter_.allows(known ? "token " + known->name : request.peer, state_.clock.steady());
+    return limiter_.allows(known ? "token " + known->name : clientOf(request),
+                           state_.clock.steady());
   }
 
   http::Response handle(const http::Request& request, const CancelToken& gone) {

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "base/digest.h"
+#include "base/url.h"
 #include "model/core/host_paths.h"
 #include "model/core/route.h"
 #include "shim/discovery/view_text.h"
@@ -116,6 +117,26 @@ std::string balancerRules(const IngressTable& table) {
   return text;
 }
 
+// Consul's API takes a token in the query, which the log must not get. A balancer that ends TLS
+// would pass tokens on in clear text.
+std::string masterRules(const IngressTable& table) {
+  for (const IngressRoute& route : table.routes)
+    if (!route.options.master.empty())
+      return fmt::format(R"(  acl master {}
+  acl consul path,url_dec -m reg '^/+v1/'
+  http-request set-log-level silent if master consul || master {{ query -m found }}
+  http-request deny if master consul || master secure !{{ ssl_fc }}
+)",
+                         hostMatcher(route.host));
+  return "";
+}
+
+bool isLoopbackTarget(const std::string& text) {
+  const Result<Authority> target = parseAuthority(text);
+  return isAlphanumericOr(".:[]", text) && target && target->port && parseNetwork(target->host) &&
+         (target->host == "::1" || target->host.starts_with("127."));
+}
+
 std::string publicFrontend(const IngressTable& table) {
   std::string text = fmt::format(R"(
 frontend public
@@ -131,9 +152,9 @@ frontend public
   for (const IngressRoute& route : table.routes)
     if (route.https) https_only.insert(route.host);
   for (const std::string& host : https_only)
-    text += fmt::format("  acl https_only var(txn.host) -m str {}\n", host);
+    text += fmt::format("  acl https_only {}\n", hostMatcher(host));
   return text + balancerRules(table) + kReadHost + kAccessLog + kForwardedHeaders +
-         challengeRules(table.thumbprint) +
+         challengeRules(table.thumbprint) + masterRules(table) +
          "  http-request redirect code 308 location https://%[var(txn.host)]%[pathq] if https_only "
          "!secure\n" +
          routingRules(table.routes) +
@@ -168,7 +189,9 @@ Result<void> checkIngressTable(const IngressTable& table) {
     CCTL_CHECK(parseServiceName(route.service));
     if (!isAlphanumericOr("_-", route.port))
       return fail(Code::kBadInput, "a route of {} has an invalid port name", route.service);
-    if (!route.options.redirect_to.empty()) CCTL_CHECK(parseRouteHost(route.options.redirect_to));
+    if (!route.options.redirect_to.empty()) CCTL_CHECK(parseDnsName(route.options.redirect_to));
+    if (!route.options.master.empty() && !(route.https && isLoopbackTarget(route.options.master)))
+      return fail(Code::kBadInput, "the route to the masters needs HTTPS and a loopback address");
     if (route.options.timeout > kLongestRouteTimeout)
       return fail(Code::kBadInput, "a route of {} has an invalid timeout", route.service);
   }
@@ -186,7 +209,9 @@ Result<void> checkIngressTable(const IngressTable& table) {
 
 // A host name can be too long for a file name.
 std::string proxyCertificateFile(const std::string& host) {
-  return fmt::format("{}/{:.100}-{:.8}.pem", paths::kIngressCertificates, host, sha256Hex(host));
+  return fmt::format("{}/{:.100}-{:.8}.pem", paths::kIngressCertificates,
+                     isWildcardHost(host) ? fmt::format("_{}", host.substr(1)) : host,
+                     sha256Hex(host));
 }
 
 RouteTargets targetsOfRoute(const IngressRoute& route, const std::vector<Endpoint>& endpoints) {

@@ -5,6 +5,7 @@
 
 #include "base/append.h"
 #include "base/file.h"
+#include "model/config/master_service.h"
 #include "model/core/host_paths.h"
 #include "model/core/route.h"
 
@@ -21,6 +22,13 @@ std::string rejectionBy(const CommandResult& check) {
   for (const std::string& line : check.exit.last_lines)
     if (line.starts_with("[ALERT]")) return line.substr(line.find(':') + 1);
   return " " + check.describe();
+}
+
+// On a host without a master, any user could listen on that address.
+ServerPool poolOfOwnMaster(const Host& host, const std::string& address) {
+  for (const InstanceRecord& one : host.state.data().instances)
+    if (one.ref.service == kMasterService) return {.targets = {address}};
+  return {.is_stopped = true};
 }
 
 }  // namespace
@@ -51,7 +59,7 @@ void ProxyKeeper::setTable(protocol::IngressTable table) {
 }
 
 void ProxyKeeper::onEndpoints(const std::string& service) {
-  if (service == kIngressService || routesTo(service)) noteChange();
+  if (service == kIngressService || service == kMasterService || routesTo(service)) noteChange();
 }
 
 protocol::TrafficReply ProxyKeeper::traffic(const protocol::TrafficRequest& request) const {
@@ -119,6 +127,10 @@ ProxyServers ProxyKeeper::selectServers() {
   for (const protocol::IngressRoute& route : table_.routes) {
     const auto [pool, is_new] = servers.try_emplace(proxyPoolName(route));
     pool->second.is_stopped = std::ranges::count(table_.stopped, route.service) > 0;
+    if (!route.options.master.empty()) {
+      pool->second = poolOfOwnMaster(host_, route.options.master);
+      continue;
+    }
     const std::string* shown = names_.shown(route.service);
     if (!is_new || shown == nullptr) continue;
     RouteTargets found = targetsOfRoute(route, parseShownEndpoints(*shown));

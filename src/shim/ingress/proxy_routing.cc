@@ -4,6 +4,7 @@
 #include <set>
 #include <tuple>
 
+#include "model/core/route.h"
 #include "shim/ingress/proxy_backends.h"
 
 namespace cctl::shim {
@@ -38,9 +39,16 @@ std::string guardRules(const std::vector<protocol::IngressRoute>& routes) {
     if (route.path != "/") with_path.insert(route.host);
   }
   std::string text;
-  for (const std::string& host : with_password)
-    if (with_path.contains(host))
-      text += fmt::format("  acl guarded var(txn.host) -m str {}\n", host);
+  std::set<std::string> hosts = with_password;
+  hosts.insert(with_path.begin(), with_path.end());
+  for (const std::string& host : hosts) {
+    // A path without a route of the exact name goes to the wildcard's routes.
+    const auto is_in = [&](const std::set<std::string>& set) {
+      return set.contains(host) || set.contains(wildcardHostOf(host));
+    };
+    if (is_in(with_password) && is_in(with_path))
+      text += fmt::format("  acl guarded {}\n", hostMatcher(host));
+  }
   return text.empty() ? text : text + kNormalizePath;
 }
 
@@ -52,16 +60,23 @@ std::string pathCondition(const protocol::IngressRoute& route) {
 
 }  // namespace
 
-// The last matching rule wins, so longer paths come last.
+std::string hostMatcher(const std::string& host) {
+  if (!isWildcardHost(host)) return "var(txn.host) -m str " + host;
+  std::string domain;
+  for (const char c : host.substr(1)) domain += c == '.' ? "[.]" : std::string(1, c);
+  return fmt::format("var(txn.host) -m reg '^[a-z0-9_-]+{}$'", domain);
+}
+
+// The last matching rule wins, so exact names and longer paths come last. '*' sorts first.
 std::string routingRules(std::vector<protocol::IngressRoute> routes) {
   std::ranges::sort(routes, {}, [](const protocol::IngressRoute& one) {
     return std::tuple(one.host, one.path.size(), one.options.basic_auth, one.path);
   });
   std::string text = guardRules(routes);
   for (const protocol::IngressRoute& route : routes)
-    text += fmt::format(
-        "  http-request set-var(txn.route) str({}/{}) if {{ var(txn.host) -m str {} }}{}\n",
-        proxyBackendName(route), proxyRouteKey(route), route.host, pathCondition(route));
+    text += fmt::format("  http-request set-var(txn.route) str({}/{}) if {{ {} }}{}\n",
+                        proxyBackendName(route), proxyRouteKey(route), hostMatcher(route.host),
+                        pathCondition(route));
   return text + kCountTraffic;
 }
 

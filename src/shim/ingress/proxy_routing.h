@@ -8,6 +8,9 @@
 
 namespace cctl::shim {
 
+// The body of an ACL that compares txn.host with a route's host. A wildcard matches one label.
+std::string hostMatcher(const std::string& host);
+
 // They need the variable txn.host, and set txn.route to BACKEND/KEY.
 std::string routingRules(std::vector<protocol::IngressRoute> routes);
 

@@ -42,8 +42,8 @@ TEST_CASE("ingress: its settings survive in its spec and in a master's bundle") 
 }
 
 TEST_CASE("ingress: names, paths and networks cannot leave their place in a config") {
-  for (const char* host :
-       {"", "a b", "a\nb", "*.a.test", "a.test:80", "-i", "a..b", "10.0.0.1", "a#"})
+  for (const char* host : {"", "a b", "a\nb", "*", "*.test", "a.*.test", "*a.b.test", "*.*.a.test",
+                           "*.a b.test", "a.test:80", "-i", "a..b", "10.0.0.1", "a#"})
     CHECK_FALSE(parseRouteHost(host));
   for (const char* path :
        {"", "api", "//", "/a b", "/a\n", "/a/../b", "/$A", "/%[src]", "/a}", "/'"})
