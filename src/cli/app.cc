@@ -12,6 +12,7 @@
 #include "cli/remote/dispatch.h"
 #include "cli/terminal/output.h"
 #include "cli/version_option.h"
+#include "model/core/habits.h"
 #include "model/core/problem.h"
 #include "ops/artifacts/throttle.h"
 #include "transport/shell_quote.h"
@@ -110,7 +111,8 @@ Error unexpected(const CLI::App& app, const std::vector<std::string>& extras,
                                       spellingHint(word, optionNames(&app), "see --help"))};
   if (!commands.empty())
     return {Code::kUsage, fmt::format("{}unknown command \"{}\"; {}", where, word,
-                                      spellingHint(word, commands, "see --help"))};
+                                      habitHint(app.get_name(), word,
+                                                spellingHint(word, commands, "see --help")))};
   return {Code::kUsage, fmt::format("{}unexpected argument \"{}\"; see 'clusterctl {} --help'",
                                     where, word, app.get_name())};
 }
@@ -161,8 +163,21 @@ Result<void> checkSeparator(const std::vector<Registered>& all,
   const Registered* one = parsedOne(all);
   if (one == nullptr || !one->command->needs_separator) return {};
   if (std::find(arguments.begin(), arguments.end(), "--") != arguments.end()) return {};
-  return fail(Code::kUsage, "{}: put -- in front of the command: clusterctl {} HOSTS -- CMD",
-              one->command->name, one->command->name);
+  return fail(Code::kUsage, "{}: put -- in front of the command: clusterctl {} {} -- CMD",
+              one->command->name, one->command->name,
+              one->command->name == "exec" ? "HOSTS" : "SERVICE");
+}
+
+// Docker's -it would name the inventory "t".
+Result<void> checkTerminalHabit(const ParsedLine& line, const std::vector<std::string>& arguments) {
+  if (line.words.empty() || (line.words[0] != "run" && line.words[0] != "exec")) return {};
+  for (const std::string& word : arguments) {
+    if (word == "--") break;
+    if (word == "-it" || word == "-ti")
+      return fail(Code::kUsage, "{}: unknown option {}; {}", line.words[0], word,
+                  habitHint("clusterctl", "shell", ""));
+  }
+  return {};
 }
 
 // Words that are passed on as they are.
@@ -340,7 +355,11 @@ Result<ParsedLine> parseLine(const std::vector<Command>& table,
     parsed.text = fmt::format("clusterctl {}\n", kVersion);
     return parsed;
   }
-  CCTL_TRY(parsed.run, chosen(app, all));
+  const auto with_inventory = [&](const Error& error) {
+    return Error{error.code, Advice(parsed.globals.inventory).in(error.message)};
+  };
+  CCTL_CHECK(checkTerminalHabit(parsed, arguments));
+  CCTL_TRY(parsed.run, chosen(app, all).map_error(with_inventory));
   CCTL_CHECK(checkSeparator(all, arguments));
   CCTL_CHECK(checkEmptyValues(app));
   // Nothing at all is a question; options alone are a script's mistake.

@@ -126,15 +126,8 @@ class Completer {
 
   void addValue(const OptionShape& option) {
     for (const std::string& choice : option.choices) add(choice);
-    const std::string& name = option.names.back();
-    if (name == "--limit") addHosts(true);
-    if (name == "--host" || name == "--from" || name == "--to" || name == "--add") addHosts(false);
-    if (name == "--version" && !line_.arguments().empty())
-      addVersions(line_.arguments().front().substr(0, line_.arguments().front().find('/')));
-    if (name == "--inventory" || name == "--evidence" || name == "--fetch")
-      found_.kind = WordKind::kDirectories;
-    if (name == "--plan" || name == "--out" || name == "--key" || name == "--signature")
-      found_.kind = WordKind::kFiles;
+    // An option declares its kind of value in help/text, as in "--to HOST".
+    if (option.help.value_name != "NAME") addArgument(option.help.value_name);
   }
 
   void addWord() {
@@ -152,14 +145,16 @@ class Completer {
     if (name == "SERVICE" || name == "NAME") addServices();
     if (name == "TARGET") addServices(), addInstances();
     if (name == "INSTANCE") addInstances();
-    if (name == "VERSION" && !line_.arguments().empty()) addVersions(line_.arguments().front());
+    if (name == "VERSION" && !line_.arguments().empty())
+      addVersions(line_.arguments().front().substr(0, line_.arguments().front().find('/')));
     if (name == "HOST" || name == "BY") addHosts(false);
     if (name == "HOSTS") addHosts(true);
     if (name == "COMMAND") addCommands();
     if (name == "SIGNAL")
       for (const std::string& signal : signalNames()) add(signal);
     if (name == "DIR") found_.kind = WordKind::kDirectories;
-    if (name == "FILE" || name == "PATH" || name == "CMD") found_.kind = WordKind::kFiles;
+    if (name == "FILE" || name == "PATH" || name == "SOURCE" || name == "CMD")
+      found_.kind = WordKind::kFiles;
   }
 
   void addCommands() {

@@ -530,6 +530,11 @@ int execExitCode(const ExecResults& results) {
 Result<int> runExec(Context& context, const std::string& hosts_text,
                     const std::vector<std::string>& words) {
   CCTL_TRY(const Inventory* inventory, context.inventory());
+  if (inventory->hasService(ServiceName(hosts_text)) && !selectHosts(*inventory, hosts_text))
+    return fail(
+        Code::kUsage,
+        "exec takes hosts, and {0} is a service; use 'clusterctl run --inside {0} -- COMMAND'",
+        hosts_text);
   CCTL_TRY(const std::vector<HostName> hosts, selectHosts(*inventory, hosts_text));
   Deadline deadline = Deadline::never();
   if (!context.globals().timeout.empty()) {

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "model/config/deploy_flags.h"
 #include "model/core/signals.h"
 #include "model/parse/reader.h"
 #include "model/parse/schema.h"
@@ -104,13 +105,8 @@ std::vector<Operation> makeOperations() {
   const Key service{"service", Kind::kService};
   const Key must_service{"service", Kind::kService, true};
   std::vector<Operation> all = {
-      {"deploy",
-       {must_service,
-        {"version", Kind::kVersion, true},
-        kSkip,
-        {"force", Kind::kFlag, false, true},
-        {"no_rollback", Kind::kFlag, false, true}}},
-      {"rollback", {must_service, {"version", Kind::kVersion}, kSkip}},
+      {"deploy", {must_service, {"version", Kind::kVersion, true}}},
+      {"rollback", {must_service, {"version", Kind::kVersion}}},
       {"apply", {service, kSkip}, true},
       lifecycle("start", false),
       lifecycle("stop", true),
@@ -138,9 +134,12 @@ std::vector<Operation> makeOperations() {
       {"bootstrap", {{"hosts", Kind::kHosts}}},
       {"exec", {{"hosts", Kind::kHosts, true}, {"command", Kind::kCommand, true}}},
   };
-  for (Operation& operation : all)
+  for (Operation& operation : all) {
+    for (const std::string_view flag : deployFlagsOf(operation.name))
+      operation.keys.push_back({flag, Kind::kFlag, false, true});
     if (operation.name == "signal")
       operation.keys.insert(operation.keys.begin(), {"signal", Kind::kSignal, true});
+  }
   return all;
 }
 

@@ -112,7 +112,10 @@ class Loader {
 
   void loadCluster() {
     const bool found = loadClusterFile(layers_[0]);
-    if (!found)
+    if (!found && layers_[0].dir == "inventory" && files_.read("cluster.yaml"))
+      problems_.add({layers_[0].dir, 0, 0}, "not found, but the current directory is an inventory",
+                    "pass `-i .`, or run the command in the parent directory");
+    else if (!found)
       problems_.add({layers_[0].dir, 0, 0}, "there is no cluster.yaml in this directory",
                     "write one with `clusterctl init`, or name another directory with -i");
     bool complete = true;

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <charconv>
 
+#include "model/core/habits.h"
+
 namespace cctl {
 namespace {
 
@@ -74,9 +76,11 @@ void MapReader::finish() {
   for (const Node::Member& member : node_.members()) {
     if (std::find(known_.begin(), known_.end(), member.key) != known_.end()) continue;
     if (std::find(refused_.begin(), refused_.end(), member.key) != refused_.end()) continue;
-    problems_.add(member.where, fmt::format("unknown key \"{}\"", printable(nameOf(member.key))),
+    problems_.add(
+        member.where, fmt::format("unknown key \"{}\"", printable(nameOf(member.key))),
+        habitHint(path_, member.key,
                   spellingHint(member.key, known_,
-                               fmt::format("remove it; known here: {}", fmt::join(known_, ", "))));
+                               fmt::format("remove it; known here: {}", fmt::join(known_, ", ")))));
   }
 }
 

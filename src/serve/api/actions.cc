@@ -3,17 +3,19 @@
 #include <algorithm>
 #include <array>
 
+#include "model/config/deploy_flags.h"
+
 namespace cctl::serve {
 namespace {
 
 struct ActionShape {
   ActionSubject subject;
   std::string_view name;
-  std::string_view parameters;  // beside those that all actions take
+  std::string_view parameters;  // beside those that all actions take, and deployFlagsOf()
 };
 constexpr std::array<ActionShape, 12> kActionShapes = {{
-    {ActionSubject::kService, "deploy", "version force canary_only no_rollback skip_unreachable "},
-    {ActionSubject::kService, "rollback", "version no_rollback skip_unreachable "},
+    {ActionSubject::kService, "deploy", "version "},
+    {ActionSubject::kService, "rollback", "version "},
     {ActionSubject::kService, "restart", "index host skip_unreachable "},
     {ActionSubject::kService, "start", "index host skip_unreachable "},
     {ActionSubject::kService, "stop", "index host skip_unreachable "},
@@ -72,8 +74,10 @@ Result<std::vector<std::string>> optionsOfAction(const Parameters& parameters) {
     CCTL_TRY(const HostName host, parseHostName(parameters.text(name)));
     options.push_back(fmt::format("--{}={}", name, host));
   }
-  for (std::string name : {"force", "canary_only", "no_rollback", "skip_unreachable", "stop",
-                           "leave", "back", "without_data", "accept_links"}) {
+  std::vector<std::string_view> flags = deployFlagsOf("deploy");
+  flags.insert(flags.end(), {"stop", "leave", "back"});
+  for (const std::string_view flag : flags) {
+    std::string name(flag);
     CCTL_TRY(const bool is_set, parameters.flag(name));
     std::replace(name.begin(), name.end(), '_', '-');
     if (is_set) options.push_back("--" + name);
@@ -86,8 +90,9 @@ Result<std::vector<std::string>> optionsOfAction(const Parameters& parameters) {
 Result<CommandCall> commandForAction(ActionSubject subject, const std::string& name,
                                      const std::string& action, const Parameters& parameters) {
   CCTL_TRY(const ActionShape shape, shapeOfAction(subject, action));
-  CCTL_CHECK(parameters.refuseOthers(
-      fmt::format("{}dry_run lock_wait idempotency_key wait", shape.parameters)));
+  std::string known(shape.parameters);
+  for (const std::string_view flag : deployFlagsOf(action)) known += fmt::format("{} ", flag);
+  CCTL_CHECK(parameters.refuseOthers(known + "dry_run lock_wait idempotency_key wait"));
   CommandCall command{{action}};
   if (subject == ActionSubject::kFailover || subject == ActionSubject::kAlerts) {
     command.words.insert(command.words.begin(),

@@ -311,7 +311,8 @@ paths:
       description: >-
         Needs the role operate, or except for migrate, deploy.
         Each key of the body can be a query parameter instead. deploy needs `version`, unless
-        the service has no release, and takes `force`, `canary_only` and `no_rollback`. rollback takes `version` and `no_rollback`.
+        the service has no release, and takes `force`, `canary_only`, `run_hooks`, `version_only`, `without_data`,
+        `accept_links` and `no_rollback`. rollback takes `version` and `no_rollback`.
         restart, start and stop take `index` and `host`. migrate takes `index`, `from`, `to`, `without_data` and `accept_links`. All take
         `skip_unreachable`.
       parameters:
@@ -451,6 +452,8 @@ components:
               to: {type: string}
               skip_unreachable: {type: boolean}
               canary_only: {type: boolean}
+              run_hooks: {type: boolean}
+              version_only: {type: boolean}
               force: {type: boolean}
               no_rollback: {type: boolean}
               stop: {type: boolean}

@@ -7,6 +7,7 @@
 #include "base/split.h"
 #include "base/stored_format.h"
 #include "base/typed_time.h"
+#include "model/config/deploy_flags.h"
 #include "model/core/release_tree.h"
 
 namespace cctl::serve {
@@ -22,17 +23,15 @@ struct RemoteShape {
   std::string_view name;
   bool changes;
   OperandShape operands;
-  std::string_view options;  // those that take a value end with '='
+  std::string_view options;  // beside deployFlagsOf(); those that take a value end with '='
   bool moves = false;
 };
 
 // Never add an option that names a file or a program, or that selects other services than the
 // operands do.
 constexpr std::array<RemoteShape, 9> kRemoteShapes = {{
-    {"deploy", true, OperandShape::kServiceAndVersion,
-     "--skip-unreachable --no-rollback --force --version-only --timings --without-data "
-     "--accept-links --canary-only --run-hooks"},
-    {"rollback", true, OperandShape::kServiceAndVersion, "--skip-unreachable --no-rollback"},
+    {"deploy", true, OperandShape::kServiceAndVersion, "--timings"},
+    {"rollback", true, OperandShape::kServiceAndVersion, ""},
     {"restart", true, OperandShape::kTargets, "--host= --skip-unreachable"},
     {"migrate", true, OperandShape::kTarget,
      "--from= --to= --skip-unreachable --without-data --accept-links", true},
@@ -52,8 +51,14 @@ const RemoteShape* findRemoteShape(const std::vector<std::string>& words) {
 }
 
 Result<void> checkRemoteOption(const RemoteShape& shape, const std::string& option) {
+  for (const std::string_view key : deployFlagsOf(shape.name)) {
+    std::string flag = fmt::format("--{}", key);
+    std::ranges::replace(flag, '_', '-');
+    if (option == flag) return {};
+  }
   const std::string name = option.substr(0, option.find('='));
-  if (std::ranges::count(splitAt(shape.options, " "), option.substr(0, name.size() + 1)) == 0)
+  if (option.empty() ||
+      std::ranges::count(splitAt(shape.options, " "), option.substr(0, name.size() + 1)) == 0)
     return fail(Code::kUsage, "'{} {}' needs SSH, and does not work through a master", shape.name,
                 name);
   if (option.size() == name.size() + 1) return fail(Code::kUsage, "{} is empty", name);
