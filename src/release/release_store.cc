@@ -45,7 +45,8 @@ std::string nameOf(const ServiceName& service, const Version& version) {
 
 std::string canonical(const std::string& path) {
   std::error_code error;
-  const std::filesystem::path full = std::filesystem::weakly_canonical(path, error);
+  const std::filesystem::path full =
+      std::filesystem::weakly_canonical(std::filesystem::absolute(path, error), error);
   std::string text = error ? path : full.string();
   while (text.size() > 1 && text.back() == '/') text.pop_back();
   return text;
@@ -62,11 +63,14 @@ Result<void> checkApart(const std::string& path, const std::string& store) {
   if (isWithin(source, target))
     return fail(Code::kBadInput, "{} is inside the store {}: add it from where it was built", path,
                 store);
-  if (isDirectory(path) && isWithin(target, source))
-    return fail(Code::kBadInput,
-                "{} holds the store {} itself: name the directory with the release's files only",
-                path, store);
   return {};
+}
+
+// An existing store may be in git on purpose.
+Result<void> createStore(const std::string& store) {
+  if (const auto names = listDir(store); names && !names->empty()) return {};
+  CCTL_CHECK(makeDirs(store));
+  return replaceFile(paths::join(store, ".gitignore"), "*\n", 0644, Sync::kNo);
 }
 
 // ---- one release on its way in ----
@@ -318,10 +322,18 @@ std::string ReleaseStore::packsDirectory(const ServiceName& service, const Versi
   return paths::join(releaseDirectory(service, version), "packs");
 }
 
+SourcePatterns ReleaseStore::excludeFrom(const std::string& source, SourcePatterns patterns) const {
+  const std::string outer = canonical(source);
+  const std::filesystem::path store = canonical(directory_);
+  if (isWithin(store, outer))
+    patterns.exclude.push_back(exactSourcePattern(store.lexically_relative(outer)));
+  return patterns;
+}
+
 Result<AddOutcome> ReleaseStore::add(const ServiceName& service, const Version& version,
                                      const std::string& path, const AddOptions& options) const {
   CCTL_CHECK(checkApart(path, directory_));
-  CCTL_TRY(const SourceTree tree, scanSource(path, options.patterns));
+  CCTL_TRY(const SourceTree tree, scanSource(path, excludeFrom(path, options.patterns)));
   if (options.check) CCTL_CHECK(options.check(tree));
   if (exists(releaseDirectory(service, version))) {
     CCTL_TRY(Ingested ours, ingest(path, tree, "", options.cancel));
@@ -335,6 +347,7 @@ Result<AddOutcome> ReleaseStore::add(const ServiceName& service, const Version& 
 Result<AddOutcome> ReleaseStore::bringIn(const ServiceName& service, const Version& version,
                                          const std::string& path, const SourceTree& tree,
                                          const AddOptions& options) const {
+  CCTL_CHECK(createStore(directory_));
   CCTL_CHECK(makeDirs(serviceDirectory(service)));
   CCTL_TRY(const Fd lock, lockStore(directory_));
   Incoming incoming(
@@ -363,7 +376,7 @@ Result<AddOutcome> ReleaseStore::compare(const ServiceName& service, const Versi
 }
 
 Result<std::shared_ptr<const std::string>> ReleaseStore::makeScratch() const {
-  CCTL_CHECK(makeDirs(directory_));
+  CCTL_CHECK(createStore(directory_));
   CCTL_TRY(Fd lock, lockStore(directory_));
   const auto held = std::make_shared<std::pair<Fd, Incoming>>(
       std::move(lock), paths::join(directory_, std::string(kAddingPrefix) + randomHex(8)));

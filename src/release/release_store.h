@@ -7,6 +7,7 @@
 //                                        first is where `ssh-keygen -Y sign` puts its own
 //   STORE/SERVICE/.adding-TAG/           one on its way in: renamed to VERSION when it is all there
 //   STORE/.adding-TAG/                   a scratch directory, for an upload
+//   STORE/.gitignore                     keeps a new store out of git
 //   STORE/.lock                          flock(2): shared while adding, exclusive while cleaning up
 //
 // SHA256SUMS begins with a line that sha256sum takes for a comment and that names service, version
@@ -67,6 +68,9 @@ class ReleaseStore {
   // kNoSpace; kCancelled. After any error the store holds what it held before.
   [[nodiscard]] Result<AddOutcome> add(const ServiceName& service, const Version& version,
                                        const std::string& path, const AddOptions& options) const;
+
+  // Adds a pattern that skips this store, if it lies inside `source`. add() applies it.
+  SourcePatterns excludeFrom(const std::string& source, SourcePatterns patterns) const;
 
   // The path of a new directory on the store's file system. It is removed with the last copy of the
   // result, or after a crash by whoever adds next.

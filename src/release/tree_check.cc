@@ -37,7 +37,8 @@ Result<std::string> problemOf(const std::string& path, const FileEntry& entry) {
     return fmt::format("{} bytes, not {}", info.st_size, entry.size);
   CCTL_TRY(const std::string digest, sha256HexOfFile(path));
   if (digest != entry.sha256) return "content differs";
-  if ((info.st_mode & 07777) != entry.mode)
+  // git and CI artifacts keep no more than the executable bit. Hosts get the recorded mode.
+  if ((info.st_mode & 07100) != (entry.mode & 07100))
     return fmt::format("mode {:04o}, not {:04o}", info.st_mode & 07777, entry.mode);
   return "";
 }

@@ -112,7 +112,8 @@ Result<release::AddOutcome> addRelease(Context& context, const release::ReleaseS
     CCTL_TRY(unpack.max_size, asUsage(parseSize(options.max_size)));
   }
   const bool is_url = isUrlSource(options.source);
-  const std::string name = is_url ? fileNameOfUrl(options.source) : options.source;
+  std::string name = is_url ? fileNameOfUrl(options.source) : options.source;
+  if (options.is_built) name = "build.output";
   std::string path = options.source;
   std::optional<TempDir> downloaded;
   std::optional<TempDir> content;
@@ -132,21 +133,25 @@ Result<release::AddOutcome> addRelease(Context& context, const release::ReleaseS
     if (unpacked->mac_metadata_files > 0)
       warnings.push_back(fmt::format("skipped {} with macOS metadata (._NAME) in {}",
                                      counted(unpacked->mac_metadata_files, "file"), name));
-  } else if (namesArchive(options.source)) {
+  } else if (!options.is_built && namesArchive(options.source)) {
     warnings.push_back(fmt::format(
         "{0} is added as a single file; to add its content instead, run 'clusterctl release rm {1} "
         "{2}' and add it with --unpack",
         name, service, version));
   }
   const auto check = [&](const release::SourceTree& tree) {
-    return checkReleaseSecrets(context, tree, exists(store.filesDirectory(service, version)));
+    return checkReleaseSecrets(context, tree, exists(store.filesDirectory(service, version)),
+                               options.is_built);
   };
   const auto commit = ops::gitCommitOf(options.source, &context.cancel());
-  auto added =
-      store.add(service, version, path,
-                {SystemClock().wall(), &context.cancel(), dry_run, options.patterns, check});
+  // `store` may be a temporary one.
+  CCTL_TRY(const Inventory* inventory, context.inventory());
+  const auto patterns =
+      release::ReleaseStore(inventory->releases).excludeFrom(path, options.patterns);
+  auto added = store.add(service, version, path,
+                         {SystemClock().wall(), &context.cancel(), dry_run, patterns, check});
   if (!added) return fail(withSourceName(added.error(), path, name));
-  if (commit && !dry_run && !added->already)
+  if (commit && !options.is_built && !dry_run && !added->already)
     CCTL_CHECK(ops::writeSourceCommit(store, added->release, *commit));
   added->warnings.insert(added->warnings.end(), warnings.begin(), warnings.end());
   for (const std::string& warning : added->warnings) context.progress().warning("", warning);

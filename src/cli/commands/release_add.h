@@ -20,6 +20,7 @@ struct SourceOptions {
   release::SourcePatterns patterns;
   std::string image;  // in place of `source`
   std::string architecture;
+  bool is_built = false;  // from `build`, so the path is temporary and there is no --exclude
 
   bool isGiven() const { return !source.empty() || !image.empty(); }
 };

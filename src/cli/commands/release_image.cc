@@ -2,6 +2,7 @@
 
 #include "base/clock.h"
 #include "base/temp_dir.h"
+#include "cli/commands/release_secrets.h"
 #include "cli/context.h"
 #include "cli/format/report.h"
 #include "release/image/flatten.h"
@@ -43,6 +44,7 @@ Result<release::AddOutcome> addImage(Context& context, const release::ReleaseSto
   image.version = version.str();
   std::string name = options.image == "-" ? "the standard input" : options.image;
   if (name.starts_with(kRegistryPrefix)) name.erase(0, kRegistryPrefix.size());
+  if (options.is_built) name = "the build";
   context.progress().phase("reading the image from " + name);
 
   CCTL_TRY(const TempDir scratch, TempDir::create("clusterctl-image"));
@@ -52,7 +54,11 @@ Result<release::AddOutcome> addImage(Context& context, const release::ReleaseSto
       [&](const auto& fetched) { return release::flattenImage(fetched.dir, files, image); });
   if (!flattened) return fail(flattened.error().context("nothing was added: " + name));
   CCTL_TRY(release::AddOutcome added,
-           store.add(service, version, files, {SystemClock().wall(), &context.cancel(), dry_run}));
+           store.add(service, version, files,
+                     {.added = SystemClock().wall(),
+                      .cancel = &context.cancel(),
+                      .dry_run = dry_run,
+                      .check = std::bind_front(warnOfImageSecrets, std::ref(context))}));
   if (dry_run) return added;
   if (const auto noted = release::writeProvenance(
           store, added.release, {options.image == "-" ? "-" : name, copy->digest});

@@ -1,6 +1,9 @@
 #include "cli/commands/release_secrets.h"
 
+#include <filesystem>
+
 #include "model/config/private_files.h"
+#include "model/core/image_layout.h"
 #include "release/secret_scan.h"
 #include "transport/shell_quote.h"
 #include "transport/ssh_config.h"
@@ -8,7 +11,8 @@
 namespace cctl::cli {
 namespace {
 
-std::string describeSecretFiles(const std::vector<release::SecretFile>& files, size_t most) {
+std::string describeSecretFiles(const std::vector<release::SecretFile>& files, size_t most,
+                                bool is_built) {
   std::vector<std::string> findings;
   std::vector<std::string> options;
   for (size_t i = 0; i < std::min(files.size(), most); ++i) {
@@ -16,26 +20,51 @@ std::string describeSecretFiles(const std::vector<release::SecretFile>& files, s
     options.insert(options.end(), {"--exclude", release::exactSourcePattern(files[i].path)});
   }
   if (files.size() > most) findings.push_back(fmt::format("and {} more", files.size() - most));
-  return fmt::format("every user of a host can read a release, and {}; use {}",
-                     fmt::join(findings, ", "), ssh::shellJoin(options));
+  return fmt::format("every user of a host can read a release, and {}; {}",
+                     fmt::join(findings, ", "),
+                     is_built ? "keep such files out of git and of `build.output`"
+                              : "use " + ssh::shellJoin(options));
+}
+
+std::map<std::string, std::string> privatePathsOf(const Inventory& inventory) {
+  std::map<std::string, std::string> files;
+  for (const auto& [path, key] : privateFilesOf(inventory))
+    files[ssh::expandTilde(path, ssh::homeDirectory())] = key;
+  return files;
 }
 
 }  // namespace
 
-Result<void> checkReleaseSecrets(Context& context, const release::SourceTree& tree,
-                                 bool is_stored) {
+Result<void> checkReleaseSecrets(Context& context, const release::SourceTree& tree, bool is_stored,
+                                 bool is_built) {
   constexpr size_t kMostSuspects = 5;  // libraries may bring many keys for their tests
   CCTL_TRY(const Inventory* inventory, context.inventory());
-  std::map<std::string, std::string> private_files;
-  for (const auto& [path, key] : privateFilesOf(*inventory))
-    private_files[ssh::expandTilde(path, ssh::homeDirectory())] = key;
-  CCTL_TRY(const release::SecretScan scan, release::scanForSecrets(tree, private_files));
+  CCTL_TRY(const release::SecretScan scan,
+           release::scanForSecrets(tree, privatePathsOf(*inventory)));
   if (!scan.suspected.empty())
-    context.progress().warning("", describeSecretFiles(scan.suspected, kMostSuspects));
+    context.progress().warning("", describeSecretFiles(scan.suspected, kMostSuspects, is_built));
   if (scan.named.empty()) return {};
-  const std::string text = describeSecretFiles(scan.named, scan.named.size());
+  const std::string text = describeSecretFiles(scan.named, scan.named.size(), is_built);
   if (!is_stored) return fail(Code::kRefused, "nothing was added: {}", text);
   context.progress().warning("", text + " in the next version");
+  return {};
+}
+
+Result<void> warnOfImageSecrets(Context& context, release::SourceTree tree) {
+  CCTL_TRY(const Inventory* inventory, context.inventory());
+  const auto private_files = privatePathsOf(*inventory);
+  std::set<uint64_t> sizes;
+  std::error_code ignored;
+  for (const auto& [path, key] : private_files)
+    sizes.insert(std::filesystem::file_size(path, ignored));
+  std::erase_if(tree.files, [&](const auto& file) { return !sizes.contains(file.entry.size); });
+  CCTL_TRY(const release::SecretScan scan, release::scanForSecrets(tree, private_files));
+  for (const release::SecretFile& file : scan.named)
+    context.progress().warning(
+        "", fmt::format(
+                "the image's file /{} {}; add it to .dockerignore, and build a new version",
+                file.path.substr(file.path.starts_with(kImageContent) ? kImageContent.size() : 0),
+                file.reason));
   return {};
 }
 

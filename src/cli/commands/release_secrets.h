@@ -9,6 +9,9 @@ namespace cctl::cli {
 // kRefused for a private file of the inventory, unless the version is stored already. Other
 // findings are warnings.
 [[nodiscard]] Result<void> checkReleaseSecrets(Context& context, const release::SourceTree& tree,
-                                               bool is_stored);
+                                               bool is_stored, bool is_built);
+
+// Warns only of the inventory's private files, because base images bring many sample keys.
+[[nodiscard]] Result<void> warnOfImageSecrets(Context& context, release::SourceTree tree);
 
 }  // namespace cctl::cli

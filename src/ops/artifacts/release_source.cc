@@ -6,6 +6,7 @@
 #include "base/digest.h"
 #include "base/file.h"
 #include "base/temp_dir.h"
+#include "model/core/host_paths.h"
 #include "ops/artifacts/source_commit.h"
 #include "ops/artifacts/specs.h"
 #include "ops/state/records.h"
@@ -157,6 +158,31 @@ Result<ReleaseSource> bringRelease(Operation& operation, const ServiceName& serv
   CCTL_TRY(const Signatures signatures,
            gatherSignatures(operation, *store, *info, service, hosts, now, dry_run));
   return signedOff(inventory, store, *info, signatures, now).map(asReleaseOf(service));
+}
+
+Result<ReleaseSource> replaceIncompleteRelease(Operation& operation, const ServiceName& service,
+                                               const Version& version) {
+  const Inventory& inventory = operation.inventory();
+  const release::ReleaseStore own(inventory.releases);
+  CCTL_TRY(const ReleaseInfo info, own.load(storedName(inventory, service, version), version));
+  if (std::ranges::all_of(info.files, [&](const FileEntry& file) {
+        return file.isLink() ||
+               exists(paths::join(own.filesDirectory(info.service, version), file.path));
+      }))
+    return fail(Code::kNotFound, "{} {} lacks no file", service, version);
+  CCTL_TRY(const Desired desired, readDesired(operation.registers, service));
+  const std::vector<HostName> hosts = hostsToAsk(inventory, desired);
+  operation.fleet.begin(hosts, Need::kShim);
+  CCTL_TRY(TempDir directory, TempDir::create("clusterctl-copy"));
+  const release::ReleaseStore copy(directory.path());
+  CCTL_CHECK(fetchRelease(operation, copy, service, version, info.digest, hosts, info.service));
+  const WallTime now = SystemClock().wall();
+  CCTL_TRY(const Signatures signatures,
+           gatherSignatures(operation, own, info, service, hosts, now, true));
+  const auto held =
+      std::make_shared<std::pair<TempDir, release::ReleaseStore>>(std::move(directory), copy);
+  return signedOff(inventory, Store(held, &held->second), info, signatures, now)
+      .map(asReleaseOf(service));
 }
 
 Result<ReleaseSource> findRelease(Operation& operation, const ServiceName& service,

@@ -33,6 +33,12 @@ ServiceName storedName(const Inventory& inventory, const ServiceName& service,
 [[nodiscard]] Result<ReleaseSource> bringRelease(Operation& operation, const ServiceName& service,
                                                  const Version& version, bool dry_run);
 
+// For a stored release that lacks files, as when git has ignored them in a committed store: a
+// temporary copy from the hosts. kNotFound if no file is missing.
+[[nodiscard]] Result<ReleaseSource> replaceIncompleteRelease(Operation& operation,
+                                                             const ServiceName& service,
+                                                             const Version& version);
+
 // bringRelease() for a version that a user names. It finds every release that was deployed or
 // pushed, and the kNotFound error says how to push one.
 [[nodiscard]] Result<ReleaseSource> findRelease(Operation& operation, const ServiceName& service,

@@ -68,6 +68,9 @@ Result<void> resolveDeployedRelease(Operation& operation, WantedService& wanted)
       resolveRelease(operation, wanted.service, wanted.version, {}, wanted.options.dry_run);
   if (!found && !wanted.sibling.empty())
     found = resolveRelease(operation, wanted.sibling, wanted.version, {}, wanted.options.dry_run);
+  if (!found && found.error().code == Code::kRefused)
+    if (auto copy = replaceIncompleteRelease(operation, wanted.service, wanted.version))
+      found = std::move(copy);
   CCTL_CHECK(found);
   return setRelease(*found, wanted);
 }

@@ -222,8 +222,6 @@ TEST_CASE_FIXTURE(Fixture, "empty, missing and self-containing sources are refus
   REQUIRE(makeDirs(dir / "empty/with/nothing"));
   CHECK(contains(refusal(dir / "empty"), "no file"));
   CHECK(contains(refusal(dir / "nothing", Code::kNotFound), "nothing"));
-  REQUIRE(makeDirs(store.directory()));
-  CHECK(contains(refusal(dir.path()), "holds the store"));
   REQUIRE(add(sample()));
   const auto inside = store.add(ServiceName("x"), kOne, release() + "/files", {});
   REQUIRE_FALSE(inside.has_value());
