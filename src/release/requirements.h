@@ -19,6 +19,7 @@ struct Requirement {
   Kind kind = Kind::kLinkTarget;
   std::vector<std::string> paths{};  // on the host; one of them is enough
   std::string problem{};             // the message for a host that has none
+  std::string package{};             // that provides it, if that is known
 
   // The names to ask the host about.
   std::vector<std::string> factNames() const;

@@ -7,6 +7,7 @@
 #include "base/typed_time.h"
 #include "base/version.h"
 #include "cli/command.h"
+#include "cli/commands/host_packages.h"
 #include "cli/exit_codes.h"
 #include "cli/format/report.h"
 #include "model/core/node_set.h"
@@ -118,7 +119,8 @@ std::map<HostName, std::string> makeShimsRoot(
   return texts;
 }
 
-Result<int> runBootstrap(Context& context, const std::vector<std::string>& names, bool force) {
+Result<int> runBootstrap(Context& context, const std::vector<std::string>& names, bool force,
+                         bool install_packages) {
   CCTL_TRY(const std::vector<HostName> hosts, hostsNamed(context, names));
   CCTL_TRY(ops::Fleet * fleet, context.fleet(force));
   const bool dry_run = context.globals().dry_run;
@@ -132,6 +134,7 @@ Result<int> runBootstrap(Context& context, const std::vector<std::string>& names
         "",
         "with a root shim, backups over SFTP need root's SSH key, and a service with its own user "
         "must be able to pass through the directories above `root` (chmod o+x); see docs/hosts.md");
+  CCTL_CHECK(providePackages(context, hosts, {}, install_packages));
   Json list = Json::array();
   Table table({"HOST", "SHIM", "ROOT", "DETAIL"});
   size_t good = 0;
@@ -169,7 +172,9 @@ Run defineBootstrap(CLI::App& app) {
   auto force = std::make_shared<bool>(false);
   app.add_option("HOST", *names);
   app.add_flag("--force", *force);
-  return [names, force](Context& context) { return runBootstrap(context, *names, *force); };
+  auto install = std::make_shared<bool>(false);
+  app.add_flag("--install-packages", *install);
+  return [=](Context& context) { return runBootstrap(context, *names, *force, *install); };
 }
 
 // ---- unbootstrap -----------------------------------------------------------------------------

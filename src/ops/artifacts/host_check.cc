@@ -24,6 +24,16 @@ std::vector<std::string> commandWords(const Manifest& manifest) {
   return words;
 }
 
+std::string missingUserText(const std::string& user) {
+  const bool is_id = user.find_first_not_of("0123456789") == std::string::npos;
+  return fmt::format(
+      "the host has no user {} in /etc/passwd or NSS: make it there, or name another in the "
+      "manifest",
+      is_id ? "with the id " + user : "\"" + user + "\"");
+}
+
+}  // namespace
+
 Result<release::ProbedHost> runFactsScript(HostConnection& host,
                                            const std::vector<std::string>& names,
                                            const CancelToken* cancel) {
@@ -37,16 +47,6 @@ Result<release::ProbedHost> runFactsScript(HostConnection& host,
   if (!probed) return fail(probed.error().context(host.name.str()));
   return probed;
 }
-
-std::string missingUserText(const std::string& user) {
-  const bool is_id = user.find_first_not_of("0123456789") == std::string::npos;
-  return fmt::format(
-      "the host has no user {} in /etc/passwd or NSS: make it there, or name another in the "
-      "manifest",
-      is_id ? "with the id " + user : "\"" + user + "\"");
-}
-
-}  // namespace
 
 bool isUnknownRequest(const HostConnection& host, const Error& error) {
   return host.bare || error.code == Code::kBadInput;

@@ -24,6 +24,10 @@ bool isUnknownRequest(const HostConnection& host, const Error& error);
 [[nodiscard]] Result<release::ProbedHost> askFacts(HostConnection& host,
                                                    const std::vector<std::string>& names,
                                                    const CancelToken* cancel);
+// Only the script, for a connection without a shim.
+[[nodiscard]] Result<release::ProbedHost> runFactsScript(HostConnection& host,
+                                                         const std::vector<std::string>& names,
+                                                         const CancelToken* cancel);
 
 release::ProbedHost toProbedHost(const protocol::HostFactsReply& facts);
 

@@ -7,11 +7,13 @@ namespace cctl::release {
 std::vector<Requirement> containerRequirements(const ContainerSettings& settings) {
   using Kind = Requirement::Kind;
   std::vector<Requirement> required;
-  const auto program = [&](const char* name, const char* package) {
-    required.push_back({Kind::kInterpreter, inDefaultPath(name),
-                        fmt::format("the host has no {}: install the package {}", name, package)});
+  const auto program = [&](const char* name, const char* package, const char* other = "") {
+    required.push_back(
+        {Kind::kInterpreter, inDefaultPath(name),
+         fmt::format("the host has no {}: install the package {}{}", name, package, other),
+         package});
   };
-  program("runc", "runc, or crun");
+  program("runc", "runc", ", or crun");
   for (std::string& path : inDefaultPath("crun")) required.back().paths.push_back(std::move(path));
   if (settings.init) program("catatonit", "catatonit");
   if (!settings.host_network && settings.outbound != Outbound::kPasta) {
