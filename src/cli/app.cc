@@ -362,6 +362,7 @@ Result<ParsedLine> parseLine(const std::vector<Command>& table,
   CCTL_TRY(parsed.run, chosen(app, all).map_error(with_inventory));
   CCTL_CHECK(checkSeparator(all, arguments));
   CCTL_CHECK(checkEmptyValues(app));
+  parsed.globals.has_lock_wait = app.count("--lock-wait") > 0;
   // Nothing at all is a question; options alone are a script's mistake.
   if (!parsed.run && !arguments.empty())
     return fail(Code::kUsage, "there is no command in this; see 'clusterctl --help'");

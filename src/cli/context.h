@@ -37,6 +37,7 @@ struct Globals {
   bool accept_new = false;
   std::string timeout;
   std::string lock_wait = "0s";
+  bool has_lock_wait = false;  // the user has set it
   std::string bwlimit;
   bool quiet = false;
   int verbose = 0;

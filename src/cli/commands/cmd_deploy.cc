@@ -3,6 +3,7 @@
 
 #include "base/temp_dir.h"
 #include "cli/command.h"
+#include "cli/commands/host_packages.h"
 #include "cli/commands/release_add.h"
 #include "cli/commands/release_image.h"
 #include "cli/commands/release_sources.h"
@@ -10,6 +11,7 @@
 #include "cli/format/report.h"
 #include "cli/remote/job_checkout.h"
 #include "cli/remote/remote_deploy.h"
+#include "cli/repository/commit_deploy.h"
 #include "ops/artifacts/release_source.h"
 #include "ops/commands/rollback.h"
 #include "ops/engine/change.h"
@@ -24,6 +26,7 @@ struct DeployOptions {
   SourceOptions from;
   bool no_rollback = false;
   bool timings = false;
+  bool install_packages = false;
 };
 
 Result<ops::DeployRequest> deployRequest(Context& context, const DeployOptions& options) {
@@ -70,28 +73,57 @@ Result<void> checkSourceIsNamed(Context& context, const DeployOptions& options) 
       from.max_size.empty() ? "--arch requires --image" : "--max-size requires --from or --image");
 }
 
-Result<int> runDeploy(Context& context, DeployOptions options) {
-  CCTL_CHECK(checkSourceIsNamed(context, options));
-  options.from.unpack = namesArchive(options.from.source) || options.from.strip_components > 0;
-  if (Remote* remote = context.remote()) return deployThroughMaster(context, *remote, options.from);
+Result<int> deployVersion(Context& context, const DeployOptions& options,
+                          ops::DeployRequest request) {
   const SystemClock clock;
   Timings timings(clock);
-  CCTL_TRY(ops::DeployRequest request, deployRequest(context, options));
   CCTL_TRY(const Inventory* inventory, context.inventory());
-  const std::vector<ServiceName> processes = inventory->processesOf(request.service);
-  CCTL_TRY(
-      request.version,
-      versionToDeploy(request.service, inventory->services.at(processes.front()), options.version));
   if (context.inMaster())
     adoptJobCheckout(context.backend()->jobCheckout(), *inventory, request, context.progress());
-  const JobTimes jobs = jobTimesOf(context, *inventory, processes);
+  const JobTimes jobs = jobTimesOf(context, *inventory, inventory->processesOf(request.service));
   request.sources = releaseSources(context, options.from);
-  if (!context.inMaster()) context.foundAnew();  // a master never initializes the registry
   CCTL_TRY(const ops::Operation* of_context, context.operation());
   ops::Operation operation = *of_context;  // the context's outlives `timings`
   if (options.timings) timings.follow(operation);
   CCTL_TRY(const ops::DeployOutcomes outcomes, ops::deploy(operation, request));
   return showDeploy(context, request, outcomes, &jobs, options.timings ? &timings : nullptr);
+}
+
+// nullopt unless the command is to deploy the current commit.
+Result<std::optional<CommitBuild>> buildToDeploy(Context& context, const DeployOptions& options) {
+  if (!options.version.empty() || options.from.isGiven()) return std::nullopt;
+  const ServiceName service(options.service);
+  const Result<const Inventory*> inventory = context.inventory();
+  if (!inventory || buildSettingsOf(**inventory, service) == nullptr) return std::nullopt;
+  if (!options.from.architecture.empty() || !options.from.max_size.empty())
+    return fail(Code::kUsage,
+                "--arch and --max-size do not apply to a build; the manifest can set `build.arch`");
+  CCTL_TRY(CommitBuild build, planBuild(context, service));
+  return std::optional(std::move(build));
+}
+
+Result<int> runDeploy(Context& context, DeployOptions options) {
+  if (options.service.empty()) {
+    if (options.from.isGiven())
+      return fail(Code::kUsage, "SERVICE is required with --from or --image");
+    CCTL_TRY(options.service, onlyBuiltService(context));
+  }
+  CCTL_TRY(const std::optional<CommitBuild> build, buildToDeploy(context, options));
+  CCTL_CHECK(checkSourceIsNamed(context, options));
+  options.from.unpack = namesArchive(options.from.source) || options.from.strip_components > 0;
+  if (Remote* remote = context.remote())
+    return build ? deployCommitThroughMaster(context, *build, ServiceName(options.service))
+                 : deployThroughMaster(context, *remote, options.from);
+  CCTL_TRY(ops::DeployRequest request, deployRequest(context, options));
+  CCTL_TRY(const Inventory* inventory, context.inventory());
+  const Manifest& first = inventory->services.at(inventory->processesOf(request.service).front());
+  CCTL_TRY(request.version,
+           versionToDeploy(request.service, first, build ? build->version.str() : options.version));
+  if (!context.inMaster()) context.foundAnew();  // a master never initializes the registry
+  if (build || options.install_packages)
+    CCTL_CHECK(providePackagesFor(context, request.service, options.install_packages));
+  const DeployVersion deploy = std::bind_front(deployVersion, std::ref(context), options);
+  return build ? deployCommit(context, *build, request, deploy) : deploy(request);
 }
 
 Result<int> runRollback(Context& context, const DeployOptions& options) {
@@ -114,7 +146,7 @@ Result<int> runRollback(Context& context, const DeployOptions& options) {
 
 std::shared_ptr<DeployOptions> addDeployOptions(CLI::App& app) {
   auto options = std::make_shared<DeployOptions>();
-  app.add_option("SERVICE", options->service)->required();
+  app.add_option("SERVICE", options->service);
   app.add_option("VERSION", options->version);
   app.add_flag("--skip-unreachable", options->request.skip_unreachable);
   app.add_flag("--no-rollback", options->no_rollback);
@@ -132,6 +164,7 @@ Run defineDeploy(CLI::App& app) {
   app.add_flag("--accept-links", request.accept_links);
   app.add_flag("--canary-only", request.canary_only);
   app.add_flag("--run-hooks", request.repeat_hooks);
+  app.add_flag("--install-packages", options->install_packages);
   CLI::Option* const from = app.add_option("--from", options->from.source)->group(kClientOptions);
   for (CLI::Option* option : addSourceOptions(app, from, options->from))
     option->group(kClientOptions);
@@ -140,6 +173,7 @@ Run defineDeploy(CLI::App& app) {
 
 Run defineRollback(CLI::App& app) {
   const std::shared_ptr<DeployOptions> options = addDeployOptions(app);
+  app.get_option("SERVICE")->required();
   return [options](Context& context) { return runRollback(context, *options); };
 }
 

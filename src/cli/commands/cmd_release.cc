@@ -12,6 +12,7 @@
 #include "cli/exit_codes.h"
 #include "cli/format/report.h"
 #include "cli/processes.h"
+#include "cli/repository/commit_build.h"
 #include "ops/artifacts/release_source.h"
 #include "ops/artifacts/source_commit.h"
 #include "ops/commands/prune.h"
@@ -384,6 +385,7 @@ Run defineVerify(CLI::App& app) {
 std::vector<Command> releaseCommands() {
   std::vector<Command> store = {
       {"add", "Add a directory or a file as a new version", "", defineAdd, {}},
+      {"build", "Build the current commit as a new version", "", defineReleaseBuild, {}},
       looking(
           {"list", "List the releases in the local store, or on the hosts", "", defineList, {}}),
       looking(

@@ -196,11 +196,13 @@ int showDeploy(Context& context, const ops::DeployRequest& request,
   const bool diff = context.globals().diff;
   const int exit_code = withPropagation(outcome.propagation, deployExitCode(outcome));
   warnMissed(context, outcome.propagation.missed);
+  std::vector<std::string> urls;
+  for (const ops::DeployOutcome& one : processes) appendTo(urls, one.urls);
   if (context.json()) {
     if (!outcome.advice.empty()) context.progress().warning("", outcome.advice);
     Json json = deployJson(request, outcome, exit_code, diff && !is_application);
     if (is_application) json["processes"] = processesJson(request, processes, diff);
-    if (jobs != nullptr) json["next_runs"] = jobs->utc;
+    if (jobs != nullptr) json.update({{"next_runs", jobs->utc}, {"urls", urls}});
     if (timings != nullptr) json["timings"] = timings->json();
     context.printJson(withPropagation(outcome.propagation, std::move(json)));
     return exit_code;
@@ -219,8 +221,9 @@ int showDeploy(Context& context, const ops::DeployRequest& request,
   if (outcome.canary_waits && !outcome.error && !outcome.shares.empty())
     text += outcome.shares + "\n";
   if (jobs != nullptr && !outcome.error && !outcome.canary_waits) text += jobs->text;
-  context.print(text + deployResult(request, outcome) +
-                (timings != nullptr ? timings->text() : ""));
+  text += deployResult(request, outcome) + (timings != nullptr ? timings->text() : "");
+  for (const std::string& url : urls) text += url + "\n";
+  context.print(text);
   return exit_code;
 }
 

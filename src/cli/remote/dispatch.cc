@@ -21,8 +21,8 @@ bool needsOnlyStore(const std::string& command) {
 }
 
 bool contactsNoHost(const std::string& command) {
-  static const std::set<std::string> kCommands = {"help",     "version", "init",
-                                                  "validate", "hosts",   "release verify"};
+  static const std::set<std::string> kCommands = {
+      "help", "version", "init", "validate", "hosts", "release verify", "release build"};
   return kCommands.contains(command) || command.starts_with("completion") ||
          needsOnlyStore(command);
 }

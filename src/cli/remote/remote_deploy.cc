@@ -32,7 +32,7 @@ http::BodyReader meteredUpload(Context& context, release::UploadBytes content, u
 
 // The header goes alone first, so that a refused or repeated upload sends no files.
 Result<void> uploadRelease(Context& context, MasterClient& masters,
-                           const release::ReleaseStore& store, release::UploadHeader header) {
+                           const release::ReleaseStore& store, release::UploadHeader& header) {
   const ReleaseInfo& info = header.release;
   CCTL_TRY(const uint64_t size, release::uploadSize(info));
   const auto make = [&](bool /*again*/) {
@@ -57,18 +57,6 @@ Result<void> uploadRelease(Context& context, MasterClient& masters,
   return fail(Code::kError, "the master did not store {} {}", info.service, info.version);
 }
 
-// Empty if the cluster lacks the version, or does not say.
-std::string digestInCluster(Context& context, MasterClient& masters, const ServiceName& name,
-                            const Version& version) {
-  http::ClientRequest request{"GET", fmt::format("services/{}/releases", name)};
-  const Result<Json> known =
-      masters.send({[&](bool /*again*/) { return request; }, &context.cancel()});
-  if (!known) return "";
-  for (const Json& one : known->at("releases"))
-    if (one.at("version") == version.str() && one.at("digest").is_string()) return one.at("digest");
-  return "";
-}
-
 Result<release::UploadHeader> headerOfStored(const release::ReleaseStore& store,
                                              const ServiceName& name, const Version& version) {
   release::UploadHeader header;
@@ -80,7 +68,20 @@ Result<release::UploadHeader> headerOfStored(const release::ReleaseStore& store,
 
 }  // namespace
 
-Result<int> deployThroughMaster(Context& context, Remote& remote, SourceOptions from) {
+Result<std::string> digestInCluster(Context& context, MasterClient& masters,
+                                    const ServiceName& name, const Version& version) {
+  http::ClientRequest request{"GET", fmt::format("services/{}/releases", name)};
+  const Result<Json> known =
+      masters.send({[&](bool /*again*/) { return request; }, &context.cancel()});
+  if (!known) return fail(known.error());
+  for (const Json& one : known->at("releases"))
+    if (one.at("version") == version.str() && one.at("digest").is_string())
+      return one.at("digest").get<std::string>();
+  return "";
+}
+
+Result<int> deployThroughMaster(Context& context, Remote& remote, SourceOptions from,
+                                bool* has_lost_upload) {
   const std::vector<std::string>& operands = remote.call.operands;
   const bool has_source = from.isGiven();
   if (operands.size() < 2 && has_source)
@@ -98,7 +99,7 @@ Result<int> deployThroughMaster(Context& context, Remote& remote, SourceOptions 
   // A master never fetches an image.
   if (const std::string tag = imageOfManifest(*inventory, name, version);
       !tag.empty() && !has_source && !is_stored &&
-      digestInCluster(context, remote.masters, name, version).empty())
+      digestInCluster(context, remote.masters, name, version).value_or("").empty())
     from.image = tag;
   if (is_stored) {
     CCTL_CHECK(ops::checkLocalCopy(*inventory, name, version));
@@ -109,7 +110,7 @@ Result<int> deployThroughMaster(Context& context, Remote& remote, SourceOptions 
     return changeThroughMaster(context, remote);
   }
   if (from.isGiven()) CCTL_CHECK(addRelease(context, store, name, version, from, false));
-  CCTL_TRY(const release::UploadHeader header, headerOfStored(store, name, version));
+  CCTL_TRY(release::UploadHeader header, headerOfStored(store, name, version));
   remote.call.checkout = describeJobCheckout(*inventory, ServiceName(operands[0]),
                                              ops::readSourceCommit(store, header.release));
 
@@ -123,6 +124,8 @@ Result<int> deployThroughMaster(Context& context, Remote& remote, SourceOptions 
     if (code || !is_unneeded(code.error())) return code;
   } else if (const auto uploaded = uploadRelease(context, remote.masters, store, header);
              !uploaded && !is_unneeded(uploaded.error())) {
+    if (has_lost_upload != nullptr)
+      *has_lost_upload = header.files_follow && uploaded.error().code != Code::kNoSpace;
     return fail(uploaded.error());
   }
   return changeThroughMaster(context, remote);

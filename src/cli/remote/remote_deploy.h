@@ -2,9 +2,17 @@
 #pragma once
 
 #include "cli/commands/release_add.h"
+#include "cli/remote/master_client.h"
 
 namespace cctl::cli {
 
-[[nodiscard]] Result<int> deployThroughMaster(Context& context, Remote& remote, SourceOptions from);
+// Empty if the cluster lacks the version.
+[[nodiscard]] Result<std::string> digestInCluster(Context& context, MasterClient& masters,
+                                                  const ServiceName& name, const Version& version);
+
+// Sets `has_lost_upload` if the master accepted the upload at first, but did not store it, as when
+// two uploads collide.
+[[nodiscard]] Result<int> deployThroughMaster(Context& context, Remote& remote, SourceOptions from,
+                                              bool* has_lost_upload = nullptr);
 
 }  // namespace cctl::cli

@@ -218,6 +218,17 @@ struct BackupSettings {
   bool stopsInstance() const { return dump.empty() && !live; }
 };
 
+// How a commit becomes a release.
+struct BuildSettings {
+  std::string context =
+      ".";  // relative to the inventory's parent; the other paths are relative to it
+  std::string run{};
+  std::string output = ".";
+  std::string dockerfile{};  // set exactly if the service has an image
+  std::vector<std::string> options{};
+  std::string arch{};
+};
+
 struct FailoverPolicy {
   Millis after{10'000};  // counted from the host's last heartbeat
 };
@@ -269,7 +280,8 @@ struct Manifest {
   std::vector<std::string> tags;          // in the order of the file
 
   std::optional<ContainerSettings> container;  // set by `image`
-  std::string repository;  // whose tags are the versions; empty for `image: true`
+  std::string repository;              // whose tags are the versions; empty for `image: true`
+  std::optional<BuildSettings> build;  // `source` lacks it, and so do specs and installed masters
 
   Location where;  // of the file
   Node source;     // the file with its overrides merged: what the spec digest is made of

@@ -33,7 +33,8 @@ bool checkProcess(const Node::Member& process, Problems& problems) {
       problems.add(value->where(), fmt::format("{}: a process cannot set `{}`", what, key),
                    "set it only for the whole application");
   };
-  for (const char* key : {"service", "processes", "release", "image"}) refuse(process.value, key);
+  for (const char* key : {"service", "processes", "release", "image", "build"})
+    refuse(process.value, key);
   if (const Node* hooks = process.value.find("hooks"))
     for (const char* key : {"pre_deploy", "post_deploy"}) refuse(*hooks, key);
   return problems.size() == before;

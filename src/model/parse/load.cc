@@ -311,7 +311,7 @@ class Loader {
   }
 
   void addApplication(const Node& node) {
-    Application application{{}, node};
+    Application application{{}, withoutKeys(node, {"build"})};
     for (const Node& process : expandProcesses(node, problems_))
       if (const ServiceName name = addService(process); !name.empty())
         application.processes.push_back(name);

@@ -3,7 +3,9 @@
 #include <set>
 
 #include "model/core/signals.h"
+#include "model/parse/merge.h"
 #include "model/parse/read_backup.h"
+#include "model/parse/read_build.h"
 #include "model/parse/read_container.h"
 #include "model/parse/read_ingress.h"
 #include "model/parse/read_limits.h"
@@ -198,7 +200,7 @@ class ManifestReader {
   Manifest read(ServiceName name, const Node& node) {
     manifest_.service = std::move(name);
     manifest_.where = node.where();
-    manifest_.source = node;
+    manifest_.source = withoutKeys(node, {"build"});
     readPlace();
     readRun();
     readPorts();
@@ -232,6 +234,7 @@ class ManifestReader {
     readWorkload(map_, manifest_);
     readContainer(map_, manifest_);
     readBackup(map_, manifest_);
+    readBuildSettings(map_, manifest_);
     addRouteToMasters(manifest_);
     map_.finish();
     return std::move(manifest_);

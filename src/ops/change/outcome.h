@@ -13,6 +13,7 @@ struct DeployOutcome : ChangeOutcome {
   PlanInput planned;                  // what the plan was made from
   Plan plan;
   std::vector<std::string> routes;  // as in ServicePlan
+  std::vector<std::string> urls;    // after a `deploy` that has succeeded
   std::string previous_version;     // empty: first deploy
   std::string unfinished;   // an earlier roll-out that did not end, and whose: "2.0.0 by …"
   int instances = 0;        // that should run

@@ -4,6 +4,7 @@
 #include "ops/change/decide.h"
 #include "ops/change/observe.h"
 #include "ops/engine/deploy_hooks.h"
+#include "ops/ingress/ingress_rules.h"
 #include "ops/plan/siblings.h"
 
 namespace cctl::ops {
@@ -63,6 +64,18 @@ void warnOfRemovedProcesses(Operation& operation, const ServiceName& application
                       service));
 }
 
+std::vector<std::string> deployedUrls(Operation& operation, const ServiceName& service) {
+  const Manifest* manifest = operation.inventory().findService(service);
+  if (!operation.inventory().ingress || manifest == nullptr || manifest->routes.empty()) return {};
+  const Result<IngressRecord> record = readIngressRecord(operation.registers);
+  if (!record) return {};  // the deploy's result stands
+  std::vector<std::string> urls;
+  for (const HttpRoute& route : record->routes)
+    if (route.service == service.str() && route.redirect_to.empty())
+      urls.push_back(urlOf(*record, route));
+  return urls;
+}
+
 }  // namespace
 
 Result<DeployOutcomes> rollOut(Operation& operation, const Wanted& wanted) {
@@ -85,6 +98,8 @@ Result<DeployOutcomes> deploy(Operation& operation, const DeployRequest& request
   CCTL_TRY(DeployOutcomes outcomes, rollOut(operation, wanted));
   if (operation.inventory().applications.contains(request.service))
     warnOfRemovedProcesses(operation, request.service);
+  if (!request.dry_run && !combineOutcomes(outcomes).error)
+    for (DeployOutcome& one : outcomes) one.urls = deployedUrls(operation, one.service);
   return outcomes;
 }
 

@@ -101,9 +101,7 @@ IngressReport reportIngress(const IngressRecord& record, bool has_leader, WallTi
       mergeProblem(report.problems, passingProblem(record, route, passing->second));
     const CertificateSource source = certificateSourceOf(record, route.host);
     report.needs_cron |= source == CertificateSource::kAuthority && !has_leader;
-    report.routes.push_back(
-        {route.service,
-         (servesPlainHttp(record, route.host) ? "http://" : "https://") + route.address()});
+    report.routes.push_back({route.service, urlOf(record, route)});
     if (const StoredCertificate served = servedCertificate(record, route.host);
         !served.secret.empty())
       report.routes.back().expires = served.not_after;

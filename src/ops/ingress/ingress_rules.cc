@@ -120,6 +120,10 @@ bool servesPlainHttp(const IngressRecord& record, const std::string& host) {
          servedCertificate(record, host).secret.empty();
 }
 
+std::string urlOf(const IngressRecord& record, const HttpRoute& route) {
+  return (servesPlainHttp(record, route.host) ? "http://" : "https://") + route.address();
+}
+
 void trackPlainHosts(const IngressRecord& before, IngressRecord& record) {
   std::set<std::string> hosts;
   for (const HttpRoute& route : record.routes)

@@ -25,6 +25,7 @@ StoredCertificate servedCertificate(const IngressRecord& record, const std::stri
 
 // Whether port 80 serves the host name's routes, and does not redirect.
 bool servesPlainHttp(const IngressRecord& record, const std::string& host);
+std::string urlOf(const IngressRecord& record, const HttpRoute& route);
 // Notes the host names that served HTTP `before`, and now wait for their first certificate.
 void trackPlainHosts(const IngressRecord& before, IngressRecord& record);
 // kBadInput if the certificate is not valid now, while the site works without it.

@@ -40,7 +40,7 @@ TEST_CASE("global options are taken before and after the command") {
 TEST_CASE("the format that was asked for is known also when something else is wrong") {
   for (const auto& arguments :
        {std::vector<std::string>{"deplyo", "-o", "json"},
-        std::vector<std::string>{"deploy", "-ojson"},
+        std::vector<std::string>{"rollback", "-ojson"},
         std::vector<std::string>{"status", "--forks", "0", "--output=json"}}) {
     OutputFormat output = OutputFormat::kText;
     CHECK_FALSE(parseCommandLine(commandTable(), arguments, &output));
@@ -55,7 +55,7 @@ TEST_CASE("mistakes name the nearest command or option") {
   CHECK(has(problem({"release", "ad", "a", "1", "x"}), "\"add\""));
   CHECK(has(problem({"release"}), "add, list, show"));
   CHECK(has(problem({"validate", "too", "much"}), "unexpected argument \"too\""));
-  CHECK(has(problem({"deploy"}), "SERVICE"));
+  CHECK(has(problem({"rollback"}), "SERVICE"));
   CHECK(has(problem({"--forks", "0", "status"}), "forks"));
   CHECK(has(problem({"-o", "xml", "status"}), "xml"));
 }

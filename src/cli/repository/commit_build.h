@@ -1,0 +1,32 @@
+// Makes a release of the current commit, as a manifest's `build` says.
+#pragma once
+
+#include "cli/command.h"
+#include "cli/repository/work_tree.h"
+#include "release/release_store.h"
+
+namespace cctl::cli {
+
+struct CommitBuild {
+  ServiceName application;
+  Version version;
+  BuildSettings settings;
+  WorkTree tree;
+  release::ReleaseStore store;
+
+  bool isStored() const;
+};
+
+// Null unless the inventory has the service or application, with `build`.
+const BuildSettings* buildSettingsOf(const Inventory& inventory, const ServiceName& name);
+// For a command without SERVICE. kUsage unless exactly one manifest has `build`.
+[[nodiscard]] Result<std::string> onlyBuiltService(Context& context);
+
+// Changes nothing. kRefused if a tracked file has changed.
+[[nodiscard]] Result<CommitBuild> planBuild(Context& context, const ServiceName& name);
+// Adds the release to the store.
+[[nodiscard]] Result<void> runBuild(Context& context, const CommitBuild& build);
+
+Run defineReleaseBuild(CLI::App& app);
+
+}  // namespace cctl::cli
