@@ -1,4 +1,4 @@
-// init, schema, validate, hosts, render
+// schema, validate, hosts, render
 #include <CLI/CLI.hpp>
 #include <nlohmann/json.hpp>
 
@@ -11,10 +11,10 @@
 #include "cli/format/report.h"
 #include "cli/import/import_command.h"
 #include "cli/processes.h"
+#include "cli/repository/init_command.h"
 #include "model/config/dependency_graph.h"
 #include "model/parse/disk_files.h"
 #include "model/parse/flatten.h"
-#include "model/parse/init_files.h"
 #include "model/parse/load.h"
 #include "model/reference/json_schema.h"
 #include "model/render/render.h"
@@ -26,59 +26,6 @@
 
 namespace cctl::cli {
 namespace {
-
-// ---- init ------------------------------------------------------------------------------------
-
-Result<void> writeInitFile(const std::string& dir, const InitFile& file) {
-  const std::string path = dir + "/" + file.path;
-  CCTL_CHECK(makeDirs(path.substr(0, path.rfind('/'))));
-  return replaceFile(path, file.content, file.executable ? 0755 : 0644);
-}
-
-Result<int> runInit(Context& context, const std::string& dir, const std::string& host) {
-  const std::vector<InitFile> files = initFiles(host);
-  MemoryFiles trial;
-  for (const InitFile& file : files) trial.put(file.path, file.content);
-  if (!loadInventoryOrError(trial, "inventory"))
-    return fail(Code::kUsage,
-                "--host {}: neither a host name nor an IPv4 address; for others give a name here, "
-                "and its address (and ssh user) in cluster.yaml",
-                printable(host));
-  for (const InitFile& file : files)
-    if (exists(dir + "/" + file.path))
-      return fail(Code::kUsage,
-                  "{}/{} exists already; init never overwrites: name another directory", dir,
-                  file.path);
-  const bool dry_run = context.globals().dry_run;
-  std::string text;
-  Json written = Json::array();
-  for (const InitFile& file : files) {
-    if (!dry_run) CCTL_CHECK(writeInitFile(dir, file));
-    text += fmt::format("{} {}/{}\n", dry_run ? "would write" : "wrote", dir, file.path);
-    written.push_back(dir + "/" + file.path);
-  }
-  if (context.json() || dry_run) {
-    context.printEither({{"format", 1}, {"dry_run", dry_run}, {"written", written}}, text);
-    return 0;
-  }
-  const std::string inside = dir == "." ? "" : fmt::format("  cd {}\n", dir);
-  text += fmt::format(
-      "\nWrite your hosts into inventory/cluster.yaml (now: {}), then:\n{}"
-      "  clusterctl ping\n"
-      "  clusterctl release add hello 1.0.0 releases-src/hello\n"
-      "  clusterctl deploy hello 1.0.0\n",
-      host, inside);
-  context.print(text);
-  return 0;
-}
-
-Run defineInit(CLI::App& app) {
-  auto dir = std::make_shared<std::string>(".");
-  auto host = std::make_shared<std::string>("localhost");
-  app.add_option("DIR", *dir, "Directory to write to (default: here)");
-  app.add_option("--host", *host, "Address of a first host (default: localhost)");
-  return [dir, host](Context& context) { return runInit(context, *dir, *host); };
-}
 
 // ---- schema ----------------------------------------------------------------------------------
 
@@ -388,7 +335,7 @@ Run defineRender(CLI::App& app) {
 
 std::vector<Command> inventoryCommands() {
   return {
-      {"init", "Write a working inventory with commented examples", "Inventory", defineInit, {}},
+      {"init", "Write an inventory for an application, or a sample", "Inventory", defineInit, {}},
       {"import",
        "Write manifests for the services of a Compose file",
        "Inventory",

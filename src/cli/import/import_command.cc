@@ -14,6 +14,7 @@
 #include "model/compose/read_project.h"
 #include "model/compose/service_names.h"
 #include "model/parse/disk_files.h"
+#include "model/parse/init_files.h"
 #include "model/plan/placement.h"
 #include "release/image/fetch.h"
 #include "release/image/provenance.h"
@@ -35,11 +36,7 @@ Result<NewFiles> newClusterFile(const std::string& dir, const std::string& name,
   for (const char* file : {"/cluster.yaml", "/cluster.yml", "/cluster.json"})
     if (exists(dir + file)) return NewFiles();
   CCTL_TRY(const HostName first, asUsage(parseHostName(host.empty() ? "localhost" : host)));
-  return NewFiles{
-      {"cluster.yaml",
-       fmt::format("cluster: {}\nroot: /opt/clusterctl\nreleases: ../releases\nkeep_releases: "
-                   "10\nssh: {{become: sudo}}\nhosts:\n  {}: {{}}\n",
-                   name, first)}};
+  return NewFiles{{"cluster.yaml", oneHostCluster(name, first.str(), "../releases")}};
 }
 
 Result<ImageConfig> storedImageConfig(const Inventory& inventory, const compose::Service& service) {

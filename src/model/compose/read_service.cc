@@ -78,34 +78,6 @@ void checkEnvironment(const Reading& r) {
   }
 }
 
-// The ports are those of the last stage that has any.
-Dockerfile readDockerfile(std::string_view text) {
-  Dockerfile found;
-  bool is_new_stage = false;
-  for (const std::string_view line : splitAt(text, "\r\n")) {
-    std::vector<std::string_view> words = splitAt(line.substr(0, line.find('#')), " \t[],\"");
-    std::erase_if(words,
-                  [](std::string_view word) { return word.empty() || word.starts_with("--"); });
-    if (words.size() < 2 || findBadByte(line)) continue;
-    const std::string instruction = toLowerAscii(words[0]);
-    words.erase(words.begin());
-    found.has_entrypoint |= instruction == "entrypoint";
-    if (instruction == "healthcheck") found.has_health_check = words[0] != "NONE";
-    if (instruction == "from") {
-      is_new_stage = true;
-      found.base = words[0].substr(0, words[0].rfind(':'));
-      found.volumes.clear();
-    } else if (instruction == "expose") {
-      if (std::exchange(is_new_stage, false)) found.ports.clear();
-      found.ports.insert(found.ports.end(), words.begin(), words.end());
-    } else if (instruction == "volume" && !containsAny(line, "$ \\")) {
-      for (const std::string_view path : words)
-        found.volumes.push_back(joinPath("/", std::string(path)));
-    }
-  }
-  return found;
-}
-
 void readBuild(const Node& node, const Reading& r) {
   Keys keys(node, "build", r);
   ImageBuild& build = r.service.build.emplace();
@@ -266,6 +238,35 @@ void readPrivileges(Keys& keys, const Reading& r) {
 }
 
 }  // namespace
+
+Dockerfile readDockerfile(std::string_view text) {
+  Dockerfile found;
+  bool is_new_stage = false;
+  for (const std::string_view line : splitAt(text, "\r\n")) {
+    std::vector<std::string_view> words = splitAt(line.substr(0, line.find('#')), " \t[],\"");
+    std::erase_if(words,
+                  [](std::string_view word) { return word.empty() || word.starts_with("--"); });
+    if (words.size() < 2 || findBadByte(line)) continue;
+    const std::string instruction = toLowerAscii(words[0]);
+    words.erase(words.begin());
+    found.has_entrypoint |= instruction == "entrypoint";
+    if (instruction == "healthcheck") found.has_health_check = words[0] != "NONE";
+    if (instruction == "user") found.user = words[0];
+    if (instruction == "from") {
+      is_new_stage = true;
+      found.base = words[0].substr(0, words[0].rfind(':'));
+      found.volumes.clear();
+      found.user.clear();
+    } else if (instruction == "expose") {
+      if (std::exchange(is_new_stage, false)) found.ports.clear();
+      found.ports.insert(found.ports.end(), words.begin(), words.end());
+    } else if (instruction == "volume" && !containsAny(line, "$ \\")) {
+      for (const std::string_view path : words)
+        found.volumes.push_back(joinPath("/", std::string(path)));
+    }
+  }
+  return found;
+}
 
 void readService(const Node& node, const Reading& reading) {
   Service& service = reading.service;

@@ -5,6 +5,9 @@
 
 namespace cctl::compose {
 
+// The ports are those of the last stage that has any.
+Dockerfile readDockerfile(std::string_view text);
+
 void readService(const Node& node, const Reading& reading);
 
 }  // namespace cctl::compose

@@ -1,5 +1,7 @@
 #include "model/parse/init_files.h"
 
+#include <fmt/format.h>
+
 #include <string_view>
 
 #include "model/reference/json_schema.h"
@@ -136,6 +138,14 @@ std::vector<InitFile> initFiles(const std::string& host) {
     files.push_back(
         {"inventory/schemas/" + std::string(schema.kind) + ".json", std::string(schema.text)});
   return files;
+}
+
+std::string oneHostCluster(const std::string& name, const std::string& host,
+                           const std::string& releases) {
+  return fmt::format(
+      "cluster: {}\nroot: /opt/clusterctl\nreleases: {}\nkeep_releases: 10\n"
+      "ssh: {{become: sudo}}\nhosts:\n  {}: {{}}\n",
+      name, releases, host);
 }
 
 }  // namespace cctl

@@ -17,4 +17,8 @@ struct InitFile {
 // `validate`, and deploy to `host` (an address that ssh reaches).
 std::vector<InitFile> initFiles(const std::string& host = "localhost");
 
+// A short cluster.yaml for one host with sudo.
+std::string oneHostCluster(const std::string& name, const std::string& host,
+                           const std::string& releases);
+
 }  // namespace cctl

@@ -442,6 +442,62 @@ R"json({
       "boolean"
      ]
     },
+    "route": {
+     "description": "The DNS name under which the ingress serves the dashboard and the API of installed masters, over HTTPS only.",
+     "anyOf": [
+      {
+       "type": [
+        "string",
+        "number",
+        "boolean"
+       ]
+      },
+      {
+       "type": "object",
+       "additionalProperties": false,
+       "required": [
+        "host"
+       ],
+       "properties": {
+        "host": {
+         "description": "The DNS name. No service may have a route for it.",
+         "type": [
+          "string",
+          "number",
+          "boolean"
+         ]
+        },
+        "tls": {
+         "description": "A certificate from the cluster's secrets, in place of an ordered one.",
+         "type": "object",
+         "additionalProperties": false,
+         "required": [
+          "cert",
+          "key"
+         ],
+         "properties": {
+          "cert": {
+           "description": "The secrets with the certificate chain and its unencrypted private key, in PEM.",
+           "type": [
+            "string",
+            "number",
+            "boolean"
+           ]
+          },
+          "key": {
+           "description": "The secrets with the certificate chain and its unencrypted private key, in PEM.",
+           "type": [
+            "string",
+            "number",
+            "boolean"
+           ]
+          }
+         }
+        }
+       }
+      }
+     ]
+    },
     "tls": {
      "description": "Serves HTTPS instead of HTTP.",
      "type": "object",

@@ -153,7 +153,87 @@ R"json({
         ]
        },
        "force": {
-        "description": "Passes `--force` to `deploy`. Default: `false`.",
+        "description": "Passes the option of that name to `deploy`, such as `--canary-only`. Default: `false`.",
+        "anyOf": [
+         {
+          "type": [
+           "boolean",
+           "string"
+          ],
+          "pattern": "^(true|True|TRUE|false|False|FALSE)$"
+         },
+         {
+          "type": "string",
+          "pattern": "\\{\\{"
+         }
+        ]
+       },
+       "canary_only": {
+        "description": "Passes the option of that name to `deploy`, such as `--canary-only`. Default: `false`.",
+        "anyOf": [
+         {
+          "type": [
+           "boolean",
+           "string"
+          ],
+          "pattern": "^(true|True|TRUE|false|False|FALSE)$"
+         },
+         {
+          "type": "string",
+          "pattern": "\\{\\{"
+         }
+        ]
+       },
+       "run_hooks": {
+        "description": "Passes the option of that name to `deploy`, such as `--canary-only`. Default: `false`.",
+        "anyOf": [
+         {
+          "type": [
+           "boolean",
+           "string"
+          ],
+          "pattern": "^(true|True|TRUE|false|False|FALSE)$"
+         },
+         {
+          "type": "string",
+          "pattern": "\\{\\{"
+         }
+        ]
+       },
+       "version_only": {
+        "description": "Passes the option of that name to `deploy`, such as `--canary-only`. Default: `false`.",
+        "anyOf": [
+         {
+          "type": [
+           "boolean",
+           "string"
+          ],
+          "pattern": "^(true|True|TRUE|false|False|FALSE)$"
+         },
+         {
+          "type": "string",
+          "pattern": "\\{\\{"
+         }
+        ]
+       },
+       "without_data": {
+        "description": "Passes the option of that name to `deploy`, such as `--canary-only`. Default: `false`.",
+        "anyOf": [
+         {
+          "type": [
+           "boolean",
+           "string"
+          ],
+          "pattern": "^(true|True|TRUE|false|False|FALSE)$"
+         },
+         {
+          "type": "string",
+          "pattern": "\\{\\{"
+         }
+        ]
+       },
+       "accept_links": {
+        "description": "Passes the option of that name to `deploy`, such as `--canary-only`. Default: `false`.",
         "anyOf": [
          {
           "type": [
@@ -169,7 +249,7 @@ R"json({
         ]
        },
        "no_rollback": {
-        "description": "Passes `--no-rollback` to `deploy`. Default: `false`.",
+        "description": "Passes `--no-rollback` to the command. Default: `false`.",
         "anyOf": [
          {
           "type": [
@@ -216,6 +296,22 @@ R"json({
          "string",
          "number",
          "boolean"
+        ]
+       },
+       "no_rollback": {
+        "description": "Passes `--no-rollback` to the command. Default: `false`.",
+        "anyOf": [
+         {
+          "type": [
+           "boolean",
+           "string"
+          ],
+          "pattern": "^(true|True|TRUE|false|False|FALSE)$"
+         },
+         {
+          "type": "string",
+          "pattern": "\\{\\{"
+         }
         ]
        },
        "version": {

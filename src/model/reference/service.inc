@@ -299,6 +299,63 @@ R"json({
     "none"
    ]
   },
+  "build": {
+   "description": "How `deploy` without a version, and `release build`, make a release of the current git commit. `{}` takes its files as they are.",
+   "type": "object",
+   "additionalProperties": false,
+   "properties": {
+    "run": {
+     "description": "A command for `sh -ec`. It gets `CLUSTERCTL_VERSION`, `CLUSTERCTL_COMMIT` and `CLUSTERCTL_ARCH`. Not with `image`.",
+     "type": [
+      "string",
+      "number",
+      "boolean"
+     ]
+    },
+    "output": {
+     "description": "The directory or file that becomes the release, relative to `context`. Not with `image`. Default: `.`.",
+     "type": [
+      "string",
+      "number",
+      "boolean"
+     ]
+    },
+    "dockerfile": {
+     "description": "With `image`: the file that docker, podman or buildah builds, relative to `context`. Default: `Dockerfile`.",
+     "type": [
+      "string",
+      "number",
+      "boolean"
+     ]
+    },
+    "options": {
+     "description": "With `image`: further options for the builder.",
+     "type": "array",
+     "items": {
+      "type": [
+       "string",
+       "number",
+       "boolean"
+      ]
+     }
+    },
+    "context": {
+     "description": "The directory in which the build runs, relative to the inventory's parent. The rest of its repository is present too. Default: `.`.",
+     "type": [
+      "string",
+      "number",
+      "boolean"
+     ]
+    },
+    "arch": {
+     "description": "The architecture of the hosts. The builder of an image gets it as `--platform`. Default: that of this machine.",
+     "enum": [
+      "amd64",
+      "arm64"
+     ]
+    }
+   }
+  },
   "workdir": {
    "description": "The working directory: `data`, `release` or an absolute path, which is a template. Default: `data`.",
    "type": [
@@ -974,7 +1031,7 @@ R"json({
      ],
      "properties": {
       "host": {
-       "description": "The DNS names, without wildcards.",
+       "description": "The DNS names. `\"*.example.com\"` matches one further label, and needs `tls`. An exact name wins over it.",
        "anyOf": [
         {
          "type": [
@@ -1108,7 +1165,7 @@ R"json({
       ],
       "properties": {
        "host": {
-        "description": "The DNS names, without wildcards.",
+        "description": "The DNS names. `\"*.example.com\"` matches one further label, and needs `tls`. An exact name wins over it.",
         "anyOf": [
          {
           "type": [

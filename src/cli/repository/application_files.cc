@@ -1,0 +1,161 @@
+#include "cli/repository/application_files.h"
+
+#include <algorithm>
+#include <nlohmann/json.hpp>
+#include <set>
+
+#include "base/json.h"
+#include "base/split.h"
+#include "model/compose/read_service.h"
+#include "model/core/utf8.h"
+#include "model/parse/load.h"
+#include "model/parse/schema.h"
+
+namespace cctl::cli {
+namespace {
+
+using Procfile = std::map<std::string, std::string>;  // commands by process
+
+std::string_view withoutBlanks(std::string_view text) {
+  text.remove_prefix(std::min(text.find_first_not_of(" \t\r"), text.size()));
+  return text.substr(0, text.find_last_not_of(" \t\r") + 1);
+}
+
+Result<Procfile> parseProcfile(std::string_view text) {
+  if (text.starts_with("\xEF\xBB\xBF")) text.remove_prefix(3);
+  Procfile processes;
+  int number = 0;
+  for (std::string_view line : splitAt(text, "\n")) {
+    ++number;
+    line = withoutBlanks(line);
+    if (line.empty() || line.starts_with('#')) continue;
+    const size_t colon = line.find(':');
+    const std::string name = toLowerAscii(withoutBlanks(line.substr(0, colon)));
+    if (colon >= line.size() - 1 || !isAlphanumericOr("_-", name) || findBadByte(line) ||
+        line.find('\r') != std::string_view::npos)
+      return fail(Code::kBadInput, "Procfile:{}: expected a line of NAME: COMMAND, in UTF-8",
+                  number);
+    if (!processes.emplace(name, withoutBlanks(line.substr(colon + 1))).second)
+      return fail(Code::kBadInput, "Procfile:{}: {} is defined twice", number, name);
+  }
+  return processes;
+}
+
+// With `exec`, the shell does not stand between the shim and a simple command.
+std::string shellCommandYaml(const std::string& command) {
+  const std::string first = command.substr(0, command.find_first_of(" \t"));
+  const bool is_simple =
+      command.find_first_of(";&|(\n") == std::string::npos && first != "exec" && first != ".";
+  const char* prefix = first.find('=') == std::string::npos ? "exec " : "exec env ";
+  return fmt::format("[/bin/sh, -c, {}]", dumpJson(Json(is_simple ? prefix + command : command)));
+}
+
+std::string webKeys(const std::string& port, const std::string& domain, std::string_view indent) {
+  std::string text =
+      fmt::format("{0}ports: {{http: {1}}}\n{0}health: {{ready: {{tcp: http}}}}\n", indent, port);
+  if (!domain.empty()) text += fmt::format("{}route: {{host: {}}}\n", indent, domain);
+  return text;
+}
+
+Result<std::string> processKeys(Procfile processes, const ApplicationOptions& options) {
+  std::string text =
+      fmt::format("build: {{{}}}\nuser: auto\nworkdir: release\n",
+                  options.build.empty() ? "" : "run: " + dumpJson(Json(options.build)));
+  if (const auto release = processes.extract("release"))
+    text += fmt::format("hooks:\n  pre_deploy: {}\n", shellCommandYaml(release.mapped()));
+  if (!processes.contains("web") &&
+      (processes.empty() || !options.domain.empty() || options.port != 0))
+    return fail(Code::kBadInput,
+                "the Procfile has no process `web`; add one, or pass --run COMMAND");
+  const bool is_single = processes.size() == 1;
+  const char* indent = is_single ? "" : "    ";
+  const auto add = [&](const std::string& name, const std::string& command) {
+    if (!is_single) text += fmt::format("  {}:\n", name);
+    text += fmt::format("{}run: {}\n", indent, shellCommandYaml(command));
+  };
+  if (!is_single) text += "processes:\n";
+  if (const auto web = processes.extract("web")) {
+    add("web", web.mapped());
+    text +=
+        webKeys(options.port == 0 ? "auto" : std::to_string(options.port), options.domain, indent);
+  }
+  for (const auto& [name, command] : processes) add(name, command);
+  return text;
+}
+
+Result<std::string> imageKeys(const compose::Dockerfile& dockerfile,
+                              const ApplicationOptions& options, std::vector<std::string>& notes) {
+  std::set<std::string> ports;
+  for (const std::string& port : dockerfile.ports)
+    if (!toLowerAscii(port).ends_with("/udp")) ports.insert(port.substr(0, port.find('/')));
+  if (options.port != 0) ports = {std::to_string(options.port)};
+  if (ports.size() != 1 || !parseInteger(*ports.begin()))
+    return fail(Code::kUsage,
+                "the Dockerfile does not EXPOSE exactly one port number; pass the application's "
+                "with --port");
+  std::string text = "image: true\nbuild: {dockerfile: Dockerfile}\n";
+  if (std::ranges::all_of(splitAt(dockerfile.user, ":"),
+                          [](std::string_view id) { return parseInteger(id) > 0; }))
+    text += fmt::format("user: \"{}\"\n", dockerfile.user);
+  else
+    notes.emplace_back(
+        "To deploy with a token, set `user` in the manifest to `auto` or to a numeric ID.");
+  if (!dockerfile.volumes.empty())
+    notes.emplace_back(
+        "The Dockerfile has a VOLUME. To keep its data, add `volumes` to the manifest.");
+  return text + webKeys(fmt::format("{{inside: {}}}", *ports.begin()), options.domain, "");
+}
+
+Result<std::string> programKeys(const FileSource& source, const std::string& dir,
+                                const ApplicationOptions& options,
+                                std::vector<std::string>& notes) {
+  if (!options.run.empty()) return processKeys({{"web", options.run}}, options);
+  const auto is_present = [](const Result<std::string>& text) {
+    return text || text.error().code != Code::kNotFound;
+  };
+  if (const auto text = source.read(dir + "/Dockerfile");
+      is_present(text) && options.build.empty()) {
+    CCTL_CHECK(text);
+    return imageKeys(compose::readDockerfile(*text), options, notes);
+  }
+  if (const auto text = source.read(dir + "/Procfile"); is_present(text)) {
+    CCTL_TRY(Procfile processes, text.and_then(parseProcfile));
+    return processKeys(std::move(processes), options);
+  }
+  if (!options.build.empty())
+    return fail(Code::kUsage, "--build needs a Procfile, or --run COMMAND");
+  return fail(Code::kUsage,
+              "{}/ has neither a Dockerfile nor a Procfile; pass --run COMMAND, or convert a "
+              "Compose file with 'clusterctl import'",
+              dir);
+}
+
+}  // namespace
+
+Result<ApplicationFiles> applicationFiles(const FileSource& source, const std::string& dir,
+                                          const std::string& host,
+                                          const ApplicationOptions& options) {
+  ApplicationFiles made;
+  CCTL_TRY(const std::string keys, programKeys(source, dir, options, made.notes));
+  std::string cluster = oneHostCluster(options.name, host, "../.clusterctl/releases");
+  if (!options.domain.empty()) {
+    cluster += fmt::format("ingress:\n  hosts: [{}]\n  {}acme: {{accept_terms: true}}\n", host,
+                           options.accept_terms ? "" : "# ");
+    made.notes.push_back(fmt::format("In DNS, {} must lead to {}.", options.domain, host));
+    if (!options.accept_terms)
+      made.notes.emplace_back(
+          "The site uses plain HTTP. For HTTPS, accept the terms of Let's Encrypt: uncomment "
+          "`acme` in cluster.yaml.");
+  }
+  made.files = {{"inventory/cluster.yaml", cluster},
+                {fmt::format("inventory/services/{}.yaml", options.name),
+                 fmt::format("service: {}\nplace: {{hosts: [{}]}}\n{}", options.name, host, keys)}};
+  MemoryFiles trial;
+  for (const InitFile& file : made.files) trial.put(file.path, file.content);
+  if (const auto loaded = loadInventoryOrError(trial, "inventory"); !loaded)
+    return fail(
+        loaded.error().context("nothing was written, because the inventory would be invalid"));
+  return made;
+}
+
+}  // namespace cctl::cli
