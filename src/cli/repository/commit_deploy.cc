@@ -91,13 +91,17 @@ bool usesIngress(const Inventory& inventory, const ServiceName& name) {
          });
 }
 
-Result<void> deployMissingIngress(Context& context, const ops::ChangeOptions& options) {
+Result<void> deployMissingIngress(Context& context, const ops::DeployRequest& request) {
   CCTL_TRY(ops::Operation * operation, context.operation());
+  // A release that lacks its sign-off must change nothing.
+  if (operation->inventory().sign_off.required)
+    CCTL_CHECK(
+        ops::resolveRelease(*operation, request.service, request.version, {}, request.dry_run));
   operation->fleet.begin(operation->inventory().registry_hosts, ops::Need::kPlaced);
   CCTL_TRY(const ops::Desired desired,
            ops::readDesired(operation->registers, ServiceName(kIngressService)));
   if (!desired.version.empty()) return {};
-  if (!options.dry_run) return deployIngress(context, options);
+  if (!request.dry_run) return deployIngress(context, request);
   context.progress().phase("would deploy the ingress");
   return {};
 }

@@ -1,8 +1,13 @@
 #include <doctest/doctest.h>
 
+#include "base/split.h"
 #include "cli/app.h"
 #include "cli/exit_codes.h"
 #include "cli/format/report.h"
+#include "model/config/deploy_flags.h"
+#include "model/core/habits.h"
+#include "serve/api/actions.h"
+#include "serve/api/remote_command.h"
 
 using namespace cctl;
 using namespace cctl::cli;
@@ -172,4 +177,35 @@ TEST_CASE("--version after a changing command is an error that shows the right l
   CHECK(has(problem({"restart", "web", "--version"}), "nothing was done"));
   CHECK(parse({"status", "--version"})->text == parse({"--version"})->text);
   CHECK(parse({"run", "web", "--version=1", "--", "sh", "--version"})->run);
+}
+
+TEST_CASE("the verbs of other tools get hints whose commands parse") {
+  const std::vector<Command> table = commandTable();
+  for (const Habit& habit : allHabits()) {
+    INFO(std::string(habit.hint));
+    if (habit.place == "clusterctl")
+      for (const std::string_view word : splitAt(habit.words, " "))
+        CHECK(std::ranges::count(table, word, &Command::name) == 0);
+    for (const std::string_view quoted : splitAt(habit.hint, "'"))
+      if (const auto words = splitAt(quoted, " "); words[0] == "clusterctl")
+        CHECK(parse(std::vector<std::string>(words.begin() + 1, words.end())));
+  }
+  CHECK(has(problem({"-i", "x", "ps", "-a"}), "'clusterctl -i x status'"));
+  CHECK(has(problem({"restore", "web"}), "data restore"));
+  CHECK(has(problem({"token", "create"}), "token add"));
+  CHECK(has(problem({"run", "web", "env"}), "run SERVICE --"));
+  CHECK(has(problem({"exec", "-it", "web", "--", "sh"}), "--inside --tty"));
+}
+
+TEST_CASE("the API and remote commands take every flag of deploy and rollback") {
+  for (const char* command : {"deploy", "rollback"})
+    for (const std::string_view flag : deployFlagsOf(command)) {
+      serve::Parameters parameters;
+      REQUIRE(parameters.add(std::string(flag), "true"));
+      const auto call =
+          serve::commandForAction(serve::ActionSubject::kService, "web", command, parameters)
+              .value();
+      CHECK(serve::checkRemoteCommand(call));
+      CHECK(parse({command, "web", call.options.at(0)}));
+    }
 }

@@ -97,3 +97,11 @@ TEST_CASE("without an inventory there are commands and options still") {
   CHECK(complete(shape, {"deplo"}, {}).candidates.size() == 1);
   CHECK(completionText(complete(shape, {"play", ""}, {})) == ":files\n");
 }
+
+TEST_CASE("options of one name complete what each declares") {
+  CHECK(wordsOf({"migrate", "shop", "--from", "d"}) == Words{"db1"});
+  CHECK(wordsOf({"deploy", "shop", "1", "--from", ""}).empty());
+  CHECK(completed({"deploy", "shop", "1", "--from", ""}).kind == WordKind::kFiles);
+  CHECK(wordsOf({"registry", "migrate", "--to", ""}) == Words{"etcd", "builtin"});
+  CHECK(wordsOf({"token", "add", "ci", "--service", "sho"}) == Words{"shop"});
+}

@@ -1,8 +1,10 @@
 // The keys `ingress` and `route`.
 #include "marked_problem.h"
+#include "model/config/rollback_spec.h"
 #include "model/config/spec.h"
 #include "model/core/route_users.h"
 #include "model/parse/flatten.h"
+#include "model/reference/key_versions.h"
 #include "model/render/secret_uses.h"
 
 namespace cctl::ingress_test {
@@ -39,6 +41,47 @@ TEST_CASE("ingress: its settings survive in its spec and in a master's bundle") 
   std::map<std::string, std::string> files;
   for (const auto& [path, text] : flattenInventory(inventory)) files["inv/" + path] = text;
   CHECK(spec_of(fixture::mustLoad(MemoryFiles(files))) == spec_of(inventory));
+}
+
+std::string refusalOf(const std::string& cluster, const std::string& manifest) {
+  const auto loaded = loadInventoryOrError(
+      MemoryFiles({{"inv/cluster.yaml", cluster}, {"inv/services/web.yaml", manifest}}), "inv");
+  return loaded ? "" : loaded.error().message;
+}
+
+TEST_CASE("ingress: serve.route and wildcards are refused where they would be unsafe") {
+  const std::string acme = "ingress: {hosts: all, acme: {accept_terms: true}}\n";
+  const std::vector<std::array<std::string, 3>> cases{
+      {"serve: {route: o.test}", "", "has no ingress"},
+      {"ingress: {hosts: all}\nserve: {route: o.test}", "", "only over HTTPS"},
+      {acme + "serve: {route: o.test, tls: {cert: a, key: b}}", "", "serve.tls"},
+      {acme + "serve: {route: o.test, listen: '0.0.0.0:1'}", "", "loopback"},
+      {acme + "serve: {route: '*.o.test'}", "", "not a DNS name"},
+      {acme + "serve: {route: o.test}", "route: {host: o.test, path: /a}", "of their own"},
+      {"ingress: {hosts: host2}\nserve: {route: o.test, hosts: host1}", "", "no host has both"},
+      {acme, "route: {host: '*.a.test'}", "wildcard certificate"},
+      {acme, "route: {host: '*.a.test', redirect_from: a.test}", "redirect to a wildcard"},
+      {acme, "route: {host: a.test, redirect_from: '*.a.test'}", "not a DNS name"},
+      {acme, "domain: a.test", "`route: {host:"}};
+  for (const auto& one : cases) {
+    const std::string refusal = refusalOf(std::string(fixture::kCluster) + one[0], kWeb + one[1]);
+    CHECK_MESSAGE(refusal.find(one[2]) != std::string::npos, refusal);
+  }
+}
+
+TEST_CASE("ingress: a wildcard needs new masters, but `build` does not") {
+  const ServiceName web("web");
+  const Inventory wild = fixture::mustLoad(
+      kWithIngress,
+      kWeb +
+          "secrets: {c: {env: C}}\n"
+          "route: {host: '*.A.test', tls: {cert: '{{secret.c}}', key: '{{secret.c}}'}}");
+  CHECK_FALSE(checkMastersAccept("0.5.0", versionedUsesOf(wild, wild.services.at(web))));
+  CHECK(routeServing(wild.services.at(web).routes, "b.a.test", "/") != nullptr);
+  CHECK(routeServing(wild.services.at(web).routes, "c.b.a.test", "/") == nullptr);
+  for (const std::string& manifest : {kWeb, kWeb + "processes: {one: {}}\n"})
+    CHECK(flattenInventory(fixture::mustLoad(kWithIngress, manifest + "build: {run: make}")) ==
+          flattenInventory(fixture::mustLoad(kWithIngress, manifest)));
 }
 
 TEST_CASE("ingress: names, paths and networks cannot leave their place in a config") {

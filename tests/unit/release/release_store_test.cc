@@ -218,7 +218,7 @@ TEST_CASE_FIXTURE(Fixture, "relative links out of the tree are refused") {
   }
 }
 
-TEST_CASE_FIXTURE(Fixture, "empty, missing and self-containing sources are refused") {
+TEST_CASE_FIXTURE(Fixture, "empty, missing and stored sources are refused") {
   REQUIRE(makeDirs(dir / "empty/with/nothing"));
   CHECK(contains(refusal(dir / "empty"), "no file"));
   CHECK(contains(refusal(dir / "nothing", Code::kNotFound), "nothing"));
@@ -269,12 +269,12 @@ TEST_CASE_FIXTURE(Fixture, "tampering is found by check, open, load and add") {
   const std::string file = release() + "/files/bin/run";
   REQUIRE(replaceFile(file, "#!/bin/sh\nexec evil\n", 0555, Sync::kNo));
   REQUIRE(replaceFile(release() + "/files/conf/more", "x", 0444, Sync::kNo));
-  REQUIRE(::chmod((release() + "/files/conf/a.conf").c_str(), 0644) == 0);
+  REQUIRE(::chmod((release() + "/files/conf/a.conf").c_str(), 0755) == 0);
   REQUIRE(removeTree(release() + "/files/conf/deep"));
   REQUIRE(removeTree(release() + "/files/bin/link"));
   CHECK(store.check(info).value() ==
         std::vector<std::string>{"bin/link: missing", "bin/run: content differs",
-                                 "conf/a.conf: mode 0644, not 0444", "conf/deep/b: missing",
+                                 "conf/a.conf: mode 0755, not 0444", "conf/deep/b: missing",
                                  "conf/more: not of this release"});
   CHECK(store.openFile(info, info.files[3]).error().code == Code::kRefused);
   CHECK(contains(refusal(dir / "src", Code::kRefused), "changed by hand"));

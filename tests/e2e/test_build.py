@@ -1,0 +1,169 @@
+"""`init` for an application, and `release build`. These need no host."""
+
+import json
+import os
+import shutil
+import tempfile
+import unittest
+from pathlib import Path
+
+import images
+from repositories import Repository
+
+
+class BuildCase(unittest.TestCase):
+    def setUp(self):
+        self.top = Path(self.enterContext(tempfile.TemporaryDirectory()))
+        self.repo = Repository(self.top / "shop", {"PATH": os.environ["PATH"], "HOME": str(self.top)})
+
+    def application(self, files, **build):
+        self.repo.commit(files)
+        self.repo.run("init", "--host=web1.test", "--port=80" if "Dockerfile" in files else "--run=./server")
+        self.set_build(**build)
+
+    def set_build(self, **keys):
+        self.repo.edit("services/shop.yaml", "build: .*", f"build: {json.dumps(keys)}")
+
+    def built(self, repo=None, **variables):
+        repo = repo or self.repo
+        version = repo.run("release", "build", **variables).stdout.strip()
+        top = repo.path / ".clusterctl/releases/shop" / version / "files"
+        return {str(path.relative_to(top)): path.read_bytes() for path in top.rglob("*") if path.is_file()}
+
+    def refused(self, code, text, repo=None, **variables):
+        repo = repo or self.repo
+        self.assertIn(text, repo.run("release", "build", check=code, **variables).stderr)
+        self.assertFalse((repo.path / ".clusterctl").exists())
+
+
+class InitTest(BuildCase):
+    def manifest(self, name):
+        return json.loads(self.repo.run("-o", "json", "render", name, "--manifest").stdout)["manifest"]
+
+    def test_a_procfile_gives_processes_and_a_hook(self):
+        self.repo.write({"Procfile": '\ufeff# all\r\nworker: a && b\r\nweb:A=1 serve "$PORT"\r\nrelease: migrate'})
+        self.assertIn("plain HTTP", self.repo.run("init", "--yes", "--host=192.0.2.1", "--domain=Shop.test").stdout)
+        web = self.manifest("shop-web")
+        self.assertEqual((web["run"][2], web["hooks"]["pre_deploy"][2], web["route"]),
+                         ('exec env A=1 serve "$PORT"', "exec migrate", {"host": "shop.test"}))
+        self.assertEqual(self.manifest("shop-worker")["run"][2], "a && b")
+        self.assertIn("never overwrites", self.repo.run("init", "--app=other", check=64).stderr)
+
+    def test_a_dockerfile_gives_its_port_and_user(self):
+        self.repo.write({"Dockerfile": "FROM scratch\nEXPOSE 1\nFROM scratch\nUSER 7:8\nEXPOSE 3000/tcp 53/udp\n"})
+        self.repo.run("init", "--app=api")
+        api = self.manifest("api")
+        self.assertEqual((api["ports"], api["user"]), ({"http": {"inside": "3000"}}, "7:8"))
+
+    def test_it_guesses_nothing(self):
+        for files, code, text in (({"compose.yaml": ""}, 64, "clusterctl import"),
+                                  ({"Procfile": "\nweb"}, 65, "Procfile:2"),
+                                  ({"Procfile": "web: a\nweb: b"}, 65, "twice"),
+                                  ({"Procfile": "worker: a"}, 65, "no process `web`"),
+                                  ({"Dockerfile": "EXPOSE $PORT"}, 64, "--port"),
+                                  ({"Dockerfile": "EXPOSE 80 443"}, 64, "--port")):
+            self.repo.write(files)
+            self.assertIn(text, self.repo.run("init", "--domain=shop.test", check=code).stderr)
+            self.assertFalse((self.repo.path / "inventory").exists())
+
+    def test_a_new_store_stays_out_of_git_and_of_releases(self):
+        self.repo.run("init")
+        self.repo.commit()
+        added = [self.repo.run("-o", "json", "release", "add", "hello", version, ".", "--exclude=.git").stdout
+                 for version in "12"]
+        self.assertEqual(*(json.loads(text)["files"] for text in added))
+        self.assertEqual(self.repo.git("status", "--porcelain"), "")
+
+
+class BuildTest(BuildCase):
+    def test_only_committed_files_outside_the_inventories_are_released(self):
+        self.application({"a b\u00e9": "1", ".gitignore": ".env", ".env": "A=1", ".gitattributes": "a* export-ignore"})
+        shutil.copytree(self.repo.path / "inventory", self.repo.path / "staging")
+        self.repo.commit()
+        self.repo.write({"notes": "untracked"})
+        self.repo.add_settings(vars={"edited": 1})
+        self.assertEqual(set(self.built()), {"a b\u00e9", ".gitignore", ".gitattributes"})
+        self.assertIn("notes", self.repo.run("release", "build").stderr)
+
+    def test_a_commit_is_built_once_for_each_build_setting(self):
+        run = "mkdir out; cp ../../lib out; echo $$ >out/pid; echo $CLUSTERCTL_TOKEN$CLUSTERCTL_COMMIT >out/env; ls"
+        self.application({"apps/web/main": "", "lib": "shared"}, context="apps/web", run=run, output="out")
+        first = self.built(CLUSTERCTL_TOKEN="private")
+        self.assertEqual((first["lib"], first["env"].decode().strip()), (b"shared", self.repo.git("rev-parse", "HEAD")))
+        self.assertEqual(self.built(), first)
+        self.set_build(context="apps/web")
+        self.assertEqual(set(self.built()), {"main"})
+        self.assertEqual(self.repo.run("release", "build", "shop", "2").stdout, "2\n")
+        self.repo.commit()
+        self.assertIn("not from this commit", self.repo.run("release", "build", "shop", "2", check=77).stderr)
+
+    def test_mistakes_store_nothing(self):
+        self.application({"main": "1"}, run="echo oops; exit 3")
+        self.repo.run("release", "build", "--dry-run")
+        self.refused(65, "oops")
+        for keys, text in (({"output": "dist"}, "dist does not exist"), ({"output": ".."}, "outside the repository"),
+                           ({"dockerfile": "D"}, "image: true"), ({"context": "none"}, "not a directory")):
+            self.set_build(**keys)
+            self.refused(65, text)
+        self.set_build()
+        self.repo.write({"main": "2"})
+        self.refused(77, "uncommitted changes: main")
+        shutil.rmtree(self.repo.path / ".git")
+        self.refused(65, "has no git commit", GIT_CEILING_DIRECTORIES=str(self.top))
+
+    def test_a_bare_deploy_needs_exactly_one_build(self):
+        self.repo.run("deploy", check=64)
+        self.application({"main": ""})
+        self.repo.write({"inventory/services/api.yaml": "{service: api, place: {group: all}, run: [a], build: {}}"})
+        self.assertIn("api, shop", self.repo.run("deploy", check=64).stderr)
+
+    def test_a_missing_builder(self):
+        self.application({"Dockerfile": "FROM scratch"})
+        for name in "git", "sh", "env":
+            (self.top / name).symlink_to(shutil.which(name))
+        self.refused(65, "install docker, podman or buildah", PATH=str(self.top))
+        self.refused(65, "CLUSTERCTL_BUILDER names absent", CLUSTERCTL_BUILDER="absent")
+
+    def test_submodules(self):
+        library = Repository(self.top / "library", self.repo.environment)
+        library.commit({"code": "inner"})
+        self.application({})
+        self.repo.git("submodule", "add", library.path, "vendor/library")
+        self.repo.commit()
+        self.assertEqual(self.built()["vendor/library/code"], b"inner")
+        self.refused(65, "git submodule update", self.repo.clone("job"))
+
+    def test_git_lfs(self):
+        self.repo.git("lfs", "install", "--local")
+        self.repo.git("lfs", "track", "*.bin")
+        self.application({"assets/large.bin": "content"})
+        self.repo.commit()
+        self.assertEqual(self.built(GIT_LFS_SKIP_SMUDGE="1")["assets/large.bin"], b"content")
+        self.refused(65, "large.bin is only a pointer", self.repo.clone("job"))
+
+    def test_the_source_of_a_secret_is_refused_in_files_and_reported_in_an_image(self):
+        self.application({"password": "correct horse"})
+        self.repo.add_settings(secrets={"db": {"file": "../password"}})
+        self.refused(77, "out of git")
+        image = images.Image([images.layer(images.file("app/copy", "correct horse"))], Cmd=["a"]).oci(self.top / "oci")
+        self.assertIn("/app/copy has the content of `secrets.db`",
+                      self.repo.run("release", "add", "shop", "1", "--image", image).stderr)
+
+
+@images.needs_containers
+class BuildahTest(BuildCase):
+    def test_a_build_secret_stays_out_of_the_image(self):
+        (self.repo.path / "root.tar").write_bytes(images.programs("sh", "wc"))
+        self.application({"Dockerfile": "FROM scratch\nADD root.tar /\nRUN --mount=type=secret,id=t "
+                                        '["/usr/bin/sh", "-c", "wc -c </run/secrets/t >/size"]'},
+                         options=["--secret=id=t,env=T"])
+        storage = self.top / "storage.conf"
+        storage.write_text(f'[storage]\ndriver="vfs"\ngraphroot="{self.top}/graph"\nrunroot="{self.top}/run"\n')
+        files = self.built(CLUSTERCTL_BUILDER="buildah", BUILDAH_ISOLATION="chroot", T="correct horse",
+                           CONTAINERS_STORAGE_CONF=str(storage))
+        self.assertEqual(files["content/size"], b"13\n")
+        self.assertFalse([name for name, content in files.items() if b"correct horse" in content])
+
+
+if __name__ == "__main__":
+    unittest.main()
