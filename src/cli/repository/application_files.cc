@@ -145,7 +145,7 @@ Result<ApplicationFiles> applicationFiles(const FileSource& source, const std::s
     if (!options.accept_terms)
       made.notes.emplace_back(
           "The site uses plain HTTP. For HTTPS, accept the terms of Let's Encrypt: uncomment "
-          "`acme` in cluster.yaml.");
+          "`acme` in cluster.yaml, and run 'clusterctl apply'.");
   }
   made.files = {{"inventory/cluster.yaml", cluster},
                 {fmt::format("inventory/services/{}.yaml", options.name),

@@ -57,6 +57,8 @@ TEST_CASE("steps become commands") {
             .arguments == Words{"deploy", "web", "2"});
   CHECK(stepsOf("- restart: {targets: [web, web/0], host: h2}\n")[0].arguments ==
         Words{"restart", "web", "web/0", "--host", "h2"});
+  CHECK(stepsOf("- deploy: {service: web, version: 2, canary_only: true, run_hooks: true}\n")[0]
+            .arguments == Words{"deploy", "web", "2", "--canary-only", "--run-hooks"});
   CHECK(stepsOf("- stop: {targets: web}\n")[0].asks);
   CHECK(stepsOf("- signal: {signal: HUP, targets: web}\n")[0].arguments ==
         Words{"signal", "HUP", "web"});

@@ -124,6 +124,33 @@ TEST_CASE("ingress: a password needs the new formats, and an old shim does not s
   }
 }
 
+TEST_CASE("ingress: wildcards and the masters' route never use HTTP, and reach no older shim") {
+  for (const HttpRoute& route :
+       {HttpRoute{"*.shop.test"}, HttpRoute{.host = "ops.test", .master = "127.0.0.1:8470"}}) {
+    test::MemoryRegisters registers;
+    REQUIRE(editIngressRecord(registers, [&](IngressRecord& stored) {
+      stored.routes = {kShop, route};
+      stored.plain = {route.host};
+      return Result<void>();
+    }));
+    CHECK(Json::parse(registers.read("ingress")->value.text)["format"] == 3);
+    const protocol::IngressTable table = ingressTableOf(readIngressRecord(registers).value());
+    CHECK(formatOfTable(table) == 3);
+    CHECK(table.routes.at(1).https);
+    CHECK(tableInFormat(table, 2).routes == std::vector{table.routes.at(0)});
+  }
+}
+
+TEST_CASE("ingress: a new password guards a name that a wildcard serves during the rollout") {
+  IngressRecord record;
+  record.routes = {{.host = "*.shop.test"}};
+  record.guards = {{.host = "admin.shop.test", .auth_secret = "staff"}};
+  const auto routes = ingressTableOf(record).routes;
+  CHECK_FALSE(routes.at(0).options.basic_auth);
+  CHECK(routes.at(1).host == "admin.shop.test");
+  CHECK(routes.at(1).options.basic_auth);
+}
+
 TEST_CASE("ingress: HAProxy before 2.6 is too old") {
   CHECK(outdatedProxyVersion("HAProxy version 2.4.24-0ubuntu0.22.04.1 2023/10/31") == "2.4.24");
   CHECK(outdatedProxyVersion("HA-Proxy version 1.8.27 2020/11/06") == "1.8.27");
