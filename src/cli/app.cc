@@ -168,6 +168,17 @@ Result<void> checkSeparator(const std::vector<Registered>& all,
               one->command->name == "exec" ? "HOSTS" : "SERVICE");
 }
 
+// In "app logs" and "rollout status", CLI11 finds a command after the unknown word.
+Result<void> checkLeadingHabit(const CLI::App& app, const std::vector<Registered>& all,
+                               const std::vector<std::string>& arguments) {
+  const Registered* one = parsedOne(all);
+  const std::vector<std::string> extras = extrasOf(app);
+  if (one == nullptr || extras.empty() || habitHint(app.get_name(), extras[0], "").empty() ||
+      std::ranges::find(arguments, one->command->name) < std::ranges::find(arguments, extras[0]))
+    return {};
+  return fail(unexpected(app, extras, namesOf(all)));
+}
+
 // Docker's -it would name the inventory "t".
 Result<void> checkTerminalHabit(const ParsedLine& line, const std::vector<std::string>& arguments) {
   if (line.words.empty() || (line.words[0] != "run" && line.words[0] != "exec")) return {};
@@ -331,13 +342,14 @@ Result<ParsedLine> parseLine(const std::vector<Command>& table,
   const std::vector<Registered> all = buildApp(app, table, parsed.globals, output);
   std::vector<std::string> reversed = protectBrackets(app, arguments);
   std::ranges::reverse(reversed);
+  std::string missing;  // a required argument
   try {
     app.parse(reversed);
   } catch (const CLI::CallForHelp&) {
     CCTL_TRY(parsed.text, helpOf(app, all));
     return parsed;
   } catch (const CLI::RequiredError& error) {
-    if (app.count("--version") == 0) return fail(Code::kUsage, "{}", error.what());
+    missing = error.what();
   } catch (const CLI::ArgumentMismatch& mismatch) {
     const std::string text = mismatch.what();
     const size_t twice = text.find(": At Most 1 required");
@@ -358,7 +370,9 @@ Result<ParsedLine> parseLine(const std::vector<Command>& table,
   const auto with_inventory = [&](const Error& error) {
     return Error{error.code, Advice(parsed.globals.inventory).in(error.message)};
   };
+  CCTL_CHECK(checkLeadingHabit(app, all, arguments).map_error(with_inventory));
   CCTL_CHECK(checkTerminalHabit(parsed, arguments));
+  if (!missing.empty()) return fail(Code::kUsage, "{}", missing);
   CCTL_TRY(parsed.run, chosen(app, all).map_error(with_inventory));
   CCTL_CHECK(checkSeparator(all, arguments));
   CCTL_CHECK(checkEmptyValues(app));

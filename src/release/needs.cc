@@ -147,9 +147,7 @@ std::vector<std::string> releaseWarnings(const ReleaseInfo& release) {
     return file.isExecutable() || isJar(file) || file.link_target.starts_with('/');
   };
   if (std::none_of(release.files.begin(), release.files.end(), runs))
-    warnings.emplace_back(
-        "no file of it is executable: if a service is to run one, chmod +x it and choose a new "
-        "version");
+    warnings.emplace_back(kNoExecutableWarning);
   return warnings;
 }
 

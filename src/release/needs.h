@@ -29,4 +29,8 @@ std::vector<std::string> factsToProbe(const ReleaseNeeds& needs);
 // of its own that nothing leads to, nothing executable, dangling links.
 std::vector<std::string> releaseWarnings(const ReleaseInfo& release);
 
+inline constexpr char kNoExecutableWarning[] =
+    "no file of it is executable: if a service is to run one, chmod +x it and choose a new "
+    "version";
+
 }  // namespace cctl::release

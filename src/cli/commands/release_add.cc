@@ -15,6 +15,7 @@
 #include "http/download.h"
 #include "ops/artifacts/source_commit.h"
 #include "ops/core/git.h"
+#include "release/needs.h"
 #include "release/unpack.h"
 
 namespace cctl::cli {
@@ -154,6 +155,8 @@ Result<release::AddOutcome> addRelease(Context& context, const release::ReleaseS
   if (commit && !options.is_built && !dry_run && !added->already)
     CCTL_CHECK(ops::writeSourceCommit(store, added->release, *commit));
   added->warnings.insert(added->warnings.end(), warnings.begin(), warnings.end());
+  // Every commit of a Python or Node application would get it.
+  if (options.is_built) std::erase(added->warnings, release::kNoExecutableWarning);
   for (const std::string& warning : added->warnings) context.progress().warning("", warning);
   return added;
 }

@@ -192,6 +192,8 @@ TEST_CASE("the verbs of other tools get hints whose commands parse") {
   }
   CHECK(has(problem({"-i", "x", "ps", "-a"}), "'clusterctl -i x status'"));
   CHECK(has(problem({"restore", "web"}), "data restore"));
+  CHECK(has(problem({"app", "exec"}), "the verb comes first"));
+  CHECK(has(problem({"rollout", "status", "web"}), "history"));
   CHECK(has(problem({"token", "create"}), "token add"));
   CHECK(has(problem({"run", "web", "env"}), "run SERVICE --"));
   CHECK(has(problem({"exec", "-it", "web", "--", "sh"}), "--inside --tty"));
