@@ -11,6 +11,8 @@
 #include "cli/leave.h"
 #include "cli/remote/dispatch.h"
 #include "cli/terminal/output.h"
+#include "cli/version_option.h"
+#include "model/core/habits.h"
 #include "model/core/problem.h"
 #include "ops/artifacts/throttle.h"
 #include "transport/shell_quote.h"
@@ -109,7 +111,8 @@ Error unexpected(const CLI::App& app, const std::vector<std::string>& extras,
                                       spellingHint(word, optionNames(&app), "see --help"))};
   if (!commands.empty())
     return {Code::kUsage, fmt::format("{}unknown command \"{}\"; {}", where, word,
-                                      spellingHint(word, commands, "see --help"))};
+                                      habitHint(app.get_name(), word,
+                                                spellingHint(word, commands, "see --help")))};
   return {Code::kUsage, fmt::format("{}unexpected argument \"{}\"; see 'clusterctl {} --help'",
                                     where, word, app.get_name())};
 }
@@ -160,8 +163,32 @@ Result<void> checkSeparator(const std::vector<Registered>& all,
   const Registered* one = parsedOne(all);
   if (one == nullptr || !one->command->needs_separator) return {};
   if (std::find(arguments.begin(), arguments.end(), "--") != arguments.end()) return {};
-  return fail(Code::kUsage, "{}: put -- in front of the command: clusterctl {} HOSTS -- CMD",
-              one->command->name, one->command->name);
+  return fail(Code::kUsage, "{}: put -- in front of the command: clusterctl {} {} -- CMD",
+              one->command->name, one->command->name,
+              one->command->name == "exec" ? "HOSTS" : "SERVICE");
+}
+
+// In "app logs" and "rollout status", CLI11 finds a command after the unknown word.
+Result<void> checkLeadingHabit(const CLI::App& app, const std::vector<Registered>& all,
+                               const std::vector<std::string>& arguments) {
+  const Registered* one = parsedOne(all);
+  const std::vector<std::string> extras = extrasOf(app);
+  if (one == nullptr || extras.empty() || habitHint(app.get_name(), extras[0], "").empty() ||
+      std::ranges::find(arguments, one->command->name) < std::ranges::find(arguments, extras[0]))
+    return {};
+  return fail(unexpected(app, extras, namesOf(all)));
+}
+
+// Docker's -it would name the inventory "t".
+Result<void> checkTerminalHabit(const ParsedLine& line, const std::vector<std::string>& arguments) {
+  if (line.words.empty() || (line.words[0] != "run" && line.words[0] != "exec")) return {};
+  for (const std::string& word : arguments) {
+    if (word == "--") break;
+    if (word == "-it" || word == "-ti")
+      return fail(Code::kUsage, "{}: unknown option {}; {}", line.words[0], word,
+                  habitHint("clusterctl", "shell", ""));
+  }
+  return {};
 }
 
 // Words that are passed on as they are.
@@ -214,7 +241,7 @@ constexpr const char* kAbout = "Run services on many Linux hosts over SSH";
 std::vector<Registered> buildApp(CLI::App& app, const std::vector<Command>& table, Globals& globals,
                                  std::string& output) {
   app.allow_extras();
-  app.set_version_flag("--version", std::string("clusterctl ") + kVersion);
+  app.add_flag("--version");
   addGlobals(app, globals, output);
   return registerAll(app, table);
 }
@@ -315,14 +342,14 @@ Result<ParsedLine> parseLine(const std::vector<Command>& table,
   const std::vector<Registered> all = buildApp(app, table, parsed.globals, output);
   std::vector<std::string> reversed = protectBrackets(app, arguments);
   std::ranges::reverse(reversed);
+  std::string missing;  // a required argument
   try {
     app.parse(reversed);
   } catch (const CLI::CallForHelp&) {
     CCTL_TRY(parsed.text, helpOf(app, all));
     return parsed;
-  } catch (const CLI::CallForVersion& version) {
-    parsed.text = std::string(version.what()) + "\n";
-    return parsed;
+  } catch (const CLI::RequiredError& error) {
+    missing = error.what();
   } catch (const CLI::ArgumentMismatch& mismatch) {
     const std::string text = mismatch.what();
     const size_t twice = text.find(": At Most 1 required");
@@ -331,11 +358,25 @@ Result<ParsedLine> parseLine(const std::vector<Command>& table,
   } catch (const CLI::Error& error) {
     return fail(Code::kUsage, "{}", error.what());
   }
-  CCTL_TRY(parsed.run, chosen(app, all));
-  CCTL_CHECK(checkSeparator(all, arguments));
-  CCTL_CHECK(checkEmptyValues(app));
   for (const Registered* one = parsedOne(all); one != nullptr; one = parsedOne(one->children))
     addCommandParts(*one->app, parsed);
+  if (app.count("--version") > 0) {
+    const CommandShape program = programShape(app, all);
+    CCTL_TRY(const CommandShape* command, findCommand(program, parsed.words));
+    CCTL_CHECK(checkVersionOption(*command, parsed, arguments));
+    parsed.text = fmt::format("clusterctl {}\n", kVersion);
+    return parsed;
+  }
+  const auto with_inventory = [&](const Error& error) {
+    return Error{error.code, Advice(parsed.globals.inventory).in(error.message)};
+  };
+  CCTL_CHECK(checkLeadingHabit(app, all, arguments).map_error(with_inventory));
+  CCTL_CHECK(checkTerminalHabit(parsed, arguments));
+  if (!missing.empty()) return fail(Code::kUsage, "{}", missing);
+  CCTL_TRY(parsed.run, chosen(app, all).map_error(with_inventory));
+  CCTL_CHECK(checkSeparator(all, arguments));
+  CCTL_CHECK(checkEmptyValues(app));
+  parsed.globals.has_lock_wait = app.count("--lock-wait") > 0;
   // Nothing at all is a question; options alone are a script's mistake.
   if (!parsed.run && !arguments.empty())
     return fail(Code::kUsage, "there is no command in this; see 'clusterctl --help'");

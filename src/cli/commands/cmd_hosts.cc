@@ -7,6 +7,7 @@
 #include "base/typed_time.h"
 #include "base/version.h"
 #include "cli/command.h"
+#include "cli/commands/host_packages.h"
 #include "cli/exit_codes.h"
 #include "cli/format/report.h"
 #include "model/core/node_set.h"
@@ -132,7 +133,8 @@ void withdrawSpecs(Context& context, ops::Fleet& fleet, const std::vector<HostNa
       context.progress().warning(hosts[i]->name.str(), warning);
 }
 
-Result<int> runBootstrap(Context& context, const std::vector<std::string>& names, bool force) {
+Result<int> runBootstrap(Context& context, const std::vector<std::string>& names, bool force,
+                         bool install_packages) {
   CCTL_TRY(const std::vector<HostName> hosts, hostsNamed(context, names));
   CCTL_TRY(ops::Fleet * fleet, context.fleet(force));
   const bool dry_run = context.globals().dry_run;
@@ -147,6 +149,7 @@ Result<int> runBootstrap(Context& context, const std::vector<std::string>& names
         "with a root shim, backups over SFTP need root's SSH key, and a service with its own user "
         "must be able to pass through the directories above `root` (chmod o+x); see docs/hosts.md");
   if (!dry_run) withdrawSpecs(context, *fleet, hosts);
+  CCTL_CHECK(providePackages(context, hosts, {}, install_packages));
   Json list = Json::array();
   Table table({"HOST", "SHIM", "ROOT", "DETAIL"});
   size_t good = 0;
@@ -184,7 +187,9 @@ Run defineBootstrap(CLI::App& app) {
   auto force = std::make_shared<bool>(false);
   app.add_option("HOST", *names);
   app.add_flag("--force", *force);
-  return [names, force](Context& context) { return runBootstrap(context, *names, *force); };
+  auto install = std::make_shared<bool>(false);
+  app.add_flag("--install-packages", *install);
+  return [=](Context& context) { return runBootstrap(context, *names, *force, *install); };
 }
 
 // ---- unbootstrap -----------------------------------------------------------------------------
@@ -545,6 +550,11 @@ int execExitCode(const ExecResults& results) {
 Result<int> runExec(Context& context, const std::string& hosts_text,
                     const std::vector<std::string>& words) {
   CCTL_TRY(const Inventory* inventory, context.inventory());
+  if (inventory->hasService(ServiceName(hosts_text)) && !selectHosts(*inventory, hosts_text))
+    return fail(
+        Code::kUsage,
+        "exec takes hosts, and {0} is a service; use 'clusterctl run --inside {0} -- COMMAND'",
+        hosts_text);
   CCTL_TRY(const std::vector<HostName> hosts, selectHosts(*inventory, hosts_text));
   Deadline deadline = Deadline::never();
   if (!context.globals().timeout.empty()) {

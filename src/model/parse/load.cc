@@ -112,7 +112,10 @@ class Loader {
 
   void loadCluster() {
     const bool found = loadClusterFile(layers_[0]);
-    if (!found)
+    if (!found && layers_[0].dir == "inventory" && files_.read("cluster.yaml"))
+      problems_.add({layers_[0].dir, 0, 0}, "not found, but the current directory is an inventory",
+                    "pass `-i .`, or run the command in the parent directory");
+    else if (!found)
       problems_.add({layers_[0].dir, 0, 0}, "there is no cluster.yaml in this directory",
                     "write one with `clusterctl init`, or name another directory with -i");
     bool complete = true;
@@ -232,7 +235,8 @@ class Loader {
         applyOverrides(*overrides, all_known, manifests);
     }
     if (cluster_read_ && inventory_.ingress)
-      addService(ingressManifest(*inventory_.ingress, inventory_.source.find("ingress")->where()));
+      addService(ingressManifest(*inventory_.ingress, inventory_.serve.route,
+                                 inventory_.source.find("ingress")->where()));
     for (const Node& node : manifests)
       if (node.find("processes") == nullptr) addService(node);
     for (const Node& node : manifests)
@@ -307,7 +311,7 @@ class Loader {
   }
 
   void addApplication(const Node& node) {
-    Application application{{}, node};
+    Application application{{}, withoutKeys(node, {"build"})};
     for (const Node& process : expandProcesses(node, problems_))
       if (const ServiceName name = addService(process); !name.empty())
         application.processes.push_back(name);

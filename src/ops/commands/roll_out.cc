@@ -4,6 +4,7 @@
 #include "ops/change/decide.h"
 #include "ops/change/observe.h"
 #include "ops/engine/deploy_hooks.h"
+#include "ops/ingress/ingress_rules.h"
 #include "ops/plan/siblings.h"
 
 namespace cctl::ops {
@@ -42,6 +43,8 @@ Result<DeployOutcomes> showRollout(Operation& operation, const Wanted& wanted) {
 
 Result<DeployOutcomes> performRollout(Operation& operation, const Wanted& wanted) {
   CarriedOut done = carryOutGroups(operation, {wanted}, {wanted.settings});
+  done.end.orders_certificates =
+      wanted.services.front().options.orders_certificates && !done.refusal;
   const Propagation propagation =
       done.needs_finish ? finishOrSync(*done.operation, wanted.services.front().options, done.end)
                         : Propagation();
@@ -59,6 +62,18 @@ void warnOfRemovedProcesses(Operation& operation, const ServiceName& application
           service.str(),
           fmt::format("is deployed, but not in the inventory; 'clusterctl apply {}' removes it",
                       service));
+}
+
+std::vector<std::string> deployedUrls(Operation& operation, const ServiceName& service) {
+  const Manifest* manifest = operation.inventory().findService(service);
+  if (!operation.inventory().ingress || manifest == nullptr || manifest->routes.empty()) return {};
+  const Result<IngressRecord> record = readIngressRecord(operation.registers);
+  if (!record) return {};  // the deploy's result stands
+  std::vector<std::string> urls;
+  for (const HttpRoute& route : record->routes)
+    if (route.service == service.str() && route.redirect_to.empty())
+      urls.push_back(urlOf(*record, route));
+  return urls;
 }
 
 }  // namespace
@@ -83,6 +98,8 @@ Result<DeployOutcomes> deploy(Operation& operation, const DeployRequest& request
   CCTL_TRY(DeployOutcomes outcomes, rollOut(operation, wanted));
   if (operation.inventory().applications.contains(request.service))
     warnOfRemovedProcesses(operation, request.service);
+  if (!request.dry_run && !combineOutcomes(outcomes).error)
+    for (DeployOutcome& one : outcomes) one.urls = deployedUrls(operation, one.service);
   return outcomes;
 }
 

@@ -1,8 +1,13 @@
 #include <doctest/doctest.h>
 
+#include "base/split.h"
 #include "cli/app.h"
 #include "cli/exit_codes.h"
 #include "cli/format/report.h"
+#include "model/config/deploy_flags.h"
+#include "model/core/habits.h"
+#include "serve/api/actions.h"
+#include "serve/api/remote_command.h"
 
 using namespace cctl;
 using namespace cctl::cli;
@@ -40,7 +45,7 @@ TEST_CASE("global options are taken before and after the command") {
 TEST_CASE("the format that was asked for is known also when something else is wrong") {
   for (const auto& arguments :
        {std::vector<std::string>{"deplyo", "-o", "json"},
-        std::vector<std::string>{"deploy", "-ojson"},
+        std::vector<std::string>{"rollback", "-ojson"},
         std::vector<std::string>{"status", "--forks", "0", "--output=json"}}) {
     OutputFormat output = OutputFormat::kText;
     CHECK_FALSE(parseCommandLine(commandTable(), arguments, &output));
@@ -55,7 +60,7 @@ TEST_CASE("mistakes name the nearest command or option") {
   CHECK(has(problem({"release", "ad", "a", "1", "x"}), "\"add\""));
   CHECK(has(problem({"release"}), "add, list, show"));
   CHECK(has(problem({"validate", "too", "much"}), "unexpected argument \"too\""));
-  CHECK(has(problem({"deploy"}), "SERVICE"));
+  CHECK(has(problem({"rollback"}), "SERVICE"));
   CHECK(has(problem({"--forks", "0", "status"}), "forks"));
   CHECK(has(problem({"-o", "xml", "status"}), "xml"));
 }
@@ -155,4 +160,54 @@ TEST_CASE("hosts that failed: unreachable only when all of them are") {
   CHECK(code({Code::kUnreachable}) == kExitUnreachable);
   CHECK(code({Code::kUnreachable, Code::kNoSpace, Code::kUnreachable}) == kExitFailed);
   CHECK(code({Code::kNoSpace, Code::kCancelled}) == kExitInterrupted);
+}
+
+TEST_CASE("--version after a changing command is an error that shows the right line") {
+  for (const std::string version : {"1.2", "0", "false", "82e1a37"}) {
+    const std::string line = "'clusterctl deploy web " + version + "'";
+    CHECK(has(problem({"deploy", "web", "--version=" + version}), line));
+    CHECK(has(problem({"deploy", "web", "--version", version}), line));
+    CHECK(has(problem({"deploy", "--version", version, "web"}), line));
+  }
+  CHECK(has(problem({"-i", "x", "rollback", "web", "--dry-run", "--version=1"}),
+            "'clusterctl -i x rollback web 1 --dry-run'"));
+  CHECK(has(problem({"release", "add", "web", "dist", "--version=1"}), "release add web 1 dist"));
+  CHECK(has(problem({"release", "push", "web", "--version=1"}), "release push web 1"));
+  CHECK(has(problem({"apply", "web", "--version=1"}), "--set web=1"));
+  CHECK(has(problem({"restart", "web", "--version"}), "nothing was done"));
+  CHECK(parse({"status", "--version"})->text == parse({"--version"})->text);
+  CHECK(parse({"run", "web", "--version=1", "--", "sh", "--version"})->run);
+}
+
+TEST_CASE("the verbs of other tools get hints whose commands parse") {
+  const std::vector<Command> table = commandTable();
+  for (const Habit& habit : allHabits()) {
+    INFO(std::string(habit.hint));
+    if (habit.place == "clusterctl")
+      for (const std::string_view word : splitAt(habit.words, " "))
+        CHECK(std::ranges::count(table, word, &Command::name) == 0);
+    for (const std::string_view quoted : splitAt(habit.hint, "'"))
+      if (const auto words = splitAt(quoted, " "); words[0] == "clusterctl")
+        CHECK(parse(std::vector<std::string>(words.begin() + 1, words.end())));
+  }
+  CHECK(has(problem({"-i", "x", "ps", "-a"}), "'clusterctl -i x status'"));
+  CHECK(has(problem({"restore", "web"}), "data restore"));
+  CHECK(has(problem({"app", "exec"}), "the verb comes first"));
+  CHECK(has(problem({"rollout", "status", "web"}), "history"));
+  CHECK(has(problem({"token", "create"}), "token add"));
+  CHECK(has(problem({"run", "web", "env"}), "run SERVICE --"));
+  CHECK(has(problem({"exec", "-it", "web", "--", "sh"}), "--inside --tty"));
+}
+
+TEST_CASE("the API and remote commands take every flag of deploy and rollback") {
+  for (const char* command : {"deploy", "rollback"})
+    for (const std::string_view flag : deployFlagsOf(command)) {
+      serve::Parameters parameters;
+      REQUIRE(parameters.add(std::string(flag), "true"));
+      const auto call =
+          serve::commandForAction(serve::ActionSubject::kService, "web", command, parameters)
+              .value();
+      CHECK(serve::checkRemoteCommand(call));
+      CHECK(parse({command, "web", call.options.at(0)}));
+    }
 }
