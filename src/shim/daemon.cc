@@ -25,6 +25,7 @@
 #include "shim/persist/permissions.h"
 #include "shim/records/client_sources.h"
 #include "shim/releases/default_user.h"
+#include "shim/storage/reinstalled.h"
 
 namespace cctl::shim {
 namespace {
@@ -339,6 +340,7 @@ Result<void> Daemon::start() {
   ops_.resumeAlerts();
   ops_.links().resume();
   ops_.ingress().followInstances();
+  recreateAutoAccounts(host_.root);
   supervisor_.resume();
   ops_.restores().undoInterrupted();
   // What it found and began is known to the next supervisor before any of it ends.

@@ -13,6 +13,7 @@
 #include "shim/releases/verification.h"
 #include "shim/storage/owner_pass.h"
 #include "shim/storage/presence.h"
+#include "shim/storage/reinstalled.h"
 #include "shim/supervise/cores.h"
 
 namespace cctl::shim {
@@ -106,6 +107,8 @@ class HostPreparation final : public Preparation {
 
   void restoreDirs() {
     std::ignore = restoreFiles(host_.root, spec_);  // whatever needs them reports the problem
+    if (run_->cause == StartCause::kRequestOrBoot)
+      std::ignore = followRenumberedUser(host_.root, spec_);
     host_.storage.follow({spec_.service, spec_.index});
     next();
   }

@@ -1,0 +1,51 @@
+#include "shim/storage/reinstalled.h"
+
+#include <sys/stat.h>
+#include <unistd.h>
+#include "base/file.h"
+#include "model/core/auto_account.h"
+#include "model/core/host_paths.h"
+#include "shim/data/entries.h"
+#include "shim/data/own_account.h"
+#include "shim/launch/command.h"
+#include "shim/releases/generation_files.h"
+#include "shim/storage/record.h"
+
+namespace cctl::shim {
+
+void recreateAutoAccounts(const std::string& root) {
+  if (::geteuid() != 0) return;
+  for (const protocol::InstanceRef& ref : instancesOnDisk(root)) {
+    const StorageRecord record = readStorageRecord(root, ref);
+    struct stat info {};
+    if (!isAutoAccount(record.user) || findUser(record.user) ||
+        ::stat(paths::coreDir(root, ref.service, ref.index).c_str(), &info) != 0 ||
+        info.st_uid != record.uid)
+      continue;
+    // If a number is taken, the instance's start creates the account.
+    runTool({"groupadd", "--system", fmt::format("--gid={}", info.st_gid), record.user},
+            std::chrono::seconds(10));
+    std::ignore = ensureAutoAccount(record.user, record.uid);
+  }
+}
+
+// The directory `run` changes last, so that the next start repeats an interrupted change.
+Result<void> followRenumberedUser(const std::string& root, const protocol::GenerationSpec& spec) {
+  CCTL_TRY(const std::optional<User> user, userOf(spec));
+  const auto generation = static_cast<uint64_t>(spec.generation);
+  const std::string run = paths::generationRunDir(root, spec.service, spec.index, generation);
+  struct stat info {};
+  if (!user || ::lstat(run.c_str(), &info) != 0 ||
+      (info.st_uid == user->uid && info.st_gid == user->gid))
+    return {};
+  CCTL_CHECK(claimDirs(root, spec));
+  const std::string conf = paths::confDir(root, spec.service, spec.index, generation);
+  if (::lchown(conf.c_str(), static_cast<uid_t>(-1), user->gid) != 0) return failErrno(errno, conf);
+  CCTL_CHECK(rewriteConfig(root, spec));
+  if (info.st_uid != user->uid)
+    for (const std::string& name : entriesAt(run)) CCTL_CHECK(removeTree(paths::join(run, name)));
+  if (::lchown(run.c_str(), user->uid, user->gid) != 0) return failErrno(errno, run);
+  return {};
+}
+
+}  // namespace cctl::shim
