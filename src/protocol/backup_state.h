@@ -7,6 +7,7 @@
 namespace cctl::protocol {
 
 constexpr char kBackupFeature[] = "backup";
+constexpr char kVerifyFeature[] = "backup.verify";
 
 // The part of a generation's spec that only the shim uses.
 struct BackupSpec {
@@ -22,6 +23,9 @@ struct BackupSpec {
   std::string digest{};  // of the settings on which it depends whether a backup works
   // The generation serves only one restore. It never becomes current, and never shows as ready.
   bool only_restores = false;
+  bool skips_checks = false;
+  std::string check_cron{};   // empty: every seven days
+  std::string verify_cron{};  // empty: only on demand
   bool operator==(const BackupSpec&) const = default;
 };
 
@@ -31,6 +35,19 @@ struct BackupSuccess {
   Millis took{0};
   uint64_t bytes = 0;  // before compression and deduplication
   bool operator==(const BackupSuccess&) const = default;
+};
+
+// The state of the checks of a repository, or of the trial restores from it.
+struct BackupProof {
+  std::optional<WallTime> at{};  // of the last success
+  std::string snapshot{};        // that it has restored
+  int successes = 0;
+  WallTime attempted{};
+  std::optional<WallTime> retry_at{};
+  std::string failure{};  // of the last attempt
+  WallTime failing_since{};
+  bool damaged = false;  // the failure lies in the repository's content
+  bool operator==(const BackupProof&) const = default;
 };
 
 // Belongs to an instance's data, and moves with it.
@@ -54,6 +71,9 @@ struct BackupRecord {
   std::string proven{};   // the BackupSpec::digest of `last`
   std::string failure{};  // of the last attempt
   WallTime failing_since{};
+
+  std::string origin{}, former_origin{};  // as in BackupSnapshot
+  BackupProof check{}, verify{};
   bool operator==(const BackupRecord&) const = default;
 };
 
@@ -65,6 +85,8 @@ struct BackupStatus {
   bool running = false;
   bool paused = false;    // the instance is briefly stopped for it, and still counts as ready
   bool unproven = false;  // none has succeeded with these settings
+  std::string origin{};
+  BackupProof check{}, verify{};
   bool operator==(const BackupStatus&) const = default;
 };
 

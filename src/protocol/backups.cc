@@ -6,11 +6,12 @@ namespace cctl::protocol {
 
 CCTL_DESCRIBE(BackupRequest) {
   v("instance", m.instance), v("caller", m.caller), v.maybe("force", m.force);
-  v.maybe("if_untried", m.if_untried);
+  v.maybe("if_untried", m.if_untried), v.maybe("origin", m.origin), v.maybe("rereads", m.rereads);
 }
 CCTL_DESCRIBE(BackupReply) {
   v.maybe("made", m.made), v.maybe("created", m.created), v.maybe("warning", m.warning);
   v.maybe("on_same_disk", m.on_same_disk), v.maybe("stays_down", m.stays_down);
+  v.maybe("notes", m.notes), v.maybe("unsaved", m.unsaved);
 }
 CCTL_DESCRIBE(BackupProgress) { v.maybe("stage", m.stage), v.maybe("bytes", m.bytes); }
 CCTL_DESCRIBE(SnapshotsRequest) { v("repository", m.repository), v.maybe("id", m.id); }
@@ -18,14 +19,31 @@ CCTL_DESCRIBE(SnapshotList) { v("snapshots", m.snapshots), v("epoch", m.epoch); 
 CCTL_DESCRIBE(RestoreRequest) {
   v("instance", m.instance), v("generation", m.generation), v("snapshot", m.snapshot);
   v("epoch", m.epoch), v("caller", m.caller);
+  v.maybe("origin", m.origin), v.maybe("source", m.source);
 }
-CCTL_DESCRIBE(RestoreReply) { v("set_aside", m.set_aside), v.maybe("killed", m.killed); }
+CCTL_DESCRIBE(RestoreReply) {
+  v("set_aside", m.set_aside), v.maybe("killed", m.killed), v.maybe("notes", m.notes);
+}
 CCTL_DESCRIBE(RevertRestoreRequest) { v("instance", m.instance), v("caller", m.caller); }
+CCTL_DESCRIBE(ProofRequest) {
+  v("instance", m.instance), v("caller", m.caller), v.maybe("reindexes", m.reindexes);
+  v.maybe("discards", m.discards);
+}
+CCTL_DESCRIBE(ProofReply) { v.maybe("snapshot", m.snapshot), v.maybe("notes", m.notes); }
+CCTL_DESCRIBE(PrepareRestoreRequest) {
+  v("instance", m.instance), v("repository", m.repository), v("snapshot", m.snapshot);
+  v.maybe("volume", m.volume), v.maybe("secrets", m.secrets), v.maybe("fetches", m.fetches);
+}
+CCTL_DESCRIBE(PrepareRestoreReply) { v.maybe("notes", m.notes); }
 
 CCTL_DEFINE_REQUEST(BackupRequest, "backup")
 CCTL_DEFINE_REQUEST(SnapshotsRequest, "snapshots")
 CCTL_DEFINE_REQUEST(RestoreRequest, "restore")
 CCTL_DEFINE_REQUEST(RevertRestoreRequest, "restore-revert")
+CCTL_DEFINE_REQUEST(ProofRequest, "backup-verify")
+CCTL_DEFINE_REQUEST(PrepareRestoreRequest, "restore-prepare")
+CCTL_DEFINE_REPLY(ProofReply)
+CCTL_DEFINE_REPLY(PrepareRestoreReply)
 CCTL_DEFINE_REPLY(BackupReply)
 CCTL_DEFINE_REPLY(BackupProgress)
 CCTL_DEFINE_REPLY(SnapshotList)

@@ -13,17 +13,34 @@ struct BackupRequest {
   Caller caller;
   bool force = false;       // data that would be refused begins a new epoch
   bool if_untried = false;  // does nothing if a backup has succeeded with the same settings
+  std::string origin{};     // of this and all later snapshots; empty: as before
+  bool rereads = false;     // also files that have not changed
 };
 struct BackupReply {
   std::optional<BackupSuccess> made{};
-  bool created = false;       // the repository
-  std::string warning{};      // stays a problem until the next backup
-  bool on_same_disk = false;  // the repository is on the file system of the data
-  bool stays_down = false;    // the instance did not become ready after its stop
+  bool created = false;                // the repository
+  std::string warning{};               // stays a problem until the next backup
+  bool on_same_disk = false;           // the repository is on the file system of the data
+  bool stays_down = false;             // the instance did not become ready after its stop
+  std::vector<std::string> notes{};    // warnings that are no problem
+  std::vector<std::string> unsaved{};  // a few of the entries for which a dump stands
 };
 struct BackupProgress {
   std::string stage{};
   uint64_t bytes = 0;
+};
+
+// Needs kVerifyFeature. Items are BackupProgress. It goes on if the client leaves.
+struct ProofRequest {
+  InstanceRef instance;
+  Caller caller;
+  // The two halves of a repair, with a backup between them. The first verifies nothing.
+  bool reindexes = false;
+  bool discards = false;
+};
+struct ProofReply {
+  std::string snapshot{};
+  std::vector<std::string> notes{};
 };
 
 // The host needs only restic, and stores none of the request.
@@ -37,6 +54,20 @@ struct SnapshotList {
   int epoch = 0;                // the highest in the repository
 };
 
+// Needs kVerifyFeature. Items are BackupProgress. kRefused unless the host has room for the
+// snapshot. The instance keeps running, or need not exist.
+struct PrepareRestoreRequest {
+  InstanceRef instance;
+  Repository repository{};
+  BackupSnapshot snapshot{};  // without an ID, it only removes the files that were fetched
+  std::string volume{};       // as in BackupSpec
+  std::map<std::string, std::string> secrets{};
+  bool fetches = false;  // files, which then wait for a RestoreRequest; it checks nothing else
+};
+struct PrepareRestoreReply {
+  std::vector<std::string> notes{};
+};
+
 // Sets the data of a stopped instance aside, and replaces it. Items are BackupProgress. The
 // instance is stopped again afterwards. If the restore fails, or its client leaves, or the
 // shim ends, the previous data returns.
@@ -46,10 +77,13 @@ struct RestoreRequest {
   BackupSnapshot snapshot{};
   int epoch = 0;
   Caller caller{};
+  std::string origin{};
+  std::optional<Repository> source{};  // needs kVerifyFeature; nullopt: the generation's
 };
 struct RestoreReply {
   std::vector<std::string> set_aside{};  // the new paths of the previous data
   bool killed = false;                   // the program outlasted its grace period after the load
+  std::vector<std::string> notes{};
 };
 // Undoes the restore that was made under the caller's token, if there is one.
 struct RevertRestoreRequest {
@@ -61,6 +95,10 @@ CCTL_DECLARE_REQUEST(BackupRequest);
 CCTL_DECLARE_REQUEST(SnapshotsRequest);
 CCTL_DECLARE_REQUEST(RestoreRequest);
 CCTL_DECLARE_REQUEST(RevertRestoreRequest);
+CCTL_DECLARE_REQUEST(ProofRequest);
+CCTL_DECLARE_REQUEST(PrepareRestoreRequest);
+CCTL_DECLARE_REPLY(ProofReply);
+CCTL_DECLARE_REPLY(PrepareRestoreReply);
 CCTL_DECLARE_REPLY(BackupReply);
 CCTL_DECLARE_REPLY(BackupProgress);
 CCTL_DECLARE_REPLY(SnapshotList);

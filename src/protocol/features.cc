@@ -19,11 +19,18 @@ struct Feature {
   bool (*in_reconfigure)(const ReconfigureRequest&) = nullptr;
 };
 
+bool schedulesProofs(const std::optional<BackupSpec>& backup) {
+  return backup &&
+         (backup->skips_checks || !backup->check_cron.empty() || !backup->verify_cron.empty());
+}
+
 constexpr auto kFeatures = std::to_array<Feature>({
     {"aliases",
      [](const auto& spec) { return spec.container && !spec.container->aliases.empty(); }},
     {kBackupFeature, [](const auto& spec) { return spec.backup.has_value(); },
      [](const auto& request) { return request.backup.has_value(); }},
+    {kVerifyFeature, [](const auto& spec) { return schedulesProofs(spec.backup); },
+     [](const auto& request) { return schedulesProofs(request.backup); }},
     {"capabilities", [](const auto& spec) { return !spec.capabilities.empty(); }},
     {"check", [](const auto& spec) { return spec.check.has_value(); },
      [](const auto& request) { return request.check.has_value(); }},

@@ -206,6 +206,7 @@ std::vector<Command> dataCommands() {
        {},
        {looking({"list", "List the copies and the snapshots of the data", "", defineDataList, {}}),
         {"backup", "Make a backup now", "", defineDataBackup, {}},
+        {"verify", "Prove the newest snapshot by a trial restore", "", defineDataVerify, {}},
         {"restore", "Replace an instance's data with a snapshot", "", defineDataRestore, {}},
         {"export", "Write an instance's data as a .tar.zst archive", "", defineDataExport, {}},
         {"import", "Replace an instance's data with an archive", "", defineDataImport, {}}}}};

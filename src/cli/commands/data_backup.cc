@@ -29,7 +29,24 @@ Json backupSnapshotJson(const BackupSnapshot& one) {
           {"at", formatTime(one.time)},
           {"version", one.version},
           {"epoch", one.epoch},
+          {"origin", one.origin.empty() ? Json() : Json(one.origin)},
           {"kind", one.is_dump ? "dump" : "files"}};
+}
+
+Json backupProofJson(const protocol::BackupProof& proof) {
+  return {{"at", proof.at ? Json(formatTime(*proof.at)) : Json()},
+          {"snapshot", proof.snapshot.empty() ? Json() : Json(proof.snapshot)},
+          {"failure", proof.failure.empty() ? Json() : Json(proof.failure)}};
+}
+
+std::string backupProofText(const protocol::BackupProof& proof) {
+  if (!proof.failure.empty()) return "failed";
+  return proof.at ? ageOfBackup(*proof.at) + " ago" : "-";
+}
+
+const std::string& firstBackupFailure(const protocol::BackupStatus& status) {
+  if (!status.failure.empty()) return status.failure;
+  return status.check.failure.empty() ? status.verify.failure : status.check.failure;
 }
 
 std::string backedUpText(const ops::BackedUp& one) {
@@ -43,8 +60,7 @@ std::string backedUpText(const ops::BackedUp& one) {
 }
 
 // Of an application, it takes the processes that have `backup`.
-Result<std::vector<ops::BackedUp>> backUpProcesses(Context& context, const std::string& name,
-                                                   bool force) {
+Result<std::vector<Target>> targetsWithBackup(Context& context, const std::string& name) {
   CCTL_TRY(const Target target, targetNamed(context, name));
   CCTL_TRY(ops::Operation * operation, context.operation());
   std::vector<Target> targets;
@@ -52,6 +68,13 @@ Result<std::vector<ops::BackedUp>> backUpProcesses(Context& context, const std::
     if (operation->inventory().services.at(process).backup) targets.push_back({process, {}});
   if (target.processes.empty()) targets = {target};
   if (targets.empty()) return fail(Code::kUsage, "no process of {} has `backup`", name);
+  return targets;
+}
+
+Result<std::vector<ops::BackedUp>> backUpProcesses(Context& context, const std::string& name,
+                                                   bool force) {
+  CCTL_TRY(const std::vector<Target> targets, targetsWithBackup(context, name));
+  CCTL_TRY(ops::Operation * operation, context.operation());
   std::vector<ops::BackedUp> all;
   for (const Target& one : targets) {
     CCTL_TRY(const auto more, ops::backUp(*operation, {one, force, context.globals().dry_run}));
@@ -86,15 +109,51 @@ Result<int> runDataBackup(Context& context, const std::string& name, bool force)
   return exit_code;
 }
 
-std::string snapshotWithAge(const BackupSnapshot& snapshot) {
-  return fmt::format("snapshot {} of {} ({} old)", snapshot.shortId(), formatTime(snapshot.time),
-                     ageOfBackup(snapshot.time));
+std::string verifiedDataText(const ops::VerifiedData& one) {
+  const InstanceId& id = one.where.instance;
+  if (!one.reply) return fmt::format("{} was NOT verified: {}\n", id, one.reply.error().message);
+  if (one.reply->snapshot.empty())
+    return fmt::format("{}: would be verified on {}\n", id, one.where.host);
+  return fmt::format("{}: snapshot {} can be restored\n", id, one.reply->snapshot);
+}
+
+Result<int> runDataVerify(Context& context, const std::string& name, bool repair) {
+  const bool dry_run = context.globals().dry_run;
+  CCTL_TRY(const std::vector<Target> targets, targetsWithBackup(context, name));
+  CCTL_TRY(ops::Operation * operation, context.operation());
+  if (repair && !dry_run)
+    CCTL_CHECK(context.confirm(
+        fmt::format("Back {} up, and remove its snapshots that have lost data?", name)));
+  Json proofs = Json::array();
+  std::string text;
+  int exit_code = kExitOk;
+  for (const Target& target : targets) {
+    CCTL_TRY(const auto all, ops::verifyData(*operation, {target, repair, dry_run}));
+    for (const ops::VerifiedData& one : all) {
+      proofs.push_back({{"instance", one.where.instance.text()},
+                        {"host", one.where.host.str()},
+                        {"snapshot", one.reply && !dry_run ? Json(one.reply->snapshot) : Json()},
+                        {"error", one.reply ? Json() : Json(one.reply.error().message)}});
+      text += verifiedDataText(one);
+      if (!one.reply) exit_code = exitCodeOf(one.reply.error().code);
+    }
+  }
+  context.printEither(
+      {{"format", 1}, {"proofs", proofs}, {"dry_run", dry_run}, {"exit", exit_code}}, text);
+  return exit_code;
+}
+
+std::string chosenSnapshotText(const ops::RestoreChoice& choice) {
+  const BackupSnapshot& snapshot = choice.snapshot;
+  return fmt::format("snapshot {} of {} ({} old){}", snapshot.shortId(), formatTime(snapshot.time),
+                     ageOfBackup(snapshot.time),
+                     choice.rolls_back ? " with version " + snapshot.version : "");
 }
 
 std::string restoreQuestion(const ops::RestoreChoice& choice) {
   const Move& move = choice.move;
   return fmt::format("Restore {} on {} from {}, and {}?", move.id, move.to,
-                     snapshotWithAge(choice.snapshot),
+                     chosenSnapshotText(choice),
                      choice.abandons_host ? fmt::format("give up its newer data on {}", move.from)
                                           : "set its present data aside");
 }
@@ -113,7 +172,7 @@ std::string restoreText(const ops::RestoreOutcome& outcome, bool dry_run, const 
   const ops::DeployOutcome& rollout = *outcome.services.front().outcome;
   const Move& move = outcome.choice.move;
   const std::string what =
-      fmt::format("on {} from {}", move.to, snapshotWithAge(outcome.choice.snapshot));
+      fmt::format("on {} from {}", move.to, chosenSnapshotText(outcome.choice));
   if (dry_run)
     return fmt::format("{}{} would be restored {}\n",
                        planText(rollout.planned, rollout.plan, painter), move.id, what);
@@ -131,14 +190,25 @@ std::string restoreText(const ops::RestoreOutcome& outcome, bool dry_run, const 
           : "NOT restored; its data is as it was");
 }
 
+Result<ops::RepositoryName> parseRepositoryName(const std::string& text) {
+  const size_t slash = text.find('/');
+  const std::string cluster = text.substr(0, slash);
+  const Result<InstanceId> instance = parseInstanceId(text.substr(slash + 1));
+  if (instance && parseServiceName(cluster)) return ops::RepositoryName{cluster, *instance};
+  return fail(Code::kUsage, "--from needs CLUSTER/SERVICE/INDEX, such as production/db/0");
+}
+
 struct RestoreOptions {
-  std::string instance, to;
+  std::string instance, to, from;
   ops::RestoreDataRequest request;
 };
 
 Result<int> runDataRestore(Context& context, RestoreOptions options) {
   ops::RestoreDataRequest& request = options.request;
   CCTL_TRY(request.id, asUsage(parseInstanceId(options.instance)));
+  if (!options.from.empty()) {
+    CCTL_TRY(request.from, parseRepositoryName(options.from));
+  }
   CCTL_TRY(request.lock_wait, context.lockWait());
   CCTL_TRY(ops::Operation * operation, context.operation());
   if (!options.to.empty()) {
@@ -175,23 +245,36 @@ Run defineDataBackup(CLI::App& app) {
   return [target, force](Context& context) { return runDataBackup(context, *target, *force); };
 }
 
+Run defineDataVerify(CLI::App& app) {
+  auto target = std::make_shared<std::string>();
+  auto repair = std::make_shared<bool>(false);
+  app.add_option("TARGET", *target)->required();
+  app.add_flag("--repair", *repair);
+  return [target, repair](Context& context) { return runDataVerify(context, *target, *repair); };
+}
+
 Run defineDataRestore(CLI::App& app) {
   auto options = std::make_shared<RestoreOptions>();
   const auto is_given = [](const std::string& value) { return value.empty() ? "is empty" : ""; };
   app.add_option("INSTANCE", options->instance)->required();
   app.add_option("--to", options->to)->type_name("HOST")->check(is_given);
   app.add_option("--snapshot", options->request.snapshot)->type_name("ID")->check(is_given);
+  app.add_option("--from", options->from)->type_name("SOURCE")->check(is_given);
+  app.add_flag("--with-version", options->request.with_version);
   app.add_flag("--skip-unreachable", options->request.skip_unreachable);
   return [options](Context& context) { return runDataRestore(context, *options); };
 }
 
 Json backupsJson(const std::vector<ops::InstanceBackups>& all) {
   Json list = Json::array();
-  for (const auto& [where, status, snapshots] : all) {
+  for (const auto& [where, status, snapshots, origin] : all) {
     Json& one = list.emplace_back(
         Json{{"instance", where.instance.text()},
              {"last", status ? backupSuccessJson(status->last) : Json()},
              {"failure", status && !status->failure.empty() ? Json(status->failure) : Json()},
+             {"origin", origin.empty() ? Json() : Json(origin)},
+             {"check", status ? backupProofJson(status->check) : Json()},
+             {"verify", status ? backupProofJson(status->verify) : Json()},
              {"snapshots", snapshots ? Json::array() : Json()}});
     for (const BackupSnapshot& snapshot : snapshots.value_or(BackupSnapshots()))
       one["snapshots"].push_back(backupSnapshotJson(snapshot));
@@ -201,21 +284,27 @@ Json backupsJson(const std::vector<ops::InstanceBackups>& all) {
 
 std::string backupsText(const std::vector<ops::InstanceBackups>& all, bool with_snapshots,
                         const Painter& painter) {
-  Table lasts({"INSTANCE", "LAST BACKUP", "AGE", "SIZE", "SNAPSHOTS", "FAILURE"}, {"FAILURE"});
-  Table each({"INSTANCE", "SNAPSHOT", "TIME", "AGE", "KIND", "VERSION", "EPOCH"});
-  for (const auto& [where, reported, snapshots] : all) {
+  Table lasts(
+      {"INSTANCE", "LAST BACKUP", "AGE", "SIZE", "SNAPSHOTS", "CHECKED", "VERIFIED", "FAILURE"},
+      {"FAILURE"});
+  Table each({"INSTANCE", "SNAPSHOT", "TIME", "AGE", "KIND", "VERSION", "EPOCH", "ORIGIN"});
+  for (const auto& [where, reported, snapshots, origin] : all) {
     const protocol::BackupStatus status = reported.value_or(protocol::BackupStatus());
     std::optional<WallTime> last;
     for (const BackupSnapshot& one : snapshots.value_or(BackupSnapshots())) {
-      last = one.time;
+      const bool is_foreign = !one.origin.empty() && one.origin != origin;
+      if (!is_foreign) last = one.time;
       if (with_snapshots)
         each.add({where.instance.text(), one.shortId(), formatTime(one.time), ageOfBackup(one.time),
-                  one.is_dump ? "dump" : "files", one.version, std::to_string(one.epoch)});
+                  one.is_dump ? "dump" : "files", one.version, std::to_string(one.epoch),
+                  originName(one.origin) + (is_foreign ? " (another cluster)" : "")});
     }
     if (!last && status.last) last = status.last->at;
     lasts.add({where.instance.text(), last ? formatTime(*last) : "-",
                last ? ageOfBackup(*last) : "-", status.last ? humanSize(status.last->bytes) : "-",
-               snapshots ? std::to_string(snapshots->size()) : "unknown", status.failure});
+               snapshots ? std::to_string(snapshots->size()) : "unknown",
+               backupProofText(status.check), backupProofText(status.verify),
+               firstBackupFailure(status)});
   }
   return (each.empty() ? "" : "\n" + each.text(painter)) +
          (lasts.empty() ? "" : "\n" + lasts.text(painter));

@@ -1,4 +1,4 @@
-// data backup, data restore, and their part of data list
+// data backup, data verify, data restore, and their part of data list
 #pragma once
 
 #include "cli/command.h"
@@ -7,6 +7,7 @@
 namespace cctl::cli {
 
 Run defineDataBackup(CLI::App& app);
+Run defineDataVerify(CLI::App& app);
 Run defineDataRestore(CLI::App& app);
 
 Json backupsJson(const std::vector<ops::InstanceBackups>& all);

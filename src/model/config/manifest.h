@@ -214,6 +214,9 @@ struct BackupSettings {
   Millis max_stop{20'000};  // less than a route waits
   // Part of the spec, so that a change takes effect only with a deploy.
   RepositorySettings repository{};
+  bool checks = true;
+  std::string check_cron{};   // empty: every seven days
+  std::string verify_cron{};  // empty: only on demand
 
   bool stopsInstance() const { return dump.empty() && !live; }
 };

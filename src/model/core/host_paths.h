@@ -140,6 +140,8 @@ inline std::string restoringMark(std::string_view root, std::string_view service
 inline std::string restoredMark(std::string_view root, std::string_view service, int index) {
   return join(instanceDir(root, service, index), "restored");
 }
+// In instanceDir(): a snapshot that is being verified, or that waits for its restore.
+inline constexpr std::string_view kScratchPrefix = "scratch-";
 // The release as a generation with `shared` paths sees it: hard links to the release's files, and
 // symbolic links into the data directory.
 inline std::string linkedReleaseDir(std::string_view root, std::string_view service, int index,

@@ -15,6 +15,11 @@ struct Repository {
   bool operator==(const Repository&) const = default;
 };
 
+// An origin identifies a registry. Version 0.5.0 has recorded none.
+inline std::string originName(const std::string& origin) {
+  return origin.empty() ? "none" : origin;
+}
+
 struct BackupSnapshot {
   std::string id{};
   WallTime time{};
@@ -26,6 +31,11 @@ struct BackupSnapshot {
   bool is_empty = false;  // the data had no file
   std::string version{};
   std::vector<std::string> volumes{};  // of an image, unless it is a dump
+  std::string origin{};
+  std::string former_origin{};  // the originName() under which the same cluster has written before
+  std::map<std::string, std::string> secret_marks{};  // by the secret's name
+  uint64_t space = 0;                                 // that the data took on its disk; 0: unknown
+  std::string seal{};  // the ID of a snapshot that stands in for the tag `complete`
   bool operator==(const BackupSnapshot&) const = default;
 
   std::string shortId() const { return id.substr(0, 8); }

@@ -74,6 +74,20 @@ void readBackupMethod(MapReader& map, BackupSettings& backup) {
   }
 }
 
+bool neverComes(const std::string& text) {
+  const auto cron = parseCron(text);
+  return cron && !nextCronRun(*cron, WallTime(), [](auto) { return std::chrono::seconds(0); });
+}
+
+// Empty for `never`.
+Result<std::string> parseProofTimes(std::string_view text) {
+  if (text == "never") return "";
+  if (const auto cron = parseCron(text); !cron)
+    return fail(cron.error().context("neither `never` nor a schedule"));
+  if (neverComes(std::string(text))) return fail(Code::kBadInput, "that day never comes");
+  return std::string(text);
+}
+
 }  // namespace
 
 RepositorySettings readRepository(const Node& node, Problems& problems) {
@@ -121,11 +135,17 @@ void readBackup(MapReader& map, Manifest& manifest) {
     backup.schedule = readSchedule(*schedule, "backup.schedule", problems);
   if (const Node* keep = keys.find("keep"))
     backup.keep_days = readParsed(*keep, "backup.keep", parseKeptDays, problems).value_or(0);
+  if (const Node* check = keys.find("check")) {
+    backup.check_cron = readParsed(*check, "backup.check", parseProofTimes, problems).value_or("");
+    backup.checks = !backup.check_cron.empty();
+  }
+  if (const Node* verify = keys.find("verify"))
+    backup.verify_cron =
+        readParsed(*verify, "backup.verify", parseProofTimes, problems).value_or("");
   readBackupMethod(keys, backup);
   readDumpedVolume(keys.find("volume"), node->where(), manifest, problems);
   keys.finish();
-  if (const auto cron = parseCron(backup.schedule.cron);
-      cron && !nextCronRun(*cron, WallTime(), [](auto) { return std::chrono::seconds(0); }))
+  if (neverComes(backup.schedule.cron))
     problems.add(node->where(), "backup.schedule: that day never comes", "see crontab(5)");
 }
 

@@ -89,7 +89,9 @@ struct CopyDataStep {
 };
 struct RestoreSource {
   BackupSnapshot snapshot;
-  int epoch = 0;  // of the restored data
+  int epoch = 0;  // of the restored data; 0: it is not to be backed up
+  InstanceId instance{};
+  std::optional<Repository> repository{};  // nullopt: the instance's own
 };
 // Replace the data of stopped instances on their new hosts with a snapshot. Undo: RevertDataStep
 struct RestoreDataStep {

@@ -390,6 +390,22 @@ R"json({
         "boolean"
        ]
       },
+      "check": {
+       "description": "When the shim runs `restic check`, which also reads the next twelfth of the data: times as for `backup.schedule`, in its time zone, or `never`. Default: every seven days.",
+       "type": [
+        "string",
+        "number",
+        "boolean"
+       ]
+      },
+      "verify": {
+       "description": "When the shim proves the newest snapshot by a restore, as `data verify` does: times as for `backup.schedule`, in its time zone, or `never`. Default: `never`.",
+       "type": [
+        "string",
+        "number",
+        "boolean"
+       ]
+      },
       "dump": {
        "description": "A command that runs inside the instance, and writes its data to standard output. Without it, the files are saved.",
        "type": "array",

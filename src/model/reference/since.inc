@@ -21,6 +21,8 @@
 {"service", "volumes", "0.4.0"},
 {"service", "mounts", "0.4.0"},
 {"service", "backup", "0.5.0"},
+{"service", "backup.check", "0.6.0"},
+{"service", "backup.verify", "0.6.0"},
 {"service", "ports.NAME.inside", "0.4.0"},
 {"service", "ports.NAME.optional", "0.4.0"},
 {"service", "ports.NAME.public", "0.4.0"},

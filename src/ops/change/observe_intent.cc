@@ -113,9 +113,14 @@ Result<Desired> readFollowed(Operation& operation, const WantedService& wanted) 
 // A restore copies the data only for the sake of volumes that its snapshot lacks.
 Result<void> addRestore(Operation& operation, const WantedService& wanted, const Desired& desired,
                         Intent& intent) {
+  if (!wanted.isMove() && (intent.instances.size() != 1 || !intent.handovers.empty()))
+    return fail(Code::kStalePlan,
+                "{} was not restored: its placement has changed; run 'clusterctl apply' first",
+                wanted.service);
   const auto& [id, host] = intent.instances.front();
   if (!desired.placement.contains(id.index))
     return fail(Code::kStalePlan, "{} was not restored: it was removed meanwhile", id);
+  intent.released.insert(id.index);
   Handover& handover = intent.handovers.try_emplace(id, Handover{host}).first->second;
   handover.restore = wanted.restore;
   handover.copies_data &= !volumesKeptBy(wanted.restore->snapshot, wanted.manifest()).empty();

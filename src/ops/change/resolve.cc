@@ -140,7 +140,10 @@ WantedService wantedFromInventory(const Operation& operation, const ServiceName&
           .inventory = own.pinned.contains(application)
                            ? std::make_shared<const Inventory>(withPins(own, application))
                            : std::shared_ptr<const Inventory>(std::shared_ptr<void>(), &own),
-          .stateful = manifest != nullptr && manifest->stateful};
+          .stateful = manifest != nullptr && manifest->stateful,
+          .restore = options.with_data && options.with_data->instance.service == service
+                         ? options.with_data
+                         : std::nullopt};
 }
 
 Result<Wanted> resolve(Operation& operation, const DeployRequest& request) {

@@ -16,6 +16,7 @@ struct RolloutOptions : ChangeOptions {
   bool canary_only = false;   // leaves the rollout open after the canary
   bool repeat_hooks = false;  // also if they have succeeded for this version
   std::optional<GitCommit> source_commit{};  // in a master: as its client says
+  std::optional<RestoreSource> with_data{};  // a rollback also restores this snapshot
 };
 
 enum class Goal {
@@ -49,7 +50,7 @@ struct WantedService {
 
   // The placement. With `moves`, only those instances change, and only their host.
   std::map<int, HostName> moves{};
-  std::optional<RestoreSource> restore{};  // the data of the one instance of `moves`
+  std::optional<RestoreSource> restore{};  // the data of its only instance, or of that of `moves`
   std::optional<HostLoad> load{};          // for new instances; nullopt: as the registry says
   bool has_canary = true;                  // with `canary_only`; false: no instance changes
   bool requires_dependencies = false;      // otherwise one that is not deployed only causes advice

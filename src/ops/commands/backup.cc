@@ -3,6 +3,8 @@
 #include "model/config/rollback_spec.h"
 #include "ops/change/finish.h"
 #include "ops/commands/restore_checks.h"
+#include "ops/commands/restore_source.h"
+#include "ops/commands/rollback.h"
 #include "ops/core/contacts.h"
 #include "ops/core/render_context.h"
 #include "ops/engine/backups.h"
@@ -90,38 +92,129 @@ Sent sentByRestore(Operation& operation, const RunSetting& deployed, const Manif
 }
 
 void warnBeforeRestore(Operation& operation, const RunSetting& setting, const Desired& desired,
-                       const RestoreChoice& choice) {
+                       const RestoreDataRequest& request, const RestoreChoice& choice) {
   const InstanceId& id = choice.move.id;
   if (desired.held.contains(id.index))
     operation.events.warning(id.text(),
                              "was stopped by an operator; the restore starts and publishes it");
-  if (choice.snapshot.version == setting.version.str()) return;
-  std::string text = fmt::format("the snapshot was made by version {}, and {} is deployed",
-                                 choice.snapshot.version, setting.version);
-  if (setting.manifest->hooks.pre_deploy)
-    text += fmt::format("; afterwards, 'clusterctl deploy {} {} --run-hooks' migrates it",
+  if (choice.snapshot.version == setting.version.str() || choice.rolls_back) return;
+  std::string text = fmt::format(
+      "the snapshot was made by version {0}, and {1} is deployed; if {1} has damaged the data, "
+      "'clusterctl data restore {2} --snapshot {3} --with-version{4}' returns to {0} with it",
+      choice.snapshot.version, setting.version, id, choice.snapshot.shortId(),
+      request.from ? fmt::format(" --from {}/{}", request.from->cluster, request.from->instance)
+                   : "");
+  if (setting.manifest->hooks.pre_deploy && request.snapshot.empty())
+    text += fmt::format("; otherwise, 'clusterctl deploy {} {} --run-hooks' migrates it afterwards",
                         operation.inventory().applicationOf(id.service), setting.version);
   operation.events.warning(id.text(), text);
+}
+
+Result<void> checkVersionCanReturn(const Desired& desired, const RestoreChoice& choice) {
+  const Move& move = choice.move;
+  if (move.from != move.to)
+    return fail(Code::kRefused,
+                "--with-version cannot move {} to {}; first restore it there without that option, "
+                "and then again with it",
+                move.id, move.to);
+  if (desired.placement.size() > 1)
+    return fail(Code::kRefused,
+                "--with-version needs a service with one instance; run 'clusterctl stop {0}' and "
+                "'clusterctl rollback {0} {1}', and then restore each instance",
+                move.id.service, choice.snapshot.version);
+  CCTL_TRY(const Version version, parseVersion(choice.snapshot.version));
+  CCTL_CHECK(chooseGood(move.id.service, desired, version));
+  return {};
+}
+
+// One rollout changes both, so neither version sees the data of the other.
+Result<void> restoreWithVersion(Operation& operation, const RestoreDataRequest& request,
+                                const RestoreSource& source, RestoreOutcome& outcome) {
+  DeployRequest back{{request}, operation.inventory().applicationOf(request.id.service)};
+  back.with_data = source;
+  CCTL_TRY(const RollbackOutcome done, rollback(operation, back, Version(source.snapshot.version)));
+  const DeployOutcome& all =
+      outcome.services.front().outcome.emplace(combineOutcomes(done.processes));
+  outcome.error = all.error;
+  outcome.propagation = all.propagation;
+  outcome.took = all.took;
+  return {};
+}
+
+Result<void> restoreAsMove(Operation& operation, const RestoreDataRequest& request,
+                           const RestoreSource& source, const Sent& sent, RestoreOutcome& outcome) {
+  MoveSettings settings{request, kRestoreAction};
+  settings.only_there = true;
+  settings.restore = source;
+  CCTL_CHECK(carryOutMoves(operation, settings, outcome));
+  if (outcome.error && !outcome.services.front().outcome) return fail(*outcome.error);
+  const bool is_placed_as_edited = outcome.choice.move.to != outcome.choice.move.from;
+  if (!request.dry_run)
+    outcome.propagation = finish(
+        operation,
+        {outcome.propagation, std::nullopt, outcome.error || !is_placed_as_edited ? Sent() : sent});
+  return {};
+}
+
+struct BackupTargets {
+  Placement instances;
+  bool stops = false;
+};
+
+Result<BackupTargets> findBackupTargets(Operation& operation, const Target& target) {
+  CCTL_CHECK(operation.inventory().service(target.service.str()));
+  CCTL_TRY(const Desired desired, readDesired(operation.registers, target.service));
+  CCTL_TRY(const RunSetting setting, settingWithBackup(operation, target, desired));
+  BackupTargets found{{}, setting.manifest->backup->stopsInstance()};
+  for (const Placed& where : placementOf(target.service, desired)) {
+    if (!target.covers(where.instance)) continue;
+    CCTL_CHECK(operation.inventory().host(where.host.str()));
+    operation.fleet.begin({where.host}, Need::kShim);
+    found.instances.push_back(where);
+  }
+  return found;
+}
+
+// The backup saves lost data again, which can make earlier snapshots whole before any is removed.
+Result<protocol::ProofReply> verifyInstance(Operation& operation, const Placed& where,
+                                            bool repair) {
+  const protocol::InstanceRef ref = operation.ref(where.instance);
+  const protocol::Caller caller = operation.caller(0);
+  if (repair) {
+    CCTL_CHECK(
+        proveOnHost(operation, where, {.instance = ref, .caller = caller, .reindexes = true}));
+    CCTL_TRY(const auto saved,
+             backUpOnHost(operation, where, {.instance = ref, .caller = caller, .rereads = true}));
+    if (saved.stays_down) return fail(Code::kFailed, "it {}", downAfterBackup(where.instance));
+  }
+  return proveOnHost(operation, where, {.instance = ref, .caller = caller, .discards = repair});
 }
 
 }  // namespace
 
 Result<std::vector<BackedUp>> backUp(Operation& operation, const BackUpRequest& request) {
-  const ServiceName& service = request.target.service;
-  CCTL_CHECK(operation.inventory().service(service.str()));
-  CCTL_TRY(const Desired desired, readDesired(operation.registers, service));
-  CCTL_TRY(const RunSetting setting, settingWithBackup(operation, request.target, desired));
+  CCTL_TRY(const BackupTargets targets, findBackupTargets(operation, request.target));
   std::vector<BackedUp> all;
-  for (const Placed& where : placementOf(service, desired)) {
-    if (!request.target.covers(where.instance)) continue;
-    CCTL_CHECK(operation.inventory().host(where.host.str()));
-    operation.fleet.begin({where.host}, Need::kShim);
-    BackedUp& one = all.emplace_back(BackedUp{where, setting.manifest->backup->stopsInstance()});
+  for (const Placed& where : targets.instances) {
+    BackedUp& one = all.emplace_back(BackedUp{where, targets.stops});
     if (request.dry_run) continue;
     one.reply = backUpOnHost(operation, where,
                              {operation.ref(where.instance), operation.caller(0), request.force});
     if (!one.reply && operation.isCancelled())
       return fail(Code::kCancelled, "interrupted; the backup of {} goes on", where.instance);
+  }
+  return all;
+}
+
+Result<std::vector<VerifiedData>> verifyData(Operation& operation,
+                                             const VerifyDataRequest& request) {
+  CCTL_TRY(const BackupTargets targets, findBackupTargets(operation, request.target));
+  std::vector<VerifiedData> all;
+  for (const Placed& where : targets.instances) {
+    VerifiedData& one = all.emplace_back(VerifiedData{where});
+    if (!request.dry_run) one.reply = verifyInstance(operation, where, request.repair);
+    if (!one.reply && operation.isCancelled())
+      return fail(Code::kCancelled, "interrupted; {} completes the present step", where.host);
   }
   return all;
 }
@@ -140,28 +233,29 @@ Result<RestoreOutcome> restoreData(Operation& operation, const RestoreDataReques
   operation.fleet.begin({target.host}, Need::kPlaced);
   CCTL_TRY(setting, withDeployedContext(operation, setting, {target}));
   const Sent sent = sentByRestore(operation, setting, *manifest);
-  auto list = listSnapshots(operation, setting, target, request.snapshot);
-  if (!list && list.error().code == Code::kFailed)
-    list.error().message += "\n" + howToDeployEdits(id.service);
-  CCTL_CHECK(list);
-  MoveSettings settings{request, kRestoreAction};
-  settings.only_there = true;
-  CCTL_TRY(settings.restore, chooseSnapshot(id, *setting.manifest, *list, request.snapshot));
-  choice.snapshot = settings.restore->snapshot;
-  warnBeforeRestore(operation, setting, desired, choice);
-  if (choice.abandons_host && request.snapshot.empty())
+  Result<FoundSource> found = findRestoreSource(operation, setting, target, request);
+  if (!found && found.error().code == Code::kFailed)
+    found.error().message += "\n" + howToDeployEdits(id.service);
+  CCTL_CHECK(found);
+  choice.snapshot = found->source.snapshot;
+  choice.rolls_back = request.with_version && (choice.snapshot.version != setting.version.str() ||
+                                               !desired.rolling_to.empty());
+  if (choice.rolls_back) CCTL_CHECK(checkVersionCanReturn(desired, choice));
+  warnBeforeRestore(operation, setting, desired, request, choice);
+  if (choice.abandons_host && request.snapshot.empty() && !request.from)
     CCTL_CHECK(checkNoNewerCopy(operation, id, choice.snapshot));
+  CCTL_CHECK(prepareRestoreOnHost(operation, target, found->preparation));
   if (request.confirm && !request.dry_run) CCTL_CHECK(request.confirm(choice));
+  const bool fetches = found->preparation.fetches = !request.dry_run && !choice.snapshot.is_dump;
+  if (fetches) CCTL_CHECK(prepareRestoreOnHost(operation, target, found->preparation));
   outcome.services.emplace_back(id.service, desired, std::vector{choice.move});
-  CCTL_CHECK(carryOutMoves(operation, settings, outcome));
-  if (outcome.error && !outcome.services.front().outcome) return fail(*outcome.error);
-  const bool is_placed_as_edited = choice.move.to != choice.move.from;
-  if (!request.dry_run)
-    outcome.propagation = finish(
-        operation,
-        {outcome.propagation, std::nullopt, outcome.error || !is_placed_as_edited ? Sent() : sent});
-  if (!outcome.error)
-    warnOfUndoneMigrations(operation, id.service, choice.snapshot.time, request.skip_unreachable);
+  const Result<void> done = choice.rolls_back
+                                ? restoreWithVersion(operation, request, found->source, outcome)
+                                : restoreAsMove(operation, request, found->source, sent, outcome);
+  if (fetches && (!done || outcome.error))  // otherwise the files expire
+    std::ignore = prepareRestoreOnHost(operation, target, {operation.ref(id)});
+  CCTL_CHECK(done);
+  if (!outcome.error) warnOfUndoneMigrations(operation, request, choice.snapshot.time);
   return outcome;
 }
 

@@ -1,4 +1,4 @@
-// `data backup` and `data restore`.
+// `data backup`, `data verify` and `data restore`.
 #pragma once
 
 #include "ops/commands/moves.h"
@@ -20,15 +20,35 @@ struct BackedUp {
 [[nodiscard]] Result<std::vector<BackedUp>> backUp(Operation& operation,
                                                    const BackUpRequest& request);
 
+struct VerifyDataRequest {
+  Target target{};
+  bool repair = false;
+  bool dry_run = false;
+};
+struct VerifiedData {
+  Placed where;
+  Result<protocol::ProofReply> reply{};
+};
+// One instance after the other, and without a lock.
+[[nodiscard]] Result<std::vector<VerifiedData>> verifyData(Operation& operation,
+                                                           const VerifyDataRequest& request);
+
+struct RepositoryName {
+  std::string cluster;
+  InstanceId instance;
+};
 struct RestoreChoice {
   Move move{};
   BackupSnapshot snapshot{};
   bool abandons_host = false;  // `move.from` is unreachable
+  bool rolls_back = false;     // to the version of the snapshot
 };
 struct RestoreDataRequest : ChangeOptions {
   InstanceId id{};
   std::optional<HostName> to{};  // nullopt: its own host, unless that is unreachable
   std::string snapshot{};        // empty: the newest
+  std::optional<RepositoryName> from{};
+  bool with_version = false;
   // Asked before the lock. An error ends the command.
   std::function<Result<void>(const RestoreChoice&)> confirm{};
 };

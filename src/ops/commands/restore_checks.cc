@@ -8,19 +8,48 @@
 namespace cctl::ops {
 namespace {
 
+struct LaterDeploys {
+  std::string before{};  // the version that ran until the first; may be empty
+  std::set<std::string> versions{};
+};
+
 // Nullopt if the history cannot tell.
-std::optional<std::set<std::string>> versionsDeployedSince(Operation& operation,
-                                                           const ServiceName& service,
-                                                           WallTime time) {
+std::optional<LaterDeploys> deploysSince(Operation& operation, const ServiceName& service,
+                                         WallTime time) {
   constexpr uint64_t kEntriesToSearch = 20;
   const Result<History> history = readHistory(operation.registers, service, kEntriesToSearch);
   if (!history ||
       (history->entries.size() == kEntriesToSearch && history->entries.front().ended > time))
     return std::nullopt;
-  std::set<std::string> versions;
-  for (const HistoryEntry& one : history->entries)
-    if (one.ended > time && one.change.isDeploy()) versions.insert(one.change.to);
-  return versions;
+  LaterDeploys later;
+  for (const HistoryEntry& one : history->entries) {
+    if (one.ended <= time || !one.change.isDeploy()) continue;
+    if (later.versions.empty()) later.before = one.change.from;
+    later.versions.insert(one.change.to);
+  }
+  return later;
+}
+
+// Whoever picks a snapshot from before a deploy wants to get away from that deploy's migration.
+std::string adviceOnMigrations(const ServiceName& application, const Desired& desired,
+                               LaterDeploys later, const RestoreDataRequest& request) {
+  const std::string& running = desired.waitsAfterCanary() ? desired.rolling_to : desired.version;
+  const char* option = request.skip_unreachable ? " --skip-unreachable" : "";
+  const bool can_return = !later.before.empty() && later.before != running;
+  std::string text = "was deployed after the snapshot, which may lack its migrations";
+  if (can_return)
+    text += fmt::format("; if one has damaged the data, run 'clusterctl rollback {} {}{}'",
+                        application, later.before, option);
+  if (!can_return || request.snapshot.empty()) {
+    later.versions.erase(running);
+    if (later.before != running || later.versions.empty())
+      text += fmt::format("; if they are sound, 'clusterctl {}{}' runs them again",
+                          repeatHooksCommand(application, desired), option);
+  }
+  if (!later.versions.empty())
+    text += fmt::format("; a later deploy of {} skips them unless it has --run-hooks",
+                        fmt::join(later.versions, " or "));
+  return text;
 }
 
 }  // namespace
@@ -45,8 +74,9 @@ Result<void> checkNoNewerCopy(Operation& operation, const InstanceId& id,
   return {};
 }
 
-void warnOfUndoneMigrations(Operation& operation, const ServiceName& restored, WallTime saved_at,
-                            bool skip_unreachable) {
+void warnOfUndoneMigrations(Operation& operation, const RestoreDataRequest& request,
+                            WallTime saved_at) {
+  const ServiceName& restored = request.id.service;
   const Inventory& inventory = operation.inventory();
   for (const ServiceName& client : startOrder(inventory.services)) {
     const Manifest& manifest = inventory.services.at(client);
@@ -54,20 +84,12 @@ void warnOfUndoneMigrations(Operation& operation, const ServiceName& restored, W
         std::ranges::count(allDependencies(inventory.services, client), restored) > 0 ||
         std::ranges::count(manifest.links, restored, &ServiceLink::target) > 0;
     if (!uses_it || !manifest.hooks.pre_deploy) continue;
-    const auto versions = versionsDeployedSince(operation, client, saved_at);
+    const auto later = deploysSince(operation, client, saved_at);
     const Result<Desired> desired = readDesired(operation.registers, client);
-    if ((versions && versions->empty()) || !desired || desired->version.empty()) continue;
-    std::string text = fmt::format(
-        "was deployed after the snapshot, which may lack its migrations; 'clusterctl {}{}' runs "
-        "them again",
-        repeatHooksCommand(inventory.applicationOf(client), *desired),
-        skip_unreachable ? " --skip-unreachable" : "");
-    std::set<std::string> others = versions.value_or(std::set<std::string>());
-    others.erase(desired->waitsAfterCanary() ? desired->rolling_to : desired->version);
-    if (!others.empty())
-      text +=
-          fmt::format("; a later deploy of {} also needs --run-hooks", fmt::join(others, " or "));
-    operation.events.warning(client.str(), text);
+    if ((later && later->versions.empty()) || !desired || desired->version.empty()) continue;
+    operation.events.warning(client.str(),
+                             adviceOnMigrations(inventory.applicationOf(client), *desired,
+                                                later.value_or(LaterDeploys()), request));
   }
 }
 

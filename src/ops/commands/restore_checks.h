@@ -2,7 +2,7 @@
 #pragma once
 
 #include "model/core/repository.h"
-#include "ops/core/operation.h"
+#include "ops/commands/backup.h"
 
 namespace cctl::ops {
 
@@ -11,7 +11,7 @@ namespace cctl::ops {
                                             const BackupSnapshot& snapshot);
 
 // A migration is usually the hook of a database's client, and runs only once for each version.
-void warnOfUndoneMigrations(Operation& operation, const ServiceName& restored, WallTime saved_at,
-                            bool skip_unreachable);
+void warnOfUndoneMigrations(Operation& operation, const RestoreDataRequest& request,
+                            WallTime saved_at);
 
 }  // namespace cctl::ops

@@ -121,7 +121,10 @@ Result<protocol::BackupSpec> encodeBackup(const GenerationRequestInput& input,
                               .load = rendered.load,
                               .volume = backup.volume,
                               .max_stop = backup.stopsInstance() ? backup.max_stop : Millis(0),
-                              .digest = sha256Hex(dumpJson(settings))};
+                              .digest = sha256Hex(dumpJson(settings)),
+                              .skips_checks = !backup.checks,
+                              .check_cron = backup.check_cron,
+                              .verify_cron = backup.verify_cron};
 }
 
 std::map<std::string, uint16_t> portNumbers(const std::map<std::string, int>& ports) {
@@ -283,7 +286,10 @@ std::vector<std::string> featuresOf(const Inventory& inventory, const Manifest& 
   protocol::GenerationSpec spec;
   encodeManifest(inventory, manifest, spec);
   encodeCommands(manifest, {}, spec);
-  if (manifest.backup) spec.backup.emplace();
+  if (const auto& backup = manifest.backup)
+    spec.backup = protocol::BackupSpec{.skips_checks = !backup->checks,
+                                       .check_cron = backup->check_cron,
+                                       .verify_cron = backup->verify_cron};
   if (manifest.workdir) spec.workdir = manifest.workdir->text;
   spec.private_files = !neededSecrets(inventory, manifest).empty();
   for (const ServiceLink& link : manifest.links)

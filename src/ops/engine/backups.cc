@@ -3,6 +3,7 @@
 #include "base/text.h"
 #include "model/render/repository.h"
 #include "ops/core/probe.h"
+#include "ops/engine/backup_origin.h"
 #include "ops/engine/data_copy.h"
 #include "ops/plan/ownership.h"
 #include "protocol/features.h"
@@ -35,8 +36,12 @@ Result<Reply> callWithProgress(Operation& operation, const Placed& where, const 
     reported_at = now;
     return {};
   };
-  return host->shim->call<Reply>(request, Deadline::in(kCopySilence), operation.cancel, on_item,
-                                 kCopySilence);
+  CCTL_TRY(Reply reply, host->shim->call<Reply>(request, Deadline::in(kCopySilence),
+                                                operation.cancel, on_item, kCopySilence));
+  if constexpr (requires { reply.notes; })
+    for (const std::string& note : reply.notes)
+      operation.events.warning(where.instance.text(), note);
+  return reply;
 }
 
 // Stray files, as of a command or a failed start, are not its data.
@@ -65,16 +70,26 @@ Result<protocol::SnapshotList> listSnapshots(Operation& operation, const RunSett
   CCTL_TRY(Repository repository,
            renderRepository(setting.manifest->backup->repository, setting.inventory->cluster,
                             where.instance, setting.context->secrets));
-  auto list = callWithProgress<protocol::SnapshotList>(
-      operation, where, protocol::SnapshotsRequest{std::move(repository), id});
+  return listSnapshots(operation, where, {std::move(repository), id});
+}
+
+Result<protocol::SnapshotList> listSnapshots(Operation& operation, const Placed& where,
+                                             const protocol::SnapshotsRequest& request) {
+  auto list = callWithProgress<protocol::SnapshotList>(operation, where, request);
   if (list) return list;
   return fail(list.error().context(fmt::format("cannot read the backups of {}", where.instance)));
 }
 
 Result<protocol::BackupReply> backUpOnHost(Operation& operation, const Placed& where,
-                                           const protocol::BackupRequest& request) {
+                                           protocol::BackupRequest request) {
+  CCTL_TRY(request.origin, claimBackupOrigin(operation));
   CCTL_TRY(auto reply, callWithProgress<protocol::BackupReply>(operation, where, request));
   if (reply.created) operation.events.step(where.instance.text(), "its repository was created");
+  if (!reply.unsaved.empty())
+    operation.events.step(
+        where.instance.text(),
+        fmt::format("only the dump is saved, and a restore replaces these files with it: {}",
+                    fmt::join(reply.unsaved, ", ")));
   if (!reply.warning.empty()) operation.events.warning(where.instance.text(), reply.warning);
   if (reply.on_same_disk)
     operation.events.warning(where.instance.text(),
@@ -84,8 +99,26 @@ Result<protocol::BackupReply> backUpOnHost(Operation& operation, const Placed& w
 }
 
 Result<protocol::RestoreReply> restoreOnHost(Operation& operation, const Placed& where,
-                                             const protocol::RestoreRequest& request) {
+                                             protocol::RestoreRequest request) {
+  CCTL_TRY(request.origin, claimBackupOrigin(operation));
   return callWithProgress<protocol::RestoreReply>(operation, where, request);
+}
+
+Result<protocol::ProofReply> proveOnHost(Operation& operation, const Placed& where,
+                                         const protocol::ProofRequest& request) {
+  CCTL_TRY(const HostConnection* host, operation.fleet.await(where.host));
+  CCTL_CHECK(checkFeatures(*host, {protocol::kVerifyFeature}));
+  return callWithProgress<protocol::ProofReply>(operation, where, request);
+}
+
+Result<void> prepareRestoreOnHost(Operation& operation, const Placed& where,
+                                  const protocol::PrepareRestoreRequest& request) {
+  CCTL_TRY(const HostConnection* host, operation.fleet.await(where.host));
+  if (!protocol::hasFeature(host->hello, protocol::kVerifyFeature)) return {};
+  const auto reply = callWithProgress<protocol::PrepareRestoreReply>(operation, where, request);
+  if (reply) return {};
+  return fail(
+      reply.error().context(fmt::format("{} was not restored, and is as it was", where.instance)));
 }
 
 std::string downAfterBackup(const InstanceId& id) {

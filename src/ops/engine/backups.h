@@ -13,12 +13,20 @@ namespace cctl::ops {
                                                            const Placed& where,
                                                            const std::string& id = {});
 
-// These two report their progress.
+[[nodiscard]] Result<protocol::SnapshotList> listSnapshots(
+    Operation& operation, const Placed& where, const protocol::SnapshotsRequest& request);
+
+// These report their progress and their warnings, and add the cluster's origin to the request.
+[[nodiscard]] Result<protocol::ProofReply> proveOnHost(Operation& operation, const Placed& where,
+                                                       const protocol::ProofRequest& request);
+// Does nothing with a shim of version 0.5.0.
+[[nodiscard]] Result<void> prepareRestoreOnHost(Operation& operation, const Placed& where,
+                                                const protocol::PrepareRestoreRequest& request);
 [[nodiscard]] Result<protocol::BackupReply> backUpOnHost(Operation& operation, const Placed& where,
-                                                         const protocol::BackupRequest& request);
+                                                         protocol::BackupRequest request);
 [[nodiscard]] Result<protocol::RestoreReply> restoreOnHost(Operation& operation,
                                                            const Placed& where,
-                                                           const protocol::RestoreRequest& request);
+                                                           protocol::RestoreRequest request);
 
 std::string downAfterBackup(const InstanceId& id);  // for BackupReply::stays_down
 

@@ -27,8 +27,12 @@ Result<void> restoreOne(const Execution& run, const Placed& where, const Restore
   CCTL_TRY(const int generation, prepareForRestore(run, where));
   CCTL_TRY(const protocol::RestoreReply reply,
            restoreOnHost(operation, where,
-                         {operation.ref(where.instance), generation, source.snapshot, source.epoch,
-                          run.effects.caller()}));
+                         {.instance = operation.ref(where.instance),
+                          .generation = generation,
+                          .snapshot = source.snapshot,
+                          .epoch = source.epoch,
+                          .caller = run.effects.caller(),
+                          .source = source.repository}));
   operation.events.step(
       name, fmt::format("snapshot {} is in place on {}", source.snapshot.shortId(), where.host));
   for (const std::string& path : reply.set_aside)

@@ -1,5 +1,6 @@
 #include "ops/plan/restore_plan.h"
 
+#include "base/split.h"
 #include "model/render/member_uses.h"
 #include "model/render/render.h"
 #include "ops/plan/storage_warnings.h"
@@ -23,23 +24,47 @@ std::string whySnapshotDoesNotFit(const BackupSnapshot& snapshot, const Manifest
              : "";
 }
 
+// By originName(), without those that a cluster has only used before its present one.
+std::map<std::string, BackupSnapshot> newestOfEachCluster(const BackupSnapshots& all) {
+  std::map<std::string, BackupSnapshot> newest;
+  for (const BackupSnapshot& one : all) newest[originName(one.origin)] = one;
+  for (const BackupSnapshot& one : all)
+    if (newest.contains(originName(one.origin)) && one.former_origin != originName(one.origin))
+      newest.erase(one.former_origin);
+  return newest;
+}
+
 }  // namespace
 
-Result<RestoreSource> chooseSnapshot(const InstanceId& instance, const Manifest& manifest,
-                                     const protocol::SnapshotList& list, const std::string& id) {
-  const BackupSnapshots& all = list.snapshots;
-  if (all.empty() && id.empty())
+Result<BackupSnapshot> chooseSnapshot(const std::string& name, const BackupSnapshots& list,
+                                      const std::string& origin, const std::string& id) {
+  if (list.empty() && id.empty())
     return fail(Code::kRefused,
-                "{} has no snapshot; check the cluster's name and `backups.repository`", instance);
-  if (!id.empty() && all.size() != 1)
-    return fail(Code::kUsage, "{} has {} snapshot {}; see 'clusterctl data list {}'", instance,
-                all.empty() ? "no complete" : "more than one", id, instance.service);
-  if (const std::string why = whySnapshotDoesNotFit(all.back(), manifest); !why.empty())
-    return fail(
-        Code::kRefused,
-        "{}: snapshot {} cannot be restored: {}; first deploy a manifest like the one of {}",
-        instance, all.back().shortId(), why, formatTime(all.back().time));
-  return RestoreSource{all.back(), list.epoch + 1};
+                "{} has no snapshot; check the cluster's name and `backups.repository`", name);
+  if (!id.empty() && list.size() != 1)
+    return fail(Code::kUsage, "{} has {} snapshot {}; see 'clusterctl data list {}'", name,
+                list.empty() ? "no complete" : "more than one", id, splitAt(name, "/").rbegin()[1]);
+  const std::map<std::string, BackupSnapshot> newest = newestOfEachCluster(list);
+  if (newest.contains(origin)) return newest.at(origin);
+  if (newest.size() == 1) return newest.begin()->second;
+  std::string candidates;
+  for (const auto& [from, one] : newest)
+    candidates +=
+        fmt::format("\n  --snapshot {}  of {}, version {}; origin {}, with snapshots since {}",
+                    one.shortId(), formatTime(one.time), one.version, from,
+                    formatTime(std::ranges::find(list, one.origin, &BackupSnapshot::origin)->time));
+  return fail(Code::kRefused,
+              "{} has snapshots of {} clusters, as after a drill; choose the newest of one:{}",
+              name, newest.size(), candidates);
+}
+
+Result<void> checkSnapshotFits(const InstanceId& instance, const Manifest& manifest,
+                               const BackupSnapshot& snapshot) {
+  const std::string why = whySnapshotDoesNotFit(snapshot, manifest);
+  if (why.empty()) return {};
+  return fail(Code::kRefused,
+              "{}: snapshot {} cannot be restored: {}; first deploy a manifest like the one of {}",
+              instance, snapshot.shortId(), why, formatTime(snapshot.time));
 }
 
 std::vector<std::string> volumesKeptBy(const BackupSnapshot& snapshot, const Manifest& manifest) {

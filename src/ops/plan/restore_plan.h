@@ -7,11 +7,15 @@
 
 namespace cctl::ops {
 
-// The newest snapshot, or the one whose ID begins with `id`. `list` is the answer for that `id`.
-[[nodiscard]] Result<RestoreSource> chooseSnapshot(const InstanceId& instance,
-                                                   const Manifest& manifest,
-                                                   const protocol::SnapshotList& list,
-                                                   const std::string& id);
+// The newest snapshot of the cluster with this `origin`, or the one whose ID begins with `id`.
+// `list` is the answer for that `id`. A cluster without snapshots takes another's, if there is only
+// one.
+[[nodiscard]] Result<BackupSnapshot> chooseSnapshot(const std::string& name,
+                                                    const BackupSnapshots& list,
+                                                    const std::string& origin,
+                                                    const std::string& id);
+[[nodiscard]] Result<void> checkSnapshotFits(const InstanceId& instance, const Manifest& manifest,
+                                             const BackupSnapshot& snapshot);
 
 // The volumes that a restore of this snapshot leaves as they are.
 std::vector<std::string> volumesKeptBy(const BackupSnapshot& snapshot, const Manifest& manifest);

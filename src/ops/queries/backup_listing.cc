@@ -2,6 +2,7 @@
 
 #include "ops/core/observe.h"
 #include "ops/core/render_context.h"
+#include "ops/engine/backup_origin.h"
 #include "ops/engine/backups.h"
 #include "ops/engine/deployed.h"
 #include "ops/plan/targets.h"
@@ -36,6 +37,7 @@ Result<std::vector<InstanceBackups>> listBackups(Operation& operation, const std
   std::vector<InstanceBackups> all;
   if (!operation.inventory().backups) return all;
   CCTL_TRY(const ServiceMap* deployed, servicesAsDeployed(operation));
+  CCTL_TRY(const std::string origin, findBackupOrigin(operation));
   for (const auto& [name, manifest] : *deployed) {
     if (!manifest.backup || (!service.empty() && name.str() != service)) continue;
     CCTL_TRY(const Snapshot seen, observeService(operation, name));
@@ -43,7 +45,7 @@ Result<std::vector<InstanceBackups>> listBackups(Operation& operation, const std
     for (const Placed& where : placementOf(name, seen.desired)) {
       const protocol::InstanceStatus* status = seen.current(where.host, where.instance.index);
       all.push_back({where, status != nullptr ? status->backup : std::nullopt,
-                     snapshotsOf(operation, seen.desired, where)});
+                     snapshotsOf(operation, seen.desired, where), origin});
     }
   }
   return all;

@@ -11,6 +11,7 @@ struct InstanceBackups {
   Placed where;
   std::optional<protocol::BackupStatus> status{};  // nullopt: its host has not reported it
   Result<BackupSnapshots> snapshots{};
+  std::string origin{};  // this cluster's; may be empty
 };
 
 // Of one service, or of all if `service` is empty. Another host reads the repository of an instance

@@ -117,6 +117,12 @@ void addServiceMetrics(const ServiceName& name, const ServiceSummary& service, E
               secondsOf(last.at.time_since_epoch()));
       out.add("backup_last_success_bytes", "The size of the data in the last successful backup.",
               instance, last.bytes);
+      out.add("backup_last_check_timestamp_seconds",
+              "When the repository last passed a check; 0 if never.", instance,
+              secondsOf(backup->check.at.value_or(WallTime()).time_since_epoch()));
+      out.add("backup_last_verify_timestamp_seconds",
+              "When a trial restore last succeeded; 0 if never.", instance,
+              secondsOf(backup->verify.at.value_or(WallTime()).time_since_epoch()));
     }
     if (!row.status->job || !row.status->job->last_run) continue;
     const protocol::JobRun& run = *row.status->job->last_run;

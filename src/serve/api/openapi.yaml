@@ -673,6 +673,9 @@ components:
             failure: {type: string}
             failing_since: {type: string}
             overdue_at: {type: string}
+            origin: {type: string}
+            check: {type: object, description: "The repository's checks: `at` of the last success, and `failure`."}
+            verify: {type: object, description: "The trial restores: `at` and `snapshot` of the last success, and `failure`."}
             running: {type: boolean}
             paused: {type: boolean}
         total_rss: {type: integer}

@@ -206,11 +206,25 @@ class ServiceProblems {
     return manifest != nullptr && manifest->backup;
   }
 
+  void addFailedProof(const InstanceRow& row, const protocol::BackupProof& proof) {
+    const std::string verify = "data verify " + InstanceId{name_, row.index}.text();
+    found_.push_back(
+        {"backup", false,
+         (proof.damaged ? "its repository is damaged: " : "its backup could not be verified: ") +
+             proof.failure,
+         std::string(row.host), name_.str(), row.index, proof.failing_since,
+         std::vector{proof.damaged ? commandStep("Repair it", verify + " --repair")
+                                   : commandStep("Try it again", verify)}});
+  }
+
   // An instance that does not run has its own problem, or was stopped on purpose.
   void addBackup(const InstanceRow& row) {
     if (row.condition != Condition::kReady || row.status == nullptr || !row.status->backup) return;
     const protocol::BackupStatus& backup = *row.status->backup;
     const bool has_failed = !backup.failure.empty();
+    for (const protocol::BackupProof* proof : {&backup.check, &backup.verify})
+      if (!proof->failure.empty() && (proof->damaged || !has_failed))
+        return addFailedProof(row, *proof);
     if (!has_failed && summary_.now < backup.overdue_at) return;
     const std::string last = backup.last ? "the last success was at " + formatTime(backup.last->at)
                                          : "none has succeeded";
@@ -331,8 +345,11 @@ class ServiceProblems {
       const bool lacks_host = std::ranges::any_of(summary_.snapshot->hosts, [](const auto& one) {
         return one.second->state != HostState::kUp;
       });
+      if (desired().good.size() > 1)
+        next.insert(next.begin(), serviceStep("Roll back, if its migration did the damage",
+                                              "rollback", application()));
       next.insert(next.begin(),
-                  commandStep("Run its migration again",
+                  commandStep("Run its migration again, if that is sound",
                               ops::repeatHooksCommand(application().service, desired()) +
                                   (lacks_host ? " --skip-unreachable" : "")));
     } else if (desired().good.size() > 1 || desired().waitsAfterCanary()) {

@@ -2,12 +2,20 @@
 
 #include <sys/stat.h>
 #include "model/core/host_paths.h"
+#include "model/core/utf8.h"
 #include "protocol/backup_fields.h"
+#include "shim/backup/coverage.h"
+#include "shim/backup/mapped_files.h"
+#include "shim/backup/proof_steps.h"
+#include "shim/backup/secret_marks.h"
+#include "shim/data/archive.h"
+#include "shim/data/entries.h"
 #include "shim/data/workers.h"
 #include "shim/decide/job_plan.h"
 #include "shim/host.h"
 #include "shim/launch/host_plans.h"
 #include "shim/runs/in_progress.h"
+#include "shim/storage/mount_table.h"
 #include "shim/storage/presence.h"
 #include "shim/storage/survey.h"
 
@@ -18,6 +26,8 @@ CCTL_DESCRIBE(BackupFindings) {
   v("saved", m.saved), v("bytes", m.bytes);
   v("filled_volumes", m.filled_volumes), v("empty_volumes", m.empty_volumes);
   v("on_same_disk", m.on_same_disk);
+  v("space", m.space), v("secret_marks", m.secret_marks), v("notes", m.notes),
+      v("unsaved", m.unsaved);
 }
 
 namespace {
@@ -26,8 +36,9 @@ using protocol::GenerationSpec;
 
 // They must fit into a worker's result. Older ones come into view as retention removes these.
 BackupSnapshots newestSnapshots(BackupSnapshots all) {
-  constexpr std::ptrdiff_t kMost = 10'000;
+  constexpr std::ptrdiff_t kMost = 8'000;
   all.erase(all.begin(), all.end() - std::min(kMost, std::ssize(all)));
+  for (BackupSnapshot& one : all) one.secret_marks.clear();
   return all;
 }
 
@@ -63,28 +74,64 @@ bool isRepositoryOnDataDisk(const std::string& root, const GenerationSpec& spec)
          repository.st_dev == data.st_dev;
 }
 
+Result<BackupFindings> describeData(const std::string& root, const GenerationSpec& spec,
+                                    const Restic& restic) {
+  constexpr size_t kMostNamed = 8;
+  const std::string dir = withoutLinks(savedDirOf(root, spec));
+  const auto data = inspectTree(dir, SIZE_MAX).value_or(protocol::DataInfo());
+  BackupFindings found{.space = data.space, .notes = notesOnLinks(spec, data)};
+  if (!spec.backup->dump.empty())
+    for (const std::string& name : entriesAt(dir, kMostNamed + 1))
+      found.unsaved.push_back(found.unsaved.size() < kMostNamed ? printable(name) : "...");
+  if (const TextsByName secrets = secretsOfFacts(spec.facts); !secrets.empty()) {
+    CCTL_TRY(const std::string key, restic.markKey());
+    found.secret_marks = markSecrets(key, secrets);
+  }
+  return found;
+}
+
+// A file that is unmapped before the stop must also be read again, so it is touched at each stage.
+Result<SavedSnapshot> saveDataFiles(const std::string& root, const GenerationSpec& spec,
+                                    const BackupStep& step, const Restic& restic) {
+  const std::string data = savedDirOf(root, spec);
+  touchMappedFiles(data, step.is_second_pass ? step.snapshot.time : WallTime::max());
+  Result<SavedSnapshot> saved = restic.saveFiles(paths::instanceDir(root, spec.service, spec.index),
+                                                 step.snapshot, step.rereads);
+  if (!step.is_second_pass && spec.backup->max_stop > Millis(0)) touchMappedFiles(data);
+  return saved;
+}
+
 Result<SavedSnapshot> saveData(const Host& host, const GenerationSpec& spec, const BackupStep& step,
                                const Restic& restic) {
-  if (!step.snapshot.is_dump)
-    return restic.saveFiles(paths::instanceDir(host.root, spec.service, spec.index), step.snapshot);
+  if (!step.snapshot.is_dump) return saveDataFiles(host.root, spec, step, restic);
   CCTL_TRY(const InsideCommand dump,
            planInsideCommand(host, spec, spec.backup->dump, step.main_pid));
   return restic.saveDump(dump, step.snapshot);
 }
 
 // A snapshot gets another ID with its new tag.
-Result<BackupFindings> markSnapshot(const BackupSnapshot& fresh, const Restic& restic) {
-  CCTL_CHECK(restic.markComplete(fresh.id));
+Result<BackupFindings> findCompleted(const BackupSnapshot& fresh, const Restic& restic) {
   CCTL_TRY(const BackupSnapshots all, restic.list());
   for (const BackupSnapshot& one : all)
-    if (one.is_complete && one.epoch == fresh.epoch && one.serial == fresh.serial &&
+    if (one.is_complete && one.origin == fresh.origin && one.epoch == fresh.epoch &&
+        one.serial == fresh.serial &&
         one.time >= std::chrono::floor<std::chrono::seconds>(fresh.time))
       return BackupFindings{.snapshots = newestSnapshots(all), .saved = one.id};
   return fail(Code::kFailed, "restic could not mark snapshot {} as complete", fresh.shortId());
 }
 
+// `tag` needs the repository for itself.
+Result<BackupFindings> markSnapshot(const BackupSnapshot& fresh, const Restic& restic) {
+  std::ignore = restic.markComplete(fresh.id);  // only the list shows whether it has worked
+  if (Result<BackupFindings> found = findCompleted(fresh, restic)) return found;
+  CCTL_CHECK(restic.seal(fresh));
+  return findCompleted(fresh, restic);
+}
+
 Result<void> forgetSnapshots(const BackupSnapshots& expired, const Restic& restic) {
-  CCTL_CHECK(restic.forget(expired));
+  Result<void> forgotten = restic.forget(expired);
+  if (!forgotten && forgotten.error().message.find("Remove(<snapshot/") == std::string::npos)
+    return forgotten;
   CCTL_TRY(const BackupSnapshots left, restic.list());
   if (std::ranges::count(left, expired.front().id, &BackupSnapshot::id) == 0) return {};
   return fail(Code::kFailed, "the storage refuses that; if it is append-only, set `keep: forever`");
@@ -99,6 +146,7 @@ Result<BackupFindings> performStep(const Host& host, const GenerationSpec& spec,
       Deadline::in(is_quick ? std::min(step.timeout, Restic::kAnswerTimeout) : step.timeout),
       counter);
   if (step.kind == Kind::kSurvey) return surveyForBackup(host.root, spec, restic);
+  if (step.kind == Kind::kDescribe) return describeData(host.root, spec, restic);
   if (step.kind == Kind::kMark) return markSnapshot(step.snapshot, restic);
   if (step.kind == Kind::kSave) {
     CCTL_TRY(const SavedSnapshot saved, saveData(host, spec, step, restic));
@@ -113,10 +161,12 @@ Result<BackupFindings> performStep(const Host& host, const GenerationSpec& spec,
 class WorkerTask final : public BackupTask {
  public:
   WorkerTask(Host& host, const GenerationSpec& spec, const BackupStep& step, const Done& done)
-      : worker_(
+      : scratch_(host, {spec.service, spec.index}),
+        worker_(
             host.loop,
             [&] {
-              return performStep(host, spec, step, counter_)
+              return (step.isProof() ? performProofStep(host, spec, step, scratch_, counter_)
+                                     : performStep(host, spec, step, counter_))
                   .map(protocol::encodeFields<BackupFindings>);
             },
             [done](const Result<std::string>& text) {
@@ -128,6 +178,7 @@ class WorkerTask final : public BackupTask {
 
  private:
   const ByteCounter counter_ = makeByteCounter();
+  const ScratchDir scratch_;
   Worker worker_;
 };
 
@@ -173,7 +224,8 @@ std::unique_ptr<BackupTools> makeBackupTools(Host& host) {
 Result<InsideCommand> planInsideCommand(const Host& host, const GenerationSpec& spec,
                                         const std::vector<std::string>& argv, int main_pid) {
   CCTL_TRY(Launch launch, planOnHost(host, spec, {Purpose::kDump, argv, main_pid}));
-  return InsideCommand{host.launcher(), std::move(launch), spec.secrets};
+  return InsideCommand{host.launcher(), std::move(launch), spec.secrets,
+                       savedDirOf(host.root, spec)};
 }
 
 }  // namespace cctl::shim

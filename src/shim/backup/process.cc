@@ -72,9 +72,19 @@ BlockingProcess::~BlockingProcess() {
   reapChild(process_.pid);
 }
 
+void BlockingProcess::applyGuard() {
+  if (!guard_ || !verdict_ || !next_guard_.passed()) return;
+  next_guard_ = Deadline::in(kProcessTick);
+  verdict_ = guard_();
+  if (verdict_) return;
+  signalProcess(process_.pidfd, process_.pid, SIGINT);
+  if (!awaitReady(process_.pidfd.get(), POLLIN, kInterruptGrace))
+    signalOwnGroup(process_.pid, SIGKILL);
+}
+
 bool BlockingProcess::endsWithin(Millis time) {
   if (exit_) return true;
-  awaitReady(process_.pidfd.get(), POLLIN, time);
+  if (!awaitReady(process_.pidfd.get(), POLLIN, time)) applyGuard();
   if (const off_t unneeded = keptErrorsStart(errors_); unneeded > 0)
     ::fallocate(errors_.get(), FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE, 0, unneeded);
   exit_ = peekExit(process_.pid);
@@ -82,7 +92,8 @@ bool BlockingProcess::endsWithin(Millis time) {
 }
 
 std::string BlockingProcess::keptErrors() const {
-  std::string text(kKeptErrorBytes, '\0');
+  const off_t size = std::clamp<off_t>(::lseek(errors_.get(), 0, SEEK_END), 0, kKeptErrorBytes);
+  std::string text(static_cast<size_t>(size), '\0');
   const ssize_t got = ::pread(errors_.get(), text.data(), text.size(), keptErrorsStart(errors_));
   text.resize(static_cast<size_t>(std::max<ssize_t>(got, 0)));
   return text;
@@ -92,10 +103,9 @@ std::string BlockingProcess::allErrors() const {
   return keptErrorsStart(errors_) == 0 ? keptErrors() : "";
 }
 
-// Without the stack trace with which restic 0.14 follows some errors.
 std::string BlockingProcess::lastWords() const {
   std::string text = redact(keptErrors(), secrets_);
-  text.resize(std::min(text.size(), text.find("\ngithub.com/")));
+  if (translate_ != nullptr) text = redact(translate_(text), secrets_);
   std::vector<std::string_view> lines;
   for (const std::string_view line : splitAt(text, "\r\n"))
     if (!line.empty()) lines.push_back(line.substr(0, kShownLineBytes));
@@ -104,6 +114,7 @@ std::string BlockingProcess::lastWords() const {
 }
 
 Result<void> BlockingProcess::outcome() const {
+  CCTL_CHECK(verdict_);
   if (!exit_) return fail(Code::kTimeout, "{} timed out{}", name_, lastWords());
   if (exit_->exit_status == 0) return {};
   return fail(Code::kFailed, "{}: {}{}", name_, describeExit(*exit_), lastWords());

@@ -21,6 +21,12 @@ class BlockingProcess {
   // Interrupts it, so that restic removes its lock, and then kills its group.
   ~BlockingProcess();
 
+  // Turns its standard error into the text of a message.
+  void translateErrors(std::string (*translate)(std::string_view)) { translate_ = translate; }
+  // `check` is called a few times a second during each wait. An error ends the process, and becomes
+  // its outcome.
+  void guard(std::function<Result<void>()> check) { guard_ = std::move(check); }
+
   bool endsWithin(Millis time);
   // An error unless it has exited with 0. kTimeout if it still runs.
   [[nodiscard]] Result<void> outcome() const;
@@ -32,17 +38,23 @@ class BlockingProcess {
   bool exitedWith(int status) const { return exit_ && exit_->exit_status == status; }
   // With its secrets. Empty if there was too much to keep.
   std::string allErrors() const;
+  std::string keptErrors() const;  // the last MiB, with its secrets
+  std::string lastWords() const;   // for the end of a message
+  int pid() const { return process_.pid; }
 
  private:
   BlockingProcess() = default;
-  std::string keptErrors() const;
-  std::string lastWords() const;
+  void applyGuard();
 
   std::string name_;
   std::vector<std::string> secrets_;
   Spawned process_;
   Fd errors_;
   std::optional<protocol::ExitReport> exit_;
+  std::string (*translate_)(std::string_view) = nullptr;
+  std::function<Result<void>()> guard_;
+  Deadline next_guard_ = Deadline::in(Millis(0));
+  Result<void> verdict_;  // of the guard
 };
 
 struct Relay {

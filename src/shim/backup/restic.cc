@@ -1,17 +1,34 @@
 #include "shim/backup/restic.h"
 
 #include <fcntl.h>
+#include <poll.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
 #include <unistd.h>
+#include "base/append.h"
+#include "base/digest.h"
 #include "base/file.h"
+#include "base/json.h"
 #include "model/core/host_paths.h"
+#include "shim/backup/disk_room.h"
 #include "shim/launch/host_plans.h"
 #include "shim/runs/run_input.h"
 #include "shim/storage/mount_table.h"
 
 namespace cctl::shim {
 namespace {
+
+constexpr Millis kResticLockPatience{300'000};  // for another's `check` or `prune`
+constexpr int kResticLockPollMillis = 5'000;
+constexpr int kCheckedParts = 12;
+
+// restic repeats a request for up to 15 minutes. That is worth it only after long work.
+Result<void> checkProgress(const BlockingProcess& restic, SteadyTime began) {
+  constexpr int kLeastAttempts = 4;
+  const auto minutes = (SystemClock().steady() - began) / std::chrono::minutes(1);
+  if (countFailedAttempts(restic.keptErrors()) < kLeastAttempts + minutes) return {};
+  return fail(Code::kFailed, "{} keeps failing{}", restic.name(), restic.lastWords());
+}
 
 // With one host name, a snapshot after a move still finds its parent.
 std::vector<std::string> backupWords(const BackupSnapshot& snapshot,
@@ -74,8 +91,14 @@ Result<std::unique_ptr<BlockingProcess>> Restic::start(const Words& arguments,
   if (launch.path.empty())
     return fail(Code::kFailed, "restic is not installed on this host; install the package restic");
   launch.cwd = cwd;
-  return BlockingProcess::start("restic " + arguments.front(), Launcher(), launch, streams,
-                                repository_.secrets);
+  CCTL_TRY(auto restic, BlockingProcess::start("restic " + arguments.front(), Launcher(), launch,
+                                               streams, repository_.secrets));
+  restic->translateErrors(readableResticErrors);
+  restic->guard([this, process = restic.get(), began = SystemClock().steady()]() -> Result<void> {
+    if (!guarded_dir_.empty()) CCTL_CHECK(checkNotFull(guarded_dir_));
+    return checkProgress(*process, began);
+  });
+  return restic;
 }
 
 Result<std::string> Restic::run(const Words& arguments, const char* counted) const {
@@ -87,19 +110,55 @@ Result<std::string> Restic::run(const Words& arguments, const char* counted) con
   return contentsOf(output);
 }
 
-Result<std::string> Restic::pastStaleLocks(
-    const std::function<Result<std::string>()>& attempt) const {
-  Result<std::string> first = attempt();
-  if (first || !saysRepositoryIsLocked(first.error().message)) return first;
-  CCTL_CHECK(run({"unlock"}));
-  return attempt();
+Result<std::string> Restic::pastStaleLocks(const std::function<Result<std::string>()>& attempt,
+                                           Millis patience) const {
+  const Deadline end = Deadline::in(patience);
+  for (bool is_first = true;; is_first = false) {
+    Result<std::string> result = attempt();
+    if (result || !saysRepositoryIsLocked(result.error().message)) return result;
+    if (!is_first) {
+      if (end.passed() || deadline_.time() < Deadline::in(Millis(2 * kResticLockPollMillis)).time())
+        return fail(Code::kConflict, "{}", result.error().message);
+      ::poll(nullptr, 0, kResticLockPollMillis);
+    }
+    CCTL_CHECK(run({"unlock"}));
+  }
 }
 
-Result<BackupSnapshots> Restic::list() const {
-  Result<std::string> output = run({"snapshots", "--json", "--no-lock"});
-  if (!output && saysRepositoryIsMissing(output.error().message))
-    output.error().code = Code::kNotFound;
-  return output.and_then(parseSnapshots);
+// A snapshot can also vanish while it is listed, hence the second attempt.
+Result<BackupSnapshots> Restic::list(const std::string& wanted) const {
+  const auto is_wanted = [&](const BackupSnapshot& one) {
+    return !wanted.empty() && one.id.starts_with(wanted);
+  };
+  for (bool is_first = true;; is_first = false) {
+    CCTL_TRY(const Fd output, makeInputFile(""));
+    CCTL_TRY(const auto restic, start({"snapshots", "--json", "--no-lock"}, {.out = output.get()}));
+    Result<void> ended = restic->wait(deadline_);
+    if (!ended && saysRepositoryIsMissing(readableResticErrors(restic->keptErrors())))
+      ended.error().code = Code::kNotFound;
+    if (!ended && is_first && ended.error().message.find("Load(<snapshot/") != std::string::npos)
+      continue;
+    CCTL_CHECK(ended);
+    CCTL_TRY(BackupSnapshots all, contentsOf(output).and_then(parseSnapshots));
+    if (!saysListIsPartial(restic->keptErrors()) || std::ranges::any_of(all, is_wanted)) return all;
+    if (!is_first)
+      return fail(Code::kFailed, "restic could not list all snapshots{}", restic->lastWords());
+  }
+}
+
+Result<std::string> Restic::markKey() const {
+  CCTL_TRY(Json config, run({"cat", "config", "--no-lock", "--quiet"}).and_then(parseJson));
+  if (!config.contains("id"))
+    return fail(Code::kFailed, "restic did not print the repository's ID");
+  return sha256Hex(dumpJson(config["id"]) + dumpJson(config["chunker_polynomial"]));
+}
+
+Result<uint64_t> Restic::sizeOf(const std::string& id) const {
+  return run({"stats", "--json", "--no-lock", id}).and_then(parseTotalSize);
+}
+
+bool Restic::restoresHoles() const {
+  return run({"restore", "--help"}).value_or("").find("--sparse") != std::string::npos;
 }
 
 Result<void> Restic::create() const {
@@ -108,9 +167,10 @@ Result<void> Restic::create() const {
 }
 
 Result<SavedSnapshot> Restic::saveFiles(const std::string& instance_dir,
-                                        const BackupSnapshot& snapshot) const {
-  const Words words = backupWords(snapshot, {"--exclude", std::string(paths::kOwnEntryPrefix) + "*",
-                                             "--exclude", "lost+found", "data"});
+                                        const BackupSnapshot& snapshot, bool rereads) const {
+  Words words = backupWords(snapshot, {"--exclude", std::string(paths::kOwnEntryPrefix) + "*",
+                                       "--exclude", "lost+found", "data"});
+  if (rereads) words.emplace_back("--force");
   const auto attempt = [&]() -> Result<std::string> {
     const time_t began = ::time(nullptr);
     CCTL_TRY(const Fd output, makeInputFile(""));
@@ -119,7 +179,7 @@ Result<SavedSnapshot> Restic::saveFiles(const std::string& instance_dir,
       CCTL_CHECK(checkAllSaved(*restic, withoutLinks(instance_dir), began));
     return contentsOf(output);
   };
-  return pastStaleLocks(attempt).and_then(parseBackupSummary);
+  return pastStaleLocks(attempt, kResticLockPatience).and_then(parseBackupSummary);
 }
 
 // restic itself holds the writing end of its input. So only shutdown(2) ends that, and the death of
@@ -150,20 +210,84 @@ Result<SavedSnapshot> Restic::saveDump(const InsideCommand& dump,
                                        const BackupSnapshot& snapshot) const {
   const Words words = backupWords(snapshot, {"--stdin", "--stdin-filename", "dump"});
   CCTL_TRY(const SavedSnapshot saved,
-           pastStaleLocks([&] { return pipeDump(dump, words); }).and_then(parseBackupSummary));
+           pastStaleLocks([&] { return pipeDump(dump, words); }, kResticLockPatience)
+               .and_then(parseBackupSummary));
   return SavedSnapshot{saved.id, *counter_};
 }
 
 Result<void> Restic::markComplete(const std::string& id) const {
-  CCTL_CHECK(pastStaleLocks([&] { return run({"tag", "--no-lock", "--add", kCompleteTag, id}); }));
+  CCTL_CHECK(pastStaleLocks([&] { return run({"tag", "--add", kCompleteTag, id}); }));
   return {};
+}
+
+// With its date, it is never the `latest` snapshot.
+Result<void> Restic::seal(const BackupSnapshot& snapshot) const {
+  const Words words{"backup",
+                    "--quiet",
+                    "--host",
+                    "clusterctl",
+                    "--stdin",
+                    "--stdin-filename",
+                    "seal",
+                    "--time",
+                    "2000-01-01 00:00:00",
+                    "--tag",
+                    fmt::format("{}={}", kSealTag, snapshot.shortId())};
+  const auto attempt = [&]() -> Result<std::string> {
+    CCTL_TRY(const Fd input, makeInputFile(snapshot.id));
+    CCTL_TRY(const auto restic, start(words, {.in = input.get()}));
+    CCTL_CHECK(restic->wait(deadline_));
+    return "";
+  };
+  CCTL_CHECK(pastStaleLocks(attempt, kResticLockPatience));
+  return {};
+}
+
+// Its lock would stop all backups. Without one, another writer can cause an error that is gone at
+// the second attempt.
+Result<void> Restic::check(int round) const {
+  const Words words{
+      "check", "--quiet", "--no-lock", "--no-cache",
+      fmt::format("--read-data-subset={}/{}", round % kCheckedParts + 1, kCheckedParts)};
+  if (!run(words, "rchar:")) CCTL_CHECK(run(words, "rchar:"));
+  return {};
+}
+
+Result<void> Restic::reindex() const {
+  const bool has_repair = run({"repair", "index", "--help"}).has_value();  // since 0.16
+  Words words = has_repair ? Words{"repair", "index"} : Words{"rebuild-index"};
+  CCTL_CHECK(pastStaleLocks([&] { return run(words); }));
+  CCTL_TRY(auto restic, start({"check", "--quiet", "--no-lock", "--no-cache", "--read-data"}, {}));
+  if (restic->wait(deadline_, [&](int pid) { *counter_ = bytesMovedBy(pid, "rchar:"); })) return {};
+  const std::string errors = restic->keptErrors();
+  const Words packs = parseDamagedPacks(errors);
+  if (packs.empty() && saysPackIsDamaged(errors))
+    return fail(Code::kFailed,
+                "this restic cannot repair a damaged pack; move each such file out of the "
+                "repository's directory `data`, and repeat the repair{}",
+                restic->lastWords());
+  if (packs.empty()) return {};
+  words = {"repair", "packs"};
+  appendTo(words, packs);
+  // It leaves a copy of each pack in its working directory.
+  CCTL_TRY(restic, start(words, {}, repository_.env.at("RESTIC_CACHE_DIR")));
+  return restic->wait(deadline_);
+}
+
+Result<bool> Restic::isWhole(const std::string& id) const {
+  const auto stats = run({"stats", "--json", "--no-lock", "--mode", "raw-data", id});
+  if (!stats && !saysDataIsLost(stats.error().message)) return fail(stats.error());
+  return stats.has_value();
 }
 
 // A first pass shares nearly all of its data with the second, so it is not worth a prune.
 Result<void> Restic::forget(const BackupSnapshots& snapshots) const {
   Words words{"forget", "--quiet"};
   if (std::ranges::any_of(snapshots, &BackupSnapshot::is_complete)) words.emplace_back("--prune");
-  for (const BackupSnapshot& one : snapshots) words.push_back(one.id);
+  for (const BackupSnapshot& one : snapshots) {
+    words.push_back(one.id);
+    if (!one.seal.empty()) words.push_back(one.seal);
+  }
   CCTL_CHECK(pastStaleLocks([&] { return run(words); }));
   return {};
 }
@@ -171,9 +295,16 @@ Result<void> Restic::forget(const BackupSnapshots& snapshots) const {
 Result<void> Restic::restoreFiles(const std::string& id, const std::string& volume,
                                   const std::string& target) const {
   Words words{"restore", "--no-lock", "--quiet", "--verify", "--target", target, id};
+  if (restoresHoles()) words.emplace_back("--sparse");
   if (!volume.empty()) words.insert(words.end(), {"--include", "/data/" + volume});
   CCTL_CHECK(run(words, "wchar:"));
   return {};
+}
+
+Result<void> Restic::writeDump(const std::string& id, const Fd& file) const {
+  CCTL_TRY(const auto restic,
+           start({"dump", "--no-lock", "--quiet", id, "/dump"}, {.out = file.get()}));
+  return restic->wait(deadline_, [&](int pid) { *counter_ = bytesMovedBy(pid, "wchar:"); });
 }
 
 Result<void> Restic::loadDump(const std::string& id, const InsideCommand& load) const {
@@ -181,12 +312,18 @@ Result<void> Restic::loadDump(const std::string& id, const InsideCommand& load) 
   CCTL_TRY(const auto restic,
            start({"dump", "--no-lock", "--quiet", id, "/dump"}, {.out = pipe.write.get()}));
   pipe.write.reset();
+  return feedLoad(*restic, pipe.read, load, deadline_, counter_);
+}
+
+Result<void> feedLoad(BlockingProcess& writer, const Fd& pipe, const InsideCommand& load,
+                      Deadline deadline, const ByteCounter& counter) {
   CCTL_TRY(InputEnds input, openInputPipe(load.launch.user));
   CCTL_TRY(const auto reader, BlockingProcess::start("load", load.launcher, load.launch,
                                                      {.in = input.command.get()}, load.secrets));
-  CCTL_CHECK(relayAll({*restic, pipe.read.get(), *reader, input.shim.get()}, deadline_, counter_));
+  reader->guard([&] { return checkNotFull(load.data_dir); });
+  CCTL_CHECK(relayAll({writer, pipe.get(), *reader, input.shim.get()}, deadline, counter));
   input.shim.reset();
-  CCTL_CHECK(reader->wait(deadline_));
+  CCTL_CHECK(reader->wait(deadline));
   if (char byte = 0; ::read(input.command.get(), &byte, 1) > 0)
     return fail(Code::kFailed, "load exited before it had read all of its input");
   return {};

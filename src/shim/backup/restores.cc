@@ -1,6 +1,7 @@
 #include "shim/backup/restores.h"
 
 #include "base/digest.h"
+#include "shim/backup/coverage.h"
 #include "shim/backup/host_tools.h"
 #include "shim/backup/load_check.h"
 #include "shim/backup/replacement.h"
@@ -8,6 +9,7 @@
 #include "shim/decide/reports.h"
 #include "shim/host.h"
 #include "shim/runs/in_progress.h"
+#include "shim/storage/record.h"
 
 namespace cctl::shim {
 namespace {
@@ -20,7 +22,8 @@ constexpr Millis kUndoRetry{5'000};  // a disk may be late at a boot
 Result<void> checkRestore(const std::string& root, const protocol::RestoreRequest& request,
                           const protocol::GenerationSpec& spec) {
   if (!spec.backup || !spec.backup->only_restores || !isSha256Hex(request.snapshot.id) ||
-      (request.snapshot.is_dump && spec.backup->load.empty()) || request.epoch < 1)
+      (request.snapshot.is_dump && spec.backup->load.empty()) ||
+      request.epoch < (request.source ? 0 : 1))
     return fail(Code::kBadInput, "generation {} cannot restore this snapshot", spec.generation);
   for (const RunInProgress& run : runsInProgress(root, spec.service))
     if (run.mayUse(spec.index)) return fail(Code::kRefused, "{} uses the data", run.id);
@@ -50,7 +53,10 @@ auto Restores::then(Restore& restore, void (Restores::*next)(Restore&, const T&)
 }
 
 void Restores::undoInterrupted() {
-  for (const InstanceRef& ref : instancesOnDisk(host_.root)) undo(ref, [](const auto&) {});
+  for (const InstanceRef& ref : instancesOnDisk(host_.root)) {
+    undo(ref, [](const auto&) {});
+    removeStaleScratchDirs(host_, ref);
+  }
 }
 
 void Restores::begin(const protocol::RestoreRequest& request, std::weak_ptr<void> client,
@@ -87,10 +93,18 @@ void Restores::replace(Restore& restore, const protocol::StopReply& /*stopped*/)
       host_.root, request, volumesToReplace(request.snapshot, backup), host_.loop.clock().wall());
   if (!begun) return failWith(restore, begun.error());
   host_.storage.forget(request.instance);
-  restore.stage = request.snapshot.is_dump ? "setting its data aside" : "fetching the files";
+  restore.fetched = preparations_.take(request.instance, request.snapshot.id);
+  restore.stage =
+      request.snapshot.is_dump || restore.fetched ? "setting its data aside" : "fetching the files";
   const auto work = [&] {
-    const Restic restic(host_.root, backup.repository, Deadline::never(), restore.counter);
-    const FetchVolume fetch = std::bind_front(&Restic::restoreFiles, &restic, request.snapshot.id);
+    Restic restic(host_.root, request.source.value_or(backup.repository), Deadline::never(),
+                  restore.counter);
+    const FetchVolume fetch = [&](const std::string& volume,
+                                  const std::string& target) -> Result<void> {
+      if (restore.fetched && moveFetchedFiles(*restore.fetched, volume, target)) return {};
+      restic.keepRoomIn(target);
+      return restic.restoreFiles(request.snapshot.id, volume, target);
+    };
     return withoutPayload(
         replaceContents(host_.root, request.instance, request.snapshot.is_dump ? nullptr : fetch));
   };
@@ -120,7 +134,8 @@ void Restores::load(Restore& restore, const protocol::StartReply& started) {
   const auto work = [&]() -> Result<std::string> {
     CCTL_TRY(const InsideCommand command,
              planInsideCommand(host_, restore.spec, backup.load, started.pid));
-    const Restic restic(host_.root, backup.repository, Deadline::never(), restore.counter);
+    const Restic restic(host_.root, restore.request.source.value_or(backup.repository),
+                        Deadline::never(), restore.counter);
     CCTL_TRY(const InsideCommand dump,
              planInsideCommand(host_, restore.spec, backup.dump, started.pid));
     return withoutPayload(loadAndCheck(dump, [&]() -> Result<uint64_t> {
@@ -142,16 +157,24 @@ void Restores::complete(Restore& restore, const protocol::StopReply& stopped) {
   if (request.snapshot.is_dump && stopped.stopped == 0)
     return failWith(restore, {Code::kFailed, "the program ended during the load"});
   const WallTime now = host_.loop.clock().wall();
-  const protocol::BackupRecord record{.epoch = request.epoch,
-                                      .volume = restore.spec.backup->volume,
-                                      .repository = sha256Hex(restore.spec.backup->repository.url),
-                                      .was_empty = request.snapshot.is_empty,
-                                      .since = now,
-                                      .retry_at = now + kBackupResumesAfter};
+  const protocol::BackupRecord before = readStorageRecord(host_.root, request.instance).backup;
+  protocol::BackupRecord record{.epoch = request.epoch,
+                                .volume = restore.spec.backup->volume,
+                                .repository = sha256Hex(restore.spec.backup->repository.url),
+                                .was_empty = request.snapshot.is_empty,
+                                .since = now,
+                                .retry_at = now + kBackupResumesAfter,
+                                .check = before.check,
+                                .verify = before.verify};
+  inheritOrigin(record, before, request.origin);
   const auto work = [&]() -> Result<std::string> {
     CCTL_TRY(protocol::RestoreReply reply,
              completeReplacement(host_.root, request.instance, record));
     reply.killed = stopped.killed;
+    if (restore.fetched) std::ignore = restore.fetched->remove();
+    if (request.snapshot.is_dump && !reply.set_aside.empty())
+      reply.notes =
+          notesOnUnloadedFiles(reply.set_aside.front(), savedDirOf(host_.root, restore.spec));
     return protocol::encodeReply(reply);
   };
   restore.worker = std::make_unique<Worker>(host_.loop, work, then(restore, &Restores::answer),

@@ -1,12 +1,13 @@
 // The restores of this host. Each either completes or is undone, whatever becomes of its client.
 //
-//   files    fetch, set the data aside, move the files in, complete
+//   files    fetch unless that is done, set the data aside, move the files in, complete
 //   a dump   set the data aside, start a generation that no client knows, load, stop it, complete
 #pragma once
 
 #include "protocol/backups.h"
 #include "protocol/generation_spec.h"
 #include "shim/backup/process.h"
+#include "shim/backup/restore_preparations.h"
 #include "shim/data/workers.h"
 #include "shim/supervise/supervisor.h"
 
@@ -31,6 +32,7 @@ class Restores {
   void undo(const protocol::InstanceRef& ref, Undone done);
 
   protocol::BackupProgress progress(const protocol::InstanceRef& ref) const;
+  RestorePreparations& preparations() { return preparations_; }
 
  private:
   struct Restore {
@@ -40,6 +42,7 @@ class Restores {
     Supervisor::Done<protocol::RestoreReply> done;
     std::string stage{};
     ByteCounter counter = makeByteCounter();
+    std::shared_ptr<ScratchDir> fetched{};
     std::unique_ptr<Worker> worker{};
     Timer client_check{};
   };
@@ -67,6 +70,7 @@ class Restores {
 
   Host& host_;
   Supervisor& supervisor_;
+  RestorePreparations preparations_{host_};
   std::map<protocol::InstanceRef, std::shared_ptr<Restore>> restores_;
   std::map<protocol::InstanceRef, Undo> undos_;
 };

@@ -1,5 +1,6 @@
 #include "shim/control/backup_requests.h"
 
+#include "base/digest.h"
 #include "model/core/names.h"
 #include "shim/backup/replacement.h"
 #include "shim/backup/restic.h"
@@ -19,6 +20,9 @@ class ProgressStream final : public Request {
     schedule();
   }
 
+  // It then ends when the client leaves.
+  void own(std::unique_ptr<Worker> worker) { worker_ = std::move(worker); }
+
  private:
   void schedule() {
     timer_ = loop_.after(Millis(500), [this] {
@@ -31,6 +35,7 @@ class ProgressStream final : public Request {
   const Responder responder_;
   const std::function<protocol::BackupProgress()> read_;
   Timer timer_;
+  std::unique_ptr<Worker> worker_;
 };
 
 Result<void> admitRestoreCaller(const Parts& parts, const protocol::InstanceRef& ref,
@@ -50,11 +55,39 @@ KeptRequest onBackup(const Parts& parts, const protocol::BackupRequest& request,
       parts.host.loop, responder, std::bind_front(&Backups::progress, &backups, request.instance));
 }
 
+KeptRequest onProof(const Parts& parts, const protocol::ProofRequest& request,
+                    const Responder& responder) {
+  Backups& backups = parts.supervisor.backups();
+  backups.prove(request, answer<protocol::ProofReply>(responder));
+  return std::make_shared<ProgressStream>(
+      parts.host.loop, responder,
+      std::bind_front(&Backups::proofProgress, &backups, request.instance));
+}
+
+KeptRequest onPrepareRestore(const Parts& parts, Restores& restores,
+                             const protocol::PrepareRestoreRequest& request,
+                             const Responder& responder) {
+  const std::string& id = request.snapshot.id;
+  if (!parseInstanceId(instanceName(request.instance)) ||
+      ((request.fetches || !id.empty()) && !isSha256Hex(id)))
+    return reject(responder, {Code::kBadInput, "the instance or the snapshot is invalid"});
+  const ByteCounter counter = makeByteCounter();
+  auto stream = std::make_shared<ProgressStream>(
+      parts.host.loop, responder, [counter, fetches = request.fetches] {
+        return protocol::BackupProgress{fetches ? "fetching the files" : "", *counter};
+      });
+  stream->own(restores.preparations().begin(request, counter, [responder](const auto& reply) {
+    reply ? responder.reply(*reply) : responder.error(reply.error());
+  }));
+  return stream;
+}
+
 KeptRequest onSnapshots(const Parts& parts, Workers& workers,
                         const protocol::SnapshotsRequest& request, const Responder& responder) {
   const auto work = [&]() -> Result<std::string> {
     const auto all =
-        Restic(parts.host.root, request.repository, Deadline::in(Restic::kAnswerTimeout)).list();
+        Restic(parts.host.root, request.repository, Deadline::in(Restic::kAnswerTimeout))
+            .list(request.id);
     if (!all && all.error().code != Code::kNotFound)
       return fail(Code::kFailed, "{}", all.error().message);
     return protocol::encodeReply(restorableSnapshots(all.value_or(BackupSnapshots()), request.id));
@@ -103,6 +136,9 @@ KeptRequest onRevertRestore(const Parts& parts, Restores& restores,
 
 void addBackupRequests(Router& router, const Parts& parts, Restores& restores, Workers& workers) {
   router.add(parts, onBackup);
+  router.add(parts, onProof);
+  router.add<protocol::PrepareRestoreRequest>(
+      std::bind_front(onPrepareRestore, std::cref(parts), std::ref(restores)));
   router.add<protocol::SnapshotsRequest>(
       std::bind_front(onSnapshots, std::cref(parts), std::ref(workers)));
   router.add<protocol::RestoreRequest>(

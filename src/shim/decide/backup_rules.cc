@@ -50,6 +50,26 @@ WallTime backupOverdueAt(const protocol::BackupSpec& spec, int index,
   return backupTimeAfter(spec, index, backupTimeAfter(spec, index, last)) + kBackupResumesAfter;
 }
 
+bool isOfOrigin(const BackupSnapshot& snapshot, const std::string& origin,
+                const std::string& former_origin) {
+  return snapshot.origin == origin || originName(snapshot.origin) == former_origin;
+}
+
+BackupSnapshots ownSnapshots(BackupSnapshots all, const protocol::BackupRecord& record) {
+  std::erase_if(all, [&](const BackupSnapshot& one) {
+    return !isOfOrigin(one, record.origin, record.former_origin);
+  });
+  return all;
+}
+
+void inheritOrigin(protocol::BackupRecord& record, const protocol::BackupRecord& before,
+                   const std::string& origin) {
+  const bool is_new = !origin.empty() && origin != before.origin;
+  record.former_origin =
+      is_new && before.serial > 0 ? originName(before.origin) : before.former_origin;
+  record.origin = is_new ? origin : before.origin;
+}
+
 Result<int> epochForBackup(const BackupQuestion& question) {
   const std::string name =
       fmt::format("{}/{}", question.request.instance.service, question.request.instance.index);
@@ -62,9 +82,17 @@ Result<int> epochForBackup(const BackupQuestion& question) {
   if (!question.repository_exists && question.is_scheduled)
     return fail(Code::kRefused,
                 "its repository does not exist; 'clusterctl data backup {}' creates it", name);
-  const BackupSnapshot* newest = newestComplete(question.snapshots);
+  const BackupSnapshots own = ownSnapshots(question.snapshots, question.record);
+  const BackupSnapshot* newest = newestComplete(own);
+  // Only a restore or --force joins the repository of another cluster, which may be a lost one.
+  const bool is_stranger =
+      newest == nullptr && (question.record.epoch == 0 || !question.repository_was_used);
+  if (is_stranger) newest = newestComplete(question.snapshots);
   if (newest == nullptr) return std::max(1, question.record.epoch);
-  const std::string why = whyNotSuccessor(question, *newest);
+  const std::string why =
+      is_stranger && !newest->origin.empty()
+          ? "its repository has only the snapshots of another cluster of this name"
+          : whyNotSuccessor(question, *newest);
   if (why.empty()) return question.record.epoch;
   const bool protects_nothing = question.record.epoch == 0 &&
                                 std::ranges::all_of(question.snapshots, &BackupSnapshot::is_empty);
@@ -116,9 +144,17 @@ protocol::SnapshotList restorableSnapshots(BackupSnapshots snapshots, const std:
   const int epoch = snapshots.empty() ? 0 : snapshots.back().epoch;
   std::erase_if(snapshots,
                 [&](const auto& one) { return !one.is_complete || !one.id.starts_with(id); });
-  if (snapshots.size() > protocol::SnapshotList::kMost)
-    snapshots.erase(snapshots.begin(), snapshots.end() - protocol::SnapshotList::kMost);
-  return {std::move(snapshots), epoch};
+  // The newest of each origin is always listed. Only such a one can be chosen, and needs its marks.
+  protocol::SnapshotList list{.epoch = epoch};
+  std::set<std::string> origins;
+  for (auto one = snapshots.rbegin(); one != snapshots.rend(); ++one) {
+    const bool is_newest = origins.insert(one->origin).second;
+    if (!is_newest) one->secret_marks.clear();
+    if (is_newest || list.snapshots.size() < protocol::SnapshotList::kMost)
+      list.snapshots.push_back(std::move(*one));
+  }
+  std::ranges::reverse(list.snapshots);
+  return list;
 }
 
 }  // namespace cctl::shim

@@ -17,6 +17,16 @@ WallTime nextBackup(const protocol::BackupSpec& spec, int index,
 WallTime backupOverdueAt(const protocol::BackupSpec& spec, int index,
                          const protocol::BackupRecord& record);
 
+// Several clusters of one name may share a repository. Each heeds and removes only its own
+// snapshots.
+bool isOfOrigin(const BackupSnapshot& snapshot, const std::string& origin,
+                const std::string& former_origin);
+BackupSnapshots ownSnapshots(BackupSnapshots all, const protocol::BackupRecord& record);
+// Gives `record` the origin that a command has named, if any. The snapshots of `before`, which may
+// be the same record, stay its own.
+void inheritOrigin(protocol::BackupRecord& record, const protocol::BackupRecord& before,
+                   const std::string& origin);
+
 struct BackupQuestion {
   const protocol::BackupRecord& record;
   const protocol::BackupRequest& request;

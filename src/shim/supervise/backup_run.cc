@@ -36,6 +36,8 @@ BackupRun::BackupRun(const Platform& platform, Generations& generations, Order o
       process_(*generations.find(order_.id)->record().process),
       began_(platform.loop.now()) {
   fresh_.time = platform.loop.clock().wall();
+  fresh_.origin = order_.record.origin;
+  fresh_.former_origin = order_.record.former_origin;
   fresh_.version = spec_.version;
   fresh_.is_complete = fresh_.is_dump = !settings().dump.empty();
   if (spec_.container && !fresh_.is_dump)
@@ -50,6 +52,8 @@ void BackupRun::run(const char* stage, BackupStep step, Next next) {
       is_down ? settings().max_stop
               : std::chrono::ceil<Millis>(began_ + settings().timeout - platform_.loop.now());
   step.snapshot = fresh_;
+  step.is_second_pass = is_down;
+  step.rereads = order_.request.rereads && !is_down;
   step.main_pid = process_.pid;
   const auto done = [this, next, is_down](Result<BackupFindings> found) {
     limit_.reset();
@@ -81,9 +85,13 @@ void BackupRun::onSurveyed(const BackupFindings& found) {
   filled_ = found.filled_volumes;
   if (order_.request.force) emptied_ = emptiedVolumes(order_.record, found.empty_volumes);
   if (competesWithCommand()) return failWith(backupMeetsCommand());
-  if (found.repository_exists) return save({});
+  if (found.repository_exists) return describeData({});
   reply_.created = true;
-  run("creating the repository", {StepKind::kCreate}, &BackupRun::save);
+  run("creating the repository", {StepKind::kCreate}, &BackupRun::describeData);
+}
+
+void BackupRun::describeData(const BackupFindings& /*found*/) {
+  run("examining its data", {StepKind::kDescribe}, &BackupRun::save);
 }
 
 // The record must never be behind the repository. On a full disk, the serial is used again.
@@ -101,14 +109,20 @@ Result<void> BackupRun::recordLineage() {
         record.serial = fresh_.serial + 1;
         record.volume = settings().volume;
         record.was_empty = fresh_.is_empty;
-        record.repository = sha256Hex(settings().repository.url);
+        const std::string repository = sha256Hex(settings().repository.url);
+        if (std::exchange(record.repository, repository) != repository || reply_.created)
+          record.check = record.verify = {};  // they were of another repository
       });
   if (was_replaced) return fail(backupInterrupted());
   if (written) ++fresh_.serial;
   return fresh_.epoch == order_.record.epoch ? Result<void>() : written;
 }
 
-void BackupRun::save(const BackupFindings& /*found*/) {
+void BackupRun::save(const BackupFindings& described) {
+  fresh_.space = described.space;
+  fresh_.secret_marks = described.secret_marks;
+  reply_.notes = described.notes;
+  reply_.unsaved = described.unsaved;
   if (const Result<void> recorded = recordLineage(); !recorded) return failWith(recorded.error());
   run(fresh_.is_dump ? "saving a dump" : "saving its files while it runs", {StepKind::kSave},
       settings().max_stop > Millis(0) ? &BackupRun::pause : &BackupRun::onSaved);
@@ -179,8 +193,9 @@ void BackupRun::onMarked(const BackupFindings& found) {
 void BackupRun::removeExpired() {
   reply_.made = {fresh_.shortId(), fresh_.time,
                  std::chrono::ceil<Millis>(platform_.loop.now() - began_), bytes_};
-  BackupSnapshots expired = expiredSnapshots(snapshots_, settings().keep_days);
-  if (expired.empty()) return succeed({});
+  BackupSnapshots expired =
+      expiredSnapshots(ownSnapshots(snapshots_, order_.record), settings().keep_days);
+  if (expired.empty() || order_.keeps_all) return succeed({});
   run("removing old snapshots", {.kind = StepKind::kForget, .expired = std::move(expired)},
       &BackupRun::succeed);
 }
@@ -188,7 +203,10 @@ void BackupRun::removeExpired() {
 void BackupRun::failWith(Error error) {
   error.message = redact(error.message, spec_.secrets);
   if (!reply_.made) return end(fail(std::move(error)));
-  if (error.code != Code::kCancelled)
+  if (error.code == Code::kConflict)
+    reply_.notes.emplace_back(
+        "another program uses the repository, so a later backup removes the old snapshots");
+  else if (error.code != Code::kCancelled)
     reply_.warning = "the snapshot was saved, but old ones were not removed: " + error.message;
   succeed({});
 }

@@ -1,7 +1,7 @@
 // The steps of one backup:
 //
-//   a dump   survey, save, forget
-//   files    survey, save, stop the instance, save, start it, mark, forget
+//   a dump   survey, describe, save, forget
+//   files    survey, describe, save, stop the instance, save, start it, mark, forget
 #pragma once
 
 #include "protocol/backups.h"
@@ -17,6 +17,7 @@ class BackupRun {
     protocol::BackupRequest request;
     bool is_scheduled = false;
     protocol::BackupRecord record;
+    bool keeps_all = false;  // a proof reads the repository
   };
 
   // The references must outlive it, and the generation must be ready. `on_end` must not destroy it.
@@ -41,7 +42,8 @@ class BackupRun {
 
   void run(const char* stage, BackupStep step, Next next);
   void onSurveyed(const BackupFindings& found);
-  void save(const BackupFindings& /*found*/);
+  void describeData(const BackupFindings& /*found*/);
+  void save(const BackupFindings& described);
   [[nodiscard]] Result<void> recordLineage();
   void pause(const BackupFindings& /*found*/);
   void onSaved(const BackupFindings& found);

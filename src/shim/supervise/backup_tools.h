@@ -13,15 +13,26 @@ struct BackupStep {
   enum class Kind {
     kSurvey,  // lists the snapshots, and examines the data
     kCreate,
-    kSave,  // a dump is saved whole or not at all
-    kMark,  // marks `snapshot` as complete, and lists the snapshots
+    kDescribe,  // finds what the tags and the notes say about the data
+    kSave,      // a dump is saved whole or not at all
+    kMark,      // marks `snapshot` as complete, and lists the snapshots
     kForget,
+    // `snapshot` has the instance's origin.
+    kReindex,
+    kDiscard,  // removes the snapshots that have lost data
+    kCheck,    // lists the newest snapshot
+    kVerify,   // restores `snapshot` into a scratch directory
   };
   Kind kind = Kind::kSurvey;
   Millis timeout{0};
   BackupSnapshot snapshot{};
   BackupSnapshots expired{};
   int main_pid = 0;
+  bool is_second_pass = false;
+  bool rereads = false;
+  int round = 0;  // of the checks
+
+  bool isProof() const { return kind >= Kind::kReindex; }
 };
 
 struct BackupFindings {
@@ -32,6 +43,9 @@ struct BackupFindings {
   bool on_same_disk = false;
   std::string saved{};  // the ID of the new snapshot
   uint64_t bytes = 0;
+  uint64_t space = 0;
+  std::map<std::string, std::string> secret_marks{};
+  std::vector<std::string> notes{}, unsaved{};  // as in BackupReply
 };
 
 // Destroying it kills its processes, and so does the supervisor's end.

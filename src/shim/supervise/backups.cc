@@ -2,6 +2,7 @@
 
 #include "base/text.h"
 #include "shim/decide/backup_rules.h"
+#include "shim/decide/proof_rules.h"
 #include "shim/decide/reports.h"
 
 namespace cctl::shim {
@@ -46,6 +47,8 @@ protocol::Event eventOfOutcome(const BackupRun& run) {
                                        humanSize(outcome->made->bytes), outcome->made->snapshot)
                          : "the backup failed: " + outcome.error().message,
                  order.request.caller);
+  if (outcome)
+    for (const std::string& note : outcome->notes) event.text += "; " + note;
   if (has_failed && order.is_scheduled) event.alert = protocol::AlertKind::kCrash;
   return event;
 }
@@ -69,6 +72,15 @@ void Backups::request(const protocol::BackupRequest& request, ReplyTo<protocol::
   updateIn(request.instance, Millis(0));
 }
 
+void Backups::prove(const protocol::ProofRequest& request, ReplyTo<protocol::ProofReply> done) {
+  if (const auto known = generations_.instance(request.instance); !known)
+    return done(fail(known.error()));
+  Instance& instance = instanceOf(request.instance);
+  if (instance.proof_waiting.empty()) instance.proof.reset();
+  instance.proof_waiting.push_back({request, std::move(done)});
+  updateIn(request.instance, Millis(0));
+}
+
 protocol::BackupStatus Backups::status(const Generation& generation) {
   const InstanceRef& ref = generation.id().ref;
   const Instance& instance = instanceOf(ref);
@@ -80,7 +92,10 @@ protocol::BackupStatus Backups::status(const Generation& generation) {
           .overdue_at = backupOverdueAt(*generation.spec().backup, ref.index, record),
           .running = instance.run != nullptr,
           .paused = generation.isPaused(),
-          .unproven = record.proven != generation.spec().backup->digest};
+          .unproven = record.proven != generation.spec().backup->digest,
+          .origin = record.origin,
+          .check = record.check,
+          .verify = record.verify};
 }
 
 protocol::BackupProgress Backups::progress(const InstanceRef& ref) const {
@@ -89,6 +104,12 @@ protocol::BackupProgress Backups::progress(const InstanceRef& ref) const {
   protocol::BackupProgress progress = found->second.run->progress();
   if (found->second.run->order().is_scheduled) progress.stage = "waiting for a scheduled backup";
   return progress;
+}
+
+protocol::BackupProgress Backups::proofProgress(const InstanceRef& ref) const {
+  const auto found = instances_.find(ref);
+  if (found == instances_.end() || !found->second.proof) return {"waiting for a backup"};
+  return found->second.proof->progress();
 }
 
 Backups::Instance& Backups::instanceOf(const InstanceRef& ref) {
@@ -110,6 +131,7 @@ void Backups::updateIn(const InstanceRef& ref, Millis delay) {
 
 void Backups::update(InstanceRef ref) {
   Instance& instance = instanceOf(ref);
+  followProof(ref);
   if (instance.run) {
     instance.run->follow();
     // Whoever waits for the backup may need the instance next.
@@ -123,6 +145,10 @@ void Backups::update(InstanceRef ref) {
     change(ref, [&](BackupRecord& record) {  // the clock may have been set back
       record.since = record.since == WallTime() ? now : std::min(record.since, now);
       record.attempted = std::min(record.attempted, now);
+      record.check.attempted = std::min(record.check.attempted, now);
+      record.verify.attempted = std::min(record.verify.attempted, now);
+      if (!instance.waiting.empty())
+        inheritOrigin(record, record, instance.waiting.front().request.origin);
     });
   if (!instance.waiting.empty()) {
     const bool runs =
@@ -131,9 +157,66 @@ void Backups::update(InstanceRef ref) {
     return runs ? begin(*current) : answerWithoutRun(ref, current);
   }
   if (current == nullptr) instances_.erase(ref);
+  const WallTime proof_due = current != nullptr ? beginProofIfDue(*current) : now;
   if (!canBeBackedUp(current)) return;
   const WallTime due = nextBackup(*current->spec().backup, ref.index, instance.record);
-  due <= now ? begin(*current) : updateIn(ref, std::min(due - now, kBackupClockPoll));
+  due <= now ? begin(*current)
+             : updateIn(ref, std::min(std::min(due, proof_due) - now, kBackupClockPoll));
+}
+
+void Backups::followProof(const InstanceRef& ref) {
+  Instance& instance = instanceOf(ref);
+  if (instance.proof) instance.proof->follow(currentOf(ref));
+  if (instance.proof && instance.proof->outcome()) {
+    const std::unique_ptr<ProofRun> run = std::move(instance.proof);
+    change(ref, [&](BackupRecord& record) { run->note(record); });
+    platform_.storage.journal(run->event());
+    if (instance.proof_waiting.empty()) return;
+    Result<protocol::ProofReply> outcome = *run->outcome();
+    if (!outcome && outcome.error().code == Code::kCorrupt)
+      outcome.error().message +=
+          fmt::format("\nto repair the repository, run 'clusterctl data verify {} --repair'",
+                      instanceName(ref));
+    if (!outcome && outcome.error().code != Code::kRefused) outcome.error().code = Code::kFailed;
+    const ProofWaiter first = std::move(instance.proof_waiting.front());
+    instance.proof_waiting.pop_front();
+    first.done(std::move(outcome));
+  }
+  if (currentOf(ref) == nullptr)
+    for (const ProofWaiter& one : std::exchange(instance.proof_waiting, {}))
+      one.done(fail(Code::kRefused, "it runs without `backup`"));
+}
+
+WallTime Backups::beginProofIfDue(const Generation& generation) {
+  using Kind = BackupStep::Kind;
+  const InstanceRef ref = generation.id().ref;
+  Instance& instance = instanceOf(ref);
+  const bool is_scheduled = instance.proof_waiting.empty();
+  if (instance.proof || (is_scheduled && !canBeBackedUp(&generation))) return WallTime::max();
+  ProofRun::Order order{{Kind::kCheck, Kind::kVerify}, instance.record, is_scheduled};
+  if (is_scheduled) {
+    const WallTime now = platform_.loop.clock().wall();
+    const protocol::BackupSpec& spec = *generation.spec().backup;
+    const WallTime verify = nextVerify(spec, instance.record);
+    const WallTime due = std::min(verify, nextCheck(spec, instance.record));
+    // A backup that is due at the same time comes first, and can then remove old snapshots.
+    if (due > now ||
+        (nextBackup(spec, ref.index, instance.record) <= now && instance.record.attempted < due))
+      return due;
+    if (verify > now) order.steps.pop_back();
+    change(ref, [&](BackupRecord& record) {
+      noteProofBegun(record.check, now);
+      if (verify <= now) noteProofBegun(record.verify, now);
+    });
+  } else {
+    const protocol::ProofRequest& request = instance.proof_waiting.front().request;
+    order.caller = request.caller;
+    if (request.reindexes) order.steps = {Kind::kReindex};
+    if (request.discards) order.steps.push_front(Kind::kDiscard);
+  }
+  instance.proof = std::make_unique<ProofRun>(platform_, generation, std::move(order),
+                                              [this, ref] { updateIn(ref, Millis(0)); });
+  return WallTime::max();
 }
 
 void Backups::answerWithoutRun(const InstanceRef& ref, const Generation* current) {
@@ -161,7 +244,8 @@ void Backups::begin(const Generation& generation) {
       .id = generation.id(),
       .request = is_scheduled ? protocol::BackupRequest{ref, {}} : instance.waiting.front().request,
       .is_scheduled = is_scheduled,
-      .record = instance.record};
+      .record = instance.record,
+      .keeps_all = instance.proof != nullptr};
   instance.run = std::make_unique<BackupRun>(platform_, generations_, std::move(order),
                                              [this, ref] { updateIn(ref, Millis(0)); });
 }

@@ -1,8 +1,10 @@
-// Starts the backups of this host, on schedule and on request, and records their results.
+// Starts the backups of this host and their proofs, on schedule and on request, and records their
+// results.
 #pragma once
 
 #include <deque>
 #include "shim/supervise/backup_run.h"
+#include "shim/supervise/proof_run.h"
 #include "shim/supervise/requests.h"
 
 namespace cctl::shim {
@@ -16,21 +18,30 @@ class Backups {
   void onChange(const Generation& generation);
   void beforeCommand(const protocol::InstanceRef& ref);
   void request(const protocol::BackupRequest& request, ReplyTo<protocol::BackupReply> done);
+  // It takes the place of a scheduled proof.
+  void prove(const protocol::ProofRequest& request, ReplyTo<protocol::ProofReply> done);
 
   // Of a current generation that has backups.
   protocol::BackupStatus status(const Generation& generation);
   protocol::BackupProgress progress(const protocol::InstanceRef& ref) const;
+  protocol::BackupProgress proofProgress(const protocol::InstanceRef& ref) const;
 
  private:
   struct Waiter {
     protocol::BackupRequest request;
     ReplyTo<protocol::BackupReply> done;
   };
+  struct ProofWaiter {
+    protocol::ProofRequest request;
+    ReplyTo<protocol::ProofReply> done;
+  };
   struct Instance {
     protocol::BackupRecord record;
     protocol::BackupRecord stored;  // differs from `record` while the disk is full
     std::deque<Waiter> waiting;     // the first owns `run`, unless that is a scheduled one
     std::unique_ptr<BackupRun> run;
+    std::deque<ProofWaiter> proof_waiting;  // the first owns `proof`
+    std::unique_ptr<ProofRun> proof;
     Timer timer;
   };
 
@@ -41,6 +52,9 @@ class Backups {
   void answerWithoutRun(const protocol::InstanceRef& ref, const Generation* current);
   void begin(const Generation& generation);
   void finish(const protocol::InstanceRef& ref);
+  void followProof(const protocol::InstanceRef& ref);
+  // Returns when to ask again.
+  WallTime beginProofIfDue(const Generation& generation);
   void change(const protocol::InstanceRef& ref, const BackupTools::Edit& edit);
 
   const Platform& platform_;

@@ -43,8 +43,8 @@ class Handler {
          tryEach<ReleasesRequest, ReleaseShowRequest, ReleaseReadRequest, ReleaseRemoveRequest,
                  OfferRequest, UnstagedRequest, DataInfoRequest, DataReadRequest, DataWriteRequest,
                  DataCommitRequest, BackupRequest, SnapshotsRequest, RestoreRequest,
-                 RevertRestoreRequest, RunRequest, RunAwaitRequest, IngressRequest,
-                 IngressPutRequest>(op, json));
+                 PrepareRestoreRequest, RevertRestoreRequest, RunRequest, RunAwaitRequest,
+                 IngressRequest, IngressPutRequest>(op, json));
     if (!known) answer_.reply = encodeError({Code::kBadInput, "the fake shim does not know " + op});
     return std::move(answer_);
   }
@@ -424,6 +424,11 @@ class Handler {
     return SnapshotList{
         {{.id = sha256Hex(""), .epoch = 1, .is_complete = true, .is_dump = true, .version = "1"}},
         1};
+  }
+
+  Result<PrepareRestoreReply> serve(const PrepareRestoreRequest&) const {
+    if (host_.disk_full) return fail(Code::kRefused, "the snapshot does not fit");
+    return PrepareRestoreReply();
   }
 
   // The real shim completes a restore or undoes it, so this one takes no time.

@@ -5,6 +5,8 @@
 namespace cctl::shim::sim {
 namespace {
 
+constexpr char kDrillOrigin[] = "drill";
+
 bool isDataInUse(const Machine& machine) {
   return std::ranges::any_of(machine.processes, [](const auto& one) {
     return one.second.runsService() && one.second.id.ref.service == "db";
@@ -39,6 +41,18 @@ class FakeBackupTask final : public BackupTask {
   Result<BackupFindings> perform() {
     BackupSnapshots& all = machine_.repository;
     std::string id = step_.snapshot.id;
+    if (step_.kind == BackupStep::Kind::kCheck) {
+      BackupFindings found;
+      for (const BackupSnapshot& one : all)
+        if (one.is_complete && one.origin != kDrillOrigin) found.snapshots = {one};
+      return found;
+    }
+    if (step_.kind == BackupStep::Kind::kVerify)
+      require(step_.snapshot.is_complete, Invariant::kBackupIsWhole, "half a snapshot is verified");
+    // A second cluster has restored a snapshot, and now writes its own.
+    if (step_.kind == BackupStep::Kind::kSurvey && !all.empty() && machine_.oneIn(10))
+      all.push_back(
+          {.id = "drill", .epoch = 99, .is_complete = machine_.oneIn(2), .origin = kDrillOrigin});
     if (step_.kind == BackupStep::Kind::kSave) {
       is_torn_ |= isDataInUse(machine_);
       all.emplace_back(step_.snapshot).id = id =
@@ -51,6 +65,8 @@ class FakeBackupTask final : public BackupTask {
     }
     for (const BackupSnapshot& one : step_.expired) {
       require(!one.is_complete, Invariant::kBackupIsWhole, "a recent snapshot is removed");
+      require(one.origin != kDrillOrigin, Invariant::kBackupIsWhole,
+              "another cluster's snapshot is removed");
       std::erase(all, one);
     }
     return BackupFindings{.snapshots = all, .saved = id};
@@ -90,7 +106,7 @@ class FakeBackupTools final : public BackupTools {
 
   std::unique_ptr<BackupTask> start(const protocol::GenerationSpec&, const BackupStep& step,
                                     BackupTask::Done done) override {
-    machine_.last_backup_step = machine_.now();
+    if (!step.isProof()) machine_.last_backup_step = machine_.now();
     machine_.afterEffect("restic starts", std::to_string(static_cast<int>(step.kind)));
     return std::make_unique<FakeBackupTask>(machine_, loop_, step, std::move(done));
   }
@@ -111,6 +127,8 @@ protocol::BackupSpec randomBackup(Machine& machine) {
     backup.dump = backup.load = {"command"};
   else if (machine.mutant != Mutant::kSavesRunningFiles)
     backup.max_stop = Millis(1'000);
+  if (machine.oneIn(2)) backup.check_cron = "*/4 * * * * *";
+  if (machine.oneIn(2)) backup.verify_cron = "*/6 * * * * *";
   return backup;
 }
 

@@ -120,6 +120,11 @@ export interface JournalEvent {
   exit?: Exit | null;
 }
 
+export interface Proof {
+  at?: string;
+  failure?: string;
+}
+
 export interface Instance {
   instance: string;
   service: string;
@@ -137,7 +142,7 @@ export interface Instance {
   note: string;
   status_text?: string;
   last_exit?: Exit | null;
-  backup?: { last?: { at: string; bytes: number }; failure?: string } | null;
+  backup?: { last?: { at: string; bytes: number }; failure?: string; check?: Proof; verify?: Proof } | null;
   /** Only for a scheduled job. */
   job?: { next_run?: string; last_run?: { started: string; result: string } } | null;
 }

@@ -7,6 +7,7 @@ import { bytes, integer } from "../lib/format";
 import { useOffset } from "../lib/route";
 import { Pager } from "./controls";
 import { Card, Empty, Loaded } from "./layout";
+import { LastProof } from "./proof";
 import { Status } from "./status";
 import { Age, HostLink, LastOutputLink, SubjectLink } from "./values";
 
@@ -16,11 +17,12 @@ export function portsText({ ports }: Instance): string {
   return Object.entries(ports).map(([name, port]) => `${name} ${port}`).join(", ");
 }
 
-export function LastBackup({ backup: { last, failure } }: { backup: Instance["backup"] & object }) {
+export function LastBackup({ backup: { last, failure, ...proofs } }: { backup: Instance["backup"] & object }) {
   return (
     <>
       {last ? <><Age of={last.at} suffix=" ago" />, {bytes(last.bytes)}</> : "none"}
       {failure && <> <Status of="failed" /></>}
+      {last && <LastProof of={proofs} />}
     </>
   );
 }

@@ -1,0 +1,65 @@
+#include "ops/commands/restore_source.h"
+
+#include "model/render/repository.h"
+#include "ops/engine/backup_origin.h"
+#include "ops/engine/backups.h"
+#include "ops/plan/restore_plan.h"
+
+namespace cctl::ops {
+namespace {
+
+// A backup would write to the repository that --from only reads, unless this cluster does so
+// anyway.
+Result<int> epochAfterRestoreFrom(Operation& operation, const RunSetting& setting,
+                                  const Placed& target, const RepositoryName& from,
+                                  const std::string& origin) {
+  CCTL_TRY(const protocol::SnapshotList own, listSnapshots(operation, setting, target));
+  if (from.cluster != setting.inventory->cluster || from.instance != target.instance ||
+      (!origin.empty() && std::ranges::count(own.snapshots, origin, &BackupSnapshot::origin) > 0))
+    return own.epoch + 1;
+  operation.events.warning(target.instance.text(),
+                           "will not be backed up, because --from names its own repository; a "
+                           "cluster with another name has its own");
+  return 0;
+}
+
+}  // namespace
+
+Result<FoundSource> findRestoreSource(Operation& operation, const RunSetting& setting,
+                                      const Placed& target, const RestoreDataRequest& request) {
+  const InstanceId& id = target.instance;
+  const BackupSettings& backup = *setting.manifest->backup;
+  const RepositoryName from = request.from.value_or(RepositoryName{setting.inventory->cluster, id});
+  CCTL_TRY(const Repository repository, renderRepository(backup.repository, from.cluster,
+                                                         from.instance, setting.context->secrets));
+  CCTL_TRY(const protocol::SnapshotList list,
+           listSnapshots(operation, target, {repository, request.snapshot}));
+  CCTL_TRY(const std::string origin, findBackupOrigin(operation));
+  const std::string name =
+      request.from ? fmt::format("{}/{}", from.cluster, from.instance) : id.text();
+  CCTL_TRY(const BackupSnapshot snapshot,
+           chooseSnapshot(name, list.snapshots, origin, request.snapshot));
+  CCTL_CHECK(checkSnapshotFits(id, *setting.manifest, snapshot));
+  FoundSource found{{.snapshot = snapshot, .epoch = list.epoch + 1, .instance = id},
+                    {.instance = operation.ref(id),
+                     .repository = repository,
+                     .snapshot = snapshot,
+                     .volume = backup.volume}};
+  for (const auto& [secret, value] : setting.context->secrets)
+    if (snapshot.secret_marks.contains(secret)) found.preparation.secrets[secret] = value;
+  if (request.from) {
+    CCTL_TRY(const HostConnection* host, operation.fleet.await(target.host));
+    CCTL_CHECK(checkFeatures(*host, {protocol::kVerifyFeature}));
+    found.source.repository = repository;
+    CCTL_TRY(found.source.epoch, epochAfterRestoreFrom(operation, setting, target, from, origin));
+  } else if (!snapshot.origin.empty() && snapshot.origin != origin) {
+    operation.events.warning(
+        id.text(),
+        fmt::format("the snapshot is of another cluster of this name (origin {}), and this one "
+                    "will write to the same repository; for a drill, add --from {}/{}",
+                    snapshot.origin, from.cluster, id));
+  }
+  return found;
+}
+
+}  // namespace cctl::ops

@@ -1,0 +1,42 @@
+#include "shim/backup/coverage.h"
+
+#include "model/core/host_paths.h"
+#include "model/core/utf8.h"
+#include "shim/data/entries.h"
+#include "shim/storage/survey.h"
+
+namespace cctl::shim {
+
+std::string savedDirOf(const std::string& root, const protocol::GenerationSpec& spec) {
+  const std::string data = paths::dataDir(root, spec.service, spec.index);
+  return spec.backup->volume.empty() ? data : paths::join(data, spec.backup->volume);
+}
+
+std::vector<std::string> notesOnLinks(const protocol::GenerationSpec& spec,
+                                      const protocol::DataInfo& data) {
+  std::vector<std::string> notes;
+  for (const std::string& link : data.outside_links) {
+    const auto holds_target = [&](const auto& volume) {
+      return (link + "/").find(" -> " + volume.second + "/") != std::string::npos;
+    };
+    if (!spec.container || std::ranges::none_of(spec.container->volumes, holds_target))
+      notes.push_back(fmt::format(
+          "the link {} leads out of the data, and the files there are not saved", link));
+  }
+  return notes;
+}
+
+std::vector<std::string> notesOnUnloadedFiles(const std::string& original,
+                                              const std::string& loaded) {
+  constexpr size_t kMostNamed = 10;
+  std::vector<std::string> names;
+  for (const std::string& name : entriesAt(original))
+    if (names.size() < kMostNamed && hasAnyFile(paths::join(original, name)) &&
+        !hasAnyFile(paths::join(loaded, name)))
+      names.push_back(printable(name));
+  if (names.empty()) return {};
+  return {fmt::format("the dump does not bring back these files of {}: {}", original,
+                      fmt::join(names, ", "))};
+}
+
+}  // namespace cctl::shim

@@ -1,0 +1,19 @@
+// Names the data that a snapshot does not have. Blocks.
+#pragma once
+
+#include "protocol/data_copy.h"
+#include "protocol/generation_spec.h"
+
+namespace cctl::shim {
+
+// The data directory, or the volume of a dump.
+std::string savedDirOf(const std::string& root, const protocol::GenerationSpec& spec);
+
+std::vector<std::string> notesOnLinks(const protocol::GenerationSpec& spec,
+                                      const protocol::DataInfo& data);
+// The top entries of `original` that have files, and have none in `loaded`. Deeper names differ
+// between two copies of any database.
+std::vector<std::string> notesOnUnloadedFiles(const std::string& original,
+                                              const std::string& loaded);
+
+}  // namespace cctl::shim

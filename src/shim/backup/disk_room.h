@@ -1,0 +1,16 @@
+// Keeps a restore from filling a disk that other services use.
+#pragma once
+
+#include <cstdint>
+#include <string>
+#include <vector>
+#include "base/result.h"
+
+namespace cctl::shim {
+
+// kRefused unless `bytes` fit on the file systems of `dirs`, which need not exist yet.
+[[nodiscard]] Result<void> checkRoomFor(uint64_t bytes, const std::vector<std::string>& dirs);
+// For the time of the restore, because its size is an estimate.
+[[nodiscard]] Result<void> checkNotFull(const std::string& dir);
+
+}  // namespace cctl::shim
