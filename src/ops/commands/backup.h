@@ -2,6 +2,7 @@
 #pragma once
 
 #include "ops/commands/moves.h"
+#include "ops/commands/restore_request.h"
 #include "protocol/backups.h"
 
 namespace cctl::ops {
@@ -33,25 +34,6 @@ struct VerifiedData {
 [[nodiscard]] Result<std::vector<VerifiedData>> verifyData(Operation& operation,
                                                            const VerifyDataRequest& request);
 
-struct RepositoryName {
-  std::string cluster;
-  InstanceId instance;
-};
-struct RestoreChoice {
-  Move move{};
-  BackupSnapshot snapshot{};
-  bool abandons_host = false;  // `move.from` is unreachable
-  bool rolls_back = false;     // to the version of the snapshot
-};
-struct RestoreDataRequest : ChangeOptions {
-  InstanceId id{};
-  std::optional<HostName> to{};  // nullopt: its own host, unless that is unreachable
-  std::string snapshot{};        // empty: the newest
-  std::optional<RepositoryName> from{};
-  bool with_version = false;
-  // Asked before the lock. An error ends the command.
-  std::function<Result<void>(const RestoreChoice&)> confirm{};
-};
 struct RestoreOutcome : MigrateOutcome {
   RestoreChoice choice{};
 };

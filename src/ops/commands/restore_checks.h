@@ -2,7 +2,7 @@
 #pragma once
 
 #include "model/core/repository.h"
-#include "ops/commands/backup.h"
+#include "ops/commands/restore_request.h"
 
 namespace cctl::ops {
 

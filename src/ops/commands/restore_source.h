@@ -1,7 +1,9 @@
 // Finds the repository and the snapshot for `data restore`.
 #pragma once
 
-#include "ops/commands/backup.h"
+#include "ops/commands/restore_request.h"
+#include "ops/core/render.h"
+#include "protocol/backups.h"
 
 namespace cctl::ops {
 

@@ -176,6 +176,7 @@ bool mayNeedNewOwners(const StorageRecord& record, const GenerationSpec& spec, b
     const StoragePlace& data = record.places.front();
     if (!data.former_owners.empty()) return true;
     if (record.is_root || !record.user.empty()) return record.user != userNameOf(spec);
+    if (isAutoAccount(spec.user)) return !is_restart;  // recreateAutoAccounts() needs its name
     // Root is about to write into the directory of another user, which must be noted.
     return userNameOf(spec).empty() && ownerOfDir(data.path).value_or(OwnerIds()).uid != 0;
   }

@@ -2,7 +2,9 @@
 
 #include <sys/stat.h>
 #include <unistd.h>
+#include <nlohmann/json.hpp>
 #include "base/file.h"
+#include "base/json.h"
 #include "model/core/auto_account.h"
 #include "model/core/host_paths.h"
 #include "shim/data/entries.h"
@@ -12,20 +14,32 @@
 #include "shim/storage/record.h"
 
 namespace cctl::shim {
+namespace {
+
+// Before version 0.6.0, the record has the user only after a change.
+std::string lastUserOf(const std::string& root, const protocol::InstanceRef& ref) {
+  if (std::string user = readStorageRecord(root, ref).user; !user.empty()) return user;
+  const auto spec =
+      readFile(paths::join(paths::currentLink(root, ref.service, ref.index), "spec.json"))
+          .and_then(parseJson)
+          .and_then(protocol::decode<protocol::GenerationSpec>);
+  return spec ? spec->user : "";
+}
+
+}  // namespace
 
 void recreateAutoAccounts(const std::string& root) {
   if (::geteuid() != 0) return;
   for (const protocol::InstanceRef& ref : instancesOnDisk(root)) {
-    const StorageRecord record = readStorageRecord(root, ref);
+    const std::string user = lastUserOf(root, ref);
     struct stat info {};
-    if (!isAutoAccount(record.user) || findUser(record.user) ||
-        ::stat(paths::coreDir(root, ref.service, ref.index).c_str(), &info) != 0 ||
-        info.st_uid != record.uid)
+    if (!isAutoAccount(user) || findUser(user) ||
+        ::stat(paths::logDir(root, ref.service, ref.index).c_str(), &info) != 0 || info.st_uid == 0)
       continue;
     // If a number is taken, the instance's start creates the account.
-    runTool({"groupadd", "--system", fmt::format("--gid={}", info.st_gid), record.user},
+    runTool({"groupadd", "--system", fmt::format("--gid={}", info.st_gid), user},
             std::chrono::seconds(10));
-    std::ignore = ensureAutoAccount(record.user, record.uid);
+    std::ignore = ensureAutoAccount(user, info.st_uid);
   }
 }
 
@@ -38,6 +52,10 @@ Result<void> followRenumberedUser(const std::string& root, const protocol::Gener
   if (!user || ::lstat(run.c_str(), &info) != 0 ||
       (info.st_uid == user->uid && info.st_gid == user->gid))
     return {};
+  if (info.st_uid == user->uid)  // claimDirs() notes only another user
+    CCTL_CHECK(editStorageRecord(root, {spec.service, spec.index}, [&](StorageRecord& record) {
+      record.places.front().former_owners.push_back({info.st_uid, info.st_gid});
+    }));
   CCTL_CHECK(claimDirs(root, spec));
   const std::string conf = paths::confDir(root, spec.service, spec.index, generation);
   if (::lchown(conf.c_str(), static_cast<uid_t>(-1), user->gid) != 0) return failErrno(errno, conf);
