@@ -96,6 +96,15 @@ class Notes:
     def back_up(self, *options, check=0):
         return self.c.text("data", "backup", self.service, *options, check=check)
 
+    def verify(self, *options, check=0):
+        return self.c.text("data", "verify", self.service, "-y", *options, check=check)
+
+    def listed(self):
+        return self.c.json("data", "list", self.service)["backups"][0]
+
+    def scratch_dirs(self):
+        return self.c.bed.exec(self.host, f"ls -A {self.data}/.. {self.data} | grep scratch", check=False).stdout
+
     def restore(self, *options, check=0):
         return self.c.text("data", "restore", self.instance, "-y", *options, check=check)
 

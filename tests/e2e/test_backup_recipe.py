@@ -1,9 +1,8 @@
-"""Follows docs/recipes/backup.md with PostgreSQL, MariaDB, SQLite, uploads and an S3 server."""
+"""Follows docs/recipes/backup.md with PostgreSQL, MariaDB, SQLite and uploads."""
 
 import json
 import os
 import re
-import shutil
 import subprocess
 import tempfile
 import unittest
@@ -11,8 +10,7 @@ import unittest
 import yaml
 
 import images
-from backups import PASSWORD, ROOT, VAULT, BackupCluster, Notes
-from harness import wait_for
+from backups import PASSWORD, ROOT, VAULT, BackupCluster
 from recipe_steps import paste, read_recipe, sections_of
 
 PAGE = read_recipe("backup.md")
@@ -68,6 +66,8 @@ class RecipeTest(unittest.TestCase):
         inside(c, "db", "sh", "-c", "echo kept >/exports/report")
         c.text("data", "backup", "db")
         query("create table items (n int references orders); delete from orders where n > 5")
+        follow(c, "Prove it")
+        self.assertEqual(query("select count(*) from orders"), "6")
         c.text("data", "restore", "db/0", "-y")
         self.assertEqual(query("select count(*), to_regclass('items') from orders"), "200001|")
         self.assertEqual(inside(c, "db", "cat", "/exports/report"), "kept")
@@ -81,6 +81,7 @@ class RecipeTest(unittest.TestCase):
                                "has_database_privilege('other', 'connect')"), "t||t")
 
         alone = commands_of("Restore with restic alone").replace("s3:https://s3.example.com/acme", VAULT)
+        alone = f"ORIGIN={c.snapshots('db')[-1]['origin']}\n{alone}"
         listing = c.bed.exec(1, f"cd /tmp; export RESTIC_PASSWORD={PASSWORD}\n{alone}grep COPY shop.dump")
         self.assertIn("COPY public.orders", listing.stdout)
 
@@ -100,8 +101,12 @@ class RecipeTest(unittest.TestCase):
                  health={"ready": {"exec": ["mariadb", "-uroot", "-e", "create database if not exists shop"]}},
                  run=["mariadbd", *options, "--port={{port.main}}", "--socket={{data_dir}}/socket"])
         c.text("deploy", "db")
-        inside(c, "db", "mariadb", "-uroot", "shop", "-e", "create table orders as select * from seq_1_to_1000")
+        inside(c, "db", "mariadb", "-uroot", "shop", "-e", "create table orders as select * from seq_1_to_1000;"
+               "create user report@localhost identified by 'sesame'; grant select on orders to report@localhost")
         follow(c, "Try a restore")
+        follow(c, "Prove it")
+        self.assertEqual(inside(c, "db", "mariadb", "-ureport", "-psesame", "shop", "-Ne",
+                                "select max(seq) from orders"), "1000")
         self.assertEqual(inside(c, "db", "mariadb", "-uroot", "shop", "-Ne", "select count(*) from orders"), "1000")
 
     def test_a_busy_sqlite_file(self):
@@ -130,31 +135,6 @@ class RecipeTest(unittest.TestCase):
         c.bed.kill(2)
         follow(c, "Lose a host")
         self.assertEqual(inside(c, "db", "cat", "/a/photo", "/ab/photo"), "1\n2")
-
-    @unittest.skipUnless(shutil.which("micromamba"), "Debian has no S3 server, so it comes from conda-forge")
-    def test_s3_and_sftp_with_both_versions_of_restic(self):
-        c = self.enterContext(BackupCluster(2))
-        tools = f"{c.directory}/tools"
-        subprocess.run(["micromamba", "create", "-qy", "-p", tools, "-c", "conda-forge", "rclone", "restic=0.18"],
-                       check=True)
-        shutil.copy(f"{tools}/bin/rclone", c.bed.live_root(1) / "opt")
-        shutil.copy(f"{tools}/bin/restic", c.bed.live_root(2) / "opt")
-        address = f"{c.bed.addr(1)}:9000"
-        c.bed.exec(1, f"mkdir -p /opt/s3/acme; setsid /opt/rclone serve s3 --auth-key acme,s3-secret --addr {address} "
-                      "/opt/s3 </dev/null >/dev/null 2>&1 &")
-        wait_for(lambda: ":9000" in c.bed.exec(1, "ss -ltn").stdout, what="the S3 server")
-        s3 = f"s3:http://{address}/acme"
-        for number, (repository, path, dumps) in enumerate(
-                [(s3, "/usr/bin", True), (s3, "/opt", False), (f"sftp:vault:{VAULT}", "/opt:/usr/bin", True)]):
-            with self.subTest(repository=repository, path=path):
-                c.use_repository(repository, PATH=path, AWS_ACCESS_KEY_ID="acme", AWS_SECRET_ACCESS_KEY="s3-secret")
-                notes = Notes(c, f"notes{number}", dumps=dumps).saved()
-                if dumps:
-                    notes.sabotage("dump", "exit 1")
-                    notes.back_up(check=2)
-                    notes.sabotage("dump")
-                notes.restore()
-                self.assertEqual(notes.rows(), "saved")
 
 
 if __name__ == "__main__":

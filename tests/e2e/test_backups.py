@@ -49,6 +49,8 @@ class SmokeTest(WithRepository):
         self.assertEqual((notes.status()["pid"], notes.status()["backup"]["last"]["bytes"]), (pid, 6))
         c.text("run", "--inside", "lost", "--", "sh", "-c", f"env; ! grep -rs {PASSWORD[:12]} {ROOT}/services/lost")
         notes.write("newer")
+        self.assertIn("can be restored", notes.verify())
+        self.assertEqual((notes.rows(), notes.scratch_dirs()), ("newer", ""))
 
         c.bed.kill(2)
         self.assertIn("clusterctl data restore lost/0", c.text("status", check=None))
@@ -258,6 +260,9 @@ class RecoveryTest(WithRepository):
         self.c.run("deploy", "client", "2", "--canary-only")
         advice = "deploy client 2 --run-hooks --canary-only"
         self.assertIn(advice, notes.restore("--dry-run"))
+        said = notes.restore("--dry-run", "--snapshot", self.c.snapshots("migrated")[-1]["id"])
+        self.assertIn("rollback client 1", said)
+        self.assertNotIn(advice, said)
         self.assertIn("running pre_deploy", self.c.text(*advice.split()))
         self.assertEqual(self.c.versions("client"), ["1", "2"])
 
@@ -308,8 +313,13 @@ class OtherClustersTest(unittest.TestCase):
         self.assertRegex(notes.back_up(check=2), "cannot read .*/data/secret")
         c.run("run", "db", "--", "rm", "-f", "secret")
         notes.back_up()
+        notes.verify()
         notes.restore()
         self.assertEqual(c.run("run", "db", "--", "stat", "-c%a", "fixed").stdout, "555\n")
+        dumped = Notes(c, "dumped", host=1, user="plain")
+        c.text("deploy", "dumped")
+        self.assertIn("runs as root", dumped.verify(check=77))
+        self.assertEqual(c.problems("dumped"), {})
 
 
 class MasterTest(WithRepository):
@@ -327,8 +337,12 @@ class MasterTest(WithRepository):
         snapshot = re.search(r"as snapshot (\w+)", ci.run("data", "backup", "piped").stdout)[1]
         ci.run("data", "backup", "other", check=77)
         ci.run("data", "backup", "piped", "--force", check=64)
+        ci.run("data", "restore", "piped/0", "--from", "demo/other/0", check=64)
+        c.text("data", "verify", "piped")
+        wait_for(lambda: "'verify'" in str(master.get("instances")), what="the proof in the API")
         wait_for(lambda: snapshot in str(master.get("instances")), what="the backup in the API")
         metrics = master.request("GET", "/metrics", token=master.token("read"), check=200).body.decode()
+        self.assertRegex(metrics, r'backup_last_verify_timestamp_seconds{service="piped".*} [1-9]')
         self.assertRegex(metrics, r'backup_last_success_bytes{service="piped".*} 5\n')
 
 

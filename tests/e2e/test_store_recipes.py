@@ -26,6 +26,21 @@ class StoreRecipesTest(NetworkCase):
         self.assertEqual(self.c.bed.exec(1, f"redis-cli -h {self.second_address(3)} -a sesame ping").stdout, "PONG\n")
         self.check_only_private(6379)
 
+        c, data = self.c, "/opt/clusterctl/services/redis/instances/0/data"
+        client = f"redis-cli -h {self.second_address(3)} -a sesame"
+        c.bed.exec(1, f"{client} set order kept")
+        c.run("stop", "redis", "-y")
+        log = c.bed.exec(3, f"ls {data}/appendonlydir/*incr.aof").stdout.strip()
+        c.bed.exec(3, rf"printf '*3\r\n$3\r\nse' >>{log}; truncate -s +5000 {log}; cp {log} /opt/torn")
+        c.run("start", "redis")
+        self.assertEqual(c.bed.exec(1, f"{client} get order").stdout, "kept\n")
+        c.bed.exec(3, f"cmp /opt/torn {data}/torn-*.aof")
+
+        c.run("stop", "redis", "-y")
+        c.bed.exec(3, f"dd if=/dev/zero of={log} bs=4 count=1 conv=notrunc; cp {log} /opt/damaged")
+        self.assertNotEqual(c.run("start", "redis", check=None).returncode, 0)
+        c.bed.exec(3, f"cmp /opt/damaged {log}")
+
     def test_etcd(self):
         follow_steps(self.c, read_recipe("etcd.md"))
         members = self.c.bed.exec(1, f"etcdctl --endpoints {self.second_address(3)}:2379 member list").stdout

@@ -9,6 +9,7 @@ from pathlib import Path
 
 sys.path.insert(1, str(Path(__file__).resolve().parents[1] / "e2e"))
 
+import backup_events  # noqa: E402
 import changes  # noqa: E402
 import host_events  # noqa: E402
 import judge  # noqa: E402
@@ -19,7 +20,7 @@ from visitors import Visitors  # noqa: E402
 from world import World  # noqa: E402
 from year import Year  # noqa: E402
 
-EVENTS = changes.EVENTS + host_events.EVENTS
+EVENTS = changes.EVENTS + host_events.EVENTS + backup_events.EVENTS
 BY_NAME = {event.__name__: event for event in EVENTS + sabotage.EVENTS}
 
 

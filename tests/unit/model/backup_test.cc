@@ -14,6 +14,8 @@ TEST_CASE("backup: settings that could not bring the data back are rejected") {
       {volumes + "backup: {dump: [a], load: [b], volume: c}", "no volume \"c\""},
       {volumes + "backup: {keep: 12h}", "a number of days"},
       {volumes + "backup: {schedule: 0 0 30 2 *}", "never comes"},
+      {volumes + "backup: {check: false}", "neither `never` nor a schedule"},
+      {volumes + "backup: {verify: 0 0 30 2 *}", "never comes"},
       {volumes + "backup: true", "there is no repository"}};
   for (const auto& one : cases) {
     const std::string found =

@@ -1,6 +1,8 @@
 #include <doctest/doctest.h>
 #include "shim/backup/restic_output.h"
+#include "shim/backup/secret_marks.h"
 #include "shim/decide/backup_rules.h"
+#include "shim/decide/proof_rules.h"
 
 namespace cctl::shim {
 namespace {
@@ -102,6 +104,56 @@ TEST_CASE("backups: snapshots of others are ignored, and the epoch orders the re
   CHECK(tagsOfSnapshot(all[1]) == "epoch=2,serial=0,version=,volume=v,complete");
   CHECK(all[1].time == backupHour(1));
   CHECK_FALSE(parseSnapshots("[7]"));
+}
+
+TEST_CASE("backups: an upgraded instance keeps its snapshots, and ignores those of a drill") {
+  BackupSnapshots all{completeAt(5), completeAt(6, 2)};
+  all.back().origin = "drill";
+  protocol::BackupRecord record{.epoch = 1, .serial = 5};
+  for (const char* origin : {"", "own", "own", ""}) {
+    inheritOrigin(record, record, origin);
+    CHECK(ownSnapshots(all, record) == BackupSnapshots{all.front()});
+  }
+  CHECK(record.origin == "own");
+  protocol::BackupRecord drill;
+  inheritOrigin(drill, {}, "drill");
+  CHECK(ownSnapshots(all, drill) == BackupSnapshots{all.back()});
+}
+
+TEST_CASE("backups: a check is due weekly, and sooner after an interruption or a failure") {
+  protocol::BackupRecord record{.since = backupHour(0), .last = {{"a"}}};
+  CHECK(nextCheck({}, record) == backupHour(168));
+  CHECK(nextCheck({.skips_checks = true}, record) == WallTime::max());
+  CHECK(nextVerify({}, record) == WallTime::max());
+  noteProofBegun(record.check, backupHour(168));
+  CHECK(nextCheck({}, record) == backupHour(168) + kBackupRetriesAfter);
+  noteProofEnded(record.check, fail(Code::kCorrupt, "a pack is gone"), backupHour(170));
+  CHECK(nextCheck({}, record) == backupHour(194));
+  CHECK(record.check.successes == 0);  // the same part is read again
+  noteProofEnded(record.check, "", backupHour(200));
+  CHECK(nextCheck({}, record) == backupHour(368));
+  CHECK(record.check.successes == 1);
+}
+
+TEST_CASE("backups: marks show a changed secret only under the same key") {
+  const TextsByName then = markSecrets("key", {{"a", "1"}, {"b", "2"}, {"gone", "3"}});
+  const TextsByName now{{"a", "1"}, {"b", "4"}, {"new", "5"}};
+  CHECK(changedSecrets(then, markSecrets("key", now)) == std::vector<std::string>{"b"});
+  CHECK(changedSecrets(then, markSecrets("other", now)).empty());
+}
+
+TEST_CASE("backups: restic's errors") {
+  const std::string fatal = "Fatal: unable to open config file: Stat: ";
+  CHECK(saysRepositoryIsMissing(fatal + "The specified key does not exist."));
+  CHECK_FALSE(saysRepositoryIsMissing(fatal + "The account does not exist."));
+  CHECK_FALSE(saysRepositoryIsMissing(fatal + "host not found"));
+  const std::string retries =
+      "Save(a) returned error, retrying after 1s: full\n"
+      "Save(b) returned error, retrying after 1s: full\n"
+      "Save(a) returned error, retrying after 2s: full\n";
+  CHECK(countFailedAttempts(retries) == 2);
+  CHECK(readableResticErrors(retries + R"({"code": 1, "message": "Fatal"})") ==
+        "Save(a): full\nSave(b): full\nFatal\n");
 }
 
 }  // namespace
