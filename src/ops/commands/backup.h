@@ -1,7 +1,8 @@
-// `data backup` and `data restore`.
+// `data backup`, `data verify` and `data restore`.
 #pragma once
 
 #include "ops/commands/moves.h"
+#include "ops/commands/restore_request.h"
 #include "protocol/backups.h"
 
 namespace cctl::ops {
@@ -20,18 +21,19 @@ struct BackedUp {
 [[nodiscard]] Result<std::vector<BackedUp>> backUp(Operation& operation,
                                                    const BackUpRequest& request);
 
-struct RestoreChoice {
-  Move move{};
-  BackupSnapshot snapshot{};
-  bool abandons_host = false;  // `move.from` is unreachable
+struct VerifyDataRequest {
+  Target target{};
+  bool repair = false;
+  bool dry_run = false;
 };
-struct RestoreDataRequest : ChangeOptions {
-  InstanceId id{};
-  std::optional<HostName> to{};  // nullopt: its own host, unless that is unreachable
-  std::string snapshot{};        // empty: the newest
-  // Asked before the lock. An error ends the command.
-  std::function<Result<void>(const RestoreChoice&)> confirm{};
+struct VerifiedData {
+  Placed where;
+  Result<protocol::ProofReply> reply{};
 };
+// One instance after the other, and without a lock.
+[[nodiscard]] Result<std::vector<VerifiedData>> verifyData(Operation& operation,
+                                                           const VerifyDataRequest& request);
+
 struct RestoreOutcome : MigrateOutcome {
   RestoreChoice choice{};
 };
