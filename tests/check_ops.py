@@ -21,12 +21,16 @@ RESERVED = {
     r"\bplanRollout\(|\bplanRestart\(": r"ops/plan/intent",
     r'"ops/engine/steps\.h"': r"ops/engine/(steps_\w+|executor)",
     r'\baction [!=]= "': r"(cli|serve/api)/.*",  # an operation decides by its request, not by a command's name
+    # All others read an open rollout through ops/state/open_change.
+    r"\brolling_back_to\b|(?<!upgrade)(?<!wave)[.>]canary\b|[.>](rolling_to|rolling_by|moving|targets\.open)"
+    r"(\[[^]]*\])?( = |\.(clear|reset|erase|emplace|insert)\()": r"ops/state/\w+|ops/plan/desired_edits",
     r"\bupdateDesired\(": r"ops/(engine/effects|state/records)",
     r"\bDesiredEdit\s*\{|DesiredEdit \w+\s*[={]": r"ops/plan/desired_edits",
 }
 # What the key matches may not appear in the modules that its value matches.
 FORBIDDEN = {
     r"\bOperation\b|\bRegisters\b|->(shim|link|exec)\b|\.action\b": r"ops/change/decide\w*",
+    r"'clusterctl[ \"]": r"(ops/plan|serve/core)/(?!remedies$)\w+",  # advice comes from the remedies
     r"\bdry_run\b": r"ops/change/(observe|decide|carry_out)\w*",
 }
 METHOD = re.compile(r"^\w[^(\n]*\b([A-Z]\w+)::~?\w+\(", re.M)
@@ -48,7 +52,7 @@ def problems(source: pathlib.Path) -> list[str]:
                 found.append(f"src/{name}:1: only {allowed} may use {use[0]}")
         for pattern, modules in FORBIDDEN.items():
             if re.fullmatch(modules, module) and (use := re.search(pattern, text)):
-                found.append(f"src/{name}:1: this stage may not use {use[0]}")
+                found.append(f"src/{name}:1: this module may not use {use[0]}")
         if module.startswith("ops/"):
             for owner in set(METHOD.findall(text)):
                 if homes.setdefault(owner, module) != module:

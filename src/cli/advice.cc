@@ -4,7 +4,9 @@
 #include <cstdlib>
 #include <nlohmann/json.hpp>
 #include <set>
+#include <sstream>
 #include "cli/command.h"
+#include "cli/remote/dispatch.h"
 #include "transport/shell_quote.h"
 
 namespace cctl::cli {
@@ -20,6 +22,21 @@ bool beginsWithCommand(std::string_view text) {
   return word == "-v" || std::ranges::count(table, word, &Command::name) > 0;
 }
 
+void markCommandsForSsh(std::string& text) {
+  constexpr std::string_view kOpener = "'clusterctl";
+  for (size_t at = text.find(kOpener); at != std::string::npos; at = text.find(kOpener, at)) {
+    at += kOpener.size();
+    const size_t end = text.find('\'', at);
+    const std::string quoted = text.substr(at, end - at);
+    std::string first;
+    std::string second;
+    std::istringstream(quoted) >> first >> second;
+    if (end != std::string::npos && beginsWithCommand(quoted) && !worksWithToken({first}) &&
+        !worksWithToken({first, second}))
+      text.insert(end + 1, " (ask someone with SSH access)");
+  }
+}
+
 }  // namespace
 
 AdviceIn adviceInResultsOf(const std::string& command) {
@@ -31,7 +48,7 @@ AdviceIn adviceInResultsOf(const std::string& command) {
 }
 
 // The variable may have been set for this command alone, or -i may override it.
-Advice::Advice(const std::string& inventory) {
+Advice::Advice(const std::string& inventory) : uses_token_(isServerSet()) {
   const char* variable = std::getenv("CLUSTERCTL_INVENTORY");
   if (inventory != Globals().inventory ||
       (variable != nullptr && *variable != 0 && inventory != variable))
@@ -40,6 +57,7 @@ Advice::Advice(const std::string& inventory) {
 
 std::string Advice::in(std::string text, AdviceIn where) const {
   constexpr std::string_view kProgram = "clusterctl";
+  if (uses_token_ && where == AdviceIn::kAnything) markCommandsForSsh(text);
   if (option_.empty() || where == AdviceIn::kNothing) return text;
   const std::string_view openers = where == AdviceIn::kQuotes ? "'`" : "'` \n";
   for (size_t at = text.find(kProgram); at != std::string::npos; at = text.find(kProgram, at)) {

@@ -21,12 +21,14 @@ class Advice {
   explicit Advice(const std::string& inventory);
 
   // Adds -i to each `clusterctl COMMAND`, unless that is the default. Double quotes mark a command
-  // that somebody has run, which stays as it is.
+  // that somebody has run, which stays as it is. With CLUSTERCTL_SERVER, it marks the quoted
+  // commands that need SSH.
   std::string in(std::string text, AdviceIn where = AdviceIn::kAnything) const;
   Json inJson(Json json, bool is_next_step = false) const;
 
  private:
   std::string option_;
+  bool uses_token_ = false;
 };
 
 }  // namespace cctl::cli

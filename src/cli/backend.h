@@ -12,6 +12,10 @@ struct Operation;
 struct ReleaseSource;
 }  // namespace cctl::ops
 
+namespace cctl::serve {
+struct Principal;
+}
+
 namespace cctl::cli {
 
 class Backend {
@@ -36,6 +40,8 @@ class Backend {
   virtual const ops::ReleaseSource* offeredRelease() const { return nullptr; }
   // In a master: what its client says of its checkout (remote/job_checkout.h).
   virtual std::string jobCheckout() const { return ""; }
+  // In a master: the token of its client, if that prints advice.
+  virtual const serve::Principal* reader() const { return nullptr; }
 };
 
 }  // namespace cctl::cli

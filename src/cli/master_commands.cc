@@ -25,6 +25,7 @@ class MasterBackend final : public Backend {
   bool isMaster() const override { return true; }
   const ops::ReleaseSource* offeredRelease() const override { return call_.release.get(); }
   std::string jobCheckout() const override { return call_.checkout; }
+  const serve::Principal* reader() const override { return call_.reader.get(); }
 
   // A command that has begun runs to its end. Only a deploy needs the current manifest, so the
   // others also work while the master cannot load it.

@@ -99,11 +99,12 @@ Result<void> checkSignOff(const SignOff& policy, const ReleaseInfo& release,
                                             : fmt::format("{}", fmt::join(policy.by, " or "));
   return fail(Code::kRefused,
               "{} {} is not signed off: {} of {} by {}{}{}\nsign it with `clusterctl release sign "
-              "{} {}`, or attach a signature with --signature FILE",
+              "{} {}`, or attach a signature with --signature FILE; `clusterctl release push {} "
+              "{}` then gives the signature to the cluster",
               release.service, release.version, verdict.signers.size(),
               counted(needed, "signature"), who,
               verdict.signatures.empty() ? "; nobody has signed it" : ":", listed(verdict),
-              release.service, release.version);
+              release.service, release.version, release.service, release.version);
 }
 
 }  // namespace cctl::release

@@ -22,6 +22,7 @@ namespace {
 struct DeployOptions {
   std::string service;
   std::string version;
+  std::string change;
   ops::DeployRequest request;  // has the flags that it shares
   SourceOptions from;
   bool no_rollback = false;
@@ -133,7 +134,8 @@ Result<int> runRollback(Context& context, const DeployOptions& options) {
     CCTL_TRY(version, asUsage(parseVersion(options.version)));
   }
   CCTL_TRY(ops::Operation * operation, context.operation());
-  CCTL_TRY(const ops::RollbackOutcome outcome, ops::rollback(*operation, request, version));
+  CCTL_TRY(const ops::RollbackOutcome outcome,
+           ops::rollback(*operation, request, version, options.change));
   request.version = outcome.version;
   if (outcome.differs && !ops::combineOutcomes(outcome.processes).error)
     context.progress().warning(
@@ -141,7 +143,7 @@ Result<int> runRollback(Context& context, const DeployOptions& options) {
         fmt::format("runs as it was with {}; the inventory says otherwise by now, and the next "
                     "deploy or apply follows the inventory",
                     outcome.version));
-  return showDeploy(context, request, outcome.processes);
+  return showRollback(context, request, outcome);
 }
 
 std::shared_ptr<DeployOptions> addDeployOptions(CLI::App& app) {
@@ -174,6 +176,14 @@ Run defineDeploy(CLI::App& app) {
 Run defineRollback(CLI::App& app) {
   const std::shared_ptr<DeployOptions> options = addDeployOptions(app);
   app.get_option("SERVICE")->required();
+  app.add_option("--change", options->change)
+      ->type_name("ID")
+      ->excludes(app.get_option("VERSION"))
+      ->check([](const std::string& id) {
+        const bool is_valid = id.size() == ops::kChangeIdLength &&
+                              id.find_first_not_of("0123456789abcdef") == std::string::npos;
+        return is_valid ? "" : "expected the ID from a problem's advice, such as 3fa85f64";
+      });
   return [options](Context& context) { return runRollback(context, *options); };
 }
 
@@ -187,7 +197,7 @@ std::vector<Command> deployCommands() {
        defineDeploy,
        {}},
       {"rollback",
-       "Return a service to its last known good version",
+       "Undo the last change of a service's version or settings",
        "Changes",
        defineRollback,
        {}},

@@ -85,9 +85,11 @@ std::vector<Group> grouped(const Inventory& inventory, const std::vector<ops::Fi
 
 // These are printed below the findings, and do not change the exit code.
 bool isAboutOutage(const serve::ClusterProblem& problem) {
-  return (problem.kind == "host" && (problem.since || !problem.services.empty())) ||
-         problem.kind == "brake" || problem.kind == "failover-paused" ||
-         problem.kind == "no-leader";
+  return (problem.kind == serve::ProblemKind::kHost &&
+          (problem.since || !problem.services.empty())) ||
+         problem.kind == serve::ProblemKind::kBrake ||
+         problem.kind == serve::ProblemKind::kFailoverPaused ||
+         problem.kind == serve::ProblemKind::kNoLeader;
 }
 
 std::string examinationText(Context& context, const Examination& examination) {
@@ -213,7 +215,8 @@ Result<std::vector<ops::Finding>> findOtherSettings(Context& context,
 bool isFoundAlready(const serve::ClusterProblem& problem,
                     const std::vector<ops::Finding>& findings) {
   if (problem.service.empty())
-    return !problem.kind.starts_with("alert/") && problem.kind != serve::kUndelivered;
+    return problem.kind != serve::ProblemKind::kAlert &&
+           problem.kind != serve::ProblemKind::kUndelivered;
   const std::string instance = Target{ServiceName(problem.service), problem.index}.text();
   return std::ranges::any_of(findings, [&](const ops::Finding& one) {
     return (one.trouble == ops::Trouble::kGivenUp || one.trouble == ops::Trouble::kKeepsEnding) &&
@@ -255,7 +258,7 @@ void addProblems(ops::Operation& operation, Examination& examination) {
           {HostName(one.host),
            ops::Trouble::kProblem,
            ops::Level::kWarning,
-           one.text,
+           ops::withRemedies(one.text, {one.next.begin() + 1, one.next.end()}),
            {Target{ServiceName(one.service), one.index}.text(), one.next.front().command}});
 }
 

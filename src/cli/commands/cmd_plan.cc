@@ -14,6 +14,7 @@
 #include "ops/commands/apply_inventory.h"
 #include "ops/commands/saved_plan.h"
 #include "ops/engine/change.h"
+#include "ops/plan/remedies.h"
 
 namespace cctl::cli {
 namespace {
@@ -49,15 +50,11 @@ std::string leftoverText(const ops::ServicePlan& plan, const Painter& painter) {
     line(fmt::format("the canary of {} is waiting, so 'apply' leaves this service as it is{}",
                      plan.unfinished,
                      plan.is_blocked ? ", although it differs from the inventory" : ""));
-  else if (!plan.unfinished.empty() && plan.version.empty())
-    line(
-        fmt::format("its first roll-out, of {0}, is incomplete; finish it with 'clusterctl deploy "
-                    "{1} {0}', or remove the service with 'clusterctl retire {1}'",
-                    plan.unfinished, plan.service));
+  else if (!plan.unfinished.empty() && plan.under_way.empty())
+    line(ops::withRemedies(plan.open_text, plan.remedies));
   else if (!plan.unfinished.empty())
-    line(fmt::format("a roll-out of {} {}{}", plan.unfinished,
-                     plan.under_way.empty() ? "is incomplete" : "is under way: " + plan.under_way,
-                     plan.unfinished == plan.version.str()
+    line(fmt::format("a roll-out of {} is under way: {}{}", plan.unfinished, plan.under_way,
+                     plan.unfinished == plan.version.str() || plan.version.empty()
                          ? std::string()
                          : fmt::format("; {} was deployed before", plan.version)));
   return text;

@@ -217,7 +217,8 @@ ops::DeployCommits commitsOf(const std::vector<ServiceHistory>& all,
   const auto own = std::ranges::find(all, entry.service, &ServiceHistory::service);
   if (own == all.end()) return {};
   return {.inventory = own->commits.ofOperation(entry.change.id).inventory,
-          .source = own->commits.sourceOf(entry.change.to)};
+          .source = own->commits.sourceOf(entry.change.to),
+          .settings = own->commits.ofOperation(entry.change.id).settings};
 }
 
 std::string entryText(const ops::HistoryEntry& entry, const ops::DeployCommits& commits,
@@ -232,6 +233,8 @@ std::string entryText(const ops::HistoryEntry& entry, const ops::DeployCommits& 
   text += fmt::format("  {}\n", printableLine(change.command));
   if (!entry.end.detail.empty())
     text += fmt::format("  {}\n", belowEachOther(printable(entry.end.detail)));
+  if (!commits.settings.empty())
+    text += printableLine(fmt::format("  settings: {}", fmt::join(commits.settings, ", "))) + "\n";
   if (commits.source) text += fmt::format("  source: commit {}\n", commits.source->text());
   if (commits.inventory) text += fmt::format("  inventory: commit {}\n", commits.inventory->text());
   if (!change.signed_by.empty())
@@ -254,6 +257,7 @@ Json entryJson(const ops::HistoryEntry& entry, const ops::DeployCommits& commits
   json["recorded_by"] = entry.recorded_by;
   json["digest"] = entry.digest;
   json["previous"] = entry.previous;
+  json["settings"] = commits.settings;
   json["source_commit"] = ops::commitJson(commits.source);
   json["inventory_commit"] = ops::commitJson(commits.inventory);
   return json;

@@ -330,11 +330,8 @@ std::string syncText(const ops::SyncOutcome& outcome, bool dry_run) {
         dry_run ? "would be taken over, and the operation recovered" : "was taken over");
   for (const auto& [service, what] : outcome.to_settle)
     text += fmt::format("{}: the interrupted roll-out of {} would be recovered\n", service, what);
-  for (const auto& [service, what] : outcome.unfinished)
-    text += fmt::format(
-        "{0}: a roll-out of {1} did not come to its end: deploy it again to finish it, or go back "
-        "with 'clusterctl apply {0}', as 'clusterctl plan {0}' shows\n",
-        service, what);
+  for (const auto& [service, advice] : outcome.advice)
+    text += fmt::format("{}: {}\n", service, advice);
   for (const std::string& change : outcome.reconciled)
     text += (dry_run ? "would be put in order: " : "") + change + "\n";
   for (const std::string& change : outcome.changed) text += change + "\n";

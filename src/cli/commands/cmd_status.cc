@@ -21,8 +21,10 @@
 #include "ops/core/contacts.h"
 #include "ops/core/probe.h"
 #include "ops/etcd/etcd_cluster.h"
+#include "ops/plan/remedies.h"
 #include "ops/queries/status_feed.h"
 #include "ops/queries/status_snapshots.h"
+#include "serve/api/token_advice.h"
 #include "serve/core/member_monitor.h"
 
 namespace cctl::cli {
@@ -179,6 +181,9 @@ serve::ClusterProblems problemsOf(Context& context, const StatusView& view,
   std::erase_if(problems, [&](const serve::ClusterProblem& one) {
     return target && target->index && one.index && one.index != target->index;
   });
+  if (context.inMaster() && context.backend()->reader() != nullptr)
+    serve::fitStepsToToken(*context.backend()->reader(), serve::AdviceReader::kCommandLine,
+                           **context.inventory(), problems);
   return problems;
 }
 
@@ -314,9 +319,21 @@ struct WatchOptions {
   std::string target;
   bool watch = false;
   bool strict = false;
+  std::string fail_on;  // a severity
   std::string interval = "2s";
   int number = 0;  // how many times; 0: until Ctrl-C
 };
+
+// Without a leader nobody sends alerts, so that counts at each severity.
+int exitCodeOfStatus(Context& context, const StatusView& view, const std::optional<Target>& target,
+                     const WatchOptions& options) {
+  const int code = exitCodeOfView(view, target, options.strict);
+  if (options.fail_on.empty()) return code;
+  for (const serve::ClusterProblem& one : problemsOf(context, view, target))
+    if (one.critical || options.fail_on == "warning" || one.kind == serve::ProblemKind::kNoLeader)
+      return kExitFailed;
+  return code == kExitOk && view.wanted.error ? kExitNoQuorum : code;
+}
 
 struct WatchedView {
   StatusView status;
@@ -425,7 +442,7 @@ Result<int> runAgain(Context& context, const std::optional<Target>& target,
     context.cancel().cancel();  // what is being asked need not be waited for
     if (ended_by_person) return kExitOk;
   }
-  return exitCodeOfView(last, target, options.strict);
+  return exitCodeOfStatus(context, last, target, options);
 }
 
 void addWatchOptions(CLI::App& app, WatchOptions& options) {
@@ -470,7 +487,7 @@ Result<int> runStatus(Context& context, const WatchOptions& options) {
   else
     context.print(text(view));
   if (context.cancel().cancelled()) return kExitInterrupted;
-  return exitCodeOfView(view, target, options.strict);
+  return exitCodeOfStatus(context, view, target, options);
 }
 
 Run defineStatus(CLI::App& app) {
@@ -478,6 +495,9 @@ Run defineStatus(CLI::App& app) {
   addWatchOptions(app, *options);
   app.add_flag("-w,--watch", options->watch);
   app.add_flag("--strict", options->strict);
+  app.add_option("--fail-on", options->fail_on)
+      ->type_name("SEVERITY")
+      ->check(CLI::IsMember({"warning", "critical"}).description(""));
   return [options](Context& context) { return runStatus(context, *options); };
 }
 

@@ -220,18 +220,22 @@ Result<int> runDataRestore(Context& context, RestoreOptions options) {
     return context.confirm(restoreQuestion(choice));
   };
   CCTL_TRY(const ops::RestoreOutcome outcome, ops::restoreData(*operation, request));
-  const int exit_code = restoreExitCode(outcome);
+  const int exit_code = outcome.is_needless ? kExitOk : restoreExitCode(outcome);
   warnMissed(context, outcome.propagation.missed);
-  const Json json{{"format", 1},
-                  {"instance", options.instance},
-                  {"from", outcome.choice.move.from.str()},
-                  {"to", outcome.choice.move.to.str()},
-                  {"snapshot", backupSnapshotJson(outcome.choice.snapshot)},
-                  {"dry_run", request.dry_run},
-                  {"error", outcome.error ? Json(outcome.error->message) : Json()},
-                  {"exit", exit_code}};
+  const Json json{
+      {"format", 1},
+      {"instance", options.instance},
+      {"from", outcome.choice.move.from.str()},
+      {"to", outcome.choice.move.to.str()},
+      {"snapshot", outcome.is_needless ? Json() : backupSnapshotJson(outcome.choice.snapshot)},
+      {"dry_run", request.dry_run},
+      {"error", outcome.error ? Json(outcome.error->message) : Json()},
+      {"exit", exit_code}};
   context.printEither(withPropagation(outcome.propagation, json),
-                      restoreText(outcome, request.dry_run, context.painter()));
+                      outcome.is_needless
+                          ? fmt::format("{}: nothing to do; it has its data on {}\n", request.id,
+                                        outcome.choice.move.from)
+                          : restoreText(outcome, request.dry_run, context.painter()));
   return exit_code;
 }
 
@@ -260,6 +264,7 @@ Run defineDataRestore(CLI::App& app) {
   app.add_option("--to", options->to)->type_name("HOST")->check(is_given);
   app.add_option("--snapshot", options->request.snapshot)->type_name("ID")->check(is_given);
   app.add_option("--from", options->from)->type_name("SOURCE")->check(is_given);
+  app.add_flag("--if-lost", options->request.only_if_lost);
   app.add_flag("--with-version", options->request.with_version);
   app.add_flag("--skip-unreachable", options->request.skip_unreachable);
   return [options](Context& context) { return runDataRestore(context, *options); };

@@ -7,6 +7,7 @@
 #include "cli/format/failure_summary.h"
 #include "cli/format/plan_text.h"
 #include "cli/format/report.h"
+#include "cli/terminal/escape.h"
 
 namespace cctl::cli {
 namespace {
@@ -187,10 +188,16 @@ Json processesJson(ops::DeployRequest request, const ops::DeployOutcomes& proces
   return list;
 }
 
-}  // namespace
+// What only `deploy` or only `rollback` shows.
+struct RolloutExtras {
+  const JobTimes* jobs = nullptr;
+  const Timings* timings = nullptr;
+  Json keys = Json::object();
+};
 
-int showDeploy(Context& context, const ops::DeployRequest& request,
-               const ops::DeployOutcomes& processes, const JobTimes* jobs, const Timings* timings) {
+int showOutcomes(Context& context, const ops::DeployRequest& request,
+                 const ops::DeployOutcomes& processes, const RolloutExtras& extras) {
+  const auto& [jobs, timings, keys] = extras;
   const ops::DeployOutcome outcome = ops::combineOutcomes(processes);
   const bool is_application = outcome.service != request.service;
   const bool diff = context.globals().diff;
@@ -201,6 +208,7 @@ int showDeploy(Context& context, const ops::DeployRequest& request,
   if (context.json()) {
     if (!outcome.advice.empty()) context.progress().warning("", outcome.advice);
     Json json = deployJson(request, outcome, exit_code, diff && !is_application);
+    json.update(keys);
     if (is_application) json["processes"] = processesJson(request, processes, diff);
     if (jobs != nullptr) json.update({{"next_runs", jobs->utc}, {"urls", urls}});
     if (timings != nullptr) json["timings"] = timings->json();
@@ -225,6 +233,41 @@ int showDeploy(Context& context, const ops::DeployRequest& request,
   for (const std::string& url : urls) text += url + "\n";
   context.print(text);
   return exit_code;
+}
+
+std::string rollbackDifferenceText(const ops::RollbackOutcome& outcome) {
+  const std::string& before = outcome.processes.front().previous_version;
+  std::vector<std::string> parts;
+  if (before != outcome.version.str())
+    parts.push_back(fmt::format("version {} → {}", before, outcome.version));
+  if (!outcome.settings.empty())
+    parts.push_back(fmt::format("settings: {}", fmt::join(outcome.settings, ", ")));
+  return parts.empty() ? "" : printableLine(fmt::format("{}", fmt::join(parts, "; "))) + "\n";
+}
+
+}  // namespace
+
+int showDeploy(Context& context, const ops::DeployRequest& request,
+               const ops::DeployOutcomes& processes, const JobTimes* jobs, const Timings* timings) {
+  return showOutcomes(context, request, processes, {jobs, timings});
+}
+
+int showRollback(Context& context, const ops::DeployRequest& request,
+                 const ops::RollbackOutcome& outcome) {
+  const Json keys{{"change", outcome.change.empty() ? Json() : Json(outcome.change)},
+                  {"settings", outcome.settings},
+                  {"already_undone", !outcome.done.empty()}};
+  if (outcome.done.empty()) {
+    if (!context.json()) context.print(rollbackDifferenceText(outcome));
+    return showOutcomes(context, request, outcome.processes, {.keys = keys});
+  }
+  ops::DeployOutcome nothing;
+  nothing.previous_version = request.version.str();
+  Json json = deployJson(request, nothing, kExitOk, false);
+  json.update(keys);
+  context.printEither(json, fmt::format("{} {}: nothing to do; {}\n", request.service,
+                                        request.version, printableLine(outcome.done)));
+  return kExitOk;
 }
 
 }  // namespace cctl::cli

@@ -4,7 +4,7 @@
 #include "cli/context.h"
 #include "cli/format/job_times.h"
 #include "cli/format/timings.h"
-#include "ops/commands/roll_out.h"
+#include "ops/commands/rollback.h"
 
 namespace cctl::cli {
 
@@ -12,5 +12,8 @@ namespace cctl::cli {
 int showDeploy(Context& context, const ops::DeployRequest& request,
                const ops::DeployOutcomes& processes, const JobTimes* jobs = nullptr,
                const Timings* timings = nullptr);
+
+int showRollback(Context& context, const ops::DeployRequest& request,
+                 const ops::RollbackOutcome& outcome);
 
 }  // namespace cctl::cli

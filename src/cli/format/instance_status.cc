@@ -24,13 +24,7 @@ std::set<ops::Wrong> differencesOf(const protocol::InstanceStatus& status, const
   const ops::Desired& desired = *records.desired;
   ops::Snapshot snapshot;
   snapshot.service = ServiceName(status.service);
-  snapshot.desired.version = desired.version;
-  snapshot.desired.spec_digest = desired.spec_digest;
-  snapshot.desired.rolling_to = desired.rolling_to;
-  if (const auto placed = desired.placement.find(status.index); placed != desired.placement.end())
-    snapshot.desired.placement.insert(*placed);
-  if (const auto held = desired.held.find(status.index); held != desired.held.end())
-    snapshot.desired.held.insert(*held);
+  snapshot.desired = ops::narrowedTo(desired, status.index);
   if (records.endpoints != nullptr)
     std::ranges::copy_if(records.endpoints->endpoints, std::back_inserter(snapshot.published),
                          [&](const Endpoint& one) { return one.instance.index == status.index; });

@@ -11,7 +11,7 @@ namespace {
 
 // "host3 is down since TIME: REASON", or "SUBJECT: CAUSE".
 std::string headlineOf(const serve::ClusterProblem& problem) {
-  if (problem.kind != "host" || !problem.text.starts_with("is "))
+  if (problem.kind != serve::ProblemKind::kHost || !problem.text.starts_with("is "))
     return about(problem.subject(), problem.text);
   std::string text = problem.text;
   if (problem.since)
@@ -32,13 +32,19 @@ std::vector<serve::AlertView> readOpenAlerts(ops::Operation& operation,
 std::string problemsText(const serve::ClusterProblems& problems, const Painter& painter) {
   std::string text;
   for (const serve::ClusterProblem& problem : problems) {
-    const bool is_bad = problem.critical || problem.kind == "host";
-    text += painter.paint(is_bad ? Style::kBad : Style::kWarn,
+    const bool is_bad = problem.critical || problem.kind == serve::ProblemKind::kHost;
+    const bool is_effect =
+        !problem.caused_by.empty() &&
+        std::ranges::count(problems, problem.caused_by, &serve::ClusterProblem::id) > 0;
+    text += (is_effect ? "  " : "") +
+            painter.paint(is_bad ? Style::kBad : Style::kWarn,
                           belowEachOther(printable(headlineOf(problem)))) +
             "\n";
-    for (const std::string& note : problem.notes) text += "  " + printableLine(note) + "\n";
-    if (problem.text.find("'clusterctl ") == std::string::npos)
-      text += fmt::format("  next: {}\n", printableLine(problem.next.front().command));
+    if (is_effect) continue;
+    std::vector<std::string> lines = ops::remedyLines(problem.next);
+    if (problem.kind == serve::ProblemKind::kHost) lines.resize(1);  // its notes have the others
+    lines.insert(lines.begin(), problem.notes.begin(), problem.notes.end());
+    for (const std::string& line : lines) text += "  " + printableLine(line) + "\n";
   }
   return text;
 }

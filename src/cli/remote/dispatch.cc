@@ -4,6 +4,7 @@
 #include <nlohmann/json.hpp>
 
 #include "base/typed_time.h"
+#include "cli/remote/remote_deploy.h"
 #include "cli/remote/remote_run.h"
 #include "ops/state/api_tokens.h"
 
@@ -72,6 +73,7 @@ Result<int> statusThroughMaster(Context& context, Remote& remote) {
 
 Result<int> runThroughMaster(Context& context, const ParsedLine& line, Remote& remote) {
   if (line.words[0] == "status") return statusThroughMaster(context, remote);
+  if (line.words[0] == "release") return pushThroughMaster(context, remote);
   CCTL_TRY(const serve::CommandReach reach, serve::checkRemoteCommand(remote.call));
   if (std::ranges::count(line.options, "--follow") > 0)
     return followLogsThroughMaster(context, remote);
@@ -92,14 +94,20 @@ Result<int> runThroughMaster(Context& context, const ParsedLine& line, Remote& r
 
 bool isServerSet() { return !variableOrEmpty("CLUSTERCTL_SERVER").empty(); }
 
+bool worksWithToken(const std::vector<std::string>& words) {
+  const std::string command = fmt::format("{}", fmt::join(words, " "));
+  return contactsNoHost(command) || command == "release push" || serve::runsThroughMaster(words);
+}
+
 Result<int> runWithServer(Context& context, const ParsedLine& line) {
   const std::string command = fmt::format("{}", fmt::join(line.words, " "));
   if (needsOnlyStore(command)) context.doWithoutInventory();
   if (contactsNoHost(command)) return line.run(context);
-  if (!serve::runsThroughMaster(line.words))
+  if (!worksWithToken(line.words))
     return fail(Code::kUsage,
                 "'{}' needs SSH and an inventory; unset CLUSTERCTL_SERVER to run it. A master runs "
-                "deploy, rollback, restart, migrate, drain, data backup, status, logs and history",
+                "deploy, rollback, restart, migrate, drain, data backup, release push, status, "
+                "logs and history",
                 command);
   // The user means that inventory's cluster, and the master may serve another.
   if (line.globals.inventory != Globals().inventory)

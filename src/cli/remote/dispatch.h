@@ -5,6 +5,7 @@
 
 namespace cctl::cli {
 
+bool worksWithToken(const std::vector<std::string>& words);
 bool isServerSet();
 [[nodiscard]] Result<int> runWithServer(Context& context, const ParsedLine& line);
 

@@ -5,7 +5,9 @@
 #include "base/file.h"
 #include "base/temp_dir.h"
 #include "base/text.h"
+#include "cli/command.h"
 #include "cli/commands/release_image.h"
+#include "cli/exit_codes.h"
 #include "cli/remote/job_checkout.h"
 #include "cli/remote/remote_run.h"
 #include "ops/artifacts/release_source.h"
@@ -129,6 +131,29 @@ Result<int> deployThroughMaster(Context& context, Remote& remote, SourceOptions 
     return fail(uploaded.error());
   }
   return changeThroughMaster(context, remote);
+}
+
+Result<int> pushThroughMaster(Context& context, Remote& remote) {
+  if (!remote.call.limit.empty()) return fail(Code::kUsage, "'release push --limit' needs SSH");
+  context.doWithoutInventory();
+  CCTL_TRY(const Inventory* inventory, context.inventory());
+  CCTL_TRY(const ServiceName service, asUsage(parseServiceName(remote.call.operands.at(0))));
+  CCTL_TRY(const Version version, asUsage(parseVersion(remote.call.operands.at(1))));
+  const ServiceName name = inventory->applicationOf(service);
+  const release::ReleaseStore store(inventory->releases);
+  CCTL_CHECK(ops::checkLocalCopy(*inventory, name, version));
+  CCTL_TRY(release::UploadHeader header, headerOfStored(store, name, version));
+  if (!remote.call.dry_run) CCTL_CHECK(uploadRelease(context, remote.masters, store, header));
+  context.printEither({{"format", 1},
+                       {"dry_run", remote.call.dry_run},
+                       {"service", name.str()},
+                       {"version", version.str()},
+                       {"digest", header.release.digest},
+                       {"hosts", Json::array()}},
+                      fmt::format("{} {}: {} to the master with {}\n", name, version,
+                                  remote.call.dry_run ? "would be sent" : "sent",
+                                  counted(header.signatures.size(), "signature")));
+  return kExitOk;
 }
 
 }  // namespace cctl::cli

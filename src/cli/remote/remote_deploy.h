@@ -15,4 +15,7 @@ namespace cctl::cli {
 [[nodiscard]] Result<int> deployThroughMaster(Context& context, Remote& remote, SourceOptions from,
                                               bool* has_lost_upload = nullptr);
 
+// `release push`: uploads a stored release, or only its new signatures.
+[[nodiscard]] Result<int> pushThroughMaster(Context& context, Remote& remote);
+
 }  // namespace cctl::cli

@@ -48,10 +48,7 @@ Result<T> fromAny(Operation& operation, const std::vector<HostName>& hosts, std:
 // Before anything is written where the list says: it must be the one whose digest the registry
 // has, and stay inside its directory.
 Result<void> checkList(const std::vector<protocol::ReleaseFile>& files, const std::string& digest) {
-  std::vector<FileEntry> entries;
-  for (const protocol::ReleaseFile& file : files)
-    entries.push_back({file.path, file.executable ? kReleaseProgramMode : kReleaseFileMode,
-                       file.size, file.sha256, file.link});
+  const std::vector<FileEntry> entries = fileEntriesOf(files);
   CCTL_CHECK(checkReleaseTree(entries));
   if (releaseDigest(entries) == digest) return {};
   return fail(Code::kRefused, "has other content under this version than the registry says");
@@ -150,6 +147,14 @@ Result<std::optional<Spec>> fetchSpecIfEdited(Operation& operation, const Servic
   // The placement only orders the hosts, so a master without a quorum can do without it.
   const Desired desired = readDesired(operation.registers, service).value_or(Desired());
   return fetchSpec(operation, service, digest, hostsToAsk(inventory, desired));
+}
+
+std::vector<FileEntry> fileEntriesOf(const std::vector<protocol::ReleaseFile>& files) {
+  std::vector<FileEntry> entries;
+  for (const protocol::ReleaseFile& file : files)
+    entries.push_back({file.path, file.executable ? kReleaseProgramMode : kReleaseFileMode,
+                       file.size, file.sha256, file.link});
+  return entries;
 }
 
 Inventory withSpec(const Inventory& inventory, Spec spec) {

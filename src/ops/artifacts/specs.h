@@ -7,6 +7,7 @@
 
 #include "model/config/spec.h"
 #include "ops/core/operation.h"
+#include "protocol/releases.h"
 #include "release/release_store.h"
 
 namespace cctl::ops {
@@ -32,6 +33,8 @@ std::vector<HostName> hostsToAsk(const Inventory& inventory, const Desired& desi
 
 // What the service was, in today's inventory: its manifest and templates are the spec's.
 Inventory withSpec(const Inventory& inventory, Spec spec);
+
+std::vector<FileEntry> fileEntriesOf(const std::vector<protocol::ReleaseFile>& files);
 
 // Into the store, from the first of these hosts that has it; each file and the whole are checked
 // against `digest`. Without its signatures. kNotFound when none that can be reached does.

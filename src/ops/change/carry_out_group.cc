@@ -22,6 +22,7 @@
 #include "ops/engine/one_off.h"
 #include "ops/engine/reconcile.h"
 #include "ops/ingress/ingress_steps.h"
+#include "ops/plan/rollback_targets.h"
 
 namespace cctl::ops {
 namespace {
@@ -116,7 +117,7 @@ Result<void> recoverMoves(Operation& operation, const WantedService& wanted, con
   const auto is_other = [&](const auto& one) {
     return !wanted.moves.contains(one.first) || wanted.stateful || wanted.manifest().isJob();
   };
-  if (!wanted.isMove() && !desired.rolling_to.empty())
+  if (!wanted.isMove() && isOpen(desired))
     CCTL_CHECK(reconcileLocked(operation, lease, {{{Wrong::kUnrecordedMove}, true}}));
   if (wanted.isMove() && std::any_of(desired.moving.begin(), desired.moving.end(), is_other))
     CCTL_CHECK(reconcileLocked(operation, lease, recoveryPolicy(wanted.action)));
@@ -139,15 +140,19 @@ Result<Seen> observeUnderLock(GroupRun& run, Change& change) {
     CCTL_TRY(const Desired desired, readDesired(change.observer().registers, one.service));
     change.note(one.service, {desired.version, one.version.str(), one.release->signers});
     recordStoreUse(run.operation, one.service, desired, one.version);
-    if (!desired.rolling_to.empty() || !desired.moving.empty()) change.dropSnapshot();
+    if (const OpenChange open = openChangeOf(desired); open.changesSpec() || !open.moves.empty())
+      change.dropSnapshot();
     CCTL_CHECK(recoverMoves(run.operation, one, desired, change.lease(one.service)));
   }
   const Timer timer(run.operation.runtime(), kSnapshotLasts);
   CCTL_TRY(const Seen placed, observeAndCheck(run, change.observer(), Depth::kPlacement));
   Result<Seen> pushed;
   const auto record_commits = [&] {
-    for (const WantedService& one : run.wanted.services)
-      recordDeployCommits(change.observer(), one, change.lease(one.service).holder().id);
+    for (const WantedService& one : run.wanted.services) {
+      const SpecEdit& edit = run.edits[one.service] =
+          findSpecEdit(run.operation, intentOf(placed, one), placed.desired.at(one.service));
+      recordDeployCommits(change.observer(), one, change.lease(one.service).holder().id, edit);
+    }
   };
   const auto store_specs = [&] {
     for (const WantedService& one : run.wanted.services)
@@ -296,8 +301,14 @@ Result<void> executePlans(GroupRun& run, const Change& change, const std::vector
 
 Result<void> rollOutLocked(GroupRun& run, Change& change) {
   CCTL_TRY(const Seen seen, observeUnderLock(run, change));
-  CCTL_TRY(const std::vector<Planned> plans, decideUnderLock(run, seen));
+  CCTL_TRY(std::vector<Planned> plans, decideUnderLock(run, seen));
   const std::vector<WantedService>& services = run.wanted.services;
+  const ChangeMark mark =
+      markOfRollout(plans, seen.desired, change.lease(services.front().service).holder());
+  for (Planned& one : plans) {
+    one.intent.change = mark;
+    one.intent.is_undoable = run.edits.at(one.intent.service()).is_undoable;
+  }
   for (size_t i = 0; i < plans.size(); ++i)
     CCTL_CHECK(prepareHosts(run, change, services[i], plans[i]));
   Operation& observer = change.observer();

@@ -1,6 +1,7 @@
 // Carries out one group of services, in one transaction.
 #pragma once
 
+#include "ops/change/origin.h"
 #include "ops/change/outcome.h"
 #include "ops/engine/evidence.h"
 #include "ops/engine/transaction.h"
@@ -17,6 +18,7 @@ struct GroupRun {
   DeployOutcomes outcomes{};
   bool has_acted = false;                                        // it has passed all checks
   std::map<ServiceName, std::vector<HostConnection*>> staged{};  // the hosts that have each release
+  std::map<ServiceName, SpecEdit> edits{};
 };
 
 // After an error, no instance was changed. What goes wrong later is in the outcomes.

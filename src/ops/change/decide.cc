@@ -7,6 +7,7 @@
 #include "ops/engine/deploy_hooks.h"
 #include "ops/ingress/route_changes.h"
 #include "ops/plan/endpoint_health.h"
+#include "ops/plan/remedies.h"
 #include "ops/plan/targets.h"
 
 namespace cctl::ops {
@@ -20,17 +21,18 @@ const WantedService& wantedOf(const Wanted& wanted, const ServiceName& service) 
 bool differsBesideCanary(const WantedService& wanted, const SeenPlan& seen) {
   const Planned& planned = seen.planned;
   const Desired& desired = planned.snapshot.desired;
+  const OpenChange open = openChangeOf(desired);
   const auto differs = [&](const RolloutTarget& target) {
     return specDigest(*wanted.inventory, wanted.manifest(), Version(target.version)) != target.spec;
   };
   const auto is_working_canary = [&](const Placed& changed) {
     return std::ranges::any_of(planned.snapshot.compared, [&](const ObservedInstance& one) {
-      return one.id == changed.instance && one.ready && one.version.str() == desired.rolling_to &&
-             desired.rolling_to != desired.version;
+      return one.id == changed.instance && one.ready && one.version == open.version &&
+             open.version.str() != desired.version;
     });
   };
   return seen.values.is_changed || differs(deployedTarget(desired)) ||
-         (desired.targets.open && differs(desired.targets.open->target)) ||
+         (open.record && differs(open.record->target)) ||
          !std::ranges::all_of(renewedBy(planned.plan), is_working_canary) ||
          !itemsOf<ForgetStep>(planned.plan).empty();
 }
@@ -124,6 +126,11 @@ ServicePlan planService(const WantedService& wanted, const Seen& all) {
   if (seen.lock) (seen.is_lock_stale ? plan.stale_lock : plan.under_way) = describeLock(*seen.lock);
   if (seen.placement) plan.load = seen.placement->load;
   if (seen.plan) addPlan(wanted, *seen.plan, all.ingress, plan);
+  plan.open_text = openChangeText(desired);
+  plan.remedies = forOpenChange({.service = plan.service,
+                                 .desired = desired,
+                                 .inventory = wanted.inventory.get(),
+                                 .lacks_host = !plan.skipped.empty()});
   if (seen.preview) {
     plan.dependants = seen.preview->dependants;
     plan.needs = seen.preview->needs;
@@ -157,12 +164,14 @@ std::vector<std::vector<size_t>> groupsOf(const std::vector<ServicePlan>& plans)
 }
 
 Error blockedByCanary(const ServicePlan& plan) {
-  return {
-      Code::kPartial,
-      fmt::format("{0} differs from the inventory, and was not changed because its canary is "
-                  "waiting; 'clusterctl deploy {1} {2}' finishes the rollout with those changes, "
-                  "and 'clusterctl rollback {1}' ends it",
-                  plan.service, plan.inventory->applicationOf(plan.service), plan.unfinished)};
+  Remedies steps = plan.remedies;
+  for (NextStep& step : steps)
+    if (!std::exchange(step.do_first, "").empty()) step.label += " with those changes";
+  return {Code::kPartial,
+          withRemedies(fmt::format("{} differs from the inventory, and was not changed because its "
+                                   "canary is waiting",
+                                   plan.service),
+                       steps)};
 }
 
 // Under the lock: the plan stays within the one that was approved.

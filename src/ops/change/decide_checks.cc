@@ -16,6 +16,8 @@
 #include "ops/ingress/ingress_rules.h"
 #include "ops/ingress/passing_routes.h"
 #include "ops/plan/ownership.h"
+#include "ops/plan/recovery.h"
+#include "ops/plan/remedies.h"
 #include "ops/plan/restore_plan.h"
 #include "ops/plan/storage_warnings.h"
 #include "ops/plan/work_in_progress.h"
@@ -34,6 +36,11 @@ struct Check : CheckInput {
   const Intent& intent() const { return seen.placement->intent; }
   const Planned& planned() const { return seen.plan->planned; }
   ServiceName application() const { return inventory().applicationOf(wanted.service); }
+
+  std::string withDueHooks(const std::string& cause) const {
+    return withRemedies(cause,
+                        forDueHooks(factsOf(planned().snapshot, &inventory()), wanted.version));
+  }
 
   void warn(std::string subject, std::string text, std::optional<NextStep> next = {}) {
     found.push_back(
@@ -281,9 +288,7 @@ void taskRunsWithItsSettings(Check& c) {
   if (c.manifest().isTask() && c.wanted.from_checkout && !c.wanted.hasHooks() &&
       !c.plan.plan.waves.empty())
     c.warn(c.wanted.service.str(),
-           fmt::format("gets its new settings, but does not run with them; 'clusterctl deploy {} "
-                       "{} --run-hooks' runs the task again",
-                       c.wanted.service, c.wanted.version));
+           c.withDueHooks("gets its new settings, but does not run with them"));
 }
 
 void backupsAreUnderstood(Check& c) {
@@ -305,9 +310,8 @@ void backupsAreUnderstood(Check& c) {
                                                  !intent.canRunHooks() &&
                                                  (hooks.pre_deploy || hooks.post_deploy))
     c.warn(c.wanted.service.str(),
-           fmt::format("its deploy hooks are skipped, because no instance has data; after the "
-                       "restore, 'clusterctl deploy {} {} --run-hooks' runs them",
-                       c.inventory().applicationOf(c.wanted.service), c.wanted.version));
+           c.withDueHooks("its deploy hooks are skipped, because no instance has data, and are due "
+                          "after the restore"));
 }
 
 void restoreIsSafe(Check& c) {
@@ -315,6 +319,8 @@ void restoreIsSafe(Check& c) {
   const BackupSnapshot& snapshot = c.wanted.restore->snapshot;
   const auto& [id, host] = c.intent().instances.front();
   const Handover& handover = c.intent().handovers.at(id);
+  if (c.wanted.options.only_if_lost && hasItsData(c.planned().snapshot, id.index))
+    c.refuse(Code::kRefused, fmt::format("{} was not restored: it has its data by now", id));
   c.require(checkDataUnused(c.planned().snapshot.compared, {id, host}));
   if (const auto kept = volumesKeptBy(snapshot, c.manifest());
       !kept.empty() && handover.from != host && !handover.copies_data)
@@ -408,6 +414,11 @@ void routesHaveSuccessors(Check& c) {
   for (const HttpRoute& route : c.cluster.ingress.routes)
     if (ownerOf(c.cluster.ingress, route) != &route) coming.emplace(route.service);
   c.require(checkRoutesHaveSuccessors(c.cluster.ingress, c.inventory(), c.wanted.service, coming));
+}
+
+void busyRoutesStay(Check& c) {
+  for (const std::string& address : c.seen.busy_routes)
+    c.warnIfAny(fmt::format("its route {} has visitors, and no service takes it over", address));
 }
 
 void routeSecretsAreValid(Check& c) {
@@ -504,6 +515,7 @@ constexpr CheckRow kChecks[] = {
     {Known::kPlan,       Applies::kToSpec,  Severity::kInvalid,  routeSecretsAreValid},
     {Known::kPlan,       Applies::kToSpec,  Severity::kRefusal,  passwordsStay},
     {Known::kPlan,       Applies::kAlways,  Severity::kRefusal,  routesHaveSuccessors},
+    {Known::kPlan,       Applies::kAlways,  Severity::kWarning,  busyRoutesStay},
     {Known::kPlan,       Applies::kToSpec,  Severity::kInvalid,  [](Check& c) { c.require(c.seen.plan->dependents_render); }},
     {Known::kPlan,       Applies::kToSpec,  Severity::kInvalid,  portsAreFree},
     {Known::kPlan,       Applies::kAlways,  Severity::kRefusal,  staysApproved},

@@ -16,6 +16,7 @@
 #include "ops/engine/intents.h"
 #include "ops/engine/predictions.h"
 #include "ops/ingress/ingress_checks.h"
+#include "ops/queries/past_clients.h"
 #include "ops/state/data_owners.h"
 #include "ops/state/read_sets.h"
 
@@ -26,6 +27,9 @@ std::set<ServiceName> relatedServices(const WantedService& wanted) {
   std::set<ServiceName> names{wanted.service};
   if (!wanted.hasSpec()) return names;
   names.emplace(kMasterService);
+  for (const ServiceName& process :
+       wanted.inventory->processesOf(wanted.inventory->applicationOf(wanted.service)))
+    names.insert(process);
   names.insert(wanted.manifest().depends_on.begin(), wanted.manifest().depends_on.end());
   for (const auto& [client, manifest] : wanted.inventory->services)
     for (const ServiceLink& link : manifest.links)
@@ -154,6 +158,21 @@ Result<void> tryViews(Operation& operation, const Wanted& all, const Planned& pl
   return views;
 }
 
+// The busy routes that the service gives up, and that no service of the inventory takes over.
+std::vector<std::string> findAbandonedRoutes(Operation& operation, const WantedService& wanted,
+                                             const IngressRecord& deployed) {
+  if (wanted.isMove() || (wanted.goal != Goal::kRollOut && wanted.goal != Goal::kRemove)) return {};
+  std::set<std::string> dropped;
+  for (const HttpRoute& route : deployed.routes)
+    if (route.service == wanted.service.str()) dropped.insert(route.address());
+  for (const auto& [name, manifest] : wanted.inventory->services)
+    for (const HttpRoute& route : manifest.routes) dropped.erase(route.address());
+  if (dropped.empty()) return {};
+  std::vector<std::string> busy = findBusyRoutes(operation, wanted.service);
+  std::erase_if(busy, [&](const std::string& address) { return !dropped.contains(address); });
+  return busy;
+}
+
 Result<void> observePreview(Operation& operation, const Wanted& all, const WantedService& wanted,
                             SeenService& seen) {
   CCTL_TRY(seen.lock, readLock(operation.registers, wanted.service.str()));
@@ -208,7 +227,9 @@ Result<Seen> observe(Operation& operation, const Wanted& wanted, Depth depth, Se
                               ? observeRollout(operation, wanted, one, seen.placement->intent)
                               : observeRemoval(operation, wanted, one));
     }
-    if (depth == Depth::kPreview) CCTL_CHECK(observePreview(operation, wanted, one, seen));
+    if (depth != Depth::kPreview) continue;
+    CCTL_CHECK(observePreview(operation, wanted, one, seen));
+    seen.busy_routes = findAbandonedRoutes(operation, one, known.ingress);
   }
   return known;
 }

@@ -1,6 +1,8 @@
 #include "ops/change/origin.h"
 
 #include <nlohmann/json.hpp>
+#include "model/config/rollback_spec.h"
+#include "model/config/spec_difference.h"
 #include "ops/artifacts/source_commit.h"
 #include "ops/artifacts/specs.h"
 #include "ops/core/observe.h"
@@ -71,13 +73,29 @@ Result<Texts> changesBesideVersion(Operation& operation, const WantedService& wa
   return changes;
 }
 
+SpecEdit findSpecEdit(Operation& operation, const Intent& intent, const Desired& desired) {
+  const RunSetting& setting = intent.setting;
+  if (intent.isMove() || desired.spec_digest.empty()) return {.is_undoable = !desired.good.empty()};
+  if (specDigest(*setting.inventory, intent.manifest(), Version(desired.version)) ==
+      desired.spec_digest)
+    return {.is_undoable = setting.version.str() != desired.version};
+  std::vector<HostName> hosts = intent.hosts;
+  appendTo(hosts, operation.inventory().registry_hosts);
+  const Result<Spec> before = fetchSpec(operation, intent.service(), desired.spec_digest, hosts);
+  const Result<Spec> after = parseSpec(setting.spec());
+  if (!before || !after) return {};
+  return {differingSettings(*before, *after), !runsTheSame(*before, *after)};
+}
+
 void recordDeployCommits(Operation& operation, const WantedService& wanted,
-                         const std::string& operation_id) {
-  if (!wanted.from_checkout) return;
+                         const std::string& operation_id, const SpecEdit& edit) {
   DeployCommits commits{
-      .operation = operation_id, .version = wanted.version.str(), .source = sourceCommitOf(wanted)};
-  if (const Result<GitCommit>& own = inventoryCommit(operation)) commits.inventory = *own;
-  if (!commits.inventory && !commits.source) return;
+      .operation = operation_id, .version = wanted.version.str(), .settings = edit.settings};
+  if (wanted.from_checkout) {
+    commits.source = sourceCommitOf(wanted);
+    if (const Result<GitCommit>& own = inventoryCommit(operation)) commits.inventory = *own;
+  }
+  if (!commits.inventory && !commits.source && commits.settings.empty()) return;
   if (const auto recorded = recordCommits(operation.registers, wanted.service, commits); !recorded)
     operation.events.warning(wanted.service.str(),
                              "its commits were not recorded: " + recorded.error().message);

@@ -12,9 +12,16 @@ namespace cctl::ops {
 [[nodiscard]] Result<bool> isOlderThanDeployed(Operation& operation, const WantedService& wanted,
                                                const Desired& desired);
 
+// Against the deployed spec.
+struct SpecEdit {
+  std::vector<std::string> settings{};  // empty also if no reachable host has that spec
+  bool is_undoable = true;              // false: a rollback would keep all that differs
+};
+SpecEdit findSpecEdit(Operation& operation, const Intent& intent, const Desired& desired);
+
 // Before the rollout, so that the history of a failed one has them too. A failure is a warning.
 void recordDeployCommits(Operation& operation, const WantedService& wanted,
-                         const std::string& operation_id);
+                         const std::string& operation_id, const SpecEdit& edit);
 // After the rollout. A failure is a warning.
 void recordDeployedSecrets(Operation& operation, const WantedService& wanted,
                            const Planned& planned);

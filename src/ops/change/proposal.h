@@ -17,8 +17,10 @@ struct ServicePlan {
   std::string retired;         // that it was, and what brings it back
   std::string deploy_command;  // set if it has no version
   std::string unfinished;      // the version of a rollout that has not ended
-  std::string under_way;       // who holds its lock
-  bool is_blocked = false;     // the inventory has changes that its waiting canary keeps out
+  std::string open_text;       // what that rollout is
+  Remedies remedies;
+  std::string under_way;    // who holds its lock
+  bool is_blocked = false;  // the inventory has changes that its waiting canary keeps out
 
   // The work.
   std::shared_ptr<const Inventory> inventory;  // has the manifest of `planned`

@@ -6,6 +6,7 @@
 #include "model/config/master_service.h"
 #include "model/config/pinned_inputs.h"
 #include "ops/masters/inventory_commit.h"
+#include "ops/plan/remedies.h"
 #include "ops/plan/siblings.h"
 #include "ops/state/hook_record.h"
 #include "release/release_store.h"
@@ -67,7 +68,8 @@ Result<bool> isNamedImplicitly(Operation& operation, const ApplyRequest& request
   if (desired.version.empty())
     return isRetired(operation.registers, manifest.service).map(std::logical_not());
   CCTL_TRY(const HookRecord hooks, readHookRecord(operation.registers, manifest.service));
-  return hooks.post_due == kSystemVersion && !desired.waitsAfterCanary() && !desired.isRetired();
+  return hooks.post_due == kSystemVersion && openKindOf(desired) != OpenKind::kCanary &&
+         !desired.isRetired();
 }
 
 // The processes of an application run one version. A service with a release under its own name was
@@ -95,7 +97,7 @@ Result<void> keepDeployedVersion(Operation& operation, const Desired& desired,
   wanted.retired = retiredInPart(wanted.service, desired);
   if (!wanted.retired.empty()) return {};
   wanted.version = Version(desired.version);
-  if (!desired.waitsAfterCanary()) CCTL_CHECK(followApplication(operation, wanted));
+  if (openKindOf(desired) != OpenKind::kCanary) CCTL_CHECK(followApplication(operation, wanted));
   if (wanted.version.empty()) {
     CCTL_TRY(const bool is_retired, isRetired(operation.registers, wanted.service));
     if (is_retired && desired.rolling_to.empty())
@@ -103,7 +105,7 @@ Result<void> keepDeployedVersion(Operation& operation, const Desired& desired,
                                    deployCommandFor(*wanted.inventory, wanted.service));
     return {};
   }
-  wanted.goal = desired.waitsAfterCanary() ? Goal::kKeepCanary : Goal::kRollOut;
+  wanted.goal = openKindOf(desired) == OpenKind::kCanary ? Goal::kKeepCanary : Goal::kRollOut;
   CCTL_TRY(
       const auto digest,
       readReleaseDigest(operation.registers,

@@ -54,6 +54,7 @@ struct SeenReadiness {
 struct SeenService {
   std::optional<LockState> lock{};  // only in a preview
   bool is_lock_stale = false;
+  std::vector<std::string> busy_routes{};  // only in a preview: those that nobody takes over
   std::optional<SeenPlacement> placement{};
   std::optional<SeenPlan> plan{};
   std::optional<SeenPreview> preview{};
@@ -63,7 +64,8 @@ struct SeenService {
 // Empty before any host is contacted.
 struct Seen {
   std::map<ServiceName, SeenService> services{};
-  // Of those services, their dependencies, the other ends of their local links, and the masters.
+  // Of those services, their applications and dependencies, the other ends of their local links,
+  // and the masters.
   std::map<ServiceName, Desired> desired{};
   IngressRecord ingress{};
   Identity identity{};

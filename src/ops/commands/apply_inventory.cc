@@ -1,6 +1,7 @@
 #include "ops/commands/apply_inventory.h"
 
 #include <algorithm>
+#include "ops/artifacts/lost_sign_off.h"
 #include "ops/change/carry_out.h"
 #include "ops/change/decide.h"
 #include "ops/change/observe.h"
@@ -30,6 +31,7 @@ Result<Draft> makeDraft(Operation& live, const ApplyRequest& request) {
   CCTL_TRY(draft.seen, observe(observer, draft.wanted, Depth::kPreview));
   draft.proposal = decide(draft.wanted, draft.seen);
   CCTL_CHECK(acceptProposal(live, draft.proposal, Severity::kInvalid));
+  if (!request.service) warnOfLostSignOff(live);
 
   CCTL_TRY(draft.proposal.drained, readDrained(observer.registers));
   const std::set<HostName> viewing = live.inventory().hostsWithViews();

@@ -6,12 +6,15 @@
 #include "ops/commands/restore_source.h"
 #include "ops/commands/rollback.h"
 #include "ops/core/contacts.h"
+#include "ops/core/observe.h"
 #include "ops/core/render_context.h"
 #include "ops/engine/backups.h"
 #include "ops/engine/deployed.h"
 #include "ops/masters/inventory_commit.h"
-#include "ops/plan/restore_advice.h"
+#include "ops/plan/recovery.h"
+#include "ops/plan/remedies.h"
 #include "ops/plan/restore_plan.h"
+#include "ops/plan/rollback_targets.h"
 #include "ops/plan/targets.h"
 
 namespace cctl::ops {
@@ -105,8 +108,8 @@ void warnBeforeRestore(Operation& operation, const RunSetting& setting, const De
       request.from ? fmt::format(" --from {}/{}", request.from->cluster, request.from->instance)
                    : "");
   if (setting.manifest->hooks.pre_deploy && request.snapshot.empty())
-    text += fmt::format("; otherwise, 'clusterctl deploy {} {} --run-hooks' migrates it afterwards",
-                        operation.inventory().applicationOf(id.service), setting.version);
+    text += fmt::format("; otherwise, '{}' migrates it afterwards",
+                        forDueHooks({id.service, desired, &operation.inventory()}).front().command);
   operation.events.warning(id.text(), text);
 }
 
@@ -123,7 +126,7 @@ Result<void> checkVersionCanReturn(const Desired& desired, const RestoreChoice& 
                 "'clusterctl rollback {0} {1}', and then restore each instance",
                 move.id.service, choice.snapshot.version);
   CCTL_TRY(const Version version, parseVersion(choice.snapshot.version));
-  CCTL_CHECK(chooseGood(move.id.service, desired, version));
+  CCTL_CHECK(chooseGood({move.id.service, desired}, version));
   return {};
 }
 
@@ -227,6 +230,13 @@ Result<RestoreOutcome> restoreData(Operation& operation, const RestoreDataReques
   CCTL_TRY(RunSetting setting, settingWithBackup(operation, {id.service, id.index}, desired));
   RestoreOutcome outcome;
   RestoreChoice& choice = outcome.choice;
+  if (const HostName home(desired.placement.at(id.index));
+      request.only_if_lost && operation.inventory().hosts.contains(home)) {
+    CCTL_TRY(const Snapshot seen, observeService(operation, id.service, {home}));
+    choice.move = {id, home, home};
+    outcome.is_needless = hasItsData(seen, id.index);
+    if (outcome.is_needless) return outcome;
+  }
   CCTL_TRY(choice, chooseRestoreHost(operation, *manifest,
                                      {id, HostName(desired.placement.at(id.index))}, request.to));
   const Placed target{id, choice.move.to};

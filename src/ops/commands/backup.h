@@ -36,6 +36,7 @@ struct VerifiedData {
 
 struct RestoreOutcome : MigrateOutcome {
   RestoreChoice choice{};
+  bool is_needless = false;  // see ChangeOptions::only_if_lost
 };
 // An error means that nothing was changed.
 [[nodiscard]] Result<RestoreOutcome> restoreData(Operation& operation,

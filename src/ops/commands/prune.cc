@@ -115,6 +115,8 @@ std::set<std::string> versionsToKeep(const Desired& desired, const std::vector<s
   // One is what runs; the one to go back to stays even when told to keep none.
   const size_t good = std::min(desired.good.size(), std::max<size_t>(keep, 2));
   for (size_t i = 0; i < good; ++i) add(desired.good[i].version);
+  for (const GoodSpec& one : desired.good)
+    if (desired.changes.last && desired.changes.last->replaced == one.spec) add(one.version);
   for (size_t i = local.size() - std::min(keep, local.size()); i < local.size(); ++i) add(local[i]);
   return kept;
 }

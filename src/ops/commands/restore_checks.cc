@@ -1,7 +1,7 @@
 #include "ops/commands/restore_checks.h"
 
 #include "model/config/dependency_graph.h"
-#include "ops/plan/restore_advice.h"
+#include "ops/plan/remedies.h"
 #include "ops/queries/data_copies.h"
 #include "ops/state/history.h"
 
@@ -31,20 +31,20 @@ std::optional<LaterDeploys> deploysSince(Operation& operation, const ServiceName
 }
 
 // Whoever picks a snapshot from before a deploy wants to get away from that deploy's migration.
-std::string adviceOnMigrations(const ServiceName& application, const Desired& desired,
-                               LaterDeploys later, const RestoreDataRequest& request) {
-  const std::string& running = desired.waitsAfterCanary() ? desired.rolling_to : desired.version;
+std::string adviceOnMigrations(const ServiceFacts& facts, LaterDeploys later,
+                               const RestoreDataRequest& request) {
+  const NextStep repeat = forDueHooks(facts).front();
+  const std::string& running = repeat.parameters.at("version");
   const char* option = request.skip_unreachable ? " --skip-unreachable" : "";
   const bool can_return = !later.before.empty() && later.before != running;
   std::string text = "was deployed after the snapshot, which may lack its migrations";
   if (can_return)
     text += fmt::format("; if one has damaged the data, run 'clusterctl rollback {} {}{}'",
-                        application, later.before, option);
+                        facts.application(), later.before, option);
   if (!can_return || request.snapshot.empty()) {
     later.versions.erase(running);
     if (later.before != running || later.versions.empty())
-      text += fmt::format("; if they are sound, 'clusterctl {}{}' runs them again",
-                          repeatHooksCommand(application, desired), option);
+      text += fmt::format("; if they are sound, '{}' runs them again", repeat.command);
   }
   if (!later.versions.empty())
     text += fmt::format("; a later deploy of {} skips them unless it has --run-hooks",
@@ -88,7 +88,10 @@ void warnOfUndoneMigrations(Operation& operation, const RestoreDataRequest& requ
     const Result<Desired> desired = readDesired(operation.registers, client);
     if ((later && later->versions.empty()) || !desired || desired->version.empty()) continue;
     operation.events.warning(client.str(),
-                             adviceOnMigrations(inventory.applicationOf(client), *desired,
+                             adviceOnMigrations({.service = client,
+                                                 .desired = *desired,
+                                                 .inventory = &inventory,
+                                                 .lacks_host = request.skip_unreachable},
                                                 later.value_or(LaterDeploys()), request));
   }
 }

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "model/config/rollback_spec.h"
+#include "model/config/spec_difference.h"
 #include "model/render/render.h"
 #include "ops/artifacts/release_source.h"
 #include "ops/artifacts/spare_specs.h"
@@ -14,14 +15,6 @@
 
 namespace cctl::ops {
 namespace {
-
-std::string goodVersions(const Desired& desired) {
-  std::vector<std::string> versions;  // one may have been good with several manifests
-  for (const GoodSpec& good : desired.good)
-    if (std::find(versions.begin(), versions.end(), good.version) == versions.end())
-      versions.push_back(good.version);
-  return versions.empty() ? "none" : fmt::format("{}", fmt::join(versions, ", "));
-}
 
 // Of the hosts that it was placed on then, those that there still are; else today's.
 void keepKnownHosts(const Operation& operation, Manifest& then) {
@@ -46,7 +39,8 @@ Result<std::string> triedInVain(Operation& operation, const Desired& desired,
   CCTL_TRY(const auto lock, readLock(operation.registers, service.str()));
   std::optional<ChangeRecord> last;
   bool was_done = false;
-  if (lock && isLeftBehind(*lock, operation.identity) && !lock->holder.to.empty()) {
+  if (lock && isLeftBehind(*lock, operation.identity) && !lock->holder.to.empty() &&
+      lock->holder.bringsSpec()) {
     last = lock->holder;
     was_done = !desired.good.empty() && desired.good.front().at >= last->began;
   }
@@ -56,7 +50,7 @@ Result<std::string> triedInVain(Operation& operation, const Desired& desired,
   if (!history && waitsForNext(history.error().code)) return fail(history.error());
   if (history && !last)
     for (const HistoryEntry& entry : history->entries) {
-      if (entry.change.to.empty()) continue;
+      if (entry.change.to.empty() || !entry.change.bringsSpec()) continue;
       last = entry.change;
       was_done = entry.end.ending == Ending::kDone || entry.end.ending == Ending::kPartial;
     }
@@ -108,67 +102,57 @@ std::set<std::string> runningTheSame(const std::map<std::string, Spec>& specs, c
   return same;
 }
 
-// A roll-back that did not end was to the good spec in the place of now: back to the good one.
-void findRolledBackTo(const std::map<std::string, Spec>& specs, const Spec& now, Desired& desired) {
-  for (const auto& [digest, then] : specs)
-    if (const auto placed = placedAsNow(then, now.manifest);
-        placed && specDigest(*placed) == desired.rolling_back_to) {
-      desired.rolling_back_to = digest;
+// What one service could return to.
+struct Earlier : ProcessHistory {
+  std::string failed{};  // the version of its last deploy, if that has failed
+  std::vector<HostName> hosts{};
+  std::optional<Spec> now{};
+  std::map<std::string, Spec> specs{};
+};
+
+// An open rollback has recorded its good spec as merged with the deployed one. A move does not
+// stand in the way of a named change.
+void readOpenChange(Earlier& earlier, bool is_named) {
+  const OpenChange open = openChangeOf(earlier.desired);
+  earlier.is_unfinished = is_named ? open.changesSpec() : open.kind != OpenKind::kNone;
+  earlier.resumed = open.kind == OpenKind::kRollback ? open.spec : "";
+  for (const auto& [digest, then] : earlier.specs)
+    if (const auto placed = placedAsNow(then, earlier.now->manifest);
+        placed && specDigest(*placed) == earlier.resumed) {
+      earlier.resumed = digest;
       return;
     }
 }
 
-// What one service could return to.
-struct Earlier {
-  ServiceName service{};
-  Desired desired{};
-  bool has_failed = false;  // its last deploy, which `desired.rolling_to` then names
-  std::vector<HostName> hosts{};
-  std::optional<Spec> now{};
-  std::map<std::string, Spec> specs{};
-  std::set<std::string> same{};
-};
-
-Result<Earlier> findEarlier(Operation& operation, const ServiceName& service,
-                            const std::optional<Version>& version) {
-  Earlier found{service};
-  Desired& desired = found.desired;
-  CCTL_TRY(desired, readDesired(operation.registers, service));
-  if (!version && desired.rolling_to.empty()) {
-    CCTL_TRY(desired.rolling_to, triedInVain(operation, desired, service));
-    found.has_failed = !desired.rolling_to.empty() && !desired.good.empty();
+Result<void> findEarlier(Operation& operation, bool has_version, bool is_named, Earlier& found) {
+  const Desired& desired = found.desired;
+  const OpenChange open = openChangeOf(desired);
+  if (!has_version && !is_named && open.kind == OpenKind::kNone && !desired.good.empty()) {
+    CCTL_TRY(found.failed, triedInVain(operation, desired, found.service));
   }
   found.hosts = hostsToAsk(operation.inventory(), desired);
-  CCTL_TRY(found.now, deployedSpec(operation, service, desired, found.hosts));
-  if (!found.now || version) return found;
-  if (desired.rolling_to.empty()) {
-    CCTL_TRY(found.specs, goodSpecsOf(operation, service, desired, desired.version, found.hosts));
+  CCTL_TRY(found.now, deployedSpec(operation, found.service, desired, found.hosts));
+  const bool resumes = open.kind == OpenKind::kRollback;
+  if (found.now && !has_version && found.failed.empty() && (resumes || !open.changesSpec())) {
+    CCTL_TRY(found.specs, goodSpecsOf(operation, found.service, desired,
+                                      resumes ? open.version.str() : desired.version, found.hosts));
     found.same = runningTheSame(found.specs, *found.now);
-  } else if (!desired.rolling_back_to.empty()) {
-    CCTL_TRY(found.specs,
-             goodSpecsOf(operation, service, desired, desired.rolling_to, found.hosts));
-    findRolledBackTo(found.specs, *found.now, desired);
   }
-  return found;
+  readOpenChange(found, is_named);
+  found.is_unfinished |= !found.failed.empty();
+  return {};
 }
 
-using RollbackTargets = std::vector<std::optional<GoodSpec>>;
+std::string authorText(const ChangeMark& mark) {
+  return mark.by.empty() ? "" : fmt::format(" by {} at {}", mark.by, formatTime(mark.at));
+}
 
-// At least one is set.
-Result<RollbackTargets> chooseTargets(const std::vector<Earlier>& processes,
-                                      const std::optional<Version>& version) {
-  std::vector<ProcessHistory> histories;
-  RollbackTargets own;
-  std::optional<Error> none;
-  for (const Earlier& one : processes) {
-    const auto good = chooseGood(one.service, one.desired, version, one.same);
-    own.push_back(good ? std::optional(*good) : std::nullopt);
-    histories.push_back({one.desired, own.back()});
-    if (!good && !none) none = good.error();
-  }
-  if (std::ranges::none_of(own, [](const auto& one) { return one.has_value(); }))
-    return fail(*none);
-  return version ? own : chooseRollbackTargets(histories);
+Error overtakenBy(const Desired& newest, const ServiceName& service, const std::string& change) {
+  const ChangeMark mark = changeInEffect(newest);
+  return {Code::kRefused,
+          fmt::format("{0}: nothing was changed: its last change is not {1}, but {2}{3}; "
+                      "'clusterctl status {0}' has the current advice",
+                      service, change, mark.id, authorText(mark))};
 }
 
 void warnOfChoice(Operation& operation, const std::vector<Earlier>& processes,
@@ -182,22 +166,48 @@ void warnOfChoice(Operation& operation, const std::vector<Earlier>& processes,
           fmt::format("has never run with {}, so it stays as it is; 'clusterctl stop {}' stops it",
                       version, processes[i].service));
   }
-  if (!std::ranges::all_of(processes, &Earlier::has_failed)) return;
-  const Desired& desired = processes.front().desired;
+  if (std::ranges::any_of(processes, [](const Earlier& one) { return one.failed.empty(); })) return;
   operation.events.warning(
       name.str(),
       fmt::format("the last change, to {}, failed, so this returns to {}, the last known good "
                   "version; 'clusterctl rollback {} VERSION' goes back further",
-                  desired.rolling_to, desired.last_good, name));
+                  processes.front().failed, processes.front().desired.last_good, name));
+}
+
+void addSettings(const Earlier& earlier, const WantedService& wanted, RollbackOutcome& outcome) {
+  const auto target =
+      parseSpec(canonicalSpec(*wanted.inventory, wanted.manifest(), wanted.version));
+  if (!earlier.now || !target) return;
+  for (std::string& name : differingSettings(*earlier.now, *target))
+    if (std::ranges::count(outcome.settings, name) == 0)
+      outcome.settings.push_back(std::move(name));
+}
+
+// A second rollback undoes the first, unless the spec that the first has left was never good.
+void warnOfEarlierRollback(Operation& operation, const ServiceName& service,
+                           const Desired& newest) {
+  const auto& [last, begun, restores] = newest.changes;
+  const std::optional<ChangeMark>& mark = begun && begun->isRollback() ? begun : last;
+  if (!mark || !mark->isRollback() || isOpen(newest)) return;
+  const bool returns = last && last->isRollback() &&
+                       std::ranges::count(newest.good, last->replaced, &GoodSpec::spec) > 0;
+  if (returns)
+    operation.events.warning(
+        service.str(),
+        "this returns to the spec that was left in the rollback" + authorText(*last));
+  else if (mark->spec == newest.spec_digest)
+    operation.events.warning(service.str(),
+                             "this goes further back than the rollback" + authorText(*mark));
 }
 
 std::string whyNoSpareSpec(const Inventory& inventory, const ServiceName& service) {
   const Manifest* today = inventory.findService(service);
   const auto hidden = today ? hiddenVariablesIn(inventory, *today) : std::set<std::string>();
   if (hidden.empty()) return "";
-  return fmt::format("; its manifest has a hidden variable ({}), so only the hosts of its `place` "
-                     "keep its specs",
-                     fmt::join(hidden, ", "));
+  return fmt::format(
+      "; its manifest has a hidden variable ({}), so only the hosts of its `place` "
+      "keep its specs",
+      fmt::join(hidden, ", "));
 }
 
 Result<WantedService> resolveProcess(Operation& operation, const DeployRequest& request,
@@ -261,64 +271,41 @@ Result<std::vector<WantedService>> chooseSharedInputs(const Inventory* first, Op
 }
 
 // Under the lock: it would make the same choice again.
-Result<void> checkStillDue(const Earlier& earlier, const std::string& target,
-                           const Planned& planned) {
-  Desired stands = planned.snapshot.desired;
-  if (earlier.now) findRolledBackTo(earlier.specs, *earlier.now, stands);
+Result<void> checkStillDue(const Earlier& earlier, const std::string& change,
+                           const std::string& target, const Planned& planned) {
+  Earlier stands = earlier;
+  stands.desired = planned.snapshot.desired;
+  readOpenChange(stands, !change.empty());
   // Somebody else has gone back to it, or did not come past it.
-  if (stands.rolling_to.empty() && stands.spec_digest == target) return {};
-  const auto choice = [&](const Desired& desired) {
-    const auto good = chooseGood(earlier.service, desired, std::nullopt, earlier.same);
-    return good ? good->spec : "";
+  if (!isOpen(stands.desired) && stands.desired.spec_digest == target) return {};
+  if (const std::string due = changeToUndo(stands.desired);
+      !change.empty() && due != change && due != changeToUndo(earlier.desired))
+    return fail(overtakenBy(stands.desired, earlier.service, change));
+  const auto choice = [](const Earlier& of) {
+    return chooseGood(of, std::nullopt).value_or(GoodSpec()).spec;
   };
-  if (choice(stands) == choice(earlier.desired)) return {};
+  if (choice(stands) == choice(earlier)) return {};
   return fail(Code::kStalePlan,
               "{}: nothing was changed: {} was deployed meanwhile; run the same command again",
-              earlier.service, stands.version);
+              earlier.service, stands.desired.version);
 }
 
-}  // namespace
-
-Result<GoodSpec> chooseGood(const ServiceName& service, const Desired& desired,
-                            const std::optional<Version>& version,
-                            const std::set<std::string>& same) {
-  const bool unfinished = !desired.rolling_to.empty();
-  const auto fits = [&](const GoodSpec& good) {
-    if (version) return good.version == version->str();
-    // A roll-back that did not end goes on.
-    if (unfinished && !desired.rolling_back_to.empty()) return good.spec == desired.rolling_back_to;
-    return unfinished || (good.spec != desired.spec_digest && !same.contains(good.spec));
-  };
-  const auto found = std::find_if(desired.good.begin(), desired.good.end(), fits);
-  if (found != desired.good.end()) return *found;
-  if (version)
-    return fail(
-        Code::kNotFound,
-        "{} {} was never deployed successfully here, or is pruned (good: {}); to try it, use "
-        "'clusterctl deploy {} {}'",
-        service, *version, goodVersions(desired), service, *version);
-  return fail(Code::kNotFound, "there is nothing to go back to: {} has {}", service,
-              desired.good.empty() ? std::string("no successfully deployed version")
-                                   : "no good version but " + goodVersions(desired));
-}
-
-Result<RollbackOutcome> rollback(Operation& operation, const DeployRequest& request,
-                                 const std::optional<Version>& version) {
+Result<void> returnToTargets(Operation& operation, const DeployRequest& request,
+                             const std::vector<Earlier>& processes,
+                             const std::optional<Version>& version, const std::string& change,
+                             RollbackOutcome& outcome) {
   const Inventory& inventory = operation.inventory();
-  connectForChange(operation, inventory.processesOf(request.service), Need::kPlaced);
-  std::vector<Earlier> processes;
-  for (const ServiceName& service : inventory.processesOf(request.service)) {
-    CCTL_TRY(processes.emplace_back(), findEarlier(operation, service, version));
-  }
-  CCTL_TRY(const auto targets, chooseTargets(processes, version));
+  CCTL_TRY(const auto targets,
+           chooseRollbackTargets({processes.begin(), processes.end()}, version));
   Wanted wanted{.renew = std::bind_front(chooseSharedInputs, &inventory)};
-  RollbackOutcome outcome;
   for (size_t i = 0; i < processes.size(); ++i) {
     if (!targets[i]) continue;
     CCTL_TRY(WantedService one, resolveProcess(operation, request, processes[i], *targets[i]));
     const std::string digest = specDigest(*one.inventory, one.manifest(), one.version);
     // While this waited for the lock, say, another version may have come to a good end.
-    if (!version) one.approve = std::bind_front(checkStillDue, std::cref(processes[i]), digest);
+    if (!version)
+      one.approve = std::bind_front(checkStillDue, std::cref(processes[i]), change, digest);
+    addSettings(processes[i], one, outcome);
     const Manifest* today = inventory.findService(one.service);
     outcome.differs |= !today || specDigest(inventory, *today, one.version) != digest;
     wanted.add(std::move(one));
@@ -333,6 +320,45 @@ Result<RollbackOutcome> rollback(Operation& operation, const DeployRequest& requ
     return fail(deployed.error().context(fmt::format(
         "nothing was changed: {} {} as it was deployed then", request.service, outcome.version)));
   CCTL_TRY(outcome.processes, std::move(deployed));
+  return {};
+}
+
+}  // namespace
+
+Result<RollbackOutcome> rollback(Operation& operation, const DeployRequest& request,
+                                 const std::optional<Version>& version, const std::string& change) {
+  const std::vector<ServiceName> names = operation.inventory().processesOf(request.service);
+  connectForChange(operation, names, Need::kPlaced);
+  std::vector<Earlier> processes(names.size());
+  std::vector<const Desired*> all;
+  for (size_t i = 0; i < names.size(); ++i) {
+    processes[i].service = names[i];
+    CCTL_TRY(processes[i].desired, readDesired(operation.registers, names[i]));
+    all.push_back(&processes[i].desired);
+  }
+  const Desired& newest = lastChanged(all);
+  RollbackOutcome outcome;
+  outcome.change = change;
+  const auto is_named = [&](const Desired* one) {  // older builds leave each process its own ID
+    return changeToUndo(*one) == change &&
+           changeInEffect(*one).order == changeInEffect(newest).order;
+  };
+  if (!change.empty() && std::ranges::none_of(all, is_named)) {
+    const std::optional<ChangeMark> undone = findUndone(all, change);
+    if (!undone) return fail(overtakenBy(newest, request.service, change));
+    outcome.version = Version(newest.version);
+    outcome.done = fmt::format("change {} was already undone{}", change,
+                               undone->isRollback() ? authorText(*undone) : "");
+    return outcome;
+  }
+  for (Earlier& one : processes)
+    CCTL_CHECK(findEarlier(operation, version.has_value(), !change.empty(), one));
+  if (!version && (openChangeOf(newest).changesSpec() ||
+                   std::ranges::none_of(processes, &Earlier::is_unfinished))) {
+    outcome.change = changeToUndo(newest);
+    warnOfEarlierRollback(operation, request.service, newest);
+  }
+  CCTL_CHECK(returnToTargets(operation, request, processes, version, change, outcome));
   return outcome;
 }
 

@@ -2,30 +2,26 @@
 #pragma once
 
 #include <optional>
-#include <set>
 
 #include "ops/commands/roll_out.h"
 
 namespace cctl::ops {
 
-// Pure. Without a version: the newest good spec that is not what is wanted now, nor runs the same
-// (`same`, digests); while a roll-out has not come to its end, the newest good one. So rolling back
-// twice comes back. With one: the newest good spec of that version. kNotFound, naming what there
-// is.
-[[nodiscard]] Result<GoodSpec> chooseGood(const ServiceName& service, const Desired& desired,
-                                          const std::optional<Version>& version,
-                                          const std::set<std::string>& same = {});
-
 struct RollbackOutcome {
-  DeployOutcomes processes;  // of those that have something to return to; never empty
+  DeployOutcomes processes;  // of those that have something to return to; empty only with `done`
   Version version;
   bool differs = false;  // from what the inventory says today: the next deploy undoes it
+  std::string change;    // the ID of the one that it undoes, if it is known
+  std::vector<std::string> settings;  // the names of those that change
+  std::string done;                   // why the named change needs no rollback any more
 };
 
 // As deploy(), of the spec that was recorded, rendered against today's endpoints; `place` and
 // `upgrade` are those of what is deployed now. What the local store lacks is fetched from a host.
 // `request.version` is not looked at. The processes of an application return together.
+// With `change`, it undoes only that one, and is kRefused after a newer one.
 [[nodiscard]] Result<RollbackOutcome> rollback(Operation& operation, const DeployRequest& request,
-                                               const std::optional<Version>& version);
+                                               const std::optional<Version>& version,
+                                               const std::string& change = "");
 
 }  // namespace cctl::ops

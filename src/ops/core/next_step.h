@@ -3,18 +3,33 @@
 
 #include <map>
 #include <string>
+#include <vector>
 
 namespace cctl::ops {
 
+enum class Aim {
+  kInspect,
+  kRepair,
+  kFinish,  // ends as the interrupted command would have
+  kUndo,    // ends as before that command
+  kGiveUpData,
+};
+
 struct NextStep {
-  std::string label;
+  std::string label;  // an imperative
   std::string command;
   std::string path{};  // of the same action below /api/v1/; empty: the API has none
   std::map<std::string, std::string> parameters{};
+  Aim aim = Aim::kRepair;
+  std::string do_first{};  // what the command needs, such as an edit of the inventory
+  std::string loss{};      // what it gives up
+  std::string needs{};     // that its reader lacks, such as "SSH access"
 };
+using Remedies = std::vector<NextStep>;  // the safest comes first
 
-inline NextStep commandStep(std::string label, const std::string& arguments) {
-  return {std::move(label), "clusterctl " + arguments};
+inline NextStep commandStep(std::string label, const std::string& arguments,
+                            Aim aim = Aim::kRepair) {
+  return {.label = std::move(label), .command = "clusterctl " + arguments, .aim = aim};
 }
 
 }  // namespace cctl::ops

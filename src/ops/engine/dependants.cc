@@ -5,6 +5,7 @@
 #include "ops/core/operation.h"
 #include "ops/engine/deployed.h"
 #include "ops/engine/transaction.h"
+#include "ops/plan/remedies.h"
 
 namespace cctl::ops {
 namespace {
@@ -76,7 +77,7 @@ bool reportFollowing(Operation& operation, const ServiceName& service, Why why,
     if (one.kind == Wrong::kStaleRendering && !one.is_repairable) {
       is_unfit = true;
       if (operation.reported->isNew("cannot render " + service.str()))
-        operation.events.warning(one.subject(), one.problem);
+        operation.events.warning(one.subject(), withRemedies(one.problem, one.remedies));
     }
   for (const auto& [placed, error] : seen.details.renderings.unknown)
     if (error.code != Code::kBadInput && (why != Why::kLookedFor || error.code == Code::kCancelled))

@@ -5,6 +5,7 @@
 #include "base/digest.h"
 #include "model/core/output_mask.h"
 #include "ops/core/secret_values.h"
+#include "ops/plan/remedies.h"
 
 namespace cctl::ops {
 namespace {
@@ -89,10 +90,9 @@ void reportSkippedHooks(Operation& operation, const Planned& planned,
       operation.events.onEvent(
           {returns ? OpEventKind::kWarning : OpEventKind::kStep,
            planned.intent.service().str(),
-           fmt::format("{} is skipped, because it runs once for each version; 'clusterctl deploy "
-                       "{} {} --run-hooks' runs it again",
-                       hookName(hook),
-                       operation.inventory().applicationOf(planned.intent.service()), version),
+           withRemedies(
+               fmt::format("{} is skipped, because it runs once for each version", hookName(hook)),
+               forDueHooks(factsOf(planned.snapshot, &operation.inventory()), version)),
            {}});
 }
 

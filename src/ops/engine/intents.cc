@@ -3,12 +3,14 @@
 #include <algorithm>
 #include <deque>
 
+#include "base/append.h"
 #include "ops/core/difference.h"
 #include "ops/core/observe.h"
 #include "ops/core/value_keepers.h"
 #include "ops/engine/deploy_hooks.h"
 #include "ops/engine/executor.h"
 #include "ops/plan/ownership.h"
+#include "ops/plan/remedies.h"
 #include "ops/plan/targets.h"
 #include "ops/plan/work_in_progress.h"
 
@@ -113,10 +115,10 @@ std::string effectOnOpenRollout(const Planned& part) {
   if (part.leavesRolloutOpen())
     return fmt::format("a move does not resume it; see 'clusterctl plan {}'",
                        part.intent.service());
-  if (part.intent.setting.version.str() != part.snapshot.desired.rolling_to)
+  const OpenChange open = openChangeOf(part.snapshot.desired);
+  if (part.intent.setting.version != open.version)
     return fmt::format("this command replaces it with {}", part.intent.setting.version);
-  if (const auto& open = part.snapshot.desired.targets.open;
-      open && open->target != part.intent.setting.target())
+  if (open.record && open.record->target != part.intent.setting.target())
     return "this command replaces it with other settings";
   return part.plan.empty() ? "this command completes it: all runs as it should"
                            : "this command completes it";
@@ -133,7 +135,7 @@ Result<void> markBegun(const Execution& run, const Planned& part) {
   }
   if (!part.intent.isRollout()) return {};
   if (const std::string unfinished = part.snapshot.desired.unfinished();
-      !unfinished.empty() && !part.snapshot.desired.waitsAfterCanary())
+      !unfinished.empty() && openKindOf(part.snapshot.desired) != OpenKind::kCanary)
     operation.events.warning(service.str(), fmt::format("a roll-out of {} is incomplete, and {}",
                                                         unfinished, effectOnOpenRollout(part)));
   if (stagesValues(part)) {
@@ -156,16 +158,13 @@ void noteEarlierRun(const Planned& part, PlanOutcome& outcome) {
   if (!error || error->code != Code::kRolledBack || before.rolling_to.empty() || kept.empty() ||
       before.version == version.str())
     return;
-  error = {
-      Code::kPartial,
-      fmt::format("{}the changes of this run were undone, but {} {} at {} since the incomplete "
-                  "roll-out of {}; {}",
-                  outcome.failures.empty() ? error->message + "\n" : "", fmt::join(kept, ", "),
-                  kept.size() == 1 ? "stays" : "stay", version, before.unfinished(),
-                  before.version.empty()
-                      ? std::string("deploy another version")
-                      : fmt::format("'clusterctl deploy {} {}' rolls everything back",
-                                    part.intent.service(), before.version))};
+  error = {Code::kPartial,
+           fmt::format(
+               "{}the changes of this run were undone, but {} {} at {} since the incomplete "
+               "roll-out of {}; {}",
+               outcome.failures.empty() ? error->message + "\n" : "", fmt::join(kept, ", "),
+               kept.size() == 1 ? "stays" : "stay", version, before.unfinished(),
+               remediesText(forOpenChange(factsOf(part.snapshot, part.intent.setting.inventory))))};
 }
 
 // Only values that a rollout has proven replace those that a failover would use.
@@ -285,7 +284,9 @@ Result<std::vector<PlanOutcome>> carryOutIntents(Operation& operation, const Cha
   for (size_t i = 0; i < parts.size(); ++i) {
     Plan plan = parts[i].plan;
     if (parts.size() > 1) removals[i] = takeRemoval(plan);
-    if (hasEndedEarly(begun.emplace_back(execute(runs[i], plan)))) break;
+    Progress start;
+    for (const Planned& later : parts.subspan(i)) appendTo(start.to_start, renewedBy(later.plan));
+    if (hasEndedEarly(begun.emplace_back(execute(runs[i], plan, std::move(start))))) break;
   }
   for (size_t i = 0; i + 1 < begun.size() && std::ranges::none_of(begun, hasEndedEarly); ++i)
     verifyStarted(runs[i], begun[i]);

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "model/config/master_service.h"
 #include "ops/core/probe.h"
 #include "ops/plan/snapshot.h"
 #include "protocol/diagnostics.h"
@@ -26,10 +27,12 @@ std::string wayOut(Operation& operation, const HostName& host, int port,
                    const protocol::InstanceStatus& holder) {
   const ServiceName service(holder.service);
   const auto desired = readDesired(operation.registers, service);
-  if (desired && !retiredInPart(service, *desired).empty())
+  if (desired && desired->isRetired())
     return fmt::format("left over since it was retired: 'clusterctl retire {}' removes it",
                        service);
   const Inventory& inventory = operation.inventory();
+  if (isMasterService(inventory, service))
+    return "which is an installed master: choose another port, or change `serve.listen`";
   const Manifest* manifest = inventory.findService(service);
   if (manifest == nullptr) return "which left the inventory: 'clusterctl apply' removes it first";
   const std::vector<HostName> hosts = eligibleHosts(inventory, *manifest);

@@ -12,6 +12,7 @@
 #include "ops/engine/renewals.h"
 #include "ops/engine/view_checks.h"
 #include "ops/ingress/deployed_routes.h"
+#include "ops/plan/remedies.h"
 
 namespace cctl::ops {
 namespace {
@@ -294,7 +295,7 @@ Result<Reconciled> reconcileLocked(Operation& operation, Lease& lease, const Rep
   }
   for (const StateDifference& one : result.remaining)
     if (one.kind == Wrong::kInterrupted && policy.scope.kinds.contains(one.kind))
-      operation.warnOnce(one.subject(), one.problem);
+      operation.warnOnce(one.subject(), withRemedies(one.problem, one.remedies));
   return result;
 }
 

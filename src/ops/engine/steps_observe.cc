@@ -6,11 +6,13 @@
 #include "ops/engine/steps.h"
 #include "ops/plan/endpoint_health.h"
 #include "ops/plan/snapshot.h"
+#include "ops/state/supervision.h"
 
 namespace cctl::ops {
 namespace {
 
 constexpr Millis kObserveEvery{250};
+constexpr Millis kCheckOthersEvery{2'000};
 
 // A program without ports, a readiness check and `observe` may be meant to do its work and end.
 bool hasFinishedItsWork(const Manifest& manifest, const protocol::InstanceStatus& status) {
@@ -72,6 +74,30 @@ std::set<HostName> hostsToVerify(const std::map<InstanceId, Running>& started,
   return hosts;
 }
 
+// The lock holds the failover of a dead host up. If the rollout would fail at that host, it
+// therefore fails now.
+Result<void> checkOtherHosts(const Execution& run, const Progress& progress) {
+  Operation& operation = run.operation;
+  std::set<HostName> lost = progress.lostHosts();
+  for (const auto& [host, why] : findKnownDown(operation.registers)) {
+    Placement there = progress.to_start;
+    std::erase_if(there, [name = host](const Placed& one) { return one.host != name; });
+    if (there.empty() || probeHosts(operation.fleet, {host}, run.service().str(), nullptr).at(host))
+      continue;
+    const auto waiting = std::ranges::find_if(
+        there, [&](const Placed& one) { return !progress.results.started.contains(one.instance); });
+    if (waiting != there.end() && lost.insert(host).second && run.limits.roll_back &&
+        lost.size() + run.limits.skipped.size() > run.limits.most_unreachable)
+      return fail(Code::kFailed, "{} is down, so {} cannot be replaced there", host,
+                  waiting->instance);
+    operation.warnOnce(host.str(),
+                       fmt::format("is down; the rollout of {} goes on, and a failover waits for "
+                                   "its end",
+                                   run.service()));
+  }
+  return {};
+}
+
 }  // namespace
 
 StepResult perform(const Execution& run, const ObserveStep& step, const Progress& progress) {
@@ -81,6 +107,7 @@ StepResult perform(const Execution& run, const ObserveStep& step, const Progress
                                            counted(step.items.size(), "new instance"),
                                            humanDuration(step.duration)));
   StepResult result;
+  Millis checked{0};
   while (!result.error) {
     result.results.failures = verifyAll(run, step.items, progress);
     if (end.passed()) break;
@@ -90,6 +117,11 @@ StepResult perform(const Execution& run, const ObserveStep& step, const Progress
     }
     result.error = errorOf(
         run.operation.runtime().sleep(std::min(kObserveEvery, end.left()), run.operation.cancel));
+    if (result.error || progress.to_start.size() <= step.items.size() ||
+        end.elapsed() < checked + kCheckOthersEvery)
+      continue;
+    result.error = errorOf(checkOtherHosts(run, progress));
+    checked = end.elapsed();
   }
   return result;
 }

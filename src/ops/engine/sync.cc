@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "model/config/dependency_graph.h"
+#include "ops/artifacts/lost_sign_off.h"
 #include "ops/core/contacts.h"
 #include "ops/core/host_settings.h"
 #include "ops/core/name_push.h"
@@ -287,6 +288,7 @@ Result<SyncOutcome> syncServices(Operation& operation, bool dry_run, SyncOutcome
   syncDetails(run);
   if (!dry_run) syncIngress(operation, run.outcome.propagation);
   run.outcome.views = failingViews(operation, run.connections);
+  warnOfLostSignOff(operation);
   // What was not asked any more looks like nothing to do.
   if (operation.isCancelled())
     return fail(Code::kCancelled, "interrupted: not everything was looked at; run it again");

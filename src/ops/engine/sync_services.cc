@@ -8,6 +8,7 @@
 #include "ops/core/operation.h"
 #include "ops/engine/dependants.h"
 #include "ops/engine/deployed.h"
+#include "ops/plan/remedies.h"
 #include "ops/state/supervision.h"
 
 namespace cctl::ops {
@@ -36,12 +37,12 @@ void warnOfRemaining(Operation& operation, const Snapshot& snapshot, const Recon
   for (const StateDifference& one : done.remaining) {
     const bool is_left = one.kind == Wrong::kOrphan && desired.left_on.contains(one.host.str()) &&
                          extent != Extent::kDrySync;
-    const bool is_news =
-        one.kind == Wrong::kInterrupted
-            ? extent == Extent::kCommand && policy.scope.recovers && !desired.waitsAfterCanary()
-            : extent != Extent::kCommand;
+    const bool is_news = one.kind == Wrong::kInterrupted
+                             ? extent == Extent::kCommand && policy.scope.recovers &&
+                                   openKindOf(desired) != OpenKind::kCanary
+                             : extent != Extent::kCommand;
     if (!one.problem.empty() && (is_left || (is_news && !one.is_repairable)))
-      operation.warnOnce(one.subject(), one.problem);
+      operation.warnOnce(one.subject(), withRemedies(one.problem, one.remedies));
   }
   for (const std::string& host : desired.left_on)
     if (extent != Extent::kDrySync && !snapshot.hosts.contains(HostName(host)) &&
@@ -72,12 +73,15 @@ void addToSynced(const Snapshot& snapshot, const Reconciled& done, Extent extent
   if (snapshot.lock == LockStatus::kStale && !done.locked_by)
     synced.taken_over.push_back(snapshot.service);
   if (snapshot.lock != LockStatus::kFree || snapshot.desired.rolling_to.empty() ||
-      snapshot.desired.waitsAfterCanary())
+      openKindOf(snapshot.desired) == OpenKind::kCanary)
     return;
-  if (std::ranges::none_of(done.repaired, is_recovery))
+  if (std::ranges::none_of(done.repaired, is_recovery)) {
     synced.unfinished[snapshot.service] = snapshot.desired.unfinished();
-  else if (extent == Extent::kDrySync)
+    synced.advice[snapshot.service] =
+        withRemedies(openChangeText(snapshot.desired), forOpenChange(factsOf(snapshot)));
+  } else if (extent == Extent::kDrySync) {
     synced.to_settle[snapshot.service] = snapshot.desired.unfinished();
+  }
 }
 
 std::vector<RepairPolicy> detailPolicies(const Manifest& manifest,

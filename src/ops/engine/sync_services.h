@@ -13,6 +13,7 @@ struct ServicesSynced {
   std::vector<ServiceName> taken_over;  // whose lock was stale
   std::map<ServiceName, std::string>
       unfinished;  // rollouts that wait for an operator: "2.0.0 by alice@ws1"
+  std::map<ServiceName, std::string> advice;     // on each of those
   std::map<ServiceName, std::string> to_settle;  // of a dry run: rollouts that it would recover
   std::vector<InstanceId> dependants;            // whose configs had older endpoints of others
   Propagation propagation;

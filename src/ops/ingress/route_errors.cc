@@ -5,7 +5,6 @@
 #include "ops/core/proxy_counts.h"
 #include "ops/ingress/outliers.h"
 #include "ops/plan/answer_verdict.h"
-#include "ops/plan/restore_advice.h"
 #include "ops/state/history.h"
 
 namespace cctl::ops {

@@ -39,7 +39,9 @@ Result<Spec> masterSpec(const ServeSettings& settings, const std::vector<HostNam
   for (const HostName& host : hosts) manifest["place"]["hosts"].push_back(host.str());
   manifest["ports"]["api"] = {{"port", settings.listen.port},
                               {"local", settings.listen.isLoopback()}};
-  manifest["health"] = {{"ready", {{"notify", true}}}, {"start_timeout", "2m"}};
+  manifest["health"] = {{"ready", {{"notify", true}}},
+                        {"live", {{"notify", true}, {"interval", "10s"}, {"failures", 3}}},
+                        {"start_timeout", "2m"}};
   manifest["restart"] = {{"policy", "always"}, {"backoff", "100ms..10s"}, {"limit", "none"}};
   // Event streams never end, so draining would only wait.
   manifest["upgrade"] = {{"order", "stop-first"}, {"drain", "0s"}};

@@ -4,6 +4,7 @@
 
 #include "model/parse/flatten.h"
 #include "model/parse/load.h"
+#include "ops/artifacts/lost_sign_off.h"
 #include "ops/core/checkout.h"
 #include "release/allowed_signers.h"
 
@@ -83,8 +84,10 @@ Result<Bundle> guardSignOff(Operation& operation, const Bundle& current, Bundle 
   kept[kClusterFile] = writeYaml(withSignOff(own.source, *sign_off));
   kept[kBundledSigners] = entryOrEmpty(current, kBundledSigners);
   CCTL_TRY(const Inventory theirs, loadInventoryOrError(MemoryFiles(kept), "inventory"));
-  const std::string how = weakeningOf({theirs.sign_off, kept[kBundledSigners]},
-                                      {own.sign_off, entryOrEmpty(next, kBundledSigners)});
+  const SignOffRule before{theirs.sign_off, kept[kBundledSigners]};
+  const SignOffRule after{own.sign_off, entryOrEmpty(next, kBundledSigners)};
+  if (!weakeningOf(after, before).empty()) warnOfLostSignOff(operation);
+  const std::string how = weakeningOf(before, after);
   return how.empty() || confirmWeakening(operation, how) ? next : kept;
 }
 

@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "ops/plan/remedies.h"
+
 namespace cctl::ops {
 
 void addForeseen(const std::vector<DependantChange>& more, std::vector<DependantChange>& all) {
@@ -76,9 +78,10 @@ Result<void> checkOthersServe(const Snapshot& snapshot, OnChange action,
     return {};
   return fail(
       Code::kFailed,
-      "{0} does not start, and {1} is the last that serves, so it is left as it is; 'clusterctl "
-      "restart {0}' once that is fixed, or 'clusterctl stop {0}' to go on without it",
-      foldNames(down), foldNames(ids));
+      "{} does not start, and {} is the last that serves, so it is left as it is; {}",
+      foldNames(down), foldNames(ids),
+      remediesText({commandStep("Try again once that is fixed", "restart " + foldNames(down)),
+                    commandStep("Go on without it", "stop " + foldNames(down))}));
 }
 
 Plan planReconfigure(const Snapshot& snapshot, const Upgrade& upgrade,

@@ -24,6 +24,22 @@ void closeMarks(const Planned& planned, bool has_failed, Desired& desired) {
   desired.rolling_back_to = as_before ? before.rolling_back_to : "";
   desired.canary = as_before ? before.canary : "";
   desired.targets.open = as_before ? before.targets.open : std::nullopt;
+  if (as_before && isOpen(before)) desired.changes.begun = before.changes.begun;
+}
+
+ChangeMark changeMarkOf(const Planned& planned) {
+  ChangeMark mark = planned.intent.change;
+  mark.spec = planned.intent.setting.digest();
+  mark.replaced = planned.snapshot.desired.spec_digest;
+  mark.ends_at_canary = planned.intent.canary_only.has_value();
+  return mark;
+}
+
+void commitMarks(const Planned& planned, Desired& desired) {
+  if (planned.intent.isMove()) return;
+  const ChangeMark mark = changeMarkOf(planned);
+  if (planned.intent.is_undoable) desired.changes.last = mark;
+  desired.changes.begun = mark.isRollback() ? std::optional(mark) : std::nullopt;
 }
 
 void markCaughtUp(int index, Desired& desired) {
@@ -167,6 +183,7 @@ void commitRollout(const Planned& planned, const PlanOutcome& outcome, WallTime 
     commitPlaces(planned.intent, outcome, desired);
     commitSkips(planned, outcome, desired);
     commitTargets(planned, outcome, desired);
+    commitMarks(planned, desired);
     if (provesSpec(planned, outcome))
       recordGood(desired, {desired.version, desired.spec_digest, now});
   } else if (has_ended) {
@@ -192,8 +209,13 @@ DesiredEdit beginRollout(const Planned& planned, std::string by) {
       desired.rolling_by = by;
       desired.canary.clear();
       desired.rolling_back_to = intent.is_rollback ? intent.setting.digest() : "";
-      if (!intent.isMove()) desired.targets.open = openRolloutOf(planned);
     }
+    if (!intent.isMove()) {
+      desired.targets.open = openRolloutOf(planned);
+      desired.changes.begun = changeMarkOf(planned);
+    }
+    desired.changes.restores = std::ranges::any_of(
+        intent.handovers, [](const auto& one) { return one.second.restore.has_value(); });
     for (const Placed& one : intent.instances) {
       if (intent.isMove()) desired.moving[one.instance.index] = one.host.str();
       desired.placement.try_emplace(one.instance.index, firstPlaceOf(intent, one));

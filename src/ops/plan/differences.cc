@@ -6,6 +6,7 @@
 #include "ops/plan/dependent_plan.h"
 #include "ops/plan/failover_plan.h"
 #include "ops/plan/recovery.h"
+#include "ops/plan/remedies.h"
 #include "ops/plan/targets.h"
 
 namespace cctl::ops {
@@ -26,8 +27,7 @@ struct Facts {
     const auto found = endpoints.find(index);
     return found == endpoints.end() ? nullptr : found->second;
   }
-  bool isRolling() const { return !desired.rolling_to.empty(); }
-  bool isInterrupted() const { return isRolling() || snapshot.lock == LockStatus::kStale; }
+  bool isInterrupted() const { return isOpen(desired) || snapshot.lock == LockStatus::kStale; }
   // The registry records that this host missed a change.
   bool wasSkipped(const HostName& host) const { return desired.left_on.contains(host.str()); }
   // Only `serve --install` starts new generations of the masters.
@@ -47,10 +47,10 @@ std::string generationText(const InstanceStatus& status, const HostName& host) {
   return fmt::format("generation {} ({}) on {}", status.generation, status.version, host);
 }
 
-// The processes of an application finish their rollout together.
-std::string nameOfRollout(const Snapshot& snapshot) {
-  const auto& open = snapshot.desired.targets.open;
-  return open && !open->application.empty() ? open->application : snapshot.service.str();
+Remedies byCommand(std::string label, const std::string& command, const Facts& facts,
+                   Aim aim = Aim::kRepair) {
+  return {
+      commandStep(std::move(label), fmt::format("{} {}", command, facts.snapshot.service), aim)};
 }
 
 bool missedRollout(const Facts& facts, const HostName& host, const InstanceStatus& status) {
@@ -76,8 +76,8 @@ void checkStopped(const Facts& facts, const Placed& placed, const InstanceStatus
   const bool is_published = facts.endpointOf(placed.instance.index) != nullptr;
   if (!runs && !(is_published && facts.snapshot.hosts.contains(placed.host))) return;
   StateDifference& stop = found.emplace_back(about(Wrong::kRunsStopped, placed));
-  stop.problem = fmt::format("runs although {} stopped it; run 'clusterctl stop {}'", held.by,
-                             placed.instance);
+  stop.problem = fmt::format("runs although {} stopped it", held.by);
+  stop.remedies = {commandStep("Stop it", "stop " + placed.instance.text())};
   stop.repaired = fmt::format(
       "{} stopped again, as {} had stopped it: {} had {}", placed.instance, held.by, placed.host,
       runs && status->remade ? "lost its state and started it" : "missed that");
@@ -100,21 +100,22 @@ void checkMissing(const Facts& facts, const Placed& placed, Differences& found) 
   StateDifference& missing = found.emplace_back(about(Wrong::kMissing, placed));
   missing.is_repairable =
       facts.mayRender() && !facts.manifest->stateful && !existsElsewhere(facts, placed);
-  missing.problem = fmt::format("is missing on {}; run 'clusterctl apply {}'", placed.host,
-                                placed.instance.service);
+  missing.problem = fmt::format("is missing on {}", placed.host);
+  missing.remedies = forMissingInstance(
+      {.service = facts.snapshot.service, .desired = facts.desired, .manifest = facts.manifest},
+      placed.instance.index);
   missing.repaired = fmt::format("{} started: it was missing on {}", placed.instance, placed.host);
 }
 
 void checkStarted(const Facts& facts, const Placed& placed, const InstanceStatus& status,
                   Differences& found) {
   const bool was_stopped_by_rollout =
-      facts.isRolling() && !status.wanted && facts.endpointOf(status.index) == nullptr;
+      isOpen(facts.desired) && !status.wanted && facts.endpointOf(status.index) == nullptr;
   // An interrupted rollout may have moved a waiting instance elsewhere, but a handover records
   // that.
-  const bool belongs_here =
-      facts.isRolling() ? status.stateful || status.job ||
-                              (facts.desired.waitsAfterCanary() && facts.desired.moving.empty())
-                        : status.version == facts.desired.version;
+  const bool belongs_here = isOpen(facts.desired)
+                                ? status.stateful || status.job || restsAtCanary(facts.desired)
+                                : status.version == facts.desired.version;
   if (!was_stopped_by_rollout && !(status.waits && belongs_here)) return;
   StateDifference& start = found.emplace_back(about(Wrong::kNotStarted, placed));
   start.generation = status.generation;
@@ -130,29 +131,29 @@ void checkSpec(const Facts& facts, const Placed& placed, const InstanceStatus& s
                Differences& found) {
   const Desired& desired = facts.desired;
   const bool is_behind = areTargetsKnown(desired) && isBehind(desired, placed.host, status);
-  if (!is_behind && (facts.isRolling() || status.version == desired.version)) return;
+  if (!is_behind && (isOpen(facts.desired) || status.version == desired.version)) return;
   StateDifference& outdated = found.emplace_back(about(Wrong::kOutdated, placed));
   outdated.is_repairable = missedRollout(facts, placed.host, status) && facts.mayRender();
-  if (facts.isRolling())
-    outdated.problem = fmt::format(
-        "has missed the rollout before the waiting canary; 'clusterctl deploy {} {}' finishes both",
-        nameOfRollout(facts.snapshot), desired.rolling_to);
-  else if (status.version == desired.version)
-    outdated.problem = fmt::format(
-        "has missed a change of its settings, variables or secrets; run 'clusterctl apply {}'",
-        placed.instance.service);
-  else if (status.waits)
-    outdated.problem = fmt::format(
-        "waits since its host started, at {}, which was replaced by {} meanwhile: 'clusterctl "
-        "apply {}' brings it up",
-        status.version, desired.version, placed.instance.service);
-  else  // unless the registry knows that the instance is behind, either may be the outdated side
+  outdated.remedies = byCommand("Bring it to " + desired.version, "apply", facts);
+  if (isOpen(desired)) {
+    outdated.problem = "has missed the rollout before the waiting canary";
+    outdated.remedies = forOpenChange(factsOf(facts.snapshot));
+  } else if (status.version == desired.version) {
+    outdated.problem = "has missed a change of its settings, variables or secrets";
+    outdated.remedies.front().label = "Update it";
+  } else if (status.waits) {
     outdated.problem =
-        fmt::format("runs {0}, and the registry has {1}; 'clusterctl apply {2}' goes to {1}{3}",
-                    status.version, desired.version, placed.instance.service,
-                    is_behind ? ""
-                              : fmt::format(", and 'clusterctl deploy {0} {1}' to {1}",
-                                            placed.instance.service, status.version));
+        fmt::format("waits since its host started, at {}, which was replaced by {} meanwhile",
+                    status.version, desired.version);
+  } else {
+    outdated.problem =
+        fmt::format("runs {}, and the registry has {}", status.version, desired.version);
+    // Unless the registry knows that the instance is behind, either may be the outdated side.
+    if (!is_behind)
+      outdated.remedies.push_back(serviceStep("Keep " + status.version, "deploy",
+                                              {factsOf(facts.snapshot).application(), {}},
+                                              {{"version", status.version}}));
+  }
   outdated.repaired = fmt::format("{} replaced: {} had missed the rollout of {}", placed.instance,
                                   placed.host, desired.version);
 }
@@ -168,13 +169,12 @@ void checkPublished(const Facts& facts, const Placed& placed, const InstanceStat
     return;
   StateDifference unpublished = about(Wrong::kUnpublished, placed);
   unpublished.endpoint = snapshot.endpointFor(placed.host, status);
-  unpublished.problem =
-      fmt::format("is ready on {}, but clients are not sent there; see 'clusterctl plan {}'",
-                  placed.host, snapshot.service);
+  unpublished.problem = fmt::format("is ready on {}, but clients are not sent there", placed.host);
+  unpublished.remedies = byCommand("See what differs", "plan", facts, Aim::kInspect);
   if (is_here) {  // the published generation is gone
     unpublished.repaired = fmt::format("{} published as {}, which {} runs", placed.instance,
                                        status.version, placed.host);
-  } else if (facts.isRolling()) {
+  } else if (isOpen(facts.desired)) {
     if (published != nullptr) return;
     unpublished.is_recovery = true;
     unpublished.repaired = generationText(status, placed.host) +
@@ -194,7 +194,7 @@ void checkPublished(const Facts& facts, const Placed& placed, const InstanceStat
 void checkGivenUp(const Facts& facts, const Placed& placed, const InstanceStatus& status,
                   Differences& found) {
   if (!status.keepsFailing() || facts.manifest == nullptr || !facts.manifest->failover ||
-      facts.isRolling())
+      isOpen(facts.desired))
     return;
   const auto& placement = facts.desired.placement;
   const bool works_elsewhere = std::ranges::any_of(placement, [&](const auto& other) {
@@ -208,15 +208,17 @@ void checkGivenUp(const Facts& facts, const Placed& placed, const InstanceStatus
 // A move that lost its destination for a moment leaves clients there, and the old place on record.
 void checkSilent(const Facts& facts, const Placed& placed, Differences& found) {
   const Endpoint* published = facts.endpointOf(placed.instance.index);
-  if (facts.isRolling() || published == nullptr || !facts.snapshot.hosts.contains(published->host))
+  if (isOpen(facts.desired) || published == nullptr ||
+      !facts.snapshot.hosts.contains(published->host))
     return;
   StateDifference& one = found.emplace_back(about(Wrong::kUnpublished, placed));
   one.host = published->host;
   one.is_repairable = false;
-  one.problem = fmt::format(
-      "is published on {0}, but placed on {1}, which does not answer; run 'clusterctl migrate {2} "
-      "--to {0} --skip-unreachable'",
-      published->host, placed.host, placed.instance);
+  one.problem = fmt::format("is published on {}, but placed on {}, which does not answer",
+                            published->host, placed.host);
+  one.remedies = {serviceStep("Record its move", "migrate",
+                              {placed.instance.service, placed.instance.index},
+                              {{"to", published->host.str()}, {"skip_unreachable", "true"}})};
 }
 
 void checkPlaced(const Facts& facts, const Placed& placed, Differences& found) {
@@ -283,12 +285,11 @@ void checkOrphans(const Facts& facts, Differences& found) {
     one.is_repairable = one.is_recovery || mayRemove(facts, orphan);
     one.generation = orphan.generation;
     one.removes = orphan.elsewhere;
-    one.problem = fmt::format(
-        "{} still runs on {}, {}: {}", which, orphan.host, orphan.why(),
+    one.problem = fmt::format("{} still runs on {}, {}", which, orphan.host, orphan.why());
+    one.remedies =
         home == facts.desired.placement.end()
-            ? fmt::format("'clusterctl {} {}' removes it",
-                          facts.desired.placement.empty() ? "retire" : "apply", snapshot.service)
-            : "'clusterctl sync' removes it once the instance serves where it belongs");
+            ? byCommand("Remove it", facts.desired.placement.empty() ? "retire" : "apply", facts)
+            : Remedies{commandStep("Remove it once the instance serves where it belongs", "sync")};
     if (one.is_recovery || !one.is_repairable)
       one.repaired = fmt::format("stopping {} on {}, {}", which, orphan.host, orphan.why());
     else if (home == facts.desired.placement.end())
@@ -300,15 +301,15 @@ void checkOrphans(const Facts& facts, Differences& found) {
           facts.desired.held.contains(orphan.id.index) ? "is stopped" : "runs", home->second);
   }
   for (const Endpoint& endpoint : snapshot.published) {
-    if (facts.isRolling() || facts.desired.placement.contains(endpoint.instance.index) ||
+    if (isOpen(facts.desired) || facts.desired.placement.contains(endpoint.instance.index) ||
         !snapshot.hosts.contains(endpoint.host))
       continue;
     StateDifference& one =
         found.emplace_back(about(Wrong::kOrphan, {endpoint.instance, endpoint.host}));
     one.is_repairable = facts.wasSkipped(endpoint.host);
     one.withdraws = one.removes = true;
-    one.problem = fmt::format("is published on {}, but not placed; see 'clusterctl plan {}'",
-                              endpoint.host, snapshot.service);
+    one.problem = fmt::format("is published on {}, but not placed", endpoint.host);
+    one.remedies = byCommand("See what differs", "plan", facts, Aim::kInspect);
     one.repaired =
         fmt::format("{} removed from {}: it is no longer placed", endpoint.instance, endpoint.host);
   }
@@ -325,9 +326,8 @@ void checkRetired(const Facts& facts, Differences& found) {
       one.is_repairable = facts.wasSkipped(host) || isPlacedOn(facts.desired, status.index, host);
       one.removes = true;
       one.withdraws = facts.endpointOf(status.index) != nullptr;
-      one.problem =
-          fmt::format("is still on {}, although it was retired; run 'clusterctl retire {}'", host,
-                      one.id.service);
+      one.problem = fmt::format("is still on {}, although it was retired", host);
+      one.remedies = byCommand("Remove it", "retire", facts);
       one.repaired = fmt::format("{} removed from {}: it was retired", one.id, host);
     }
   }
@@ -351,30 +351,6 @@ void checkMoves(const Facts& facts, Differences& found) {
   }
 }
 
-std::string howToFinish(const Snapshot& snapshot, const std::string& rollout) {
-  const Desired& desired = snapshot.desired;
-  if (desired.waitsAfterCanary() && desired.moving.empty())
-    return fmt::format("the canary of {} is waiting", desired.unfinished());
-  Snapshot carried_out = snapshot;
-  carried_out.desired.version = desired.rolling_to;
-  if (allRunAsDesired(carried_out))
-    return fmt::format(
-        "{0} was carried out, and not recorded: 'clusterctl deploy {1} {2}' does that; 'clusterctl "
-        "apply {1}' would put {3} back",
-        rollout, nameOfRollout(snapshot), desired.rolling_to,
-        desired.version.empty() ? "nothing" : desired.version);
-  if (desired.moving.empty())
-    return fmt::format(
-        "{0} is still there in part; finish it with 'clusterctl deploy {1} {2}', or deploy another "
-        "version with 'clusterctl deploy {1} VERSION'",
-        rollout, nameOfRollout(snapshot), desired.rolling_to);
-  const auto& [index, host] = *desired.moving.begin();
-  return fmt::format("an interrupted move is still incomplete; 'clusterctl {}' finishes it",
-                     snapshot.drained.contains(HostName(host))
-                         ? "undrain " + host
-                         : fmt::format("migrate {}/{} --to {}", snapshot.service, index, host));
-}
-
 void checkRollout(const Snapshot& snapshot, Differences& found) {
   const Desired& desired = snapshot.desired;
   const std::string rollout = "the interrupted roll-out of " + desired.unfinished();
@@ -382,14 +358,16 @@ void checkRollout(const Snapshot& snapshot, Differences& found) {
       found.emplace_back(StateDifference{Wrong::kInterrupted, {snapshot.service, -1}});
   one.is_recovery = true;
   one.is_repairable = allRunAsDesired(snapshot);
-  one.problem = howToFinish(snapshot, rollout);
-  one.repaired = desired.version.empty()
-                     ? rollout + " is undone: nothing of it runs"
-                     : fmt::format(
-                           "{} is {}: all that runs is at {}; 'clusterctl plan {}' shows whether "
-                           "anything is left to do",
-                           rollout, desired.version == desired.rolling_to ? "over" : "undone",
-                           desired.version, snapshot.service);
+  one.problem = openChangeText(desired);
+  one.remedies = forOpenChange(factsOf(snapshot));
+  one.repaired =
+      desired.version.empty()
+          ? rollout + " is undone: nothing of it runs"
+          : withRemedies(fmt::format("{} is {}: all that runs is at {}", rollout,
+                                     desired.version == desired.rolling_to ? "over" : "undone",
+                                     desired.version),
+                         {commandStep("See whether anything is left to do",
+                                      "plan " + snapshot.service.str(), Aim::kInspect)});
 }
 
 void checkSkips(const Facts& facts, Differences& found) {
@@ -406,7 +384,8 @@ void checkRenderings(const Snapshot& snapshot, Differences& found) {
   const Renderings& renderings = snapshot.details.renderings;
   for (const StaleInstance& stale : renderings.stale) {
     StateDifference& one = found.emplace_back(about(Wrong::kStaleRendering, stale.place()));
-    one.problem = "has old endpoints of the services that it depends on; run 'clusterctl sync'";
+    one.problem = "has old endpoints of the services that it depends on";
+    one.remedies = {commandStep("Repair it", "sync")};
     one.signals = renderings.reaction.action != OnChange::kNone && !renderings.refusal &&
                   !renderings.is_postponed && !staysStopped(snapshot, stale.place());
   }
@@ -415,9 +394,10 @@ void checkRenderings(const Snapshot& snapshot, Differences& found) {
     StateDifference& one = found.emplace_back(about(Wrong::kStaleRendering, placed));
     one.is_repairable = false;
     one.problem = fmt::format(
-        "still has the old endpoints, since its config cannot be made with the new ones: {}; fix "
-        "that, then run 'clusterctl apply {}'",
-        error.message, snapshot.service);
+        "still has the old endpoints, since its config cannot be made with the new ones: {}",
+        error.message);
+    one.remedies = {commandStep("Update it", "apply " + snapshot.service.str())};
+    one.remedies.front().do_first = "fix that";
   }
 }
 
@@ -428,7 +408,8 @@ void checkDetails(const Snapshot& snapshot, Differences& found) {
     found.push_back({.kind = kind,
                      .id = {snapshot.service, -1},
                      .host = host,
-                     .problem = problem.empty() ? "" : problem + "; run 'clusterctl sync'",
+                     .problem = problem,
+                     .remedies = {commandStep("Repair it", "sync")},
                      .repaired = std::move(repaired)});
   };
   for (const HostName& host : details.unstaged)
@@ -461,7 +442,7 @@ void checkUnlocked(const Facts& facts, Differences& found) {
   for (const Placed& placed : placementOf(snapshot.service, facts.desired))
     checkPlaced(facts, placed, found);
   checkOrphans(facts, found);
-  if (facts.isRolling())
+  if (isOpen(facts.desired))
     checkRollout(snapshot, found);
   else
     checkSkips(facts, found);

@@ -2,8 +2,6 @@
 
 #include <algorithm>
 
-#include "ops/plan/ownership.h"
-
 namespace cctl::ops {
 
 Placement findLostInstances(const ServiceName& service, const Desired& desired,
@@ -31,19 +29,6 @@ FailoverTargets chooseFailoverTargets(const Inventory& inventory, const Manifest
     else
       targets.stuck.push_back(lost[i]);
   return targets;
-}
-
-std::string howToMove(const Manifest* manifest, const ServiceName& service, const HostName& host) {
-  const std::string end = manifest != nullptr && manifest->stateful
-                              ? fmt::format(" --without-data': {}", kWhatIsLost)
-                              : "'";
-  if (manifest != nullptr && !manifest->place.count)
-    return fmt::format(
-        "replace {} in {}, then run 'clusterctl apply {} --skip-unreachable{}", host,
-        service.str() == kIngressService ? "`ingress.hosts`" : "the `place` of " + service.str(),
-        service, end);
-  return fmt::format("run 'clusterctl migrate {} --from {} --skip-unreachable{}", service, host,
-                     end);
 }
 
 }  // namespace cctl::ops

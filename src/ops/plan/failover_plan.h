@@ -20,7 +20,4 @@ FailoverTargets chooseFailoverTargets(const Inventory& inventory, const Manifest
                                       const Placement& placement, const Placement& lost,
                                       const std::set<HostName>& closed, const HostLoad& load);
 
-// The command with which an operator moves a service's instances off an unreachable host.
-std::string howToMove(const Manifest* manifest, const ServiceName& service, const HostName& host);
-
 }  // namespace cctl::ops

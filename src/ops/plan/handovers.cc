@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "ops/plan/ownership.h"
+#include "ops/plan/remedies.h"
 
 namespace cctl::ops {
 namespace {
@@ -45,16 +46,14 @@ Result<std::map<InstanceId, Handover>> findHandovers(const std::vector<Move>& mo
   for (const Move& move : moves) {
     const bool is_lost = unreachable.contains(move.from);
     if (rules.stateful && is_lost && !rules.without_data)
-      return fail(
-          Code::kRefused,
-          "{} was not moved to {}: its data is on {}, which cannot be reached; bring that "
-          "host back, {}or pass --without-data: {}",
-          move.id, move.to, move.from,
-          rules.has_backups
-              ? fmt::format("restore its last backup with 'clusterctl data restore {} --to {}', ",
-                            move.id, move.to)
-              : "",
-          kWhatIsLost);
+      return fail(Code::kRefused,
+                  "{} was not moved to {}: its data is on {}, which cannot be reached; bring that "
+                  "host back, {}or pass --without-data: {}",
+                  move.id, move.to, move.from,
+                  rules.has_backups ? fmt::format("restore its last backup with '{}', ",
+                                                  restoreOnto(move.id, move.to).command)
+                                    : "",
+                  kWhatIsLost);
     handovers[move.id] = {move.from, rules.stateful && !is_lost};
   }
   return handovers;

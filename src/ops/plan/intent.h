@@ -44,6 +44,8 @@ struct Intent {
   Placement awaiting_restore{};  // are placed, but not started
   // If set, it ends once so many instances have the new spec, and leaves the rollout open.
   std::optional<size_t> canary_only{};
+  ChangeMark change{};      // known under the lock; without its digests
+  bool is_undoable = true;  // it changes something that a rollback does not keep
 
   const Manifest& manifest() const { return *setting.manifest; }
   const ServiceName& service() const { return setting.manifest->service; }
@@ -72,10 +74,10 @@ struct Planned {
   bool opensRollout() const;
   // A move ends only the mark of another move.
   bool leavesRolloutOpen() const {
-    const std::string& rolling_to = snapshot.desired.rolling_to;
-    return intent.isMove() && !rolling_to.empty() &&
-           (snapshot.desired.targets.open || rolling_to != intent.setting.version.str() ||
-            snapshot.desired.waitsAfterCanary());
+    const OpenChange open = openChangeOf(snapshot.desired);
+    return intent.isMove() && open.kind != OpenKind::kNone &&
+           (open.record || open.version != intent.setting.version ||
+            open.kind == OpenKind::kCanary);
   }
   // If it succeeds, some instances of an open rollout run the new spec.
   bool leavesCanary() const {

@@ -88,6 +88,7 @@ struct Progress {
   std::vector<Endpoint> published;
   std::set<std::string> answering_ports;  // by name
   std::set<InstanceId> first_there;
+  Placement to_start;  // by this plan, and by those that succeed or fail with it
 
   std::vector<Step> done;  // includes a step that failed half-way
   size_t wave_start = 0;   // the index in `done` of the current wave's first step

@@ -11,10 +11,10 @@ namespace {
 // already only the spec tells; a move brings none, and a change that restarts nothing leaves an
 // instance the one it had.
 bool wasReachedWith(const std::string& spec, const Desired& desired) {
-  if (desired.rolling_to != desired.version || spec == desired.spec_digest) return false;
-  if (desired.targets.open) return spec == desired.targets.open->target.spec;
-  if (!desired.moving.empty()) return false;
-  if (!desired.rolling_back_to.empty()) return spec == desired.rolling_back_to;
+  const OpenChange open = openChangeOf(desired);
+  if (!open.changesSpec() || open.version.str() != desired.version || spec == desired.spec_digest)
+    return false;
+  if (!open.spec.empty()) return spec == open.spec;
   return std::ranges::none_of(desired.good,
                               [&](const GoodSpec& good) { return good.spec == spec; });
 }
@@ -86,6 +86,12 @@ bool allRunAsDesired(const Snapshot& snapshot) {
       return false;
   }
   return findOrphans(snapshot, Keep::kCurrentOnly).empty();
+}
+
+bool hasItsData(const Snapshot& snapshot, int index) {
+  const protocol::InstanceStatus* status =
+      snapshot.current(HostName(snapshot.desired.placement.at(index)), index);
+  return status != nullptr && !status->awaits_data;
 }
 
 }  // namespace cctl::ops

@@ -19,4 +19,7 @@ bool runsAsDesired(const InstanceId& id, const Desired& desired,
 // placed instance was not reached.
 bool allRunAsDesired(const Snapshot& snapshot);
 
+// Whether the host on which the instance is placed has it, and does not miss its data.
+bool hasItsData(const Snapshot& snapshot, int index);
+
 }  // namespace cctl::ops

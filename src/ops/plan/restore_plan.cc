@@ -3,6 +3,7 @@
 #include "base/split.h"
 #include "model/render/member_uses.h"
 #include "model/render/render.h"
+#include "ops/plan/remedies.h"
 #include "ops/plan/storage_warnings.h"
 
 namespace cctl::ops {
@@ -42,8 +43,10 @@ Result<BackupSnapshot> chooseSnapshot(const std::string& name, const BackupSnaps
     return fail(Code::kRefused,
                 "{} has no snapshot; check the cluster's name and `backups.repository`", name);
   if (!id.empty() && list.size() != 1)
-    return fail(Code::kUsage, "{} has {} snapshot {}; see 'clusterctl data list {}'", name,
-                list.empty() ? "no complete" : "more than one", id, splitAt(name, "/").rbegin()[1]);
+    return fail(Code::kUsage, "{} has {} snapshot {}; {}", name,
+                list.empty() ? "no complete" : "more than one", id,
+                remediesText({commandStep(
+                    "List them", fmt::format("data list {}", splitAt(name, "/").rbegin()[1]))}));
   const std::map<std::string, BackupSnapshot> newest = newestOfEachCluster(list);
   if (newest.contains(origin)) return newest.at(origin);
   if (newest.size() == 1) return newest.begin()->second;
@@ -109,16 +112,6 @@ Manifest manifestForLoad(const Inventory& inventory, Manifest manifest) {
       port.fixed.reset();
   }
   return manifest;
-}
-
-std::string howToRestore(const Manifest& manifest, const InstanceId& id, const HostName& host) {
-  return fmt::format(
-      "{}run 'clusterctl data restore {} --skip-unreachable': what it has stored since its last "
-      "backup is lost",
-      manifest.place.count
-          ? ""
-          : fmt::format("replace {} in the `place` of {}, then ", host, id.service),
-      id);
 }
 
 }  // namespace cctl::ops

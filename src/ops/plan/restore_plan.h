@@ -26,7 +26,4 @@ std::vector<std::string> storageWithoutBackup(const Manifest& manifest);
 // the program or `load` may rely on a fixed number.
 Manifest manifestForLoad(const Inventory& inventory, Manifest manifest);
 
-// The command that brings back an instance whose host is lost, or the steps to it.
-std::string howToRestore(const Manifest& manifest, const InstanceId& id, const HostName& host);
-
 }  // namespace cctl::ops

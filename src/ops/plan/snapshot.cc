@@ -120,13 +120,4 @@ bool belongsPublished(const Desired& desired, const protocol::InstanceStatus& st
          status.state == protocol::InstanceState::kReady;
 }
 
-// Only an interrupted `retire` leaves a version without a spec.
-std::string retiredInPart(const ServiceName& service, const Desired& desired) {
-  if (desired.version.empty() || !desired.spec_digest.empty()) return {};
-  return fmt::format(
-      "retired in part; 'clusterctl retire {0}' removes the remaining instances, 'clusterctl "
-      "deploy {0} {1}' brings the service back",
-      service, desired.version);
-}
-
 }  // namespace cctl::ops

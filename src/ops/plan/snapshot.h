@@ -8,7 +8,7 @@
 #include <set>
 #include "model/plan/observed.h"
 #include "ops/plan/details.h"
-#include "ops/state/records.h"
+#include "ops/state/open_change.h"
 #include "protocol/instances.h"
 
 namespace cctl::ops {
@@ -80,9 +80,6 @@ bool isStartedByHand(const protocol::InstanceStatus& status);
 // Whether it serves the desired version, so that it may be published. An unfinished rollout is left
 // to the command that resumes it. So is a partly retired service, which has no spec.
 bool belongsPublished(const Desired& desired, const protocol::InstanceStatus& status);
-
-// For a service that was retired without some of its hosts, a note on how to finish; else empty.
-std::string retiredInPart(const ServiceName& service, const Desired& desired);
 
 // Replaces the entries of the same instances.
 void putEndpoints(const std::vector<Endpoint>& fresh, std::vector<Endpoint>& endpoints);

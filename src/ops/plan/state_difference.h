@@ -4,6 +4,7 @@
 #include <optional>
 #include <string>
 
+#include "ops/core/next_step.h"
 #include "ops/plan/snapshot.h"
 
 namespace cctl::ops {
@@ -47,7 +48,8 @@ struct StateDifference {
   HostName host{};
   // False: the registry may be the outdated side, or an operator must choose.
   bool is_repairable = true;
-  std::string problem{};     // with the command that resolves it
+  std::string problem{};  // its cause, without a command
+  Remedies remedies{};
   std::string repaired{};    // what to report after the repair
   bool is_recovery = false;  // of an interrupted operation
   Millis due_in{0};          // until the repair may begin

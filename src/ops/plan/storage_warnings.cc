@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "ops/plan/remedies.h"
+
 namespace cctl::ops {
 namespace {
 
@@ -94,10 +96,10 @@ std::string removedDataWarning(const Snapshot& snapshot) {
   for (const ObservedInstance& one : snapshot.generations())
     if (one.stateful && one.has_data) hosts.insert(one.host);
   if (hosts.empty()) return {};
-  return fmt::format(
-      "its data stays on {}, and a service of another name starts without it; 'clusterctl data "
-      "export {}/0' still reads it",
-      fmt::join(hosts, ", "), snapshot.service);
+  return withRemedies(
+      fmt::format("its data stays on {}, and a service of another name starts without it",
+                  fmt::join(hosts, ", ")),
+      {commandStep("Read it", fmt::format("data export {}/0", snapshot.service))});
 }
 
 }  // namespace cctl::ops

@@ -28,8 +28,7 @@ RolloutTarget targetOf(const Desired& desired, int index) {
 }
 
 bool areTargetsKnown(const Desired& desired) {
-  return desired.rolling_to.empty() ||
-         (desired.waitsAfterCanary() && desired.targets.open && desired.moving.empty());
+  return desired.rolling_to.empty() || (restsAtCanary(desired) && desired.targets.open);
 }
 
 std::string stagedRevision(const Desired& desired) {
@@ -59,11 +58,11 @@ RolloutTarget targetAfterLoss(const Snapshot& snapshot, int index,
   if (areTargetsKnown(desired) || published == nullptr ||
       published->version.str() == desired.version)
     return targetOf(desired, index);
-  if (const auto& open = desired.targets.open)
-    return published->version.str() == open->target.version ? open->target
-                                                            : targetOf(desired, index);
+  const OpenChange open = openChangeOf(desired);
+  if (open.record)
+    return published->version == open.version ? open.record->target : targetOf(desired, index);
   const auto spec = seen.find(published->version.str());
-  return spec == seen.end() || spec->first != desired.rolling_to
+  return spec == seen.end() || spec->first != open.version.str()
              ? deployedTarget(desired)
              : RolloutTarget{spec->first, spec->second};
 }

@@ -1,8 +1,7 @@
 #include "ops/queries/outages.h"
 
-#include "model/config/master_service.h"
 #include "ops/plan/failover_plan.h"
-#include "ops/plan/restore_plan.h"
+#include "ops/plan/remedies.h"
 
 namespace cctl::ops {
 
@@ -17,19 +16,19 @@ std::string outageNote(const Inventory& inventory, const ServiceName& service,
                ? fmt::format("{}: moved to other hosts; see 'clusterctl history {}'", service,
                              service)
                : "";
-  if (isMasterService(inventory, service))
-    return fmt::format(
-        "{}: to replace this master, change serve.hosts and run 'clusterctl serve --install "
-        "--skip-unreachable'",
-        lost.front());
   if (manifest != nullptr && manifest->failover && loss.is_certain && loss.moves_by_itself)
     return fmt::format("{}: failover is due {} after the last heartbeat", fmt::join(lost, ", "),
                        formatDuration(manifest->failover->after));
-  if (manifest != nullptr && manifest->backup)
-    return fmt::format("{}: if the host is lost for good, {}", fmt::join(lost, ", "),
-                       howToRestore(*manifest, lost.front(), host));
-  return fmt::format("{}: to move {}, {}", fmt::join(lost, ", "), lost.size() == 1 ? "it" : "them",
-                     howToMove(manifest, service, host));
+  const Remedies steps = forLostHost({.service = service,
+                                      .desired = desired,
+                                      .inventory = &inventory,
+                                      .manifest = manifest,
+                                      .lacks_host = true},
+                                     host);
+  return fmt::format(
+      "{}: {}{}", fmt::join(lost, ", "),
+      steps.front().aim == Aim::kGiveUpData ? "only if the host is lost for good: " : "",
+      remediesText(steps));
 }
 
 std::vector<Outage> describeOutages(const Inventory& inventory, const Supervision& supervision,

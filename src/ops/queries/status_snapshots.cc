@@ -34,7 +34,7 @@ void addRouteErrors(Operation& operation, const HostReports& reports, const Targ
     return reports.contains(host) ? !reports.at(host) : only == nullptr;
   });
   const bool canary_waits = std::ranges::any_of(
-      wanted.desired, [](const auto& one) { return one.second.waitsAfterCanary(); });
+      wanted.desired, [](const auto& one) { return openKindOf(one.second) == OpenKind::kCanary; });
   observeRouteErrors(operation, proxies, canary_waits, wanted.ingress);
 }
 

@@ -32,6 +32,7 @@ struct ChangeRecord {
   static constexpr char kDeploys[] = "deploy";
   static constexpr char kRunsCommand[] = "run";
   bool isDeploy() const { return action == kDeploys; }
+  bool bringsSpec() const { return isDeploy() || goesBack() || action == "apply"; }
   bool isOneOffCommand() const { return action == kRunsCommand; }
 };
 
@@ -41,6 +42,8 @@ std::optional<Ending> endingFromName(std::string_view name);
 
 // The detail of a rollout that has done all that `--canary-only` asks for.
 inline constexpr char kStoppedAfterCanary[] = "stopped after the canary";
+
+inline constexpr char kRestoreAction[] = "restore";
 
 // How an operation ended, in words for people behind it.
 struct ChangeEnd {

@@ -17,7 +17,8 @@ JsonText encodeCommitLog(const CommitLog& log) {
     list.push_back({{"operation", one.operation},
                     {"version", one.version},
                     {"inventory", commitJson(one.inventory)},
-                    {"source", commitJson(one.source)}});
+                    {"source", commitJson(one.source)},
+                    {"settings", one.settings}});
   return {dumpJson({{"format", kCommitsFormat}, {"deploys", list}})};
 }
 
@@ -29,8 +30,8 @@ Result<CommitLog> decodeCommitLog(const protocol::RegisterValue& stored) {
   try {
     for (const Json& one : json.at("deploys"))
       log.deploys.push_back({one.at("operation"), one.at("version"),
-                             commitFromJson(one.at("inventory")),
-                             commitFromJson(one.at("source"))});
+                             commitFromJson(one.at("inventory")), commitFromJson(one.at("source")),
+                             one.value("settings", std::vector<std::string>())});
   } catch (const Json::exception& error) {
     return fail(Code::kCorrupt, "register commits: {}", jsonProblem(error));
   }

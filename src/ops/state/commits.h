@@ -1,4 +1,5 @@
-// The register commits/S: the git commits that a service's latest deploys came from.
+// The register commits/S: the git commits that a service's latest deploys came from, and the
+// settings that they changed.
 #pragma once
 
 #include <optional>
@@ -29,7 +30,8 @@ struct DeployCommits {
   std::string operation{};
   std::string version{};
   std::optional<GitCommit> inventory{};
-  std::optional<GitCommit> source{};  // of the release
+  std::optional<GitCommit> source{};    // of the release
+  std::vector<std::string> settings{};  // see differingSettings()
 };
 
 struct CommitLog {

@@ -45,6 +45,8 @@ registry::ReadSet serviceRegisters(const Inventory& inventory, const ServiceName
                         .prefixes = {"host/"}};
   for (const char* prefix : {"desired/", "endpoints/", "secrets/", "hooks/"})
     set.keys.insert(prefix + service.str());
+  for (const ServiceName& process : inventory.processesOf(inventory.applicationOf(service)))
+    set.keys.insert("desired/" + process.str());
   if (const Manifest* manifest = inventory.findService(service))
     for (const ServiceName& needed : manifest->depends_on)
       set.keys.insert({"desired/" + needed.str(), "endpoints/" + needed.str()});

@@ -75,6 +75,7 @@ Desired desiredFrom(const Json& json) {
   desired.rolling_to = json.at("rolling_to");
   desired.rolling_by = json.at("rolling_by");
   desired.targets = decodeTargets(json.value("targets", Json()), sealsOf(desired));
+  desired.changes = decodeMarks(json.value("changes", Json()), sealsOf(desired));
   return desired;
 }
 
@@ -160,8 +161,12 @@ void recordGood(Desired& desired, GoodSpec good) {
         [&](const GoodSpec& one) { return one.version == desired.good[at].version; });
   };
   size_t dropped = desired.good.size() - 1;
-  while (dropped >= kLatest && !hasNewer(dropped)) --dropped;
+  const auto is_target = [&](size_t at) {  // of the next rollback
+    return desired.changes.last && desired.changes.last->replaced == desired.good[at].spec;
+  };
+  while (dropped >= kLatest && (!hasNewer(dropped) || is_target(dropped))) --dropped;
   if (dropped < kLatest) dropped = desired.good.size() - 1;
+  if (is_target(dropped)) --dropped;
   desired.good.erase(desired.good.begin() + static_cast<ptrdiff_t>(dropped));
 }
 
@@ -183,6 +188,7 @@ JsonText encodeDesired(const Desired& desired) {
                         {"application", desired.application ? Json(*desired.application) : Json()},
                         {"prefers_nat", desired.prefers_nat},
                         {"targets", encodeTargets(desired.targets, sealsOf(desired))},
+                        {"changes", encodeMarks(desired.changes, sealsOf(desired))},
                         {"rolling_to", desired.rolling_to},
                         {"rolling_by", desired.rolling_by}})};
 }

@@ -12,7 +12,7 @@
 #include "model/config/inventory.h"
 #include "model/core/endpoint.h"
 #include "model/plan/placement.h"
-#include "ops/state/target_record.h"
+#include "ops/state/change_marks.h"
 #include "registry/register.h"
 
 namespace cctl::ops {
@@ -49,20 +49,20 @@ struct Desired {
   // not become ready.
   std::string refused_endpoints;
   std::set<int> refused_by;
-  // A roll-out that has begun and not been brought to an end.
+  // A roll-out that has begun and not been brought to an end. Read it through open_change.h.
   std::string rolling_to;
   std::string rolling_by;
   std::string rolling_back_to;  // digest of the good spec, when that is a roll-back
   // unfinished() of a rollout that `--canary-only` has left open. An older build keeps this value.
   std::string canary;
   TargetRecord targets;
+  ChangeMarks changes;
   // That it was last deployed as a process of; "": none. Builds before 0.5.0 do not record it.
   std::optional<std::string> application;
   // It was first deployed by 0.5.0 or later, so its containers use NAT unless the manifest chooses.
   bool prefers_nat = false;
 
   bool isRetired() const { return spec_digest.empty() && !version.empty(); }  // in part
-  bool waitsAfterCanary() const { return !canary.empty() && canary == unfinished(); }
   std::string unfinished() const;  // "2.0.0 by alice@ws1"; empty: there is none
 };
 

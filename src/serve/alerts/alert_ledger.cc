@@ -196,8 +196,12 @@ AlertLedger::Condition AlertLedger::conditionOfInstance(const AlertInput& input,
   const std::string incident = servingIncident(service, is_critical);
   const Millis delay =
       is_critical || event == LeaderEvent::kCrashLoop ? Millis(0) : kPageEventAfter;
-  if (open.incident.empty() && !hasPaged(incident) && !hasPaged(servingIncident(service, true)) &&
-      input.now - open.alert.at >= delay && !isSilenced(input, open.alert)) {
+  const bool has_cause = std::ranges::any_of(input.problems, [&](const ClusterProblem& one) {
+    return one.service == service && one.blames_dependency && !one.alert;
+  });
+  if (open.incident.empty() && !has_cause && !hasPaged(incident) &&
+      !hasPaged(servingIncident(service, true)) && input.now - open.alert.at >= delay &&
+      !isSilenced(input, open.alert)) {
     condition.pages_after = Millis(0);
     condition.incident = incident;
   }
@@ -212,7 +216,7 @@ void AlertLedger::followHosts(const AlertInput& input) {
     if (isUndecided(*host)) held_.insert(open->first);
   }
   for (const ClusterProblem& problem : input.problems) {
-    if (problem.kind != "host" || !problem.alert) continue;
+    if (problem.kind != ProblemKind::kHost || !problem.alert) continue;
     const std::string key = "host-down/" + problem.host;
     const size_t cause = std::min(problem.text.find(": "), problem.text.size());
     std::string detail = problem.text.substr(cause);
@@ -235,7 +239,7 @@ ClusterProblems AlertLedger::alertingProblems(const AlertInput& input) const {
   ClusterProblems problems;
   for (const ClusterProblem& problem : input.problems) {
     if (!problem.isAboutServing()) {
-      if (problem.alert == LeaderEvent::kProblem && !problem.kind.starts_with("alert/"))
+      if (problem.alert == LeaderEvent::kProblem && problem.kind != ProblemKind::kAlert)
         problems.push_back(problem);
       continue;
     }
@@ -261,7 +265,7 @@ void AlertLedger::raiseProblem(const AlertInput& input, const ClusterProblem& pr
         {.event = LeaderEvent::kProblem,
          .host = problem.host,
          .summary = about(problem.subject(), problem.text),
-         .detail = "\n  next: " + problem.next.front().command,
+         .detail = fmt::format("\n  {}", fmt::join(ops::remedyLines(problem.next), "\n  ")),
          .variant = variant,
          .service = problem.service,
          .incident = incidentOf(problem)});
@@ -270,7 +274,7 @@ void AlertLedger::raiseProblem(const AlertInput& input, const ClusterProblem& pr
 // The problems that have no event of their own wait a little, because many end by themselves.
 void AlertLedger::followProblems(const AlertInput& input) {
   const std::map<std::string, WallTime> before = std::exchange(problem_since_, {});
-  if (std::ranges::count(input.problems, "brake", &ClusterProblem::kind) > 0)
+  if (std::ranges::count(input.problems, ProblemKind::kBrake, &ClusterProblem::kind) > 0)
     raise(input, "brake",
           {LeaderEvent::kBrake, "", "the brake is on", ": " + input.cluster.master.brake});
   if (std::ranges::none_of(input.cluster.inventory->leader_alerts, [](const LeaderAlert& rule) {

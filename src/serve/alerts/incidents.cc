@@ -26,7 +26,7 @@ std::map<std::string, const ClusterProblem*> findIncidents(const ClusterProblems
 
 bool mayReturn(const std::string& incident, const ClusterProblems& problems) {
   return std::ranges::any_of(problems, [&](const ClusterProblem& one) {
-    return one.kind == "crashing" && servingIncident(one.service, true) == incident;
+    return one.kind == ProblemKind::kCrashing && servingIncident(one.service, true) == incident;
   });
 }
 

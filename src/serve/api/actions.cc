@@ -15,7 +15,7 @@ struct ActionShape {
 };
 constexpr std::array<ActionShape, 12> kActionShapes = {{
     {ActionSubject::kService, "deploy", "version "},
-    {ActionSubject::kService, "rollback", "version "},
+    {ActionSubject::kService, "rollback", "version change "},
     {ActionSubject::kService, "restart", "index host skip_unreachable "},
     {ActionSubject::kService, "start", "index host skip_unreachable "},
     {ActionSubject::kService, "stop", "index host skip_unreachable "},
@@ -69,6 +69,10 @@ Result<std::vector<std::string>> optionsOfAction(const Parameters& parameters) {
   for (const char* name : {"event", "service", "reason"})
     if (!parameters.text(name).empty())
       options.push_back(fmt::format("--{}={}", name, parameters.text(name)));
+  if (parameters.has("change")) {
+    if (parameters.text("change").empty()) return fail(Code::kUsage, "change is empty");
+    options.push_back("--change=" + parameters.text("change"));
+  }
   for (const char* name : {"host", "from", "to"}) {
     if (!parameters.has(name)) continue;
     CCTL_TRY(const HostName host, parseHostName(parameters.text(name)));

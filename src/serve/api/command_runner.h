@@ -17,6 +17,8 @@ struct ReleaseSource;
 
 namespace cctl::serve {
 
+struct Principal;
+
 inline constexpr char kCheckoutHeader[] = "clusterctl-checkout";
 constexpr Millis kLongestLockWait = std::chrono::hours(1);
 
@@ -46,6 +48,7 @@ struct CommandCall {
   std::string checkout{};                               // the client's header kCheckoutHeader
   // Checks the token again, for a command that may have waited for its lock.
   std::function<Result<void>(const Inventory&)> authorize{};
+  std::shared_ptr<const Principal> reader{};  // of its advice
 
   std::string text() const;  // as an operator would type it
 };

@@ -68,7 +68,7 @@ void addMasterMetrics(const ClusterSummary& summary, Exposition& out) {
                           [&](const ClusterProblem& one) { return one.critical == critical; }));
   for (const ClusterProblem& one : problems)
     out.add("problem", "A current problem.",
-            fmt::format("{},{},{},{},{}", metricLabel("kind", one.kind),
+            fmt::format("{},{},{},{},{}", metricLabel("kind", one.kindName()),
                         metricLabel("severity", one.critical ? "critical" : "warning"),
                         metricLabel("service", one.service),
                         metricLabel("index", one.index ? std::to_string(*one.index) : ""),
@@ -102,7 +102,7 @@ void addServiceMetrics(const ServiceName& name, const ServiceSummary& service, E
   out.add("service_ready_instances", "Instances that should run and are ready.", labels,
           service.ready);
   out.add("service_rollout_in_progress", "Whether a rollout is in progress or incomplete.", labels,
-          service.isRollingOut());
+          service.view != nullptr && ops::isOpen(service.view->desired));
   for (const InstanceRow& row : service.instances) {
     const std::string instance = instanceLabels(name.str(), row.index, row.host);
     out.add("instance_ready", "Whether the instance is ready.", instance,

@@ -8,6 +8,7 @@
 #include "model/core/node_set.h"
 #include "serve/api/handlers.h"
 #include "serve/api/timeline.h"
+#include "serve/api/token_advice.h"
 #include "serve/core/problems.h"
 
 namespace cctl::serve {
@@ -115,8 +116,14 @@ Json cellsJson(const std::vector<InstanceRow>& instances, size_t most) {
   return cells;
 }
 
+ClusterProblems problemsFor(const Call& call, const ClusterSummary& summary) {
+  ClusterProblems problems = currentProblems(summary);
+  fitStepsToToken(call.principal, AdviceReader::kApi, *summary.snapshot->inventory, problems);
+  return problems;
+}
+
 Json rolloutJson(const ServiceSummary& service) {
-  if (!service.isRollingOut()) return nullptr;
+  if (service.view == nullptr || !ops::isOpen(service.view->desired)) return nullptr;
   const ops::Desired& desired = service.view->desired;
   std::set<int> done;
   for (const InstanceRow& row : service.rows)
@@ -261,7 +268,7 @@ Answer getOverview(const Call& call) {
     hosts.add(host->state);
     if (host->drained) ++drained;
   }
-  const std::vector<ClusterProblem> problems = currentProblems(*summary);
+  const std::vector<ClusterProblem> problems = problemsFor(call, *summary);
   Json worst = Json::array();
   for (size_t i = 0; i < std::min(problems.size(), kOverviewProblems); ++i)
     worst.push_back(problemJson(problems[i]));
@@ -284,7 +291,7 @@ Answer getOverview(const Call& call) {
 Answer getProblems(const Call& call) {
   CCTL_CHECK(call.checkFilteredNames());
   Page page(call.filter);
-  for (const ClusterProblem& problem : currentProblems(*call.api.summaries.current()))
+  for (const ClusterProblem& problem : problemsFor(call, *call.api.summaries.current()))
     if ((!call.filter.service || problem.concerns(call.filter.service->str())) &&
         (!call.filter.host || problem.host == call.filter.host->str()) &&
         call.filter.searchFinds({problem.service, problem.host, problem.text}) && page.wantsNext())

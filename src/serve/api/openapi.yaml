@@ -312,7 +312,7 @@ paths:
         Needs the role operate, or except for migrate, deploy.
         Each key of the body can be a query parameter instead. deploy needs `version`, unless
         the service has no release, and takes `force`, `canary_only`, `run_hooks`, `version_only`, `without_data`,
-        `accept_links` and `no_rollback`. rollback takes `version` and `no_rollback`.
+        `accept_links` and `no_rollback`. rollback takes `version` or `change`, and `no_rollback`.
         restart, start and stop take `index` and `host`. migrate takes `index`, `from`, `to`, `without_data` and `accept_links`. All take
         `skip_unreachable`.
       parameters:
@@ -453,6 +453,7 @@ components:
               skip_unreachable: {type: boolean}
               canary_only: {type: boolean}
               run_hooks: {type: boolean}
+              change: {type: string, description: The ID of the change to undo}
               version_only: {type: boolean}
               force: {type: boolean}
               no_rollback: {type: boolean}
@@ -592,6 +593,7 @@ components:
         services: {type: array, items: {type: string}, description: Those with instances on a host that is not up}
         notes: {type: array, items: {type: string}, description: "What happens to them, or has to be done"}
         alert: {type: [string, "null"], description: The event of the alert that it raises}
+        caused_by: {type: [string, "null"], description: The ID of the problem that has taken a dependency down}
         next: {type: array, minItems: 1, items: {$ref: "#/components/schemas/NextStep"}, description: The safest first}
     NextStep:
       type: object
@@ -601,6 +603,8 @@ components:
         command: {type: string}
         path: {type: [string, "null"], description: POST `parameters` to /api/v1/PATH to take the step. Null if the API cannot.}
         parameters: {type: object, additionalProperties: {type: string}}
+        do_first: {type: string, description: What must be done before the command; may be empty}
+        needs: {type: string, description: What this token lacks for the step; may be empty}
     Alerts:
       type: object
       required: [format, alerts, silences]

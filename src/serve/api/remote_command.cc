@@ -31,14 +31,14 @@ struct RemoteShape {
 // operands do.
 constexpr std::array<RemoteShape, 9> kRemoteShapes = {{
     {"deploy", true, OperandShape::kServiceAndVersion, "--timings"},
-    {"rollback", true, OperandShape::kServiceAndVersion, ""},
+    {"rollback", true, OperandShape::kServiceAndVersion, "--change="},
     {"restart", true, OperandShape::kTargets, "--host= --skip-unreachable"},
     {"migrate", true, OperandShape::kTarget,
      "--from= --to= --skip-unreachable --without-data --accept-links", true},
     {"drain", true, OperandShape::kHost,
      "--stop --leave --keep-data --skip-unreachable --without-data --accept-links", true},
     {"data backup", true, OperandShape::kTarget, ""},
-    {"status", false, OperandShape::kTarget, "--strict"},
+    {"status", false, OperandShape::kTarget, "--strict --fail-on="},
     {"logs", false, OperandShape::kTarget,
      "--host= --lines= --since= --until= --grep= --context= --follow"},
     {"history", false, OperandShape::kTarget, "--number="},

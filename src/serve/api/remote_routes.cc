@@ -128,7 +128,8 @@ Result<Demand> readPostedCommand(Call& call) {
 
 Answer postCommand(const Call& call) {
   PostedCommand& posted = *call.posted;
-  const CommandCall& command = posted.command.call;
+  CommandCall& command = posted.command.call;
+  command.reader = std::make_shared<Principal>(call.principal);
   CCTL_TRY(const bool has_upload, posted.rest.hasMore());
   if (has_upload) return streamDryRunOfUpload(call, command);
   if (posted.reach.changes && !command.dry_run)

@@ -82,7 +82,7 @@ void findPlacedInstances(const ClusterSnapshot& snapshot, ServiceSummary& servic
 
 ServiceHealth healthOf(const ServiceSummary& service, bool is_interrupted, WallTime now) {
   const bool is_down = service.desired > 0 && service.ready == 0;
-  if (service.isRollingOut())
+  if (service.view != nullptr && ops::isOpen(service.view->desired))
     return is_down && !service.view->desired.version.empty() ? ServiceHealth::kDown
            : is_interrupted                                  ? ServiceHealth::kDegraded
                                                              : ServiceHealth::kDeploying;

@@ -60,7 +60,6 @@ struct ServiceSummary {
   int ready = 0;    // of the desired ones
   ServiceHealth health = ServiceHealth::kUndeployed;
 
-  bool isRollingOut() const { return view != nullptr && !view->desired.rolling_to.empty(); }
   bool isStoppedByOperator(int index) const { return view->desired.held.contains(index); }
 };
 
@@ -69,6 +68,8 @@ struct ClusterSummary {
   // Every service that the inventory, the registry or a host has.
   std::map<ServiceName, ServiceSummary> services;
   WallTime now{};
+  // Of the services that a command has not observed, those that the registry shows to be down.
+  std::set<ServiceName> down_unobserved{};
 };
 
 ClusterSummary summarize(std::shared_ptr<const ClusterSnapshot> snapshot,

@@ -45,12 +45,12 @@ ClusterProblems crowdingOf(const ClusterSummary& summary, const ServiceName& nam
   const Placement moved =
       placeReplacements(*cluster.inventory, *manifest, staying, {last}, load, closed);
   if (moved.empty() || !load.fits(moved.front().host, *manifest, 1)) return {};
-  return {{.kind = "crowded",
+  return {{.kind = ProblemKind::kCrowded,
            .text = fmt::format("its {} instances are on the same host, {}, and would fail together",
                                service.desired, last.host),
            .service = name.str(),
-           .next = {serviceStep("Spread them", "migrate", {name, last.instance.index},
-                                {{"to", moved.front().host.str()}})},
+           .next = {ops::serviceStep("Spread them", "migrate", {name, last.instance.index},
+                                     {{"to", moved.front().host.str()}})},
            .alert = std::nullopt}};
 }
 

@@ -72,6 +72,22 @@ std::vector<LastingDifference> differencesOf(const Observation& seen, const Serv
   return lasting;
 }
 
+// Silence never withdraws the last endpoint of a service.
+std::set<ServiceName> findDownUnobserved(const Observation& seen) {
+  const auto serves = [&](const Endpoint& one) {
+    const auto report = seen.reports.find(one.host);
+    return one.state == EndpointState::kReady &&
+           (report != seen.reports.end() ? report->second.has_value()
+                                         : !seen.wanted.supervision.down.contains(one.host));
+  };
+  std::set<ServiceName> down;
+  for (const auto& [name, published] : seen.wanted.endpoints)
+    if (seen.only != nullptr && !seen.only->includes(name) &&
+        std::ranges::none_of(published.endpoints, serves))
+      down.insert(name);
+  return down;
+}
+
 }  // namespace
 
 ClusterProblems problemsOf(const Observation& seen) {
@@ -90,13 +106,15 @@ ClusterProblems problemsOf(const Observation& seen) {
         std::make_shared<const std::vector<LastingDifference>>(differencesOf(seen, name));
     cluster->services[name] = std::make_shared<const ServiceView>(std::move(service));
   }
-  ClusterProblems problems = currentProblems(summarize(std::move(cluster)));
+  ClusterSummary summary = summarize(std::move(cluster));
+  summary.down_unobserved = findDownUnobserved(seen);
+  ClusterProblems problems = currentProblems(summary);
   for (const auto& [one, since] : differencesOf(seen, {}))
     if (!one.problem.empty())
-      problems.push_back({.kind = "difference",
+      problems.push_back({.kind = ProblemKind::kDifference,
                           .text = one.problem,
                           .host = one.host.str(),
-                          .next = {commandStep("Repair it", "sync")}});
+                          .next = one.remedies});
   std::erase_if(problems, [&](const ClusterProblem& one) {
     const bool is_other_service = seen.only != nullptr && !one.service.empty() &&
                                   !seen.only->includes(ServiceName(one.service));

@@ -3,9 +3,10 @@
 #include <algorithm>
 #include <nlohmann/json.hpp>
 
+#include "base/append.h"
 #include "model/config/master_service.h"
-#include "ops/plan/failover_plan.h"
 #include "ops/queries/outages.h"
+#include "serve/core/causes.h"
 #include "serve/core/service_problems.h"
 
 namespace cctl::serve {
@@ -24,25 +25,26 @@ NextStep stepWithoutLeader(const ClusterSnapshot& cluster) {
 
 void addMasterProblems(const ClusterSnapshot& cluster, ClusterProblems& problems) {
   const MasterView& master = cluster.master;
-  const auto add = [&](const char* kind, bool critical, std::string text, NextStep next,
+  const auto add = [&](ProblemKind kind, bool critical, std::string text, NextStep next,
                        LeaderEvent alert = LeaderEvent::kProblem) {
-    const auto since = master.since.find(kind);
+    const auto since =
+        master.since.find(std::string(kProblemKindNames.at(static_cast<size_t>(kind))));
     problems.push_back({kind, critical, std::move(text), "", "", std::nullopt,
                         since != master.since.end() ? std::optional(since->second) : std::nullopt,
                         std::vector{std::move(next)}, alert});
   };
   const NextStep resume{"Resume", "clusterctl failover resume", "failover/resume"};
   if (!master.has_quorum)
-    add("no-quorum", true,
+    add(ProblemKind::kNoQuorum, true,
         "the registry has no quorum; services keep running, but changes are refused",
         commandStep("See the members", "registry status"), LeaderEvent::kQuorumAtRisk);
   else if (master.lacksLeader())
-    add("no-leader", false, "no master leads, so failures are not handled",
+    add(ProblemKind::kNoLeader, false, "no master leads, so failures are not handled",
         stepWithoutLeader(cluster));
   if (!master.brake.empty())
-    add("brake", true, "the brake is on: " + master.brake, resume, LeaderEvent::kBrake);
+    add(ProblemKind::kBrake, true, "the brake is on: " + master.brake, resume, LeaderEvent::kBrake);
   if (const ops::FailoverSwitch& pause = master.failover; !pause.paused_by.empty()) {
-    add("failover-paused", false,
+    add(ProblemKind::kFailoverPaused, false,
         fmt::format("failover is paused by {}{}", pause.paused_by,
                     pause.hasEnd() ? " until " + formatTime(pause.paused_until) : ""),
         resume);
@@ -50,7 +52,8 @@ void addMasterProblems(const ClusterSnapshot& cluster, ClusterProblems& problems
     if (pause.hasEnd()) problems.back().alert.reset();  // it cannot be forgotten
   }
   if (!master.inventory_problem.empty())
-    add("inventory", false, "the last valid inventory is still in use: " + master.inventory_problem,
+    add(ProblemKind::kInventory, false,
+        "the last valid inventory is still in use: " + master.inventory_problem,
         commandStep("Check it", "validate"));
 }
 
@@ -91,19 +94,7 @@ void addAffected(const ClusterSummary& summary, const HostView& host, ClusterPro
     if (!is_here || manifest == nullptr || !manifest->place.count ||
         (manifest->failover && moves_by_itself) || problem.next.size() > kMostStepsOfHost)
       continue;
-    if (manifest->backup) {
-      for (const Placed& one : ops::findLostInstances(name, desired, {host.name}))
-        problem.next.push_back(
-            commandStep(fmt::format("Restore {} on another host", one.instance),
-                        fmt::format("data restore {} --skip-unreachable", one.instance)));
-      continue;
-    }
-    std::map<std::string, std::string> options = {{"from", host.name.str()},
-                                                  {"skip_unreachable", "true"}};
-    if (manifest->stateful) options["without_data"] = "true";
-    problem.next.push_back(
-        serviceStep(fmt::format("Move {}{}", name, manifest->stateful ? " without its data" : ""),
-                    "migrate", {name, {}}, std::move(options)));
+    appendTo(problem.next, ops::forLostHost(factsOf(summary, name), host.name));
   }
 }
 
@@ -126,17 +117,20 @@ void addHostProblems(const ClusterSummary& summary, const HostView& host,
   const NextStep examine = commandStep("Examine the host", "doctor --limit " + host.name.str());
   if (host.state == HostState::kUp) {
     if (host.figures.isDiskFull())
-      problems.push_back({"disk", false, fullDisksText(host.figures), host.name.str(), "",
-                          std::nullopt, host.disk_full_since, std::vector{examine}});
+      problems.push_back({ProblemKind::kDisk, false, fullDisksText(host.figures), host.name.str(),
+                          "", std::nullopt, host.disk_full_since, std::vector{examine}});
     return;
   }
-  ClusterProblem problem{"host", host.state == HostState::kDown, outageText(host), host.name.str()};
+  ClusterProblem problem{ProblemKind::kHost, host.state == HostState::kDown, outageText(host),
+                         host.name.str()};
   if (host.since != WallTime{}) problem.since = host.since;
   problem.next = {examine};
   problem.alert = LeaderEvent::kHostDown;
   problem.loses_member =
       std::ranges::count(summary.snapshot->master.registry_members, host.name) > 0;
   addAffected(summary, host, problem);
+  std::stable_partition(problem.next.begin(), problem.next.end(),
+                        [](const NextStep& step) { return step.aim != Aim::kGiveUpData; });
   // A drained host may be switched off. Its master stays placed there.
   const bool is_expected =
       host.drained && std::ranges::all_of(problem.services,
@@ -153,30 +147,33 @@ void addMemberProblems(const ClusterSnapshot& cluster, ClusterProblems& problems
     const std::optional<HostState> state = cluster.stateOf(member);
     if (state.value_or(HostState::kUp) != HostState::kUp) continue;
     std::erase_if(problems, [name = member](const ClusterProblem& one) {
-      return one.kind == "disk" && one.host == name;
+      return one.kind == ProblemKind::kDisk && one.host == name;
     });
-    problems.push_back({"registry", false, "cannot serve as a member of the registry: " + fault.why,
-                        member, "", std::nullopt, fault.since,
+    problems.push_back({ProblemKind::kRegistry, false,
+                        "cannot serve as a member of the registry: " + fault.why, member, "",
+                        std::nullopt, fault.since,
                         std::vector{commandStep("See the members", "registry status")}});
     problems.back().loses_member = true;
   }
 }
 
 bool explains(const ClusterProblem& problem, const AlertView& alert) {
-  if (alert.event == "quorum-at-risk") return problem.loses_member || problem.kind == "no-quorum";
+  if (alert.event == "quorum-at-risk")
+    return problem.loses_member || problem.kind == ProblemKind::kNoQuorum;
   if (alert.event == "problem")
     return alert.key == problem.id() ||
            (problem.isAboutServing() && problem.service == alert.service) ||
-           (problem.kind == "host" &&
+           (problem.kind == ProblemKind::kHost &&
             (problem.host == alert.host ||
              (!alert.service.empty() && problem.concerns(alert.service))));
   if (problem.host != alert.host) return false;
-  if (!alert.service.empty()) return problem.service == alert.service || problem.kind == "host";
-  return problem.kind == alert.event || problem.kind == "host";
+  if (!alert.service.empty())
+    return problem.service == alert.service || problem.kind == ProblemKind::kHost;
+  return problem.kindName() == alert.event || problem.kind == ProblemKind::kHost;
 }
 
 void addUndelivered(const std::vector<AlertView>& alerts, ClusterProblems& problems) {
-  ClusterProblem problem{kUndelivered, false, ""};
+  ClusterProblem problem{ProblemKind::kUndelivered, false, ""};
   for (const AlertView& alert : alerts) {
     if (alert.event != kUndelivered) continue;
     problem.text += (problem.text.empty() ? "" : "; ") + alert.text;
@@ -194,12 +191,15 @@ void addOpenAlerts(const ClusterSnapshot& cluster, ClusterProblems& problems) {
     if (!alert.has_ended &&
         std::ranges::none_of(problems, [&](const auto& one) { return explains(one, alert); }))
       unexplained.push_back(
-          {"alert/" + alert.event, false, alert.text, alert.host, alert.service, std::nullopt,
-           alert.at,
-           std::vector{alert.host.empty()
-                           ? commandStep("List the alerts", "alerts")
-                           : commandStep("See the host", "top --limit " + alert.host)},
-           leaderEventFromName(alert.event)});
+          {.kind = ProblemKind::kAlert,
+           .text = alert.text,
+           .host = alert.host,
+           .service = alert.service,
+           .since = alert.at,
+           .next = {alert.host.empty() ? commandStep("List the alerts", "alerts")
+                                       : commandStep("See the host", "top --limit " + alert.host)},
+           .alert = leaderEventFromName(alert.event),
+           .event = alert.event});
   for (ClusterProblem& one : unexplained)
     if (std::ranges::count(problems, one.id(), &ClusterProblem::id) == 0)
       problems.push_back(std::move(one));
@@ -209,13 +209,20 @@ Json stepJson(const NextStep& step) {
   return {{"label", step.label},
           {"command", step.command},
           {"path", step.path.empty() ? Json() : Json(step.path)},
-          {"parameters", step.parameters}};
+          {"parameters", step.parameters},
+          {"do_first", step.do_first},
+          {"needs", step.needs}};
 }
 
 }  // namespace
 
+std::string ClusterProblem::kindName() const {
+  return fmt::format("{}{}{}", kProblemKindNames.at(static_cast<size_t>(kind)),
+                     event.empty() ? "" : "/", event);
+}
+
 std::string ClusterProblem::id() const {
-  return fmt::format("{}/{}/{}/{}", kind, host, service, index ? std::to_string(*index) : "");
+  return fmt::format("{}/{}/{}/{}", kindName(), host, service, index ? std::to_string(*index) : "");
 }
 
 std::string ClusterProblem::subject() const {
@@ -225,8 +232,9 @@ std::string ClusterProblem::subject() const {
 }
 
 bool ClusterProblem::isAboutServing() const {
-  return kind == "service-down" || kind == "instance" || kind == "crashing" || kind == "errors" ||
-         (kind == "route" && critical && !host.empty() && !service.empty());
+  return kind == ProblemKind::kServiceDown || kind == ProblemKind::kInstance ||
+         kind == ProblemKind::kCrashing || kind == ProblemKind::kErrors ||
+         (kind == ProblemKind::kRoute && critical && !host.empty() && !service.empty());
 }
 
 bool ClusterProblem::concerns(std::string_view name) const {
@@ -242,19 +250,39 @@ ClusterProblems currentProblems(const ClusterSummary& summary) {
   for (const auto& [name, service] : summary.services)
     std::ranges::move(problemsOfService(summary, name), std::back_inserter(problems));
   for (const ops::IngressProblem& one : cluster.ingress->problems)
-    problems.push_back({one.kind, one.critical, one.text, one.host, one.service, std::nullopt,
-                        one.since, std::vector{commandStep("Update the ingress", one.next)}});
+    problems.push_back({one.kind == "route" ? ProblemKind::kRoute : ProblemKind::kCertificate,
+                        one.critical, one.text, one.host, one.service, std::nullopt, one.since,
+                        std::vector{commandStep("Update the ingress", one.next)}});
   addOpenAlerts(cluster, problems);
   std::stable_partition(problems.begin(), problems.end(),
                         [](const ClusterProblem& problem) { return problem.critical; });
-  return problems;
+  return groupByCause(summary, std::move(problems));
+}
+
+ops::ServiceFacts factsOf(const ClusterSummary& summary, const ServiceName& name) {
+  // A host can report a new service before the master has read its registers.
+  static const ops::Desired kUnknown;
+  const ClusterSnapshot& cluster = *summary.snapshot;
+  const ServiceView* view = summary.services.at(name).view;
+  ops::ServiceFacts facts{.service = name,
+                          .desired = view != nullptr ? view->desired : kUnknown,
+                          .inventory = cluster.inventory.get(),
+                          .manifest = cluster.manifestOf(name)};
+  for (const ServiceName& process : cluster.inventory->processesOf(facts.application()))
+    if (process != name && cluster.services.contains(process))
+      facts.siblings.push_back(&cluster.services.at(process)->desired);
+  for (const auto& [host, seen] : cluster.hosts) {
+    if (seen->drained) facts.drained.insert(host);
+    facts.lacks_host |= seen->state != HostState::kUp && seen->state != HostState::kConnecting;
+  }
+  return facts;
 }
 
 Json problemJson(const ClusterProblem& problem) {
   Json next = Json::array();
   for (const NextStep& step : problem.next) next.push_back(stepJson(step));
   return {{"id", problem.id()},
-          {"kind", problem.kind},
+          {"kind", problem.kindName()},
           {"severity", problem.critical ? "critical" : "warning"},
           {"service", problem.service},
           {"index", problem.index ? Json(*problem.index) : Json()},
@@ -265,6 +293,7 @@ Json problemJson(const ClusterProblem& problem) {
           {"services", problem.services},
           {"notes", problem.notes},
           {"alert", problem.alert ? Json(leaderEventName(*problem.alert)) : Json()},
+          {"caused_by", problem.caused_by.empty() ? Json() : Json(problem.caused_by)},
           {"next", next}};
 }
 

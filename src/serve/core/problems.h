@@ -6,16 +6,20 @@
 #include <string>
 #include <vector>
 
+#include "ops/plan/remedies.h"
 #include "serve/core/cluster_summary.h"
-#include "serve/core/next_step.h"
+#include "serve/core/problem_kind.h"
 
 namespace cctl::serve {
 
+using ops::Aim;
+using ops::commandStep;
+using ops::NextStep;
+
 struct ClusterProblem {
-  // docs/problems.md lists the kinds.
-  std::string kind;
+  ProblemKind kind = ProblemKind::kDifference;
   bool critical = false;
-  std::string text;  // the cause
+  std::string text;  // what is wrong; it names no command
   std::string host{};
   std::string service{};
   std::optional<int> index{};
@@ -31,6 +35,11 @@ struct ClusterProblem {
   bool loses_member = false;
   bool takes_service_down = false;  // one that is no job has no other ready instance
 
+  std::string event{};  // of the kind kAlert
+  bool blames_dependency = false;
+  std::string caused_by{};  // the ID of the problem that has taken a dependency down
+
+  std::string kindName() const;
   std::string id() const;  // the same for as long as the problem lasts
   std::string subject() const;
   // Whether it says that a service does not serve well. Such problems often have one cause.
@@ -40,8 +49,11 @@ struct ClusterProblem {
 using ClusterProblems = std::vector<ClusterProblem>;
 
 // Critical ones first; otherwise the cluster's, then those of hosts, services and instances. One
-// cause is one problem: that of a host that is not up covers its instances.
+// cause is one problem: that of a host that is not up covers its instances, and problems with
+// `caused_by` follow that one.
 ClusterProblems currentProblems(const ClusterSummary& summary);
+
+ops::ServiceFacts factsOf(const ClusterSummary& summary, const ServiceName& name);
 
 // As the API and the commands print it.
 Json problemJson(const ClusterProblem& problem);

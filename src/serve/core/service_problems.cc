@@ -105,100 +105,61 @@ class ServiceProblems {
 
   // No other command acts on a service without a manifest.
   void adviseRemoval(ClusterProblem& problem) const {
-    std::string& text = problem.text;
-    if (const size_t command = text.find("'clusterctl "); command != std::string::npos)
-      text.resize(std::min(command, text.find_last_of(";:", command)));
-    text += "; its service is not in the inventory";
+    problem.text += "; its service is not in the inventory";
     problem.next = {commandStep("Remove the service", "apply " + name_.str())};
   }
 
-  // The processes of an application change their version together.
-  Target application() const { return {summary_.snapshot->inventory->applicationOf(name_), {}}; }
+  ops::ServiceFacts facts() const { return factsOf(summary_, name_); }
 
   NextStep readLogs(std::optional<int> index) const {
-    return commandStep("Read the logs", "logs " + Target{name_, index}.text());
-  }
-
-  std::vector<NextStep> stepsAfterFailure(std::optional<int> index) const {
-    std::vector<NextStep> steps = {readLogs(index),
-                                   serviceStep("Restart", "restart", {name_, index})};
-    if (desired().good.size() > 1)
-      steps.push_back(serviceStep("Roll back", "rollback", application()));
-    return steps;
-  }
-
-  std::vector<NextStep> stepsAfterInterruption() const {
-    if (!desired().moving.empty()) {
-      const auto& [index, host] = *desired().moving.begin();
-      if (isPlacedOn(desired(), index,
-                     HostName(host)))  // as after a restore, nothing is left to move
-        return {commandStep("Recover", "sync")};
-      return {serviceStep("Finish", "migrate", {name_, index}, {{"to", host}})};
-    }
-    if (!desired().rolling_back_to.empty())
-      return {serviceStep("Finish", "rollback", application())};
-    std::vector<NextStep> steps = {
-        serviceStep("Finish", "deploy", application(), {{"version", desired().rolling_to}})};
-    if (!desired().good.empty())
-      steps.insert(steps.begin(), serviceStep("Roll back", "rollback", application()));
-    return steps;
+    return commandStep("Read the logs", "logs " + Target{name_, index}.text(), Aim::kInspect);
   }
 
   void addInstance(const InstanceRow& row) {
-    const auto add = [&](const char* kind, std::string text, std::optional<WallTime> since,
+    const auto add = [&](ProblemKind kind, std::string text, std::optional<WallTime> since,
                          std::vector<NextStep> next) {
       found_.push_back({kind, row.condition == Condition::kFailed, std::move(text),
                         std::string(row.host), name_.str(), row.index, since, std::move(next)});
     };
     const protocol::InstanceStatus* status = row.status;
     const std::string trouble =
-        stateTrouble(row, (service_.isRollingOut() && !desired().waitsAfterCanary()) ||
-                              desired().moving.contains(row.index));
+        stateTrouble(row, (ops::isOpen(desired()) && open_.kind != ops::OpenKind::kCanary) ||
+                              open_.moves.contains(row.index));
     if (status != nullptr && status->awaits_data) {
-      add("data",
-          fmt::format("{0}; it starts when its volume is back, or after 'clusterctl data {2} "
-                      "{1}'. To give that data up, run 'clusterctl start {1} --without-data'",
-                      status->note, InstanceId{name_, row.index},
-                      hasBackups() ? "restore" : "import"),
-          status->since, {commandStep("See its copies", "data list " + name_.str())});
+      add(ProblemKind::kData, status->note + "; it starts when its volume is back", status->since,
+          ops::forAbsentData(facts(), row.index));
       found_.back().critical = true;
     } else if (!trouble.empty() && desired().isRetired()) {
-      add("instance", "its service is retired, and its removal was not finished", std::nullopt,
-          {commandStep("Finish", "retire " + name_.str())});
+      add(ProblemKind::kInstance, "its service is retired, and its removal was not finished",
+          std::nullopt, {commandStep("Finish", "retire " + name_.str())});
     } else if (row.keepsCrashing(summary_.now)) {
-      add("crashing", crashText(*status), status->crashes->since, stepsAfterFailure(row.index));
+      add(ProblemKind::kCrashing, crashText(*status), status->crashes->since,
+          ops::forFailure(facts(), row.index));
       found_.back().critical =
           service_.desired == 1 || status->crash_loop;  // also between its crashes
     } else if (!trouble.empty() && status == nullptr) {
-      const bool is_master = isMasterService(*summary_.snapshot->inventory, name_);
-      add("instance", trouble, std::nullopt,
-          {commandStep("Start it", is_master ? "serve --install" : "apply " + name_.str())});
-      if (hasBackups())
-        found_.back().next.insert(
-            found_.back().next.begin(),
-            commandStep("If its data is gone, restore it",
-                        "data restore " + InstanceId{name_, row.index}.text()));
+      add(ProblemKind::kInstance, trouble, std::nullopt,
+          ops::forMissingInstance(facts(), row.index));
     } else if (!trouble.empty()) {
-      add("instance", trouble, status->since,
+      add(ProblemKind::kInstance, trouble, status->since,
           status->waits ? std::vector{commandStep("Confirm it", "sync")}
-                        : stepsAfterFailure(row.index));
+                        : ops::forFailure(facts(), row.index));
     } else if (status != nullptr && !status->missing_disk.empty()) {
-      add("data",
-          fmt::format("was started without a disk: {}; mount it and restart the instance. To give "
-                      "that disk up, run 'clusterctl start {} --without-data'",
-                      status->missing_disk, InstanceId{name_, row.index}),
-          status->since, {serviceStep("Restart", "restart", {name_, row.index})});
+      add(ProblemKind::kData,
+          fmt::format("was started without a disk: {}; mount it and restart the instance",
+                      status->missing_disk),
+          status->since, ops::forAbsentDisk(facts(), row.index));
     } else if (status != nullptr && !status->network_problem.empty()) {
-      add("instance", status->network_problem, std::nullopt,
-          {readLogs(row.index), serviceStep("Restart", "restart", {name_, row.index})});
+      add(ProblemKind::kInstance, status->network_problem, std::nullopt,
+          {readLogs(row.index), ops::serviceStep("Restart", "restart", {name_, row.index})});
     } else if (status != nullptr && status->job) {
       const protocol::JobStatus& job = *status->job;
       if (job.last_run && !job.last_run->succeeded)
-        add("instance", "the last run failed: " + job.last_run->result, job.last_run->started,
-            {readLogs(row.index)});
+        add(ProblemKind::kInstance, "the last run failed: " + job.last_run->result,
+            job.last_run->started, {readLogs(row.index)});
       else if (job.missed_run)
-        add("missed-run", "has missed its run of " + formatTime(*job.missed_run), job.missed_run,
-            {commandStep("See why", "events " + name_.str())});
+        add(ProblemKind::kMissedRun, "has missed its run of " + formatTime(*job.missed_run),
+            job.missed_run, {commandStep("See why", "events " + name_.str())});
       return;
     } else {
       return;
@@ -206,15 +167,10 @@ class ServiceProblems {
     if (status != nullptr && status->crashes) found_.back().count = status->crashes->count;
   }
 
-  bool hasBackups() const {
-    const Manifest* manifest = summary_.snapshot->manifestOf(name_);
-    return manifest != nullptr && manifest->backup;
-  }
-
   void addFailedProof(const InstanceRow& row, const protocol::BackupProof& proof) {
     const std::string verify = "data verify " + InstanceId{name_, row.index}.text();
     found_.push_back(
-        {"backup", false,
+        {ProblemKind::kBackup, false,
          (proof.damaged ? "its repository is damaged: " : "its backup could not be verified: ") +
              proof.failure,
          std::string(row.host), name_.str(), row.index, proof.failing_since,
@@ -233,7 +189,7 @@ class ServiceProblems {
     if (!has_failed && summary_.now < backup.overdue_at) return;
     const std::string last = backup.last ? "the last success was at " + formatTime(backup.last->at)
                                          : "none has succeeded";
-    found_.push_back({"backup", false,
+    found_.push_back({ProblemKind::kBackup, false,
                       has_failed ? fmt::format("its backup failed ({}): {}", last, backup.failure)
                                  : "its backup is overdue; " + last,
                       std::string(row.host), name_.str(), row.index,
@@ -245,7 +201,7 @@ class ServiceProblems {
   // A command stops and starts it, and nothing has failed so far.
   bool isOutagePlanned() const {
     if (!found_.empty()) return false;
-    if (service_.isRollingOut() && !isInterrupted(*summary_.snapshot, name_)) return true;
+    if (ops::isOpen(desired()) && !isInterrupted(*summary_.snapshot, name_)) return true;
     return std::ranges::any_of(service_.instances, [](const InstanceRow& row) {
       return row.status != nullptr && row.condition != Condition::kUnknown &&
              row.status->is_requested;
@@ -273,9 +229,9 @@ class ServiceProblems {
       if (row.status != nullptr) since = std::max(since.value_or(WallTime{}), row.status->since);
     found_.insert(
         found_.begin(),
-        {"service-down", true,
+        {ProblemKind::kServiceDown, true,
          fmt::format("0 of {} ready", counted(static_cast<size_t>(service_.desired), "instance")),
-         "", name_.str(), std::nullopt, since, stepsAfterFailure(std::nullopt)});
+         "", name_.str(), std::nullopt, since, ops::forFailure(facts(), std::nullopt)});
     if (is_planned) found_.front().alert.reset();
   }
 
@@ -303,7 +259,7 @@ class ServiceProblems {
       std::string text;
       for (const protocol::BlockedEndpoint& one : blocked) text += one.text + "; ";
       found_.push_back(
-          {"blocked", false,
+          {ProblemKind::kBlocked, false,
            text + "check the firewall, and the address that the program listens on",
            std::string(row.host), name_.str(), std::nullopt, blocked.front().since,
            std::vector{commandStep("List the open ports",
@@ -325,8 +281,19 @@ class ServiceProblems {
       text += fmt::format("{}cannot log in from {} to {}", text.empty() ? "" : ", and ",
                           foldNodeSet(hosts), refusing);
     if (!text.empty())
-      found_.push_back({"locked-out", false, text, "", name_.str(), std::nullopt, std::nullopt,
+      found_.push_back({ProblemKind::kLockedOut, false, text, "", name_.str(), std::nullopt,
+                        std::nullopt,
                         std::vector{commandStep("Authorize their keys again", "serve --install")}});
+  }
+
+  ops::Remedies remediesOf(const ops::StateDifference& one) const {
+    const NextStep general =
+        one.is_repairable ? commandStep("Repair it", "sync")
+                          : commandStep("See what differs", "plan " + name_.str(), Aim::kInspect);
+    ops::Remedies steps = one.remedies;
+    if (std::ranges::count(steps, general.command, &NextStep::command) == 0)
+      steps.insert(steps.begin(), general);
+    return steps;
   }
 
   // One problem for each instance and host.
@@ -334,22 +301,23 @@ class ServiceProblems {
     const ops::StateDifference& one = lasting.difference;
     const auto index = one.id.index < 0 ? std::nullopt : std::optional(one.id.index);
     if (one.kind == Wrong::kStaleRoutes)
-      return found_.push_back({"route", false, one.problem, one.host.str(), name_.str(), index,
-                               lasting.since,
+      return found_.push_back({ProblemKind::kRoute, false, one.problem, one.host.str(), name_.str(),
+                               index, lasting.since,
                                std::vector{commandStep("Update the ingress", "sync")}});
-    if (one.kind == Wrong::kInterrupted && service_.isRollingOut()) {
-      std::erase_if(found_,
-                    [](const auto& other) { return other.kind == "difference" && !other.index; });
-      found_.insert(found_.begin(), {"rollout", false, one.problem, "", name_.str(), std::nullopt,
-                                     lasting.since, stepsAfterInterruption()});
-      if (!desired().waitsAfterCanary() || !desired().moving.empty()) return;
-      found_.front().kind = "canary";
+    if (one.kind == Wrong::kInterrupted && ops::isOpen(desired())) {
+      std::erase_if(found_, [](const auto& other) {
+        return other.kind == ProblemKind::kDifference && !other.index;
+      });
+      found_.insert(found_.begin(),
+                    {ProblemKind::kRollout, false, ops::openChangeText(desired()), "", name_.str(),
+                     std::nullopt, lasting.since, ops::forOpenChange(facts())});
+      if (!ops::restsAtCanary(desired())) return;
+      found_.front().kind = ProblemKind::kCanary;
       found_.front().alert.reset();
       if (std::string shares = ops::canaryShares(*summary_.snapshot->ingress, name_, desired(),
                                                  service_.view->endpoints.endpoints);
           !shares.empty())
         found_.front().notes.push_back(std::move(shares));
-      std::ranges::reverse(found_.front().next);
       return;
     }
     const auto same = std::ranges::find_if(found_, [&](const ClusterProblem& other) {
@@ -361,16 +329,14 @@ class ServiceProblems {
     }
     if (summary_.snapshot->stateOf(one.host.str()).value_or(HostState::kUp) != HostState::kUp)
       return;
-    found_.push_back(
-        {"difference", false, differenceText(one), one.host.str(), name_.str(), index,
-         lasting.since,
-         std::vector{one.is_repairable ? commandStep("Repair it", "sync")
-                                       : commandStep("See what differs", "plan " + name_.str())}});
+    found_.push_back({ProblemKind::kDifference, false, differenceText(one), one.host.str(),
+                      name_.str(), index, lasting.since, remediesOf(one)});
   }
 
   const ClusterSummary& summary_;
   const ServiceName& name_;
   const ServiceSummary& service_;
+  const ops::OpenChange open_ = ops::openChangeOf(desired());
   ClusterProblems found_;
 };
 

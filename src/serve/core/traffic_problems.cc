@@ -2,8 +2,8 @@
 
 #include <algorithm>
 
+#include "base/append.h"
 #include "ops/core/proxy_counts.h"
-#include "ops/plan/restore_advice.h"
 
 namespace cctl::serve {
 namespace {
@@ -27,11 +27,9 @@ class TrafficProblems {
 
  private:
   const ops::Desired& desired() const { return service_.view->desired; }
-  // The processes of an application change their version together.
-  ServiceName application() const { return cluster_.inventory->applicationOf(name_); }
-  NextStep rollBack() const { return serviceStep("Roll back", "rollback", {application(), {}}); }
+  ops::ServiceFacts facts() const { return factsOf(summary_, name_); }
   NextStep readLogs(std::optional<int> index) const {
-    return commandStep("Read the logs", "logs " + Target{name_, index}.text());
+    return commandStep("Read the logs", "logs " + Target{name_, index}.text(), Aim::kInspect);
   }
 
   // Null unless the instance is ready, and published as that.
@@ -52,7 +50,7 @@ class TrafficProblems {
         }))
       return;
     found_.push_back(
-        {.kind = "route",
+        {.kind = ProblemKind::kRoute,
          .critical = true,
          .text = fmt::format("the proxy can use no instance for {}; check the route's `port` and "
                              "`protocol`, the firewall, and whether the program hangs",
@@ -72,57 +70,45 @@ class TrafficProblems {
     if (endpoint == endpoints.end() || servingAt(*endpoint) == nullptr) return;
     const std::optional<int> index = endpoint->instance.index;
     if (std::ranges::count(found_, index, &ClusterProblem::index) > 0) return;  // by another port
-    const auto& open = desired().targets.open;
-    const bool is_canary = desired().waitsAfterCanary() && open && open->canaries.contains(*index);
-    found_.push_back(
-        {.kind = "errors",
-         .text =
-             outlier.text + (is_canary ? "; it is the canary of " + desired().unfinished() : ""),
-         .host = endpoint->host.str(),
-         .service = name_.str(),
-         .index = index,
-         .next = is_canary ? std::vector{rollBack(), readLogs(index)}
-                           : std::vector{readLogs(index),
-                                         serviceStep("Restart", "restart", {name_, index})}});
+    const ops::OpenChange open = ops::openChangeOf(desired());
+    const bool is_canary = open.kind == ops::OpenKind::kCanary && open.isCanary(*index);
+    // Only a canary runs something else than its peers.
+    ops::Remedies next = ops::forFailure(facts(), index);
+    std::erase_if(next, [&](const NextStep& step) {
+      return step.aim == (is_canary ? Aim::kRepair : Aim::kUndo);
+    });
+    if (is_canary) std::ranges::reverse(next);
+    found_.push_back({.kind = ProblemKind::kErrors,
+                      .text = outlier.text +
+                              (is_canary ? "; it is the canary of " + desired().unfinished() : ""),
+                      .host = endpoint->host.str(),
+                      .service = name_.str(),
+                      .index = index,
+                      .next = std::move(next)});
     if (!outlier.is_certain) found_.back().alert.reset();
   }
 
   bool hasMigration() const {
-    return std::ranges::any_of(cluster_.inventory->processesOf(application()),
+    return std::ranges::any_of(cluster_.inventory->processesOf(facts().application()),
                                [&](const ServiceName& process) {
                                  const Manifest* manifest = cluster_.manifestOf(process);
                                  return manifest != nullptr && manifest->hooks.pre_deploy;
                                });
   }
 
-  std::optional<ServiceName> downDependency() const {
-    const Manifest* manifest = cluster_.manifestOf(name_);
-    for (const ServiceName& needed :
-         manifest != nullptr ? manifest->depends_on : std::vector<ServiceName>())
-      if (const auto other = summary_.services.find(needed);
-          other != summary_.services.end() && other->second.health == ServiceHealth::kDown)
-        return needed;
-    return std::nullopt;
-  }
-
   void addErrors(const ops::RouteErrors& errors) {
-    std::vector<NextStep> next = {readLogs(std::nullopt)};
-    std::string text = errors.text;
-    if (const std::optional<ServiceName> cause = downDependency()) {
-      text += fmt::format("; it depends on {}, which is down", *cause);
-      next.insert(next.begin(), commandStep("See that service", "status " + cause->str()));
-    } else if (errors.follows_restore && hasMigration()) {
-      const bool lacks_host = std::ranges::any_of(
-          cluster_.hosts, [](const auto& one) { return one.second->state != HostState::kUp; });
-      next.insert(next.begin(), commandStep("Run its migration again",
-                                            ops::repeatHooksCommand(application(), desired()) +
-                                                (lacks_host ? " --skip-unreachable" : "")));
-    } else if (!errors.precedes_change &&
-               (desired().good.size() > 1 || desired().waitsAfterCanary())) {
-      next.insert(errors.follows_deploy ? next.begin() : next.end(), rollBack());
+    const bool lacks_migration = errors.follows_restore && hasMigration();
+    ops::Remedies next;
+    if (lacks_migration) {
+      next = ops::forDueHooks(facts());
+      next.front().label = "Run its migration again, if that is sound";
     }
-    found_.push_back({"errors", errors.critical, text, "", name_.str(), std::nullopt, errors.since,
-                      std::move(next)});
+    if (lacks_migration || !errors.precedes_change) appendTo(next, ops::forBadChange(facts()));
+    // Only the operator knows whether the restore has undone a sound migration or a bad one.
+    next.insert(errors.follows_deploy && !lacks_migration ? next.end() : next.begin(),
+                readLogs(std::nullopt));
+    found_.push_back({ProblemKind::kErrors, errors.critical, errors.text, "", name_.str(),
+                      std::nullopt, errors.since, std::move(next)});
   }
 
   const ClusterSummary& summary_;

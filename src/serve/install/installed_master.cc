@@ -21,6 +21,7 @@ namespace cctl::serve {
 namespace {
 
 constexpr Millis kPollBundleFile{200};
+constexpr Millis kFeedWatchdogEvery{2'000};
 constexpr int kPollsPerRegisterRead = 10;
 constexpr size_t kLoginsAtOnce = 16;
 constexpr char kLastValidBundle[] = "bundle";
@@ -183,6 +184,12 @@ Result<void> InstalledMaster::update(Master& master, const HostName& host,
 }
 
 void InstalledMaster::follow(Master& master, const HostName& host, const CancelToken& cancel) {
+  // Its own thread, because the loop below may wait long for a registry without a quorum.
+  const auto watchdog = ops::systemRuntime().every(kFeedWatchdogEvery, [&master] {
+    std::ignore = master.model().snapshot();  // blocks if the model is deadlocked
+    std::ignore = notifyShim("WATCHDOG=1");
+    return true;
+  });
   std::string logged;
   std::string stamp = newest_;
   for (int64_t quiet = kPollsPerRegisterRead; ops::systemRuntime().sleep(kPollBundleFile, &cancel);

@@ -51,8 +51,9 @@ void IngressMonitor::countAnswers() {
   std::erase_if(proxies, [&](const HostName& host) {
     return snapshot->stateOf(host.str()) != HostState::kUp;
   });
-  const bool canary_waits = std::ranges::any_of(
-      snapshot->services, [](const auto& one) { return one.second->desired.waitsAfterCanary(); });
+  const bool canary_waits = std::ranges::any_of(snapshot->services, [](const auto& one) {
+    return ops::openKindOf(one.second->desired) == ops::OpenKind::kCanary;
+  });
   MasterOperation operation(context_, nullptr, "clusterctl serve");
   ops::IngressReport answers;
   ops::observeRouteErrors(*operation, proxies, canary_waits, answers);

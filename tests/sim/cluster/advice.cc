@@ -1,5 +1,7 @@
 #include "sim/cluster/advice.h"
 
+#include "sim/cluster/twin_runs.h"
+
 namespace cctl::opsim {
 namespace {
 
@@ -36,16 +38,34 @@ std::vector<std::string> quotedIn(const Cluster& cluster, std::string text) {
 
 std::vector<std::string> recommendedBy(const Cluster& cluster,
                                        const serve::ClusterProblem& problem) {
-  std::string text = problem.text;
+  std::string text;
   for (const serve::NextStep& step : problem.next) text += fmt::format(" '{}'", step.command);
   return quotedIn(cluster, text);
+}
+
+std::string deployedSpecs(const World& world) {
+  std::string specs;
+  for (const std::string& service : world.keysBelow("desired/"))
+    specs += world.desired(service).spec_digest;
+  return specs;
+}
+
+// A second operator has had the same page.
+void followAgain(Stage& stage, const std::string& command) {
+  Cluster& cluster = stage.cluster();
+  const std::string specs = deployedSpecs(cluster.world);
+  World copy = copyWithoutFaults(cluster.world);
+  const Outcome second = run(copy, CommandLine(command).command().value(),
+                             {.inventory = cluster.inventoryWith(cluster.checkout)});
+  if (deployedSpecs(copy) != specs || (command.starts_with("data ") && second.writes > 0))
+    cluster.reportOnce("advice", fmt::format("a second '{}' does harm", command));
 }
 
 // If the command fails, the advice of its error counts. A second try takes the error's alternative.
 void follow(Stage& stage, std::string command, bool is_second_try = false) {
   for (int i = 0; i < kMostErrorsFollowed; ++i) {
     const Outcome outcome = stage.runToEnd(command);
-    if (outcome.done()) return;
+    if (outcome.done()) return followAgain(stage, command);
     const auto next =
         quotedIn(stage.cluster(), outcome.error ? outcome.error->message : outcome.failures);
     if (next.empty()) return;

@@ -33,7 +33,7 @@ bool Cluster::hasQuorum(const std::string& master) const {
 }
 
 void Cluster::log(const std::string& line) {
-  const Millis elapsed = world.now - deployedWorld(setup.with_shop).now;
+  const Millis elapsed = world.now - began;
   trace.push_back(fmt::format("{:8.3f} {}", static_cast<double>(elapsed.count()) / 1000, line));
 }
 

@@ -9,6 +9,7 @@
 #include "ops/plan/differences.h"
 #include "sim/cluster/checkout.h"
 #include "sim/cluster/fibers.h"
+#include "sim/cluster/old_world.h"
 #include "sim/ops/invariants.h"
 #include "sim/ops/world.h"
 
@@ -19,6 +20,7 @@ enum class Masters { kForeground, kInstalled, kNone };
 struct Setup {
   Masters masters = Masters::kForeground;
   bool with_shop = false;
+  bool is_old = false;
 };
 
 enum class Cut { kNone, kBothWays, kReplies };
@@ -57,7 +59,8 @@ struct Cluster {
 
   const Mutant mutant;
   const Setup setup;
-  World world = deployedWorld(setup.with_shop);
+  World world = setup.is_old ? oldWorld(setup.with_shop) : deployedWorld(setup.with_shop);
+  const Millis began = world.now;
   Checkout checkout;
   Fibers fibers{world};
   std::map<std::pair<std::string, std::string>, Cut> cuts;  // by master and host

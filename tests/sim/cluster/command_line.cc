@@ -39,6 +39,7 @@ std::optional<Command> CommandLine::command() const {
     request.skip_unreachable = skip;
     request.lock_wait = Millis(has("--lock-wait") ? 120'000 : 0);
     request.dry_run = has("--dry-run");
+    request.only_if_lost = has("--if-lost");
     request.without_data = has("--without-data");
   };
   const std::string name = word(0);
@@ -50,6 +51,7 @@ std::optional<Command> CommandLine::command() const {
   if (name == "deploy")
     return deploy(word(1), word(2), [&](ops::DeployRequest& request) {
       common(request);
+      request.repeat_hooks = has("--run-hooks");
       request.canary_only = has("--canary-only");
     });
   if (name == "apply")
@@ -59,7 +61,7 @@ std::optional<Command> CommandLine::command() const {
       for (const auto& [service, version] : set_versions)
         request.versions[ServiceName(service)] = Version(version);
     });
-  if (name == "rollback") return rollback(word(1), "", common);
+  if (name == "rollback") return rollback(word(1), "", common, has("--change") ? word(2) : "");
   if (name == "migrate" && words.size() == 3 && !has("--from"))
     return migrate(word(1), word(2), common);
   if (name == "restore") return restoreData(word(1), word(2), common);

@@ -242,6 +242,7 @@ void Stage::startCommand(CommandLine line) {
         last_outcome_ = run(cluster_.world, *command, options);
         cluster_.log(fmt::format("ended: {}\n{}", command->text, last_outcome_.text()));
         cluster_.report(command->text, last_outcome_.violations);
+        changes_.end(*request, last_outcome_);
         requests_.end(request, last_outcome_);
         team_.end(member, last_outcome_);
         check_sent(last_outcome_);
@@ -271,15 +272,19 @@ void Stage::settle(Millis least) {
 serve::ClusterProblems Stage::problems() {
   if (const SimMaster* leading = leader())
     return serve::currentProblems(serve::summarize(leading->master->model().snapshot()));
+  return problemsWithoutMaster(cluster_.world, cluster_.inventoryWith(cluster_.checkout));
+}
+
+serve::ClusterProblems problemsWithoutMaster(World world,
+                                             std::shared_ptr<const Inventory> inventory) {
   serve::ClusterProblems found;
-  World copy = cluster_.world;  // no time may pass
-  run(copy,
+  run(world,
       {"status",
        [&](ops::Operation& operation) {
          found = problemsOfStatus(operation);
          return Report();
        }},
-      {.inventory = cluster_.inventoryWith(cluster_.checkout)});
+      {.inventory = std::move(inventory)});
   return found;
 }
 

@@ -19,6 +19,7 @@
 #include <list>
 
 #include "serve/core/problems.h"
+#include "sim/cluster/change_list.h"
 #include "sim/cluster/data_checks.h"
 #include "sim/cluster/requests.h"
 #include "sim/cluster/sending_checks.h"
@@ -27,6 +28,10 @@
 #include "team_checks.h"
 
 namespace cctl::opsim {
+
+// What `status` lists. It runs on a copy, so that no time passes.
+serve::ClusterProblems problemsWithoutMaster(World world,
+                                             std::shared_ptr<const Inventory> inventory);
 
 class Stage {
  public:
@@ -66,6 +71,7 @@ class Stage {
   Cluster cluster_;
   DataChecks data_checks_{cluster_};
   Requests requests_{cluster_};
+  ChangeList changes_{cluster_};
   TeamChecks team_{cluster_};
   SendingChecks sending_{cluster_};
   Outcome last_outcome_;

@@ -7,6 +7,7 @@
 //   cluster_sim regressions     the fixed schedules of regressions.cc, and the mutants of commands
 //   cluster_sim images ...      any of these, with every service as a container image
 //   cluster_sim backups ...     `run` or `play`, with backups of `db` and with restores
+//   cluster_sim backups remedies   the table of remedy_table.cc
 #include <fmt/format.h>
 
 #include <chrono>
@@ -17,6 +18,7 @@
 #include "sim/cluster/checkout.h"
 #include "sim/cluster/mutants.h"
 #include "sim/cluster/regressions.h"
+#include "sim/cluster/remedy_table.h"
 #include "sim/cluster/schedule.h"
 #include "sim/ops/fake_release.h"
 
@@ -62,6 +64,7 @@ int simulateCluster(std::vector<std::string> words) {
   if (databaseHasBackups()) words.erase(words.begin());
   const std::string mode = words.empty() ? "" : words.front();
   if (mode == "play" && words.size() == 2) return playEvents(words[1]);
+  if (mode == "remedies") return runRemedyTable() == 0 ? 0 : 1;
   if (mode == "mutants") return catchRepairMutants() == 0 ? 0 : 1;
   if (mode == "regressions") return runRegressions() + catchCommandMutants() == 0 ? 0 : 1;
   Options options = {

@@ -37,8 +37,8 @@ const std::map<std::string, std::vector<std::string>>& reportsByKind() {
 }
 
 bool isAbout(const serve::ClusterProblem& problem, const std::string& service, const Found& one) {
-  if (problem.kind == "host") return problem.host == one.host;
-  const bool is_of_service = problem.kind == "rollout" || problem.kind == "canary";
+  if (problem.kindName() == "host") return problem.host == one.host;
+  const bool is_of_service = problem.kindName() == "rollout" || problem.kindName() == "canary";
   return problem.service == service &&
          (is_of_service || (problem.index == one.index && problem.host == one.host));
 }
@@ -47,9 +47,9 @@ bool reports(const serve::ClusterProblem& problem, const std::string& service, c
   return isAbout(problem, service, one) &&
          std::ranges::any_of(reportsByKind().at(one.kind), [&](const std::string& sign) {
            const bool is_text = sign.find(' ') != std::string::npos;
-           return is_text
-                      ? problem.kind == "difference" && problem.text.find(sign) != std::string::npos
-                      : problem.kind == sign;
+           return is_text ? problem.kindName() == "difference" &&
+                                problem.text.find(sign) != std::string::npos
+                          : problem.kindName() == sign;
          });
 }
 
@@ -278,8 +278,8 @@ class ServiceCheck {
               !desired_.version.ends_with("-crash") &&
               (service_ != "db" || there.data.contains({service_, index})));
     const std::string unasked = see_.requests.findUnasked(*now->spec);
-    if (!unasked.empty() ||
-        (now->spec->version != desired_.version && !desired_.waitsAfterCanary()))
+    if (!unasked.empty() || (now->spec->version != desired_.version &&
+                             ops::openKindOf(desired_) != ops::OpenKind::kCanary))
       return differs(
           "outdated", index, host,
           unasked.empty() ? "it runs " + now->spec->version : "it has another " + unasked,
@@ -325,7 +325,8 @@ class ServiceCheck {
 // to.
 void checkApplication(const Observer& see, Violations& found) {
   const bool is_reported = std::ranges::any_of(see.problems, [](const auto& one) {
-    return one.service.starts_with("shop-") && (one.kind == "rollout" || one.kind == "canary");
+    return one.service.starts_with("shop-") &&
+           (one.kindName() == "rollout" || one.kindName() == "canary");
   });
   if (see.world.desired("shop-site").version != see.world.desired("shop-worker").version &&
       !is_reported && !see.cluster.wasLogged("EVENT edit process") &&
@@ -348,7 +349,7 @@ bool checkRoutes(const Observer& see, Violations& found) {
     if (has_route) claiming.insert(service);
   }
   const bool is_reported = std::ranges::any_of(see.problems, [](const auto& one) {
-    return one.kind == "route" || (one.kind == "host" && one.host == "host2");
+    return one.kindName() == "route" || (one.kindName() == "host" && one.host == "host2");
   });
   if (served != claiming && !is_reported)
     found.push_back(fmt::format("route: it leads to [{}], and [{}] has it", fmt::join(served, " "),
@@ -370,11 +371,11 @@ bool checkRoutes(const Observer& see, Violations& found) {
 // Only what the simulator has broken and not healed may be a problem.
 void checkNoProblems(const Observer& see, Violations& found) {
   for (const serve::ClusterProblem& one : see.problems) {
-    const bool is_real = one.kind == "failover-paused" || one.kind == "brake"
+    const bool is_real = one.kindName() == "failover-paused" || one.kindName() == "brake"
                              ? !see.mayMove()
                              : !one.host.empty() && (!see.isUsable(one.host) ||
                                                      see.world.hosts.at(one.host).disk_full);
-    if (!is_real && (see.expects_repairs || one.kind != "difference"))
+    if (!is_real && (see.expects_repairs || one.kindName() != "difference"))
       found.push_back(fmt::format("false-problem: {}: {}", one.id(), one.text));
   }
 }

@@ -88,6 +88,9 @@ constexpr Regression kRegressions[] = {
 
 // The oracle of the random schedules judges these.
 constexpr const char* kMustConverge[] = {
+    "with shop history; $ rollback web; wait 20000; $ rollback shop; wait 20000; $ rollback shop",
+    "with no-masters history; edit setting; $ apply; wait 20000; edit more; $ apply; wait 20000; $ "
+    "rollback web",
     "$ retire db --outdated",
     ("with no-masters; $ migrate web/0 host5; wait 3700; kill-command; wait 12000; "
      "$ deploy web 1 --canary-only"),
@@ -248,11 +251,21 @@ int checkSurveyPastDamage() {
                  "one service's damaged register does not end the survey of the others");
 }
 
+int checkDeathDuringObservation() {
+  Stage stage;
+  World& world = stage.cluster().world;
+  world.editFile("services/web.yaml", "upgrade: {", "upgrade: {observe: 60s, ");
+  for (const char* event : {"$ deploy web 2", "wait 5000", "power-off host4", "wait 20000"})
+    stage.play(event);
+  return verdict(readyEndpoints(world, "web") == "host3 1, host5 1",
+                 "a host that dies while another batch is observed fails over at once");
+}
+
 }  // namespace
 
 int runRegressions() {
   int failed = checkStagingSurvey() + checkSurveyOfLaterTerm() + checkSurveyPastDamage() +
-               checkSettingsRepair();
+               checkSettingsRepair() + checkDeathDuringObservation();
   for (const auto& [rule, holds] : checkContacts()) failed += verdict(holds, rule.c_str());
   for (const Regression& one : kRegressions) {
     Stage stage;

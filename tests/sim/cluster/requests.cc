@@ -73,7 +73,7 @@ Requests::Handle Requests::begin(const CommandLine& line, const Checkout& checko
     if (line.word(0) == "retire" || desired.spec_digest.empty()) asked = {};
     if (!asksForValues(line)) continue;
     allowToo(valuesOf(line, checkout), asked.values);
-    if (line.word(0) == "apply" && desired.waitsAfterCanary()) continue;
+    if (line.word(0) == "apply" && ops::openKindOf(desired) == ops::OpenKind::kCanary) continue;
     for (const auto& [index, values] : std::exchange(asked.canaries, {}))
       allowToo(values, asked.values);
     if (line.word(0) == "rollback")
@@ -125,7 +125,7 @@ void Requests::settle(const OpenRequest& request, const Outcome& outcome,
   if (is_deploy && outcome.verdict == Verdict::kRolledBack) {
     asked = request.asked_before.at(service);
   } else if (line.has("--canary-only")) {
-    if (!outcome.done() || !desired.waitsAfterCanary() ||
+    if (!outcome.done() || ops::openKindOf(desired) != ops::OpenKind::kCanary ||
         !request.desired_before.at(service).rolling_to.empty())
       return;
     asked = request.asked_before.at(service);

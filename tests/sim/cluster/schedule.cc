@@ -145,7 +145,7 @@ Setup setupOf(const std::string& event) {
   return {has("no-masters")          ? Masters::kNone
           : has("installed-masters") ? Masters::kInstalled
                                      : Masters::kForeground,
-          has("shop")};
+          has("shop"), has("history")};
 }
 
 // A follower may be about to push what a retry has just written.
@@ -178,8 +178,9 @@ Violations checkEnd(Stage& stage, size_t choice) {
 Schedule randomSchedule(uint64_t seed) {
   Dice dice(seed);
   const bool with_shop = dice.below(2) == 0;
-  Schedule schedule = {fmt::format(
-      "with{}{}", dice.oneOf({"", " installed-masters", " no-masters"}), with_shop ? " shop" : "")};
+  Schedule schedule = {fmt::format("with{}{}{}",
+                                   dice.oneOf({"", " installed-masters", " no-masters"}),
+                                   with_shop ? " shop" : "", seed % 3 == 0 ? " history" : "")};
   const size_t backup_at = dice.below(kEventsPerSchedule * 8);
   const size_t restore_at = backup_at + 1 + dice.below(kEventsPerSchedule / 2);
   for (size_t i = 0; i < kEventsPerSchedule; ++i) {

@@ -5,18 +5,6 @@
 namespace cctl::opsim {
 namespace {
 
-World copyWithoutFaults(const World& world) {
-  World copy = world;
-  copy.programs = behaviorByName;
-  for (auto& [name, host] : copy.hosts) {
-    host.watched = false;
-    host.watchers.clear();
-    host.on_event = nullptr;
-  }
-  copy.heal();
-  return copy;
-}
-
 Outcome runLine(World& world, const std::string& text, const RunOptions& options) {
   return run(world, CommandLine(text).command().value(), options);
 }
@@ -69,6 +57,18 @@ void compareWithApply(Cluster& cluster, const World& world, const CommandLine& l
 }
 
 }  // namespace
+
+World copyWithoutFaults(const World& world) {
+  World copy = world;
+  copy.programs = behaviorByName;
+  for (auto& [name, host] : copy.hosts) {
+    host.watched = false;
+    host.watchers.clear();
+    host.on_event = nullptr;
+  }
+  copy.heal();
+  return copy;
+}
 
 void compareTwinRuns(Cluster& cluster, const CommandLine& line, const Checkout& checkout) {
   if (cluster.registry_was_restored || !cluster.world.keysBelow("lock/").empty() ||

@@ -12,4 +12,6 @@ namespace cctl::opsim {
 
 void compareTwinRuns(Cluster& cluster, const CommandLine& line, const Checkout& checkout);
 
+World copyWithoutFaults(const World& world);
+
 }  // namespace cctl::opsim

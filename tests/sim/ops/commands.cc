@@ -81,13 +81,14 @@ Command deploy(const std::string& service, const std::string& version,
 }
 
 Command rollback(const std::string& service, const std::string& version,
-                 const Adjust<ops::DeployRequest>& adjust) {
+                 const Adjust<ops::DeployRequest>& adjust, const std::string& change) {
   return {fmt::format("rollback {} {}", service, version), [=](ops::Operation& operation) {
             ops::DeployRequest request;
             request.service = ServiceName(service);
             if (adjust) adjust(request);
             const auto to = version.empty() ? std::nullopt : std::optional(Version(version));
-            const auto outcome = ops::rollback(operation, request, to);
+            const auto outcome = ops::rollback(operation, request, to, change);
+            if (outcome && !outcome->done.empty()) return Report();
             return reportOf(
                 outcome.map([](const auto& one) { return ops::combineOutcomes(one.processes); }));
           }};

@@ -40,7 +40,7 @@ using Adjust = std::function<void(Request&)>;
 Command deploy(const std::string& service, const std::string& version,
                const Adjust<ops::DeployRequest>& adjust = {});
 Command rollback(const std::string& service, const std::string& version = "",
-                 const Adjust<ops::DeployRequest>& adjust = {});
+                 const Adjust<ops::DeployRequest>& adjust = {}, const std::string& change = "");
 Command apply(bool skip_unreachable = false);
 Command applyWith(const Adjust<ops::ApplyRequest>& adjust);
 // `target` is SERVICE or SERVICE/INDEX.

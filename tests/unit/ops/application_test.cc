@@ -59,7 +59,7 @@ TEST_CASE("application: a canary stays until a deploy finishes it or a rollback 
        {canaryOf("3"), sync(), apply(), restart("app-web"), canaryOf("3")}) {
     mustRun(world, command);
     CHECK_MESSAGE(versionsOfApplication(world) == "3222", command.text);
-    CHECK(world.desired("app-web").waitsAfterCanary());
+    CHECK(ops::openKindOf(world.desired("app-web")) == ops::OpenKind::kCanary);
   }
   World ended = world;
   mustRun(ended, rollback("app"));

@@ -1,4 +1,4 @@
-#include "ops/commands/rollback.h"
+#include "ops/plan/rollback_targets.h"
 
 #include <doctest/doctest.h>
 
@@ -20,7 +20,7 @@ Desired after(const std::vector<std::string>& versions) {
 }
 
 std::string chosen(const Desired& desired, std::optional<Version> version = {}) {
-  const auto good = chooseGood(kService, desired, version);
+  const auto good = chooseGood({kService, desired, isOpen(desired)}, version);
   return good ? good->version : "-";
 }
 
@@ -41,7 +41,7 @@ TEST_CASE("a roll-back passes over specs that run the same as what is wanted now
   desired.spec_digest = "2 in more instances";
   recordGood(desired, {"2", desired.spec_digest, WallTime{}});
   CHECK(chosen(desired) == "2");
-  CHECK(chooseGood(kService, desired, {}, {"spec of 2"})->version == "1");
+  CHECK(chooseGood({.desired = desired, .same = {"spec of 2"}}, {})->version == "1");
 }
 
 TEST_CASE("while a roll-out has not come to its end, a roll-back goes to the last good one") {
@@ -55,8 +55,8 @@ TEST_CASE(
   Desired desired = after({"1", "2", "3"});
   CHECK(chosen(desired, Version("1")) == "1");
   recordGood(desired, {"1", "another spec of 1", WallTime{}});
-  CHECK(chooseGood(kService, desired, Version("1"))->spec == "another spec of 1");
-  const auto never = chooseGood(kService, desired, Version("7"));
+  CHECK(chooseGood({kService, desired}, Version("1"))->spec == "another spec of 1");
+  const auto never = chooseGood({kService, desired}, Version("7"));
   REQUIRE(!never);
   CHECK(never.error().message.find("good: 1, 3, 2)") != std::string::npos);
   CHECK(never.error().message.find("deploy s 7") != std::string::npos);

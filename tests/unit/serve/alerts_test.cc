@@ -97,7 +97,7 @@ TEST_CASE("alerts: a failing target is a problem, and gets a notice of what it h
   world.ledger.noteDelivery(rule, refused, {{"a"}, {"b"}}, world.now);
   world.changeLeader();
   REQUIRE(problems().size() == 1);
-  CHECK(problems()[0].kind == "undelivered");
+  CHECK(problems()[0].kindName() == "undelivered");
   CHECK(problems()[0].text == "the leader cannot send alerts by exec /bin/page: no such program");
   world.ledger.noteDelivery(rule, refused, {world.ledger.state.outbox.at(0).alert, {"c"}},
                             world.now);

@@ -3,6 +3,7 @@
 #include <doctest/doctest.h>
 
 #include "serve/api/metrics.h"
+#include "serve/api/token_advice.h"
 #include "unit/serve/fake_cluster.h"
 
 namespace cctl::serve {
@@ -51,25 +52,57 @@ TEST_CASE_FIXTURE(ThreeInstances,
 TEST_CASE_FIXTURE(ThreeInstances,
                   "no rollback is advised for errors after the restore or loss of a dependency") {
   cluster.deploy("db", 1);
-  cluster.changeService("web", [](ServiceView& view) { view.desired.good.resize(2); });
+  cluster.changeService("web", [](ServiceView& view) { view.desired.good = {{"0.9", "earlier"}}; });
   const auto manifest = std::make_shared<Manifest>();
   manifest->depends_on = {ServiceName("db")};
   const auto ingress = std::make_shared<ops::IngressReport>();
   ingress->errors["web"] = {.text = "requests fail", .follows_deploy = true};
-  const auto advice = [&] {
+  const auto advice = [&](size_t step = 0) {
     const auto snapshot = std::make_shared<ClusterSnapshot>(*cluster.model().snapshot());
     snapshot->manifests[ServiceName("web")] = manifest;
     snapshot->ingress = ingress;
-    return currentProblems(summarize(snapshot)).back().next.at(0).command;
+    return currentProblems(summarize(snapshot)).back().next.at(step).command;
   };
-  CHECK(advice() == "clusterctl rollback web");
+  CHECK(advice().starts_with("clusterctl rollback web --change "));
   ingress->errors["web"].precedes_change = true;
   CHECK(advice() == "clusterctl logs web");
   manifest->hooks.pre_deploy.emplace();
   ingress->errors["web"].follows_restore = true;
-  CHECK(advice() == "clusterctl deploy web 1.0.0 --run-hooks");
+  CHECK(advice() == "clusterctl logs web");
+  CHECK(advice(1) == "clusterctl deploy web 1.0.0 --run-hooks");
   cluster.setHostState("host1", HostState::kDown);
   CHECK(advice() == "clusterctl status db");
+}
+
+TEST_CASE_FIXTURE(ThreeInstances, "the problems of a service stand below that of its dependency") {
+  cluster.deploy("db", 1);
+  cluster.changeService("web", [](ServiceView& view) { view.desired.good = {{"0.9", "earlier"}}; });
+  const auto manifest = std::make_shared<Manifest>();
+  manifest->depends_on = {ServiceName("db")};
+  cluster.model().setManifest(ServiceName("web"), manifest);
+  cluster.setState("web", 1, protocol::InstanceState::kBackoff);
+  CHECK(first().next.back().aim == Aim::kUndo);
+  cluster.setHostState("host1", HostState::kDown);
+  cluster.setHostState("host3", HostState::kDown);
+  CHECK(problems() == "!host/host1// !service-down//web/ instance/host2/web/1 !host/host3// ");
+  const ClusterProblem effect = currentProblems(summarize(cluster.model().snapshot())).at(1);
+  CHECK(effect.caused_by == "host/host1//");
+  CHECK(effect.next.back().aim == Aim::kInspect);
+  CHECK_FALSE(effect.alert);
+}
+
+TEST_CASE_FIXTURE(ThreeInstances, "a token is told whom to ask for what it cannot do") {
+  const auto advice = [&](ops::TokenRole role, const std::string& command) {
+    ClusterProblems all{{.text = "", .next = {commandStep("Do it", command)}}};
+    fitStepsToToken({"ci", role}, AdviceReader::kCommandLine, *cluster.model().inventory(), all);
+    return ops::remedyLines(all.front().next).front();
+  };
+  CHECK(advice(ops::TokenRole::kRead, "logs web/0") == "next: clusterctl logs web/0");
+  CHECK(advice(ops::TokenRole::kOperate, "data backup db") == "next: clusterctl data backup db");
+  CHECK(advice(ops::TokenRole::kRead, "rollback web --change 12345678")
+            .starts_with("next: ask someone with a token of the role operate"));
+  CHECK(advice(ops::TokenRole::kOperate, "sync") ==
+        "next: ask someone with SSH access to run clusterctl sync");
 }
 
 TEST_CASE_FIXTURE(ThreeInstances, "instances on one host are a problem if they can be spread") {

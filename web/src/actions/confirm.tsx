@@ -50,7 +50,9 @@ export function Confirmation({ action, onClose }: { action: Action; onClose: () 
   async function confirm() {
     setSubmission({ pending: true });
     try {
-      const body = { ...options, reason: reason || undefined, idempotency_key: idempotencyKey };
+      // A rollback undoes the change that its dry run has shown, even if a colleague has been quicker.
+      const change = planned?.result?.change ?? undefined;
+      const body = { ...options, change, reason: reason || undefined, idempotency_key: idempotencyKey };
       const { id } = await post<Operation>(action.path, body);
       dialog.set({ operation: id, title });
     } catch (failure) {

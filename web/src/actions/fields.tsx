@@ -27,7 +27,7 @@ function VersionField({ service, onlyGood, value, onChange }: ChoiceProps & { se
       <label class="field">
         Version
         <select value={value} onChange={(event) => onChange(event.currentTarget.value)}>
-          {onlyGood && <option value="">The previous good version</option>}
+          {onlyGood && <option value="">As before the last change</option>}
           {!onlyGood && !value && <option value="">Choose a version</option>}
           {releases.map(({ version, current, setback }) => (
             <option key={version} value={version}>

@@ -54,6 +54,8 @@ export function Plan({ action, dryRun }: { action: Action; dryRun: Operation }) 
       {succeeded && result.version && (
         <p class="versions">{result.previous_version || "Not deployed"} → <strong>{result.version}</strong></p>
       )}
+      {Boolean(result.settings?.length) && <p>Settings that change: {result.settings?.join(", ")}</p>}
+      {result.already_undone && <p>This change has already been undone.</p>}
       {steps.length > 0 && (
         <ol class="steps" tabIndex={0} aria-label="Planned steps">
           {steps.slice(0, MAX_STEPS).map((step) => <li key={step}>{step}</li>)}

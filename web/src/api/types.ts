@@ -43,6 +43,7 @@ export interface Problem extends Subject {
   services: string[];
   notes: string[];
   alert: string | null;
+  caused_by?: string | null;
   next: NextStep[];
 }
 
@@ -52,6 +53,9 @@ export interface NextStep {
   /** Null if only the command line can take this step. */
   path: string | null;
   parameters: Record<string, string>;
+  do_first?: string;
+  /** What this token lacks for the step. */
+  needs?: string;
 }
 
 export interface Matchers {
@@ -231,6 +235,7 @@ export interface HistoryEntry {
   ended: string;
   outcome: "done" | "failed" | "rolled-back" | "partial" | "interrupted";
   detail: string;
+  settings?: string[];
   source_commit: GitCommit | null;
   inventory_commit: GitCommit | null;
 }
@@ -300,6 +305,10 @@ export interface OperationResult extends Effects {
   version?: string;
   previous_version?: string;
   changes?: string[];
+  /** Of a rollback: the change that it undoes, and the settings that differ. */
+  change?: string | null;
+  settings?: string[];
+  already_undone?: boolean;
   selected?: { instance: string; host: string }[];
   services?: ({ moves: { instance: string; from: string; to: string }[] } & Effects)[];
   stuck?: { why: string }[];

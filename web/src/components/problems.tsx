@@ -19,7 +19,7 @@ const SHOWN_AT_FIRST = 6;
 const SERVICES_SHOWN = 20;
 const NOTES_SHOWN = 5;
 
-function Command({ step: { label, command } }: { step: NextStep }) {
+function Command({ step: { label, command, needs, do_first: doFirst } }: { step: NextStep }) {
   const [copied, setCopied] = useState(false);
   const copy = async () => {
     await navigator.clipboard.writeText(command);
@@ -27,7 +27,7 @@ function Command({ step: { label, command } }: { step: NextStep }) {
   };
   return (
     <span class="next-command">
-      <span class="muted">{label}:</span>
+      <span class="muted">{label}{needs && ` (needs ${needs})`}:{doFirst && ` ${doFirst}, then`}</span>
       <code>{command}</code>
       {/* Browsers offer the clipboard only over HTTPS and on loopback. */}
       {isSecureContext && (
@@ -68,7 +68,7 @@ function NextSteps({ problem, linksOutput }: { problem: Problem; linksOutput: bo
 function ProblemRow({ problem, linksOutput }: { problem: Problem; linksOutput: boolean }) {
   const { kind, severity, service, host, since, text, count, services, notes } = problem;
   return (
-    <li>
+    <li class={problem.caused_by ? "effect" : undefined}>
       <Mark tone={toneOf(severity)} name={statusLabel(severity)} />
       <span class="subject">
         <SubjectLink of={problem} />

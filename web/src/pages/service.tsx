@@ -65,7 +65,10 @@ function HistoryRow({ entry }: { entry: HistoryEntry }) {
   return (
     <tr>
       <th scope="row">{label(entry.action)}</th>
-      <td>{from && to && from !== to ? `${from} → ${to}` : to || from}</td>
+      <td>
+        {from && to && from !== to ? `${from} → ${to}` : to || from}
+        {entry.settings?.map((name) => <div key={name} class="muted">{name}</div>)}
+      </td>
       <td><Status of={entry.outcome} /></td>
       <td class="optional fill muted">
         {entry.who}
@@ -99,7 +102,7 @@ function HistoryCard({ history }: { history: Resource<History> }) {
               <thead>
                 <tr>
                   <th>Action</th>
-                  <th>Version</th>
+                  <th>Change</th>
                   <th>Outcome</th>
                   <th class="optional">By</th>
                   <th class="number">When</th>

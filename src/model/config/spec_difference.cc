@@ -1,0 +1,44 @@
+#include "model/config/spec_difference.h"
+
+#include <nlohmann/json.hpp>
+
+namespace cctl {
+namespace {
+
+constexpr size_t kMostSettingNames = 12;
+
+std::map<std::string, Json> settingsByName(const Spec& spec) {
+  std::map<std::string, Json> settings;
+  const Json keys = Json::parse(spec.manifest.source.canonical());
+  for (const auto& [key, value] : keys.items()) {
+    if (!value.is_object() || value.empty())
+      settings[key] = value;
+    else
+      for (const auto& [inner, part] : value.items())
+        settings[fmt::format("{}.{}", key, inner)] = part;
+  }
+  for (const auto& [name, file] : spec.templates) settings["template " + name] = file.text;
+  if (const auto& backup = spec.manifest.backup) {
+    settings["backups.repository"] = backup->repository.url.text;
+    for (const auto& [name, value] : backup->repository.env)
+      settings["backups.env"][name] = value.text;
+  }
+  return settings;
+}
+
+}  // namespace
+
+std::vector<std::string> differingSettings(const Spec& a, const Spec& b) {
+  std::map<std::string, Json> differing = settingsByName(a);
+  for (const auto& [name, value] : settingsByName(b))
+    if (const auto [old, is_new] = differing.emplace(name, value); !is_new && old->second == value)
+      differing.erase(old);
+  std::vector<std::string> names;
+  for (const auto& [name, value] : differing)
+    if (names.size() < kMostSettingNames) names.push_back(fmt::format("{:.80}", name));
+  if (differing.size() > names.size())
+    names.push_back(fmt::format("{} more", differing.size() - names.size()));
+  return names;
+}
+
+}  // namespace cctl

@@ -1,0 +1,11 @@
+// How two specs of a service differ, without any value, because values can be secrets.
+#pragma once
+
+#include "model/config/spec.h"
+
+namespace cctl {
+
+// Such as "run", "env.MODE" and "template app.conf". The last of many is "N more".
+std::vector<std::string> differingSettings(const Spec& a, const Spec& b);
+
+}  // namespace cctl

@@ -1,0 +1,327 @@
+#include "ops/plan/remedies.h"
+
+#include <algorithm>
+#include <cctype>
+
+#include "base/append.h"
+#include "model/config/master_service.h"
+#include "model/config/spec.h"
+#include "ops/plan/failover_plan.h"
+#include "ops/plan/ownership.h"
+
+namespace cctl::ops {
+namespace {
+
+using StepParameters = std::map<std::string, std::string>;
+
+bool isOfMasters(const ServiceFacts& facts) {
+  return facts.inventory != nullptr ? isMasterService(*facts.inventory, facts.service)
+                                    : facts.service.str() == kMasterService;
+}
+
+NextStep remedyBySsh(const ServiceFacts& facts, Aim aim, std::string label,
+                     const std::string& arguments) {
+  return commandStep(std::move(label), arguments + (facts.lacks_host ? " --skip-unreachable" : ""),
+                     aim);
+}
+
+// The processes of an application change their version together.
+NextStep remedyByApi(const ServiceFacts& facts, Aim aim, std::string label,
+                     const std::string& action, StepParameters parameters = {},
+                     std::optional<int> index = {}) {
+  if (facts.lacks_host) parameters["skip_unreachable"] = "true";
+  const bool changes_spec = action == "deploy" || action == "rollback";
+  NextStep step = serviceStep(std::move(label), action,
+                              {changes_spec ? facts.application() : facts.service, index},
+                              std::move(parameters));
+  step.aim = aim;
+  return step;
+}
+
+NextStep givingUp(NextStep step, std::string_view loss) {
+  step.aim = Aim::kGiveUpData;
+  step.loss = loss;
+  return step;
+}
+
+NextStep restoreRemedy(const ServiceFacts& facts, int index, std::string label) {
+  return givingUp(remedyBySsh(facts, Aim::kGiveUpData, std::move(label),
+                              fmt::format("data restore {}/{} --if-lost", facts.service, index)),
+                  "what it has stored since its last backup is lost");
+}
+
+NextStep withoutDataRemedy(const ServiceFacts& facts, int index, std::string label) {
+  return remedyBySsh(facts, Aim::kGiveUpData, std::move(label),
+                     fmt::format("start {}/{} --without-data", facts.service, index));
+}
+
+bool isBackedUp(const ServiceFacts& facts) {
+  return facts.manifest != nullptr && facts.manifest->backup;
+}
+
+const Desired& lastChangedOf(const ServiceFacts& facts) {
+  std::vector<const Desired*> all = facts.siblings;
+  all.push_back(&facts.desired);
+  return lastChanged(all);
+}
+
+// A deploy takes the manifest of its reader, which may not be that of the open rollout.
+NextStep finishDeploy(const ServiceFacts& facts, const OpenChange& open) {
+  StepParameters parameters{{"version", open.version.str()}};
+  if (open.kind != OpenKind::kCanary && changeInEffect(facts.desired).ends_at_canary)
+    parameters["canary_only"] = "true";
+  NextStep step = remedyByApi(facts, Aim::kFinish, "Finish", "deploy", std::move(parameters));
+  const Manifest* own =
+      facts.inventory != nullptr ? facts.inventory->findService(facts.service) : nullptr;
+  if (own != nullptr && !open.spec.empty() &&
+      specDigest(*facts.inventory, *own, open.version) != open.spec) {
+    step.do_first = "check out the manifest that this rollout has used";
+    step.path.clear();
+  }
+  return step;
+}
+
+Remedies undoDeploy(const ServiceFacts& facts) {
+  if (facts.desired.version.empty())
+    return {remedyBySsh(facts, Aim::kUndo, "Remove the service", "retire " + facts.service.str())};
+  if (!facts.desired.good.empty()) return forBadChange(facts);
+  return {
+      remedyByApi(facts, Aim::kUndo, "Go back", "deploy", {{"version", facts.desired.version}})};
+}
+
+// A restore is not repeated for its reader, who would have to know its snapshot and its source.
+Remedies forOpenMove(const ServiceFacts& facts, const OpenChange& open) {
+  const auto& [index, host] = *open.moves.begin();
+  if (open.restores || isPlacedOn(facts.desired, index, host))
+    return {commandStep("Recover", "sync"),
+            commandStep("See the command", "history " + facts.service.str(), Aim::kInspect)};
+  if (facts.drained.contains(host))
+    return {commandStep("Reopen its host", "undrain " + host.str())};
+  return {remedyByApi(facts, Aim::kFinish, "Finish", "migrate", {{"to", host.str()}}, index)};
+}
+
+std::string purposeOf(const NextStep& step) {
+  std::string label = step.label;
+  label[0] = static_cast<char>(std::tolower(static_cast<unsigned char>(label[0])));
+  return "to " + label;
+}
+
+// Empty if the reader can simply run it.
+std::string conditionsOf(const NextStep& step) {
+  return (step.needs.empty() ? "" : fmt::format("ask someone with {} to ", step.needs)) +
+         (step.do_first.empty() ? "" : step.do_first + ", then ");
+}
+
+}  // namespace
+
+ServiceName ServiceFacts::application() const {
+  if (inventory != nullptr) return inventory->applicationOf(service);
+  const std::optional<OpenRollout> open = openChangeOf(desired).record;
+  const std::string name =
+      open && !open->application.empty() ? open->application : desired.application.value_or("");
+  return name.empty() ? service : ServiceName(name);
+}
+
+ServiceFacts factsOf(const Snapshot& snapshot, const Inventory* inventory) {
+  return {.service = snapshot.service,
+          .desired = snapshot.desired,
+          .inventory = inventory,
+          .drained = snapshot.drained,
+          .lacks_host = std::ranges::any_of(snapshot.desired.placement, [&](const auto& one) {
+            return !snapshot.hosts.contains(HostName(one.second));
+          })};
+}
+
+std::string openChangeText(const Desired& desired) {
+  const OpenChange open = openChangeOf(desired);
+  switch (open.moves.empty() ? open.kind : OpenKind::kMove) {
+    case OpenKind::kNone:
+      break;
+    case OpenKind::kMove:
+      return fmt::format("an interrupted {} is still incomplete",
+                         open.restores ? "restore" : "move");
+    case OpenKind::kFirstDeploy:
+      return fmt::format("its first roll-out, of {}, is incomplete", desired.unfinished());
+    case OpenKind::kDeploy:
+      return fmt::format("the interrupted roll-out of {} is incomplete", desired.unfinished());
+    case OpenKind::kRollback:
+      return fmt::format("the interrupted rollback to {} is incomplete", desired.unfinished());
+    case OpenKind::kCanary:
+      return fmt::format("the canary of {} is waiting", desired.unfinished());
+  }
+  return "";
+}
+
+Remedies forOpenChange(const ServiceFacts& facts) {
+  const OpenChange open = openChangeOf(facts.desired);
+  if (open.kind != OpenKind::kNone && isOfMasters(facts))
+    return {remedyBySsh(facts, Aim::kFinish, "Finish", "serve --install")};
+  Remedies steps;
+  switch (open.moves.empty() ? open.kind : OpenKind::kMove) {
+    case OpenKind::kNone:
+      break;
+    case OpenKind::kMove:
+      return forOpenMove(facts, open);
+    case OpenKind::kRollback:
+      return forBadChange(facts);
+    case OpenKind::kDeploy:
+      steps = undoDeploy(facts);
+      steps.push_back(finishDeploy(facts, open));
+      break;
+    case OpenKind::kFirstDeploy:
+    case OpenKind::kCanary:
+      steps = {finishDeploy(facts, open)};
+      appendTo(steps, undoDeploy(facts));
+      break;
+  }
+  return steps;
+}
+
+Remedies forBadChange(const ServiceFacts& facts) {
+  const Desired& changed = lastChangedOf(facts);
+  const OpenChange open = openChangeOf(changed);
+  const ChangeMark mark = changeInEffect(changed);
+  if (open.kind == OpenKind::kRollback)
+    return {remedyByApi(facts, Aim::kFinish, "Finish", "rollback", {{"change", mark.undoes}})};
+  const bool has_target = std::ranges::any_of(changed.good, [&](const GoodSpec& one) {
+    return open.changesSpec() || one.spec != changed.spec_digest;
+  });
+  const std::optional<ChangeMark>& begun = changed.changes.begun;
+  const bool was_rolled_back =
+      !open.changesSpec() &&
+      (mark.isRollback() || (begun && begun->isRollback() && begun->undoes != mark.id));
+  if (!has_target || was_rolled_back || isOfMasters(facts)) return {};
+  return {remedyByApi(facts, Aim::kUndo, "Roll back", "rollback", {{"change", mark.id}})};
+}
+
+Remedies forFailure(const ServiceFacts& facts, std::optional<int> index) {
+  Remedies steps = {
+      commandStep("Read the logs", "logs " + Target{facts.service, index}.text(), Aim::kInspect),
+      remedyByApi(facts, Aim::kRepair, "Restart", "restart", {}, index)};
+  appendTo(steps, forBadChange(facts));
+  return steps;
+}
+
+Remedies forLostHost(const ServiceFacts& facts, const HostName& host) {
+  const ServiceName& name = facts.service;
+  const bool is_pinned = facts.manifest != nullptr && !facts.manifest->place.count;
+  const bool has_data = facts.manifest != nullptr && facts.manifest->stateful;
+  const std::string label = fmt::format("Move {}{}", name, has_data ? " without its data" : "");
+  Remedies steps;
+  if (isOfMasters(facts)) {
+    steps = {remedyBySsh(facts, Aim::kRepair, "Replace this master", "serve --install")};
+    steps.front().do_first = "change serve.hosts";
+    return steps;
+  }
+  if (isBackedUp(facts)) {
+    for (const Placed& one : findLostInstances(name, facts.desired, {host}))
+      steps.push_back(restoreRemedy(facts, one.instance.index,
+                                    fmt::format("Restore {} on another host", one.instance)));
+  } else if (is_pinned) {
+    steps = {remedyBySsh(facts, Aim::kRepair, label, "apply " + name.str())};
+    if (has_data) steps.front().command += " --without-data";
+  } else {
+    StepParameters parameters{{"from", host.str()}};
+    if (has_data) parameters["without_data"] = "true";
+    steps = {remedyByApi(facts, Aim::kRepair, label, "migrate", std::move(parameters))};
+  }
+  for (NextStep& step : steps) {
+    if (has_data && step.loss.empty()) step = givingUp(step, kWhatIsLost);
+    if (is_pinned)
+      step.do_first = fmt::format(
+          "replace {} in {}", host,
+          name.str() == kIngressService ? "`ingress.hosts`" : "the `place` of " + name.str());
+  }
+  return steps;
+}
+
+NextStep restoreOnto(const InstanceId& lost, const HostName& host) {
+  return commandStep("Restore it", fmt::format("data restore {} --to {} --if-lost", lost, host),
+                     Aim::kGiveUpData);
+}
+
+// `apply` starts no instance whose data is gone.
+Remedies forMissingInstance(const ServiceFacts& facts, int index) {
+  Remedies steps = {
+      remedyBySsh(facts, Aim::kRepair, "Start it",
+                  isOfMasters(facts) ? "serve --install" : "apply " + facts.service.str())};
+  if (isBackedUp(facts)) steps.push_back(restoreRemedy(facts, index, "Restore data that is gone"));
+  return steps;
+}
+
+Remedies forAbsentData(const ServiceFacts& facts, int index) {
+  return {commandStep("See its copies", "data list " + facts.service.str(), Aim::kInspect),
+          isBackedUp(facts) ? restoreRemedy(facts, index, "Restore it")
+                            : commandStep("Import an archive",
+                                          fmt::format("data import {}/{}", facts.service, index),
+                                          Aim::kGiveUpData),
+          withoutDataRemedy(facts, index, "Give that data up")};
+}
+
+Remedies forAbsentDisk(const ServiceFacts& facts, int index) {
+  return {remedyByApi(facts, Aim::kRepair, "Restart", "restart", {}, index),
+          withoutDataRemedy(facts, index, "Give that disk up")};
+}
+
+Remedies forDueHooks(const ServiceFacts& facts, const Version& version) {
+  const OpenChange open = openChangeOf(facts.desired);
+  const bool waits = version.empty() && open.kind == OpenKind::kCanary;
+  const std::string running = waits ? open.version.str() : facts.desired.version;
+  StepParameters parameters{{"version", version.empty() ? running : version.str()},
+                            {"run_hooks", "true"}};
+  if (waits) parameters["canary_only"] = "true";
+  return {remedyByApi(facts, Aim::kRepair, "Repeat the hooks", "deploy", std::move(parameters))};
+}
+
+NextStep serviceStep(std::string label, const std::string& action, const Target& target,
+                     StepParameters parameters) {
+  NextStep step = commandStep(std::move(label), fmt::format("{} {}", action, target));
+  if (parameters.contains("version")) step.command += " " + parameters.at("version");
+  for (const bool flags : {false, true})
+    for (const auto& [name, value] : parameters) {
+      if (name == "version" || flags != (value == "true")) continue;
+      std::string option = " --" + name;
+      std::ranges::replace(option, '_', '-');
+      step.command += flags ? option : fmt::format("{} {}", option, value);
+    }
+  step.path = fmt::format("services/{}/{}", target.service, action);
+  step.parameters = std::move(parameters);
+  if (target.index) step.parameters["index"] = std::to_string(*target.index);
+  return step;
+}
+
+std::string retiredInPart(const ServiceName& service, const Desired& desired) {
+  if (!desired.isRetired()) return {};
+  return fmt::format(
+      "retired in part; 'clusterctl retire {0}' removes the remaining instances, 'clusterctl "
+      "deploy {0} {1}' brings the service back",
+      service, desired.version);
+}
+
+std::string remediesText(const Remedies& remedies) {
+  std::string text;
+  for (const NextStep& step : remedies)
+    text += fmt::format("{}{}, {}run '{}'{}{}", text.empty() ? "" : "; ", purposeOf(step),
+                        conditionsOf(step), step.command, step.loss.empty() ? "" : ": ", step.loss);
+  return text;
+}
+
+std::string withRemedies(const std::string& cause, const Remedies& remedies) {
+  return remedies.empty() ? cause : fmt::format("{}; {}", cause, remediesText(remedies));
+}
+
+std::vector<std::string> remedyLines(const Remedies& remedies) {
+  std::vector<std::string> lines;
+  for (const NextStep& step : remedies) {
+    const std::string conditions = conditionsOf(step);
+    const std::string how = conditions.empty() ? step.command : conditions + "run " + step.command;
+    if (lines.empty())
+      lines.push_back("next: " + how);
+    else if (step.aim != Aim::kInspect)
+      lines.push_back(fmt::format("or, {}{}: {}", purposeOf(step),
+                                  step.loss.empty() ? "" : " (" + step.loss + ")", how));
+  }
+  return lines;
+}
+
+}  // namespace cctl::ops

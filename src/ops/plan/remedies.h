@@ -1,0 +1,53 @@
+// The one source of recovery advice, and its printer. Pure. Each remedy can be repeated: a second
+// operator who follows it after the first does no harm.
+#pragma once
+
+#include "ops/core/next_step.h"
+#include "ops/plan/snapshot.h"
+
+namespace cctl::ops {
+
+struct ServiceFacts {
+  ServiceName service;
+  const Desired& desired;
+  const Inventory* inventory = nullptr;    // the reader's; null if it is unknown
+  const Manifest* manifest = nullptr;      // the same, for the deployed one
+  std::vector<const Desired*> siblings{};  // of its application, as far as they are known
+  std::set<HostName> drained{};
+  bool lacks_host = false;  // one is unreachable
+
+  ServiceName application() const;
+};
+ServiceFacts factsOf(const Snapshot& snapshot, const Inventory* inventory = nullptr);
+
+// Names no command.
+std::string openChangeText(const Desired& desired);
+
+Remedies forOpenChange(const ServiceFacts& facts);
+// Empty if there is nothing to return to, or the last change was itself a rollback.
+Remedies forBadChange(const ServiceFacts& facts);
+// Without an index, for the whole service.
+Remedies forFailure(const ServiceFacts& facts, std::optional<int> index);
+// For a host that will not return. These may give up data, so the caller offers another step first.
+Remedies forLostHost(const ServiceFacts& facts, const HostName& host);
+NextStep restoreOnto(const InstanceId& lost, const HostName& host);
+Remedies forMissingInstance(const ServiceFacts& facts, int index);
+Remedies forAbsentData(const ServiceFacts& facts, int index);
+Remedies forAbsentDisk(const ServiceFacts& facts, int index);
+// By default those of the running version. It leaves a waiting canary as it is.
+Remedies forDueHooks(const ServiceFacts& facts, const Version& version = {});
+
+// `parameters` are those of the API. A flag has the value "true".
+NextStep serviceStep(std::string label, const std::string& action, const Target& target,
+                     std::map<std::string, std::string> parameters = {});
+
+// For a service that was retired without some of its hosts, a note on how to finish; else empty.
+std::string retiredInPart(const ServiceName& service, const Desired& desired);
+
+// "to finish, run 'COMMAND'; to ...", alone or after the cause.
+std::string remediesText(const Remedies& remedies);
+std::string withRemedies(const std::string& cause, const Remedies& remedies);
+// "next: COMMAND", and a line for each other remedy that changes something.
+std::vector<std::string> remedyLines(const Remedies& remedies);
+
+}  // namespace cctl::ops

@@ -1,0 +1,47 @@
+#include "ops/state/change_marks.h"
+
+#include <nlohmann/json.hpp>
+
+namespace cctl::ops {
+namespace {
+
+Json encodeChangeMark(const std::optional<ChangeMark>& mark) {
+  if (!mark) return {};
+  return {{"id", mark->id},         {"order", mark->order},
+          {"by", mark->by},         {"at", formatTime(mark->at)},
+          {"spec", mark->spec},     {"replaced", mark->replaced},
+          {"undoes", mark->undoes}, {"ends_at_canary", mark->ends_at_canary}};
+}
+
+std::optional<ChangeMark> decodeChangeMark(const Json& json) {
+  if (json.is_null()) return std::nullopt;
+  return ChangeMark{.id = json.at("id"),
+                    .order = json.at("order"),
+                    .by = json.at("by"),
+                    .at = parseTime(json.at("at").get<std::string>()).value_or(WallTime()),
+                    .spec = json.at("spec"),
+                    .replaced = json.at("replaced"),
+                    .undoes = json.at("undoes"),
+                    .ends_at_canary = json.at("ends_at_canary")};
+}
+
+}  // namespace
+
+Json encodeMarks(const ChangeMarks& marks, const TargetSeals& seals) {
+  return {{"seal", seals.deployed},
+          {"open_seal", seals.open},
+          {"last", encodeChangeMark(marks.last)},
+          {"begun", encodeChangeMark(marks.begun)},
+          {"restores", marks.restores}};
+}
+
+ChangeMarks decodeMarks(const Json& json, const TargetSeals& seals) {
+  if (json.is_null() || json.at("seal") != seals.deployed) return {};
+  ChangeMarks marks{.last = decodeChangeMark(json.at("last"))};
+  if (json.at("open_seal") != seals.open) return marks;
+  marks.begun = decodeChangeMark(json.at("begun"));
+  marks.restores = json.at("restores");
+  return marks;
+}
+
+}  // namespace cctl::ops

@@ -1,0 +1,41 @@
+// The part of desired/S that names its latest changes, so that a rollback knows what to undo.
+#pragma once
+
+#include <optional>
+#include <string>
+
+#include "base/clock.h"
+#include "ops/state/target_record.h"
+
+namespace cctl::ops {
+
+inline constexpr size_t kChangeIdLength = 8;
+
+struct ChangeMark {
+  // The processes of an application share both. `order` is 0 if an older build made the change.
+  std::string id{};
+  uint64_t order = 0;
+  std::string by{};
+  WallTime at{};
+  std::string spec{};      // the digest that it brought
+  std::string replaced{};  // the digest that was deployed before
+  std::string undoes{};    // of a rollback: the ID of that change
+  bool ends_at_canary = false;
+
+  bool isRollback() const { return !undoes.empty(); }
+};
+
+struct ChangeMarks {
+  // The last completed change that a rollback can undo. One of `place` alone is none.
+  std::optional<ChangeMark> last{};
+  // The open rollout. It stays if that is undone, or was a rollback.
+  std::optional<ChangeMark> begun{};
+  bool restores = false;  // the open move is a restore
+};
+
+// Like the targets, the marks are void once an older build has deployed.
+Json encodeMarks(const ChangeMarks& marks, const TargetSeals& seals);
+// Throws what nlohmann::json throws.
+ChangeMarks decodeMarks(const Json& json, const TargetSeals& seals);
+
+}  // namespace cctl::ops

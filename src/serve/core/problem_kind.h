@@ -1,0 +1,45 @@
+// The kinds of problem. docs/problems.md explains them.
+#pragma once
+
+#include <array>
+#include <string_view>
+
+namespace cctl::serve {
+
+enum class ProblemKind {
+  kNoQuorum,
+  kNoLeader,
+  kLockedOut,
+  kUndelivered,
+  kBrake,
+  kFailoverPaused,
+  kInventory,
+  kHost,
+  kDisk,
+  kRegistry,
+  kServiceDown,
+  kInstance,
+  kData,
+  kCrashing,
+  kCrowded,
+  kBlocked,
+  kBackup,
+  kMissedRun,
+  kRollout,
+  kCanary,
+  kCertificate,
+  kRoute,
+  kErrors,
+  kDifference,
+  kAlert,  // an open one that no other problem explains
+};
+
+inline constexpr auto kProblemKindNames = std::to_array<std::string_view>(
+    {"no-quorum",       "no-leader", "locked-out", "undelivered", "brake",
+     "failover-paused", "inventory", "host",       "disk",        "registry",
+     "service-down",    "instance",  "data",       "crashing",    "crowded",
+     "blocked",         "backup",    "missed-run", "rollout",     "canary",
+     "certificate",     "route",     "errors",     "difference",  "alert"});
+static_assert(kProblemKindNames.size() == static_cast<size_t>(ProblemKind::kAlert) + 1);
+
+}  // namespace cctl::serve
