@@ -97,6 +97,8 @@ class StoredData(unittest.TestCase):
             self.c.run("serve", "--uninstall")
             problems = self.c.json("status", "shop")["problems"]
             self.assertEqual([one["kind"] for one in problems if one["service"]], ["canary"])
+            [undo] = [one["next"][1]["command"].split()[1:] for one in problems if one["service"]]
+            self.assertEqual(self.c.json("--dry-run", *undo)["version"], "1")
             self.c.run("deploy", "shop", "2")
             self.check_data_and_secret_move()
             mailer = answer(f"http://127.0.0.1:{self.c.endpoints('shop-mailer')[0]['ports']['main']}/")

@@ -93,12 +93,17 @@ class VisitorsTest(VisitorCase):
             self.c.run("deploy", "shop", "500")
             (problem,) = wait_for(lambda: self.problems("errors"), what="the problem")
             self.assertRegex(problem["text"], rf"requests to {SHOP}/ failed .* the last change was deploy 500 by")
-            self.assertEqual(problem["next"][0]["command"], "clusterctl rollback shop")
-            self.c.run("rollback", "shop")
+            self.c.run("status", "--fail-on", "warning", check=2)
+            advice = problem["next"][0]["command"].split()[1:]
+            self.assertIn("version 500 → 200", self.c.run(*advice).stdout)
+            self.assertIn("was already undone by", self.c.run(*advice).stdout)
             wait_for(lambda: not self.problems("errors"), what="the problem's end")
+            self.c.run("status", "--fail-on", "warning")
 
             wait_for(lambda: self.c.json("--dry-run", "retire", "shop", check=None)["busy_routes"], what="15 seconds")
             refused = self.c.run("retire", "shop", "--yes", check=77)
+            self.service("shop", {"host": "other.test"})
+            self.assertIn(f"its route {SHOP}/ has visitors", self.c.run("plan").stderr)
         self.assertIn("has served requests throughout", refused.stderr)
         self.assertRegex(refused.stdout, rf"route +{SHOP}/ +host1 +\d+ requests")
 

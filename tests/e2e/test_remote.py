@@ -308,6 +308,26 @@ class FailingHost(ThroughMaster):
         self.assertIn("2 reachable hosts", ci.run("deploy", "lonely", "2", check=4).stderr)
 
 
+class SignerLeaves(ThroughMaster):
+    SERVICES = ("web",)
+
+    def test_the_releases_are_named_and_a_new_signature_reaches_everybody(self):
+        ci = self.runner("web")
+        for version in "12":
+            self.signed(ci, "web", version)
+            ci.run("deploy", "web", version)
+        self.assertNotIn("signed off", self.c.run("plan").stderr)
+        subprocess.run(["ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f", ci.home / "key"], check=True)
+        self.c.write("allowed_signers", "new@example.com " + (ci.home / "key.pub").read_text())
+        self.assertRegex(self.c.run("plan").stderr, r"(?s)last good release, 1, is no.*running release, 2, is no")
+        self.assertIn("release push web 1", ci.run("rollback", "web", check=77).stderr)
+        ci.run("release", "sign", "web", "1", "--key", "key")
+        ci.run("release", "push", "web", "1")
+        self.assertNotIn("last good release", self.c.run("sync").stderr)
+        ci.run("rollback", "web")
+        self.assertEqual(self.c.versions("web"), ["1"])
+
+
 @full_only
 class InstalledMaster(SharedCluster):
     HOSTS = 1
@@ -332,6 +352,18 @@ class InstalledMaster(SharedCluster):
         self.assertEqual(sorted(os.listdir(self.c.live_path(1, "master/releases/web"))), ["2", "3", "4"])
         self.assertIn("fetching web 1", on_host("rollback", "web", "1").stderr)
         self.assertEqual(self.c.versions("web"), ["1"])
+
+    def test_it_is_restarted_when_it_is_frozen_and_keeps_its_port(self):
+        self.c.run("serve", "--install")
+        self.c.manifest("rival", "service: rival\nrelease: none\nplace: {hosts: [host1]}\nrun: [/bin/true]\n"
+                                 "ports: {main: {port: 8470}}\n")
+        self.assertIn("choose another port", self.c.run("deploy", "rival", check=65).stderr)
+        [frozen] = self.pids("clusterctl-master").values()
+        self.c.bed.exec(1, f"kill -STOP {frozen}")
+        for code in 2, 0:
+            wait_for(lambda: self.c.run("status", "--fail-on", "critical", check=None).returncode == code, 120,
+                     what=f"exit {code} from the check")
+        self.assertNotIn(frozen, self.pids("clusterctl-master").values())
 
 
 if __name__ == "__main__":

@@ -129,7 +129,8 @@ class RollbackTest(Scenarios):
         self.c.run("deploy", "config", "1.0.0")
         colours = [self.c.get(e)[1]["env"].get("COLOUR") for e in self.c.endpoints("config")]
         self.assertEqual(colours, ["blue", "blue"])
-        self.c.run("rollback", "config")
+        self.assertIn("settings: env.COLOUR", self.c.run("history", "config").stdout)
+        self.assertIn("settings: env.COLOUR", self.c.run("rollback", "config").stdout)
         colours = [self.c.get(e)[1]["env"].get("COLOUR") for e in self.c.endpoints("config")]
         self.assertEqual(colours, [None, None])
 

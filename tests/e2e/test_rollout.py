@@ -128,7 +128,7 @@ class RolloutTest(Scenarios):
         kept = self.c.versions("goeson").count("1.1.0")
         done = self.c.run("deploy", "goeson", "1.1.0", check=5)
         self.assertIn("NOT rolled back: the changes of this run were undone, but goeson/0", done.stdout)
-        self.assertIn("'clusterctl deploy goeson 1.0.0' rolls everything back", done.stdout)
+        self.assertIn("to roll back, run 'clusterctl rollback goeson --change ", done.stdout)
         self.assertEqual(self.c.versions("goeson").count("1.1.0"), kept)
         self.assertEqual(self.c.json("status", "goeson", check=None)["services"]["goeson"]["rolling_to"], "1.1.0")
         self.c.run("deploy", "goeson", "1.0.0")

@@ -73,7 +73,8 @@ class CanaryTest(TroubleCase):
         with self.visitors():
             [problem] = wait_for(self.outliers, what="the problem")
         self.assertIn("the canary of bad", problem["text"])
-        self.assertEqual((problem["alert"], problem["next"][0]["command"]), ("problem", "clusterctl rollback web"))
+        self.assertEqual(problem["alert"], "problem")
+        self.assertRegex(problem["next"][0]["command"], r"^clusterctl rollback web --change \w+$")
 
 
 class QueueTest(TroubleCase):

@@ -21,7 +21,16 @@ class OnCall:
 
     def paste(self, step):
         self.world.record.remarks.append(f"pasted: {step['command']}")
-        return self.world.operators[0].run(step["command"].removeprefix("clusterctl "), expect=None)
+        first, second = self.world.operators
+        line = step["command"].removeprefix("clusterctl ")
+        done = first.run(line, expect=None)
+        if done.returncode in (0, 4) and not line.startswith(ONLY_SHOW):
+            # A second operator has had the same page.
+            before = first.ask("status").get("services")
+            again = second.pull().run(line, expect=None)
+            if first.ask("status").get("services") != before or ": restored on " in again.stdout:
+                raise Breach(f"a second '{line}' has done harm: {again.stdout}")
+        return done
 
     @staticmethod
     def repairs_of(problem):

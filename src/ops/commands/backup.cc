@@ -232,7 +232,7 @@ Result<RestoreOutcome> restoreData(Operation& operation, const RestoreDataReques
   RestoreChoice& choice = outcome.choice;
   if (const HostName home(desired.placement.at(id.index));
       request.only_if_lost && operation.inventory().hosts.contains(home)) {
-    CCTL_TRY(const Snapshot seen, observeService(operation, id.service, {home}));
+    CCTL_TRY(const Snapshot seen, observeService(operation, id.service, std::vector{home}));
     choice.move = {id, home, home};
     outcome.is_needless = hasItsData(seen, id.index);
     if (outcome.is_needless) return outcome;

@@ -30,7 +30,7 @@ NextStep remedyByApi(const ServiceFacts& facts, Aim aim, std::string label,
                      const std::string& action, StepParameters parameters = {},
                      std::optional<int> index = {}) {
   if (facts.lacks_host) parameters["skip_unreachable"] = "true";
-  const bool changes_spec = action == "deploy" || action == "rollback";
+  const bool changes_spec = parameters.contains("version") || parameters.contains("change");
   NextStep step = serviceStep(std::move(label), action,
                               {changes_spec ? facts.application() : facts.service, index},
                               std::move(parameters));

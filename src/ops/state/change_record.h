@@ -30,9 +30,10 @@ struct ChangeRecord {
   bool goesBack() const { return action == kGoesBack; }
   // The same holds for a deploy, and for a one-off command, which changes nothing.
   static constexpr char kDeploys[] = "deploy";
+  static constexpr char kApplies[] = "apply";
   static constexpr char kRunsCommand[] = "run";
   bool isDeploy() const { return action == kDeploys; }
-  bool bringsSpec() const { return isDeploy() || goesBack() || action == "apply"; }
+  bool bringsSpec() const { return isDeploy() || goesBack() || action == kApplies; }
   bool isOneOffCommand() const { return action == kRunsCommand; }
 };
 

@@ -58,8 +58,8 @@ World makeOldWorld(bool with_shop) {
   rollOutOften(world, "web");
   if (with_shop) rollOutOften(world, "shop");
   mustRun(world, {"fill the records", [&](ops::Operation& operation) {
-                    const auto error = ops::errorOf(fillRecords(operation, with_shop));
-                    return Report{error ? Verdict::kFailed : Verdict::kDone, error};
+                    const Result<void> done = fillRecords(operation, with_shop);
+                    return done ? Report() : Report{Verdict::kFailed, done.error()};
                   }});
   return world;
 }

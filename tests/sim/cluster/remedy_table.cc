@@ -66,7 +66,8 @@ class RemedyTrial {
     for (int step = 0; interruptAt(step); ++step) {
     }
     std::cout << fmt::format("{} {}; {}: {} remedies\n{}", failures_.empty() ? "ok  " : "FAIL",
-                             row_.earlier, row_.interrupted, followed_, failures_);
+                             row_.earlier, row_.interrupted, followed_, failures_)
+              << std::flush;
     return failures_.empty() && followed_ > 0;
   }
 
@@ -92,6 +93,10 @@ class RemedyTrial {
              process.kill();
            }});
     if (name.empty()) return false;
+    std::set<std::string> state = visibleState(world, "");
+    for (const std::string& service : world.keysBelow("desired/"))
+      state.insert(fmt::format("{} {}", service, world.read("desired/" + service).revision));
+    if (!tried_.insert(std::move(state)).second) return true;
     followAll(world, name, "");
     world.hosts.at(row_.lost).powerOff();
     followAll(world, name, row_.lost);
@@ -138,6 +143,7 @@ class RemedyTrial {
   std::shared_ptr<const Inventory> inventory_;
   World before_ = deployedWorld(true);
   World after_;
+  std::set<std::set<std::string>> tried_;  // many steps leave the same processes and records
   int followed_ = 0;
   std::string failures_;
 };

@@ -257,7 +257,7 @@ TEST_CASE("failover: without a leader, an outage names the command that moves th
                            {HostName("host5"), HostName("host7")});
   REQUIRE(outages.size() == 1);
   CHECK(outages.front().notes ==
-        Texts{"svc/1: to move it, run 'clusterctl migrate svc --from host5 --skip-unreachable'"});
+        Texts{"svc/1: to move svc, run 'clusterctl migrate svc --from host5 --skip-unreachable'"});
 }
 
 }  // namespace
