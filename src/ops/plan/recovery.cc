@@ -78,11 +78,15 @@ bool runsAsDesired(const InstanceId& id, const Desired& desired,
 }
 
 bool allRunAsDesired(const Snapshot& snapshot) {
-  if (const auto& open = snapshot.desired.targets.open; open && open->is_opaque) return false;
+  const OpenChange open = openChangeOf(snapshot.desired);
+  if (open.record && open.record->is_opaque) return false;
   for (const Placed& placed : placementOf(snapshot.service, snapshot.desired)) {
     const auto host = snapshot.hosts.find(placed.host);
-    if (host == snapshot.hosts.end() ||
-        !runsAsDesired(placed.instance, snapshot.desired, host->second.instances))
+    const bool is_untouched =
+        open.kind == OpenKind::kMove && !open.moves.contains(placed.instance.index);
+    if (host == snapshot.hosts.end()
+            ? !is_untouched
+            : !runsAsDesired(placed.instance, snapshot.desired, host->second.instances))
       return false;
   }
   return findOrphans(snapshot, Keep::kCurrentOnly).empty();

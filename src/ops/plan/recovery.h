@@ -16,7 +16,7 @@ FinishedMoves findFinishedMoves(const Snapshot& snapshot);
 bool runsAsDesired(const InstanceId& id, const Desired& desired,
                    const std::vector<protocol::InstanceStatus>& instances);
 // Whether that holds for every placed instance, and there is no orphan. False if a host with a
-// placed instance was not reached.
+// placed instance was not reached, unless only other instances were moved.
 bool allRunAsDesired(const Snapshot& snapshot);
 
 // Whether the host on which the instance is placed has it, and does not miss its data.

@@ -81,6 +81,14 @@ NextStep finishDeploy(const ServiceFacts& facts, const OpenChange& open) {
   return step;
 }
 
+// The first rollout of an application has succeeded once one of its processes is recorded.
+bool isPartlyRecorded(const ServiceFacts& facts, const OpenChange& open) {
+  return open.record && !open.record->application.empty() &&
+         std::ranges::any_of(facts.siblings, [&](const Desired* one) {
+           return one->version == open.version.str() && !isOpen(*one);
+         });
+}
+
 Remedies undoDeploy(const ServiceFacts& facts) {
   if (facts.desired.version.empty())
     return {remedyBySsh(facts, Aim::kUndo, "Remove the service", "retire " + facts.service.str())};
@@ -171,7 +179,8 @@ Remedies forOpenChange(const ServiceFacts& facts) {
     case OpenKind::kFirstDeploy:
     case OpenKind::kCanary:
       steps = {finishDeploy(facts, open)};
-      appendTo(steps, undoDeploy(facts));
+      if (open.kind == OpenKind::kCanary || !isPartlyRecorded(facts, open))
+        appendTo(steps, undoDeploy(facts));
       break;
   }
   return steps;
