@@ -67,7 +67,8 @@ config: [{file: page, path: b, mount: /etc/b}]
 connect: {db: {service: db, aliases: [sql]}}
 health: {ready: {exec: [a]}, live: {exec: [a]}}
 secrets_from: {file: all.env}
-backup: {schedule: {cron: "@hourly", timezone: UTC, timeout: 1h}, keep: 7d, dump: [a, "{{port.debug}}"], load: [b], volume: rows}
+backup: {schedule: {cron: "@hourly", timezone: UTC, timeout: 1h}, keep: 7d, dump: [a, "{{port.debug}}"], load: [b], volume: rows,
+         check: never, verify: "@weekly"}
 )",
     "place: {hosts: [host1]}\nimage: true\nnetwork: host\nstateful: false\nvolumes: {cache: /c}\n",
     R"(place: {hosts: [host1]}
@@ -153,6 +154,8 @@ TEST_CASE("rollback: a stored spec reads back with its digest, for every key") {
   }
   std::set<std::string> all;
   addKeyPaths(schema, nullptr, "", all);
+  std::erase_if(all,
+                [](const std::string& path) { return path.starts_with(".build"); });  // not stored
   for (const std::string& path : all) CHECK_MESSAGE(covered.contains(path), "add ", path, " above");
 }
 

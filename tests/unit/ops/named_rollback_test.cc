@@ -89,8 +89,8 @@ TEST_CASE_FIXTURE(TwoProcesses, "a failed fix does not stand in the way of a nam
 TEST_CASE_FIXTURE(TwoProcesses, "a change records the names of its settings, and no value") {
   change("W: a", "W: confidential");
   CHECK(world.read("commits/app-web").value.text.find(R"(["env.W"])") != std::string::npos);
-  for (const auto& [key, stored] : world.registers)
-    CHECK_MESSAGE(stored.value.text.find("confidential") == std::string::npos, key);
+  for (const auto& stored : world.registers)
+    CHECK_MESSAGE(stored.second.value.text.find("confidential") == std::string::npos, stored.first);
 }
 
 TEST_CASE("the marks of a closed rollout do not count") {
