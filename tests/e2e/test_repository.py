@@ -88,6 +88,21 @@ class SmokeTest(RepositoryCase):
         self.assertIn(first, self.version())
 
 
+class OtherBuildTest(RepositoryCase):
+    def test_a_local_build_of_a_deployed_commit_blocks_nothing(self):
+        self.init(ECHO_FILES, "--build=echo $WHO >builder")
+        first = self.repo.commit()
+        self.repo.run("release", "build", WHO="laptop")
+        self.repo.clone("job").run("deploy", WHO="job")
+        self.repo.edit("services/shop.yaml", r"\Z", "env: {EDITED: once}\n")
+        self.repo.run("apply")
+        self.repo.commit()
+        self.repo.run("deploy")
+        self.repo.run("rollback", "shop")
+        self.assertIn(first, self.version())
+        self.assertEqual(self.repo.run("run", "shop", "--", "/bin/cat", "builder").stdout, "job\n")
+
+
 class PackagesTest(RepositoryCase):
     def test_one_list_comes_before_the_build(self):
         self.init(ECHO_FILES)

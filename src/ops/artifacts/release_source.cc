@@ -95,6 +95,28 @@ auto asReleaseOf(const ServiceName& service) {
   return [&service](const ReleaseSource& release) { return release.forService(service); };
 }
 
+// A temporary copy with `digest`, in place of the `stored` release, which stays as it is.
+Result<ReleaseSource> copyFromHosts(Operation& operation, const ServiceName& service,
+                                    const ReleaseInfo& stored, const std::string& digest) {
+  const Inventory& inventory = operation.inventory();
+  CCTL_TRY(const Desired desired, readDesired(operation.registers, service));
+  const std::vector<HostName> hosts = hostsToAsk(inventory, desired);
+  operation.fleet.begin(hosts, Need::kShim);
+  CCTL_TRY(TempDir directory, TempDir::create("clusterctl-copy"));
+  const release::ReleaseStore copy(directory.path());
+  CCTL_TRY(const ReleaseInfo info,
+           fetchRelease(operation, copy, service, stored.version, digest, hosts, stored.service));
+  const release::ReleaseStore own(inventory.releases);
+  const WallTime now = SystemClock().wall();
+  CCTL_TRY(const Signatures signatures,
+           gatherSignatures(operation, digest == stored.digest ? own : copy, info, service, hosts,
+                            now, true));
+  const auto held =
+      std::make_shared<std::pair<TempDir, release::ReleaseStore>>(std::move(directory), copy);
+  return signedOff(inventory, Store(held, &held->second), info, signatures, now)
+      .map(asReleaseOf(service));
+}
+
 }  // namespace
 
 ServiceName storedName(const Inventory& inventory, const ServiceName& service,
@@ -130,6 +152,13 @@ Result<ReleaseSource> bringRelease(Operation& operation, const ServiceName& serv
   auto store = std::make_shared<const release::ReleaseStore>(inventory.releases);
   const ServiceName stored_as = storedName(inventory, service, version);
   auto info = loadExact(*store, stored_as, version);
+  // Two builds of one commit have the same version, but may differ. The cluster's counts.
+  if (const Manifest* manifest = inventory.findService(service);
+      info && manifest != nullptr && manifest->build) {
+    CCTL_TRY(const auto deployed, readReleaseDigest(operation.registers, service, version));
+    if (deployed && *deployed != info->digest)
+      return copyFromHosts(operation, service, *info, *deployed);
+  }
   auto local = info ? signedOff(inventory, store, *info, now).map(asReleaseOf(service))
                     : Result<ReleaseSource>(fail(info.error()));
   if (local || local.error().code != (info ? Code::kRefused : Code::kNotFound)) return local;
@@ -170,19 +199,7 @@ Result<ReleaseSource> replaceIncompleteRelease(Operation& operation, const Servi
                exists(paths::join(own.filesDirectory(info.service, version), file.path));
       }))
     return fail(Code::kNotFound, "{} {} lacks no file", service, version);
-  CCTL_TRY(const Desired desired, readDesired(operation.registers, service));
-  const std::vector<HostName> hosts = hostsToAsk(inventory, desired);
-  operation.fleet.begin(hosts, Need::kShim);
-  CCTL_TRY(TempDir directory, TempDir::create("clusterctl-copy"));
-  const release::ReleaseStore copy(directory.path());
-  CCTL_CHECK(fetchRelease(operation, copy, service, version, info.digest, hosts, info.service));
-  const WallTime now = SystemClock().wall();
-  CCTL_TRY(const Signatures signatures,
-           gatherSignatures(operation, own, info, service, hosts, now, true));
-  const auto held =
-      std::make_shared<std::pair<TempDir, release::ReleaseStore>>(std::move(directory), copy);
-  return signedOff(inventory, Store(held, &held->second), info, signatures, now)
-      .map(asReleaseOf(service));
+  return copyFromHosts(operation, service, info, info.digest);
 }
 
 Result<ReleaseSource> findRelease(Operation& operation, const ServiceName& service,

@@ -64,6 +64,13 @@ Result<void> setRelease(const ReleaseSource& release, WantedService& wanted) {
 
 Result<void> resolveDeployedRelease(Operation& operation, WantedService& wanted) {
   if (wanted.release) return {};
+  // The store may have another build of the deployed commit, which resolveRelease() would return.
+  if (const Manifest* manifest = operation.inventory().findService(wanted.service);
+      manifest != nullptr && manifest->build)
+    if (const auto deployed =
+            bringRelease(operation, wanted.sibling.empty() ? wanted.service : wanted.sibling,
+                         wanted.version, wanted.options.dry_run))
+      return setRelease(*deployed, wanted);
   auto found =
       resolveRelease(operation, wanted.service, wanted.version, {}, wanted.options.dry_run);
   if (!found && !wanted.sibling.empty())
