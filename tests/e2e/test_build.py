@@ -66,6 +66,11 @@ class InitTest(BuildCase):
             self.assertIn(text, self.repo.run("init", "--domain=shop.test", check=code).stderr)
             self.assertFalse((self.repo.path / "inventory").exists())
 
+    def test_it_says_that_a_package_named_inventory_is_not_released(self):
+        self.assertNotIn("other files", self.repo.run("init", "--run=a", "fresh").stdout)
+        self.repo.write({"inventory/models.py": ""})
+        self.assertIn("inventory/ has other files", self.repo.run("init", "--run=a").stdout)
+
     def test_a_new_store_stays_out_of_git_and_of_releases(self):
         self.repo.run("init")
         self.repo.commit()
@@ -84,6 +89,23 @@ class BuildTest(BuildCase):
         self.repo.add_settings(vars={"edited": 1})
         self.assertEqual(set(self.built()), {"a b\u00e9", ".gitignore", ".gitattributes"})
         self.assertIn("notes", self.repo.run("release", "build").stderr)
+
+    def test_an_environment_with_a_mistake_is_not_released(self):
+        self.application({"production/cluster.yaml": "extends: ../inventory\ncluster: production\ntypo: 1\n",
+                          "production/password": "correct horse", "kind/cluster.yaml": "kind: Cluster\n"})
+        self.assertEqual(set(self.built()), {"kind/cluster.yaml"})
+
+    def test_an_edit_of_the_procfile_is_reported(self):
+        self.repo.commit({"Procfile": "web: A=1 serve\nworker: a && b\nrelease: check\n"})
+        self.repo.run("init", "--app=shop")
+        self.assertNotIn("Procfile", self.repo.run("release", "build").stderr)
+        self.repo.commit({"Procfile": "web: A=1 serve\nworker: b\nrelease: migrate\n"})
+        self.assertIn("do not run: release, worker;", self.repo.run("release", "build").stderr)
+
+    def test_a_build_in_a_git_hook_leaves_the_repository_alone(self):
+        self.application({"main": ""}, run="mkdir lib; cd lib; git init; touch code; git add --all; rm -rf .git")
+        self.built(GIT_DIR=f"{self.repo.path}/.git", GIT_INDEX_FILE=f"{self.repo.path}/.git/index")
+        self.assertEqual(self.repo.git("ls-files"), "main")
 
     def test_a_commit_is_built_once_for_each_build_setting(self):
         run = "mkdir out; cp ../../lib out; echo $$ >out/pid; echo $CLUSTERCTL_TOKEN$CLUSTERCTL_COMMIT >out/env; ls"

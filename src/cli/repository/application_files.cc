@@ -6,48 +6,16 @@
 
 #include "base/json.h"
 #include "base/split.h"
+#include "cli/repository/procfile.h"
 #include "model/compose/read_service.h"
-#include "model/core/utf8.h"
 #include "model/parse/load.h"
 #include "model/parse/schema.h"
 
 namespace cctl::cli {
 namespace {
 
-using Procfile = std::map<std::string, std::string>;  // commands by process
-
-std::string_view withoutBlanks(std::string_view text) {
-  text.remove_prefix(std::min(text.find_first_not_of(" \t\r"), text.size()));
-  return text.substr(0, text.find_last_not_of(" \t\r") + 1);
-}
-
-Result<Procfile> parseProcfile(std::string_view text) {
-  if (text.starts_with("\xEF\xBB\xBF")) text.remove_prefix(3);
-  Procfile processes;
-  int number = 0;
-  for (std::string_view line : splitAt(text, "\n")) {
-    ++number;
-    line = withoutBlanks(line);
-    if (line.empty() || line.starts_with('#')) continue;
-    const size_t colon = line.find(':');
-    const std::string name = toLowerAscii(withoutBlanks(line.substr(0, colon)));
-    if (colon >= line.size() - 1 || !isAlphanumericOr("_-", name) || findBadByte(line) ||
-        line.find('\r') != std::string_view::npos)
-      return fail(Code::kBadInput, "Procfile:{}: expected a line of NAME: COMMAND, in UTF-8",
-                  number);
-    if (!processes.emplace(name, withoutBlanks(line.substr(colon + 1))).second)
-      return fail(Code::kBadInput, "Procfile:{}: {} is defined twice", number, name);
-  }
-  return processes;
-}
-
-// With `exec`, the shell does not stand between the shim and a simple command.
 std::string shellCommandYaml(const std::string& command) {
-  const std::string first = command.substr(0, command.find_first_of(" \t"));
-  const bool is_simple =
-      command.find_first_of(";&|(\n") == std::string::npos && first != "exec" && first != ".";
-  const char* prefix = first.find('=') == std::string::npos ? "exec " : "exec env ";
-  return fmt::format("[/bin/sh, -c, {}]", dumpJson(Json(is_simple ? prefix + command : command)));
+  return fmt::format("[/bin/sh, -c, {}]", dumpJson(Json(shellLineOf(command))));
 }
 
 std::string webKeys(const std::string& port, const std::string& domain, std::string_view indent) {
@@ -137,6 +105,11 @@ Result<ApplicationFiles> applicationFiles(const FileSource& source, const std::s
                                           const ApplicationOptions& options) {
   ApplicationFiles made;
   CCTL_TRY(const std::string keys, programKeys(source, dir, options, made.notes));
+  if (const auto files = source.list(dir + "/inventory");
+      files && !(files->empty() && source.listFolders(dir + "/inventory").empty()))
+    made.notes.emplace_back(
+        "inventory/ has other files, and no release will have them. If the application needs them, "
+        "move cluster.yaml and the manifest to another directory, and pass that with -i.");
   std::string cluster = oneHostCluster(options.name, host, "../.clusterctl/releases");
   if (!options.domain.empty()) {
     cluster += fmt::format("ingress:\n  hosts: [{}]\n  {}acme: {{accept_terms: true}}\n", host,

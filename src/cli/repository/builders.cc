@@ -37,7 +37,10 @@ Result<std::string> findImageBuilder() {
 
 Result<void> BuildShell::run(const std::string& what,
                              const std::vector<std::string>& command) const {
-  std::vector<std::string> argv{"env", "-u", "CLUSTERCTL_TOKEN"};
+  std::vector<std::string> argv{"env"};
+  // With the variables of a git hook, a `git` in the build would change the user's repository.
+  for (const char* name : {"CLUSTERCTL_TOKEN", "GIT_DIR", "GIT_WORK_TREE", "GIT_INDEX_FILE"})
+    argv.insert(argv.end(), {"-u", name});
   appendTo(argv, variables);
   argv.insert(argv.end(), {"sh", "-c", R"(cd "$0" && exec "$@" >&2)", directory});
   appendTo(argv, command);

@@ -11,6 +11,7 @@
 #include "cli/exit_codes.h"
 #include "cli/format/report.h"
 #include "cli/repository/builders.h"
+#include "cli/repository/procfile.h"
 #include "model/parse/disk_files.h"
 #include "model/parse/load.h"
 #include "ops/artifacts/source_commit.h"
@@ -21,15 +22,27 @@ namespace {
 
 constexpr size_t kMostNamedFiles = 10;
 
+// An environment with a mistake may still hold secrets. Other tools have a cluster.yaml too.
+bool looksLikeInventory(const std::string& settings) {
+  const auto has = [text = "\n" + settings](const char* key) {
+    return text.find(fmt::format("\n{}:", key)) != std::string::npos;
+  };
+  return has("cluster") && (has("hosts") || has("extends"));
+}
+
 // The environments beside the inventory count too, so that all of them build the same files.
 std::vector<std::string> directoriesToSkip(const Inventory& inventory) {
   std::vector<std::string> skipped = inventory.directories;
   skipped.push_back(inventory.releases);
   const std::string parent = inventory.directory + "/../";
-  for (const std::string& name : DiskFiles().listFolders(parent))
-    if (cctl::exists(parent + name + "/cluster.yaml"))
-      if (const auto other = loadInventoryOrError(DiskFiles(), parent + name))
-        appendTo(skipped, other->directories);
+  for (const std::string& name : DiskFiles().listFolders(parent)) {
+    const auto settings = DiskFiles().read(parent + name + "/cluster.yaml");
+    if (!settings) continue;
+    if (const auto other = loadInventoryOrError(DiskFiles(), parent + name))
+      appendTo(skipped, other->directories);
+    else if (looksLikeInventory(*settings))
+      skipped.push_back(parent + name);
+  }
   return skipped;
 }
 
@@ -39,6 +52,19 @@ Version versionOfBuild(const WorkTree& tree, const BuildSettings& settings) {
   const Json inputs = Json::array({tree.context.string(), settings.run, settings.output,
                                    settings.dockerfile, settings.options, settings.arch});
   return Version(fmt::format("g{:.12}-{:.6}", tree.head.id, sha256Hex(dumpJson(inputs))));
+}
+
+void warnOfEditedProcfile(Context& context, const Inventory& inventory,
+                          const ServiceName& application, const WorkTree& tree) {
+  const auto procfile =
+      DiskFiles().read(tree.top / tree.context / "Procfile").and_then(parseProcfile);
+  if (!procfile) return;
+  if (const auto names = unusedProcfileLines(*procfile, inventory, application); !names.empty())
+    context.progress().warning(
+        application.str(),
+        fmt::format("the manifest lacks these commands of the Procfile, so they do not run: {}; "
+                    "copy them into the manifest, or delete them",
+                    fmt::join(names, ", ")));
 }
 
 Result<SourceOptions> buildIn(const std::filesystem::path& scratch, const CommitBuild& build,
@@ -162,6 +188,8 @@ Result<CommitBuild> planBuild(Context& context, const ServiceName& name) {
   if (!tree.untracked.empty())
     context.progress().warning(name.str(), "untracked files are not part of the release: " +
                                                release::firstFew(tree.untracked, kMostNamedFiles));
+  if (settings->dockerfile.empty())
+    warnOfEditedProcfile(context, *inventory, inventory->applicationOf(name), tree);
   return CommitBuild{inventory->applicationOf(name), versionOfBuild(tree, *settings), *settings,
                      tree, release::ReleaseStore(inventory->releases)};
 }

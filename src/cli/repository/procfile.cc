@@ -1,0 +1,71 @@
+#include "cli/repository/procfile.h"
+
+#include <algorithm>
+#include <set>
+
+#include "base/split.h"
+#include "model/core/route.h"
+#include "model/core/utf8.h"
+#include "model/parse/schema.h"
+
+namespace cctl::cli {
+namespace {
+
+std::string_view withoutBlanks(std::string_view text) {
+  text.remove_prefix(std::min(text.find_first_not_of(" \t\r"), text.size()));
+  return text.substr(0, text.find_last_not_of(" \t\r") + 1);
+}
+
+std::string shellLineOfRun(const std::vector<TemplateText>& run) {
+  if (run.size() == 3 && run[1].text == "-c") return shellLineOf(run[2].text);
+  std::string line;
+  for (const TemplateText& word : run) line += (line.empty() ? "" : " ") + word.text;
+  return shellLineOf(line);
+}
+
+}  // namespace
+
+Result<Procfile> parseProcfile(std::string_view text) {
+  if (text.starts_with("\xEF\xBB\xBF")) text.remove_prefix(3);
+  Procfile processes;
+  int number = 0;
+  for (std::string_view line : splitAt(text, "\n")) {
+    ++number;
+    line = withoutBlanks(line);
+    if (line.empty() || line.starts_with('#')) continue;
+    const size_t colon = line.find(':');
+    const std::string name = toLowerAscii(withoutBlanks(line.substr(0, colon)));
+    if (colon >= line.size() - 1 || !isAlphanumericOr("_-", name) || findBadByte(line) ||
+        line.find('\r') != std::string_view::npos)
+      return fail(Code::kBadInput, "Procfile:{}: expected a line of NAME: COMMAND, in UTF-8",
+                  number);
+    if (!processes.emplace(name, withoutBlanks(line.substr(colon + 1))).second)
+      return fail(Code::kBadInput, "Procfile:{}: {} is defined twice", number, name);
+  }
+  return processes;
+}
+
+// With `exec`, the shell does not stand between the shim and a simple command.
+std::string shellLineOf(const std::string& command) {
+  const std::string first = command.substr(0, command.find_first_of(" \t"));
+  const bool is_simple =
+      command.find_first_of(";&|(\n") == std::string::npos && first != "exec" && first != ".";
+  const char* prefix = first.find('=') == std::string::npos ? "exec " : "exec env ";
+  return is_simple ? prefix + command : command;
+}
+
+std::vector<std::string> unusedProcfileLines(const Procfile& procfile, const Inventory& inventory,
+                                             const ServiceName& application) {
+  std::set<std::string> used;
+  for (const ServiceName& process : inventory.processesOf(application)) {
+    const Manifest& manifest = inventory.services.at(process);
+    used.insert(shellLineOfRun(manifest.run));
+    if (manifest.hooks.pre_deploy) used.insert(shellLineOfRun(manifest.hooks.pre_deploy->run));
+  }
+  std::vector<std::string> names;
+  for (const auto& [name, command] : procfile)
+    if (!used.contains(shellLineOf(command))) names.push_back(name);
+  return names;
+}
+
+}  // namespace cctl::cli

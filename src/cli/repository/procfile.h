@@ -1,0 +1,25 @@
+// A Procfile, whose commands `init` copies into a manifest.
+#pragma once
+
+#include <map>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "base/result.h"
+#include "model/config/inventory.h"
+
+namespace cctl::cli {
+
+using Procfile = std::map<std::string, std::string>;  // commands by process
+
+[[nodiscard]] Result<Procfile> parseProcfile(std::string_view text);
+
+// The argument of `sh -c` for one of its commands.
+std::string shellLineOf(const std::string& command);
+
+// The names of the lines whose command is neither a `run` of the application nor its `pre_deploy`.
+std::vector<std::string> unusedProcfileLines(const Procfile& procfile, const Inventory& inventory,
+                                             const ServiceName& application);
+
+}  // namespace cctl::cli
