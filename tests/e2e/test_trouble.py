@@ -87,6 +87,14 @@ class QueueTest(TroubleCase):
         self.assertEqual({one.getresponse().status for one in connections}, {200})
 
 
+class LivenessTest(TroubleCase):
+    def test_a_release_that_never_passes_its_liveness_check_is_rolled_back(self):
+        self.deploy(1)
+        self.service("web", {"host": SHOP}, upgrade={"observe": "20s"},
+                     health={"ready": {"http": "http:/healthz"}, "live": {"http": "http:/live"}})
+        self.assertIn("liveness", self.c.run("deploy", "web", "bad", check=3).stdout)
+
+
 class DeadRouteTest(TroubleCase):
     def test_a_wrong_protocol_is_planned_and_is_a_problem_without_traffic(self):
         self.deploy(1)

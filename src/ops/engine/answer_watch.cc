@@ -120,7 +120,7 @@ Result<void> AnswerWatch::judge(Progress& progress) {
   const bool hangs = verdict == AnswerVerdict::kHangs;
   const bool is_worse = hangs || verdict == AnswerVerdict::kWorse;
   const std::string shares =
-      hangs ? fmt::format("a new instance has answered no request for {}, while the others answer",
+      hangs ? fmt::format("a new instance has answered no request for {}, unlike the old ones",
                           humanDuration(evidence.hanging_for))
             : sharesText(evidence.fresh, evidence.old);
   if (evidence.fresh.total > 0) progress.results.shares = shares;

@@ -24,7 +24,9 @@ protocol::PeerEvidence evidenceIn(size_t window, const ServerTraffic& server,
   evidence.own.total = std::max(evidence.own.total, evidence.own.errors);
   for (const ServerTraffic* peer : peers) {
     const protocol::Answers beside = overSameRequests(peer->recent[window], evidence.own.total);
-    if (failsOften(beside)) continue;
+    const bool is_withdrawn =
+        peer->recent[0].total == 0 && server.recent[0].total >= kLeastPeerAnswers;
+    if (failsOften(beside) || is_withdrawn) continue;
     evidence.beside += beside;
     evidence.usual += peer->recent[window];
   }

@@ -105,16 +105,21 @@ std::map<std::string, RouteErrors> findRouteErrors(const protocol::TrafficReply&
     errors.failing_for = std::max(errors.failing_for, route.failing_for);
   }
   std::map<std::string, protocol::RecentAnswers> by_service;
-  std::set<std::string> recovered;
-  for (const protocol::ServerTraffic& server : traffic.servers) {
+  for (const protocol::ServerTraffic& server : traffic.servers)
     protocol::addRecent(by_service[server.service], server.recent);
-    if (areErrorsOver(server)) recovered.insert(server.service);
-  }
+  // A server that was replaced before the window says nothing about it.
+  const auto has_recovered = [&](const std::string& service, size_t window) {
+    return window > 0 && std::ranges::any_of(traffic.servers, [&](const auto& one) {
+             return one.service == service && areErrorsOver(one) && window < one.recent.size() &&
+                    one.recent[window].succeeded > 0;
+           });
+  };
   for (const auto& [service, recent] : by_service)
     if (const std::optional<size_t> window = hangingWindow(recent);
-        window && !found.contains(service) && (*window == 0 || !recovered.contains(service)))
+        window && !found.contains(service) && !has_recovered(service, *window))
       found[service] = {fmt::format("only {} of {} requests got a good answer in the last {}",
-                                    recent[*window].succeeded, recent[*window].total,
+                                    recent[*window].succeeded,
+                                    std::max(recent[*window].total, recent[*window].errors),
                                     formatDuration(protocol::kAnswerWindows[*window])),
                         true};
   return found;

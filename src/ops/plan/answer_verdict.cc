@@ -24,6 +24,10 @@ constexpr Millis kShortestRateSpan{500};
 double asNumber(uint64_t count) { return static_cast<double>(count); }
 double secondsOf(Millis time) { return std::chrono::duration<double>(time).count(); }
 
+uint64_t inProgress(const Answers& answers) {
+  return answers.total - std::min(answers.total, answers.succeeded + answers.errors);
+}
+
 bool isWorse(const AnswerEvidence& evidence, double limit) {
   Answers fresh = evidence.fresh;
   fresh.total = std::max(fresh.total, evidence.fair_total);
@@ -105,8 +109,31 @@ std::string sharesText(const Answers& fresh, const Answers& old) {
 }
 
 void AnswerTally::takePast(const std::vector<protocol::ServerTraffic>& servers) {
-  for (const protocol::ServerTraffic& server : servers)
-    protocol::addRecent(fresh_.contains(server.address) ? fresh_past_ : old_past_, server.recent);
+  for (const protocol::ServerTraffic& server : servers) {
+    const bool is_fresh = fresh_.contains(server.address);
+    protocol::addRecent(is_fresh ? fresh_past_ : old_past_, server.recent);
+    if (!is_fresh && !server.recent.empty()) old_in_progress_ += inProgress(server.total);
+  }
+}
+
+// The requests in progress, divided by their rate, are the mean time of an answer.
+bool AnswerTally::wereOldPrompt() const {
+  double rate = 0;
+  for (size_t i = 0; i < std::min(old_past_.size(), protocol::kAnswerWindows.size()); ++i)
+    rate = std::max(rate, asNumber(old_past_[i].total) / secondsOf(protocol::kAnswerWindows[i]));
+  return asNumber(old_in_progress_) <= rate * secondsOf(kHangsForGood) / 3;
+}
+
+// A proxy finds a hang only beside a peer that answers. Without one, the old instances' past
+// counts.
+Millis AnswerTally::freshSilence() const {
+  if (!first_request_ || first_request_->failed_at_once || fresh_since_.succeeded > 0 ||
+      inProgress(fresh_since_) < protocol::kLeastUnanswered)
+    return Millis(0);
+  Answers beside;
+  for (size_t i = first_request_->take; i < old_since_.size(); ++i) beside += old_since_[i];
+  if (beside.total < protocol::kLeastUnanswered) beside = newestOf(old_past_, kLeastAnswers);
+  return 2 * beside.succeeded > beside.total ? elapsed_ - first_request_->at : Millis(0);
 }
 
 // The past of a proxy that answers late is of no use: it may mix both versions at one address.
@@ -134,6 +161,9 @@ void AnswerTally::take(const Counts& counts, Millis now) {
   }
   if (fresh_since_.errors > errors_before)
     failed_in_ = {failed_in_ ? failed_in_->first : index, index};
+  if (!first_request_ && fresh_since_.total > 0) first_request_ = FirstRequest{elapsed_, index};
+  if (first_request_ && elapsed_ - first_request_->at < protocol::kHangsAfter)
+    first_request_->failed_at_once = fresh_since_.errors > 0;
 }
 
 void AnswerTally::open(const Addresses& addresses, double share) {
@@ -144,8 +174,8 @@ void AnswerTally::open(const Addresses& addresses, double share) {
 }
 
 AnswerEvidence AnswerTally::evidence() const {
-  AnswerEvidence evidence{.fresh = newestOf(fresh_past_, kLeastAnswers),
-                          .hanging_for = hanging_for_};
+  AnswerEvidence evidence{.fresh = newestOf(fresh_past_, kLeastAnswers)};
+  if (wereOldPrompt()) evidence.hanging_for = std::max(hanging_for_, freshSilence());
   const Answers fresh_past = evidence.fresh;
   evidence.fresh += fresh_since_;
   const auto [first, last] = failed_in_.value_or(std::pair(old_since_.size(), old_since_.size()));

@@ -20,7 +20,8 @@ struct AnswerEvidence {
   // On a sticky route, the new instances get no old sessions, and so an unusual mix of requests.
   // Their errors then count against this fair part of all requests.
   uint64_t fair_total = 0;
-  Millis hanging_for{0};  // of a new instance, which then gets no more requests
+  // Of a new instance. It stays 0 if the old ones are slow too, as with long polls.
+  Millis hanging_for{0};
 };
 
 enum class AnswerVerdict {
@@ -60,6 +61,8 @@ class AnswerTally {
 
  private:
   void takePast(const std::vector<protocol::ServerTraffic>& servers);
+  Millis freshSilence() const;
+  bool wereOldPrompt() const;
 
   Addresses fresh_;
   bool is_sticky_;
@@ -71,6 +74,13 @@ class AnswerTally {
   std::vector<protocol::Answers> old_since_;            // one for each take()
   std::optional<std::pair<size_t, size_t>> failed_in_;  // the first and last with a new one's error
   Millis hanging_for_{0};
+  uint64_t old_in_progress_ = 0;  // at the first take()
+  struct FirstRequest {           // to a new instance
+    Millis at;
+    size_t take;
+    bool failed_at_once = false;
+  };
+  std::optional<FirstRequest> first_request_;
   double share_ = 0;
   double first_share_ = 0;
   double fair_since_ = 0;

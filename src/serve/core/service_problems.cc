@@ -16,6 +16,8 @@ namespace {
 
 using ops::Wrong;
 
+constexpr Millis kLongestPlannedOutage{60'000};
+
 std::string withNote(std::string_view text, const std::string& note) {
   return fmt::format("{}{}{}", text, note.empty() ? "" : ": ", note);
 }
@@ -232,7 +234,8 @@ class ServiceProblems {
         {ProblemKind::kServiceDown, true,
          fmt::format("0 of {} ready", counted(static_cast<size_t>(service_.desired), "instance")),
          "", name_.str(), std::nullopt, since, ops::forFailure(facts(), std::nullopt)});
-    if (is_planned) found_.front().alert.reset();
+    if (is_planned && summary_.now - since.value_or(summary_.now) < kLongestPlannedOutage)
+      found_.front().alert.reset();
   }
 
   // An endpoint stays published until a master or a command notices that it is gone.

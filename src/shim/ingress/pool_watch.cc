@@ -34,6 +34,7 @@ uint64_t PoolWatch::count(Server& server, const ServerActivity& activity, Steady
     silence = {std::min(activity.sessions, asked - std::min(asked, answers)), now};
   else
     silence.unanswered = asked;
+  server.failed = added(&ServerActivity::succeeded) > 0 ? 0 : server.failed + answers;
   return added(&ServerActivity::succeeded);
 }
 
@@ -74,7 +75,8 @@ void PoolWatch::record(const std::string& worker, const PoolActivity& activity, 
 
 bool PoolWatch::hasAnsweringServer(SteadyTime now) const {
   return std::ranges::any_of(servers_, [&](const auto& one) {
-    return one.second.isUp() && !one.second.isSilent(now) && now >= one.second.silence.rests_until;
+    return one.second.isUp() && !one.second.isSilent(now) &&
+           now >= one.second.silence.rests_until && one.second.failed < protocol::kLeastErrors;
   });
 }
 

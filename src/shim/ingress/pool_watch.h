@@ -32,7 +32,7 @@ class PoolWatch {
   void renew(const std::string& name);
   void record(const std::string& worker, const PoolActivity& activity, SteadyTime now);
 
-  // At most half of the servers that are up, and none unless another one answers.
+  // At most half of the servers that are up, and none unless another one answers well.
   std::set<std::string> setAside(SteadyTime now) const;
   Millis hangingFor(const std::string& name, SteadyTime now) const;
   // Whether the next reading should come soon.
@@ -50,6 +50,7 @@ class PoolWatch {
   struct Server {
     std::optional<ServerActivity> counted{};
     Silence silence{};
+    uint64_t failed = 0;  // answers since its last good one
 
     bool isUp() const { return counted && counted->is_up; }
     uint64_t backlog() const {

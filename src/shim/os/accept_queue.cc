@@ -16,11 +16,17 @@ AcceptQueue readAcceptQueue(int pid, const std::set<int>& ports) {
       queue.waiting.insert(socket.peer());
     else
       queue.accepted.insert(socket.inode);
+    if (socket.inode != 0 && socket.received > 1)
+      queue.unread.insert(socket.inode);  // FIN counts as one
   }
   return queue;
 }
 
 bool isWorkingOff(const AcceptQueue& before, const AcceptQueue& now) {
+  const auto was_read = [&](uint64_t inode) {
+    return now.accepted.contains(inode) && !now.unread.contains(inode);
+  };
+  if (!now.unread.empty() && std::ranges::any_of(before.unread, was_read)) return true;
   if (before.length == 0 || now.length == 0) return false;
   const auto arrived = static_cast<uint64_t>(std::ranges::count_if(
       now.waiting, [&](const std::string& peer) { return !before.waiting.contains(peer); }));

@@ -12,6 +12,8 @@ struct AcceptQueue {
   uint64_t length = 0;              // with those
   std::set<std::string> waiting{};  // the peers of the others
   std::set<uint64_t> accepted{};    // the inodes of the open connections
+  // Those of them with a request that is not read yet. A pool of threads has its queue there.
+  std::set<uint64_t> unread{};
 };
 
 // Of these ports in the network of that process.

@@ -6,16 +6,18 @@ namespace cctl::shim {
 namespace {
 
 constexpr Millis kReadQueueEvery{2'000};
+constexpr Millis kTrialInterval{1'000};
 
 }  // namespace
 
 DefaultLiveness::DefaultLiveness(EventLoop& loop, ProbeTarget target, ReadQueue read_queue,
-                                 LivenessProbe::OnChange on_change)
+                                 LivenessProbe::OnChange on_change, bool is_on_trial)
     : loop_(loop),
       target_(std::move(target)),
       read_queue_(std::move(read_queue)),
-      on_change_(std::move(on_change)) {
-  timer_ = loop_.after(kInterval, [this] { attempt(); });
+      on_change_(std::move(on_change)),
+      is_on_trial_(is_on_trial) {
+  timer_ = loop_.after(is_on_trial ? kTrialInterval : kInterval, [this] { attempt(); });
 }
 
 void DefaultLiveness::attempt() {
@@ -41,11 +43,14 @@ void DefaultLiveness::watchQueue() {
 void DefaultLiveness::onAnswer(Verdict verdict, const std::string& answer) {
   const auto took = std::chrono::ceil<Millis>(loop_.now() - begun_);
   const bool was_failing = failed_ >= kFailures;
+  is_on_trial_ = is_on_trial_ && verdict == Verdict::kBad && took < kTrialInterval && !was_failing;
   if (verdict == Verdict::kGood)
     failed_ = 0;
   else if (verdict == Verdict::kBad && !has_worked_)
-    failed_ = std::min(kFailures, failed_ + std::max(1, static_cast<int>(took / kInterval)));
-  timer_ = loop_.after(std::max(Millis(0), kInterval - took), [this] { attempt(); });
+    failed_ = std::min(
+        kFailures, failed_ + std::max(is_on_trial_ ? 2 : 1, static_cast<int>(took / kInterval)));
+  timer_ = loop_.after(std::max(Millis(0), (is_on_trial_ ? kTrialInterval : kInterval) - took),
+                       [this] { attempt(); });
   const LivenessProbe::OnChange on_change = on_change_;
   if (was_failing != (failed_ >= kFailures)) on_change(was_failing, answer);
 }

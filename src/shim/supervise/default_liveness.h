@@ -14,8 +14,10 @@ class DefaultLiveness {
 
   using ReadQueue = std::function<AcceptQueue()>;
   // `loop` must outlive it. `on_change` may destroy it.
+  // With `is_on_trial`, three quick failures suffice until it has passed once. A rollout thus sees
+  // a check that can never pass.
   DefaultLiveness(EventLoop& loop, ProbeTarget target, ReadQueue read_queue,
-                  LivenessProbe::OnChange on_change);
+                  LivenessProbe::OnChange on_change, bool is_on_trial = false);
 
  private:
   void attempt();
@@ -26,6 +28,7 @@ class DefaultLiveness {
   ProbeTarget target_;
   const ReadQueue read_queue_;
   const LivenessProbe::OnChange on_change_;
+  bool is_on_trial_;
   std::unique_ptr<ProbeAttempt> attempt_;
   SteadyTime begun_{};
   Timer timer_;

@@ -64,6 +64,7 @@ Result<ProbeTarget> Health::targetOf(const protocol::Probe& probe) const {
 }
 
 void Health::checkReadiness() {
+  ++starts_;
   auto target = targetOf(tree_.readinessProbe(spec_.ready));
   if (!target) {
     probe_problem_ = target.error().message;  // the start timeout reports it
@@ -92,8 +93,9 @@ void Health::checkLiveness() {
     const auto read_queue = [this, port = target->port] {
       return port == 0 ? AcceptQueue() : readAcceptQueue(tree_.programPid(), {port});
     };
-    default_liveness_ = std::make_unique<DefaultLiveness>(platform_.loop, std::move(*target),
-                                                          read_queue, on_change);
+    default_liveness_ =
+        std::make_unique<DefaultLiveness>(platform_.loop, std::move(*target), read_queue, on_change,
+                                          starts_ == 1 && spec_.ready.kind != ProbeKind::kNone);
     return;
   }
   target->attempt_timeout = spec_.live->timeout;

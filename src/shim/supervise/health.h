@@ -39,6 +39,7 @@ class Health {
   ProcessTree& tree_;
   const EventSink sink_;
   HealthChecks checks_ = HealthChecks::kNone;
+  int starts_ = 0;             // that this shim has seen
   std::string address_;        // {{host.address}} in the spec that is being checked
   std::string probe_problem_;  // why the readiness probe cannot run
   std::unique_ptr<ReadinessProbe> readiness_;

@@ -128,6 +128,26 @@ TEST_CASE("answers: a new instance that hangs holds the rollout up, and then fai
   CHECK(judgeAnswers(evidence, {}, Millis(45'000)) == kHangs);
 }
 
+TEST_CASE("answers: the only instance hangs if the old one was quick to answer") {
+  for (const uint64_t long_polls : {0U, 55U}) {
+    std::vector<protocol::ServerTraffic> servers = {
+        {"web",
+         "old",
+         {900, 0, 0, 900 - long_polls},
+         {{10, 0, 0, 10}, {30, 0, 0, 30}, {300, 0, 0, 300}}},
+        {"web", "new"}};
+    AnswerTally tally;
+    tally.take({{HostName("host1"), servers}}, Millis(0));
+    tally.open({"new"}, 1);
+    Millis now{0};
+    while (judgeAnswers(tally.evidence(), {}, now) == kWait) {
+      ++servers[1].total.total;
+      tally.take({{HostName("host1"), servers}}, now += Millis(1'000));
+    }
+    CHECK(judgeAnswers(tally.evidence(), {}, now) == (long_polls == 0 ? kHangs : kUnknown));
+  }
+}
+
 TEST_CASE("outliers: an instance is named only if its peers have answered in the same seconds") {
   const auto named = [](const std::vector<protocol::RecentAnswers>& servers) {
     std::vector<protocol::ServerTraffic> traffic;
@@ -142,6 +162,7 @@ TEST_CASE("outliers: an instance is named only if its peers have answered in the
   const protocol::RecentAnswers bad{{2, 2}, {6, 6}, {13, 13}};
   CHECK(named({good, bad, good, bad}) == "13");
   CHECK(named({bad, bad}).empty());
+  CHECK(named({{{10, 10}, {30, 30}, {30, 30}}, {{}, {26, 0, 0, 26}, {300, 0, 0, 300}}}).empty());
   CHECK(named({bad, {{2, 1, 0, 1}, {6, 5, 0, 1}, {379, 12, 0, 367}}}).empty());
   CHECK(named({good, {{2, 0, 0, 2}, {6, 4, 0, 2}, {40, 38, 0, 2}}}).empty());
 }
@@ -248,6 +269,12 @@ TEST_CASE("route errors: requests that visitors give up count only if nothing is
   CHECK(fails({80, 60, 0, 1}));
   CHECK_FALSE(fails({80, 50, 0, 30}));
   CHECK_FALSE(fails({80}));
+  const protocol::ServerTraffic replaced{.service = "web",
+                                         .address = "old",
+                                         .recent = {{}, {}, {90, 0, 0, 90}},
+                                         .has_recovered = true};
+  CHECK(findRouteErrors({.servers = {replaced, {"web", "new", {}, {{5, 5}, {15, 15}, {20, 20}}}}})
+            .contains("web"));
 }
 
 TEST_CASE("past clients: the records of all hosts are joined, with their gaps") {

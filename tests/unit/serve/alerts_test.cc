@@ -322,9 +322,21 @@ TEST_CASE_FIXTURE(AlertWorld, "alerts: a planned restart pages only when it has 
   for (const bool is_requested : {true, false}) {
     cluster.model().updateHost(HostName("host1"), [&](HostView& host) {
       host.instances.back().is_requested = is_requested;
+      host.instances.back().since = now;
     });
     CHECK(after(25).empty() == is_requested);
   }
+}
+
+TEST_CASE_FIXTURE(AlertWorld, "alerts: a planned restart that is stuck pages") {
+  pageForProblems();
+  cluster.deploy("db", 1);
+  cluster.setState("db", 0, protocol::InstanceState::kStarting);
+  cluster.model().updateHost(HostName("host1"), [&](HostView& host) {
+    host.instances.back().is_requested = true;
+    host.instances.back().since = now;
+  });
+  CHECK(after(90).size() == 1);
 }
 
 TEST_CASE("alerts: a target gets groups, and a dead one is retried a bounded number of times") {

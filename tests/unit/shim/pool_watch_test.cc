@@ -19,7 +19,8 @@ struct Pool {
     for (int passed = 0; passed < seconds; passed += 2) {
       for (auto& [name, server] : activity) {
         if (!watch.setAside(now).contains(name)) server.requests += 2;
-        if (!hanging.contains(name)) server.answers = server.succeeded = server.requests;
+        if (!hanging.contains(name)) server.answers = server.requests;
+        if (!failing.contains(name)) server.succeeded = server.answers;
         server.sessions = server.requests - server.answers;
       }
       now += Millis(2'000);
@@ -31,6 +32,7 @@ struct Pool {
   PoolWatch watch;
   PoolActivity activity;
   Names hanging;
+  Names failing;
   SteadyTime now = ManualClock().steady();
 };
 
@@ -58,6 +60,10 @@ TEST_CASE("pool watch: a hanging server is set aside, and returns by itself") {
   SUBCASE("when its peer is down") {
     pool.activity["b"].is_up = false;
     CHECK(pool.after(2).empty());
+  }
+  SUBCASE("when its peer fails every request") {
+    pool.failing = {"b"};
+    CHECK(pool.after(10).empty());
   }
   SUBCASE("when its peer hangs too") {
     pool.hanging.insert("b");

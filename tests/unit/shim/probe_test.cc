@@ -207,6 +207,12 @@ TEST_CASE("an accept queue that only grows, or that is empty, shows no work") {
   CHECK(isWorkingOff({90, {"a"}, {}}, {80, {"b"}, {}}));
 }
 
+TEST_CASE("a pool of threads works while it reads requests that have waited") {
+  const AcceptQueue before{.accepted = {1, 2, 3}, .unread = {2, 3}};
+  CHECK(isWorkingOff(before, {.accepted = {2, 3}, .unread = {3}}));
+  CHECK_FALSE(isWorkingOff(before, {.accepted = {1, 3, 4}, .unread = {3, 4}}));
+}
+
 TEST_CASE("an endpoint whose accept queue has filled is not blocked at once") {
   const Listener listener;
   REQUIRE(::listen(listener.socket.get(), 0) == 0);
