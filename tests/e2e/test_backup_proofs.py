@@ -61,6 +61,15 @@ class OriginTest(unittest.TestCase):
         successor.restore("--snapshot", re.search(rf"--snapshot (\w+) .*{origin}", successor.restore(check=77))[1])
         self.assertEqual(successor.rows(), "newer")
 
+    def test_a_later_snapshot_without_an_origin_is_not_passed_over(self):
+        c = self.enterContext(BackupCluster(1))
+        notes = Notes(c, "db", host=1).saved()
+        c.bed.exec(1, f"echo moved | TZ=UTC RESTIC_PASSWORD={PASSWORD} restic -r sftp:vault:{VAULT}/demo/db/0 backup "
+                      "--stdin --stdin-filename dump --tag epoch=1,serial=3,version=system,dump,complete "
+                      """--time "$(date -ud '1 minute' '+%F %T')" """)
+        notes.restore("--snapshot", re.search(r"--snapshot (\w+) .*origin none", notes.restore(check=77))[1])
+        self.assertEqual(notes.rows(), "moved")
+
 
 class VerifyTest(WithRepository):
     HOSTS = 2
@@ -81,6 +90,16 @@ class VerifyTest(WithRepository):
         self.assertRegex(notes.verify(), "does not bring back .*: uploads")
         listed = notes.listed()
         self.assertEqual((listed["verify"]["snapshot"], self.c.problems("rejected")), (listed["last"]["snapshot"], {}))
+
+    def test_a_service_that_needs_its_network_is_no_problem_for_ever(self):
+        c, notes = self.c, Notes(self.c, "linked")
+        notes.sabotage("run", f"nc -z {c.bed.addr(1)} {c.bed.port(1)}")
+        c.text("deploy", "linked")
+        self.assertIn("before it was ready", notes.verify(check=2))
+        notes.back_up()
+        self.assertIn("backup", c.problems("linked"))
+        notes.back_up("--force")
+        self.assertEqual((c.problems("linked"), notes.listed()["verify"]["at"]), ({}, None))
 
     def test_load_reaches_nothing_of_the_host(self):
         c, notes = self.c, Notes(self.c, "isolated").saved()
@@ -132,6 +151,17 @@ class RestoreTest(WithRepository):
         self.assertEqual(re.findall(r"secret (\w+) has changed", notes.restore("--from", "demo/former/0")), ["key"])
         self.assertEqual((notes.rows(), c.snapshots("renamed")[-1]["epoch"]), ("saved", 2))
 
+    def test_a_copy_does_not_load_into_its_original(self):
+        c = self.c
+        Notes(c, "original", ports={"main": 3306}).saved()
+        copy = Notes(c, "copy", ports={"main": 3307})
+        c.text("deploy", "copy")
+        self.assertIn("could overwrite the live data", copy.restore("--from", "demo/original/0", check=77))
+        copy.edit(env={"MYSQL_TCP_PORT": "{{port.main}}"})
+        c.text("apply", "copy", "-y")
+        copy.restore("--from", "demo/original/0")
+        self.assertEqual(copy.rows(), "saved")
+
     def test_the_version_returns_with_its_data(self):
         c, notes = self.c, Notes(self.c, "app", dumps=False)
         del notes.keys["release"]
@@ -149,6 +179,7 @@ class RestoreTest(WithRepository):
         notes.restore(*advice)
         self.assertEqual((notes.rows(), notes.status()["version"], c.problems("app")), ("none", "1", {}))
         self.assertTrue(c.json("plan", "app")["empty"])
+        self.assertIn("version 1 stays", notes.restore("--with-version", "--dry-run"))
 
     def test_what_does_not_fit_stops_nothing(self):
         c, notes = self.c, Notes(self.c, "large", dumps=False)

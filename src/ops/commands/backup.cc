@@ -97,6 +97,13 @@ void warnBeforeRestore(Operation& operation, const RunSetting& setting, const De
   if (desired.held.contains(id.index))
     operation.events.warning(id.text(),
                              "was stopped by an operator; the restore starts and publishes it");
+  if (request.with_version && !choice.rolls_back)
+    operation.events.warning(
+        id.text(),
+        fmt::format(
+            "version {} stays, because it has made this snapshot; 'clusterctl data list {}' shows "
+            "earlier ones for --snapshot",
+            setting.version, id.service));
   if (choice.snapshot.version == setting.version.str() || choice.rolls_back) return;
   std::string text = fmt::format(
       "the snapshot was made by version {0}, and {1} is deployed; if {1} has damaged the data, "

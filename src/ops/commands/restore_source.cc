@@ -4,6 +4,7 @@
 #include "ops/engine/backup_origin.h"
 #include "ops/engine/backups.h"
 #include "ops/plan/restore_plan.h"
+#include "ops/plan/targets.h"
 
 namespace cctl::ops {
 namespace {
@@ -21,6 +22,29 @@ Result<int> epochAfterRestoreFrom(Operation& operation, const RunSetting& settin
                            "will not be backed up, because --from names its own repository; a "
                            "cluster with another name has its own");
   return 0;
+}
+
+// A copy of a manifest also has the original's password, so nothing else would stop its `load`.
+Result<void> checkLoadSparesSource(Operation& operation, const RunSetting& setting,
+                                   const Placed& target, const RepositoryName& from) {
+  if (!mayLoadIntoNeighbour(*setting.manifest)) return {};
+  const std::string danger = fmt::format(
+      "its `load` does not get {{{{port.{}}}}}, and could overwrite the live data of {}/{}",
+      setting.manifest->ports.front().name, from.cluster, from.instance);
+  if (from.cluster != setting.inventory->cluster) {
+    operation.events.warning(target.instance.text(),
+                             fmt::format("{}, if that also runs on {}", danger, target.host));
+    return {};
+  }
+  CCTL_TRY(const Desired source, readDesired(operation.registers, from.instance.service));
+  for (const Placed& one : placementOf(from.instance.service, source))
+    if (one.host == target.host && one.instance != target.instance)
+      return fail(
+          Code::kRefused,
+          "{} was not restored: {} on {}\npass that port in `load` or `env`, or place it on "
+          "another host; then run 'clusterctl apply {}'",
+          target.instance, danger, target.host, target.instance.service);
+  return {};
 }
 
 }  // namespace
@@ -50,6 +74,8 @@ Result<FoundSource> findRestoreSource(Operation& operation, const RunSetting& se
   if (request.from) {
     CCTL_TRY(const HostConnection* host, operation.fleet.await(target.host));
     CCTL_CHECK(checkFeatures(*host, {protocol::kVerifyFeature}));
+    if (snapshot.is_dump)
+      CCTL_CHECK(checkLoadSparesSource(operation, setting, target, *request.from));
     found.source.repository = repository;
     CCTL_TRY(found.source.epoch, epochAfterRestoreFrom(operation, setting, target, from, origin));
   } else if (!snapshot.origin.empty() && snapshot.origin != origin) {

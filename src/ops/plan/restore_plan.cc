@@ -24,14 +24,28 @@ std::string whySnapshotDoesNotFit(const BackupSnapshot& snapshot, const Manifest
              : "";
 }
 
+bool hasLaterSnapshot(const std::map<std::string, BackupSnapshot>& newest,
+                      const std::string& origin, const BackupSnapshot& than) {
+  return newest.contains(origin) && newest.at(origin).time > than.time;
+}
+
 // By originName(), without those that a cluster has only used before its present one.
 std::map<std::string, BackupSnapshot> newestOfEachCluster(const BackupSnapshots& all) {
   std::map<std::string, BackupSnapshot> newest;
   for (const BackupSnapshot& one : all) newest[originName(one.origin)] = one;
-  for (const BackupSnapshot& one : all)
-    if (newest.contains(originName(one.origin)) && one.former_origin != originName(one.origin))
+  for (const BackupSnapshot& one : all) {
+    const std::string origin = originName(one.origin);
+    if (newest.contains(origin) && one.former_origin != origin &&
+        !hasLaterSnapshot(newest, one.former_origin, newest.at(origin)))
       newest.erase(one.former_origin);
+  }
   return newest;
+}
+
+std::set<std::string> portsKnownToLoad(const Manifest& manifest) {
+  std::vector<TemplateText> texts = manifest.backup.value_or(BackupSettings()).load;
+  for (const auto& [name, text] : manifest.env) texts.push_back(text);
+  return membersNamedIn(texts, "port");
 }
 
 }  // namespace
@@ -45,7 +59,9 @@ Result<BackupSnapshot> chooseSnapshot(const std::string& name, const BackupSnaps
     return fail(Code::kUsage, "{} has {} snapshot {}; see 'clusterctl data list {}'", name,
                 list.empty() ? "no complete" : "more than one", id, splitAt(name, "/").rbegin()[1]);
   const std::map<std::string, BackupSnapshot> newest = newestOfEachCluster(list);
-  if (newest.contains(origin)) return newest.at(origin);
+  // A move or a restore by version 0.5.0 drops the origin, so later snapshots may be its own too.
+  if (newest.contains(origin) && !hasLaterSnapshot(newest, originName(""), newest.at(origin)))
+    return newest.at(origin);
   if (newest.size() == 1) return newest.begin()->second;
   std::string candidates;
   for (const auto& [from, one] : newest)
@@ -54,8 +70,8 @@ Result<BackupSnapshot> chooseSnapshot(const std::string& name, const BackupSnaps
                     one.shortId(), formatTime(one.time), one.version, from,
                     formatTime(std::ranges::find(list, one.origin, &BackupSnapshot::origin)->time));
   return fail(Code::kRefused,
-              "{} has snapshots of {} clusters, as after a drill; choose the newest of one:{}",
-              name, newest.size(), candidates);
+              "{} has snapshots of {} origins, as after a drill; choose the newest of one:{}", name,
+              newest.size(), candidates);
 }
 
 Result<void> checkSnapshotFits(const InstanceId& instance, const Manifest& manifest,
@@ -96,10 +112,8 @@ Manifest manifestForLoad(const Inventory& inventory, Manifest manifest) {
   std::optional<BackupSettings> backup = std::exchange(manifest.backup, std::nullopt);
   const std::set<std::string> of_program =
       membersNamedIn(templateTexts(manifest, inventory.templates, DeployHooks::kSkip), "port");
-  std::vector<TemplateText> texts = backup.value_or(BackupSettings()).load;
-  for (const auto& [name, text] : manifest.env) texts.push_back(text);
-  const std::set<std::string> of_load = membersNamedIn(texts, "port");
   manifest.backup = std::move(backup);
+  const std::set<std::string> of_load = portsKnownToLoad(manifest);
   for (Port& port : manifest.ports) {
     if (!port.fixed || port.socket) continue;
     if (manifest.hasPrivateNetwork())
@@ -109,6 +123,11 @@ Manifest manifestForLoad(const Inventory& inventory, Manifest manifest) {
       port.fixed.reset();
   }
   return manifest;
+}
+
+bool mayLoadIntoNeighbour(const Manifest& manifest) {
+  return !manifest.hasPrivateNetwork() && !manifest.ports.empty() &&
+         portsKnownToLoad(manifest).empty();
 }
 
 std::string howToRestore(const Manifest& manifest, const InstanceId& id, const HostName& host) {

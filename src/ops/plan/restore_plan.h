@@ -25,6 +25,9 @@ std::vector<std::string> storageWithoutBackup(const Manifest& manifest);
 // For the generation that loads a dump. It is never restarted. Its ports are new ones, except where
 // the program or `load` may rely on a fixed number.
 Manifest manifestForLoad(const Inventory& inventory, Manifest manifest);
+// A `load` that is not given its instance's port connects to a default one. Another service of the
+// host may have that.
+bool mayLoadIntoNeighbour(const Manifest& manifest);
 
 // The command that brings back an instance whose host is lost, or the steps to it.
 std::string howToRestore(const Manifest& manifest, const InstanceId& id, const HostName& host);

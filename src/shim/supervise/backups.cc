@@ -31,6 +31,11 @@ void noteOutcome(const BackupRun& run, WallTime now, BackupRecord& record) {
   record.failure = outcome ? outcome->warning : outcome.error().message;
   if (record.failure.empty()) record.failing_since = {};
   if (outcome) record.last = outcome->made;
+  // Nothing else ends the problem of a service that cannot run as a scratch instance.
+  if (outcome && run.order().request.force && !record.verify.damaged) {
+    record.verify.failure.clear();
+    record.verify.failing_since = {};
+  }
   if (outcome || record.proven != run.settings().digest)
     record.proven = outcome ? run.settings().digest : "";
 }
