@@ -78,8 +78,8 @@ std::string deployResult(const ops::DeployRequest& request, const ops::DeployOut
   if (!outcome.error && outcome.canary_waits)
     return fmt::format(
         "{0}: the canary is ready after {1}, and waits{2}\n'clusterctl deploy {0}' finishes the "
-        "rollout, and 'clusterctl rollback {3}' ends it\n",
-        what, took, leftAloneText(outcome.failures), request.service);
+        "rollout, and 'clusterctl rollback {3} --change {4}' ends it\n",
+        what, took, leftAloneText(outcome.failures), request.service, outcome.change);
   if (!outcome.error && request.canary_only)
     return fmt::format("{}: no canary was started, because no instance of it would change\n", what);
   if (!outcome.error) {

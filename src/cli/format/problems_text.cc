@@ -43,7 +43,7 @@ std::string problemsText(const serve::ClusterProblems& problems, const Painter& 
     if (is_effect) continue;
     std::vector<std::string> lines = ops::remedyLines(problem.next);
     if (problem.kind == serve::ProblemKind::kHost) lines.resize(1);  // its notes have the others
-    lines.insert(lines.begin(), problem.notes.begin(), problem.notes.end());
+    lines.insert(lines.end(), problem.notes.begin(), problem.notes.end());
     for (const std::string& line : lines) text += "  " + printableLine(line) + "\n";
   }
   return text;

@@ -33,6 +33,7 @@ DeployOutcome plannedOutcome(const ServicePlan& plan, const SeenPlan& seen) {
 }
 
 void DeployOutcome::takeResult(const Planned& of, const PlanOutcome& done) {
+  change = of.intent.change.id;
   error = done.error;
   failures = done.failures;
   unrecorded = done.unrecorded;

@@ -14,6 +14,7 @@ struct DeployOutcome : ChangeOutcome {
   Plan plan;
   std::vector<std::string> routes;  // as in ServicePlan
   std::vector<std::string> urls;    // after a `deploy` that has succeeded
+  std::string change;               // its ID
   std::string previous_version;     // empty: first deploy
   std::string unfinished;   // an earlier roll-out that did not end, and whose: "2.0.0 by …"
   int instances = 0;        // that should run

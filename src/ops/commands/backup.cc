@@ -243,6 +243,7 @@ Result<RestoreOutcome> restoreData(Operation& operation, const RestoreDataReques
     choice.move = {id, home, home};
     outcome.is_needless = hasItsData(seen, id.index);
     if (outcome.is_needless) return outcome;
+    if (!seen.hosts.contains(home)) CCTL_CHECK(checkLeaderAgrees(operation, {id, home}));
   }
   CCTL_TRY(choice, chooseRestoreHost(operation, *manifest,
                                      {id, HostName(desired.placement.at(id.index))}, request.to));

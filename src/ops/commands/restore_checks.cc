@@ -4,6 +4,7 @@
 #include "ops/plan/remedies.h"
 #include "ops/queries/data_copies.h"
 #include "ops/state/history.h"
+#include "ops/state/supervision.h"
 
 namespace cctl::ops {
 namespace {
@@ -53,6 +54,16 @@ std::string adviceOnMigrations(const ServiceFacts& facts, LaterDeploys later,
 }
 
 }  // namespace
+
+Result<void> checkLeaderAgrees(Operation& operation, const Placed& lost) {
+  CCTL_TRY(const Supervision supervision, readSupervision(operation.registers));
+  if (!supervision.has_leader || supervision.down.contains(lost.host)) return {};
+  return fail(Code::kRefused,
+              "{0} was not restored: {1} does not answer this machine, but the master has not "
+              "found it to be down, so it may still serve. Check your connection, and try again; "
+              "if {1} is lost for good, leave --if-lost out",
+              lost.instance, lost.host);
+}
 
 Result<void> checkNoNewerCopy(Operation& operation, const InstanceId& id,
                               const BackupSnapshot& snapshot) {

@@ -14,4 +14,7 @@ namespace cctl::ops {
 void warnOfUndoneMigrations(Operation& operation, const RestoreDataRequest& request,
                             WallTime saved_at);
 
+// kRefused if a master leads, and has not found the instance's host to be down.
+[[nodiscard]] Result<void> checkLeaderAgrees(Operation& operation, const Placed& lost);
+
 }  // namespace cctl::ops

@@ -108,6 +108,7 @@ struct Earlier : ProcessHistory {
   std::vector<HostName> hosts{};
   std::optional<Spec> now{};
   std::map<std::string, Spec> specs{};
+  bool repeats = false;  // a rollback that has missed some instances
 };
 
 // An open rollback has recorded its good spec as merged with the deployed one. A move does not
@@ -116,6 +117,10 @@ void readOpenChange(Earlier& earlier, bool is_named) {
   const OpenChange open = openChangeOf(earlier.desired);
   earlier.is_unfinished = is_named ? open.changesSpec() : open.kind != OpenKind::kNone;
   earlier.resumed = open.kind == OpenKind::kRollback ? open.spec : "";
+  if (earlier.repeats && !earlier.desired.good.empty()) {
+    earlier.is_unfinished = true;
+    earlier.resumed = earlier.desired.spec_digest;
+  }
   for (const auto& [digest, then] : earlier.specs)
     if (const auto placed = placedAsNow(then, earlier.now->manifest);
         placed && specDigest(*placed) == earlier.resumed) {
@@ -183,10 +188,36 @@ void addSettings(const Earlier& earlier, const WantedService& wanted, RollbackOu
       outcome.settings.push_back(std::move(name));
 }
 
+void warnOfHiddenValues(Operation& operation, const WantedService& wanted,
+                        const std::vector<std::string>& settings) {
+  for (const std::string& name : hiddenVariablesIn(*wanted.inventory, wanted.manifest()))
+    if (std::ranges::count(settings, "env." + name) + std::ranges::count(settings, "vars." + name) >
+        0)
+      operation.warnOnce(
+          wanted.service.str(),
+          fmt::format("the hidden variable {} gets its earlier value, which may be revoked", name));
+}
+
+// Before 0.6.0, a full list of good specs could lose the one before the last change.
+void warnOfSkippedChange(Operation& operation, const Earlier& earlier, const Version& target) {
+  const Desired& desired = earlier.desired;
+  if (earlier.is_unfinished) return;
+  if (desired.changes.has_newer_values)
+    operation.warnOnce("",
+                       "the last rollout changed only variables or secrets, which a rollback "
+                       "keeps; this undoes the change before it");
+  if (!desired.changes.last && desired.good.size() == kMostGood && target.str() != desired.version)
+    operation.warnOnce(
+        "", fmt::format("an older clusterctl made the last change, and kept no earlier settings "
+                        "of {}; this returns to version {}",
+                        desired.version, target));
+}
+
 // A second rollback undoes the first, unless the spec that the first has left was never good.
 void warnOfEarlierRollback(Operation& operation, const ServiceName& service,
                            const Desired& newest) {
-  const auto& [last, begun, restores] = newest.changes;
+  const std::optional<ChangeMark>& last = newest.changes.last;
+  const std::optional<ChangeMark>& begun = newest.changes.begun;
   const std::optional<ChangeMark>& mark = begun && begun->isRollback() ? begun : last;
   if (!mark || !mark->isRollback() || isOpen(newest)) return;
   const bool returns = last && last->isRollback() &&
@@ -306,6 +337,8 @@ Result<void> returnToTargets(Operation& operation, const DeployRequest& request,
     if (!version)
       one.approve = std::bind_front(checkStillDue, std::cref(processes[i]), change, digest);
     addSettings(processes[i], one, outcome);
+    warnOfHiddenValues(operation, one, outcome.settings);
+    if (!version) warnOfSkippedChange(operation, processes[i], one.version);
     const Manifest* today = inventory.findService(one.service);
     outcome.differs |= !today || specDigest(inventory, *today, one.version) != digest;
     wanted.add(std::move(one));
@@ -346,10 +379,13 @@ Result<RollbackOutcome> rollback(Operation& operation, const DeployRequest& requ
   if (!change.empty() && std::ranges::none_of(all, is_named)) {
     const std::optional<ChangeMark> undone = findUndone(all, change);
     if (!undone) return fail(overtakenBy(newest, request.service, change));
-    outcome.version = Version(newest.version);
-    outcome.done = fmt::format("change {} was already undone{}", change,
-                               undone->isRollback() ? authorText(*undone) : "");
-    return outcome;
+    for (Earlier& one : processes) one.repeats = isPartlyRolledBack(one.desired);
+    if (std::ranges::none_of(processes, &Earlier::repeats)) {
+      outcome.version = Version(newest.version);
+      outcome.done = fmt::format("change {} was already undone{}", change,
+                                 undone->isRollback() ? authorText(*undone) : "");
+      return outcome;
+    }
   }
   for (Earlier& one : processes)
     CCTL_CHECK(findEarlier(operation, version.has_value(), !change.empty(), one));

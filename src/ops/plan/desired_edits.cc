@@ -38,7 +38,11 @@ ChangeMark changeMarkOf(const Planned& planned) {
 void commitMarks(const Planned& planned, Desired& desired) {
   if (planned.intent.isMove()) return;
   const ChangeMark mark = changeMarkOf(planned);
-  if (planned.intent.is_undoable) desired.changes.last = mark;
+  if (planned.intent.is_undoable)
+    desired.changes = {.last = mark};
+  else if (mark.spec == mark.replaced &&
+           planned.intent.setting.values != deployedTarget(planned.snapshot.desired).values)
+    desired.changes.has_newer_values = true;
   desired.changes.begun = mark.isRollback() ? std::optional(mark) : std::nullopt;
 }
 

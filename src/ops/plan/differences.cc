@@ -134,13 +134,12 @@ void checkSpec(const Facts& facts, const Placed& placed, const InstanceStatus& s
   if (!is_behind && (isOpen(facts.desired) || status.version == desired.version)) return;
   StateDifference& outdated = found.emplace_back(about(Wrong::kOutdated, placed));
   outdated.is_repairable = missedRollout(facts, placed.host, status) && facts.mayRender();
-  outdated.remedies = byCommand("Bring it to " + desired.version, "apply", facts);
+  outdated.remedies = forOutdatedInstance(factsOf(facts.snapshot));
   if (isOpen(desired)) {
     outdated.problem = "has missed the rollout before the waiting canary";
     outdated.remedies = forOpenChange(factsOf(facts.snapshot));
   } else if (status.version == desired.version) {
     outdated.problem = "has missed a change of its settings, variables or secrets";
-    outdated.remedies.front().label = "Update it";
   } else if (status.waits) {
     outdated.problem =
         fmt::format("waits since its host started, at {}, which was replaced by {} meanwhile",

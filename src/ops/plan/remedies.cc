@@ -199,8 +199,21 @@ Remedies forBadChange(const ServiceFacts& facts) {
   const bool was_rolled_back =
       !open.changesSpec() &&
       (mark.isRollback() || (begun && begun->isRollback() && begun->undoes != mark.id));
-  if (!has_target || was_rolled_back || isOfMasters(facts)) return {};
+  // Nothing is known of an older build's change, which may have been a rollback.
+  const bool is_suspect =
+      open.changesSpec() || (mark.order > 0 && changeInEffect(facts.desired).id == mark.id &&
+                             !facts.desired.changes.has_newer_values);
+  if (!has_target || !is_suspect || was_rolled_back || isOfMasters(facts)) return {};
   return {remedyByApi(facts, Aim::kUndo, "Roll back", "rollback", {{"change", mark.id}})};
+}
+
+Remedies forOutdatedInstance(const ServiceFacts& facts) {
+  NextStep update = commandStep("Update it", "apply " + facts.service.str());
+  if (!isPartlyRolledBack(facts.desired)) return {update};
+  update.do_first = "revert the manifest";
+  return {remedyByApi(facts, Aim::kFinish, "Finish", "rollback",
+                      {{"change", changeInEffect(facts.desired).undoes}}),
+          update};
 }
 
 Remedies forFailure(const ServiceFacts& facts, std::optional<int> index) {
@@ -259,11 +272,12 @@ Remedies forMissingInstance(const ServiceFacts& facts, int index) {
 }
 
 Remedies forAbsentData(const ServiceFacts& facts, int index) {
+  NextStep from_archive =
+      commandStep("Import an archive", fmt::format("data import {}/{}", facts.service, index),
+                  Aim::kGiveUpData);
+  from_archive.do_first = "check that its data is still absent";
   return {commandStep("See its copies", "data list " + facts.service.str(), Aim::kInspect),
-          isBackedUp(facts) ? restoreRemedy(facts, index, "Restore it")
-                            : commandStep("Import an archive",
-                                          fmt::format("data import {}/{}", facts.service, index),
-                                          Aim::kGiveUpData),
+          isBackedUp(facts) ? restoreRemedy(facts, index, "Restore it") : from_archive,
           withoutDataRemedy(facts, index, "Give that data up")};
 }
 

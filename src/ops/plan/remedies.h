@@ -24,8 +24,10 @@ ServiceFacts factsOf(const Snapshot& snapshot, const Inventory* inventory = null
 std::string openChangeText(const Desired& desired);
 
 Remedies forOpenChange(const ServiceFacts& facts);
-// Empty if there is nothing to return to, or the last change was itself a rollback.
+// Empty if there is nothing to return to, or the last change was itself a rollback, or was not one
+// of this service's spec.
 Remedies forBadChange(const ServiceFacts& facts);
+Remedies forOutdatedInstance(const ServiceFacts& facts);
 // Without an index, for the whole service.
 Remedies forFailure(const ServiceFacts& facts, std::optional<int> index);
 // For a host that will not return. These may give up data, so the caller offers another step first.

@@ -24,10 +24,14 @@ struct Returning {
 
 // Older builds leave no marks. A change of settings then counts as later than one of the version.
 const Returning& findLeading(const std::vector<Returning>& all, bool share_version) {
+  std::vector<const Desired*> processes;
+  processes.reserve(all.size());
+  for (const Returning& one : all) processes.push_back(&one.process->desired);
+  const Desired* const last = &lastChanged(processes);
   return *std::ranges::max_element(all, {}, [&](const Returning& one) {
     const Desired& desired = one.process->desired;
     const uint64_t order = changeInEffect(desired).order;
-    return std::tuple(one.process->is_unfinished, order,
+    return std::tuple(one.process->is_unfinished, order > 0 && &desired == last, order,
                       order == 0 && share_version && one.keepsVersion(), desired.good.front().at);
   });
 }

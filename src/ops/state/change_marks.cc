@@ -32,12 +32,14 @@ Json encodeMarks(const ChangeMarks& marks, const TargetSeals& seals) {
           {"open_seal", seals.open},
           {"last", encodeChangeMark(marks.last)},
           {"begun", encodeChangeMark(marks.begun)},
-          {"restores", marks.restores}};
+          {"restores", marks.restores},
+          {"newer_values", marks.has_newer_values}};
 }
 
 ChangeMarks decodeMarks(const Json& json, const TargetSeals& seals) {
   if (json.is_null() || json.at("seal") != seals.deployed) return {};
-  ChangeMarks marks{.last = decodeChangeMark(json.at("last"))};
+  ChangeMarks marks{.last = decodeChangeMark(json.at("last")),
+                    .has_newer_values = json.at("newer_values")};
   if (json.at("open_seal") != seals.open) return marks;
   marks.begun = decodeChangeMark(json.at("begun"));
   marks.restores = json.at("restores");

@@ -30,7 +30,8 @@ struct ChangeMarks {
   std::optional<ChangeMark> last{};
   // The open rollout. It stays if that is undone, or was a rollback.
   std::optional<ChangeMark> begun{};
-  bool restores = false;  // the open move is a restore
+  bool restores = false;          // the open move is a restore
+  bool has_newer_values = false;  // variables or secrets have changed since `last`
 };
 
 // Like the targets, the marks are void once an older build has deployed.

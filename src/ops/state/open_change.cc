@@ -51,10 +51,21 @@ ChangeMark changeInEffect(const Desired& desired) {
 }
 
 const Desired& lastChanged(std::span<const Desired* const> processes) {
-  return **std::ranges::max_element(processes, {}, [](const Desired* one) {
+  const Desired& newest = **std::ranges::max_element(processes, {}, [](const Desired* one) {
     return std::tuple(!one->good.empty(), openChangeOf(*one).changesSpec(),
                       changeInEffect(*one).order, lastProofOf(*one));
   });
+  if (openChangeOf(newest).changesSpec()) return newest;
+  const std::string undone = changeInEffect(newest).undoes;
+  const auto remaining = std::ranges::find_if(
+      processes, [&](const Desired* one) { return changeInEffect(*one).id == undone; });
+  return remaining != processes.end() ? **remaining : newest;
+}
+
+bool isPartlyRolledBack(const Desired& desired) {
+  return !isOpen(desired) && changeInEffect(desired).isRollback() &&
+         std::ranges::any_of(desired.targets.behind,
+                             [&](int index) { return !desired.held.contains(index); });
 }
 
 Desired narrowedTo(const Desired& desired, int index) {

@@ -38,7 +38,11 @@ bool restsAtCanary(const Desired& desired);
 // The open rollout, or else the last change. Of an older build's, only the ID is known.
 ChangeMark changeInEffect(const Desired& desired);
 // Of an application: the process with an open rollout, or else the one that has changed last.
+// A change that only some processes have undone is still the last.
 const Desired& lastChanged(std::span<const Desired* const> processes);
+
+// The last change is a rollback, and an instance that should run has missed it.
+bool isPartlyRolledBack(const Desired& desired);
 
 // Without the other instances, so that work on it does not grow with the service.
 Desired narrowedTo(const Desired& desired, int index);

@@ -87,6 +87,7 @@ class ServiceProblems {
     for (const InstanceRow& row : service_.instances) addBackup(row);
     addBlocked();
     appendTo(found_, trafficProblemsOf(summary_, name_));
+    if (found_.size() > 1) preferEndOfCanary();
     if (found_.empty()) appendTo(found_, crowdingOf(summary_, name_));
     if (isMasterService(*summary_.snapshot->inventory, name_)) addLockedOut();
     if (hasLeftInventory() && !desired().isRetired())
@@ -103,6 +104,13 @@ class ServiceProblems {
 
   bool hasLeftInventory() const {
     return name_.str() != kMasterService && !summary_.snapshot->inventory->hasService(name_);
+  }
+
+  // A canary that has a problem is not to be finished first.
+  void preferEndOfCanary() {
+    if (found_.front().kind == ProblemKind::kCanary &&
+        std::ranges::any_of(found_, &ClusterProblem::isAboutServing))
+      std::ranges::reverse(found_.front().next);
   }
 
   // No other command acts on a service without a manifest.

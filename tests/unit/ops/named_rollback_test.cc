@@ -59,14 +59,6 @@ TEST_CASE_FIXTURE(TwoProcesses, "changes that a rollback keeps do not crowd out 
 }
 
 TEST_CASE_FIXTURE(TwoProcesses, "a named rollback acts once, and is refused after a newer change") {
-  SUBCASE("of this build") {}
-  SUBCASE("of an older build") {
-    for (const char* key : {"desired/app-web", "desired/app-worker"}) {
-      Json stored = Json::parse(world.registers.at(key).value.text);
-      stored["changes"]["seal"] = "of an earlier spec";
-      world.registers.at(key).value = {stored.dump()};
-    }
-  }
   const Command page = advised();
   mustRun(world, page);
   CHECK(running() == "1aa");
@@ -91,6 +83,57 @@ TEST_CASE_FIXTURE(TwoProcesses, "a change records the names of its settings, and
   CHECK(world.read("commits/app-web").value.text.find(R"(["env.W"])") != std::string::npos);
   for (const auto& stored : world.registers)
     CHECK_MESSAGE(stored.second.value.text.find("confidential") == std::string::npos, stored.first);
+}
+
+TEST_CASE_FIXTURE(TwoProcesses, "the change of an older build can be undone, but is no advice") {
+  for (const char* key : {"desired/app-web", "desired/app-worker"}) {
+    Json stored = Json::parse(world.registers.at(key).value.text);
+    stored["changes"]["seal"] = "of an earlier spec";
+    world.registers.at(key).value = {stored.dump()};
+  }
+  CHECK(advice().empty());
+  mustRun(world, rollback("app"));
+  CHECK(running() == "1aa");
+}
+
+TEST_CASE_FIXTURE(TwoProcesses, "a change is not undone while one process still has it") {
+  const Command page = advised();
+  mustRun(world, rollback("app-web"));
+  mustRun(world, page);
+  CHECK(running() == "1aa");
+  CHECK(world.desired("app-worker").version == "1");
+  CHECK(run(world, page).writes == 0);
+}
+
+TEST_CASE_FIXTURE(TwoProcesses, "no rollback is advised for what it would not undo") {
+  SUBCASE("the change of another process") { change("K: a", "K: b"); }
+  SUBCASE("a variable of cluster.yaml") {
+    world.editFile("cluster.yaml", "groups:", "vars: {mode: good}\ngroups:");
+    change("W: a", "W: '{{vars.mode}}'");
+    world.editFile("cluster.yaml", "good", "bad");
+    mustRun(world, apply());
+  }
+  CHECK(advice().empty());
+}
+
+TEST_CASE_FIXTURE(TwoProcesses, "a rollback says when a hidden variable gets its earlier value") {
+  change("W: a}", "W: a}, secrets: [W]");
+  change("W: a", "W: b");
+  CHECK(run(world, rollback("app")).warned("hidden variable W"));
+}
+
+TEST_CASE_FIXTURE(TwoProcesses, "a named rollback that has missed an instance can be repeated") {
+  change("[host1]", "[host1, host2]");
+  change("W: a", "W: b");
+  const Command page = rollback(
+      "app", "", [](auto& request) { request.skip_unreachable = true; },
+      advice().at(0).parameters.at("change"));
+  world.host(1).cut = true;
+  CHECK_FALSE(run(world, page).done());
+  world.heal();
+  mustRun(world, page);
+  CHECK(running() == "2aa");
+  CHECK(run(world, page).writes == 0);
 }
 
 TEST_CASE("the marks of a closed rollout do not count") {

@@ -52,7 +52,10 @@ TEST_CASE_FIXTURE(ThreeInstances,
 TEST_CASE_FIXTURE(ThreeInstances,
                   "no rollback is advised for errors after the restore or loss of a dependency") {
   cluster.deploy("db", 1);
-  cluster.changeService("web", [](ServiceView& view) { view.desired.good = {{"0.9", "earlier"}}; });
+  cluster.changeService("web", [](ServiceView& view) {
+    view.desired.good = {{"0.9", "earlier"}};
+    view.desired.changes.last = {"12345678", 1};
+  });
   const auto manifest = std::make_shared<Manifest>();
   manifest->depends_on = {ServiceName("db")};
   const auto ingress = std::make_shared<ops::IngressReport>();
@@ -76,7 +79,10 @@ TEST_CASE_FIXTURE(ThreeInstances,
 
 TEST_CASE_FIXTURE(ThreeInstances, "the problems of a service stand below that of its dependency") {
   cluster.deploy("db", 1);
-  cluster.changeService("web", [](ServiceView& view) { view.desired.good = {{"0.9", "earlier"}}; });
+  cluster.changeService("web", [](ServiceView& view) {
+    view.desired.good = {{"0.9", "earlier"}};
+    view.desired.changes.last = {"12345678", 1};
+  });
   const auto manifest = std::make_shared<Manifest>();
   manifest->depends_on = {ServiceName("db")};
   cluster.model().setManifest(ServiceName("web"), manifest);
