@@ -141,6 +141,10 @@ class Planner {
                                      [](const ObservedInstance& o) { return o.running; });
     const auto batch = static_cast<size_t>(
         input_.manifest->upgrade.batch.of(static_cast<int>(input_.placement.size())));
+    if (input_.stateful)  // a broken member costs no majority
+      std::stable_partition(replacements_.begin(), replacements_.end(), [&](const Change& one) {
+        return !principal(groups_.at(one.target))->ready;
+      });
     addWaves(creates_, serving ? batch : creates_.size(), &Planner::addCreate);
     addWaves(replacements_, batch, &Planner::addReplacement);
     addWaves(reloads_, batch, &Planner::addReload);
@@ -480,7 +484,11 @@ Plan planRestart(const RestartInput& input) {
   const size_t most = input.published_beside == 0 && all > 1 ? all - 1 : all;
   size_t canary = std::min(most, canaryOf(upgrade, input.total));
   const size_t batch = std::min(most, static_cast<size_t>(upgrade.batch.of(input.total)));
-  addBatches(input.instances, canary, batch, std::bind_front(restartWave, std::cref(input)), plan);
+  std::vector<ObservedInstance> instances = input.instances;
+  if (input.manifest->stateful)
+    std::stable_partition(instances.begin(), instances.end(),
+                          [](const ObservedInstance& one) { return !one.ready; });
+  addBatches(instances, canary, batch, std::bind_front(restartWave, std::cref(input)), plan);
   return plan;
 }
 

@@ -12,7 +12,6 @@
 #include "ops/engine/renewals.h"
 #include "ops/engine/view_checks.h"
 #include "ops/plan/ownership.h"
-#include "ops/plan/storage_warnings.h"
 #include "ops/plan/targets.h"
 
 namespace cctl::ops {
@@ -174,9 +173,6 @@ Result<void> actOnService(Operation& operation, Change& change, const Intent& in
   const Placement renewals = takeRenewals(planned);
   if (!renewals.empty()) noteRenewal(lease, planned.snapshot.desired, renewal_action);
   CCTL_CHECK(requireData(Effects(operation, lease), planned));
-  if (const std::string text = intent.action == Action::kRestart ? majorityWarning(planned) : "";
-      !text.empty())
-    operation.warnOnce(intent.service().str(), text);
   CCTL_TRY(const PlanOutcome renewed,
            startRenewed(operation, lease, planned.snapshot.desired, renewals, intent.without_data));
   addResults(renewed, outcome);

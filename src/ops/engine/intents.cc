@@ -11,6 +11,7 @@
 #include "ops/engine/executor.h"
 #include "ops/plan/ownership.h"
 #include "ops/plan/remedies.h"
+#include "ops/plan/storage_warnings.h"
 #include "ops/plan/targets.h"
 #include "ops/plan/work_in_progress.h"
 
@@ -260,7 +261,12 @@ Result<Planned> planIntent(Operation& operation, Intent intent,
   Plan plan = planChange(snapshot, intent);
   for (const DisturbedWork& work : findDisturbedWork(snapshot.generations(), plan))
     operation.warnOnce(work.where.instance.text(), disturbanceText(work, intent.manifest()));
-  return Planned{std::move(intent), std::move(snapshot), std::move(plan)};
+  Planned planned{std::move(intent), std::move(snapshot), std::move(plan)};
+  // A rollout has this among its checks.
+  if (const std::string text = planned.intent.isRollout() ? "" : majorityWarning(planned);
+      !text.empty())
+    operation.warnOnce(planned.intent.service().str(), text);
+  return planned;
 }
 
 Result<std::vector<PlanOutcome>> carryOutIntents(Operation& operation, const Change& change,

@@ -45,6 +45,7 @@ std::string majorityWarning(const Planned& planned) {
       return std::ranges::count(intent.instances, one.instance, &Placed::instance) == 0;
     });
   if (members.size() < 3 || !(intent.stateful || intent.manifest().stateful)) return {};
+  if (intent.action == Action::kStop && intent.instances.size() == members.size()) return {};
   std::set<InstanceId> running = runningMembers(planned, members);
   for (const Wave& wave : planned.plan.waves) {
     const Plan part{.waves = {wave},
@@ -56,6 +57,7 @@ std::string majorityWarning(const Planned& planned) {
     const std::vector<InstanceId> restarted = instancesOf(itemsOf<RestartStep>(part));
     std::vector<InstanceId> stopped = instancesOf(itemsOf<StopStep>(part));
     stopped.insert(stopped.end(), restarted.begin(), restarted.end());
+    for (const Placed& one : itemsOf<HoldStep>(part)) stopped.push_back(one.instance);
     std::erase_if(stopped, [&](const InstanceId& id) { return running.erase(id) == 0; });
     if (!stopped.empty() && running.size() * 2 <= members.size())
       return fmt::format(

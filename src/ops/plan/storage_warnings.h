@@ -11,6 +11,7 @@ std::vector<std::string> writtenMounts(const std::vector<HostMount>& mounts);
 // Each is empty if there is nothing to say.
 
 // If the plan stops a stateful instance, of three or more, and no majority runs meanwhile.
+// A stop of the whole service needs no warning.
 std::string majorityWarning(const Planned& planned);
 // If this process of an application inherits storage, as an earlier process does.
 std::string inheritedStorageWarning(const Inventory& inventory, const Manifest& manifest);
