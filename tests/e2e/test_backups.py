@@ -56,7 +56,8 @@ class SmokeTest(WithRepository):
         self.assertIn("clusterctl data restore lost/0", c.text("status", check=None))
         self.assertIn("replace that host", notes.restore(check=77))
         notes.place_on(3)
-        self.assertRegex(notes.restore(), r"restored on host3 from snapshot \w{8} .* old")
+        self.assertRegex(notes.restore("--if-lost"), r"restored on host3 from snapshot \w{8} .* old")
+        self.assertIn("nothing to do", notes.restore("--if-lost"))
         self.assertEqual(notes.rows(), "saved")
         self.assertEqual([one["epoch"] for one in c.snapshots("lost")], [1, 2])
 

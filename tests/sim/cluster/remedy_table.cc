@@ -3,6 +3,7 @@
 #include <iostream>
 
 #include "sim/cluster/events.h"
+#include "sim/cluster/twin_runs.h"
 
 namespace cctl::opsim {
 namespace {
@@ -148,11 +149,24 @@ class RemedyTrial {
   std::string failures_;
 };
 
+bool refusesWhatTheLeaderReaches() {
+  Stage stage;
+  World view = copyWithoutFaults(stage.cluster().world);
+  view.hosts.at(view.desired("db").placement.at(0)).cut = true;
+  const Outcome outcome =
+      run(view, CommandLine("data restore db/0 --if-lost --skip-unreachable").command().value());
+  const bool holds = outcome.error && outcome.error->code == Code::kRefused && outcome.writes == 0;
+  std::cout << (holds ? "ok  " : "FAIL")
+            << " no restore for a host that only the operator has lost\n";
+  return holds;
+}
+
 }  // namespace
 
 int runRemedyTable() {
-  return static_cast<int>(std::ranges::count_if(
-      kRemedyRows, [](const RemedyRow& row) { return !RemedyTrial(row).holds(); }));
+  return (refusesWhatTheLeaderReaches() ? 0 : 1) +
+         static_cast<int>(std::ranges::count_if(
+             kRemedyRows, [](const RemedyRow& row) { return !RemedyTrial(row).holds(); }));
 }
 
 }  // namespace cctl::opsim
