@@ -73,7 +73,7 @@ class ManualTest(SharedCluster):
 
     def test_readme(self):
         self.sections = read_sections("README.md")
-        self.follow("First deploy")
+        self.follow("A sample without root")
         self.assertEqual(self.instances("host", "version", "state"), [("host1", "1.0.0", "ready")])
         wait_for(lambda: "Hello from host1" in self.shell("clusterctl logs hello"), what="the greeting")
 
