@@ -640,7 +640,7 @@ class FullDisk(RegistryTest):
     def shrink(self, cluster, host):
         """Puts what its shim keeps on a disk of its own, a small one."""
         kept, shim = "/tmp/kept", "/opt/clusterctl/shim"
-        cluster.bed.exec(host, "sh", "-c", f"cp -a {shim} {kept} && mount -t tmpfs -o size=4M tmpfs {shim} && cp -a {kept}/. {shim}")
+        cluster.bed.exec(host, "sh", "-c", f"cp -a {shim} {kept} && mount -t tmpfs -o size=$(($(du -sk {kept} | cut -f1) + 512))k tmpfs {shim} && cp -a {kept}/. {shim}")
         cluster.bed.exec(host, "pkill", "-9", "-f", "clusterctl-shim supervise")
         wait_for(lambda: cluster.run("ping", check=None).returncode == 0, what="another shim")
 

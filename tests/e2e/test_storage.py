@@ -69,7 +69,7 @@ class Store:
         return self.shell(f"cat {self.inside}/rows")
 
     def state(self):
-        return self.c.instances(self.service, check=None)[self.instance]["state"]
+        return self.c.instances(self.service, check=None).get(self.instance, {}).get("state")
 
     def await_state(self, state):
         wait_for(lambda: self.state() == state, what=f"{self.instance} to be {state}")

@@ -21,6 +21,8 @@ std::string shellCommandYaml(const std::string& command) {
 std::string webKeys(const std::string& port, const std::string& domain, std::string_view indent) {
   std::string text =
       fmt::format("{0}ports: {{http: {1}}}\n{0}health: {{ready: {{tcp: http}}}}\n", indent, port);
+  // Servers such as gunicorn open their port before they load the application.
+  text += fmt::format("{}upgrade: {{observe: 10s}}\n", indent);
   if (!domain.empty()) text += fmt::format("{}route: {{host: {}}}\n", indent, domain);
   return text;
 }

@@ -21,6 +21,10 @@ class TrafficProblems {
       if (dead.service == name_.str()) addDeadRoutes(dead);
     for (const ops::Outlier& outlier : report.outliers)
       if (outlier.service == name_.str()) addOutlier(outlier);
+    // If all stand out, they were compared with instances that are gone.
+    const auto is_outlier = [](const ClusterProblem& one) { return one.index.has_value(); };
+    if (std::ranges::count_if(found_, is_outlier) >= service_.ready)
+      std::erase_if(found_, is_outlier);
     if (report.errors.contains(name_.str())) addErrors(report.errors.at(name_.str()));
     return std::move(found_);
   }
