@@ -46,6 +46,7 @@ class InitTest(BuildCase):
         web = self.manifest("shop-web")
         self.assertEqual((web["run"][2], web["hooks"]["pre_deploy"][2], web["route"]),
                          ('exec env A=1 serve "$PORT"', "exec migrate", {"host": "shop.test"}))
+        self.assertEqual(web["upgrade"], {"observe": "10s"})
         self.assertEqual(self.manifest("shop-worker")["run"][2], "a && b")
         self.assertIn("never overwrites", self.repo.run("init", "--app=other", check=64).stderr)
 

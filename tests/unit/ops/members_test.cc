@@ -7,8 +7,9 @@ namespace {
 
 World worldOfThreeMembers() {
   World world;
-  world.putService("db", "{hosts: [host1, host2, host3]}", "stateful: true\n");
-  world.editFile("services/db.yaml", "order: start-first, ", "");
+  world.putService("db", "{hosts: [host1, host2, host3]}");
+  world.editFile("services/db.yaml", "order: start-first, drain: 1s}",
+                 "drain: 1s}\nstateful: true");
   mustRun(world, deploy("db", "1"));
   return world;
 }

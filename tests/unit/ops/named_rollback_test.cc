@@ -117,8 +117,8 @@ TEST_CASE_FIXTURE(TwoProcesses, "no rollback is advised for what it would not un
 }
 
 TEST_CASE_FIXTURE(TwoProcesses, "a rollback says when a hidden variable gets its earlier value") {
-  change("W: a}", "W: a}, secrets: [W]");
-  change("W: a", "W: b");
+  change("W: a}", "W: revoked}, secrets: [W]");
+  change("revoked", "rotated");
   CHECK(run(world, rollback("app")).warned("hidden variable W"));
 }
 
