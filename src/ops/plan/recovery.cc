@@ -11,10 +11,10 @@ namespace {
 // already only the spec tells; a move brings none, and a change that restarts nothing leaves an
 // instance the one it had.
 bool wasReachedWith(const std::string& spec, const Desired& desired) {
-  if (desired.rolling_to != desired.version || spec == desired.spec_digest) return false;
-  if (desired.targets.open) return spec == desired.targets.open->target.spec;
-  if (!desired.moving.empty()) return false;
-  if (!desired.rolling_back_to.empty()) return spec == desired.rolling_back_to;
+  const OpenChange open = openChangeOf(desired);
+  if (!open.changesSpec() || open.version.str() != desired.version || spec == desired.spec_digest)
+    return false;
+  if (!open.spec.empty()) return spec == open.spec;
   return std::ranges::none_of(desired.good,
                               [&](const GoodSpec& good) { return good.spec == spec; });
 }
@@ -78,14 +78,24 @@ bool runsAsDesired(const InstanceId& id, const Desired& desired,
 }
 
 bool allRunAsDesired(const Snapshot& snapshot) {
-  if (const auto& open = snapshot.desired.targets.open; open && open->is_opaque) return false;
+  const OpenChange open = openChangeOf(snapshot.desired);
+  if (open.record && open.record->is_opaque) return false;
   for (const Placed& placed : placementOf(snapshot.service, snapshot.desired)) {
     const auto host = snapshot.hosts.find(placed.host);
-    if (host == snapshot.hosts.end() ||
-        !runsAsDesired(placed.instance, snapshot.desired, host->second.instances))
+    const bool is_untouched =
+        open.kind == OpenKind::kMove && !open.moves.contains(placed.instance.index);
+    if (host == snapshot.hosts.end()
+            ? !is_untouched
+            : !runsAsDesired(placed.instance, snapshot.desired, host->second.instances))
       return false;
   }
   return findOrphans(snapshot, Keep::kCurrentOnly).empty();
+}
+
+bool hasItsData(const Snapshot& snapshot, int index) {
+  const protocol::InstanceStatus* status =
+      snapshot.current(HostName(snapshot.desired.placement.at(index)), index);
+  return status != nullptr && !status->awaits_data;
 }
 
 }  // namespace cctl::ops
