@@ -92,6 +92,32 @@ class Deploys(SharedCluster):
         self.manifest("addon", "bin/tool")
         self.assertIn("cannot run there", self.c.run("deploy", "addon", "1", check=77).stderr)
 
+    def test_a_host_hashes_once_for_all_instances_and_still_sees_a_change(self):
+        c, size = self.c, 300 * 65536
+
+        def bytes_read():
+            counters = c.bed.exec(1, 'cat /proc/$(pgrep -of "^clusterctl-shim supervise")/io').stdout
+            return int(counters.split()[1])
+
+        c.manifest("six", "service: six\nplace: {group: all, count: 6}\nrun: [bin/run]\nupgrade: {observe: 0s}\n")
+        c.release("six", "1", {"bin/run": WAIT, **{f"m/{i}": bytes(65536) for i in range(300)}})
+        c.run("release", "push", "six", "1")
+        before = bytes_read()
+        c.run("deploy", "six", "1")
+        deployed = bytes_read()
+        self.assertLess(deployed - before, 2 * size)
+        c.run("verify", "six")
+        self.assertGreater(bytes_read() - deployed, size)
+        c.run("stop", "six/0", "--yes")
+        file = Path(c.live_path(1, "services/six/1/m/7"))
+        times = file.stat()
+        file.write_bytes(b"x" * 65536)
+        os.utime(file, ns=(times.st_atime_ns, times.st_mtime_ns))
+        for _ in range(2):
+            self.assertIn("m/7: content differs", c.run("start", "six/0", check=2).stderr)
+        c.run("deploy", "six", "1")
+        c.run("start", "six/0")
+
 
 if __name__ == "__main__":
     unittest.main()

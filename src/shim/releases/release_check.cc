@@ -4,7 +4,9 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <array>
 #include <cerrno>
+#include <ctime>
 
 #include "base/file.h"
 #include "model/core/host_paths.h"
@@ -121,7 +123,30 @@ ReleaseCheck::ReleaseCheck(std::string dir, std::shared_ptr<const ReleaseManifes
                            InodeCache* cache)
     : dir_(std::move(dir)),
       manifest_(std::move(manifest)),
-      cache_(hasManyFiles() ? nullptr : cache) {}  // their entries would take too much memory
+      cache_(hasManyFiles() ? nullptr : cache),  // their entries would take too much memory
+      hashes_everything_(cache == nullptr) {}
+
+std::string ReleaseCheck::compareFingerprint() {
+  Sha256 sha;
+  int64_t newest = 0;
+  for (const protocol::ReleaseFile& file : manifest_->files) {
+    struct stat info {};
+    if (::lstat(manifest_->locate(dir_, file.path).c_str(), &info) != 0) info = {};
+    const std::array<int64_t, 5> fields = {static_cast<int64_t>(info.st_dev),
+                                           static_cast<int64_t>(info.st_ino), info.st_size,
+                                           nanos(info.st_mtim), nanos(info.st_ctim)};
+    sha.update({reinterpret_cast<const char*>(fields.data()), sizeof fields});
+    // Some file systems store whole seconds.
+    newest =
+        std::max(newest, nanos(info.st_ctim) + (info.st_ctim.tv_nsec == 0 ? 1'000'000'000 : 0));
+  }
+  // The kernel stamps files with this clock. A second write within one tick gets the same ctime.
+  timespec now{};
+  if (::clock_gettime(CLOCK_REALTIME_COARSE, &now) != 0 || nanos(now) <= newest) return {};
+  std::string fingerprint = sha.hex();
+  is_unchanged_ = !hashes_everything_ && fingerprint == manifest_->intact_fingerprint;
+  return fingerprint;
+}
 
 bool ReleaseCheck::isCompiledAndGone(const protocol::ReleaseFile& file) const {
   struct stat info {};
@@ -150,6 +175,7 @@ bool ReleaseCheck::step(size_t budget) {
     } else {
       if (!current_)
         current_.emplace(manifest_->locate(dir_, file.path), file, cache_, manifest_->isImage());
+      if (is_unchanged_) current_->skipHashing();
       if (!current_->step(budget)) return false;
       if (!current_->problem().empty()) differences_.push_back({file.path, current_->problem()});
       current_.reset();

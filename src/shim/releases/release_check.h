@@ -51,6 +51,7 @@ class FileCheck {
             bool of_image = false);
   // Hashes at most `budget` bytes and takes them off it; true when done.
   bool step(size_t& budget);
+  void skipHashing() { done_ = true; }
   const std::string& problem() const { return problem_; }
   Fd takeFd() { return std::move(fd_); }
 
@@ -88,6 +89,11 @@ class ReleaseCheck {
   static constexpr size_t kFileCost = 32u << 10;  // of opening a file, as bytes of a budget
   // Checks only the listed files. Call it before step().
   void ignoreExtras() { unlisted_.clear(); }
+  // Returns a fingerprint of the files' inodes, sizes and times, or "" if a change could go
+  // unnoticed. If it is the release's `intact_fingerprint`, step() then hashes nothing.
+  std::string compareFingerprint();
+  bool hashesEverything() const { return hashes_everything_; }
+  const ReleaseManifest& release() const { return *manifest_; }
   bool hasManyFiles() const { return manifest_->hasManyFiles(); }
   // Hashes at most about `budget` bytes; true when all is checked.
   bool step(size_t budget);
@@ -110,6 +116,8 @@ class ReleaseCheck {
   std::string dir_;
   std::shared_ptr<const ReleaseManifest> manifest_;
   InodeCache* cache_;
+  bool hashes_everything_;
+  bool is_unchanged_ = false;
   size_t next_ = 0;
   std::optional<FileCheck> current_;
   std::vector<std::string> unlisted_ = {""};  // directories yet to be searched for extras

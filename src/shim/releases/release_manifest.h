@@ -1,6 +1,7 @@
 // What an installed release consists of, and which lists of files are fit to be one.
 #pragma once
 
+#include <memory>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -16,6 +17,9 @@ struct ReleaseManifest {
   std::string version;
   std::string digest;
   std::vector<protocol::ReleaseFile> files;  // sorted by path
+  // What the verifications of a release with many files share. It is kept only in memory.
+  mutable std::string intact_fingerprint{};  // of the files when they were last found intact
+  mutable std::weak_ptr<bool> verifying{};   // expires when the leading verification ends
 
   // Too many to handle in one turn of the loop.
   bool hasManyFiles() const { return files.size() > 256; }

@@ -17,7 +17,21 @@ Verification::Verification(EventLoop& loop, ReleaseCheck check, Purpose purpose,
       child_(loop, 0) {}
 
 void Verification::begin() {
-  if (check_.hasManyFiles()) result_.reset(::memfd_create("verification", MFD_CLOEXEC));
+  if (!check_.hasManyFiles()) return step();
+  if (!check_.hashesEverything()) {
+    leader_ = check_.release().verifying;
+    if (leader_.expired()) check_.release().verifying = leading_ = std::make_shared<bool>(true);
+  }
+  beginAfterLeader();
+}
+
+void Verification::beginAfterLeader() {
+  static constexpr Millis kPollLeaderEvery{10};
+  if (!leader_.expired()) {
+    next_ = loop_.after(kPollLeaderEvery, [this] { beginAfterLeader(); });
+    return;
+  }
+  result_.reset(::memfd_create("verification", MFD_CLOEXEC));
   if (!result_) return step();
   const int shim = ::getpid();
   child_.begin([this, shim] { return becomeWorkerOf(shim) && runInChild(); },
@@ -33,15 +47,19 @@ void Verification::step() {
     return;
   }
   if (purpose_ == Purpose::kStart) check_.removeCompiled();
+  if (check_.altered() != nullptr) check_.release().intact_fingerprint.clear();
   finish(check_.differences());
 }
 
-// Each difference is a flag byte, the path and the description, each ended by a NUL byte.
+// Writes the fingerprint, which is empty unless the release is intact. Then each difference is a
+// flag byte with the path, and the description. A NUL byte ends each field.
 bool Verification::runInChild() {
+  std::string text = check_.compareFingerprint();
   while (!check_.step(SIZE_MAX)) {
   }
   if (purpose_ == Purpose::kStart) check_.removeCompiled();
-  std::string text;
+  if (check_.altered() != nullptr) text.clear();
+  text += '\0';
   for (const Difference& one : check_.differences())
     text += (one.extra ? '+' : '!') + one.path + '\0' + one.what + '\0';
   return writeAll(result_.get(), text) && ::lseek(result_.get(), 0, SEEK_SET) == 0;
@@ -51,8 +69,10 @@ bool Verification::runInChild() {
 void Verification::readResult(bool succeeded) {
   const auto text = readAll(result_.get());
   if (!succeeded || !text) return step();
+  const size_t end = text->find('\0');
+  check_.release().intact_fingerprint = text->substr(0, end);
   std::vector<Difference> found;
-  for (const char* at = text->c_str(); *at != '\0';) {
+  for (const char* at = text->c_str() + end + 1; *at != '\0';) {
     Difference one{at + 1, {}, *at == '+'};
     one.what = at + one.path.size() + 2;
     at += one.path.size() + one.what.size() + 3;
@@ -62,6 +82,7 @@ void Verification::readResult(bool succeeded) {
 }
 
 void Verification::finish(std::vector<Difference> differences) {
+  leading_.reset();
   const Done done = std::move(done_);
   done(std::move(differences));
 }

@@ -13,6 +13,9 @@ namespace cctl::shim {
 
 // A child process verifies a release with many files. A release with few files is hashed in slices
 // on the loop, where the cache makes a repeated check almost free. Destroying it cancels the check.
+//
+// Many files are hashed only if their fingerprint has changed. Of verifications that begin
+// together, one leads, and the others wait for its fingerprint.
 class Verification {
  public:
   enum class Purpose {
@@ -27,6 +30,7 @@ class Verification {
   void begin();
 
  private:
+  void beginAfterLeader();
   void step();
   bool runInChild();
   void readResult(bool succeeded);
@@ -37,6 +41,8 @@ class Verification {
   Purpose purpose_;
   Done done_;
   Timer next_;
+  std::shared_ptr<bool> leading_;
+  std::weak_ptr<bool> leader_;
   Fd result_;  // a memfd that the child writes
   Background child_;
   std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
