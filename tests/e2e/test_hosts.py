@@ -165,6 +165,17 @@ class HostsTest(unittest.TestCase):
         self.assertNotIn("1.1.0", names)
         self.assertFalse([n for n in names if n.startswith(".incoming")], names)
 
+    def test_the_advice_frees_a_disk_that_old_releases_have_filled(self):
+        c = self.cluster(1, disk_size={1: "100M"})
+        c.manifest("web", "service: web\nplace: {hosts: [host1]}\nrun: [sleep, 1d]\nupgrade: {observe: 0s}\n")
+        for version in range(10):
+            c.release("web", version, {"big": os.urandom(10 << 20)})
+            if (done := c.run("deploy", "web", version, check=None)).returncode != 0:
+                break
+        self.assertIn("'clusterctl release prune --keep 2'", done.stderr)
+        c.run("release", "prune", "--keep", "2", "--yes")
+        c.run("deploy", "web", version)
+
     def test_a_changed_host_key_is_refused_with_the_way_forward(self):
         c = self.cluster(2)
         self.deployed(c, place="{hosts: [host1, host2]}")

@@ -47,15 +47,21 @@ FindingText room(const Finding& finding, const Inventory& inventory, bool inodes
   std::string where =
       "on the file system of " + (finding.detail.empty() ? inventory.root : finding.detail);
   if (!finding.names.empty()) where += fmt::format("; it has {}", fmt::join(finding.names, ", "));
+  // Releases are below ROOT, whose file system has no path in a finding.
+  const std::string prune = finding.detail.empty()
+                                ? "; `clusterctl release prune --keep 2` removes old releases, and "
+                                  "`keep_releases` in cluster.yaml limits them"
+                                : "";
   if (inodes)
     return {"inodes",
             fmt::format("only {} inodes free ({}% of {}) {}", finding.amount, percent,
                         finding.limit, where),
-            "remove small files that nobody needs; new ones can soon not be made"};
-  return {"disk",
-          fmt::format("only {} free ({}% of {}) {}", humanSize(finding.amount), percent,
-                      humanSize(finding.limit), where),
-          "make room, or enlarge the disk; `clusterctl data list` shows old copies of data"};
+            "remove small files that nobody needs; new ones can soon not be made" + prune};
+  return {
+      "disk",
+      fmt::format("only {} free ({}% of {}) {}", humanSize(finding.amount), percent,
+                  humanSize(finding.limit), where),
+      "make room, or enlarge the disk; `clusterctl data list` shows old copies of data" + prune};
 }
 
 FindingText clockOff(const Finding& finding, const char* where) {

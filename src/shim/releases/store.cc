@@ -461,8 +461,10 @@ Result<void> Store::checkSpace(const ReleaseManifest& manifest) const {
   for (const ReleaseFile& file : manifest.files) need += file.size + disk.f_frsize;
   const uint64_t available = uint64_t{disk.f_bavail} * disk.f_frsize;
   if (need <= available) return {};
-  return fail(Code::kNoSpace, "{} {} needs {} on the disk of {}, which has {} free",
-              manifest.service, manifest.version, humanSize(need), root_, humanSize(available));
+  return fail(
+      Code::kNoSpace, "{} {} needs {} on the disk of {}, which has {} free{}", manifest.service,
+      manifest.version, humanSize(need), root_, humanSize(available),
+      releases_.size() > 2 ? "; 'clusterctl release prune --keep 2' removes old releases" : "");
 }
 
 Result<std::unique_ptr<Incoming>> Store::push(const protocol::PushRequest& request) {

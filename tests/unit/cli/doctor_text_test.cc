@@ -36,6 +36,8 @@ TEST_CASE("the words of a full disk") {
       textOf(Trouble::kDiskFull, "", {}, uint64_t{4} << 30, uint64_t{100} << 30);
   CHECK(text.check == "disk");
   CHECK(text.problem == "only 4.0 GiB free (4% of 100.0 GiB) on the file system of /opt/c");
+  CHECK(text.mend.find("release prune") != std::string::npos);
+  CHECK(textOf(Trouble::kDiskFull, "/mnt/data").mend.find("release prune") == std::string::npos);
 }
 
 TEST_CASE("an error of the connection ends with its own way out") {
