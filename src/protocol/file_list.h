@@ -16,6 +16,9 @@ namespace cctl::protocol {
 constexpr size_t kMaxListedFiles = 500'000;
 constexpr size_t kMaxFileListBytes = 160u << 20;
 
+// As the path of a ReleaseReadRequest: the contents of all files, in the order of the list.
+constexpr const char* kWholeRelease = ".";
+
 // A push whose `files` is empty. The shim sends an empty item, the client answers with the list in
 // data frames and an end frame, and the exchange continues as for a PushRequest.
 struct PushListRequest {

@@ -380,7 +380,7 @@ class Features(ImageTest):
         self.manifest("clean")
         self.deploy("clean", images.shell(), "2")
         shutil.rmtree(f"{self.c.directory}/releases/clean")
-        self.c.run("rollback", "clean", "--yes")  # fetches the release from the host
+        self.c.run("rollback", "clean", "--yes")  # uses the host's copy
         self.assertEqual(self.shell("clean", "cat /srv/a"), "intact")
 
     def test_reinstalling_a_damaged_image_leaves_a_running_container_its_files(self):

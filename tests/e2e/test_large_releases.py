@@ -4,6 +4,7 @@ import os
 import shutil
 import signal
 import unittest
+from pathlib import Path
 
 from harness import SharedCluster
 from test_shim import CALLER, DATA, END, ShimError, ShimTest, alive, sha256, wait_until
@@ -80,7 +81,8 @@ class Deploys(SharedCluster):
         self.c.release("big", "2", {"bin/run": WAIT})
         self.c.run("deploy", "big", "2")
         shutil.rmtree(f"{self.c.directory}/releases/big/1")
-        self.assertIn("fetching big 1", self.c.run("-y", "rollback", "big").stderr)
+        self.c.run("-y", "rollback", "big")
+        self.assertIn("fetching big 1", self.c.run("release", "verify", "big", "1").stderr)
 
     def test_a_foreign_elf_file_refuses_a_deploy_only_if_it_is_run(self):
         with open("/bin/true", "rb") as file:

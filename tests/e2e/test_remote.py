@@ -350,7 +350,7 @@ class InstalledMaster(SharedCluster):
             done = on_host("deploy", "web", version, "--from", "/opt/clusterctl/server")
             self.assertEqual(done.returncode, 0, done.stderr)
         self.assertEqual(sorted(os.listdir(self.c.live_path(1, "master/releases/web"))), ["2", "3", "4"])
-        self.assertIn("fetching web 1", on_host("rollback", "web", "1").stderr)
+        self.assertEqual(on_host("rollback", "web", "1").returncode, 0)
         self.assertEqual(self.c.versions("web"), ["1"])
 
     def test_it_is_restarted_when_it_is_frozen_and_keeps_its_port(self):

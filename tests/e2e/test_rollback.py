@@ -113,7 +113,7 @@ class RollbackTest(Scenarios):
         # A CI runner that has the inventory of today and no releases.
         shutil.rmtree(f"{self.c.directory}/releases")
         done = self.c.run("rollback", "back")
-        self.assertIn("fetching back 1.0.0", done.stderr)
+        self.assertNotIn("fetching back 1.0.0", done.stderr)
         self.assertIn("the inventory says otherwise", done.stderr)
         self.assertTrue(all("red" in conf for conf in self.conf("back")), self.conf("back"))
         self.assertEqual(self.c.versions("back"), ["1.0.0", "1.0.0"])

@@ -33,6 +33,13 @@ struct ReleaseSource {
     uint64_t sent = UINT64_MAX;  // by the upload to it, if there was one
   };
   std::shared_ptr<Holder> holder = std::make_shared<Holder>();
+  // Set if the files are only on hosts. `info` then lacks `elf` and `scripts`, and `open` gives
+  // only an image's config and table.
+  struct OnHosts {
+    std::function<Result<ReleaseSource>(Operation&)> download;
+    std::optional<GitCommit> source_commit{};
+  };
+  std::shared_ptr<const OnHosts> on_hosts{};
 
   const ReleaseInfo& asStored() const { return stored ? *stored : info; }
   ReleaseSource forService(const ServiceName& process) const;

@@ -1,5 +1,7 @@
 #include "ops/artifacts/release_source.h"
 
+#include <fcntl.h>
+
 #include <algorithm>
 #include <memory>
 
@@ -117,6 +119,40 @@ Result<ReleaseSource> copyFromHosts(Operation& operation, const ServiceName& ser
       .map(asReleaseOf(service));
 }
 
+// Takes only the file list and the signatures. kNotFound if no host has an intact copy.
+Result<ReleaseSource> releaseOnHosts(Operation& operation, const ServiceName& service,
+                                     ReleaseInfo info, const std::vector<HostName>& hosts,
+                                     bool dry_run) {
+  CCTL_TRY(TempDir made, TempDir::create("clusterctl-list"));
+  const auto temporary = std::make_shared<const TempDir>(std::move(made));
+  const std::string directory = paths::join(temporary->path(), "release");
+  // A verification deletes stale bytecode, which a dry run must not do.
+  const protocol::OfferRequest offer{.service = service.str(),
+                                     .version = info.version.str(),
+                                     .digest = info.digest,
+                                     .verify = !dry_run};
+  CCTL_TRY(info.files, fetchFileList(operation, offer, hosts, directory));
+  const Inventory& inventory = operation.inventory();
+  const WallTime now = SystemClock().wall();
+  CCTL_TRY(const Signatures signatures,
+           gatherSignatures(operation, release::ReleaseStore(inventory.releases), info, service,
+                            hosts, now, true));
+  CCTL_TRY(ReleaseSource source, signedOff(inventory, nullptr, info, signatures, now));
+  source.open = [temporary, directory](const FileEntry& file) -> Result<Fd> {
+    if (auto fd = openFile(paths::join(directory, file.path), O_RDONLY | O_NOFOLLOW)) return fd;
+    return fail(Code::kFailed,
+                "a host now lacks {}, which was not downloaded; run the same command again",
+                file.path);
+  };
+  ReleaseSource::OnHosts on_hosts{[service, version = info.version, dry_run](Operation& later) {
+    return findRelease(later, service, version, dry_run);
+  }};
+  if (const auto commits = readCommits(operation.registers, service))
+    on_hosts.source_commit = commits->sourceOf(info.version.str());
+  source.on_hosts = std::make_shared<const ReleaseSource::OnHosts>(std::move(on_hosts));
+  return source.forService(service);
+}
+
 }  // namespace
 
 ServiceName storedName(const Inventory& inventory, const ServiceName& service,
@@ -145,7 +181,7 @@ Result<void> checkLocalCopy(const Inventory& inventory, const ServiceName& servi
 }
 
 Result<ReleaseSource> bringRelease(Operation& operation, const ServiceName& service,
-                                   const Version& version, bool dry_run) {
+                                   const Version& version, bool dry_run, FetchFiles fetch) {
   const Inventory& inventory = operation.inventory();
   if (hasNoRelease(inventory, service, version)) return noRelease(service);
   const WallTime now = SystemClock().wall();
@@ -170,6 +206,13 @@ Result<ReleaseSource> bringRelease(Operation& operation, const ServiceName& serv
   CCTL_TRY(const Desired desired, readDesired(operation.registers, service));
   const std::vector<HostName> hosts = hostsToAsk(inventory, desired);
   operation.fleet.begin(hosts, Need::kShim);
+  if (!info && fetch == FetchFiles::kWhenNeeded) {
+    auto listed = releaseOnHosts(
+        operation, service,
+        {.service = stored_as, .version = version, .digest = *digest, .files = {}, .elf = {}},
+        hosts, dry_run);
+    if (listed || listed.error().code != Code::kNotFound) return listed;
+  }
   std::optional<TempDir> temporary;
   if (!info && dry_run) {
     operation.events.step("", fmt::format("{} {} is not in the local store: it would be fetched "

@@ -26,12 +26,17 @@ ServiceName storedName(const Inventory& inventory, const ServiceName& service,
 [[nodiscard]] Result<void> checkLocalCopy(const Inventory& inventory, const ServiceName& service,
                                           const Version& version);
 
+// When the files of a release that the store lacks are downloaded.
+enum class FetchFiles { kNow, kWhenNeeded };
+
 // The same for what was deployed under this version at some time: what the store lacks, the release
 // or only signatures that `sign_off` wants, is fetched into it from hosts that have it, and checked
 // by the digest in the registry. A dry run fetches the release to where it is gone again when this
-// returns: it has been judged as the real run would, and its files cannot be opened.
+// returns: it has been judged as the real run would, and its files cannot be opened. With
+// kWhenNeeded, the result may be `on_hosts`, and the store then stays as it is.
 [[nodiscard]] Result<ReleaseSource> bringRelease(Operation& operation, const ServiceName& service,
-                                                 const Version& version, bool dry_run);
+                                                 const Version& version, bool dry_run,
+                                                 FetchFiles fetch = FetchFiles::kNow);
 
 // For a stored release that lacks files, as when git has ignored them in a committed store: a
 // temporary copy from the hosts. kNotFound if no file is missing.

@@ -1,24 +1,18 @@
 #include "ops/artifacts/specs.h"
 
-#include <fcntl.h>
-#include <sys/stat.h>
-#include <unistd.h>
-
 #include <algorithm>
-#include <cerrno>
 #include <set>
 
 #include "base/digest.h"
-#include "base/file.h"
 #include "base/temp_dir.h"
 #include "base/text.h"
+#include "model/core/image_layout.h"
 #include "model/core/release_tree.h"
+#include "ops/artifacts/download.h"
 #include "ops/artifacts/push.h"
 
 namespace cctl::ops {
 namespace {
-
-constexpr Millis kFetchTimeout{3'600'000};
 
 // Calls ask(host) for one host after the other until one has it. Missing it is no error, another
 // failure is a warning: the next may do.
@@ -54,45 +48,15 @@ Result<void> checkList(const std::vector<protocol::ReleaseFile>& files, const st
   return fail(Code::kRefused, "has other content under this version than the registry says");
 }
 
-Result<void> fetchFile(HostConnection& host, const protocol::ReleaseReadRequest& request,
-                       const protocol::ReleaseFile& file, const std::string& to,
-                       const CancelToken* cancel) {
-  CCTL_TRY(const Fd fd, openFile(to, O_WRONLY | O_CREAT | O_EXCL, file.executable ? 0755 : 0644));
-  Sha256 sha;
-  const auto on_item = [&](const protocol::Frame& frame, ShimClient::Upload&) -> Result<void> {
-    if (frame.kind != protocol::FrameKind::kData)
-      return fail(Code::kCorrupt, "the shim sends no file");
-    sha.update(frame.payload);
-    return writeAll(fd.get(), frame.payload);
-  };
-  CCTL_CHECK(
-      host.shim->call<protocol::Empty>(request, Deadline::in(kFetchTimeout), cancel, on_item));
-  if (sha.hex() != file.sha256)
-    return fail(Code::kCorrupt, "{}: content differs from its digest", file.path);
-  return {};
-}
-
-Result<void> fetchEntry(HostConnection& host, const ServiceName& service, const Version& version,
-                        const protocol::ReleaseFile& file, const std::string& directory,
-                        const CancelToken* cancel) {
-  const std::string to = directory + "/" + file.path;
-  CCTL_CHECK(makeDirs(to.substr(0, to.rfind('/'))));
-  if (file.link.empty())
-    return fetchFile(host, {service.str(), version.str(), file.path}, file, to, cancel);
-  if (::symlink(file.link.c_str(), to.c_str()) != 0) return failErrno(errno, to);
-  return {};
-}
-
 // True when it has been fetched.
 Result<bool> fetchAll(Operation& operation, HostConnection& session, const ServiceName& service,
                       const Version& version, const std::string& digest,
                       const std::string& directory) {
   CCTL_TRY(HostConnection * host, operation.fleet.bulk(session));
-  CCTL_TRY(const auto contents, showRelease(*host, service, version, operation.cancel));
+  CCTL_TRY(auto contents, showRelease(*host, service, version, operation.cancel));
   CCTL_CHECK(checkList(contents.files, digest));
-  CCTL_CHECK(removeTree(directory));
-  for (const protocol::ReleaseFile& file : contents.files)
-    CCTL_CHECK(fetchEntry(*host, service, version, file, directory, operation.cancel));
+  CCTL_CHECK(downloadWholeRelease(operation, *host,
+                                  {service, version, std::move(contents.files), directory}));
   return true;
 }
 
@@ -184,6 +148,33 @@ Result<ReleaseInfo> fetchRelease(Operation& operation, const release::ReleaseSto
                 "{} {} was fetched, and is not what was deployed: remove it from {}", service,
                 version, store.directory());
   return std::move(added.release);
+}
+
+Result<std::vector<FileEntry>> fetchFileList(Operation& operation,
+                                             const protocol::OfferRequest& offer,
+                                             const std::vector<HostName>& hosts,
+                                             const std::string& directory) {
+  const ServiceName service(offer.service);
+  const Version version(offer.version);
+  const auto ask = [&](HostConnection& session) -> Result<std::vector<FileEntry>> {
+    const auto reply = session.shim->call<protocol::OfferReply>(
+        offer, Deadline::in(kRequestTimeout), operation.cancel);
+    if (!reply && !isUnknownRequest(session, reply.error())) return fail(reply.error());
+    if (!reply || !reply->has_release) return fail(Code::kNotFound, "it has no intact copy");
+    CCTL_TRY(HostConnection * host, operation.fleet.bulk(session));
+    CCTL_TRY(auto contents, showRelease(*host, service, version, operation.cancel));
+    CCTL_CHECK(checkList(contents.files, offer.digest));
+    std::vector<FileEntry> entries = fileEntriesOf(contents.files);
+    if (const ImageArchitecture* image = imageArchitectureOf(entries)) {
+      std::erase_if(contents.files, [&](const protocol::ReleaseFile& file) {
+        return file.path != image->config && file.path != kImageTable;
+      });
+      CCTL_CHECK(downloadEachFile(operation, *host, {service, version, contents.files, directory}));
+    }
+    return entries;
+  };
+  return fromAny<std::vector<FileEntry>>(operation, hosts, fmt::format("{} {}", service, version),
+                                         ask);
 }
 
 Result<std::vector<release::StoredSignature>> fetchSignatures(Operation& operation,

@@ -8,6 +8,7 @@
 #include "model/config/spec.h"
 #include "ops/core/operation.h"
 #include "protocol/releases.h"
+#include "protocol/staging.h"
 #include "release/release_store.h"
 
 namespace cctl::ops {
@@ -44,6 +45,13 @@ std::vector<FileEntry> fileEntriesOf(const std::vector<protocol::ReleaseFile>& f
                                                const std::string& digest,
                                                const std::vector<HostName>& hosts,
                                                const ServiceName& stored_as = {});
+
+// The file list from the first host that has the offered release, checked against its digest. An
+// image's config and table are written below `directory`. kNotFound if no reachable host has it.
+[[nodiscard]] Result<std::vector<FileEntry>> fetchFileList(Operation& operation,
+                                                           const protocol::OfferRequest& offer,
+                                                           const std::vector<HostName>& hosts,
+                                                           const std::string& directory);
 
 // What those of these hosts that can be reached call its signatures: one that got the release
 // earlier may have fewer. Nothing of it has been judged.

@@ -26,6 +26,22 @@ std::string installedText(const ReleaseInfo& info, const PushOutcome& pushed) {
   return text;
 }
 
+protocol::OfferRequest offerOf(const Staging& staging) {
+  const ReleaseInfo& info = staging.release.info;
+  return {.service = info.service.str(),
+          .version = info.version.str(),
+          .digest = staging.release.isNone() ? "" : info.digest,
+          .spec_digest = staging.spec.empty() ? "" : sha256Hex(staging.spec),
+          .verify = !staging.verified};
+}
+
+// The host check reads the programs of a release, but not those of an image.
+bool needsReleaseFiles(const Staging& staging, const protocol::OfferReply& reply) {
+  if (!reply.has_release) return true;
+  if (staging.only_stores || staging.manifest.container) return false;
+  return !reply.has_spec || (staging.has_new_hosts && !staging.verified);
+}
+
 class Stager {
  public:
   struct Staged {
@@ -33,20 +49,17 @@ class Stager {
     bool has_spec = false;
   };
 
-  Stager(Operation& operation, const Staging& staging, size_t hosts)
+  // `release` is that of `staging`, or its downloaded copy.
+  Stager(Operation& operation, const Staging& staging, const ReleaseSource& release, size_t hosts)
       : operation_(operation),
         staging_(staging),
-        info_(staging.release.info),
+        info_(release.info),
         check_(info_, staging.manifest),
-        pusher_(operation, staging.release, hosts) {
-    offer_.service = info_.service.str();
-    offer_.version = info_.version.str();
-    if (!staging.release.isNone()) offer_.digest = info_.digest;
-    if (!staging.spec.empty()) offer_.spec_digest = sha256Hex(staging.spec);
+        pusher_(operation, release, hosts),
+        offer_(offerOf(staging)) {
     for (const std::string& text : staging.release.signatures)
       offer_.signatures.push_back(sha256Hex(text));
     offer_.fact_names = check_.factNames();
-    offer_.verify = !staging.verified;
   }
 
   // Call it first. A master that is about to be replaced copies nothing.
@@ -163,9 +176,43 @@ size_t stageOrWarn(Operation& operation, const Staging& staging, const std::vect
 
 }  // namespace
 
+Result<std::optional<ReleaseSource>> downloadIfNeeded(Operation& operation, const Staging& staging,
+                                                      const std::vector<HostConnection*>& hosts,
+                                                      bool dry_run) {
+  const ReleaseSource& listed = staging.release;
+  if (!listed.on_hosts) return std::nullopt;
+  protocol::OfferRequest offer = offerOf(staging);
+  if (dry_run) offer.verify = false;
+  const auto needs =
+      forEachOf<bool>(operation.fleet, hosts, [&](HostConnection* host) -> Result<bool> {
+        const auto reply = host->shim->call<protocol::OfferReply>(
+            offer, Deadline::in(kRequestTimeout), operation.cancel);
+        // The caller's own request reports a host that fails.
+        return reply ? needsReleaseFiles(staging, *reply) : isUnknownRequest(*host, reply.error());
+      });
+  if (std::ranges::none_of(needs, [](const Result<bool>& one) { return one.value_or(false); }))
+    return std::nullopt;
+  operation.reached("download");
+  CCTL_TRY(const ReleaseSource whole, listed.on_hosts->download(operation));
+  const ReleaseInfo& info = listed.info;
+  if (whole.info.digest != info.digest)
+    return fail(
+        Code::kRefused,
+        "{0} {1} in the local store is not what was deployed; run 'clusterctl release rm {0} {1}'",
+        whole.asStored().service, info.version);
+  if (!dry_run) {
+    operation.events.phase(fmt::format("pushing {} {}", info.service, info.version));
+    operation.reached("push");
+  }
+  return std::optional(whole.forService(info.service));
+}
+
 std::vector<Result<PushOutcome>> stageOnEach(Operation& operation, const Staging& staging,
                                              const std::vector<HostConnection*>& hosts) {
-  Stager stager(operation, staging, hosts.size());
+  const auto download = downloadIfNeeded(operation, staging, hosts);
+  if (!download) return {hosts.size(), Result<PushOutcome>(fail(download.error()))};
+  const std::optional<ReleaseSource>& whole = *download;
+  Stager stager(operation, staging, whole ? *whole : staging.release, hosts.size());
   stager.spread(hosts);
   return forEachOf<PushOutcome>(operation.fleet, hosts,
                                 [&](HostConnection* host) -> Result<PushOutcome> {
@@ -178,7 +225,8 @@ std::vector<Result<PushOutcome>> stageOnEach(Operation& operation, const Staging
 // No host gets the spec unless all have the release.
 Result<void> stageRelease(Operation& operation, const Staging& staging,
                           const std::vector<HostConnection*>& hosts) {
-  Stager stager(operation, staging, hosts.size());
+  CCTL_TRY(const auto whole, downloadIfNeeded(operation, staging, hosts));
+  Stager stager(operation, staging, whole ? *whole : staging.release, hosts.size());
   stager.spread(hosts);
   const auto staged = forEachOf<Stager::Staged>(
       operation.fleet, hosts, [&](HostConnection* host) { return stager.stageFiles(*host); });

@@ -21,6 +21,12 @@ struct Staging {
   bool has_new_hosts = false;
 };
 
+// For a release that is `on_hosts`: downloads it if one of `hosts` lacks it, or must be checked
+// against its programs. Otherwise nullopt. The functions that stage a release call it themselves.
+[[nodiscard]] Result<std::optional<ReleaseSource>> downloadIfNeeded(
+    Operation& operation, const Staging& staging, const std::vector<HostConnection*>& hosts,
+    bool dry_run = false);
+
 // One result for each host. A host that has everything costs one round trip.
 std::vector<Result<PushOutcome>> stageOnEach(Operation& operation, const Staging& staging,
                                              const std::vector<HostConnection*>& hosts);

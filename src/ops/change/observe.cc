@@ -191,6 +191,19 @@ Result<void> observePreview(Operation& operation, const Wanted& all, const Wante
   return predictDependents(operation, planned, preview.dependants);
 }
 
+Result<void> checkTargetsFit(Operation& operation, const WantedService& wanted,
+                             const SeenPlacement& placement,
+                             const std::vector<HostConnection*>& targets) {
+  const std::string spec = placement.intent.setting.spec();
+  const Staging staging{.release = *wanted.release,
+                        .manifest = wanted.manifest(),
+                        .spec = spec,
+                        .has_new_hosts = placement.before != placement.intent.instances};
+  CCTL_TRY(const auto whole, downloadIfNeeded(operation, staging, targets, true));
+  return checkHostsFit(operation, (whole ? *whole : staging.release).info, wanted.manifest(),
+                       targets);
+}
+
 }  // namespace
 
 Result<std::unique_ptr<CommandSnapshot>> connectFor(Operation& operation, const Wanted& wanted) {
@@ -238,10 +251,9 @@ SeenReadiness observeReadiness(Operation& operation, const WantedService& wanted
                                const SeenService& seen) {
   if (wanted.goal != Goal::kRollOut) return {};
   const std::vector<HostConnection*> targets = targetHosts(operation, seen.placement->intent);
-  SeenReadiness readiness{
-      checkReleaseDigest(operation.registers, wanted.service, wanted.version,
-                         wanted.release_digest),
-      checkHostsFit(operation, wanted.release->info, wanted.manifest(), targets)};
+  SeenReadiness readiness{checkReleaseDigest(operation.registers, wanted.service, wanted.version,
+                                             wanted.release_digest),
+                          checkTargetsFit(operation, wanted, *seen.placement, targets)};
   // The rollout skips a host that was lost just now, if its limits allow that.
   if (!readiness.hosts_fit && seen.placement->intent.limits.most_unreachable > 0 &&
       operation.fleet.noteLost(targets))

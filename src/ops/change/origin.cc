@@ -35,7 +35,9 @@ Texts changedKeys(const Spec& before, const Inventory& inventory, const Manifest
 }
 
 std::optional<GitCommit> sourceCommitOf(const WantedService& wanted) {
-  if (wanted.options.source_commit || !wanted.release->store) return wanted.options.source_commit;
+  if (wanted.options.source_commit) return wanted.options.source_commit;
+  if (wanted.release->on_hosts) return wanted.release->on_hosts->source_commit;
+  if (!wanted.release->store) return std::nullopt;
   return readSourceCommit(*wanted.release->store, wanted.release->asStored());
 }
 

@@ -149,8 +149,9 @@ WantedService wantedFromInventory(const Operation& operation, const ServiceName&
 }
 
 Result<Wanted> resolve(Operation& operation, const DeployRequest& request) {
-  CCTL_TRY(const ReleaseSource release, resolveRelease(operation, request.service, request.version,
-                                                       request.sources, request.dry_run));
+  CCTL_TRY(const ReleaseSource release,
+           resolveRelease(operation, request.service, request.version, request.sources,
+                          request.dry_run, FetchFiles::kWhenNeeded));
   CCTL_TRY(std::vector<WantedService> processes, wantedProcesses(operation, request, release));
   Wanted wanted;
   for (WantedService& one : processes) wanted.add(std::move(one));
@@ -184,8 +185,8 @@ Result<NamedReleases> resolveNamedReleases(Operation& operation, const ApplyRequ
     }
   NamedReleases releases;
   for (const auto& [name, version] : request.versions) {
-    CCTL_TRY(const ReleaseSource release,
-             resolveRelease(operation, name, version, request.sources, request.dry_run));
+    CCTL_TRY(const ReleaseSource release, resolveRelease(operation, name, version, request.sources,
+                                                         request.dry_run, FetchFiles::kWhenNeeded));
     for (const ServiceName& process : inventory.processesOf(name))
       releases.emplace(process, release);
   }

@@ -9,7 +9,8 @@ namespace {
 // The processes of an application share their release, so the hosts of any of them will do. If the
 // cluster cannot be asked, the local error stands.
 Result<ReleaseSource> releaseFromHosts(Operation& operation, const ServiceName& name,
-                                       const Version& version, bool dry_run, Error error) {
+                                       const Version& version, bool dry_run, FetchFiles fetch,
+                                       Error error) {
   const Inventory& inventory = operation.inventory();
   std::vector<ServiceName> processes = inventory.processesOf(inventory.applicationOf(name));
   std::stable_partition(processes.begin(), processes.end(),
@@ -24,7 +25,7 @@ Result<ReleaseSource> releaseFromHosts(Operation& operation, const ServiceName& 
                   "{}\nthe hosts were not searched, because the registry does not answer",
                   error.message);
     if (!*digest) continue;
-    Result<ReleaseSource> brought = bringRelease(operation, process, version, dry_run);
+    Result<ReleaseSource> brought = bringRelease(operation, process, version, dry_run, fetch);
     if (brought || brought.error().code != Code::kNotFound) return brought;
     error = brought.error();
   }
@@ -35,7 +36,7 @@ Result<ReleaseSource> releaseFromHosts(Operation& operation, const ServiceName& 
 
 Result<ReleaseSource> resolveRelease(Operation& operation, const ServiceName& name,
                                      const Version& version, const ReleaseSources& sources,
-                                     bool dry_run) {
+                                     bool dry_run, FetchFiles fetch) {
   const Inventory& inventory = operation.inventory();
   const ServiceName application = inventory.applicationOf(name);
   if (sources.given) return sources.given(application, version);
@@ -45,7 +46,7 @@ Result<ReleaseSource> resolveRelease(Operation& operation, const ServiceName& na
   if (lack != Code::kNotFound && (lack != Code::kRefused || !sources.hosts_add_signatures))
     return found;
   CCTL_CHECK(checkLocalCopy(inventory, name, version));
-  found = releaseFromHosts(operation, name, version, dry_run, found.error());
+  found = releaseFromHosts(operation, name, version, dry_run, fetch, found.error());
   if (found || found.error().code != Code::kNotFound) return found;
   if (!operation.secrets.runs_sources) return fail(releaseIsNowhere(application, version));
   const Manifest* manifest = inventory.findService(inventory.processesOf(name).front());
@@ -62,19 +63,20 @@ Result<void> setRelease(const ReleaseSource& release, WantedService& wanted) {
   return checkImageConfig(wanted.manifest(), *wanted.release);
 }
 
-Result<void> resolveDeployedRelease(Operation& operation, WantedService& wanted) {
+Result<void> resolveDeployedRelease(Operation& operation, WantedService& wanted, FetchFiles fetch) {
   if (wanted.release) return {};
   // The store may have another build of the deployed commit, which resolveRelease() would return.
   if (const Manifest* manifest = operation.inventory().findService(wanted.service);
       manifest != nullptr && manifest->build)
     if (const auto deployed =
             bringRelease(operation, wanted.sibling.empty() ? wanted.service : wanted.sibling,
-                         wanted.version, wanted.options.dry_run))
+                         wanted.version, wanted.options.dry_run, fetch))
       return setRelease(*deployed, wanted);
   auto found =
-      resolveRelease(operation, wanted.service, wanted.version, {}, wanted.options.dry_run);
+      resolveRelease(operation, wanted.service, wanted.version, {}, wanted.options.dry_run, fetch);
   if (!found && !wanted.sibling.empty())
-    found = resolveRelease(operation, wanted.sibling, wanted.version, {}, wanted.options.dry_run);
+    found = resolveRelease(operation, wanted.sibling, wanted.version, {}, wanted.options.dry_run,
+                           fetch);
   if (!found && found.error().code == Code::kRefused)
     if (auto copy = replaceIncompleteRelease(operation, wanted.service, wanted.version))
       found = std::move(copy);

@@ -18,10 +18,12 @@ struct ReleaseSources {
 // a service, a process or an application. A dry run adds nothing to the store.
 [[nodiscard]] Result<ReleaseSource> resolveRelease(Operation& operation, const ServiceName& name,
                                                    const Version& version,
-                                                   const ReleaseSources& sources, bool dry_run);
+                                                   const ReleaseSources& sources, bool dry_run,
+                                                   FetchFiles fetch = FetchFiles::kNow);
 
 [[nodiscard]] Result<void> setRelease(const ReleaseSource& release, WantedService& wanted);
 // For a version that has been deployed before. It does nothing if `wanted` has its release.
-[[nodiscard]] Result<void> resolveDeployedRelease(Operation& operation, WantedService& wanted);
+[[nodiscard]] Result<void> resolveDeployedRelease(Operation& operation, WantedService& wanted,
+                                                  FetchFiles fetch = FetchFiles::kWhenNeeded);
 
 }  // namespace cctl::ops

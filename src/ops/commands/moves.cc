@@ -67,7 +67,8 @@ Result<WantedService> resolveMoves(Operation& operation, const MoveSettings& set
   wanted.version = moves.version;
   wanted.restore = settings.restore;
   wanted.stateful |= deployed.manifest->stateful;
-  CCTL_CHECK(resolveDeployedRelease(operation, wanted));
+  // The new host needs the files, so a move must not begin without them.
+  CCTL_CHECK(resolveDeployedRelease(operation, wanted, FetchFiles::kNow));
   return wanted;
 }
 

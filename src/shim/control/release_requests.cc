@@ -60,8 +60,20 @@ KeptRequest onReleaseShow(const Parts& parts, const ReleaseShowRequest& request,
   return nullptr;
 }
 
+NextFile eachFileOf(Host& host, const std::shared_ptr<const ReleaseManifest>& release) {
+  return [&host, release, next = size_t{0}]() mutable -> Result<Fd> {
+    while (next < release->files.size())
+      if (const ReleaseFile& file = release->files[next++]; file.size > 0)
+        return openReleaseFile(host, {release->service, release->version, file.path});
+    return Fd();
+  };
+}
+
 KeptRequest onReleaseRead(const Parts& parts, const ReleaseReadRequest& request,
                           const Responder& responder) {
+  if (const auto release = parts.host.store.share(request.service, request.version);
+      release && request.path == kWholeRelease)
+    return beginFileRead(parts.host, Fd(), responder, eachFileOf(parts.host, release));
   auto file = openReleaseFile(parts.host, request);
   if (file) return beginFileRead(parts.host, std::move(*file), responder);
   responder.error(file.error());

@@ -179,6 +179,10 @@ Result<Fd> openReleaseFile(Host& host, const protocol::ReleaseReadRequest& reque
   Fd fd(::open(release->locate(host.store.dirOf(*release), request.path).c_str(),
                O_RDONLY | O_CLOEXEC | O_NOFOLLOW));
   if (!fd) return failErrno(errno, request.path);
+  // In a stream of several files, the client would blame the next one for extra bytes.
+  if (struct stat info{};
+      ::fstat(fd.get(), &info) != 0 || static_cast<uint64_t>(info.st_size) != file->size)
+    return fail(Code::kCorrupt, "{}: content differs from its digest", request.path);
   return fd;
 }
 

@@ -556,9 +556,10 @@ class Cores final : public Request, public std::enable_shared_from_this<Cores> {
 
 class FileRead final : public Request, public std::enable_shared_from_this<FileRead> {
  public:
-  FileRead(EventLoop& loop, Fd file, const Responder& responder)
+  FileRead(EventLoop& loop, Fd file, const Responder& responder, NextFile next)
       : loop_(loop),
         file_(std::move(file)),
+        next_(std::move(next)),
         responder_(responder),
         buffer_(protocol::kMaxDataPayload, '\0') {}
 
@@ -576,8 +577,14 @@ class FileRead final : public Request, public std::enable_shared_from_this<FileR
   void pump() {
     waking_ = false;
     if (responder_.congested()) return;  // onDrained goes on
-    const ssize_t got = ::read(file_.get(), buffer_.data(), buffer_.size());
+    const ssize_t got = file_ ? ::read(file_.get(), buffer_.data(), buffer_.size()) : 0;
     if (got < 0) return responder_.error(failErrno(errno, "reading the file").value());
+    if (got == 0 && next_) {
+      Result<Fd> next = next_();
+      if (!next) return responder_.error(next.error());
+      file_ = std::move(*next);
+      if (file_) return wake();
+    }
     if (got == 0) return responder_.reply(protocol::encodeReply(protocol::Empty{}));
     responder_.data({buffer_.data(), static_cast<size_t>(got)});
     wake();
@@ -586,6 +593,7 @@ class FileRead final : public Request, public std::enable_shared_from_this<FileR
   EventLoop& loop_;
   bool waking_ = false;
   Fd file_;
+  NextFile next_;
   Responder responder_;
   std::string buffer_;
 };
@@ -601,8 +609,9 @@ std::shared_ptr<Request> beginCores(Host& host, const protocol::CoresRequest& re
   return cores;
 }
 
-std::shared_ptr<Request> beginFileRead(Host& host, Fd file, const Responder& responder) {
-  auto read = std::make_shared<FileRead>(host.loop, std::move(file), responder);
+std::shared_ptr<Request> beginFileRead(Host& host, Fd file, const Responder& responder,
+                                       NextFile next) {
+  auto read = std::make_shared<FileRead>(host.loop, std::move(file), responder, std::move(next));
   read->wake();
   return read;
 }

@@ -91,6 +91,9 @@ void collectCoresOfWorkers(const Host& host, const protocol::InstanceRef& ref);
 // The requests `cores` and `core-read` (streams.h).
 std::shared_ptr<Request> beginCores(Host& host, const protocol::CoresRequest& request,
                                     const Responder& responder);
-std::shared_ptr<Request> beginFileRead(Host& host, Fd file, const Responder& responder);
+// Sends `file`, if it is open, and then the files that `next` opens, until it returns a closed one.
+using NextFile = std::function<Result<Fd>()>;
+std::shared_ptr<Request> beginFileRead(Host& host, Fd file, const Responder& responder,
+                                       NextFile next = {});
 
 }  // namespace cctl::shim

@@ -11,6 +11,7 @@
 #include "protocol/data_copy.h"
 #include "protocol/diagnostics.h"
 #include "protocol/features.h"
+#include "protocol/file_list.h"
 #include "protocol/frame.h"
 #include "protocol/names_patch.h"
 #include "protocol/releases.h"
@@ -294,7 +295,10 @@ class Handler {
   }
 
   Result<Empty> serve(const ReleaseReadRequest& request) {
-    answer_.data = releaseFilesOf(request.version).at(request.path);
+    std::string data;
+    for (const auto& [path, content] : releaseFilesOf(request.version))
+      if (request.path == path || request.path == kWholeRelease) data += content;
+    answer_.data = std::move(data);
     return {};
   }
 
