@@ -95,6 +95,11 @@ class StagingTest(SharedCluster):
         self.service("needy", run="[sleep, '1000']")
         self.c.run("deploy", "needy", "1")
 
+    def test_timings_name_the_reading_of_a_source(self):
+        self.service("timed", run="[sleep, 1d]")
+        timings = self.c.json("deploy", "timed", "1", "--from", __file__, "--timings")["timings"]
+        self.assertIn("add release", [row["step"] for row in timings])
+
     def test_a_service_with_failover_is_staged_on_its_other_hosts(self):
         self.service("spare", place="{group: all, count: 1}")
         self.c.append("services/spare.yaml", "failover: true\n")

@@ -74,6 +74,16 @@ Result<void> checkSourceIsNamed(Context& context, const DeployOptions& options) 
       from.max_size.empty() ? "--arch requires --image" : "--max-size requires --from or --image");
 }
 
+ops::ReleaseSources::Add timedSource(Timings& timings, const ops::ReleaseSources::Add& add) {
+  if (!add) return {};
+  return [&timings, add](const ServiceName& application, const Version& version) {
+    timings.begin("add release");
+    Result<ops::ReleaseSource> added = add(application, version);
+    timings.begin("connect");
+    return added;
+  };
+}
+
 Result<int> deployVersion(Context& context, const DeployOptions& options,
                           ops::DeployRequest request) {
   const SystemClock clock;
@@ -83,6 +93,8 @@ Result<int> deployVersion(Context& context, const DeployOptions& options,
     adoptJobCheckout(context.backend()->jobCheckout(), *inventory, request, context.progress());
   const JobTimes jobs = jobTimesOf(context, *inventory, inventory->processesOf(request.service));
   request.sources = releaseSources(context, options.from);
+  request.sources.given = timedSource(timings, request.sources.given);
+  request.sources.image = timedSource(timings, request.sources.image);
   CCTL_TRY(const ops::Operation* of_context, context.operation());
   ops::Operation operation = *of_context;  // the context's outlives `timings`
   if (options.timings) timings.follow(operation);

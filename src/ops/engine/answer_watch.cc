@@ -108,7 +108,10 @@ Result<void> AnswerWatch::judge(Progress& progress) {
     return judgeAnswers(tally_.evidence(), run_.manifest().upgrade.errors, waited_);
   };
   AnswerVerdict verdict = verdict_now();
-  if (verdict == AnswerVerdict::kWait) operation.events.phase("watching the answers to visitors");
+  if (verdict == AnswerVerdict::kWait) {
+    operation.reached("watch answers");
+    operation.events.phase("watching the answers to visitors");
+  }
   while (verdict == AnswerVerdict::kWait && !proxies_.empty()) {
     const Timer timer(operation.runtime());
     CCTL_CHECK(operation.runtime().sleep(kCountAnswersEvery, operation.cancel));

@@ -28,11 +28,14 @@ std::set<InstanceId> awaitJobRuns(const Execution& run, const std::vector<OldGen
   const Millis most = run.manifest().upgrade.drain;
   const Timer end(operation.runtime(), most);
   std::set<InstanceId> busy = withRunInProgress(run, items);
+  if (busy.empty()) return busy;
+  operation.reached("wait for runs");
   for (const InstanceId& id : busy)
     operation.events.step(id.text(),
                           fmt::format("waiting up to {} for its run", formatDuration(most)));
   while (!busy.empty() && !end.passed() && operation.runtime().sleep(kRunPoll, operation.cancel))
     busy = withRunInProgress(run, items);
+  if (!busy.empty()) operation.reached("stop runs");
   return busy;
 }
 
