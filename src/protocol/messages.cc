@@ -106,7 +106,7 @@ CCTL_FIELDS(ReleaseFile) {
 }
 CCTL_FIELDS(PushRequest) {
   v("service", m.service), v("version", m.version), v("digest", m.digest), v("files", m.files);
-  v.maybe("by", m.by);
+  v.maybe("by", m.by), v.maybe("share", m.share);
 }
 CCTL_FIELDS(PushNeed) { v("files", m.files); }
 CCTL_FIELDS(PushReply) { v("installed", m.installed), v("received", m.received); }

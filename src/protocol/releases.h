@@ -26,7 +26,8 @@ struct PushRequest {
   std::string version;
   std::string digest;  // of the whole release
   std::vector<ReleaseFile> files;
-  std::string by{};  // who, for the journal; so in the next two that have it
+  std::string by{};    // who, for the journal; so in the next two that have it
+  bool share = false;  // the service cannot write to its release, so versions may share files
 };
 struct PushNeed {
   std::vector<uint32_t> files;  // indices into PushRequest::files; empty: all is here

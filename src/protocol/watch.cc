@@ -25,6 +25,7 @@ CCTL_DESCRIBE(HostSample) {
 CCTL_DESCRIBE(ReleaseCopy) {
   v("id", m.id), v("service", m.service), v("version", m.version), v("digest", m.digest);
   v("from_host", m.from_host), v("from_service", m.from_service), v("hosts", m.hosts);
+  v.maybe("share", m.share);
 }
 CCTL_DESCRIBE(CopyProgress) {
   v("installed", m.installed), v("sent", m.sent), v("ended", m.has_ended),

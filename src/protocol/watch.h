@@ -49,6 +49,7 @@ struct ReleaseCopy {
   std::string from_host{};
   std::string from_service{};  // another process of the application may have it
   std::vector<std::string> hosts{};
+  bool share = false;  // as in PushRequest
 
   bool operator==(const ReleaseCopy&) const = default;
 };

@@ -18,6 +18,7 @@
 #include "model/core/release_tree.h"
 #include "release/needs.h"
 #include "release/release_json.h"
+#include "release/shared_files.h"
 #include "release/source_tree.h"
 #include "release/tree_check.h"
 
@@ -141,7 +142,7 @@ Result<void> makeLink(const FileEntry& entry, const std::string& destination) {
 
 // Reads the source and, unless `files` is empty, copies it there.
 Result<Ingested> ingest(const std::string& path, const SourceTree& tree, const std::string& files,
-                        const CancelToken* cancel) {
+                        const CancelToken* cancel, const PreviousVersion& previous = {}) {
   Ingested ingested{{}, tree.warnings};
   for (const SourceFile& file : tree.files) {
     ingested.release.files.push_back(file.entry);
@@ -151,7 +152,7 @@ Result<Ingested> ingest(const std::string& path, const SourceTree& tree, const s
       if (!files.empty()) CCTL_CHECK(makeLink(file.entry, target));
       continue;
     }
-    CCTL_TRY(const ReadFile read, readSource(file, target, cancel));
+    CCTL_TRY(const ReadFile read, previous.linkOrCopy(file, target, cancel));
     ingested.release.files.back().sha256 = read.sha256;
     note(read, ingested);
   }
@@ -354,7 +355,9 @@ Result<AddOutcome> ReleaseStore::bringIn(const ServiceName& service, const Versi
       paths::join(serviceDirectory(service), std::string(kAddingPrefix) + randomHex(8)));
   const std::string files = paths::join(incoming.path(), kFiles);
   CCTL_CHECK(makeDirs(files));
-  CCTL_TRY(Ingested ours, ingest(path, tree, files, options.cancel));
+  const PreviousVersion previous(options.share_with != nullptr ? *options.share_with : *this,
+                                 service);
+  CCTL_TRY(Ingested ours, ingest(path, tree, files, options.cancel, previous));
   ours.release.service = service;
   ours.release.version = version;
   ours.release.added = options.added;

@@ -36,12 +36,16 @@
 
 namespace cctl::release {
 
+class ReleaseStore;
+
 struct AddOptions {
   WallTime added{};                     // recorded as the time of adding
   const CancelToken* cancel = nullptr;  // looked at between blocks of files
   bool dry_run = false;                 // says what it would add, and writes nothing
   SourcePatterns patterns{};
   std::function<Result<void>(const SourceTree&)> check{};  // may refuse, before anything is copied
+  // Unchanged files become hard links to the latest version in this store; null: in the own one.
+  const ReleaseStore* share_with = nullptr;
 };
 
 struct AddOutcome {

@@ -31,6 +31,9 @@ Result<ops::ReleaseSource> releaseFromSource(Context& context, const SourceOptio
                                        : dry_run     ? "would be added"
                                                      : "is added",
                                        counted(added.release.files.size(), "file")));
+  // Adding has just hashed every file.
+  if (!dry_run && !added.already)
+    return ops::offeredRelease(inventory, added.release, {}, SystemClock().wall());
   if (!temporary) return obtainRelease(context, name, version);
   CCTL_TRY(ops::ReleaseSource release,
            ops::loadRelease(inventory, name, version, SystemClock().wall()));

@@ -88,9 +88,11 @@ Result<ReleaseSource> verifyUpload(const Operation& operation, ReleaseSource sou
     CCTL_CHECK(checkLocalCopy(operation.inventory(), claimed.service, claimed.version));
   } else {
     const std::string files = paths::join(*scratch, "files");
+    const auto own = source.store;
     source.store = std::make_shared<const release::ReleaseStore>(paths::join(*scratch, "store"));
-    CCTL_CHECK(source.store->add(claimed.service, claimed.version, files,
-                                 {SystemClock().wall(), operation.cancel}));
+    CCTL_CHECK(source.store->add(
+        claimed.service, claimed.version, files,
+        {.added = SystemClock().wall(), .cancel = operation.cancel, .share_with = own.get()}));
     CCTL_CHECK(removeTree(files));
   }
   CCTL_TRY(source.info, source.store->load(claimed.service, claimed.version));

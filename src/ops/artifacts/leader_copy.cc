@@ -76,6 +76,7 @@ std::map<HostName, PushOutcome> spreadThroughLeader(Operation& operation,
 
   protocol::ReleaseCopy copy{randomHex(8), info.service.str(), info.version.str(),
                              info.digest,  holder.host.str(),  holder.service.str()};
+  copy.share = staging.share;
   for (const HostConnection* host : lacking) copy.hosts.push_back(host->name.str());
   operation.events.phase(fmt::format("the leader copies {} {} to {}", info.service, info.version,
                                      counted(lacking.size(), "host")));

@@ -13,6 +13,7 @@ namespace cctl::ops {
 struct HostStaging {
   std::function<Result<bool>(HostConnection&)> has_release;
   std::function<Result<PushOutcome>(HostConnection&)> upload;
+  bool share = false;  // as in PushRequest
 };
 
 // Uploads the release to one of the hosts unless a host has it, and has the leader bring it to the

@@ -88,6 +88,7 @@ class Pusher::Attempt {
                                                    on_item);
     };
     protocol::PushRequest request = encodePush(operation_, info_);
+    request.share = pusher_.share_;
     if (!listed)
       for (const FileEntry& file : info_.files) request.files.push_back(toWireFile(file));
     CCTL_TRY(const auto reply, listed ? call(protocol::PushListRequest{request}) : call(request));
@@ -148,10 +149,11 @@ class Pusher::Attempt {
   std::string pack_path_;
 };
 
-Pusher::Pusher(const Operation& operation, const ReleaseSource& release, size_t hosts)
+Pusher::Pusher(const Operation& operation, const ReleaseSource& release, size_t hosts, bool share)
     : operation_(operation),
       release_(release),
       at_once_(std::max<size_t>(std::min(hosts, operation.fleet.forks()), 1)),
+      share_(share),
       packs_(release.store ? std::make_unique<PackCache>(*release.store, release.asStored())
                            : nullptr) {}
 

@@ -61,8 +61,8 @@ class PackCache;
 // Pushes one release to `hosts` hosts, on a thread each.
 class Pusher {
  public:
-  // The references must outlive it.
-  Pusher(const Operation& operation, const ReleaseSource& release, size_t hosts);
+  // The references must outlive it. `share` is as in PushRequest.
+  Pusher(const Operation& operation, const ReleaseSource& release, size_t hosts, bool share);
   ~Pusher();
 
   // Sends the files that the host lacks. `offer` is null for a shim that does not know offers.
@@ -77,6 +77,7 @@ class Pusher {
   const Operation& operation_;
   const ReleaseSource& release_;
   size_t at_once_;
+  bool share_;
   std::unique_ptr<PackCache> packs_;
 };
 

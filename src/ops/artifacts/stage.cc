@@ -6,6 +6,7 @@
 #include "base/digest.h"
 #include "model/config/master_service.h"
 #include "model/plan/placement.h"
+#include "ops/artifacts/admission.h"
 #include "ops/artifacts/host_check.h"
 #include "ops/artifacts/leader_copy.h"
 #include "ops/artifacts/spare_specs.h"
@@ -42,6 +43,11 @@ bool needsReleaseFiles(const Staging& staging, const protocol::OfferReply& reply
   return !reply.has_spec || (staging.has_new_hosts && !staging.verified);
 }
 
+// A write to a shared file would damage every version that has it.
+bool mayShareFiles(const Manifest& manifest) {
+  return !manifest.container && privilegeOf(manifest, {}).empty();
+}
+
 class Stager {
  public:
   struct Staged {
@@ -55,7 +61,7 @@ class Stager {
         staging_(staging),
         info_(release.info),
         check_(info_, staging.manifest),
-        pusher_(operation, release, hosts),
+        pusher_(operation, release, hosts, mayShareFiles(staging.manifest)),
         offer_(offerOf(staging)) {
     for (const std::string& text : staging.release.signatures)
       offer_.signatures.push_back(sha256Hex(text));
@@ -76,7 +82,8 @@ class Stager {
     const auto upload = [&](HostConnection& host) {
       return stageFiles(host).map([](const Staged& staged) { return staged.pushed; });
     };
-    spread_ = spreadThroughLeader(operation_, staging_.release, hosts, {has_release, upload});
+    spread_ = spreadThroughLeader(operation_, staging_.release, hosts,
+                                  {has_release, upload, mayShareFiles(staging_.manifest)});
   }
 
   Result<Staged> stageFiles(HostConnection& host) const {

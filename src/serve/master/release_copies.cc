@@ -84,7 +84,7 @@ class ReleaseCopies::Copy final : private ops::EventSink {
     CCTL_TRY(const auto scratch, release::ReleaseStore(hosts.inventory().releases).makeScratch());
     CCTL_TRY(const ops::ReleaseSource source, fetchForCopy(operation, request, *scratch));
     const ops::Pusher pusher(operation, source,
-                             std::min(request.hosts.size(), kHostsCopiedToAtOnce));
+                             std::min(request.hosts.size(), kHostsCopiedToAtOnce), request.share);
     hosts.runtime().forEach(request.hosts.size(), kHostsCopiedToAtOnce, [&](size_t i) {
       if (cancel.cancelled()) return;
       const HostName name(request.hosts[i]);

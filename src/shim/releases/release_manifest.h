@@ -17,6 +17,7 @@ struct ReleaseManifest {
   std::string version;
   std::string digest;
   std::vector<protocol::ReleaseFile> files;  // sorted by path
+  bool share = false;                        // as in its PushRequest
   // What the verifications of a release with many files share. It is kept only in memory.
   mutable std::string intact_fingerprint{};  // of the files when they were last found intact
   mutable std::weak_ptr<bool> verifying{};   // expires when the leading verification ends

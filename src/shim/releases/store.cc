@@ -24,6 +24,7 @@ using protocol::ReleaseFile;
 constexpr size_t kChunk = 256u << 10;
 constexpr uint64_t kWritebackEvery = 8u << 20;
 constexpr uint64_t kSpareBytes = 4u << 20;  // for the shim's own files
+constexpr uint64_t kBytesOfLink = 1024;     // an estimate of its part in the directories
 
 std::string parentOf(const std::string& path) { return path.substr(0, path.rfind('/')); }
 
@@ -47,7 +48,8 @@ Result<ReleaseManifest> readListedRecord(const std::string& root, const Json& re
   if (record["list_sha256"] != sha256Hex(text))
     return fail(Code::kCorrupt, "{}: its checksum does not hold", path);
   CCTL_CHECK(protocol::takeFileLines(text, head.files));
-  return ReleaseManifest{head.service, head.version, head.digest, std::move(head.files)};
+  return ReleaseManifest{head.service, head.version, head.digest, std::move(head.files),
+                         head.share};
 }
 
 }  // namespace
@@ -68,9 +70,6 @@ Incoming::~Incoming() {
 }
 
 Result<void> Incoming::begin() {
-  CCTL_CHECK(store_.checkSpace(manifest_));
-  CCTL_CHECK(makeDirs(parentOf(dir_)));
-  if (::mkdir(dir_.c_str(), 0700) != 0) return failErrno(errno, dir_);
   for (const ReleaseManifest* other : store_.releases(manifest_.service))
     others_.push_back(store_.share(other->service, other->version));
   // The processes of an application have the same release.
@@ -78,7 +77,46 @@ Result<void> Incoming::begin() {
     if (other->service != manifest_.service && other->version == manifest_.version &&
         other->digest == manifest_.digest)
       others_.push_back(other);
+  CCTL_CHECK(checkSpace());
+  CCTL_CHECK(makeDirs(parentOf(dir_)));
+  if (::mkdir(dir_.c_str(), 0700) != 0) return failErrno(errno, dir_);
   return {};
+}
+
+Result<void> Incoming::checkSpace() const {
+  struct statvfs disk {};
+  if (::statvfs(store_.root_.c_str(), &disk) != 0) return failErrno(errno, store_.root_);
+  uint64_t need = kSpareBytes;
+  for (const ReleaseFile& file : manifest_.files)
+    need += versionSharing(file) != nullptr ? kBytesOfLink : file.size + disk.f_frsize;
+  const uint64_t available = uint64_t{disk.f_bavail} * disk.f_frsize;
+  if (need <= available) return {};
+  return fail(
+      Code::kNoSpace, "{} {} needs {} on the disk of {}, which has {} free{}", manifest_.service,
+      manifest_.version, humanSize(need), store_.root_, humanSize(available),
+      store_.releases_.size() > 2 ? "; 'clusterctl release prune --keep 2' removes old releases"
+                                  : "");
+}
+
+const ReleaseManifest* Incoming::versionSharing(const ReleaseFile& file) const {
+  if (!manifest_.share || !file.link.empty()) return nullptr;
+  for (const auto& other : others_)
+    if (other->share && other->service == manifest_.service)
+      if (const ReleaseFile* same = other->find(file.path); same != nullptr && *same == file)
+        return other.get();
+  return nullptr;
+}
+
+void Incoming::beginLink(const ReleaseFile& file) {
+  const ReleaseManifest* other = versionSharing(file);
+  if (other == nullptr) return;
+  const std::string source = paths::join(store_.dirOf(*other), file.path);
+  const std::string path = paths::join(dir_, file.path);
+  const mode_t mode = S_IFREG | (file.executable ? 0555U : 0444U);
+  struct stat info {};
+  if (::lstat(source.c_str(), &info) == 0 && info.st_mode == mode && info.st_uid == 0 &&
+      ::link(source.c_str(), path.c_str()) == 0)
+    linked_.emplace(path, file, nullptr);
 }
 
 Result<void> Incoming::makeDirectoryOrLink(const ReleaseFile& file) {
@@ -119,9 +157,20 @@ Result<bool> Incoming::reuse(size_t budget) {
   while (reuse_next_ < order_.size()) {
     if (budget == 0) return false;
     const ReleaseFile& file = order_[reuse_next_];
-    if (!source_) {
+    if (!source_ && !linked_) {
       budget -= std::min(budget, ReleaseCheck::kFileCost);
       CCTL_CHECK(makeDirectoryOrLink(file));
+      beginLink(file);
+    }
+    if (linked_) {
+      if (!linked_->step(budget)) return false;
+      const bool is_intact = linked_->problem().empty();
+      linked_.reset();
+      if (is_intact) {
+        ++reuse_next_;
+        continue;
+      }
+      CCTL_CHECK(removeTree(paths::join(dir_, file.path)));
     }
     if (!file.link.empty()) {
       ++reuse_next_;
@@ -337,7 +386,8 @@ Result<void> Store::writeRecord(const ReleaseManifest& manifest) const {
   for (const ReleaseFile& file : manifest.files) protocol::appendFileLine(file, list);
   CCTL_CHECK(
       replaceFile(paths::releaseFileList(root_, manifest.service, manifest.version), list, 0600));
-  Json record = encodeManifest({manifest.service, manifest.version, manifest.digest, {}});
+  Json record =
+      encodeManifest({manifest.service, manifest.version, manifest.digest, {}, manifest.share});
   record["list_sha256"] = sha256Hex(list);
   return writeSealed(path, "release", record, Sync::kYes);
 }
@@ -454,21 +504,10 @@ Result<void> Store::adoptUnrecorded(const ReleaseManifest& manifest) {
   return {};
 }
 
-Result<void> Store::checkSpace(const ReleaseManifest& manifest) const {
-  struct statvfs disk {};
-  if (::statvfs(root_.c_str(), &disk) != 0) return failErrno(errno, root_);
-  uint64_t need = kSpareBytes;
-  for (const ReleaseFile& file : manifest.files) need += file.size + disk.f_frsize;
-  const uint64_t available = uint64_t{disk.f_bavail} * disk.f_frsize;
-  if (need <= available) return {};
-  return fail(
-      Code::kNoSpace, "{} {} needs {} on the disk of {}, which has {} free{}", manifest.service,
-      manifest.version, humanSize(need), root_, humanSize(available),
-      releases_.size() > 2 ? "; 'clusterctl release prune --keep 2' removes old releases" : "");
-}
-
 Result<std::unique_ptr<Incoming>> Store::push(const protocol::PushRequest& request) {
   CCTL_TRY(ReleaseManifest manifest, manifestOf(request));
+  // Without root, services run as the files' owner. An image's tree changes its files' attributes.
+  if (::geteuid() != 0 || manifest.isImage()) manifest.share = false;
   CCTL_TRY(const bool there, alreadyThere(manifest));
   std::unique_ptr<Incoming> incoming(new Incoming(*this, std::move(manifest), request.files));
   if (!there) {

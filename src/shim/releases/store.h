@@ -25,9 +25,9 @@ constexpr size_t kMostSignatures = 64;           // of one release
 constexpr size_t kLongestSignature = 16u << 10;  // bytes of one
 
 // One release on its way in. Where it is installed already, and is still what was installed, that
-// is all. Else it first copies what other versions of the service have already, a slice at a time,
-// then takes the bytes of the rest, then moves the whole into place. Destroyed before that, it
-// leaves nothing. Must not outlive its store.
+// is all. Else it first links or copies what other versions of the service have already, a slice at
+// a time, then takes the bytes of the rest, then moves the whole into place. Destroyed before that,
+// it leaves nothing. Must not outlive its store.
 class Incoming {
  public:
   ~Incoming();
@@ -70,6 +70,11 @@ class Incoming {
   [[nodiscard]] Result<void> write(std::string_view bytes);
   [[nodiscard]] Result<void> closeFile(const protocol::ReleaseFile& file);
   [[nodiscard]] Result<bool> copySome(size_t& budget);
+  // Another version that may share its file of the same path, mode and content; else null.
+  const ReleaseManifest* versionSharing(const protocol::ReleaseFile& file) const;
+  // Links that file, if possible, and sets linked_.
+  void beginLink(const protocol::ReleaseFile& file);
+  [[nodiscard]] Result<void> checkSpace() const;
   // An installed file with this content, or "".
   std::string pathOfContent(const std::string& sha256) const;
   void takeNeed(uint32_t index);
@@ -82,7 +87,8 @@ class Incoming {
   std::vector<protocol::ReleaseFile> order_;  // as in the request
   std::string dir_;
   uint32_t reuse_next_ = 0;
-  Fd source_;  // of the file being copied
+  Fd source_;                        // of the file being copied
+  std::optional<FileCheck> linked_;  // of the file that was just linked
   std::vector<uint32_t> needed_;
   size_t need_next_ = 0;
   Fd file_;
@@ -146,7 +152,6 @@ class Store {
   [[nodiscard]] Result<void> loadRecords();
   [[nodiscard]] Result<void> loadRecord(const std::string& name);
   [[nodiscard]] Result<void> writeRecord(const ReleaseManifest& manifest) const;
-  [[nodiscard]] Result<void> checkSpace(const ReleaseManifest& manifest) const;
   [[nodiscard]] Result<bool> alreadyThere(const ReleaseManifest& manifest);
   [[nodiscard]] Result<void> adoptUnrecorded(const ReleaseManifest& manifest);
   [[nodiscard]] Result<void> removeFiles(const ReleaseManifest& release, const std::string& dir);

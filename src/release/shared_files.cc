@@ -1,0 +1,60 @@
+#include "release/shared_files.h"
+
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <filesystem>
+
+#include "base/digest.h"
+#include "base/file.h"
+#include "model/core/host_paths.h"
+
+namespace cctl::release {
+
+// It goes by the directories' times, because a store may have hundreds of long file lists.
+PreviousVersion::PreviousVersion(const ReleaseStore& store, const ServiceName& service) {
+  std::optional<Version> latest;
+  auto latest_time = std::filesystem::file_time_type::min();
+  for (const std::string& name : listDir(paths::join(store.directory(), service.str()))
+                                     .value_or(std::vector<std::string>())) {
+    const Result<Version> version = parseVersion(name);
+    if (!version) continue;
+    std::error_code error;
+    const auto time =
+        std::filesystem::last_write_time(store.filesDirectory(service, *version), error);
+    if (error || time < latest_time) continue;
+    latest = *version;
+    latest_time = time;
+  }
+  if (!latest) return;
+  directory_ = store.filesDirectory(service, *latest);
+  if (Result<ReleaseInfo> info = store.load(service, *latest)) files_ = std::move(info->files);
+}
+
+const FileEntry* PreviousVersion::findAlike(const FileEntry& file) const {
+  const auto own = std::ranges::lower_bound(files_, file.path, {}, &FileEntry::path);
+  const bool is_alike = own != files_.end() && own->path == file.path && !own->isLink() &&
+                        own->mode == file.mode && own->size == file.size;
+  return is_alike ? &*own : nullptr;
+}
+
+Result<ReadFile> PreviousVersion::linkOrCopy(const SourceFile& file, const std::string& destination,
+                                             const CancelToken* cancel) const {
+  const FileEntry* own = findAlike(file.entry);
+  if (own == nullptr) return readSource(file, destination, cancel);
+  const std::string path = paths::join(directory_, own->path);
+  // The source may itself be a link into the store, and its owner may edit it.
+  struct stat info {};
+  if (::lstat(path.c_str(), &info) != 0 || info.st_mode != (S_IFREG | own->mode) ||
+      (info.st_dev == file.identity.device && info.st_ino == file.identity.inode))
+    return readSource(file, destination, cancel);
+  CCTL_TRY(ReadFile read, readSource(file, "", cancel));
+  if (read.sha256 == own->sha256 && ::link(path.c_str(), destination.c_str()) == 0) {
+    if (sha256HexOfFile(destination).value_or("") == read.sha256) return read;
+    CCTL_CHECK(removeTree(destination));
+  }
+  return readSource(file, destination, cancel);
+}
+
+}  // namespace cctl::release
