@@ -57,4 +57,22 @@ Result<ReadFile> PreviousVersion::linkOrCopy(const SourceFile& file, const std::
   return readSource(file, destination, cancel);
 }
 
+bool PreviousVersion::has(const FileEntry& file) const {
+  const FileEntry* own = findAlike(file);
+  return own != nullptr && *own == file;
+}
+
+bool PreviousVersion::copy(const FileEntry& file, const std::string& directory) const {
+  if (!has(file)) return false;
+  const std::string path = paths::join(directory, file.path);
+  std::error_code error;
+  // No list has a file below a link, but a file system may ignore case.
+  for (size_t at = path.rfind('/'); at > directory.size(); at = path.rfind('/', at - 1))
+    if (std::filesystem::is_symlink(path.substr(0, at), error)) return false;
+  if (std::filesystem::is_symlink(path, error)) return false;
+  return makeDirs(path.substr(0, path.rfind('/'))) &&
+         std::filesystem::copy_file(paths::join(directory_, file.path), path, error) &&
+         ::chmod(path.c_str(), file.mode) == 0 && sha256HexOfFile(path).value_or("") == file.sha256;
+}
+
 }  // namespace cctl::release

@@ -19,6 +19,10 @@ class PreviousVersion {
   [[nodiscard]] Result<ReadFile> linkOrCopy(const SourceFile& file, const std::string& destination,
                                             const CancelToken* cancel) const;
 
+  bool has(const FileEntry& file) const;
+  // Copies it to its path below `directory`. False unless the copy has the file's checksum.
+  [[nodiscard]] bool copy(const FileEntry& file, const std::string& directory) const;
+
  private:
   // The regular file with the same path, mode and size; else null.
   const FileEntry* findAlike(const FileEntry& file) const;

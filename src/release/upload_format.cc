@@ -12,6 +12,7 @@
 #include "model/core/host_paths.h"
 #include "model/core/release_tree.h"
 #include "release/release_json.h"
+#include "release/shared_files.h"
 
 namespace cctl::release {
 namespace {
@@ -34,13 +35,46 @@ Result<UploadHeader> decodeUploadHeader(const std::string& line) {
     if (signatures.size() > kMostUploadedSignatures || std::ranges::any_of(signatures, is_long))
       return fail(Code::kBadInput, "expected at most {} signatures of at most {} each",
                   kMostUploadedSignatures, humanSize(kMaxSignatureFile));
-    return UploadHeader{std::move(release), std::move(signatures), json.at("files_follow")};
+    return UploadHeader{std::move(release), std::move(signatures), json.at("files_follow"),
+                        json.value("known_files", "")};
   } catch (const Json::exception& error) {
     return fail(Code::kBadInput, "{}", jsonProblem(error));
   }
 }
 
 }  // namespace
+
+std::string knownFiles(const ReleaseStore& store, const ReleaseInfo& release) {
+  const PreviousVersion previous(store, release.service);
+  std::string known;
+  for (const FileEntry& file : release.files) known += previous.has(file) ? '1' : '0';
+  return known.find('1') == std::string::npos ? "" : known;
+}
+
+Result<ReleaseInfo> withoutKnownFiles(const ReleaseInfo& release, std::string_view known_files) {
+  if (known_files.empty()) return release;
+  if (known_files.size() != release.files.size() ||
+      known_files.find_first_not_of("01") != std::string_view::npos)
+    return fail(Code::kBadInput, "`known_files` must have a 0 or a 1 for each file of the release");
+  ReleaseInfo rest{.service = release.service,
+                   .version = release.version,
+                   .digest = release.digest,
+                   .files = {},
+                   .elf = {}};
+  for (size_t i = 0; i < known_files.size(); ++i)
+    if (known_files[i] == '0') rest.files.push_back(release.files[i]);
+  return rest;
+}
+
+Result<void> copyKnownFiles(const ReleaseStore& store, const ReleaseInfo& release,
+                            std::string_view known_files, const std::string& directory) {
+  if (known_files.empty()) return {};
+  const PreviousVersion previous(store, release.service);
+  for (size_t i = 0; i < std::min(known_files.size(), release.files.size()); ++i)
+    if (known_files[i] == '1' && !previous.copy(release.files[i], directory))
+      return fail(Code::kBadInput, "the master cannot reuse {}", release.files[i].path);
+  return {};
+}
 
 Result<uint64_t> uploadSize(const ReleaseInfo& release) {
   uint64_t size = 0;
@@ -59,7 +93,8 @@ std::string encodeUploadHeader(const UploadHeader& header) {
   return dumpJson({{"format", kUploadFormat},
                    {"release", Json::parse(releaseToJson(header.release))},
                    {"signatures", header.signatures},
-                   {"files_follow", header.files_follow}}) +
+                   {"files_follow", header.files_follow},
+                   {"known_files", header.known_files}}) +
          "\n";
 }
 

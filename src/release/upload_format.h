@@ -17,7 +17,21 @@ struct UploadHeader {
   ReleaseInfo release;
   std::vector<std::string> signatures{};
   bool files_follow = false;
+  // Empty, or a digit for each entry of the list: '1' if the master has the file, so that its
+  // content does not follow, and else '0'.
+  std::string known_files{};
 };
+
+// The `known_files` that a master offers. It looks only at the release's own application, so that a
+// token learns nothing about the files of another. Empty if it has none.
+std::string knownFiles(const ReleaseStore& store, const ReleaseInfo& release);
+// The release with only those entries that are uploaded. kBadInput if `known_files` is malformed.
+[[nodiscard]] Result<ReleaseInfo> withoutKnownFiles(const ReleaseInfo& release,
+                                                    std::string_view known_files);
+// Copies the other entries below `directory`. kBadInput if the store has no intact copy of one.
+[[nodiscard]] Result<void> copyKnownFiles(const ReleaseStore& store, const ReleaseInfo& release,
+                                          std::string_view known_files,
+                                          const std::string& directory);
 
 // Returns the next bytes, and "" at the end.
 using UploadBytes = std::function<Result<std::string>()>;

@@ -1,11 +1,14 @@
 """Versions share their unchanged files."""
 
+import json
 import os
 import tempfile
 import unittest
 from pathlib import Path
 
-from harness import SharedCluster
+from harness import SharedCluster, wait_for
+from serve_harness import Master
+from test_remote import Runner
 
 
 class SharedFilesCase(SharedCluster):
@@ -60,6 +63,35 @@ class Links(SharedFilesCase):
         self.deploy("mixed", "4")
         for place in self.stored, self.installed:
             self.assertEqual(place("mixed", "4").stat().st_nlink, 1)
+
+
+class Uploads(SharedFilesCase):
+    def test_a_pipeline_sends_what_its_own_application_lacks(self):
+        tokens = {}
+        for name in "web", "other":
+            self.manifest(name)
+            self.c.run("bootstrap")
+            tokens[name] = self.c.run("token", "add", name, "--role", "deploy", "--service", name).stdout.strip()
+        master = self.enterContext(Master(self.c))
+        wait_for(lambda: master.get("overview")["hosts"]["up"] == 1)
+        web, other = (Runner(self.c.directory, master.url, token) for token in tokens.values())
+        self.assertIn("uploading web 1: 4 files, 1.0 MiB", self.deploy("web", "1", web).stderr)
+        self.assertRegex(self.deploy("web", "2", web).stderr, r"uploading web 2: 2 files, 1 B(?s:(?!.*uploading))")
+        for place in self.stored, self.installed:
+            self.assertTrue(place("web", "1").samefile(place("web", "2")))
+        self.assertIn("1 file, 0 B", web.run("deploy", "web", "2.1", "--from", self.source).stderr)
+
+        release = json.loads((self.stored("web", "2").parents[1] / "release.json").read_text())
+        for known, problem in ("1101", "cannot reuse"), ("1", "a 0 or a 1 for each"):
+            header = {"release": release, "signatures": [], "files_follow": True, "known_files": known}
+            answer = master.request("PUT", "/api/v1/services/other/releases/1", json.dumps(header).encode() + b"\n",
+                                    token=tokens["other"])
+            self.assertIn(problem, str(answer.body))
+        self.assertIn("uploading other 1: 4 files, 1.0 MiB", self.deploy("other", "1", other).stderr)
+
+        self.stored("web", "2").write_bytes(bytes(len(self.content)))
+        self.assertIn("cannot reuse large; uploading all files", self.deploy("web", "3", web).stderr)
+        self.assertEqual(self.stored("web", "3").read_bytes(), self.content)
 
 
 class SmallDisk(SharedFilesCase):

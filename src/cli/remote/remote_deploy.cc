@@ -32,10 +32,9 @@ http::BodyReader meteredUpload(Context& context, release::UploadBytes content, u
   };
 }
 
-// The header goes alone first, so that a refused or repeated upload sends no files.
-Result<void> uploadRelease(Context& context, MasterClient& masters,
-                           const release::ReleaseStore& store, release::UploadHeader& header) {
-  const ReleaseInfo& info = header.release;
+Result<Json> putUpload(Context& context, MasterClient& masters, const release::ReleaseStore& store,
+                       const release::UploadHeader& header) {
+  CCTL_TRY(const ReleaseInfo info, release::withoutKnownFiles(header.release, header.known_files));
   CCTL_TRY(const uint64_t size, release::uploadSize(info));
   const auto make = [&](bool /*again*/) {
     http::ClientRequest request{
@@ -50,12 +49,26 @@ Result<void> uploadRelease(Context& context, MasterClient& masters,
     request.rest_size = size;
     return request;
   };
-  for (const bool files_follow : {false, true}) {
-    header.files_follow = files_follow;
-    CCTL_TRY(const Json end,
-             masters.send({.make = make, .cancel = &context.cancel(), .is_stream = true}));
-    if (end.at("stored").get<bool>()) return {};
+  return masters.send({.make = make, .cancel = &context.cancel(), .is_stream = true});
+}
+
+// The header goes alone first, so that a refused or repeated upload sends no files.
+Result<void> uploadRelease(Context& context, MasterClient& masters,
+                           const release::ReleaseStore& store, release::UploadHeader& header) {
+  CCTL_TRY(const Json offer, putUpload(context, masters, store, header));
+  if (offer.at("stored").get<bool>()) return {};
+  header.files_follow = true;
+  header.known_files = offer.value("known_files", "");
+  Result<Json> end = putUpload(context, masters, store, header);
+  // The master's copy may be damaged or gone, or another master may have answered.
+  if (!end && end.error().code == Code::kBadInput && !header.known_files.empty()) {
+    context.progress().warning("", end.error().message + "; uploading all files");
+    header.known_files.clear();
+    end = putUpload(context, masters, store, header);
   }
+  if (!end) return fail(end.error());
+  if (end->at("stored").get<bool>()) return {};
+  const ReleaseInfo& info = header.release;
   return fail(Code::kError, "the master did not store {} {}", info.service, info.version);
 }
 

@@ -82,12 +82,13 @@ Result<void> checkSameAsStored(const release::ReleaseStore& store, const Release
 
 // Of the header, only the digest is used. All else is found again in the files.
 Result<ReleaseSource> verifyUpload(const Operation& operation, ReleaseSource source,
-                                   const std::string* scratch) {
+                                   const std::string* scratch, std::string_view known_files) {
   const ReleaseInfo claimed = source.info;
   if (scratch == nullptr) {
     CCTL_CHECK(checkLocalCopy(operation.inventory(), claimed.service, claimed.version));
   } else {
     const std::string files = paths::join(*scratch, "files");
+    CCTL_CHECK(release::copyKnownFiles(*source.store, claimed, known_files, files));
     const auto own = source.store;
     source.store = std::make_shared<const release::ReleaseStore>(paths::join(*scratch, "store"));
     CCTL_CHECK(source.store->add(
@@ -188,7 +189,9 @@ Result<ReleaseSource> checkUpload(Operation& operation, release::UploadHeader he
 }
 
 Result<std::shared_ptr<const std::string>> receiveUpload(const ReleaseSource& checked,
+                                                         std::string_view known_files,
                                                          release::UploadReader& reader) {
+  CCTL_TRY(const ReleaseInfo sent, release::withoutKnownFiles(checked.info, known_files));
   CCTL_TRY(const uint64_t size, release::uploadSize(checked.info));
   CCTL_TRY(auto scratch, checked.store->makeScratch());
   struct statvfs disk {};
@@ -199,13 +202,14 @@ Result<std::shared_ptr<const std::string>> receiveUpload(const ReleaseSource& ch
   if (const uint64_t available = disk.f_bavail * disk.f_frsize; available < needed)
     return fail(Code::kNoSpace, "the upload needs {} on the master's disk, but only {} is free",
                 humanSize(needed), humanSize(available));
-  CCTL_CHECK(reader.readFiles(checked.info, paths::join(*scratch, "files")));
+  const std::string files = paths::join(*scratch, "files");
+  CCTL_CHECK(reader.readFiles(sent, files));
   return scratch;
 }
 
 Result<void> admitUpload(Operation& operation, const ReleaseSource& checked,
-                         const std::string* scratch) {
-  CCTL_TRY(const ReleaseSource verified, verifyUpload(operation, checked, scratch));
+                         const std::string* scratch, std::string_view known_files) {
+  CCTL_TRY(const ReleaseSource verified, verifyUpload(operation, checked, scratch, known_files));
   const ReleaseInfo& info = verified.info;
   NewCopies made;
   if (const Result<void> published = publishUpload(operation, verified, made); !published) {

@@ -15,13 +15,14 @@ std::string privilegeOf(const Manifest& manifest, const std::set<std::string>& s
 [[nodiscard]] Result<ReleaseSource> checkUpload(Operation& operation, release::UploadHeader header,
                                                 bool allow_privileged);
 
-// Reads the files into a scratch directory of the store, and returns that.
+// Reads the files into a scratch directory of the store, and returns that. `known_files` is that of
+// the header.
 [[nodiscard]] Result<std::shared_ptr<const std::string>> receiveUpload(
-    const ReleaseSource& checked, release::UploadReader& reader);
+    const ReleaseSource& checked, std::string_view known_files, release::UploadReader& reader);
 
 // Verifies the files and copies them to two hosts. Only then do the registry and the store get the
 // release. `scratch` is null if the store has the files already.
 [[nodiscard]] Result<void> admitUpload(Operation& operation, const ReleaseSource& checked,
-                                       const std::string* scratch);
+                                       const std::string* scratch, std::string_view known_files);
 
 }  // namespace cctl::ops

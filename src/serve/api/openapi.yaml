@@ -135,7 +135,8 @@ paths:
       description: >-
         Needs the role deploy. The body is one line of JSON (UploadHeader). With `files_follow`, the content of each
         regular file follows in the order of the list. The answer has the events `progress` (Progress), `ping` and
-        `end`. `end` is an Error, or has `stored`, which is false if the master needs the files.
+        `end`. `end` is an Error, or has `stored`, which is false if the master needs the files. It then
+        also has `known_files`, for the next header.
       parameters: [{$ref: "#/components/parameters/name"}, {name: version, in: path, required: true, schema: {type: string}}]
       requestBody: {required: true, content: {application/octet-stream: {}}}
       responses:
@@ -504,6 +505,11 @@ components:
         release: {type: object, description: The release.json of a release store}
         signatures: {type: array, items: {type: string}, maxItems: 64}
         files_follow: {type: boolean}
+        known_files:
+          type: string
+          description: >-
+            A digit for each entry of the release's list, 1 if its content does not follow and otherwise 0. Take it from
+            the answer to the header alone. If the upload then fails with `bad-input`, send all files.
     Page:
       type: object
       required: [format, total, offset]

@@ -62,13 +62,14 @@ Result<CheckedUpload> checkUploadAs(const Call& call, release::UploadHeader head
 
 // `scratch` is null if only the header was sent.
 Result<Json> storeUpload(const Call& call, ops::EventSink& events,
-                         const ops::ReleaseSource& checked, const std::string* scratch) {
+                         const ops::ReleaseSource& checked, const std::string* scratch,
+                         std::string_view known_files) {
   const ReleaseInfo& info = checked.info;
   if (scratch == nullptr && !exists(checked.store->filesDirectory(info.service, info.version)))
-    return Json{{"stored", false}};
+    return Json{{"stored", false}, {"known_files", release::knownFiles(*checked.store, info)}};
   // It continues if the client leaves, whose next attempt then need not send the files.
   UploadOperation upload(call, events, call.api.stopping);
-  CCTL_CHECK(ops::admitUpload(upload.operation, checked, scratch));
+  CCTL_CHECK(ops::admitUpload(upload.operation, checked, scratch, known_files));
   call.api.cluster.log(fmt::format("api: token {} uploaded {} {} with the digest {}",
                                    call.principal.name, info.service, info.version, info.digest));
   if (call.api.owns_store && scratch != nullptr)
@@ -149,16 +150,19 @@ Answer putRelease(const Call& call) {
   release::UploadReader body(call.request.read_body);
   CCTL_TRY(release::UploadHeader header, body.readHeader());
   const bool files_follow = header.files_follow;
+  const std::string known_files = header.known_files;
   CCTL_TRY(const CheckedUpload checked, checkUploadAs(call, std::move(header), call.captures));
   // The work takes it, so that it is removed before the client learns the result.
   const auto received = std::make_shared<std::shared_ptr<const std::string>>();
   if (files_follow) {
-    CCTL_TRY(*received, ops::receiveUpload(*checked, body));
+    CCTL_TRY(*received, ops::receiveUpload(*checked, known_files, body));
   }
   if (!call.isStillAuthorized()) return errorResponse(401, "the token is revoked or expired");
-  return WorkStream::respond(call, [call, slot, checked, received](WorkStream& stream) {
-    return storeUpload(call, stream, *checked, std::exchange(*received, nullptr).get());
-  });
+  return WorkStream::respond(
+      call, [call, slot, checked, received, known_files](WorkStream& stream) {
+        return storeUpload(call, stream, *checked, std::exchange(*received, nullptr).get(),
+                           known_files);
+      });
 }
 
 }  // namespace cctl::serve
