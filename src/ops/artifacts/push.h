@@ -33,6 +33,13 @@ struct ReleaseSource {
     uint64_t sent = UINT64_MAX;  // by the upload to it, if there was one
   };
   std::shared_ptr<Holder> holder = std::make_shared<Holder>();
+  // Set if the files are only on hosts. `info` then lacks `elf` and `scripts`, and `open` gives
+  // only an image's config and table.
+  struct OnHosts {
+    std::function<Result<ReleaseSource>(Operation&)> download;
+    std::optional<GitCommit> source_commit{};
+  };
+  std::shared_ptr<const OnHosts> on_hosts{};
 
   const ReleaseInfo& asStored() const { return stored ? *stored : info; }
   ReleaseSource forService(const ServiceName& process) const;
@@ -54,8 +61,8 @@ class PackCache;
 // Pushes one release to `hosts` hosts, on a thread each.
 class Pusher {
  public:
-  // The references must outlive it.
-  Pusher(const Operation& operation, const ReleaseSource& release, size_t hosts);
+  // The references must outlive it. `share` is as in PushRequest.
+  Pusher(const Operation& operation, const ReleaseSource& release, size_t hosts, bool share);
   ~Pusher();
 
   // Sends the files that the host lacks. `offer` is null for a shim that does not know offers.
@@ -70,6 +77,7 @@ class Pusher {
   const Operation& operation_;
   const ReleaseSource& release_;
   size_t at_once_;
+  bool share_;
   std::unique_ptr<PackCache> packs_;
 };
 
