@@ -29,7 +29,7 @@ CCTL_DESCRIBE(ContainerSettings) {
   v.maybe("link_aliases", m.link_aliases), v.maybe("setuid", m.setuid);
   v.maybe("aliases", m.aliases);
   v.maybe("default_start_timeout", m.default_start_timeout), v.maybe("outbound", m.outbound);
-  v.maybe("prefers_nat", m.prefers_nat);
+  v.maybe("prefers_nat", m.prefers_nat), v.maybe("all_address_ports", m.all_address_ports);
 }
 
 }  // namespace cctl

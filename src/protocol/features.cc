@@ -44,6 +44,8 @@ constexpr auto kFeatures = std::to_array<Feature>({
      [](const auto& spec) {
        return spec.container && spec.container->outbound != Outbound::kDefault;
      }},
+    {"ports.all_addresses",
+     [](const auto& spec) { return spec.container && !spec.container->all_address_ports.empty(); }},
     {"ports.udp", [](const auto& spec) { return !spec.udp_ports.empty(); }},
     {"release.none", [](const auto& spec) { return spec.no_release; }},
     {"reload", [](const auto& spec) { return spec.reload || spec.reload_signal != 0; },

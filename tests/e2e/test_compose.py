@@ -113,6 +113,24 @@ class Files(unittest.TestCase):
                               cwd=self.home, capture_output=True, text=True)
         self.assertIn("error: choose another port", done.stdout)
 
+    def test_which_ports_listen_on_all_addresses(self):
+        def scopes(host):
+            write_files(self.home, {"inventory/cluster.yaml": f"cluster: c\nhosts: {{h: {{{host}}}}}\n"})
+            self.report = self.clusterctl("import")
+            return " ".join(re.findall(r"(local|public|all_addresses): true", web.read_text()))
+
+        web = self.home / "inventory/services/web.yaml"
+        ports = ["443:1", "5432:2", "0.0.0.0:81:3", "127.0.0.1:80:4"]
+        write_files(self.home, {"compose.yaml": f"name: p\nservices: {{web: {{build: ., ports: {ports}}}}}"})
+        self.assertEqual(scopes("address: 192.0.2.1"), "all_addresses all_addresses public local")
+        self.assertIn("port 5432 of web listens on all addresses", self.report)
+        web.unlink()
+        for host in "address: 192.0.2.1, advertise: 10.0.0.1", "address: 192.0.2.1":  # the repetition widens none
+            self.assertEqual(scopes(host), "all_addresses public public local")
+            self.assertIn("`all_addresses: true` in `ports.tcp2`", self.report)
+        web.write_text(web.read_text().replace("local: true", "local: true, all_addresses: true"))
+        self.assertIn("cannot be combined", self.clusterctl("validate", check=65))
+
     def test_a_refused_service_leaves_the_others(self):
         write_files(self.home, {"c.yml": "name: p\nservices:\n  vpn: {image: vpn, privileged: true}\n"
                                          "  app: {build: {context: src, args: [NPM_TOKEN=hush-hush]}, tty: true}\n"})
@@ -217,7 +235,7 @@ class ThreeHosts(ComposeTest):
             self.c.run("apply", "--yes", timeout=400)
         with requests_to_proxy(self.c, host=2):
             self.c.edit("web", "{hosts: [host1]}", "{group: all, count: 3}\nfailover: true")
-            self.c.edit("web", "port: 80, inside: 80, public: true", "inside: 80")
+            self.c.edit("web", "port: 80, inside: 80, all_addresses: true", "inside: 80")
             self.assertIn("remove `local`", self.c.run("validate", check=65).stderr)
             self.c.edit("db", ", local: true", "")
             self.c.run("apply", "--yes", timeout=400)

@@ -146,10 +146,27 @@ Result<void> checkNothingIsHidden(const Inventory& inventory, const NewFiles& fi
   return {};
 }
 
+compose::Publishing publishingOn(const Inventory& inventory, const Host& host) {
+  compose::Publishing publishing{
+      .host_address = host.publishedAddress().value_or(""),
+      .has_separate_advertise = host.advertise && *host.advertise != host.address};
+  for (const auto& [name, manifest] : inventory.services) {
+    if (!manifest.hasPrivateNetwork()) continue;
+    for (const Port& port : manifest.ports) {
+      compose::ExistingPort& existing = publishing.existing[name.str()].emplace_back();
+      existing.mapping.inside = manifest.container->inside_ports.at(port.name);
+      existing.mapping.host_port = port.fixed.value_or(0);
+      existing.mapping.udp = port.udp;
+      existing.scope = scopeOfPort(*manifest.container, port.name);
+    }
+  }
+  return publishing;
+}
+
 compose::Destination destinationIn(const Inventory& inventory, const Host& host,
                                    const compose::Project& project) {
   compose::Destination destination{inventory.cluster, host.name.str(),
-                                   host.publishedAddress().value_or("")};
+                                   publishingOn(inventory, host)};
   for (const auto& [name, source] : inventory.secret_sources) destination.secret_names.insert(name);
   std::error_code error;
   destination.source =

@@ -164,7 +164,7 @@ Node manifestOf(const Service& service, const Destination& destination, const Ne
   addCommands(service, storage.secrets, manifest);
   for (const Node::Member& setting : service.settings.members())
     setMember(manifest, setting.key, setting.value);
-  network.addPorts(service, destination.host_address, manifest, storage.notes);
+  network.addPorts(service, destination.publishing, manifest, storage.notes);
   network.addLinks(service, manifest, storage.notes);
   addStorage(service, storage, manifest);
   addSupervision(service, storage.secrets, manifest, storage.notes);

@@ -6,6 +6,7 @@
 #include <string>
 #include <vector>
 
+#include "model/compose/publishing.h"
 #include "model/compose/storage.h"
 
 namespace cctl::compose {
@@ -13,7 +14,7 @@ namespace cctl::compose {
 struct Destination {
   std::string cluster;
   std::string host;
-  std::string host_address{};
+  Publishing publishing{};
   std::set<std::string> secret_names{};  // that the cluster defines
   std::string source = ".";              // the project's directory, from the inventory
 };

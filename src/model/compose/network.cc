@@ -68,8 +68,6 @@ Words exposedBy(const Service& service) {
   return {};
 }
 
-bool isEveryAddress(const std::string& ip) { return ip.empty() || isOneOf(ip, "0.0.0.0 ::"); }
-
 void addPort(const NamedPort& port, std::vector<NamedPort>& ports) {
   const PortMapping& fresh = port.mapping;
   if (fresh.inside == 0 || (fresh.udp && !fresh.is_published)) return;
@@ -78,7 +76,8 @@ void addPort(const NamedPort& port, std::vector<NamedPort>& ports) {
     if (known.inside != fresh.inside || known.udp != fresh.udp ||
         (fresh.is_published && known.host_port != fresh.host_port))
       continue;
-    if (fresh.is_published && isEveryAddress(fresh.host_ip)) known.host_ip.clear();
+    if (fresh.is_published && isEveryAddress(fresh.host_ip) && known.host_ip != fresh.host_ip)
+      known.host_ip = isEveryAddress(known.host_ip) ? "" : fresh.host_ip;
     return;
   }
   ports.push_back(port);
@@ -179,24 +178,17 @@ std::vector<NamedPort> Network::gatherPorts(const Service& service) const {
   return ports;
 }
 
-void Network::addPorts(const Service& service, const std::string& host_address, Node& manifest,
+void Network::addPorts(const Service& service, const Publishing& publishing, Node& manifest,
                        Problems& notes) const {
   if (service.host_network) return setMember(manifest, "network", textNode(service.where, "host"));
   for (const auto& [port, is_optional, name] : ports_.at(service.name)) {
-    const bool is_loopback = port.host_ip.starts_with("127.") || port.host_ip == "::1";
-    const bool is_public = port.is_published && !is_loopback &&
-                           (isEveryAddress(port.host_ip) || port.host_ip == host_address);
-    if (port.is_published && !is_public && port.host_ip != "127.0.0.1")
-      notes.add(service.where,
-                fmt::format("port {} of {} listens on 127.0.0.1 instead of {}", port.inside,
-                            service.name, port.host_ip),
-                "remove `local` to add the host's address");
+    const PortScope scope = choosePortScope(service, port, name, publishing, notes);
     setMember(
         manifest, "ports", name,
         mapNode(service.where, {{"port", port.host_port != 0 ? std::to_string(port.host_port) : ""},
                                 {"inside", std::to_string(port.inside)},
                                 {"protocol", port.udp ? "udp" : ""},
-                                {is_public ? "public" : "local", "true"},
+                                {keyOfScope(scope), "true"},
                                 {"optional", is_optional ? "true" : ""}}));
   }
   if (services_.size() == 1 || service.is_task) return;

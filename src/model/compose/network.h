@@ -8,7 +8,7 @@
 #include <string>
 #include <vector>
 
-#include "model/compose/project.h"
+#include "model/compose/publishing.h"
 
 namespace cctl::compose {
 
@@ -23,7 +23,7 @@ class Network {
   // `services` must outlive it.
   explicit Network(const Services& services);
 
-  void addPorts(const Service& service, const std::string& host_address, Node& manifest,
+  void addPorts(const Service& service, const Publishing& publishing, Node& manifest,
                 Problems& notes) const;
   void addLinks(const Service& client, Node& manifest, Problems& notes) const;
   // Whether the settings of `client` have an address of `target`.

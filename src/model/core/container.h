@@ -43,7 +43,8 @@ struct ContainerSettings {
   bool default_start_timeout = false;
   Outbound outbound = Outbound::kDefault;
   bool prefers_nat = false;  // for Outbound::kDefault; a host that cannot do NAT uses pasta
-  std::vector<std::string> aliases{};  // further names of the container, for itself
+  std::vector<std::string> aliases{};            // further names of the container, for itself
+  std::vector<std::string> all_address_ports{};  // are published on every address of the host
   bool operator==(const ContainerSettings&) const = default;
 };
 

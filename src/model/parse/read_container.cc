@@ -231,6 +231,9 @@ class ContainerReader {
     if (const Node* flag = onlyWithImage(node.find("optional"), what + ".optional"))
       if (readTruth(*flag, what + ".optional", problems_) == true)
         settings_.optional_ports.push_back(port.name);
+    const Node* all = onlyWithImage(node.find("all_addresses"), what + ".all_addresses");
+    const bool is_on_all =
+        all != nullptr && readTruth(*all, what + ".all_addresses", problems_) == true;
     const auto refuse = [&](const char* problem, const char* hint) {
       problems_.add(node.where(), what + ": " + problem, hint);
     };
@@ -239,6 +242,9 @@ class ContainerReader {
     if (settings_.host_network) {
       if (inside != nullptr)
         refuse("`inside` does not apply to `network: host`", "use `port` instead");
+      if (is_on_all)
+        refuse("`all_addresses` does not apply to `network: host`",
+               "remove it: the program chooses its addresses");
       return;
     }
     if (inside == nullptr && !port.fixed)
@@ -247,6 +253,9 @@ class ContainerReader {
         inside != nullptr ? readInteger(*inside, what + ".inside", 1, 65535, problems_).value_or(0)
                           : *port.fixed);
     if (port.local) settings_.local_ports.push_back(port.name);
+    if (is_on_all) settings_.all_address_ports.push_back(port.name);
+    if (is_on_all && port.local)
+      refuse("`local` cannot be combined with `all_addresses`", "remove one of them");
   }
 
   void refuseHostKeys() {

@@ -361,7 +361,8 @@ class ManifestReader {
     if (socket != nullptr)
       port.socket = readTruth(*socket, what + ".socket", problems_).value_or(false);
     const Node* number = map.find("port");
-    for (const char* key : {"inside", "optional"}) map.find(key);  // see readContainer()
+    for (const char* key : {"inside", "optional", "all_addresses"})
+      map.find(key);  // see readContainer()
     if (const Node* local = map.find("local")) {
       port.local = readTruth(*local, what + ".local", problems_).value_or(false);
       if (port.local && port.socket)

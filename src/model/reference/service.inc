@@ -880,6 +880,14 @@ R"json({
         ],
         "pattern": "^(true|True|TRUE|false|False|FALSE)$"
        },
+       "all_addresses": {
+        "description": "Publishes the port of an `image` on all addresses of its host, IPv4 and IPv6, as Docker does. Otherwise it listens on the host's published address and on 127.0.0.1. Default: `false`.",
+        "type": [
+         "boolean",
+         "string"
+        ],
+        "pattern": "^(true|True|TRUE|false|False|FALSE)$"
+       },
        "protocol": {
         "description": "The protocol of the port. A TCP and a UDP port can have the same number. Default: `tcp`.",
         "enum": [

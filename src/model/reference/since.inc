@@ -28,6 +28,7 @@
 {"service", "ports.NAME.inside", "0.4.0"},
 {"service", "ports.NAME.optional", "0.4.0"},
 {"service", "ports.NAME.public", "0.4.0"},
+{"service", "ports.NAME.all_addresses", "0.6.0"},
 {"service", "config.mount", "0.4.0"},
 {"service", "connect", "0.3.0"},
 {"service", "connect.NAME.ordered", "0.4.0"},

@@ -15,6 +15,7 @@
 #include "ops/ingress/ingress_checks.h"
 #include "ops/ingress/ingress_rules.h"
 #include "ops/ingress/passing_routes.h"
+#include "ops/plan/exposure.h"
 #include "ops/plan/ownership.h"
 #include "ops/plan/recovery.h"
 #include "ops/plan/remedies.h"
@@ -132,6 +133,12 @@ void networkIsChosen(Check& c) {
     c.warn(c.wanted.service.str(),
            "it still uses pasta, which hides the addresses of clients and can break outbound "
            "connections; set `network: nat`, which adds firewall rules, or else `network: pasta`");
+}
+
+void publicPortsStay(Check& c) {
+  if (c.wanted.isMove()) return;
+  for (std::string& text : describeMovingPorts(c.manifest(), c.planned().snapshot))
+    c.warnIfAny(std::move(text));
 }
 
 void hooksCanRun(Check& c) {
@@ -504,6 +511,7 @@ constexpr CheckRow kChecks[] = {
     {Known::kPlan,       Applies::kToSpec,  Severity::kWarning,  releaseIsNewer},
     {Known::kPlan,       Applies::kToSpec,  Severity::kWarning,  latestIsStored},
     {Known::kPlan,       Applies::kToWork,  Severity::kWarning,  networkIsChosen},
+    {Known::kPlan,       Applies::kToWork,  Severity::kWarning,  publicPortsStay},
     {Known::kPlan,       Applies::kToSpec,  Severity::kWarning,  hooksHaveRun},
     {Known::kPlan,       Applies::kToSpec,  Severity::kInvalid,  dataCanBeCopied},
     {Known::kPlan,       Applies::kToWork,  Severity::kWarning,  backupsAreUnderstood},

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "ops/core/probe.h"
+#include "ops/plan/exposure.h"
 #include "protocol/diagnostics.h"
 
 namespace cctl::ops {
@@ -60,10 +61,12 @@ std::map<Placed, std::string> checkReachable(Operation& operation, const Manifes
   for (size_t i = 0; i < fresh.size(); ++i) {
     // The rollout notices a lost host by itself.
     for (const std::string& name : silent[i].value_or(std::set<std::string>())) {
-      const std::string text = fmt::format(
-          "port {} accepts no connection at the published address {}:{}; listen on that address, "
-          "or declare the port with `local: true`",
-          name, fresh[i].address, fresh[i].ports.at(name));
+      const Result<HostConnection*> host = operation.fleet.await(fresh[i].host);
+      const std::string text =
+          fmt::format("port {} accepts no connection at the published address {}:{}; {}", name,
+                      fresh[i].address, fresh[i].ports.at(name),
+                      adviseOnSilentPort(fresh[i].address, host ? (*host)->hello.addresses
+                                                                : std::vector<std::string>()));
       if (answered(name))
         problems.try_emplace({fresh[i].instance, fresh[i].host}, text);
       else if (operation.reported->isNew(fmt::format("{} port {}", manifest.service, name)))

@@ -6,6 +6,7 @@
 #include <array>
 
 #include "base/url.h"
+#include "model/core/port_scope.h"
 
 namespace cctl::ops {
 namespace {
@@ -53,7 +54,9 @@ std::vector<std::string> describeExposedPorts(const Manifest& manifest,
                                               const HostSockets& host) {
   std::vector<std::string> texts;
   for (const Port& port : manifest.ports) {
-    if (port.is_public || port.udp || !ports.contains(port.name)) continue;
+    if (port.is_public || isOnAllAddresses(manifest, port) || port.udp ||
+        !ports.contains(port.name))
+      continue;
     const std::string address = publicAddressOf(ports.at(port.name), host);
     if (address.empty()) continue;
     const std::string accept =
@@ -70,6 +73,44 @@ std::vector<std::string> describeExposedPorts(const Manifest& manifest,
                     Authority{address, static_cast<uint16_t>(ports.at(port.name))}.text(), remedy));
   }
   return texts;
+}
+
+bool isOnAllAddresses(const Manifest& manifest, const Port& port) {
+  return manifest.container &&
+         scopeOfPort(*manifest.container, port.name) == PortScope::kAllAddresses;
+}
+
+std::vector<std::string> describeMovingPorts(const Manifest& manifest, const Snapshot& snapshot) {
+  std::vector<std::string> texts;
+  for (const auto& [host, state] : snapshot.hosts) {
+    const std::string& next = state.address;
+    // An address that the host does not have is a network problem, and has no clients to lose.
+    const auto moving = std::ranges::find_if(state.instances, [&](const auto& one) {
+      return one.current && !one.bound_address.empty() && one.bound_address != next &&
+             one.network_problem.empty();
+    });
+    if (next.empty() || moving == state.instances.end()) continue;
+    for (const Port& port : manifest.ports) {
+      if (!port.is_public || port.socket || isOnAllAddresses(manifest, port)) continue;
+      texts.push_back(
+          fmt::format("its public port {} on {} moves from {} to {}; to serve both addresses, {}",
+                      port.name, host, moving->bound_address, next,
+                      manifest.hasPrivateNetwork()
+                          ? fmt::format("set `ports.{}.all_addresses: true`", port.name)
+                          : "listen on 0.0.0.0"));
+    }
+  }
+  return texts;
+}
+
+std::string adviseOnSilentPort(const std::string& published, const std::vector<std::string>& own) {
+  if (own.empty() || published.starts_with("127.") || published == "::1" ||
+      std::ranges::count(own, published) > 0)
+    return "listen on that address, or declare the port with `local: true`";
+  return fmt::format(
+      "none of the host's interfaces has that address, so give the host `advertise: {}` in "
+      "cluster.yaml",
+      own.front());
 }
 
 }  // namespace cctl::ops

@@ -1,4 +1,4 @@
-// Decides whether an internal service listens on a public address. Pure.
+// Decides whether a port listens on more addresses than it should, or on fewer. Pure.
 #pragma once
 
 #include <map>
@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "model/config/inventory.h"
+#include "ops/plan/snapshot.h"
 #include "protocol/diagnostics.h"
 
 namespace cctl::ops {
@@ -26,5 +27,13 @@ struct HostSockets {
 std::vector<std::string> describeExposedPorts(const Manifest& manifest,
                                               const std::map<std::string, int>& ports,
                                               const HostSockets& host);
+
+bool isOnAllAddresses(const Manifest& manifest, const Port& port);
+
+// "PROBLEM; REMEDY" for each `public` port that a new `advertise` takes off its address.
+std::vector<std::string> describeMovingPorts(const Manifest& manifest, const Snapshot& snapshot);
+
+// For a port that is silent at its published address. `own` are those of the host's interfaces.
+std::string adviseOnSilentPort(const std::string& published, const std::vector<std::string>& own);
 
 }  // namespace cctl::ops

@@ -30,6 +30,10 @@ constexpr Millis kDialPatience{5'000};
 constexpr Millis kFirstMirrorPause{5};
 constexpr Millis kLongestMirrorPause{500};
 
+bool kernelHasIpv6() {
+  return Fd(::socket(AF_INET6, SOCK_DGRAM | SOCK_CLOEXEC, 0)).valid() || errno != EAFNOSUPPORT;
+}
+
 bool isListener(int socket) {
   int accepts = 0;
   socklen_t size = sizeof accepts;
@@ -118,6 +122,7 @@ Result<Gateway> bindPorts(const std::vector<PublishedPort>& ports) {
   CCTL_TRY(gateway.program_sockets, openInNetwork(layout::kInnerNetwork, openSocketTable));
   CCTL_CHECK(listeningPorts(gateway.program_sockets, layout::kInnerAddress));
   for (const PublishedPort& port : ports) {
+    if (port.address == kAnyIpv6 && !kernelHasIpv6()) continue;
     CCTL_TRY(Fd socket, bindSocket(port.address, port.port, port.udp ? SOCK_DGRAM : SOCK_STREAM));
     (port.udp ? gateway.udp_entrances : gateway.entrances)
         .push_back({std::move(socket), {layout::kInnerAddress, port.inside}});

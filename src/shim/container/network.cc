@@ -95,6 +95,11 @@ Result<Fd> bindSocket(const std::string& ip, int port, int type) {
   CCTL_TRY(const SocketAddress address, socketAddress(ip, port));
   Fd socket(::socket(address.any.sa_family, type | SOCK_NONBLOCK | SOCK_CLOEXEC, 0));
   const int on = 1;
+  if (ip == kAnyIpv6) ::setsockopt(socket.get(), IPPROTO_IPV6, IPV6_V6ONLY, &on, sizeof on);
+  if (ip == kAnyIpv6 && type == SOCK_DGRAM)
+    ::setsockopt(socket.get(), IPPROTO_IPV6, IPV6_RECVPKTINFO, &on, sizeof on);
+  if (ip == kAnyIpv4 && type == SOCK_DGRAM)
+    ::setsockopt(socket.get(), IPPROTO_IP, IP_PKTINFO, &on, sizeof on);
   if (!socket ||
       (type == SOCK_STREAM &&
        ::setsockopt(socket.get(), SOL_SOCKET, SO_REUSEADDR, &on, sizeof on) != 0) ||

@@ -28,7 +28,11 @@ namespace cctl::shim {
 [[nodiscard]] Result<Fd> openInNetwork(const std::string& path,
                                        const std::function<Result<Fd>()>& open);
 
+inline constexpr char kAnyIpv4[] = "0.0.0.0";
+inline constexpr char kAnyIpv6[] = "::";  // without IPv4, whose clients keep their own addresses
+
 // A non-blocking socket of type SOCK_STREAM or SOCK_DGRAM, in the caller's network.
+// At those two addresses, each datagram comes with the address that it was sent to.
 [[nodiscard]] Result<Fd> bindSocket(const std::string& ip, int port, int type);
 
 }  // namespace cctl::shim

@@ -8,11 +8,13 @@
 #include "base/digest.h"
 #include "base/file.h"
 #include "model/core/host_paths.h"
+#include "model/core/port_scope.h"
 #include "model/render/links.h"
 #include "protocol/containers.h"
 #include "protocol/generation_spec.h"
 #include "shim/container/image_root.h"
 #include "shim/container/name_files.h"
+#include "shim/container/network.h"
 #include "shim/container/network_trial.h"
 #include "shim/container/order.h"
 #include "shim/host.h"
@@ -108,10 +110,12 @@ std::vector<PublishedPort> publishedPortsOf(const protocol::GenerationSpec& spec
   std::vector<PublishedPort> ports;
   for (const auto& [name, inside] : settings.inside_ports) {
     const bool udp = std::ranges::count(spec.udp_ports, name) > 0;
-    ports.push_back({kLinkHost, spec.ports.at(name), inside, udp});
-    if (std::ranges::count(settings.local_ports, name) == 0 && !settings.address.empty() &&
-        settings.address != kLinkHost)
-      ports.push_back({settings.address, spec.ports.at(name), inside, udp});
+    const PortScope scope = scopeOfPort(settings, name);
+    const bool is_on_all = scope == PortScope::kAllAddresses;
+    ports.push_back({is_on_all ? kAnyIpv4 : kLinkHost, spec.ports.at(name), inside, udp});
+    const std::string second = is_on_all ? kAnyIpv6 : settings.address;
+    if (scope != PortScope::kLoopback && !second.empty() && second != kLinkHost)
+      ports.push_back({second, spec.ports.at(name), inside, udp});
   }
   return ports;
 }

@@ -2,6 +2,7 @@
 
 #include <sys/socket.h>
 
+#include "model/core/port_scope.h"
 #include "protocol/rendered_address.h"
 #include "shim/container/netlink.h"
 #include "shim/os/socket_address.h"
@@ -22,6 +23,13 @@ std::optional<std::string> findBoundAddress(const protocol::GenerationSpec& spec
   if (count_at(rendered) > count_at("0.0.0.0")) return rendered;
   if (count_at("127.0.0.1") > 0) return "";
   return std::nullopt;
+}
+
+bool needsBoundAddress(const protocol::GenerationSpec& spec) {
+  return !spec.container || spec.container->host_network ||
+         std::ranges::any_of(spec.ports, [&](const auto& port) {
+           return scopeOfPort(*spec.container, port.first) == PortScope::kPublishedAddress;
+         });
 }
 
 bool hostLacksAddress(const std::string& ip) {
@@ -47,10 +55,11 @@ void BoundAddresses::operator()(const protocol::GenerationSpec& spec,
     if (seen.generation == spec.generation && seen.facts_hash == facts_hash)
       status.bound_address = seen.address;
   }
-  if (status.pid != 0 && !status.bound_address.empty() && hostLacksAddress(status.bound_address))
+  if (status.pid != 0 && !status.bound_address.empty() && needsBoundAddress(spec) &&
+      hostLacksAddress(status.bound_address))
     status.network_problem = fmt::format(
-        "it listens on {}, which its host does not have; bring that address back, or correct "
-        "`advertise` and run 'clusterctl apply {}'",
+        "it listens on {}, which its host does not have; bring that address back, or set "
+        "`advertise` to one of the host's own and run 'clusterctl apply {}'",
         status.bound_address, spec.service);
 }
 

@@ -61,7 +61,7 @@ shm_size: 1M
 stateful: true
 volumes: {rows: /data}
 mounts: [{host: /srv/app, inside: /srv, read_only: false, create: true}]
-ports: {main: {inside: 80}, debug: {inside: 81, optional: true}}
+ports: {main: {inside: 80, all_addresses: true}, debug: {inside: 81, optional: true}}
 route: {host: a.test, port: main}
 config: [{file: page, path: b, mount: /etc/b}]
 connect: {db: {service: db, aliases: [sql]}}
