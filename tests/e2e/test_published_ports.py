@@ -1,5 +1,7 @@
 """Who can reach the published port of a container, on test hosts."""
 
+import re
+import shutil
 import unittest
 
 import docker_host
@@ -81,6 +83,38 @@ class ForeignAddress(PortsTest):
         self.c.edit("../cluster", foreign, own)
         self.assertNotIn("moves from", self.c.run("apply", "--yes").stderr)
         wait_for(lambda: self.visit(self.c.bed.addr(1), 8000) == BOTH)
+
+
+class OutsideTest(PortsTest):
+    def doctor(self) -> str:
+        done = self.c.run("doctor", "--limit", "host1", check=(0, 2))
+        return " ".join((done.stdout + done.stderr).split())
+
+    def follow_advice(self, output: str, port: int) -> None:
+        [command] = re.findall(rf"port {port}, but .* run 'sudo ([^']*)'", output)
+        self.assertIn(command, self.doctor())
+        self.c.bed.exec(1, command)
+        self.assertNotIn("cannot reach", self.doctor())
+
+
+class ClosedIngress(OutsideTest):
+    def test_the_warning_has_the_command_and_a_jump_host_prevents_the_check(self) -> None:
+        self.c.bed.exec(1, "nft", "table inet own { chain in { type filter hook input priority 0; "
+                                  "iif != lo tcp dport 443 reject with tcp reset; }; }")
+        self.c.append("cluster.yaml", "\ningress: {hosts: host1}\n")
+        self.follow_advice(self.c.run("apply", "--yes").stderr, 443)
+        self.set_on_host1(f"ssh: {{proxy_jump: root@{self.c.bed.addr(2)}}}")
+        self.assertIn("cannot tell whether visitors reach port 80 or 443", self.doctor())
+
+
+class ClosedByUfw(OutsideTest):
+    def test_the_warning_has_the_command(self) -> None:
+        etc = self.c.bed.live_root(1) / "etc"
+        shutil.copytree("/etc/ufw", etc / "ufw", dirs_exist_ok=True)
+        (etc / "default").mkdir(exist_ok=True)
+        shutil.copy("/etc/default/ufw", etc / "default")
+        self.c.bed.exec(1, "ufw logging off && ufw allow 22/tcp && ufw --force enable")
+        self.follow_advice(self.publish("web", 8000, all_addresses=True), 8000)
 
 
 class LikeDocker(PortsTest):

@@ -298,6 +298,7 @@ FindingText findingText(const Inventory& inventory, const Finding& finding) {
       return inItsWords("containers", finding.detail,
                         "see the hosts' requirements in docs/containers.md");
     case Trouble::kExposedPort:
+    case Trouble::kClosedPort:
       return inItsWords("ports", finding.detail, "see docs/networks.md");
     case Trouble::kProblem:
       return {finding.names.front().empty() ? "alert" : "service",

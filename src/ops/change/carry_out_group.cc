@@ -248,8 +248,10 @@ void runCommandsAfter(GroupRun& run, const Change& change, const std::vector<Pla
 
 void warnAfterRollout(Operation& operation, const WantedService& wanted, const Planned& planned) {
   const ServiceName& service = wanted.service;
-  if (planned.snapshot.desired.version.empty())
+  if (planned.snapshot.desired.version.empty()) {
     warnOfExposedPorts(operation, wanted, planned.intent);
+    warnOfClosedPorts(operation, wanted, planned.intent);
+  }
   // Some programs, such as Redis, write their first file only when they stop.
   const Placement overlapping = overlappingIn(planned.plan);
   if (!overlapping.empty() && wanted.manifest().source.find("stateful") == nullptr)

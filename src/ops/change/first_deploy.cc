@@ -3,6 +3,7 @@
 #include <algorithm>
 #include "model/config/dependency_graph.h"
 #include "ops/change/observe_intent.h"
+#include "ops/core/outside_check.h"
 #include "ops/core/probe.h"
 #include "ops/plan/exposure.h"
 #include "release/release_store.h"
@@ -79,6 +80,22 @@ void warnOfExposedPorts(Operation& operation, const WantedService& wanted, const
       internal.insert(target);
   for (const Manifest* manifest : internal)
     std::ignore = warnIfExposed(operation, *manifest);  // the deploy itself has succeeded
+}
+
+void warnOfClosedPorts(Operation& operation, const WantedService& wanted, const Intent& intent) {
+  if (!hasVisitorPorts(operation.inventory(), wanted.manifest())) return;
+  std::vector<HostConnection*> hosts = targetHosts(operation, intent);
+  std::erase_if(hosts, [](const HostConnection* host) { return !host->link; });
+  if (hosts.empty()) return;
+  using Texts = std::vector<std::string>;
+  const auto found =
+      forEachOf<Texts>(operation.fleet, hosts, [&](HostConnection* host) -> Result<Texts> {
+        CCTL_TRY(const auto report, probeHostStatus(*host, wanted.service.str(), operation.cancel));
+        return checkFromOutside(operation.fleet, *host, report.instances, operation.cancel);
+      });
+  for (size_t i = 0; i < hosts.size(); ++i)
+    for (const std::string& text : found[i].value_or(Texts()))
+      operation.warnOnce(hosts[i]->name.str(), text);
 }
 
 }  // namespace cctl::ops

@@ -13,5 +13,7 @@ namespace cctl::ops {
 
 // After the rollout: about the service, and about those that it links to.
 void warnOfExposedPorts(Operation& operation, const WantedService& wanted, const Intent& intent);
+// After the rollout: about the ports that visitors should reach, and this machine does not.
+void warnOfClosedPorts(Operation& operation, const WantedService& wanted, const Intent& intent);
 
 }  // namespace cctl::ops

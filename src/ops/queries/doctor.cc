@@ -10,6 +10,7 @@
 #include "model/parse/schema.h"
 #include "model/plan/placement.h"
 #include "ops/artifacts/push.h"
+#include "ops/core/outside_check.h"
 #include "ops/core/probe.h"
 #include "ops/fleet/fleet_acceptors.h"
 #include "ops/ingress/ingress_checks.h"
@@ -100,6 +101,7 @@ HostExam examine(HostPool& fleet, const HostName& host, const std::vector<HostNa
     exam.instances = std::move(report->instances);
   else
     exam.error = report.error();
+  exam.closed_ports = checkFromOutside(fleet, **connection, exam.instances, cancel);
   return exam;
 }
 
@@ -147,6 +149,8 @@ class Judge {
       add(Trouble::kContainers, Level::kBad, exam_.containers.problem);
     for (const std::string& warning : exam_.containers.warnings)
       add(Trouble::kContainers, Level::kWarning, warning);
+    for (const std::string& text : exam_.closed_ports)
+      add(Trouble::kClosedPort, Level::kWarning, text);
     if (exam_.reply) judgeReply(*exam_.reply);
     std::stable_sort(findings_.begin(), findings_.end(),
                      [](const Finding& a, const Finding& b) { return a.trouble < b.trouble; });

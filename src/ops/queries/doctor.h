@@ -30,6 +30,7 @@ struct HostExam {
   std::string outdated_proxy;   // the version of its HAProxy, if that is too old
   protocol::ContainerTrialReply containers{};
   std::map<std::string, protocol::DiskRoom> room{};  // of the nearly full disks, by path
+  std::vector<std::string> closed_ports{};           // see checkFromOutside()
 };
 
 // Blocks until every host has been looked at or has failed. Changes nothing anywhere.
@@ -74,6 +75,7 @@ enum class Trouble {
   kOldDefaults,       // names: services with a generation from before 0.6.0; detail: a command
   kContainers,        // detail: what a trial start showed, in the shim's words
   kExposedPort,       // detail: the problem and its remedy
+  kClosedPort,        // the same
   kProblem,  // of the common list; names: its subject and the next command; detail: its cause
   kDamaged,  // detail: what, in the shim's words
 };
