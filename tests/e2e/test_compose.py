@@ -94,8 +94,8 @@ class Files(unittest.TestCase):
         web, db = (self.home / f"inventory/services/{name}.yaml" for name in ("web", "db"))
         web.write_text(web.read_text() + "# mine\n")
         db.unlink()
-        self.assertIn("services/web.yaml", self.clusterctl("import", check=64))
-        self.assertEqual((web.read_text()[-7:], db.exists()), ("# mine\n", False))
+        self.assertIn("services/web.yaml", self.clusterctl("import"))
+        self.assertEqual((web.read_text()[-7:], db.exists()), ("# mine\n", True))
 
     def test_the_commands_protect_secrets_and_other_projects(self):
         project = "services: {web: {build: {context: ., args: [MAPS=$MAPS_ID]}, ports: ['8080:80']}}"
@@ -104,7 +104,7 @@ class Files(unittest.TestCase):
         subprocess.run([CLUSTERCTL, "release", "add", "web", "1", "--image", "-"], cwd=self.home, check=True,
                        input=Image([layer(file("a"))]).saved(), capture_output=True)
         report = self.clusterctl("import")
-        for text in "inventory >>.dockerignore", 'MAPS="${MAPS_ID:?}"', "\n  docker save":
+        for text in "inventory >>.dockerignore", 'MAPS="${MAPS_ID:?}"', "] || docker save":
             self.assertIn(text, report)
 
         commands = self.clusterctl("import", "blog/compose.yaml").rpartition(", run:")[2]
@@ -152,8 +152,9 @@ class ComposeTest(ImageTest):
         for name, image in ("app:1.4", app), ("nginx:latest", images.nginx("1")):
             self.tool("skopeo", "copy", image.oci(tempfile.mkdtemp(dir=home), 1), f"docker://{registry}/{name}")
         write_files(f"{home}/shop", {".env": f"REGISTRY={registry}\nDB_PASSWORD={PASSWORD}\n", **files})
+        preview = self.c.run("--dry-run", "-o", "json", "import", f"{home}/shop/compose.yaml")
+        commands = json.loads(preview.stdout)["commands"]
         self.report = self.c.run("import", f"{home}/shop/compose.yaml").stdout
-        commands = json.loads(self.c.run("-o", "json", "import", f"{home}/shop/compose.yaml").stdout)["commands"]
         self.assertEqual(self.report.rpartition(", run:")[2].strip().split(" &&\n  "), commands)
         self.paste(self.report, NO_DOCKER)
 

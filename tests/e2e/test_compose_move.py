@@ -95,7 +95,6 @@ class Move(ComposeTest):
             self.assertTrue(self.visit(8081, order, "POST"))
 
         self.assertIn("/cache/\nerror: the image has data", self.paste(self.c.run("import", file).stdout, check=1))
-        Path(self.c.inventory, "services/app.yaml").unlink()
         report = self.c.run("import", file).stdout
         self.assertIn("runs under that name", self.paste(report.replace("project=shop", "project=other"), check=1))
         self.paste(report, failing_copy("shop_uploads"), check=1)

@@ -164,13 +164,11 @@ compose::Publishing publishingOn(const Inventory& inventory, const Host& host) {
 }
 
 compose::Destination destinationIn(const Inventory& inventory, const Host& host,
-                                   const compose::Project& project) {
+                                   const std::string& source) {
   compose::Destination destination{inventory.cluster, host.name.str(),
                                    publishingOn(inventory, host)};
-  for (const auto& [name, source] : inventory.secret_sources) destination.secret_names.insert(name);
-  std::error_code error;
-  destination.source =
-      fs::proximate(project.directory, fs::absolute(inventory.directory, error), error);
+  for (const auto& [name, unused] : inventory.secret_sources) destination.secret_names.insert(name);
+  destination.source = source;
   return destination;
 }
 
@@ -180,14 +178,20 @@ Result<int> runImport(Context& context, const ImportOptions& options) {
   CCTL_TRY(compose::Project project, compose::readProject(options.sources, thisMachine(disk)));
   CCTL_TRY(NewFiles files, newClusterFile(dir, project.name, options.host));
   CCTL_TRY(const Inventory inventory, loadClusterWith(dir, files));
-  const Host* host = inventory.findHost(options.host.empty() ? inventory.host_order.front()
-                                                             : HostName(options.host));
+  std::error_code error;
+  const std::string source =
+      fs::proximate(project.directory, fs::absolute(inventory.directory, error), error);
+  compose::nameServices(project, source, manifestTexts(inventory));
+  const std::string record_name = importRecordPath(project.cluster_name);
+  CCTL_TRY(const ImportRecord last, readImportRecord(dir, project.cluster_name));
+  const Host* host = inventory.findHost(HostName(options.host.empty() ? last.host : options.host));
+  if (host == nullptr && options.host.empty())
+    host = inventory.findHost(inventory.host_order.front());
   if (host == nullptr)
     return fail(Code::kUsage, "--host: the inventory has no host \"{}\"; see 'clusterctl hosts'",
                 printable(options.host));
 
-  const compose::Destination destination = destinationIn(inventory, *host, project);
-  compose::nameServices(project, destination.source, manifestTexts(inventory));
+  const compose::Destination destination = destinationIn(inventory, *host, source);
   const compose::Machine machine = thisMachine(disk, {dir, inventory.releases});
   ImportReport report;
   report.working_dir = machine.working_dir;
@@ -203,9 +207,16 @@ Result<int> runImport(Context& context, const ImportOptions& options) {
   findNeighbors(inventory, project, report);
   report.conversion = compose::convertProject(std::move(project), destination, machine);
   if (!report.conversion.services.empty()) {
-    files.merge(report.conversion.files);
+    CCTL_TRY(report.merged, mergeImport(inventory, report.conversion, last));
+    for (const Problem& note : report.merged.notes) report.conversion.notes.add(note);
+    files.merge(report.merged.files);
     CCTL_CHECK(checkNothingIsHidden(inventory, files));
     CCTL_TRY(report.written, writeNewFiles(dir, files, report.dry_run));
+    // The record comes last, so that an interrupted import can be repeated.
+    report.merged.record.host = host->name.str();
+    if (!report.dry_run)
+      CCTL_CHECK(
+          replaceFile(fs::path(dir) / record_name, importRecordText(report.merged.record), 0600));
   }
   context.printEither(importJson(report), importText(report));
   return report.conversion.refused.empty() ? kExitOk : kExitBadInput;

@@ -2,6 +2,7 @@
 
 #include <nlohmann/json.hpp>
 
+#include "base/split.h"
 #include "cli/format/file_problems.h"
 #include "cli/import/next_commands.h"
 #include "cli/terminal/escape.h"
@@ -31,6 +32,11 @@ Words findingLines(const std::vector<Problem>& findings) {
   return lines;
 }
 
+Words diffLines(std::string_view diff) {
+  const std::vector<std::string_view> lines = splitAt(diff, "\n");
+  return Words(lines.begin(), lines.end() - 1);
+}
+
 Words dataLines(const compose::DataToCopy& data) {
   Words lines;
   for (const auto& [path, source] : data.to_host)
@@ -53,6 +59,8 @@ std::string importText(const ImportReport& report) {
     for (const std::string& line : lines) text += fmt::format("  {}\n", printable(line));
   };
   section(report.dry_run ? "Would write" : "Wrote", report.written);
+  section("Changes", diffLines(report.merged.changes));
+  section("Kept, although Compose differs", diffLines(report.merged.differences));
   section("Ignored", findingLines(report.ignored));
   section("To check", findingLines(result.notes.sorted()));
   section("Data, which the commands below copy", dataLines(result.data));
@@ -63,6 +71,10 @@ std::string importText(const ImportReport& report) {
     section("Before you go on",
             {"The commands stop the project's containers. If those run elsewhere, set DOCKER_HOST.",
              "If the project has never run, you can omit the lines that start with `found=`."});
+  if (!report.merged.known.empty())
+    section("If the project has moved already",
+            {"Deployed services keep their versions and their data.",
+             "Unless a service or a volume is new, `apply` does all that the commands below do."});
   section(fmt::format("To deploy {}on {}, run", result.refused.empty() ? "" : "the other services ",
                       report.host.name),
           commands);
@@ -78,6 +90,8 @@ Json importJson(const ImportReport& report) {
   return {{"format", 1},
           {"dry_run", report.dry_run},
           {"written", report.written},
+          {"changes", report.merged.changes},
+          {"differences", report.merged.differences},
           {"services", versions},
           {"refused", refused},
           {"ignored", problemsJson(report.ignored)},

@@ -7,7 +7,6 @@
 #include "model/compose/words.h"
 #include "model/parse/disk_files.h"
 #include "model/parse/load.h"
-#include "transport/shell_quote.h"
 
 namespace cctl::cli {
 namespace {
@@ -48,32 +47,27 @@ Result<Inventory> loadClusterWith(const std::string& dir, const NewFiles& files)
 
 Result<std::vector<std::string>> writeNewFiles(const std::string& dir, const NewFiles& files,
                                                bool dry_run) {
-  std::vector<std::string> missing;
-  std::vector<std::string> different;
   for (const auto& [name, content] : files) {
     const std::filesystem::path path = std::filesystem::path(dir) / name;
     if (std::error_code error;
-        !std::filesystem::exists(std::filesystem::symlink_status(path, error)))
-      missing.push_back(name);
-    else if (const auto present = DiskFiles().read(path); !present || *present != content)
-      different.push_back(path);
+        std::filesystem::is_symlink(path, error) && !std::filesystem::exists(path, error))
+      return fail(Code::kUsage, "nothing was written, because {} is a broken link", path.string());
   }
-  if (!different.empty())
-    return fail(Code::kUsage,
-                "nothing was written, because these files exist with other content:\n  {}\n"
-                "if they come from an earlier import of this very project, delete them to import "
-                "it again; otherwise give this project another name with COMPOSE_PROJECT_NAME",
-                ssh::shellJoin(different));
   if (const auto whole = loadInventoryOrError(FilesOverDisk(dir, files), dir); !whole)
     return fail(Code::kBadInput, "nothing was written, because the inventory would be invalid:\n{}",
                 whole.error().message);
   std::vector<std::string> written;
-  for (const std::string& name : missing) {
+  for (const auto& [name, content] : files) {
     const std::filesystem::path path = std::filesystem::path(dir) / name;
+    if (const auto present = DiskFiles().read(path); present && *present == content) continue;
     written.push_back(path);
     if (dry_run) continue;
     CCTL_CHECK(makeDirs(path.parent_path()));
-    CCTL_CHECK(replaceFile(path, files.at(name), name.starts_with("secrets/") ? 0600 : 0644));
+    // A symbolic link stays one.
+    std::error_code error;
+    const std::filesystem::path target = std::filesystem::canonical(path, error);
+    CCTL_CHECK(
+        replaceFile(error ? path : target, content, name.starts_with("secrets/") ? 0600 : 0644));
   }
   return written;
 }

@@ -1,4 +1,4 @@
-// Adds files to an inventory, and replaces none.
+// Writes files into an inventory, if it stays valid.
 #pragma once
 
 #include <map>
@@ -15,9 +15,9 @@ using NewFiles = std::map<std::string, std::string>;  // by path in the inventor
 // they lack may be about to be written again.
 [[nodiscard]] Result<Inventory> loadClusterWith(const std::string& dir, const NewFiles& files);
 
-// Skips those that are there already, and returns the paths of the others. kUsage, and nothing is
-// written, if one exists with other content; kBadInput if the inventory would be invalid. Only the
-// user can read those below "secrets/".
+// Skips those that have this content already, and returns the paths of the others. kBadInput, and
+// nothing is written, if the inventory would be invalid. Only the user can read those below
+// "secrets/".
 [[nodiscard]] Result<std::vector<std::string>> writeNewFiles(const std::string& dir,
                                                              const NewFiles& files, bool dry_run);
 

@@ -103,6 +103,8 @@ class CommandWriter {
                     ? fmt::format("if [ \"$(docker images -q {})\" ]; then {}; else {}; fi", image,
                                   command, fetch)
                     : fetch;
+    if (is_doubtful && report_.merged.known.contains(service.cluster_name))
+      command = fmt::format("{{ {} || {}; }}", isDeployed(service), command);
     // A stored version refuses other content, which a second build may give.
     add(is_doubtful ? command
                     : fmt::format("{{ {} release show {} >/dev/null 2>&1 || {}; }}", program_,
@@ -121,7 +123,7 @@ class CommandWriter {
         fmt::format(
             R"(docker image inspect -f '{{{{range $v, $_ := .Config.Volumes}}}}{{{{$v}}}}/{{{{println}}}}{{{{end}}}}' {}{}{})",
             image, known.empty() ? "" : " | grep -v", known),
-        fmt::format("the image has data there; delete the manifest of {}, and import again",
+        fmt::format("the image has data there; import again, which adds the volume to {}",
                     service.cluster_name)));
   }
 
@@ -243,17 +245,31 @@ class CommandWriter {
     return shellJoin(words);
   }
 
-  // `apply` would also deploy the edits of other services.
+  // A condition for the shell, because an import contacts no host.
+  std::string isDeployed(const compose::Service& service) const {
+    return fmt::format(
+        R"sh([ "$({} -o json status {} 2>/dev/null | grep '"last_good": *"[^"]')" ])sh", program_,
+        service.cluster_name);
+  }
+
+  std::string deployCommand(const compose::Service& service) const {
+    std::string deploy =
+        fmt::format("{} deploy {} {}", program_, service.cluster_name, service.release.version);
+    if (!report_.merged.known.contains(service.cluster_name)) return deploy;
+    return fmt::format("if {}; then {} apply {}; else {}; fi", isDeployed(service), program_,
+                       service.cluster_name, deploy);
+  }
+
+  // One `apply` would also deploy the edits of other services, and replace deployed versions.
   void addDeploys(const Words& round) {
+    const bool is_alone = !report_.has_neighbors && report_.merged.known.empty();
     std::string apply = program_ + " apply";
     for (const std::string& name : round) {
       const compose::Service& service = result_.services.at(name);
       apply += fmt::format(" --set {}={}", service.cluster_name, service.release.version);
-      if (report_.has_neighbors)
-        add(fmt::format("{} deploy {} {}", program_, service.cluster_name,
-                        service.release.version));
+      if (!is_alone) add(deployCommand(service));
     }
-    if (!report_.has_neighbors) add(apply);
+    if (is_alone) add(apply);
   }
 
   const ImportReport& report_;

@@ -230,8 +230,6 @@ Conversion convertServices(Project& project, Secrets secrets, const Destination&
   if (!secrets.values().empty())
     result.files[secretsFileOf(project)] = secretsText(secrets.values());
   result.private_dir = parentPath(secretsFileOf(project));
-  if (!secrets.values().empty() || storage.data.may_change)
-    result.files[result.private_dir + "/.gitignore"] = "*\n";
   result.data = std::move(storage.data);
   result.rounds = roundsOf(project.services, network);
   return result;

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <cstdint>
+#include <tuple>
 #include <vector>
 
 namespace cctl {
@@ -111,7 +112,52 @@ size_t hunkEnd(const std::vector<Edit>& edits, size_t at) {
   return std::min(edits.size(), last + kContext + 1);
 }
 
+// Replaces the lines [from, to) of the old text.
+struct LineChange {
+  size_t from = 0;
+  size_t to = 0;
+  std::string text{};
+  bool operator==(const LineChange&) const = default;
+};
+
+std::vector<LineChange> lineChanges(const Lines& old_lines, const Lines& new_lines) {
+  std::vector<LineChange> changes;
+  size_t line = 0;
+  for (const Edit& edit : compare(old_lines, new_lines)) {
+    if (edit.sign != ' ' && (changes.empty() || changes.back().to != line))
+      changes.push_back({line, line});
+    if (edit.sign != '+') ++line;
+    if (edit.sign == '+') changes.back().text += edit.line;
+    if (edit.sign == '-') changes.back().to = line;
+  }
+  return changes;
+}
+
 }  // namespace
+
+std::string mergeLines(std::string_view base, std::string_view ours, std::string_view theirs) {
+  const Lines lines = linesOf(base);
+  std::vector<LineChange> changes = lineChanges(lines, linesOf(ours));
+  for (const LineChange& next : lineChanges(lines, linesOf(theirs)))
+    if (std::ranges::none_of(changes, [&](const LineChange& one) {
+          return one == next || (one.from < next.to && next.from < one.to);
+        }))
+      changes.push_back(next);
+  std::ranges::stable_sort(changes, [](const LineChange& a, const LineChange& b) {
+    return std::tuple(a.from, a.to, b.text.find_first_not_of(' ')) <
+           std::tuple(b.from, b.to, a.text.find_first_not_of(' '));
+  });
+  changes.push_back({lines.size(), lines.size()});
+  std::string merged;
+  size_t done = 0;
+  for (const LineChange& change : changes) {
+    for (; done < change.from; ++done) merged += lines[done];
+    if (!change.text.empty() && !merged.empty() && merged.back() != '\n') merged += '\n';
+    merged += change.text;
+    done = change.to;
+  }
+  return merged;
+}
 
 std::string unifiedDiff(std::string_view old_name, std::string_view new_name,
                         std::string_view old_text, std::string_view new_text) {
