@@ -94,8 +94,8 @@ class Files(unittest.TestCase):
         web, db = (self.home / f"inventory/services/{name}.yaml" for name in ("web", "db"))
         web.write_text(web.read_text() + "# mine\n")
         db.unlink()
-        self.assertIn("services/web.yaml", self.clusterctl("import", check=64))
-        self.assertEqual((web.read_text()[-7:], db.exists()), ("# mine\n", False))
+        self.assertIn("services/web.yaml", self.clusterctl("import"))
+        self.assertEqual((web.read_text()[-7:], db.exists()), ("# mine\n", True))
 
     def test_the_commands_protect_secrets_and_other_projects(self):
         project = "services: {web: {build: {context: ., args: [MAPS=$MAPS_ID]}, ports: ['8080:80']}}"
@@ -104,7 +104,7 @@ class Files(unittest.TestCase):
         subprocess.run([CLUSTERCTL, "release", "add", "web", "1", "--image", "-"], cwd=self.home, check=True,
                        input=Image([layer(file("a"))]).saved(), capture_output=True)
         report = self.clusterctl("import")
-        for text in "inventory >>.dockerignore", 'MAPS="${MAPS_ID:?}"', "\n  docker save":
+        for text in "inventory >>.dockerignore", 'MAPS="${MAPS_ID:?}"', "] || docker save":
             self.assertIn(text, report)
 
         commands = self.clusterctl("import", "blog/compose.yaml").rpartition(", run:")[2]
@@ -112,6 +112,24 @@ class Files(unittest.TestCase):
         done = subprocess.run(["bash", "-c", f'clusterctl() {{ "$0" "$@"; }}; {NO_DOCKER}{commands}', CLUSTERCTL],
                               cwd=self.home, capture_output=True, text=True)
         self.assertIn("error: choose another port", done.stdout)
+
+    def test_which_ports_listen_on_all_addresses(self):
+        def scopes(host):
+            write_files(self.home, {"inventory/cluster.yaml": f"cluster: c\nhosts: {{h: {{{host}}}}}\n"})
+            self.report = self.clusterctl("import")
+            return " ".join(re.findall(r"(local|public|all_addresses): true", web.read_text()))
+
+        web = self.home / "inventory/services/web.yaml"
+        ports = ["443:1", "5432:2", "0.0.0.0:81:3", "127.0.0.1:80:4"]
+        write_files(self.home, {"compose.yaml": f"name: p\nservices: {{web: {{build: ., ports: {ports}}}}}"})
+        self.assertEqual(scopes("address: 192.0.2.1"), "all_addresses all_addresses public local")
+        self.assertIn("port 5432 of web listens on all addresses", self.report)
+        web.unlink()
+        for host in "address: 192.0.2.1, advertise: 10.0.0.1", "address: 192.0.2.1":  # the repetition widens none
+            self.assertEqual(scopes(host), "all_addresses public public local")
+            self.assertIn("`all_addresses: true` in `ports.tcp2`", self.report)
+        web.write_text(web.read_text().replace("local: true", "local: true, all_addresses: true"))
+        self.assertIn("cannot be combined", self.clusterctl("validate", check=65))
 
     def test_a_refused_service_leaves_the_others(self):
         write_files(self.home, {"c.yml": "name: p\nservices:\n  vpn: {image: vpn, privileged: true}\n"
@@ -134,8 +152,9 @@ class ComposeTest(ImageTest):
         for name, image in ("app:1.4", app), ("nginx:latest", images.nginx("1")):
             self.tool("skopeo", "copy", image.oci(tempfile.mkdtemp(dir=home), 1), f"docker://{registry}/{name}")
         write_files(f"{home}/shop", {".env": f"REGISTRY={registry}\nDB_PASSWORD={PASSWORD}\n", **files})
+        preview = self.c.run("--dry-run", "-o", "json", "import", f"{home}/shop/compose.yaml")
+        commands = json.loads(preview.stdout)["commands"]
         self.report = self.c.run("import", f"{home}/shop/compose.yaml").stdout
-        commands = json.loads(self.c.run("-o", "json", "import", f"{home}/shop/compose.yaml").stdout)["commands"]
         self.assertEqual(self.report.rpartition(", run:")[2].strip().split(" &&\n  "), commands)
         self.paste(self.report, NO_DOCKER)
 
@@ -217,7 +236,7 @@ class ThreeHosts(ComposeTest):
             self.c.run("apply", "--yes", timeout=400)
         with requests_to_proxy(self.c, host=2):
             self.c.edit("web", "{hosts: [host1]}", "{group: all, count: 3}\nfailover: true")
-            self.c.edit("web", "port: 80, inside: 80, public: true", "inside: 80")
+            self.c.edit("web", "port: 80, inside: 80, all_addresses: true", "inside: 80")
             self.assertIn("remove `local`", self.c.run("validate", check=65).stderr)
             self.c.edit("db", ", local: true", "")
             self.c.run("apply", "--yes", timeout=400)

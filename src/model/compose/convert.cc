@@ -164,7 +164,7 @@ Node manifestOf(const Service& service, const Destination& destination, const Ne
   addCommands(service, storage.secrets, manifest);
   for (const Node::Member& setting : service.settings.members())
     setMember(manifest, setting.key, setting.value);
-  network.addPorts(service, destination.host_address, manifest, storage.notes);
+  network.addPorts(service, destination.publishing, manifest, storage.notes);
   network.addLinks(service, manifest, storage.notes);
   addStorage(service, storage, manifest);
   addSupervision(service, storage.secrets, manifest, storage.notes);
@@ -230,8 +230,6 @@ Conversion convertServices(Project& project, Secrets secrets, const Destination&
   if (!secrets.values().empty())
     result.files[secretsFileOf(project)] = secretsText(secrets.values());
   result.private_dir = parentPath(secretsFileOf(project));
-  if (!secrets.values().empty() || storage.data.may_change)
-    result.files[result.private_dir + "/.gitignore"] = "*\n";
   result.data = std::move(storage.data);
   result.rounds = roundsOf(project.services, network);
   return result;
