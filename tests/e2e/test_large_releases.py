@@ -116,7 +116,7 @@ class Deploys(SharedCluster):
         file.write_bytes(b"x" * 65536)
         os.utime(file, ns=(times.st_atime_ns, times.st_mtime_ns))
         for _ in range(2):
-            self.assertIn("m/7: content differs", c.run("start", "six/0", check=2).stderr)
+            self.assertIn("m/7: content differs", c.run("start", "six/0", check=2).stdout)
         c.run("deploy", "six", "1")
         c.run("start", "six/0")
 
