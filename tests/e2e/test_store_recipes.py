@@ -51,7 +51,8 @@ class StoreRecipesTest(NetworkCase):
 
     def test_a_dead_member_of_etcd_is_replaced(self):
         def etcdctl(host, line):
-            return self.c.bed.exec(1, f"etcdctl --endpoints {self.second_address(host)}:2379 {line}", check=False).stdout
+            return self.c.bed.exec(1, f"etcdctl --endpoints {self.second_address(host)}:2379 {line}",
+                                   check=False).stdout
 
         follow_steps(self.c, read_recipe("etcd.md"))
         etcdctl(1, "put order kept")

@@ -112,7 +112,8 @@ class CheckTest(TroubleCase):
         self.c.run("apply", "--set", "web=1")
         port = self.c.endpoints("web")[0]["ports"]["http"]
         rules = "; ".join(f"tcp dport {port} tcp flags {flag} counter" for flag in ("syn", "rst"))
-        self.c.bed.exec(1, "nft", f"add table ip seen {{ chain in {{ type filter hook input priority 0; {rules}; }}; }}")
+        self.c.bed.exec(1, "nft",
+                        f"add table ip seen {{ chain in {{ type filter hook input priority 0; {rules}; }}; }}")
 
         def packets():
             return [int(part.split()[0]) for part in self.c.bed.exec(1, "nft list ruleset").stdout.split("packets")[1:]]

@@ -11,6 +11,7 @@
 #include "model/plan/plan.h"
 #include "ops/artifacts/image_checks.h"
 #include "ops/artifacts/preflight.h"
+#include "ops/artifacts/privilege.h"
 #include "ops/artifacts/release_source.h"
 #include "ops/artifacts/stage.h"
 #include "ops/artifacts/upload_cleanup.h"
@@ -151,20 +152,6 @@ Result<void> publishUpload(Operation& operation, const ReleaseSource& release, N
 }
 
 }  // namespace
-
-std::string privilegeOf(const Manifest& manifest, const std::set<std::string>& shim_users) {
-  if (manifest.container)
-    if (std::string why = containerPrivilege(manifest, shim_users); !why.empty()) return why;
-  const std::string& user = manifest.user;
-  if (user.empty()) return "runs as the shim's user";
-  const size_t zeros = user.find_first_not_of('0');  // before an id
-  if (user == "root" || zeros == std::string::npos) return "runs as root";
-  if (shim_users.contains(user) || shim_users.contains(user.substr(zeros)))
-    return fmt::format("runs as {}, who controls the shim", user);
-  for (const std::string& capability : manifest.capabilities)
-    if (capability != "net_bind_service") return "has the capability " + capability;
-  return "";
-}
 
 Result<ReleaseSource> checkUpload(Operation& operation, release::UploadHeader header,
                                   bool allow_privileged) {

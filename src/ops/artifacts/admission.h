@@ -6,10 +6,6 @@
 
 namespace cctl::ops {
 
-// Pure. Why the service's code could control a host, such as "runs as root", or "".
-// `shim_users` are the names and ids of the users that run a shim or may give it orders.
-std::string privilegeOf(const Manifest& manifest, const std::set<std::string>& shim_users);
-
 // Checks all that the header shows: privileges, sign-off, the version's digest, and that the hosts
 // can run it. It writes nothing. The result has the name of the application, and suits a dry run.
 [[nodiscard]] Result<ReleaseSource> checkUpload(Operation& operation, release::UploadHeader header,

@@ -58,7 +58,7 @@ TEST_CASE("mistakes name the nearest command or option") {
   CHECK(has(problem({"status", "--dry-rum"}), "--dry-run"));
   CHECK(has(problem({"deploy", "a", "1", "--skip-unreachabel"}), "--skip-unreachable"));
   CHECK(has(problem({"release", "ad", "a", "1", "x"}), "\"add\""));
-  CHECK(has(problem({"release"}), "add, list, show"));
+  CHECK(has(problem({"release"}), "add, build, list, show"));
   CHECK(has(problem({"validate", "too", "much"}), "unexpected argument \"too\""));
   CHECK(has(problem({"rollback"}), "SERVICE"));
   CHECK(has(problem({"--forks", "0", "status"}), "forks"));

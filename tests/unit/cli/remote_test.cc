@@ -5,6 +5,7 @@
 #include "cli/remote/log_position.h"
 #include "cli/remote/master_client.h"
 #include "ops/artifacts/admission.h"
+#include "ops/artifacts/privilege.h"
 #include "serve/api/remote_command.h"
 
 namespace cctl::cli {

@@ -36,6 +36,7 @@ class FakeCluster final : public serve::ClusterAccess, private registry::Registe
   void deploy(const std::string& service, int count) {
     serve::ServiceView view;
     view.desired.version = "1.0.0";
+    view.desired.spec_digest = "deployed";
     view.desired.revision = view.endpoints.revision = 1;
     for (int index = 0; index < count; ++index) {
       const HostName host(fmt::format("host{}", index + 1));
