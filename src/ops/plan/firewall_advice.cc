@@ -87,8 +87,8 @@ std::string chainThatCloses(const RuleLines& lines, int port) {
 
 std::string adviseOnFirewall(std::string_view listing, int port) {
   const RuleLines lines = splitAt(listing, "\n");
-  if (lines.front() == "ufw") return adviseOnUfw(lines, port);
-  if (lines.front() == "firewalld") return adviseOnFirewalld(lines, port);
+  if (ruleHas(listing, "\nufw\n")) return adviseOnUfw(lines, port);
+  if (ruleHas(listing, "\nfirewalld\n")) return adviseOnFirewalld(lines, port);
   const std::string chain = chainThatCloses(lines, port);
   if (chain.empty()) return "";
   return fmt::format("on the host, run 'sudo {}', and add that rule to the firewall's file",

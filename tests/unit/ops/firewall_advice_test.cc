@@ -11,7 +11,8 @@ void advises(const char* listing, int port, const char* text) {
 }
 
 TEST_CASE("firewall advice: ufw is the cause only if no rule allows the port") {
-  const char* listing = R"(ufw
+  const char* listing = R"(
+ufw
 Default: deny (incoming), allow (outgoing), disabled (routed)
 80,443/tcp (Nginx Full)    ALLOW IN    Anywhere
 8000:8100/tcp              ALLOW IN    Anywhere
@@ -26,7 +27,7 @@ Default: deny (incoming), allow (outgoing), disabled (routed)
 }
 
 TEST_CASE("firewall advice: firewalld has services and ports") {
-  const char* listing = "firewalld\npublic\n  services: https ssh\n  ports: 80/udp 90-99/tcp\n";
+  const char* listing = "\nfirewalld\npublic\n  services: https ssh\n  ports: 80/udp 90-99/tcp\n";
   for (const int port : {443, 95}) CHECK(adviseOnFirewall(listing, port).empty());
   advises(listing, 80, "--add-port=80/tcp");
 }
