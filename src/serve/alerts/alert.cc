@@ -111,7 +111,7 @@ std::vector<AlertView> openAlertsOf(const AlertState& state) {
                     one.alert.at, one.ended.has_value()});
   for (const auto& [key, target] : state.failing)
     open.push_back(
-        {key, kUndelivered, "", "",
+        {key, kUndeliveredEvent, "", "",
          fmt::format("the leader cannot send alerts by {}: {}", target.name, target.error),
          target.since});
   return open;

@@ -61,7 +61,7 @@ struct AlertState {
 
 // The state of a cluster that never had alerts starts at `now`.
 [[nodiscard]] Result<AlertState> readAlertState(registry::Registers& registers, WallTime now);
-// With one view of the event kUndelivered for each failing target.
+// With one view of the event kUndeliveredEvent for each failing target.
 std::vector<AlertView> openAlertsOf(const AlertState& state);
 // A state that exceeds a register loses the end of its outbox, and then open alerts.
 [[nodiscard]] Result<void> writeAlertState(registry::Registers& registers, AlertState state);

@@ -109,12 +109,12 @@ void AlertLedger::noteDelivery(const LeaderAlert& rule, const Result<void>& sent
   target.name = targetName(rule);
   target.error = sent.error().message.substr(0, kLongestAlertText);
   if (dropped.empty()) return;
-  const std::string id = stampedId(fmt::format("{}/{}", kUndelivered, key), target.since);
+  const std::string id = stampedId(fmt::format("{}/{}", kUndeliveredEvent, key), target.since);
   target.dropped +=
       static_cast<int>(std::ssize(dropped) - std::ranges::count(dropped, id, &Alert::id));
   std::erase_if(state.outbox, [&](const PendingAlert& one) { return one.alert.id == id; });
   queue(
-      {id, kUndelivered, "", "",
+      {id, kUndeliveredEvent, "", "",
        fmt::format("{} could not be sent here since {}; see 'clusterctl status'",
                    counted(static_cast<size_t>(target.dropped), "alert"), formatTime(target.since)),
        now},

@@ -100,8 +100,8 @@ struct LastingDifference {
 // False for bookkeeping, and for what the problem of a host or an instance already says.
 bool isProblem(const ops::StateDifference& difference);
 
-// The kind of the problem of an alert target that fails.
-inline constexpr char kUndelivered[] = "undelivered";
+// Of an alert target that fails.
+inline constexpr char kUndeliveredEvent[] = "undelivered";
 
 // An alert that has not been resolved.
 struct AlertView {

@@ -175,7 +175,7 @@ bool explains(const ClusterProblem& problem, const AlertView& alert) {
 void addUndelivered(const std::vector<AlertView>& alerts, ClusterProblems& problems) {
   ClusterProblem problem{ProblemKind::kUndelivered, false, ""};
   for (const AlertView& alert : alerts) {
-    if (alert.event != kUndelivered) continue;
+    if (alert.event != kUndeliveredEvent) continue;
     problem.text += (problem.text.empty() ? "" : "; ") + alert.text;
     problem.since = std::min(problem.since.value_or(alert.at), alert.at);
   }
