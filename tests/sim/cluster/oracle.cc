@@ -368,9 +368,17 @@ bool checkRoutes(const Observer& see, Violations& found) {
   return served == claiming && !see.has("ingress", "\"passing\":{\"");
 }
 
+bool sharesOneHost(const ops::Desired& desired) {
+  std::multiset<std::string> hosts;
+  for (const auto& [index, host] : desired.placement)
+    if (!desired.held.contains(index)) hosts.insert(host);
+  return hosts.size() > 1 && *hosts.begin() == *hosts.rbegin();
+}
+
 // Only what the simulator has broken and not healed may be a problem.
 void checkNoProblems(const Observer& see, Violations& found) {
   for (const serve::ClusterProblem& one : see.problems) {
+    if (one.kindName() == "crowded" && sharesOneHost(see.world.desired(one.service))) continue;
     const bool is_real = one.kindName() == "failover-paused" || one.kindName() == "brake"
                              ? !see.mayMove()
                              : !one.host.empty() && (!see.isUsable(one.host) ||

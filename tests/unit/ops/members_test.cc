@@ -2,11 +2,14 @@
 
 #include "sim/ops/scenarios.h"
 
+#include "sim/ops/fake_release.h"
+
 namespace cctl::opsim {
 namespace {
 
 World worldOfThreeMembers() {
   World world;
+  for (auto& [name, host] : world.hosts) host.features = currentFeatures();
   world.putService("db", "{hosts: [host1, host2, host3]}");
   world.editFile("services/db.yaml", "order: start-first, drain: 1s}",
                  "drain: 1s}\nstateful: true");
