@@ -282,7 +282,8 @@ std::string eventText(const HostName& host, const protocol::Event& event) {
                                  protocol::eventName(event.kind), event.text);
   if (!event.by.empty())
     text += fmt::format(" (by {}{})", event.by, event.reason.empty() ? "" : ": " + event.reason);
-  if (event.exit && event.kind != protocol::EventKind::kFailed)  // it was told with the exit
+  if (event.exit && event.kind != protocol::EventKind::kFailed &&
+      event.alert != protocol::AlertKind::kCrashLoop)  // it was told with the exit
     text += lastLines(event.exit->last_lines);
   return belowEachOther(printable(text)) + "\n";
 }

@@ -76,8 +76,10 @@ struct Entry {
   uint64_t process = 0;  // the ticks of the process that it is about
   uint64_t run = 0;
 };
+// The alert of a crash loop quotes the last exit.
 inline bool isExit(const Entry& entry) {
-  return entry.event.exit && entry.event.kind != protocol::EventKind::kFailed;
+  return entry.event.exit && entry.event.kind != protocol::EventKind::kFailed &&
+         entry.event.alert != protocol::AlertKind::kCrashLoop;
 }
 
 struct AnchorMemory {

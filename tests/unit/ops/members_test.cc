@@ -2,8 +2,6 @@
 
 #include "sim/ops/scenarios.h"
 
-#include "sim/ops/fake_release.h"
-
 namespace cctl::opsim {
 namespace {
 

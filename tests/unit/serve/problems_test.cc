@@ -10,7 +10,13 @@ namespace cctl::serve {
 namespace {
 
 struct ThreeInstances {
-  ThreeInstances() { cluster.deploy("web", 3); }
+  ThreeInstances() {
+    Inventory inventory = *cluster.model().inventory();
+    for (const char* name : {"web", "api"})
+      inventory.services[ServiceName(name)].service = ServiceName(name);
+    cluster.model().setInventory(std::make_shared<const Inventory>(inventory));
+    cluster.deploy("web", 3);
+  }
 
   ServiceHealth health() {
     return summarize(cluster.model().snapshot()).services.at(ServiceName("web")).health;
