@@ -2,6 +2,7 @@
 
 #include <iostream>
 
+#include "ops/state/supervision.h"
 #include "sim/cluster/events.h"
 #include "sim/cluster/twin_runs.h"
 
@@ -153,8 +154,12 @@ bool refusesWhatTheLeaderReaches() {
   Stage stage;
   World view = copyWithoutFaults(stage.cluster().world);
   view.hosts.at(view.desired("db").placement.at(0)).cut = true;
+  const auto renew_lease = [&](Process&, const Effect&) {
+    view.registers.at(ops::kLeaderKey).written = view.now;
+  };
   const Outcome outcome =
-      run(view, CommandLine("data restore db/0 --if-lost --skip-unreachable").command().value());
+      run(view, CommandLine("data restore db/0 --if-lost --skip-unreachable").command().value(),
+          {.before_effect = renew_lease});
   const bool holds = outcome.error && outcome.error->code == Code::kRefused && outcome.writes == 0;
   std::cout << (holds ? "ok  " : "FAIL")
             << " no restore for a host that only the operator has lost\n";
