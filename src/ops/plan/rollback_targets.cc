@@ -15,7 +15,7 @@ std::string goodVersions(const Desired& desired) {
 }
 
 // A process that has something to return to.
-struct Returning {
+struct ReturningProcess {
   const ProcessHistory* process;
   GoodSpec own;
 
@@ -23,12 +23,12 @@ struct Returning {
 };
 
 // Older builds leave no marks. A change of settings then counts as later than one of the version.
-const Returning& findLeading(const std::vector<Returning>& all, bool share_version) {
+const ReturningProcess& findLeading(const std::vector<ReturningProcess>& all, bool share_version) {
   std::vector<const Desired*> processes;
   processes.reserve(all.size());
-  for (const Returning& one : all) processes.push_back(&one.process->desired);
+  for (const ReturningProcess& one : all) processes.push_back(&one.process->desired);
   const Desired* const last = &lastChanged(processes);
-  return *std::ranges::max_element(all, {}, [&](const Returning& one) {
+  return *std::ranges::max_element(all, {}, [&](const ReturningProcess& one) {
     const Desired& desired = one.process->desired;
     const uint64_t order = changeInEffect(desired).order;
     return std::tuple(one.process->is_unfinished, order > 0 && &desired == last, order,
@@ -117,7 +117,7 @@ Result<GoodSpec> chooseGood(const ProcessHistory& process, const std::optional<V
 Result<RollbackTargets> chooseRollbackTargets(const std::vector<ProcessHistory>& processes,
                                               const std::optional<Version>& version) {
   RollbackTargets targets;
-  std::vector<Returning> returning;
+  std::vector<ReturningProcess> returning;
   std::set<std::string> deployed;
   for (const ProcessHistory& one : processes) {
     const Result<GoodSpec> own = chooseGood(one, version);
@@ -127,7 +127,7 @@ Result<RollbackTargets> chooseRollbackTargets(const std::vector<ProcessHistory>&
   }
   if (returning.empty()) return fail(chooseGood(processes.front(), version).error());
   if (version) return targets;
-  const Returning& leading = findLeading(returning, deployed.size() == 1);
+  const ReturningProcess& leading = findLeading(returning, deployed.size() == 1);
   for (size_t i = 0; i < processes.size(); ++i) {
     if (targets[i] && targets[i]->version == leading.own.version &&
         sharesChange(processes[i], *leading.process))

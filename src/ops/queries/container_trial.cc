@@ -5,6 +5,7 @@
 #include "model/plan/placement.h"
 #include "ops/core/operation.h"
 #include "ops/fleet/shim_client.h"
+#include "protocol/diagnostics.h"
 #include "protocol/features.h"
 
 namespace cctl::ops {

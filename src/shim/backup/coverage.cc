@@ -1,5 +1,7 @@
 #include "shim/backup/coverage.h"
 
+#include <algorithm>
+
 #include "model/core/host_paths.h"
 #include "model/core/utf8.h"
 #include "shim/data/entries.h"

@@ -4,6 +4,7 @@
 #include <sys/file.h>
 #include <sys/stat.h>
 #include <unistd.h>
+#include "base/digest.h"
 #include "base/file.h"
 #include "base/temporary.h"
 #include "model/core/host_paths.h"

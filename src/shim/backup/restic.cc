@@ -5,6 +5,8 @@
 #include <sys/socket.h>
 #include <sys/stat.h>
 #include <unistd.h>
+#include <algorithm>
+#include <nlohmann/json.hpp>
 #include "base/append.h"
 #include "base/digest.h"
 #include "base/file.h"

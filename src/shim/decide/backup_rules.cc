@@ -1,5 +1,6 @@
 #include "shim/decide/backup_rules.h"
 
+#include <algorithm>
 #include <set>
 #include "shim/decide/job_plan.h"
 

@@ -89,8 +89,9 @@ constexpr Regression kRegressions[] = {
 // The oracle of the random schedules judges these.
 constexpr const char* kMustConverge[] = {
     "with shop history; $ rollback web; wait 20000; $ rollback shop; wait 20000; $ rollback shop",
-    "with no-masters history; edit setting; $ apply; wait 20000; edit more; $ apply; wait 20000; $ "
-    "rollback web",
+    ("with no-masters history; edit setting; $ apply; wait 20000; edit more; $ apply; wait 20000; "
+     "$ "
+     "rollback web"),
     "$ retire db --outdated",
     ("with no-masters; $ migrate web/0 host5; wait 3700; kill-command; wait 12000; "
      "$ deploy web 1 --canary-only"),
