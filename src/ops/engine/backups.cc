@@ -156,8 +156,8 @@ std::vector<InstanceFailure> makeFirstBackups(Operation& operation, const Planne
         {id, host,
          fmt::format(
              "waits for its data: 'clusterctl data restore {0} --if-lost' brings back its last "
-             "backup, "
-             "and 'clusterctl start {0} --without-data' starts it with the directory as it is",
+             "backup, and 'clusterctl start {0} --without-data' starts it with the directory as it "
+             "is",
              id)});
   for (const Placed& where : intent.reachable()) {
     const InstanceId& id = where.instance;

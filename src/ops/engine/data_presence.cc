@@ -41,10 +41,10 @@ Error dataIsAbsent(const Placed& where, const std::string& why, bool can_restore
                    const std::string& without_data) {
   return {Code::kRefused,
           fmt::format("{0} was not changed, because its data on {1} is absent: {2}\nbring the data "
-                      "back, or restore a backup with 'clusterctl data {4} {0}'; {3} starts it "
+                      "back, or restore a backup with 'clusterctl data {4} {0}{5}'; {3} starts it "
                       "with the directory as it is",
                       where.instance, where.host, why, without_data,
-                      can_restore ? "restore" : "import")};
+                      can_restore ? "restore" : "import", can_restore ? " --if-lost" : "")};
 }
 
 Error dataIsAbsent(const Planned& planned, const Placed& where, const std::string& why) {

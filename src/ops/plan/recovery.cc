@@ -95,7 +95,7 @@ bool allRunAsDesired(const Snapshot& snapshot) {
 bool hasItsData(const Snapshot& snapshot, int index) {
   const protocol::InstanceStatus* status =
       snapshot.current(HostName(snapshot.desired.placement.at(index)), index);
-  return status != nullptr && !status->awaits_data;
+  return status != nullptr && !status->awaits_data && (status->pid != 0 || status->has_data);
 }
 
 }  // namespace cctl::ops
