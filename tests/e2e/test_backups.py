@@ -259,7 +259,7 @@ class RecoveryTest(WithRepository):
         self.assertNotIn("--run-hooks", notes.restore("--dry-run"))
         self.c.release("client", "2")
         self.c.run("deploy", "client", "2", "--canary-only")
-        advice = "deploy client 2 --run-hooks --canary-only"
+        advice = "deploy client 2 --canary-only --run-hooks"
         self.assertIn(advice, notes.restore("--dry-run"))
         said = notes.restore("--dry-run", "--snapshot", self.c.snapshots("migrated")[-1]["id"])
         self.assertIn("rollback client 1", said)

@@ -92,7 +92,7 @@ class LivenessTest(TroubleCase):
         self.deploy(1)
         self.service("web", {"host": SHOP}, upgrade={"observe": "20s"},
                      health={"ready": {"http": "http:/healthz"}, "live": {"http": "http:/live"}})
-        self.assertIn("liveness", self.c.run("deploy", "web", "bad", check=3).stdout)
+        self.assertIn("good is back", self.c.run("deploy", "web", "bad", check=3).stdout)
 
 
 class DeadRouteTest(TroubleCase):
