@@ -173,7 +173,7 @@ class SharedFailureTest(VisitorCase):
         master = self.enterContext(Master(self.c))
         with self.visitors() as statuses:
             (self.c.bed.live_root(1) / "etc/status").write_text("500")
-            wait_for(lambda: statuses[500] >= 40, what="the failure")
+            wait_for(lambda: statuses[500] >= 320, what="a failure that fills the shortest window")
             self.c.run("deploy", "shop", "200.1")
             wait_for(lambda: [one["kind"] for one in master.get("problems")["problems"]] == ["errors"], what="errors")
             wait_for(lambda: master.get("services/shop")["health"] == "degraded", what="the service's health")

@@ -20,6 +20,7 @@ constexpr Millis kHangsForGood{45'000};
 // The rate is an estimate, so a rollout also waits if it expects a few answers too few.
 constexpr double kHopefulShare = 0.7;
 constexpr Millis kShortestRateSpan{500};
+constexpr uint64_t kLeastOutageErrors = 4;
 
 double asNumber(uint64_t count) { return static_cast<double>(count); }
 double secondsOf(Millis time) { return std::chrono::duration<double>(time).count(); }
@@ -202,7 +203,10 @@ AnswerEvidence AnswerTally::evidence() const {
         old_past_[window],
         static_cast<uint64_t>(asNumber(fresh_past.total) * (1 / first_share_ - 1)));
   if (is_sticky_) evidence.fair_total = static_cast<uint64_t>(fair_past + fair_since_);
-  if (evidence.latest.total < kLeastAnswers)
+  // A window of the past would dilute an outage that has just begun.
+  const bool is_outage =
+      evidence.latest.errors >= kLeastOutageErrors && evidence.latest.succeeded == 0;
+  if (evidence.latest.total < kLeastAnswers && !is_outage)
     evidence.latest += newestOf(old_past_, kLeastAnswers - evidence.latest.total);
   if (!old_past_.empty()) evidence.old += old_past_.back();
   return evidence;

@@ -114,6 +114,20 @@ TEST_CASE("answers: an outage that old and new instances share causes no rollbac
   CHECK(rolled_back == 0);
 }
 
+TEST_CASE("answers: an outage that began just before the rollout causes no rollback") {
+  const Answers past{80, 40, 0, 40};
+  std::vector<protocol::ServerTraffic> servers = {{"web", "old", past, {past, past, past}},
+                                                  {"web", "new"}};
+  AnswerTally tally;
+  tally.take({{HostName("host1"), servers}}, Millis(0));
+  servers[0].total += {8, 8};
+  tally.take({{HostName("host1"), servers}}, Millis(250));
+  tally.open({"new"}, 1);
+  servers[1].total += {30, 30};
+  tally.take({{HostName("host1"), servers}}, Millis(1'250));
+  CHECK(judgeAnswers(tally.evidence(), {}, Millis(1'000)) != kWorse);
+}
+
 TEST_CASE("answers: a quiet site catches a version that fails every request") {
   int missed = 0;
   for (uint64_t seed = 0; seed < 1'000; ++seed)
