@@ -37,6 +37,8 @@ constexpr auto kFeatures = std::to_array<Feature>({
     {kConnectFeature, [](const auto& spec) { return !spec.links.empty(); }},
     {kLocalLinkFeature,
      [](const auto& spec) { return std::ranges::any_of(spec.links, &Link::to_loopback); }},
+    {kStoppedLinkFeature,
+     [](const auto& spec) { return std::ranges::any_of(spec.links, &Link::fails_if_stopped); }},
     {"hooks.pre_start", [](const auto& spec) { return spec.pre_start.has_value(); },
      [](const auto& request) { return request.pre_start.has_value(); }},
     {kImageFeature, [](const auto& spec) { return spec.container.has_value(); }},

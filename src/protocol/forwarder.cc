@@ -6,7 +6,9 @@ namespace cctl::protocol {
 
 CCTL_DESCRIBE(TcpAddress) { v("ip", m.ip), v("port", m.port), v.maybe("source", m.source); }
 CCTL_DESCRIBE(SuspectMessage) { v("address", m.address); }
-CCTL_DESCRIBE(RouteMessage) { v("link", m.link), v("ready", m.ready); }
+CCTL_DESCRIBE(RouteMessage) {
+  v("link", m.link), v("ready", m.ready), v.maybe("stopped", m.stopped);
+}
 CCTL_DESCRIBE(UnrouteMessage) { v("local_port", m.local_port); }
 CCTL_DESCRIBE(EntranceMessage) { v("local_port", m.local_port); }
 CCTL_DESCRIBE(RetireMessage) {}

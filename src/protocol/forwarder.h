@@ -27,6 +27,7 @@ struct TcpAddress {
 struct RouteMessage {
   Link link;
   std::vector<TcpAddress> ready{};
+  bool stopped = false;  // no endpoint is to be expected, so no connection waits
   bool operator==(const RouteMessage&) const = default;
 };
 

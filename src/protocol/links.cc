@@ -13,10 +13,12 @@ CCTL_DESCRIBE(LinksReserveRequest) {
   v("links", m.links), v("pool_low", m.pool_low), v("pool_high", m.pool_high);
 }
 CCTL_DESCRIBE(ReservedLinks) { v("links", m.links); }
+CCTL_DESCRIBE(LinksStoppedRequest) { v("target", m.target), v("revision", m.revision); }
 CCTL_DESCRIBE(LinksRequest) {}
 CCTL_DESCRIBE(LinksReply) { v("links", m.links); }
 
 CCTL_DEFINE_REQUEST(LinksReserveRequest, "links-reserve")
+CCTL_DEFINE_REQUEST(LinksStoppedRequest, "links-stopped")
 CCTL_DEFINE_REQUEST(LinksRequest, "links")
 CCTL_DEFINE_REPLY(ReservedLinks)
 CCTL_DEFINE_REPLY(LinksReply)

@@ -20,6 +20,7 @@ struct Link {
 
   bool to_loopback = false;  // the target's port is `local`, so only this host's endpoints count
   bool waits_once = false;   // `wait` counts for each outage; only the shim sets it
+  bool fails_if_stopped = false;  // see LinksStoppedRequest
 
   int programPort() const { return inside_port != 0 ? inside_port : local_port; }
   bool operator==(const Link&) const = default;
@@ -42,6 +43,7 @@ struct LinkStatus {
 // Listed in HelloReply::features by a shim that serves these requests and GenerationSpec::links.
 constexpr char kConnectFeature[] = "connect";
 constexpr char kLocalLinkFeature[] = "connect to a local port";
+constexpr char kStoppedLinkFeature[] = "connect.wait_if_stopped";
 
 // Gives each link its loopback port: the one that it already has on this host, or else a free one
 // of the pool, which is held for a minute. A link forwards once a generation or a run has it.
@@ -54,16 +56,24 @@ struct ReservedLinks {
   std::vector<Link> links;  // in the order of the request
 };
 
+// An operator has stopped instances of `target`. Until its endpoints are newer than `revision`, a
+// link with `fails_if_stopped` does not wait if it has none of them. The shim does not store this.
+struct LinksStoppedRequest {
+  std::string target;
+  uint64_t revision = 0;
+};
+
 struct LinksRequest {};
 struct LinksReply {
   std::vector<LinkStatus> links;
 };
 
-// Whether the two may share a loopback port: they differ at most in `wait` and their ports'
-// numbers.
+// Whether the two may share a loopback port: they differ at most in how they wait and in their
+// ports' numbers.
 bool isSameLink(const Link& a, const Link& b);
 
 CCTL_DECLARE_REQUEST(LinksReserveRequest);
+CCTL_DECLARE_REQUEST(LinksStoppedRequest);
 CCTL_DECLARE_REQUEST(LinksRequest);
 CCTL_DECLARE_REPLY(ReservedLinks);
 CCTL_DECLARE_REPLY(LinksReply);

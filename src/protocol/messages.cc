@@ -166,6 +166,7 @@ CCTL_FIELDS(Link) {
   v.maybe("instance", m.instance), v("wait", m.wait), v.maybe("local_port", m.local_port);
   v.maybe("inside_port", m.inside_port);
   v.maybe("to_loopback", m.to_loopback), v.maybe("waits_once", m.waits_once);
+  v.maybe("fails_if_stopped", m.fails_if_stopped);
 }
 CCTL_FIELDS(GenerationSpec) {
   v("service", m.service), v("index", m.index), v("generation", m.generation);

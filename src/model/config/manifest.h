@@ -59,6 +59,7 @@ struct ServiceLink {
   std::optional<int> instance{};  // nullopt: any
   Millis wait{30'000};            // how long a new connection waits for an endpoint
   bool ordered = true;            // its target counts as listed in `depends_on`
+  bool waits_if_stopped = true;   // also after an operator has stopped its target
   Location where{};
 };
 

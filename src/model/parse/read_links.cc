@@ -11,7 +11,7 @@
 namespace cctl {
 namespace {
 
-// SERVICE, or {service, port, instance, wait, ordered, aliases}.
+// SERVICE, or {service, port, instance, wait, wait_if_stopped, ordered, aliases}.
 std::optional<ServiceLink> readServiceLink(const Node::Member& member, Problems& problems) {
   const std::string what = "connect." + member.key;
   ServiceLink link{member.key, {}};
@@ -29,6 +29,8 @@ std::optional<ServiceLink> readServiceLink(const Node::Member& member, Problems&
       link.wait =
           readDuration(*wait, what + ".wait", Millis(1'000), std::chrono::hours(1), problems)
               .value_or(link.wait);
+    if (const Node* waits = map.find("wait_if_stopped"))
+      link.waits_if_stopped = readTruth(*waits, what + ".wait_if_stopped", problems).value_or(true);
     if (const Node* ordered = map.find("ordered"))
       link.ordered = readTruth(*ordered, what + ".ordered", problems).value_or(true);
     map.find("aliases");  // see readContainer()

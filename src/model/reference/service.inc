@@ -1020,6 +1020,14 @@ R"json({
         "type": "string",
         "pattern": "^[0-9]+(ms|s|m|h|d)$"
        },
+       "wait_if_stopped": {
+        "description": "With `false`, connections fail at once after `clusterctl stop` of the linked service, so that a program can do without its cache. They still wait through restarts, deploys, moves, drains and backups. Default: `true`.",
+        "type": [
+         "boolean",
+         "string"
+        ],
+        "pattern": "^(true|True|TRUE|false|False|FALSE)$"
+       },
        "ordered": {
         "description": "With `false`, the linked service does not count as listed in `depends_on`. Two services can then link to each other. Default: `true`.",
         "type": [

@@ -31,6 +31,7 @@
 {"service", "ports.NAME.all_addresses", "0.6.0"},
 {"service", "config.mount", "0.4.0"},
 {"service", "connect", "0.3.0"},
+{"service", "connect.NAME.wait_if_stopped", "0.6.0"},
 {"service", "connect.NAME.ordered", "0.4.0"},
 {"service", "connect.NAME.aliases", "0.4.0"},
 {"service", "route", "0.3.0"},

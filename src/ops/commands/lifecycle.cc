@@ -6,6 +6,7 @@
 #include "ops/change/finish.h"
 #include "ops/core/contacts.h"
 #include "ops/core/host_settings.h"
+#include "ops/core/stopped_links.h"
 #include "ops/engine/deployed.h"
 
 namespace cctl::ops {
@@ -124,15 +125,16 @@ Result<void> keepFromUndrain(Operation& operation, const Placement& selected) {
 Result<ChangeEnd> actInOrder(Operation& operation, const LifecycleRequest& request, Change& change,
                              const Intents& intents, LifecycleOutcome& outcome) {
   const bool starts = request.action == Action::kStart;
+  const bool is_operators_stop = request.action == Action::kStop && !request.until_undrain;
   for (const Intent& intent : intents) {
     CCTL_TRY(const bool stays_down,
              starts ? keepDown(operation, intent.reachable(), outcome) : false);
     if (stays_down) continue;
-    if (request.action == Action::kStop && !request.until_undrain)
-      CCTL_CHECK(keepFromUndrain(operation, intent.instances));
+    if (is_operators_stop) CCTL_CHECK(keepFromUndrain(operation, intent.instances));
     const size_t failures = outcome.failures.size();
     if (auto done = actOnService(operation, change, intent, request.renewal_action, outcome); !done)
       outcome.error = done.error();
+    if (is_operators_stop && !outcome.error) pushStopToLinks(operation, intent.service());
     change.finish(intent.service(),
                   outcome.failures.size() > failures
                       ? ChangeEnd{Ending::kFailed, outcome.failures.back().problem}

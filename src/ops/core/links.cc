@@ -38,6 +38,7 @@ Result<LinkList> linksInManifest(const LinkSources& from) {
     links.push_back({from.manifest.service.str(), link.name, link.target.str(), link.port,
                      link.instance, link.wait});
     links.back().to_loopback = leadsToLocalPort(from.inventory, link);
+    links.back().fails_if_stopped = !link.waits_if_stopped;
     if (from.manifest.hasPrivateNetwork())
       links.back().inside_port = wellKnownPort(from.inventory, link);
   }

@@ -8,6 +8,12 @@ void addLinkRequests(Router& router, Links& links) {
         answer<protocol::ReservedLinks>(responder)(links.reserve(request));
         return KeptRequest();
       });
+  router.add<protocol::LinksStoppedRequest>(
+      [&links](const protocol::LinksStoppedRequest& request, const Responder& responder) {
+        links.onStopped(request);
+        responder.reply(protocol::encodeReply(protocol::Empty{}));
+        return KeptRequest();
+      });
   router.add<protocol::LinksRequest>(
       [&links](const protocol::LinksRequest&, const Responder& responder) {
         links.status("", [responder](std::vector<protocol::LinkStatus> found) {

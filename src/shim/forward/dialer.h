@@ -40,6 +40,8 @@ class Dialer {
   Dialer& operator=(const Dialer&) = delete;
 
   void onEndpointsChanged();
+  // Ends as if `wait` had passed, but calls `done` at once.
+  void giveUp() { finish(std::nullopt); }
 
  private:
   struct Attempt {

@@ -18,6 +18,8 @@ void Route::update(const protocol::RouteMessage& message) {
   link_ = message.link;
   const bool has_new = balancer_.setReady(message.ready);
   outage_.onEndpoints(balancer_.hasReady(), has_new, link_.wait, shared_.loop.now());
+  is_stopped_ = message.stopped;
+  while (is_stopped_ && !waiting_.empty()) waiting_.begin()->second.giveUp();
   for (auto& [id, dialer] : waiting_) dialer.onEndpointsChanged();
   if (!open_.empty()) checkTunnels();
 }
@@ -69,7 +71,7 @@ bool Route::accept(Listener& listener) {
       return false;
     }
     if (uses_++ == 0 && shared_.on_use) shared_.on_use();
-    if (shared_.connections >= shared_.most_connections ||
+    if (is_stopped_ || shared_.connections >= shared_.most_connections ||
         waiting_.size() >= shared_.most_waiting) {
       turnAway(client);
       continue;

@@ -71,6 +71,7 @@ class Route {
 
   RouteResources& shared_;
   protocol::Link link_;
+  bool is_stopped_ = false;
   Balancer balancer_;
   LinkOutage outage_;
   Listener listener_;

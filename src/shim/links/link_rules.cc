@@ -24,6 +24,7 @@ std::map<int, protocol::Link> mergeLinks(const std::vector<protocol::Link>& link
     protocol::Link& shared = merged.try_emplace(link.local_port, link).first->second;
     shared.wait = std::max(shared.wait, link.wait);
     shared.waits_once &= link.waits_once;
+    shared.fails_if_stopped &= link.fails_if_stopped;
   }
   return merged;
 }
@@ -47,6 +48,14 @@ std::vector<Destination> readyDestinations(const protocol::Link& link, std::stri
   std::erase_if(ready, [&](const Destination& one) { return one.host.str() != host; });
   for (Destination& one : ready) one.address.source = std::exchange(one.address.ip, kLinkHost);
   return ready;
+}
+
+bool hasEndpoint(const protocol::Link& link, std::string_view endpoints) {
+  const auto list = parseJson(endpoints);
+  return list && std::any_of(list->begin(), list->end(), [&](const Json& item) {
+           const auto endpoint = parseEndpoint(item);
+           return endpoint && (!link.instance || *link.instance == endpoint->instance.index);
+         });
 }
 
 }  // namespace cctl::shim

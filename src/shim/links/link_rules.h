@@ -26,4 +26,7 @@ struct Destination {
 std::vector<Destination> readyDestinations(const protocol::Link& link, std::string_view host,
                                            std::string_view endpoints);
 
+// Whether the list has an endpoint for this link, in any state.
+bool hasEndpoint(const protocol::Link& link, std::string_view endpoints);
+
 }  // namespace cctl::shim

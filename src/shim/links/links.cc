@@ -47,13 +47,20 @@ Links::Links(Host& host, Supervisor& supervisor, Names& names, const Runs& runs,
            [&records](const protocol::UseMessage& use) {
              records.addUse(use.target, protocol::kLinkUse, use.service, use.connections);
            }}) {
-  names.onChange([this](const std::string& service) {
-    for (auto& [port, entry] : entries_)
-      if (entry.served.route.link.target == service) {
-        entry.has_endpoints = false;
-        updateSoon();
-      }
-  });
+  names.onChange([this](const std::string& service) { onTargetChanged(service); });
+}
+
+void Links::onTargetChanged(const std::string& target) {
+  for (auto& [port, entry] : entries_)
+    if (entry.served.route.link.target == target) {
+      entry.has_endpoints = false;
+      updateSoon();
+    }
+}
+
+void Links::onStopped(const protocol::LinksStoppedRequest& request) {
+  stopped_at_[request.target] = request.revision;
+  onTargetChanged(request.target);
 }
 
 void Links::resume() {
@@ -175,6 +182,9 @@ void Links::refresh(Entry& entry) {
   entry.trials = reach_.watch(link.service, ready, ReachWatch::When::kOnSuspicion);
   entry.served.route.ready.clear();
   for (const Destination& one : ready) entry.served.route.ready.push_back(one.address);
+  entry.served.route.stopped = link.fails_if_stopped && endpoints != nullptr &&
+                               stopped_at_[link.target] == names_.revisionOf(link.target) &&
+                               !hasEndpoint(link, *endpoints);
   entry.served.route_serial = ++serial_;
 }
 
@@ -190,7 +200,8 @@ void Links::status(const std::string& service,
                    std::function<void(std::vector<protocol::LinkStatus>)> done) {
   std::vector<protocol::LinkStatus> links;
   for (const auto& [port, entry] : entries_) {
-    const auto& [link, ready] = entry.served.route;
+    const protocol::Link& link = entry.served.route.link;
+    const auto& ready = entry.served.route.ready;
     if (!entry.forwarded || (!service.empty() && link.service != service)) continue;
     links.push_back({link.service, link.name, link.target, port, static_cast<int>(ready.size())});
     links.back().problem = entry.problem.empty() ? forwarder_problem_ : entry.problem;

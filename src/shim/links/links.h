@@ -36,6 +36,7 @@ class Links {
   [[nodiscard]] Result<protocol::ReservedLinks> reserve(protocol::LinksReserveRequest request);
   // Forwards these links for as long as their service has a run in progress.
   void openForRun(const std::vector<protocol::Link>& links);
+  void onStopped(const protocol::LinksStoppedRequest& request);
 
   // Of one service, or of all if it is empty. `done` may be called at once.
   void status(const std::string& service,
@@ -58,6 +59,7 @@ class Links {
   [[nodiscard]] Result<void> bind(Entry& entry);
   [[nodiscard]] Result<int> reserveOne(protocol::Link link, PortPool pool);
   void onFound(const protocol::Link& link, Fd listener);
+  void onTargetChanged(const std::string& target);
   void update();
   bool selectForwarded();
   void refresh(Entry& entry);
@@ -68,7 +70,8 @@ class Links {
   const Names& names_;
   const Runs& runs_;
   ReachWatch& reach_;
-  std::map<int, Entry> entries_;  // by local port
+  std::map<int, Entry> entries_;                // by local port
+  std::map<std::string, uint64_t> stopped_at_;  // the revision, by target
   uint64_t serial_ = 0;
   Forwarders forwarders_;
   std::string forwarder_problem_;

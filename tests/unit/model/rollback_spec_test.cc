@@ -25,7 +25,7 @@ ports: {main: {socket: true, public: true}, admin: {local: true}}
 config: [{template: page, path: a, mode: 0640}, {file: page, path: b}]
 depends_on: [db]
 on_change: {db: restart}
-connect: {sql: {service: db, port: main, instance: 0, wait: 3s, ordered: true}}
+connect: {sql: {service: db, port: main, instance: 0, wait: 3s, wait_if_stopped: false, ordered: true}}
 route: {host: [a.test, b.test], path: /shop, port: main, protocol: h2c, sticky: True, timeout: 1m, redirect_from: c.test,
         basic_auth: "{{secret.a}}", unavailable_page: page, tls: {cert: "{{secret.b}}", key: "{{secret.c}}"}}
 secrets: {a: {env: A}, b: {file: b}, c: {command: [pass, c]}}

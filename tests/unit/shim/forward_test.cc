@@ -323,6 +323,19 @@ TEST_CASE("route: by default, connections wait once for each outage") {
   CHECK(bench.route.counts().waiting == 1);
 }
 
+TEST_CASE("route: no connection waits for a stopped service") {
+  Bench bench({});
+  const Fd early = bench.connect();
+  bench.pass(1s);
+  bench.route.update({.link = bench.link, .stopped = true});
+  CHECK(bench.next(early) == "RST");
+  CHECK(bench.next(bench.connect()) == "RST");
+  bench.publish({});
+  const Fd later = bench.connect();
+  bench.pass(1s);
+  CHECK(bench.route.counts().waiting == 1);
+}
+
 TEST_CASE("outage: a failure of long ago does not shorten the wait for a published endpoint") {
   LinkOutage outage;
   outage.onEndpoints(true, true, 30s, kNow);
