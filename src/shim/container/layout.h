@@ -2,8 +2,6 @@
 // reach a container that an older one has started, so they cannot change.
 #pragma once
 
-#include <string>
-
 namespace cctl::shim::layout {
 
 // A tmpfs in the runner's mount namespace. AppArmor lets pasta open a network namespace only in
@@ -34,7 +32,6 @@ inline constexpr char kVeth[] = "eth0";
 inline constexpr int kPrefixLength = 25;
 inline constexpr char kSideAddress[] = "10.213.251.1";
 inline constexpr char kInnerAddress[] = "10.213.251.2";
-inline std::string linkAddress(size_t index) { return "10.213.251." + std::to_string(10 + index); }
 inline constexpr char kGateway[] = "10.213.251.129";
 inline constexpr char kOutboundAddress[] = "10.213.251.130";
 inline constexpr char kOutboundInterface[] = "out0";

@@ -44,9 +44,7 @@ bool raiseSigchldOnInput(const Fd& socket) {
 
 Result<void> LinkEntrances::bind() {
   for (const ContainerLink& link : order_.links) {
-    const auto open = [&] {
-      return bindSocket(layout::linkAddress(link.address), link.inside, SOCK_STREAM);
-    };
+    const auto open = [&] { return bindSocket(link.address, link.inside, SOCK_STREAM); };
     CCTL_TRY(Fd socket, openInNetwork(layout::kSideNetwork, open));
     // A connection inherits these, and may come before the forwarder has set them.
     sendWithoutDelay(socket);
@@ -98,8 +96,7 @@ uint64_t LinkEntrances::countDropped() const {
 bool LinkEntrances::hasBacklog() const {
   if (sockets_.empty()) return false;
   std::set<std::string> addresses;
-  for (const ContainerLink& link : order_.links)
-    addresses.insert(layout::linkAddress(link.address));
+  for (const ContainerLink& link : order_.links) addresses.insert(link.address);
   const Result<Fd> table = openInNetwork(layout::kSideNetwork, openSocketTable);
   return table && hasUnreadBytes(*table, addresses);
 }

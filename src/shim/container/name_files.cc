@@ -20,8 +20,7 @@ std::vector<std::string_view> wordsBeforeComment(std::string_view line) {
 std::vector<std::pair<std::string, std::string>> ownNames(const ContainerOrder& order) {
   std::vector<std::pair<std::string, std::string>> names;
   for (const ContainerLink& link : order.links)
-    for (const std::string& name : link.names)
-      names.emplace_back(name, layout::linkAddress(link.address));
+    for (const std::string& name : link.names) names.emplace_back(name, link.address);
   names.emplace_back(order.hostname, layout::kInnerAddress);
   for (const std::string& name : order.aliases) names.emplace_back(name, layout::kInnerAddress);
   if (!order.service.empty()) names.emplace_back(order.service, layout::kInnerAddress);

@@ -5,6 +5,7 @@
 #include <sys/mount.h>
 
 #include <cstdlib>
+#include <set>
 
 #include "base/file.h"
 #include "shim/container/layout.h"
@@ -31,7 +32,9 @@ Result<void> enterNewNetwork(const char* path) {
   return bringUp("lo");
 }
 
-Result<void> configureNetworks(size_t links) {
+Result<void> configureNetworks(const ContainerOrder& order) {
+  std::set<std::string> links;
+  for (const ContainerLink& link : order.links) links.insert(link.address);
   CCTL_CHECK(enterNewNetwork(layout::kSideNetwork));
   CCTL_TRY(const Fd side, openFile(kOwnNetwork, O_RDONLY));
   CCTL_CHECK(enterNewNetwork(layout::kInnerNetwork));
@@ -46,12 +49,19 @@ Result<void> configureNetworks(size_t links) {
                        .interface = layout::kVeth,
                        .gateway = layout::kSideAddress,
                        .table = kLocalTable}));
+  // Single addresses, because the hosts may have a network in the same range.
+  for (const std::string& address : links)
+    CCTL_CHECK(addRoute(
+        {.destination = address, .interface = layout::kVeth, .gateway = layout::kSideAddress}));
+  for (const std::string& address : order.own_addresses)
+    if (!links.contains(address))
+      CCTL_CHECK(addRoute(
+          {.destination = address, .interface = "lo", .table = kLocalTable, .is_local = true}));
 
   CCTL_CHECK(enterNetwork(layout::kSideNetwork));
   CCTL_CHECK(setIpv4Option(kCarriesLoopback, "1"));
   CCTL_CHECK(addAddress(layout::kVeth, layout::kSideAddress, layout::kPrefixLength));
-  for (size_t i = 0; i < links; ++i)
-    CCTL_CHECK(addAddress(layout::kVeth, layout::linkAddress(i), layout::kPrefixLength));
+  for (const std::string& address : links) CCTL_CHECK(addAddress(layout::kVeth, address, 32));
   return bringUp(layout::kVeth);
 }
 
@@ -62,10 +72,10 @@ Result<void> setIpv4Option(const std::string& name, std::string_view value) {
   return writeAll(file.get(), value);
 }
 
-Result<void> createNetworks(size_t links) {
+Result<void> createNetworks(const ContainerOrder& order) {
   CCTL_CHECK(makeDirs(layout::kNetworks));
   CCTL_TRY(const Fd own, openFile(kOwnNetwork, O_RDONLY));
-  Result<void> configured = configureNetworks(links);
+  Result<void> configured = configureNetworks(order);
   returnToNetwork(own);
   return configured;
 }

@@ -10,11 +10,12 @@
 
 #include "base/fd.h"
 #include "base/result.h"
+#include "shim/container/order.h"
 
 namespace cctl::shim {
 
 // Mounts the two at the paths of layout.h. The caller stays in its own network.
-[[nodiscard]] Result<void> createNetworks(size_t links);
+[[nodiscard]] Result<void> createNetworks(const ContainerOrder& order);
 
 [[nodiscard]] Result<void> enterNetwork(const std::string& path);
 

@@ -30,7 +30,7 @@ constexpr Millis kBacklogCheckEvery{50};
 
 Result<void> NetworkHelpers::create() {
   if (!order_.private_network) return {};
-  CCTL_CHECK(createNetworks(order_.links.size()));
+  CCTL_CHECK(createNetworks(order_));
   if (::mkfifo(layout::kNetworkGate, 0600) != 0) return failErrno(errno, layout::kNetworkGate);
   CCTL_TRY(gate_, openFile(layout::kNetworkGate, O_RDWR));
   CCTL_TRY(resolver_, bindResolver());

@@ -15,7 +15,7 @@ CCTL_DESCRIBE(ContainerOrder) {
   v("runtime", m.runtime), v("argv", m.argv), v("inside_of", m.inside_of), v("root", m.root);
   v("image_root", m.image_root), v("cgroup", m.cgroup), v("cgroup_path", m.cgroup_path);
   v("hostname", m.hostname), v("env", m.env), v("user", m.user), v("workdir", m.workdir);
-  v.maybe("aliases", m.aliases);
+  v.maybe("aliases", m.aliases), v.maybe("own_addresses", m.own_addresses);
   v("user_owns_volumes", m.user_owns_volumes), v("capabilities", m.capabilities);
   v("conf_dir", m.conf_dir), v("mounts", m.mounts), v("volumes", m.volumes), v("pasta", m.pasta);
   v("ports", m.ports), v("links", m.links), v("service", m.service);

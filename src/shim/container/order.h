@@ -20,7 +20,7 @@ struct PublishedPort {
 
 struct ContainerLink {
   std::vector<std::string> names;
-  size_t address = 0;  // for layout::linkAddress()
+  std::string address;
   int inside = 0;
   int local_port = 0;  // on the host's loopback address
 };
@@ -56,6 +56,7 @@ struct ContainerOrder {
   std::string pasta;  // its path, if it may carry the outbound traffic in place of NAT
   std::vector<PublishedPort> ports;
   std::vector<ContainerLink> links;
+  std::vector<std::string> own_addresses;  // those that links to this instance have elsewhere
 };
 
 std::string encodeContainerOrder(const ContainerOrder& order);

@@ -13,6 +13,7 @@
 #include "protocol/containers.h"
 #include "protocol/generation_spec.h"
 #include "shim/container/image_root.h"
+#include "shim/container/link_address.h"
 #include "shim/container/name_files.h"
 #include "shim/container/network.h"
 #include "shim/container/network_trial.h"
@@ -122,14 +123,19 @@ std::vector<PublishedPort> publishedPortsOf(const protocol::GenerationSpec& spec
 
 // Links to different ports of one target share an address, so that one name leads to them all.
 std::vector<ContainerLink> containerLinksOf(const protocol::GenerationSpec& spec) {
-  std::map<std::pair<std::string, std::optional<int>>, size_t> addresses;
-  std::set<std::pair<size_t, int>> bound;
+  std::map<std::string, const protocol::Link*> owners;  // by address
+  std::set<std::pair<std::string, int>> bound;
+  const auto claim = [&](const std::string& address, const protocol::Link& link) {
+    const protocol::Link& owner = *owners.try_emplace(address, &link).first->second;
+    return owner.target == link.target && owner.instance == link.instance &&
+           bound.emplace(address, link.programPort()).second;
+  };
   auto aliases = spec.container->link_aliases;
   std::vector<ContainerLink> links;
   for (const protocol::Link& link : spec.links) {
-    size_t address =
-        addresses.try_emplace({link.target, link.instance}, links.size()).first->second;
-    if (!bound.emplace(address, link.programPort()).second) address = links.size();
+    std::string address = linkAddress(link.target, link.instance);
+    for (int attempt = 1; !claim(address, link); ++attempt)
+      address = linkAddress(link.target, link.instance, attempt);
     aliases[link.name].push_back(link.name);
     links.push_back({aliases[link.name], address, link.programPort(), link.local_port});
   }
@@ -202,6 +208,8 @@ Result<Launch> planContainer(const Host& host, const protocol::GenerationSpec& s
   order.aliases = settings.aliases;
   order.host_address = hostAddressFor(host, settings);
   order.links = containerLinksOf(spec);
+  order.own_addresses = {linkAddress(spec.service, std::nullopt),
+                         linkAddress(spec.service, spec.index)};
   if (invocation.purpose == Purpose::kProgram || invocation.purpose == Purpose::kJob ||
       invocation.is_task) {
     order.argv = containerCommand(image, settings, invocation.argv);

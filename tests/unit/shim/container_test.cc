@@ -57,9 +57,9 @@ TEST_CASE("a mount below a directory keeps its restrictions and its odd name") {
 TEST_CASE("a link hides a host of the same name, and loopback entries are dropped") {
   ContainerOrder order;
   order.hostname = "web-0";
-  order.links.emplace_back().names = {"db"};
+  order.links.push_back({{"db"}, "10.130.1.2"});
   CHECK(privateHosts(order, "127.0.1.1 host1\n10.0.0.2 db\n10.0.0.3\tdb mail # old\n")
-            .ends_with("\n10.213.251.10 db\n10.213.251.2 web-0\n10.0.0.3 mail\n"));
+            .ends_with("\n10.130.1.2 db\n10.213.251.2 web-0\n10.0.0.3 mail\n"));
   CHECK(
       privateResolvConf("nameserver 127.0.0.53\nnameserver ::1\nnameserver 10.0.0.1\nsearch a\n") ==
       "nameserver 127.0.0.11\nsearch a\n");
