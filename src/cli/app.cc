@@ -63,6 +63,23 @@ struct Registered {
   std::vector<Registered> children;
 };
 
+bool stopsInstances(const CLI::App& parent, const Command& command) {
+  static const std::set<std::string> kNames = {"deploy",  "rollback",    "stop",       "restart",
+                                               "migrate", "drain",       "undrain",    "plan",
+                                               "apply",   "data export", "data import"};
+  return kNames.contains(parent.get_parent() == nullptr ? command.name
+                                                        : parent.get_name() + " " + command.name);
+}
+
+Run withAllowDegraded(CLI::App& app, Run run) {
+  const auto allows = std::make_shared<bool>(false);
+  app.add_flag("--allow-degraded", *allows);
+  return [allows, run = std::move(run)](Context& context) {
+    context.allowDegraded(*allows);
+    return run(context);
+  };
+}
+
 std::vector<Registered> registerAll(CLI::App& parent, const std::vector<Command>& table) {
   std::vector<Registered> all;
   for (const Command& command : table) {
@@ -71,6 +88,8 @@ std::vector<Registered> registerAll(CLI::App& parent, const std::vector<Command>
     app->allow_extras();
     Registered registered{&command, app, {}, {}};
     if (command.define) registered.run = command.define(*app);
+    if (stopsInstances(parent, command))
+      registered.run = withAllowDegraded(*app, std::move(registered.run));
     if (command.only_looks)
       registered.run = [run = std::move(registered.run)](Context& context) {
         context.doWithoutBadManifests();

@@ -238,6 +238,11 @@ Result<registry::Registers*> Context::anyRegisters() {
   return &backend_->registers();
 }
 
+void Context::allowDegraded(bool allows) {
+  allows_degraded_ = allows;
+  if (operation_) operation_->allows_degraded = allows;
+}
+
 Result<ops::Operation*> Context::operation() {
   if (operation_) return operation_.get();
   CCTL_TRY(ops::HostPool * pool, hosts());
@@ -246,6 +251,7 @@ Result<ops::Operation*> Context::operation() {
   operation_.reset(new ops::Operation{
       *pool, *fenced_registers_, progress_, &cancel_,
       backend_ != nullptr ? backend_->identity() : ops::currentIdentity(), typed_, on_step_});
+  operation_->allows_degraded = allows_degraded_;
   operation_->secrets.runs_sources = !inMaster();
   if (inMaster()) operation_->on_locked = [this] { return backend_->onLocked(*operation_); };
   if (backend_ == nullptr)

@@ -72,6 +72,7 @@ class Context {
   // From now on services whose manifests are not in order are left out, with a warning. Before
   // inventory().
   void doWithoutBadManifests() { may_leave_out_ = true; }
+  void allowDegraded(bool allows);
   // If none was named and the default one is missing, inventory() has only the default release
   // store.
   void doWithoutInventory();
@@ -137,6 +138,7 @@ class Context {
   void tellLeftOut(const std::vector<Problem>& problems);
 
   const Globals globals_;
+  bool allows_degraded_ = false;
   const std::string typed_;
   const ops::ShimImage shim_;
   CancelToken& cancel_;

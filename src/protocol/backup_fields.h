@@ -13,6 +13,7 @@ CCTL_DESCRIBE(BackupSnapshot) {
   v("version", m.version), v.maybe("volumes", m.volumes);
   v.maybe("origin", m.origin), v.maybe("former_origin", m.former_origin);
   v.maybe("secret_marks", m.secret_marks), v.maybe("space", m.space), v.maybe("seal", m.seal);
+  v.maybe("before_restore", m.is_before_restore);
 }
 CCTL_DESCRIBE(BackupSpec) {
   v("repository", m.repository), v("cron", m.cron), v("time_zone", m.time_zone);
@@ -40,10 +41,14 @@ CCTL_DESCRIBE(BackupRecord) {
   v.maybe("origin", m.origin), v.maybe("check", m.check), v.maybe("verify", m.verify);
   v.maybe("former_origin", m.former_origin);
 }
+CCTL_DESCRIBE(BackupLineage) {
+  v("epoch", m.epoch), v("repository", m.repository), v.maybe("origin", m.origin);
+  v.maybe("former_origin", m.former_origin);
+}
 CCTL_DESCRIBE(BackupStatus) {
   v.maybe("last", m.last), v.maybe("failure", m.failure), v.maybe("failing_since", m.failing_since);
   v("overdue_at", m.overdue_at), v.maybe("running", m.running), v.maybe("paused", m.paused);
-  v.maybe("unproven", m.unproven);
+  v.maybe("unproven", m.unproven), v.maybe("lineage", m.lineage);
   v.maybe("origin", m.origin), v.maybe("check", m.check), v.maybe("verify", m.verify);
 }
 

@@ -77,6 +77,14 @@ struct BackupRecord {
   bool operator==(const BackupRecord&) const = default;
 };
 
+// The part of a BackupRecord that the members of a group have in common.
+struct BackupLineage {
+  int epoch = 0;
+  std::string repository{};
+  std::string origin{}, former_origin{};
+  bool operator==(const BackupLineage&) const = default;
+};
+
 struct BackupStatus {
   std::optional<BackupSuccess> last{};
   std::string failure{};
@@ -87,6 +95,7 @@ struct BackupStatus {
   bool unproven = false;  // none has succeeded with these settings
   std::string origin{};
   BackupProof check{}, verify{};
+  BackupLineage lineage{};  // only of a member
   bool operator==(const BackupStatus&) const = default;
 };
 

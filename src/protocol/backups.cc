@@ -35,7 +35,20 @@ CCTL_DESCRIBE(PrepareRestoreRequest) {
   v.maybe("volume", m.volume), v.maybe("secrets", m.secrets), v.maybe("fetches", m.fetches);
 }
 CCTL_DESCRIBE(PrepareRestoreReply) { v.maybe("notes", m.notes); }
+CCTL_DESCRIBE(LoadRequest) {
+  v("instance", m.instance), v("caller", m.caller), v("snapshot", m.snapshot), v("epoch", m.epoch);
+  v("saves_first", m.saves_first), v.maybe("origin", m.origin), v.maybe("source", m.source);
+}
+CCTL_DESCRIBE(LoadReply) {
+  v.maybe("saved", m.saved), v.maybe("failure", m.failure), v.maybe("undone", m.is_undone);
+}
+CCTL_DESCRIBE(LineageRequest) {
+  v("instance", m.instance), v("lineage", m.lineage), v("replaces", m.replaces);
+}
 
+CCTL_DEFINE_REQUEST(LoadRequest, "restore-load")
+CCTL_DEFINE_REQUEST(LineageRequest, "backup-lineage")
+CCTL_DEFINE_REPLY(LoadReply)
 CCTL_DEFINE_REQUEST(BackupRequest, "backup")
 CCTL_DEFINE_REQUEST(SnapshotsRequest, "snapshots")
 CCTL_DEFINE_REQUEST(RestoreRequest, "restore")

@@ -91,6 +91,33 @@ struct RevertRestoreRequest {
   Caller caller;
 };  // → Empty
 
+// Needs kPrimaryFeature. Loads a dump into a running primary, and goes on if the client leaves.
+// Items are BackupProgress. Any error means that no load has begun.
+struct LoadRequest {
+  InstanceRef instance;
+  Caller caller;
+  BackupSnapshot snapshot{};
+  // It is for the present data, and the next one for the loaded data. 0: not to be backed up.
+  int epoch = 0;
+  bool saves_first = true;
+  std::string origin{};
+  std::optional<Repository> source{};  // nullopt: its own
+};
+struct LoadReply {
+  std::string saved{};    // the snapshot of the previous data
+  std::string failure{};  // empty: it was loaded
+  bool is_undone = false;
+};
+// Needs kPrimaryFeature. The member has the same data as one with this lineage.
+struct LineageRequest {
+  InstanceRef instance;
+  BackupLineage lineage{};
+  int replaces = 0;  // the request has no effect on another epoch
+};                   // → Empty
+
+CCTL_DECLARE_REQUEST(LoadRequest);
+CCTL_DECLARE_REQUEST(LineageRequest);
+CCTL_DECLARE_REPLY(LoadReply);
 CCTL_DECLARE_REQUEST(BackupRequest);
 CCTL_DECLARE_REQUEST(SnapshotsRequest);
 CCTL_DECLARE_REQUEST(RestoreRequest);

@@ -49,6 +49,11 @@ constexpr auto kFeatures = std::to_array<Feature>({
     {"ports.all_addresses",
      [](const auto& spec) { return spec.container && !spec.container->all_address_ports.empty(); }},
     {"ports.udp", [](const auto& spec) { return !spec.udp_ports.empty(); }},
+    {kPrimaryFeature,
+     [](const auto& spec) {
+       return !spec.primary_probe.empty() ||
+              std::ranges::any_of(spec.links, &Link::follows_primary);
+     }},
     {"release.none", [](const auto& spec) { return spec.no_release; }},
     {"reload", [](const auto& spec) { return spec.reload || spec.reload_signal != 0; },
      [](const auto& request) { return request.reload || !request.spec_digest.empty(); }},

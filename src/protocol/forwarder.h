@@ -27,7 +27,8 @@ struct TcpAddress {
 struct RouteMessage {
   Link link;
   std::vector<TcpAddress> ready{};
-  bool stopped = false;  // no endpoint is to be expected, so no connection waits
+  bool stopped = false;        // no endpoint is to be expected, so no connection waits
+  bool resets_others = false;  // the open connections to any other address
   bool operator==(const RouteMessage&) const = default;
 };
 

@@ -146,6 +146,7 @@ struct GenerationSpec {
   std::optional<BackupSpec> backup{};
   // See model/config/unset_keys.h. nullopt: a build before 0.6.0 has rendered or stored it.
   std::optional<std::vector<std::string>> unset{};
+  std::string primary_probe{};  // as in the manifest
 
   bool operator==(const GenerationSpec&) const = default;
 };

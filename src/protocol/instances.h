@@ -162,6 +162,18 @@ struct BlockedEndpoint {
   bool operator==(const BlockedEndpoint&) const = default;
 };
 
+// What its own shim sees of an instance with `primary`.
+struct MemberStatus {
+  std::string probe{};
+  bool is_known = false;  // both checks have run since it became ready
+  bool is_primary = false;
+  bool is_silent = false;  // `is_primary` is an earlier answer
+  WallTime since{};        // of `is_primary`
+  std::string lapse{};     // why it no longer passes its readiness check
+  WallTime lapsed_at{};
+  bool operator==(const MemberStatus&) const = default;
+};
+
 struct InstanceStatus {
   std::string service;
   int index = 0;
@@ -207,7 +219,10 @@ struct InstanceStatus {
   bool is_late = false;     // it is beyond its start timeout, and may go on starting
   bool is_requested = false;      // a command waits for its start or restart
   bool has_old_defaults = false;  // its generation has no `unset`
+  std::optional<MemberStatus> member{};
 
+  bool isPrimary() const { return member && member->is_primary; }
+  bool hasLapsed() const { return member && !member->lapse.empty(); }
   // Quick restarts have not helped.
   bool keepsFailing() const {
     return state == InstanceState::kFailed || (crash_loop && state != InstanceState::kReady);

@@ -21,6 +21,7 @@ struct Link {
   bool to_loopback = false;  // the target's port is `local`, so only this host's endpoints count
   bool waits_once = false;   // `wait` counts for each outage; only the shim sets it
   bool fails_if_stopped = false;  // see LinksStoppedRequest
+  bool follows_primary = false;   // it is never balanced
 
   int programPort() const { return inside_port != 0 ? inside_port : local_port; }
   bool operator==(const Link&) const = default;
@@ -44,6 +45,7 @@ struct LinkStatus {
 constexpr char kConnectFeature[] = "connect";
 constexpr char kLocalLinkFeature[] = "connect to a local port";
 constexpr char kStoppedLinkFeature[] = "connect.wait_if_stopped";
+constexpr char kPrimaryFeature[] = "primary";
 
 // Gives each link its loopback port: the one that it already has on this host, or else a free one
 // of the pool, which is held for a minute. A link forwards once a generation or a run has it.
@@ -63,6 +65,15 @@ struct LinksStoppedRequest {
   uint64_t revision = 0;
 };
 
+// Where this host's links to a group would lead. The shim then watches it for some seconds.
+struct PrimaryRequest {
+  std::string service;
+};
+struct PrimaryReply {
+  bool is_settled = true;  // every member has answered or timed out
+  std::optional<int> index{};
+};
+
 struct LinksRequest {};
 struct LinksReply {
   std::vector<LinkStatus> links;
@@ -75,6 +86,8 @@ bool isSameLink(const Link& a, const Link& b);
 CCTL_DECLARE_REQUEST(LinksReserveRequest);
 CCTL_DECLARE_REQUEST(LinksStoppedRequest);
 CCTL_DECLARE_REQUEST(LinksRequest);
+CCTL_DECLARE_REQUEST(PrimaryRequest);
+CCTL_DECLARE_REPLY(PrimaryReply);
 CCTL_DECLARE_REPLY(ReservedLinks);
 CCTL_DECLARE_REPLY(LinksReply);
 

@@ -166,7 +166,7 @@ CCTL_FIELDS(Link) {
   v.maybe("instance", m.instance), v("wait", m.wait), v.maybe("local_port", m.local_port);
   v.maybe("inside_port", m.inside_port);
   v.maybe("to_loopback", m.to_loopback), v.maybe("waits_once", m.waits_once);
-  v.maybe("fails_if_stopped", m.fails_if_stopped);
+  v.maybe("fails_if_stopped", m.fails_if_stopped), v.maybe("follows_primary", m.follows_primary);
 }
 CCTL_FIELDS(GenerationSpec) {
   v("service", m.service), v("index", m.index), v("generation", m.generation);
@@ -189,7 +189,7 @@ CCTL_FIELDS(GenerationSpec) {
   v.maybe("udp_ports", m.udp_ports), v.maybe("reload", m.reload);
   v.maybe("reload_signal", m.reload_signal), v.maybe("links", m.links);
   v.maybe("container", m.container), v.maybe("application", m.application);
-  v.maybe("backup", m.backup), v.maybe("unset", m.unset);
+  v.maybe("backup", m.backup), v.maybe("unset", m.unset), v.maybe("primary_probe", m.primary_probe);
 }
 CCTL_FIELDS(PortWish) {
   v("name", m.name), v.maybe("fixed", m.fixed), v.maybe("socket", m.socket), v.maybe("udp", m.udp);
@@ -262,6 +262,11 @@ CCTL_FIELDS(BlockedEndpoint) {
   v("service", m.service), v("index", m.index), v("host", m.host), v("text", m.text),
       v("since", m.since);
 }
+CCTL_DESCRIBE(MemberStatus) {
+  v("probe", m.probe), v.maybe("known", m.is_known), v.maybe("primary", m.is_primary);
+  v.maybe("silent", m.is_silent), v("since", m.since);
+  v.maybe("lapse", m.lapse), v.maybe("lapsed_at", m.lapsed_at);
+}
 CCTL_FIELDS(InstanceStatus) {
   v("service", m.service), v("index", m.index), v("generation", m.generation);
   v("version", m.version), v("release_digest", m.release_digest), v("spec_digest", m.spec_digest);
@@ -282,6 +287,7 @@ CCTL_FIELDS(InstanceStatus) {
   v.maybe("network_problem", m.network_problem);
   v.maybe("crash_loop", m.crash_loop), v.maybe("late", m.is_late);
   v.maybe("requested", m.is_requested), v.maybe("old_defaults", m.has_old_defaults);
+  v.maybe("member", m.member);
 }
 CCTL_FIELDS(LinkStatus) {
   v("service", m.service), v("name", m.name), v("target", m.target), v("local_port", m.local_port);

@@ -10,7 +10,7 @@
 #include "model/config/master_service.h"
 #include "model/plan/placement.h"
 #include "model/render/links.h"
-#include "ops/queries/service_dialer.h"
+#include "ops/queries/primary_follower.h"
 #include "transport/local_port.h"
 
 namespace cctl::cli {
@@ -39,7 +39,8 @@ Result<ops::ServicePort> tunnelTarget(const Inventory& inventory, const Target& 
     return ops::ServicePort{target.service, target.index, port_name.empty() ? "api" : port_name,
                             inventory.serve.listen.isLoopback()};
   CCTL_TRY(const Manifest* manifest, tunnelManifest(inventory, target));
-  if (manifest->stateful && !target.index && instanceCount(inventory, *manifest) > 1)
+  if (manifest->stateful && !manifest->isGroup() && !target.index &&
+      instanceCount(inventory, *manifest) > 1)
     return fail(Code::kUsage, "each instance of {0} has its own data; name one, such as {0}/0",
                 manifest->service);
   const std::vector<std::string> names = tcpPortNames(*manifest);
@@ -48,7 +49,8 @@ Result<ops::ServicePort> tunnelTarget(const Inventory& inventory, const Target& 
   if (port == nullptr || port->udp)
     return fail(Code::kUsage, "name a TCP port of {} with --port: {}", manifest->service,
                 fmt::join(names, ", "));
-  return ops::ServicePort{manifest->service, target.index, port->name, port->local};
+  return ops::ServicePort{manifest->service, target.index, port->name, port->local,
+                          manifest->isGroup() && !target.index};
 }
 
 void printTunnel(Context& context, const Inventory& inventory, const Endpoint& endpoint,
@@ -76,14 +78,21 @@ Result<int> runTunnel(Context& context, const TunnelOptions& options) {
     return kExitOk;
   }
   ops::ServiceDialer dialer(*fleet, target);
+  std::optional<int> index = target.index;
+  std::optional<ops::PrimaryFollower> follower;
+  if (target.is_primary) {
+    CCTL_TRY(index, dialer.findPrimary());
+    follower.emplace(*fleet, dialer, *index);
+  }
   CCTL_TRY(const Endpoint first,
-           dialer.dial().map([](const auto& trial) { return trial.endpoint; }));
+           dialer.dial(index).map([](const auto& trial) { return trial.endpoint; }));
   // Not the service's own number: a local program would take production for its test database.
   CCTL_TRY(const ssh::LocalPort port, ssh::openLocalPort(static_cast<uint16_t>(options.listen)));
   printTunnel(context, *inventory, first, port.number);
   ssh::serveLocalPort(port, context.cancel(), [&](const Fd& client) {
-    if (const auto dialed = dialer.dial())
-      ssh::joinWithStream(client, *dialed->stream, context.cancel());
+    if (const auto dialed = follower ? follower->dial() : dialer.dial())
+      ssh::joinWithStream(client, *dialed->stream,
+                          dialed->deposed ? *dialed->deposed : context.cancel());
     else if (!context.cancel().cancelled())
       context.progress().warning("", dialed.error().message);
   });

@@ -6,6 +6,8 @@
 #include "cli/format/plan_text.h"
 #include "cli/format/report.h"
 #include "cli/processes.h"
+#include "model/core/primary.h"
+#include "model/render/repository.h"
 #include "ops/commands/backup.h"
 #include "ops/engine/backups.h"
 
@@ -24,13 +26,17 @@ Json backupSuccessJson(const std::optional<protocol::BackupSuccess>& made) {
           {"bytes", made->bytes}};
 }
 
+const char* snapshotKind(const BackupSnapshot& one) {
+  return one.is_before_restore ? "before-restore" : one.is_dump ? "dump" : "files";
+}
+
 Json backupSnapshotJson(const BackupSnapshot& one) {
   return {{"id", one.shortId()},
           {"at", formatTime(one.time)},
           {"version", one.version},
           {"epoch", one.epoch},
           {"origin", one.origin.empty() ? Json() : Json(one.origin)},
-          {"kind", one.is_dump ? "dump" : "files"}};
+          {"kind", snapshotKind(one)}};
 }
 
 Json backupProofJson(const protocol::BackupProof& proof) {
@@ -109,11 +115,12 @@ Result<int> runDataBackup(Context& context, const std::string& name, bool force)
   return exit_code;
 }
 
-std::string verifiedDataText(const ops::VerifiedData& one) {
+std::string verifiedDataText(const ops::VerifiedData& one, bool dry_run) {
   const InstanceId& id = one.where.instance;
   if (!one.reply) return fmt::format("{} was NOT verified: {}\n", id, one.reply.error().message);
+  if (dry_run) return fmt::format("{}: would be verified on {}\n", id, one.where.host);
   if (one.reply->snapshot.empty())
-    return fmt::format("{}: would be verified on {}\n", id, one.where.host);
+    return fmt::format("{}: its repository is intact; no dump was loaded\n", id);
   return fmt::format("{}: snapshot {} can be restored\n", id, one.reply->snapshot);
 }
 
@@ -130,11 +137,13 @@ Result<int> runDataVerify(Context& context, const std::string& name, bool repair
   for (const Target& target : targets) {
     CCTL_TRY(const auto all, ops::verifyData(*operation, {target, repair, dry_run}));
     for (const ops::VerifiedData& one : all) {
-      proofs.push_back({{"instance", one.where.instance.text()},
-                        {"host", one.where.host.str()},
-                        {"snapshot", one.reply && !dry_run ? Json(one.reply->snapshot) : Json()},
-                        {"error", one.reply ? Json() : Json(one.reply.error().message)}});
-      text += verifiedDataText(one);
+      proofs.push_back(
+          {{"instance", one.where.instance.text()},
+           {"host", one.where.host.str()},
+           {"snapshot",
+            one.reply && !one.reply->snapshot.empty() ? Json(one.reply->snapshot) : Json()},
+           {"error", one.reply ? Json() : Json(one.reply.error().message)}});
+      text += verifiedDataText(one, dry_run);
       if (!one.reply) exit_code = exitCodeOf(one.reply.error().code);
     }
   }
@@ -152,6 +161,9 @@ std::string chosenSnapshotText(const ops::RestoreChoice& choice) {
 
 std::string restoreQuestion(const ops::RestoreChoice& choice) {
   const Move& move = choice.move;
+  if (move.id.index == kWholeGroup)
+    return fmt::format("Replace the live data of all members of {} with {}?", move.id.service,
+                       chosenSnapshotText(choice));
   return fmt::format("Restore {} on {} from {}, and {}?", move.id, move.to,
                      chosenSnapshotText(choice),
                      choice.abandons_host ? fmt::format("give up its newer data on {}", move.from)
@@ -168,7 +180,19 @@ int restoreExitCode(ops::RestoreOutcome outcome) {
   return withPropagation(outcome.propagation, kExitOk);
 }
 
+std::string groupRestoreText(const ops::RestoreOutcome& outcome, bool dry_run) {
+  const ServiceName& service = outcome.choice.move.id.service;
+  if (outcome.error) return fmt::format("{}: NOT restored: {}\n", service, outcome.error->message);
+  const std::string what = fmt::format("from {}, through its primary on {}",
+                                       chosenSnapshotText(outcome.choice), outcome.choice.move.to);
+  if (dry_run) return fmt::format("{} would be restored {}\n", service, what);
+  return fmt::format(
+      "{}: restored {} in {}{}\n", service, what, humanDuration(outcome.took),
+      outcome.previous.empty() ? "" : "; the previous data is snapshot " + outcome.previous);
+}
+
 std::string restoreText(const ops::RestoreOutcome& outcome, bool dry_run, const Painter& painter) {
+  if (outcome.choice.move.id.index == kWholeGroup) return groupRestoreText(outcome, dry_run);
   const ops::DeployOutcome& rollout = *outcome.services.front().outcome;
   const Move& move = outcome.choice.move;
   const std::string what =
@@ -190,12 +214,20 @@ std::string restoreText(const ops::RestoreOutcome& outcome, bool dry_run, const 
           : "NOT restored; its data is as it was");
 }
 
+Result<InstanceId> parseRepositoryPath(const std::string& text) {
+  if (!text.ends_with("/primary")) return parseInstanceId(text);
+  CCTL_TRY(const ServiceName service, parseServiceName(text.substr(0, text.rfind('/'))));
+  return InstanceId{service, kWholeGroup};
+}
+
 Result<ops::RepositoryName> parseRepositoryName(const std::string& text) {
   const size_t slash = text.find('/');
   const std::string cluster = text.substr(0, slash);
-  const Result<InstanceId> instance = parseInstanceId(text.substr(slash + 1));
+  const Result<InstanceId> instance = parseRepositoryPath(text.substr(slash + 1));
   if (instance && parseServiceName(cluster)) return ops::RepositoryName{cluster, *instance};
-  return fail(Code::kUsage, "--from needs CLUSTER/SERVICE/INDEX, such as production/db/0");
+  return fail(
+      Code::kUsage,
+      "--from needs CLUSTER/SERVICE/INDEX, such as production/db/0, or CLUSTER/SERVICE/primary");
 }
 
 struct RestoreOptions {
@@ -205,7 +237,9 @@ struct RestoreOptions {
 
 Result<int> runDataRestore(Context& context, RestoreOptions options) {
   ops::RestoreDataRequest& request = options.request;
-  CCTL_TRY(request.id, asUsage(parseInstanceId(options.instance)));
+  const bool is_service = options.instance.find('/') == std::string::npos;
+  CCTL_TRY(request.id,
+           asUsage(parseRepositoryPath(options.instance + (is_service ? "/primary" : ""))));
   if (!options.from.empty()) {
     CCTL_TRY(request.from, parseRepositoryName(options.from));
   }
@@ -233,8 +267,8 @@ Result<int> runDataRestore(Context& context, RestoreOptions options) {
       {"exit", exit_code}};
   context.printEither(withPropagation(outcome.propagation, json),
                       outcome.is_needless
-                          ? fmt::format("{}: nothing to do; it has its data on {}\n", request.id,
-                                        outcome.choice.move.from)
+                          ? fmt::format("{}: nothing to do; it has its data on {}\n",
+                                        options.instance, outcome.choice.move.from)
                           : restoreText(outcome, request.dry_run, context.painter()));
   return exit_code;
 }
@@ -274,7 +308,7 @@ Json backupsJson(const std::vector<ops::InstanceBackups>& all) {
   Json list = Json::array();
   for (const auto& [where, status, snapshots, origin] : all) {
     Json& one = list.emplace_back(
-        Json{{"instance", where.instance.text()},
+        Json{{"instance", repositoryPath(where.instance)},
              {"last", status ? backupSuccessJson(status->last) : Json()},
              {"failure", status && !status->failure.empty() ? Json(status->failure) : Json()},
              {"origin", origin.empty() ? Json() : Json(origin)},
@@ -298,14 +332,14 @@ std::string backupsText(const std::vector<ops::InstanceBackups>& all, bool with_
     std::optional<WallTime> last;
     for (const BackupSnapshot& one : snapshots.value_or(BackupSnapshots())) {
       const bool is_foreign = !one.origin.empty() && one.origin != origin;
-      if (!is_foreign) last = one.time;
+      if (!is_foreign && !one.is_before_restore) last = one.time;
       if (with_snapshots)
-        each.add({where.instance.text(), one.shortId(), formatTime(one.time), ageOfBackup(one.time),
-                  one.is_dump ? "dump" : "files", one.version, std::to_string(one.epoch),
+        each.add({repositoryPath(where.instance), one.shortId(), formatTime(one.time),
+                  ageOfBackup(one.time), snapshotKind(one), one.version, std::to_string(one.epoch),
                   originName(one.origin) + (is_foreign ? " (another cluster)" : "")});
     }
     if (!last && status.last) last = status.last->at;
-    lasts.add({where.instance.text(), last ? formatTime(*last) : "-",
+    lasts.add({repositoryPath(where.instance), last ? formatTime(*last) : "-",
                last ? ageOfBackup(*last) : "-", status.last ? humanSize(status.last->bytes) : "-",
                snapshots ? std::to_string(snapshots->size()) : "unknown",
                backupProofText(status.check), backupProofText(status.verify),

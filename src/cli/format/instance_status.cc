@@ -48,6 +48,12 @@ std::string jobText(const protocol::JobStatus& job) {
   return job.next_run ? text + "; next run at " + timeText(*job.next_run) : text;
 }
 
+// Null if it has none.
+const char* roleName(const protocol::InstanceStatus& status) {
+  if (!status.member || !status.member->is_known) return nullptr;
+  return status.isPrimary() ? "primary" : "standby";
+}
+
 }  // namespace
 
 std::string firstLine(const std::string& text) { return text.substr(0, text.find('\n')); }
@@ -89,8 +95,12 @@ std::string instanceNote(const protocol::InstanceStatus& status, const HostName&
   if (!deployed.empty())
     notes.push_back(
         fmt::format("the registry has {}: see 'clusterctl plan {}'", deployed, status.service));
+  if (const char* role = roleName(status)) notes.insert(notes.begin(), role);
+  if (status.hasLapsed()) notes.emplace_back("fails its readiness check");
+  if (status.isPrimary() && status.member->is_silent)
+    notes.emplace_back("its probe does not answer");
   if (status.job) notes.push_back(jobText(*status.job));
-  if (status.backup && status.backup->last)
+  if (status.backup && status.backup->last && (!status.member || status.isPrimary()))
     notes.push_back("last backup at " + formatTime(status.backup->last->at).substr(0, 19) + "Z");
   if (!status.not_limited.empty()) notes.push_back(notLimitedText(status.not_limited));
   if (const auto said = firstLine(status.status_text); !said.empty())
@@ -105,6 +115,9 @@ Json instanceStatusJson(const protocol::InstanceStatus& status, const HostName& 
   Json json = protocol::encode(status);
   json.erase("stopped_by");  // `note` has it
   json.erase("blocked");     // `problems` has it
+  json.erase("member");
+  if (json.contains("backup") && json["backup"].is_object()) json["backup"].erase("lineage");
+  if (const char* role = roleName(status)) json["role"] = role;
   json["instance"] = fmt::format("{}/{}", status.service, status.index);
   json["host"] = host.str();
   if (status.pid == 0) json["pid"] = nullptr;  // kill(1) would take 0 for its own process group

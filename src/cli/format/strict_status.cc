@@ -49,9 +49,10 @@ StrictStatus strictStatus(const HostReports& reports, const ops::WantedView& wan
   const std::set<InstanceId> expected =
       wanted.error ? reportedInstances(reports, should_run) : expectedByRegistry(reports, wanted);
   // Any generation on any host counts, so that a rollout or a migration raises no alarm.
-  const std::set<InstanceId> ready = reportedInstances(
-      reports,
-      [](const protocol::InstanceStatus& status) { return status.state == State::kReady; });
+  const std::set<InstanceId> ready =
+      reportedInstances(reports, [](const protocol::InstanceStatus& status) {
+        return status.state == State::kReady && !status.hasLapsed();
+      });
 
   StrictStatus verdict;
   for (const InstanceId& id : expected)

@@ -106,6 +106,7 @@ std::optional<Problem> checkEndpointSize(const Inventory& inventory, const Manif
   Endpoint largest;
   largest.instance = {manifest.service, static_cast<int>(count) - 1};
   largest.version = version;
+  largest.primary_probe = manifest.primary_probe;
   largest.state = EndpointState::kUnhealthy;  // the longest state name
   for (const Port& port : manifest.ports)
     largest.ports[port.name] = port.fixed.value_or(inventory.ports.last);

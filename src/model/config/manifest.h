@@ -274,8 +274,9 @@ struct Manifest {
   std::optional<JobSchedule> schedule;  // makes it a job: one instance, no ports, no failover
   std::optional<FailoverPolicy> failover;
   std::optional<BackupSettings> backup;
-  bool stateful = false;    // implies stop-first and no failover
-  bool has_release = true;  // false for `release: none`: see kSystemVersion
+  std::string primary_probe;  // "api:/primary"; see model/core/primary.h
+  bool stateful = false;      // implies stop-first and no failover
+  bool has_release = true;    // false for `release: none`: see kSystemVersion
   // `release` is stored as "{{release_dir}}" and `data` as "{{data_dir}}", which is the default
   // without a release. nullopt: the shim's default.
   std::optional<TemplateText> workdir;
@@ -290,6 +291,7 @@ struct Manifest {
   Location where;  // of the file
   Node source;     // the file with its overrides merged: what the spec digest is made of
 
+  bool isGroup() const { return !primary_probe.empty(); }
   bool isJob() const { return schedule.has_value(); }
   // A job whose program is its pre_deploy hook.
   bool isTask() const;

@@ -64,9 +64,11 @@ std::optional<EndpointState> endpointStateFromName(std::string_view name) {
 }
 
 Json toJson(const Endpoint& endpoint) {
-  return Json{{"instance", endpoint.instance.text()}, {"host", endpoint.host.str()},
-              {"address", endpoint.address},          {"ports", endpoint.ports},
-              {"version", endpoint.version.str()},    {"state", endpointStateName(endpoint.state)}};
+  Json json{{"instance", endpoint.instance.text()}, {"host", endpoint.host.str()},
+            {"address", endpoint.address},          {"ports", endpoint.ports},
+            {"version", endpoint.version.str()},    {"state", endpointStateName(endpoint.state)}};
+  if (!endpoint.primary_probe.empty()) json["primary_probe"] = endpoint.primary_probe;
+  return json;
 }
 
 Json toJson(const ServiceEndpoints& endpoints) {
@@ -92,6 +94,8 @@ Result<Endpoint> parseEndpoint(const Json& json) {
   const auto known = endpointStateFromName(state);
   if (!known) return fail(Code::kCorrupt, "endpoint: unknown state \"{}\"", state);
   endpoint.state = *known;
+  if (json.contains("primary_probe"))
+    endpoint.primary_probe = textMember(json, "primary_probe").value_or("");
   return endpoint;
 }
 

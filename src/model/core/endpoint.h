@@ -29,6 +29,7 @@ struct Endpoint {
   std::map<std::string, uint16_t> ports;
   Version version;
   EndpointState state = EndpointState::kReady;
+  std::string primary_probe{};  // as in the manifest
 
   friend bool operator==(const Endpoint&, const Endpoint&) = default;
 };

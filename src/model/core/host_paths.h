@@ -256,6 +256,10 @@ inline std::string hooksFile(std::string_view root) {
 inline std::string viewsFile(std::string_view root) {
   return join(shimStateDir(root), "views.json");
 }
+// The member of a group to which this host's clients were last sent.
+inline std::string primaryNote(std::string_view root, const std::string& service) {
+  return join(shimStateDir(root), "primary-" + service);
+}
 // The routes of the ingress.
 inline std::string ingressFile(std::string_view root) {
   return join(shimStateDir(root), "ingress.json");

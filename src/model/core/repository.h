@@ -35,7 +35,8 @@ struct BackupSnapshot {
   std::string former_origin{};  // the originName() under which the same cluster has written before
   std::map<std::string, std::string> secret_marks{};  // by the secret's name
   uint64_t space = 0;                                 // that the data took on its disk; 0: unknown
-  std::string seal{};  // the ID of a snapshot that stands in for the tag `complete`
+  std::string seal{};              // the ID of a snapshot that stands in for the tag `complete`
+  bool is_before_restore = false;  // the data that a group's restore has replaced
   bool operator==(const BackupSnapshot&) const = default;
 
   std::string shortId() const { return id.substr(0, 8); }

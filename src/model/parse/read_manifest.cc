@@ -3,6 +3,7 @@
 #include <set>
 
 #include "model/core/signals.h"
+#include "model/parse/check_group.h"
 #include "model/parse/merge.h"
 #include "model/parse/read_backup.h"
 #include "model/parse/read_build.h"
@@ -234,6 +235,7 @@ class ManifestReader {
     readWorkload(map_, manifest_);
     readContainer(map_, manifest_);
     readBackup(map_, manifest_);
+    readPrimary();
     readBuildSettings(map_, manifest_);
     addRouteToMasters(manifest_);
     map_.finish();
@@ -540,6 +542,18 @@ class ManifestReader {
           readDuration(*timeout, "health.start_timeout", Millis(100), kDay, problems_)
               .value_or(manifest_.health.start_timeout);
     health->finish();
+  }
+
+  void readPrimary() {
+    auto primary = section(map_, "primary");
+    if (!primary) return;
+    if (const Node* http = primary->require("http", "`http: \"api:/primary\"`"))
+      if (const auto probe = readParsed(*http, "primary.http", parseHttpProbe, problems_)) {
+        checkProbePort(*http, probe->port, "primary");
+        manifest_.primary_probe = probe->port + ":" + probe->path;
+        checkGroupKeys(manifest_, primary->where(), problems_);
+      }
+    primary->finish();
   }
 
   void readReady(const Node& node) {

@@ -27,6 +27,9 @@ struct Difference {
   friend bool operator==(const Difference&, const Difference&) = default;
 };
 
+// The order in which the instances of a stateful service stop. A broken one costs no majority.
+enum class StopTurn { kBroken, kReady, kPrimary };
+
 // One generation of one instance as its host's shim reports it.
 struct ObservedInstance {
   InstanceId id;
@@ -49,6 +52,14 @@ struct ObservedInstance {
   bool job_runs = false;            // a scheduled run is in progress
   std::vector<std::string> runs{};  // hooks and one-off commands in progress
   std::string bound_address{};      // see InstanceStatus
+  std::string primary_probe{};
+  bool is_primary = false;
+  bool has_lapsed = false;  // it is a member that no longer passes its readiness check
+
+  StopTurn turn() const {
+    if (is_primary) return StopTurn::kPrimary;
+    return ready && !has_lapsed ? StopTurn::kReady : StopTurn::kBroken;
+  }
 };
 
 }  // namespace cctl

@@ -141,10 +141,9 @@ class Planner {
                                      [](const ObservedInstance& o) { return o.running; });
     const auto batch = static_cast<size_t>(
         input_.manifest->upgrade.batch.of(static_cast<int>(input_.placement.size())));
-    if (input_.stateful)  // a broken member costs no majority
-      std::stable_partition(replacements_.begin(), replacements_.end(), [&](const Change& one) {
-        return !principal(groups_.at(one.target))->ready;
-      });
+    const auto turn = [&](const Change& one) { return principal(groups_.at(one.target))->turn(); };
+    if (input_.stateful) std::ranges::stable_sort(replacements_, {}, turn);
+    std::ranges::stable_sort(reloads_, {}, turn);
     addWaves(creates_, serving ? batch : creates_.size(), &Planner::addCreate);
     addWaves(replacements_, batch, &Planner::addReplacement);
     addWaves(reloads_, batch, &Planner::addReload);
@@ -485,9 +484,7 @@ Plan planRestart(const RestartInput& input) {
   size_t canary = std::min(most, canaryOf(upgrade, input.total));
   const size_t batch = std::min(most, static_cast<size_t>(upgrade.batch.of(input.total)));
   std::vector<ObservedInstance> instances = input.instances;
-  if (input.manifest->stateful)
-    std::stable_partition(instances.begin(), instances.end(),
-                          [](const ObservedInstance& one) { return !one.ready; });
+  if (input.manifest->stateful) std::ranges::stable_sort(instances, {}, &ObservedInstance::turn);
   addBatches(instances, canary, batch, std::bind_front(restartWave, std::cref(input)), plan);
   return plan;
 }

@@ -279,6 +279,22 @@ R"json({
           "pattern": "\\{\\{"
          }
         ]
+       },
+       "allow_degraded": {
+        "description": "Passes `--allow-degraded` to the command. Default: `false`.",
+        "anyOf": [
+         {
+          "type": [
+           "boolean",
+           "string"
+          ],
+          "pattern": "^(true|True|TRUE|false|False|FALSE)$"
+         },
+         {
+          "type": "string",
+          "pattern": "\\{\\{"
+         }
+        ]
        }
       }
      },
@@ -324,6 +340,22 @@ R"json({
        },
        "skip_unreachable": {
         "description": "Passes `--skip-unreachable` to the command. Default: `false`.",
+        "anyOf": [
+         {
+          "type": [
+           "boolean",
+           "string"
+          ],
+          "pattern": "^(true|True|TRUE|false|False|FALSE)$"
+         },
+         {
+          "type": "string",
+          "pattern": "\\{\\{"
+         }
+        ]
+       },
+       "allow_degraded": {
+        "description": "Passes `--allow-degraded` to the command. Default: `false`.",
         "anyOf": [
          {
           "type": [

@@ -383,6 +383,24 @@ R"json({
    ],
    "pattern": "^(true|True|TRUE|false|False|FALSE)$"
   },
+  "primary": {
+   "description": "Declares that the instances replicate their data, and elect one primary among themselves. Links and routes lead only to that one.",
+   "type": "object",
+   "additionalProperties": false,
+   "required": [
+    "http"
+   ],
+   "properties": {
+    "http": {
+     "description": "The name of a port and a path. The primary answers with status 200, and no other instance does.",
+     "type": [
+      "string",
+      "number",
+      "boolean"
+     ]
+    }
+   }
+  },
   "backup": {
    "description": "Saves the data of each instance of a stateful service to the repository of `backups` in cluster.yaml. `true` saves the files with the defaults below, and `false` says that no backup is wanted.",
    "anyOf": [
@@ -1006,7 +1024,7 @@ R"json({
         ]
        },
        "instance": {
-        "description": "The index of the only instance to connect to. It is required for a stateful service with several instances. Default: any ready instance.",
+        "description": "The index of the only instance to connect to. It is required for a stateful service with several instances, unless that has `primary`. Default: the primary, or else any ready instance.",
         "type": [
          "integer",
          "string"

@@ -22,6 +22,7 @@
 {"service", "volumes", "0.4.0"},
 {"service", "mounts", "0.4.0"},
 {"service", "build", "0.6.0"},
+{"service", "primary", "0.6.0"},
 {"service", "backup", "0.5.0"},
 {"service", "backup.check", "0.6.0"},
 {"service", "backup.verify", "0.6.0"},

@@ -1,5 +1,7 @@
 #include "model/render/links.h"
 
+#include "model/core/primary.h"
+
 namespace cctl {
 
 std::vector<std::string> tcpPortNames(const Manifest& manifest) {
@@ -16,6 +18,14 @@ bool leadsToLocalPort(const Inventory& inventory, const ServiceLink& link) {
   const Port* port =
       target->findPort(link.port.empty() && names.size() == 1 ? names[0] : link.port);
   return port != nullptr && port->local && !port->udp;
+}
+
+// The endpoints count too, so that an outdated checkout pins no client to a standby.
+bool followsPrimary(const Inventory& inventory, const ServiceLink& link,
+                    std::span<const Endpoint> endpoints) {
+  const Manifest* target = inventory.findService(link.target);
+  return !link.instance &&
+         ((target != nullptr && target->isGroup()) || !primaryProbeOf(endpoints).empty());
 }
 
 int wellKnownPort(const Inventory& inventory, const ServiceLink& resolved) {
@@ -42,7 +52,7 @@ Result<ServiceLink> resolveLink(ServiceLink link, const Inventory& inventory,
                   link.name, link.target, ports.size());
     link.port = ports[0];
   }
-  if (target->stateful && !link.instance)
+  if (target->stateful && !link.instance && !followsPrimary(inventory, link, endpoints))
     link.instance = endpoints.size() == 1 ? endpoints[0].instance.index : 0;
   return link;
 }

@@ -17,12 +17,15 @@ std::vector<std::string> tcpPortNames(const Manifest& manifest);
 
 bool leadsToLocalPort(const Inventory& inventory, const ServiceLink& link);
 
+bool followsPrimary(const Inventory& inventory, const ServiceLink& link,
+                    std::span<const Endpoint> endpoints);
+
 // The number on which the target's program listens on every host; 0 if its hosts choose one.
 int wellKnownPort(const Inventory& inventory, const ServiceLink& resolved);
 
-// Names the target's port, and the instance of a stateful target, where the manifest does not. A
-// running link then keeps its meaning when the target gains a port or an instance.
-// `endpoints` are those of the target.
+// Names the target's port, and the instance of a stateful target without `primary`, where the
+// manifest does not. A running link then keeps its meaning when the target gains a port or an
+// instance. `endpoints` are those of the target.
 [[nodiscard]] Result<ServiceLink> resolveLink(ServiceLink link, const Inventory& inventory,
                                               std::span<const Endpoint> endpoints);
 

@@ -1,6 +1,7 @@
 #include "model/render/repository.h"
 
 #include "base/append.h"
+#include "model/core/primary.h"
 #include "model/core/secrets.h"
 #include "model/render/member_uses.h"
 #include "model/render/secret_uses.h"
@@ -13,6 +14,14 @@ std::vector<TemplateText> repositoryTexts(const RepositorySettings& settings) {
   return texts;
 }
 
+InstanceId repositoryOwner(const Manifest& manifest, const InstanceId& id) {
+  return manifest.isGroup() ? InstanceId{id.service, kWholeGroup} : id;
+}
+
+std::string repositoryPath(const InstanceId& owner) {
+  return owner.index == kWholeGroup ? owner.service.str() + "/primary" : owner.text();
+}
+
 Result<Repository> renderRepository(const RepositorySettings& settings, const std::string& cluster,
                                     const InstanceId& id, const SecretValues& secrets) {
   Problems problems;
@@ -21,8 +30,9 @@ Result<Repository> renderRepository(const RepositorySettings& settings, const st
     return renderTemplate(one.text, one.where, scope, problems);
   };
   const std::string base = render(settings.url);
-  Repository repository{fmt::format(
-      "{}{}{}/{}", base, base.ends_with('/') || base.ends_with(':') ? "" : "/", cluster, id)};
+  Repository repository{fmt::format("{}{}{}/{}", base,
+                                    base.ends_with('/') || base.ends_with(':') ? "" : "/", cluster,
+                                    repositoryPath(id))};
   for (const auto& [name, text] : settings.env) repository.env[name] = render(text);
   if (!problems.empty()) return fail(toError(problems.sorted()));
   for (const std::string& name : membersNamedIn(repositoryTexts(settings), "secret"))

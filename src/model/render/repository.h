@@ -8,7 +8,11 @@ namespace cctl {
 
 std::vector<TemplateText> repositoryTexts(const RepositorySettings& settings);
 
-// CLUSTER/SERVICE/INDEX below the configured location.
+// The instance, or kWholeGroup.
+InstanceId repositoryOwner(const Manifest& manifest, const InstanceId& id);
+std::string repositoryPath(const InstanceId& owner);  // "db/0", "db/primary"
+
+// CLUSTER and the owner's path, below the configured location.
 [[nodiscard]] Result<Repository> renderRepository(const RepositorySettings& settings,
                                                   const std::string& cluster, const InstanceId& id,
                                                   const SecretValues& secrets);

@@ -236,7 +236,7 @@ void runCommandsAfter(GroupRun& run, const Change& change, const std::vector<Pla
     if (!services[i].hasHooks() || !plans[i].intent.canRunHooks() ||
         outcome.planned.placement.empty())
       continue;
-    const Placed& where = outcome.planned.placement.front();
+    const Placed where = hookPlace(run.operation, plans[i], outcome.planned.placement.front());
     const HookResult result = runPostDeploy(Effects(run.operation, change.lease(outcome.service)),
                                             plans[i].intent.setting, where);
     outcome.post_deploy = result ? *result : failureOf(where.instance, where.host, result.error());

@@ -250,7 +250,8 @@ void dataIsKept(Check& c) {
     return;
   }
   for (const auto& [id, handover] : planned.intent.handovers)
-    if (!handover.copies_data && !handover.restore)
+    if (!handover.copies_data && !handover.restore &&
+        !primaryOf(id.service, planned.intent.members.value_or(Members())))
       c.warn(id.text(),
              fmt::format("moves without its data on {}: {}", handover.from, kWhatIsLost));
 }
@@ -311,7 +312,9 @@ void backupsAreUnderstood(Check& c) {
            fmt::format("its backups do not cover {}", fmt::join(uncovered, ", ")));
   for (const Placed& one : c.planned().intent.awaiting_restore)
     c.warn(one.instance.text(),
-           "has no data, and its repository has snapshots, so it is placed but not started");
+           fmt::format(
+               "has no data, and its repository has snapshots, so it is {}",
+               c.manifest().isGroup() ? "started but not published" : "placed but not started"));
   const ServiceHooks& hooks = c.manifest().hooks;
   if (const Intent& intent = c.planned().intent; !intent.awaiting_restore.empty() &&
                                                  !intent.canRunHooks() &&
@@ -392,6 +395,28 @@ void localLinksHold(Check& c) {
                              client, link.target, foldNames(apart)),
                  commandStep("changes both", "apply"));
     }
+}
+
+void linksFitPrimary(Check& c) {
+  const auto& [following, pinned, unprepared] = c.seen.plan->group_links;
+  for (const ServiceName& target : unprepared)
+    if (!c.command.scope.contains(target))
+      c.refuse(Code::kRefused,
+               fmt::format("nothing was changed: {} links to the primary of {}, which runs without "
+                           "`primary`",
+                           c.wanted.service, target),
+               commandStep("must come first", "apply " + target.str()));
+  for (const ServiceName& client : pinned)
+    if (c.manifest().isGroup())
+      c.warn(client.str(),
+             fmt::format("its link is still pinned to one instance of {}", c.wanted.service),
+             commandStep("lets it follow the primary", "apply " + client.str()));
+  if (!c.manifest().isGroup() && !following.empty() && c.intent().instances.size() > 1)
+    c.refuse(
+        Code::kRefused,
+        fmt::format("nothing was changed: {} would lose `primary`, which the links of {} follow; "
+                    "first deploy those with an `instance`",
+                    c.wanted.service, fmt::join(following, ", ")));
 }
 
 // ---- routes
@@ -533,6 +558,8 @@ constexpr CheckRow kChecks[] = {
     {Known::kNone,       Applies::kToSpec,  Severity::kWarning,  storageIsNotInherited},
     {Known::kPlan,       Applies::kAlways,  Severity::kWarning,  dataKeepsItsService},
     {Known::kPlan,       Applies::kToSpec,  Severity::kWarning,  majorityRuns},
+    {Known::kPlan,       Applies::kToSpec,  Severity::kRefusal,  [](Check& c) { c.require(checkMembersAllow(c.planned())); }},
+    {Known::kPlan,       Applies::kToSpec,  Severity::kRefusal,  linksFitPrimary},
 };
 // clang-format on
 

@@ -5,6 +5,7 @@
 #include "model/render/links.h"
 #include "ops/artifacts/stage.h"
 #include "ops/change/first_deploy.h"
+#include "ops/change/observe_group.h"
 #include "ops/change/observe_intent.h"
 #include "ops/change/origin.h"
 #include "ops/commands/retire.h"
@@ -141,6 +142,7 @@ Result<SeenPlan> observeRollout(Operation& operation, const Wanted& all,
   }
   CCTL_TRY(seen.taken_ports, findTakenPorts(operation, wanted.manifest(), plan));
   if (wanted.isMove()) return seen;
+  CCTL_TRY(seen.group_links, observeGroupLinks(operation, seen.planned));
   seen.proxies_fit = checkProxiesFit(operation, wanted.manifest(), targetHosts(operation, intent));
   if (!plan.waves.empty()) seen.dependents_render = checkPortsKept(operation, seen.planned);
   return seen;

@@ -158,10 +158,11 @@ Result<void> addMoves(Operation& operation, const WantedService& wanted, const D
                     move.id, move.from);
     }
   }
-  CCTL_TRY(intent.handovers, findHandovers(moves,
-                                           {intent.stateful, wanted.manifest().isJob(), gives_up,
-                                            wanted.manifest().backup.has_value()},
-                                           lost));
+  CCTL_TRY(intent.handovers,
+           findHandovers(moves,
+                         {intent.stateful, wanted.manifest().isJob(), gives_up,
+                          wanted.manifest().backup && !wanted.manifest().isGroup()},
+                         lost));
   return wanted.restore ? addRestore(operation, wanted, desired, intent) : Result<void>();
 }
 

@@ -20,6 +20,13 @@ struct SeenPlacement {
   std::vector<const HostConnection*> hosts{};    // and those that have one
 };
 
+struct GroupLinks {
+  // The clients of a group whose links name no instance.
+  std::set<ServiceName> following{};
+  std::set<ServiceName> pinned{};      // they were deployed before it had `primary`
+  std::set<ServiceName> unprepared{};  // its own targets that do not run with their `primary` yet
+};
+
 // Most of these questions depend on the plan. A Result is the answer of a trial on the hosts.
 struct SeenPlan {
   Planned planned{};
@@ -34,6 +41,7 @@ struct SeenPlan {
   // At the first deploy of a stateful service: those with data that have left the inventory.
   std::vector<ServiceName> possible_former_names{};
   std::string advice{};  // on dependencies that are not deployed
+  GroupLinks group_links{};
 };
 
 // Under the lock, `carry out` finds these out as it acts.

@@ -1,8 +1,11 @@
 #include "ops/commands/backup.h"
 
 #include "model/config/rollback_spec.h"
+#include "model/core/primary.h"
+#include "model/render/repository.h"
 #include "ops/change/finish.h"
 #include "ops/commands/restore_checks.h"
+#include "ops/commands/restore_group.h"
 #include "ops/commands/restore_source.h"
 #include "ops/commands/rollback.h"
 #include "ops/core/contacts.h"
@@ -10,6 +13,7 @@
 #include "ops/core/render_context.h"
 #include "ops/engine/backups.h"
 #include "ops/engine/deployed.h"
+#include "ops/engine/group.h"
 #include "ops/masters/inventory_commit.h"
 #include "ops/plan/recovery.h"
 #include "ops/plan/remedies.h"
@@ -112,7 +116,8 @@ void warnBeforeRestore(Operation& operation, const RunSetting& setting, const De
       "the snapshot was made by version {0}, and {1} is deployed; if {1} has damaged the data, "
       "'clusterctl data restore {2} --snapshot {3} --with-version{4}' returns to {0} with it",
       choice.snapshot.version, setting.version, id, choice.snapshot.shortId(),
-      request.from ? fmt::format(" --from {}/{}", request.from->cluster, request.from->instance)
+      request.from ? fmt::format(" --from {}/{}", request.from->cluster,
+                                 repositoryPath(request.from->instance))
                    : "");
   if (setting.manifest->hooks.pre_deploy && request.snapshot.empty())
     text += fmt::format("; otherwise, '{}' migrates it afterwards",
@@ -169,13 +174,19 @@ Result<void> restoreAsMove(Operation& operation, const RestoreDataRequest& reque
 struct BackupTargets {
   Placement instances;
   bool stops = false;
+  bool is_group = false;
 };
 
 Result<BackupTargets> findBackupTargets(Operation& operation, const Target& target) {
   CCTL_CHECK(operation.inventory().service(target.service.str()));
   CCTL_TRY(const Desired desired, readDesired(operation.registers, target.service));
   CCTL_TRY(const RunSetting setting, settingWithBackup(operation, target, desired));
-  BackupTargets found{{}, setting.manifest->backup->stopsInstance()};
+  BackupTargets found{{}, setting.manifest->backup->stopsInstance(), setting.manifest->isGroup()};
+  if (found.is_group) {
+    CCTL_TRY(const Member primary, awaitPrimary(operation, target.service));
+    found.instances = {primary.where};
+    return found;
+  }
   for (const Placed& where : placementOf(target.service, desired)) {
     if (!target.covers(where.instance)) continue;
     CCTL_CHECK(operation.inventory().host(where.host.str()));
@@ -208,10 +219,12 @@ Result<std::vector<BackedUp>> backUp(Operation& operation, const BackUpRequest& 
   for (const Placed& where : targets.instances) {
     BackedUp& one = all.emplace_back(BackedUp{where, targets.stops});
     if (request.dry_run) continue;
+    if (targets.is_group) shareLineage(operation, request.target.service);
     one.reply = backUpOnHost(operation, where,
                              {operation.ref(where.instance), operation.caller(0), request.force});
     if (!one.reply && operation.isCancelled())
       return fail(Code::kCancelled, "interrupted; the backup of {} goes on", where.instance);
+    if (targets.is_group) shareLineage(operation, request.target.service);
   }
   return all;
 }
@@ -223,6 +236,13 @@ Result<std::vector<VerifiedData>> verifyData(Operation& operation,
   for (const Placed& where : targets.instances) {
     VerifiedData& one = all.emplace_back(VerifiedData{where});
     if (!request.dry_run) one.reply = verifyInstance(operation, where, request.repair);
+    if (targets.is_group && one.reply && !request.repair)
+      one.reply = fail(Code::kRefused,
+                       "{}a member cannot run alone as a scratch instance; to prove the dump, load "
+                       "it into a single "
+                       "server with 'clusterctl data restore SERVICE/0 --from {}/{}/primary'",
+                       request.dry_run ? "" : "its repository has passed the check, but ",
+                       operation.inventory().cluster, request.target.service);
     if (!one.reply && operation.isCancelled())
       return fail(Code::kCancelled, "interrupted; {} completes the present step", where.host);
   }
@@ -234,7 +254,10 @@ Result<RestoreOutcome> restoreData(Operation& operation, const RestoreDataReques
   CCTL_TRY(const Manifest* manifest, operation.inventory().service(id.service.str()));
   connectForChange(operation, {id.service}, Need::kPlaced);
   CCTL_TRY(const Desired desired, readDesired(operation.registers, id.service));
-  CCTL_TRY(RunSetting setting, settingWithBackup(operation, {id.service, id.index}, desired));
+  const auto index = id.index == kWholeGroup ? std::nullopt : std::optional(id.index);
+  CCTL_TRY(RunSetting setting, settingWithBackup(operation, {id.service, index}, desired));
+  if (setting.manifest->isGroup()) return restoreGroup(operation, request, setting);
+  if (!index) return fail(Code::kUsage, "name an instance of {0}, such as {0}/0", id.service);
   RestoreOutcome outcome;
   RestoreChoice& choice = outcome.choice;
   if (const HostName home(desired.placement.at(id.index));

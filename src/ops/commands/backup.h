@@ -37,6 +37,7 @@ struct VerifiedData {
 struct RestoreOutcome : MigrateOutcome {
   RestoreChoice choice{};
   bool is_needless = false;  // see ChangeOptions::only_if_lost
+  std::string previous{};    // of a group: the snapshot of the data that was replaced
 };
 // An error means that nothing was changed.
 [[nodiscard]] Result<RestoreOutcome> restoreData(Operation& operation,

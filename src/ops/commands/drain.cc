@@ -5,7 +5,9 @@
 #include "ops/change/finish.h"
 #include "ops/commands/migrate.h"
 #include "ops/core/observe.h"
+#include "ops/engine/deployed.h"
 #include "ops/engine/effects.h"
+#include "ops/engine/intents.h"
 
 namespace cctl::ops {
 namespace {
@@ -90,6 +92,18 @@ Result<void> awaitArrivals(Operation& operation, const DrainRequest& request) {
   return {};
 }
 
+// A refusal to stop a member comes before any move.
+Result<void> checkStuckMayStop(Operation& operation, const DrainRequest& request,
+                               const DrainOutcome& outcome) {
+  if (request.on_stuck != OnStuck::kStop) return {};
+  for (const Stuck& one : outcome.stuck)
+    if (const Intent stop{
+            Action::kStop, plainSetting(operation, one.id.service), {{one.id, request.host}}};
+        stop.manifest().isGroup())
+      CCTL_CHECK(planIntent(operation, stop));
+  return {};
+}
+
 // They are noted before they stop, so that an undrain starts what an interrupted drain had stopped.
 Result<void> stopStuck(Operation& operation, const DrainRequest& request, DrainOutcome& outcome) {
   LifecycleRequest stop{request, Action::kStop, {}, request.host, 0, true};
@@ -159,6 +173,7 @@ Result<DrainOutcome> drain(Operation& operation, const DrainRequest& request) {
   const Result<void> moved =
       awaitArrivals(operation, request)
           .and_then([&] { return chooseAll(operation, request, before, outcome); })
+          .and_then([&] { return checkStuckMayStop(operation, request, outcome); })
           .and_then([&] { return carryOutMoves(operation, settings, outcome); });
   if (!moved) return fail(unmark(operation, request.host, moved.error(), outcome));
   bool was_in_vain =

@@ -8,6 +8,7 @@
 #include "ops/core/host_settings.h"
 #include "ops/core/stopped_links.h"
 #include "ops/engine/deployed.h"
+#include "ops/engine/intents.h"
 
 namespace cctl::ops {
 namespace {
@@ -191,6 +192,9 @@ Result<LifecycleOutcome> lifecycle(Operation& operation, const LifecycleRequest&
   ChangeRequest wanted{std::string(actionName(request.action)), {}, request.lock_wait, ""};
   for (const Intent& intent : intents) wanted.services.insert(intent.service());
   if (request.dry_run) CCTL_CHECK(checkUnlocked(operation, wanted.services, request.lock_wait));
+  for (const Intent& intent : intents)  // its refusal comes before any other service stops
+    if (intents.size() > 1 && intent.manifest().isGroup())
+      CCTL_CHECK(planIntent(operation, intent));
   CCTL_CHECK(request.dry_run ? predictActions(operation, intents, outcome)
                              : actOnAll(operation, request, wanted, outcome));
   outcome.took = timer.elapsed();

@@ -17,7 +17,7 @@ struct RestoreChoice {
   bool rolls_back = false;     // to the version of the snapshot
 };
 struct RestoreDataRequest : ChangeOptions {
-  InstanceId id{};
+  InstanceId id{};               // its index may be kWholeGroup, also in `from`
   std::optional<HostName> to{};  // nullopt: its own host, unless that is unreachable
   std::string snapshot{};        // empty: the newest
   std::optional<RepositoryName> from{};

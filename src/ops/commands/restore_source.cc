@@ -15,12 +15,13 @@ Result<int> epochAfterRestoreFrom(Operation& operation, const RunSetting& settin
                                   const Placed& target, const RepositoryName& from,
                                   const std::string& origin) {
   CCTL_TRY(const protocol::SnapshotList own, listSnapshots(operation, setting, target));
-  if (from.cluster != setting.inventory->cluster || from.instance != target.instance ||
+  if (from.cluster != setting.inventory->cluster ||
+      from.instance != repositoryOwner(*setting.manifest, target.instance) ||
       (!origin.empty() && std::ranges::count(own.snapshots, origin, &BackupSnapshot::origin) > 0))
     return own.epoch + 1;
-  operation.events.warning(target.instance.text(),
-                           "will not be backed up, because --from names its own repository; a "
-                           "cluster with another name has its own");
+  operation.warnOnce(target.instance.text(),
+                     "will not be backed up, because --from names its own repository; a "
+                     "cluster with another name has its own");
   return 0;
 }
 
@@ -30,10 +31,10 @@ Result<void> checkLoadSparesSource(Operation& operation, const RunSetting& setti
   if (!mayLoadIntoNeighbour(*setting.manifest)) return {};
   const std::string danger = fmt::format(
       "its `load` does not get {{{{port.{}}}}}, and could overwrite the live data of {}/{}",
-      setting.manifest->ports.front().name, from.cluster, from.instance);
+      setting.manifest->ports.front().name, from.cluster, repositoryPath(from.instance));
   if (from.cluster != setting.inventory->cluster) {
-    operation.events.warning(target.instance.text(),
-                             fmt::format("{}, if that also runs on {}", danger, target.host));
+    operation.warnOnce(target.instance.text(),
+                       fmt::format("{}, if that also runs on {}", danger, target.host));
     return {};
   }
   CCTL_TRY(const Desired source, readDesired(operation.registers, from.instance.service));
@@ -53,14 +54,16 @@ Result<FoundSource> findRestoreSource(Operation& operation, const RunSetting& se
                                       const Placed& target, const RestoreDataRequest& request) {
   const InstanceId& id = target.instance;
   const BackupSettings& backup = *setting.manifest->backup;
-  const RepositoryName from = request.from.value_or(RepositoryName{setting.inventory->cluster, id});
+  const RepositoryName from = request.from.value_or(
+      RepositoryName{setting.inventory->cluster, repositoryOwner(*setting.manifest, id)});
   CCTL_TRY(const Repository repository, renderRepository(backup.repository, from.cluster,
                                                          from.instance, setting.context->secrets));
   CCTL_TRY(const protocol::SnapshotList list,
            listSnapshots(operation, target, {repository, request.snapshot}));
   CCTL_TRY(const std::string origin, findBackupOrigin(operation));
-  const std::string name =
-      request.from ? fmt::format("{}/{}", from.cluster, from.instance) : id.text();
+  const std::string name = request.from
+                               ? fmt::format("{}/{}", from.cluster, repositoryPath(from.instance))
+                               : repositoryPath(from.instance);
   CCTL_TRY(const BackupSnapshot snapshot,
            chooseSnapshot(name, list.snapshots, origin, request.snapshot));
   CCTL_CHECK(checkSnapshotFits(id, *setting.manifest, snapshot));
@@ -79,11 +82,11 @@ Result<FoundSource> findRestoreSource(Operation& operation, const RunSetting& se
     found.source.repository = repository;
     CCTL_TRY(found.source.epoch, epochAfterRestoreFrom(operation, setting, target, from, origin));
   } else if (!snapshot.origin.empty() && snapshot.origin != origin) {
-    operation.events.warning(
+    operation.warnOnce(
         id.text(),
         fmt::format("the snapshot is of another cluster of this name (origin {}), and this one "
                     "will write to the same repository; for a drill, add --from {}/{}",
-                    snapshot.origin, from.cluster, id));
+                    snapshot.origin, from.cluster, repositoryPath(from.instance)));
   }
   return found;
 }

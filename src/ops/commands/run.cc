@@ -12,6 +12,7 @@
 #include "ops/engine/change.h"
 #include "ops/engine/data_presence.h"
 #include "ops/engine/deployed.h"
+#include "ops/engine/group.h"
 #include "ops/plan/targets.h"
 
 namespace cctl::ops {
@@ -92,7 +93,12 @@ Result<RunPlace> findRunningInstance(Operation& operation, const RunCommandReque
 }
 
 Result<RunPlace> chooseRunPlace(Operation& operation, const RunCommandRequest& request,
-                                const Desired& desired, const Placement& placement) {
+                                const Manifest& manifest, const Desired& desired,
+                                const Placement& placement) {
+  if (request.inside && manifest.isGroup() && !request.index && !request.host) {
+    CCTL_TRY(const Member primary, awaitPrimary(operation, request.service, Millis(2'000)));
+    return findRunningInstance(operation, request, {primary.where});
+  }
   if (request.inside) return findRunningInstance(operation, request, placement);
   CCTL_TRY(const Placed where, chooseRunHost(operation, request, placement));
   return RunPlace{where, request.version.value_or(Version(desired.version))};
@@ -159,7 +165,7 @@ Result<RunCommandOutcome> runCommand(Operation& operation, const RunCommandReque
   const auto context = std::make_shared<RenderContext>();
   CCTL_TRY(context->secrets,
            secretsFor(operation, inventory, manifest, SecretsFrom::kHosts, DeployHooks::kInclude));
-  CCTL_TRY(const RunPlace place, chooseRunPlace(operation, request, desired, placement));
+  CCTL_TRY(const RunPlace place, chooseRunPlace(operation, request, manifest, desired, placement));
   const Placed& where = place.where;
   const Version& version = place.version;
   if (!request.inside) CCTL_CHECK(checkDataPresent(operation, manifest, where));

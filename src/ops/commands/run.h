@@ -21,7 +21,7 @@ struct RunCommandRequest {
   bool masks_secrets = true;  // in the output
   RunInput* input = nullptr;
   bool inside = false;         // of a running instance, instead of beside it
-  std::optional<int> index{};  // with `inside`; nullopt: the first instance that runs
+  std::optional<int> index{};  // with `inside`; nullopt: the primary, or the first that runs
 };
 
 struct RunCommandOutcome {

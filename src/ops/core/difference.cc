@@ -136,6 +136,7 @@ void addSettings(const GenerationSpec& running, const GenerationSpec& fresh, Dif
   say(running.workdir == fresh.workdir, "workdir");
   say(running.shared == fresh.shared, "shared paths");
   say(running.stateful == fresh.stateful, "stateful");
+  say(running.primary_probe == fresh.primary_probe, "primary");
   say(running.udp_ports == fresh.udp_ports, "port protocols");
   say(running.links == fresh.links, "links");
   say(running.container == fresh.container, "container settings");

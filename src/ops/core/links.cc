@@ -38,6 +38,8 @@ Result<LinkList> linksInManifest(const LinkSources& from) {
     links.push_back({from.manifest.service.str(), link.name, link.target.str(), link.port,
                      link.instance, link.wait});
     links.back().to_loopback = leadsToLocalPort(from.inventory, link);
+    links.back().follows_primary =
+        followsPrimary(from.inventory, link, targetEndpoints(from, link.target));
     links.back().fails_if_stopped = !link.waits_if_stopped;
     if (from.manifest.hasPrivateNetwork())
       links.back().inside_port = wellKnownPort(from.inventory, link);

@@ -87,6 +87,7 @@ void encodeManifest(const Inventory& inventory, const Manifest& manifest,
   spec.shared = manifest.shared;
   spec.no_release = !manifest.has_release;
   spec.stateful = manifest.stateful;
+  spec.primary_probe = manifest.primary_probe;
   spec.capabilities = manifest.capabilities;
   spec.container = manifest.container;
   if (const ServiceName application = inventory.applicationOf(manifest.service);
@@ -110,8 +111,9 @@ void encodeCommands(const Manifest& manifest, const Rendered& rendered,
 Result<protocol::BackupSpec> encodeBackup(const GenerationRequestInput& input,
                                           const Rendered& rendered) {
   const BackupSettings& backup = *input.manifest->backup;
-  CCTL_TRY(Repository repository, renderRepository(backup.repository, input.inventory->cluster,
-                                                   input.id, input.context->secrets));
+  CCTL_TRY(Repository repository,
+           renderRepository(backup.repository, input.inventory->cluster,
+                            repositoryOwner(*input.manifest, input.id), input.context->secrets));
   const Json settings = Json::array(
       {repository.url, repository.env, input.manifest->source.find("backup")->canonical()});
   return protocol::BackupSpec{.repository = std::move(repository),
@@ -281,6 +283,8 @@ Result<OneOffRendering> renderOneOff(const HostConnection& host, GenerationReque
   // The shim replaces the generation's paths with the run's own.
   CCTL_TRY(OneOffRendering rendering, renderWithHooks(host, input, hooks));
   rendering.spec.backup.reset();
+  if (!host.bare && std::ranges::any_of(rendering.spec.links, &protocol::Link::follows_primary))
+    CCTL_CHECK(checkFeatures(host, {protocol::kPrimaryFeature}));
   return rendering;
 }
 
@@ -294,8 +298,10 @@ std::vector<std::string> featuresOf(const Inventory& inventory, const Manifest& 
                                        .verify_cron = backup->verify_cron};
   if (manifest.workdir) spec.workdir = manifest.workdir->text;
   spec.private_files = !neededSecrets(inventory, manifest).empty();
-  for (const ServiceLink& link : manifest.links)
+  for (const ServiceLink& link : manifest.links) {
     spec.links.emplace_back().to_loopback = leadsToLocalPort(inventory, link);
+    spec.links.back().follows_primary = followsPrimary(inventory, link, {});
+  }
   return protocol::requiredFeatures(spec);
 }
 

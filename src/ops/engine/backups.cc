@@ -5,6 +5,7 @@
 #include "ops/core/probe.h"
 #include "ops/engine/backup_origin.h"
 #include "ops/engine/data_copy.h"
+#include "ops/engine/group.h"
 #include "ops/plan/ownership.h"
 #include "protocol/features.h"
 
@@ -63,13 +64,40 @@ Result<bool> wouldStartWithoutData(Operation& operation, const Planned& planned,
   return whyDataIsAbsent(snapshot, owners, where, found).empty();
 }
 
+// Of a group, only the primary. A new standby must reach the repository too, before it is elected.
+Placement findFirstToBackUp(Operation& operation, const Planned& planned,
+                            const PlanOutcome& outcome, std::vector<InstanceFailure>& open) {
+  const Intent& intent = planned.intent;
+  Placement running = intent.reachable();
+  std::erase_if(running, [&](const Placed& one) {
+    return outcome.failedAt(one) || (!outcome.results.started.contains(one.instance) &&
+                                     std::ranges::count(planned.plan.kept, one.instance) == 0);
+  });
+  if (!intent.manifest().isGroup() || running.empty()) return running;
+  for (const Placed& one : running) {
+    const protocol::InstanceStatus* before = planned.snapshot.current(one.host, one.instance.index);
+    if (before != nullptr && before->backup &&
+        !outcome.results.previous_configs.contains(one.instance))
+      continue;
+    if (const auto list = listSnapshots(operation, intent.setting, one); !list)
+      operation.events.warning(one.instance.text(),
+                               "as the primary, it could make no backup: " + list.error().message);
+  }
+  const Result<Member> primary = awaitPrimary(operation, intent.service());
+  if (primary) return {primary->where};
+  open.push_back({running.front().instance, running.front().host,
+                  "its backup was not tried: " + primary.error().message});
+  return {};
+}
+
 }  // namespace
 
 Result<protocol::SnapshotList> listSnapshots(Operation& operation, const RunSetting& setting,
                                              const Placed& where, const std::string& id) {
   CCTL_TRY(Repository repository,
            renderRepository(setting.manifest->backup->repository, setting.inventory->cluster,
-                            where.instance, setting.context->secrets));
+                            repositoryOwner(*setting.manifest, where.instance),
+                            setting.context->secrets));
   return listSnapshots(operation, where, {std::move(repository), id});
 }
 
@@ -104,6 +132,11 @@ Result<protocol::RestoreReply> restoreOnHost(Operation& operation, const Placed&
   return callWithProgress<protocol::RestoreReply>(operation, where, request);
 }
 
+Result<protocol::LoadReply> loadOnHost(Operation& operation, const Placed& where,
+                                       const protocol::LoadRequest& request) {
+  return callWithProgress<protocol::LoadReply>(operation, where, request);
+}
+
 Result<protocol::ProofReply> proveOnHost(Operation& operation, const Placed& where,
                                          const protocol::ProofRequest& request) {
   CCTL_TRY(const HostConnection* host, operation.fleet.await(where.host));
@@ -130,9 +163,18 @@ Result<Placement> findAwaitingRestore(Operation& operation, const Planned& plann
   const Intent& intent = planned.intent;
   Placement awaiting;
   if (!intent.manifest().backup || intent.without_data) return awaiting;
+  const bool is_group = intent.manifest().isGroup();
+  if (is_group && intent.isMove()) return awaiting;
+  if (is_group && planned.snapshot.desired.awaits_restore) return intent.instances;
+  Placement empty;
   for (const Placed& where : itemsOf<StartStep>(planned.plan)) {
     CCTL_TRY(const bool is_empty, wouldStartWithoutData(operation, planned, where));
-    if (!is_empty) continue;
+    if (is_empty) empty.push_back(where);
+  }
+  // A new member copies the data from the others.
+  if (is_group && (empty.size() < intent.reachable().size() || !planned.snapshot.published.empty()))
+    return awaiting;
+  for (const Placed& where : empty) {
     const Result<protocol::SnapshotList> list = listSnapshots(operation, intent.setting, where);
     if (!list && list.error().code != Code::kFailed) return fail(list.error());
     if (!list)
@@ -158,12 +200,10 @@ std::vector<InstanceFailure> makeFirstBackups(Operation& operation, const Planne
              "waits for its data: 'clusterctl data restore {0} --if-lost' brings back its last "
              "backup, and 'clusterctl start {0} --without-data' starts it with the directory as it "
              "is",
-             id)});
-  for (const Placed& where : intent.reachable()) {
+             intent.manifest().isGroup() ? id.service.str() : id.text())});
+  if (intent.manifest().isGroup() && !open.empty()) return {open.front()};
+  for (const Placed& where : findFirstToBackUp(operation, planned, outcome, open)) {
     const InstanceId& id = where.instance;
-    if (outcome.failedAt(where) ||
-        (!outcome.results.started.contains(id) && std::ranges::count(planned.plan.kept, id) == 0))
-      continue;
     const auto reply = backUpOnHost(
         operation, where,
         {.instance = operation.ref(id), .caller = operation.caller(0), .if_untried = true});

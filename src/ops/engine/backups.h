@@ -27,6 +27,9 @@ namespace cctl::ops {
 [[nodiscard]] Result<protocol::RestoreReply> restoreOnHost(Operation& operation,
                                                            const Placed& where,
                                                            protocol::RestoreRequest request);
+// The request must have its origin.
+[[nodiscard]] Result<protocol::LoadReply> loadOnHost(Operation& operation, const Placed& where,
+                                                     const protocol::LoadRequest& request);
 
 std::string downAfterBackup(const InstanceId& id);  // for BackupReply::stays_down
 

@@ -37,8 +37,15 @@ std::string withoutDataCommand(const Planned& planned, const Placed& where, bool
                                              planned.intent.setting.version));
 }
 
-Error dataIsAbsent(const Placed& where, const std::string& why, bool can_restore,
-                   const std::string& without_data) {
+Error dataIsAbsent(const Manifest& manifest, const Placed& where, const std::string& why,
+                   bool is_deployed, const std::string& without_data) {
+  if (manifest.isGroup())
+    return {Code::kRefused,
+            fmt::format(
+                "{} was not changed, because its data on {} is absent: {}\n{} starts it empty, and "
+                "it then copies the data of the primary, if there is one",
+                where.instance, where.host, why, without_data)};
+  const bool can_restore = is_deployed && manifest.backup;
   return {Code::kRefused,
           fmt::format("{0} was not changed, because its data on {1} is absent: {2}\nbring the data "
                       "back, or restore a backup with 'clusterctl data {4} {0}{5}'; {3} starts it "
@@ -52,7 +59,7 @@ Error dataIsAbsent(const Planned& planned, const Placed& where, const std::strin
   const bool can_start =
       planned.intent.action != Action::kDeploy ||
       (isPlacedOn(desired, where.instance.index, where.host) && !desired.spec_digest.empty());
-  return dataIsAbsent(where, why, can_start && planned.intent.manifest().backup,
+  return dataIsAbsent(planned.intent.manifest(), where, why, can_start,
                       withoutDataCommand(planned, where, can_start));
 }
 
@@ -195,7 +202,7 @@ Result<void> checkDataPresent(Operation& operation, const Manifest& manifest, co
            examine(operation, where, protocol::storageUseOf(manifest.container, true)));
   const std::string why = whyDataIsAbsent(snapshot, owners, where, found);
   if (why.empty()) return {};
-  return fail(dataIsAbsent(where, why, manifest.backup.has_value(),
+  return fail(dataIsAbsent(manifest, where, why, true,
                            fmt::format("'clusterctl start {} --without-data'", where.instance)));
 }
 

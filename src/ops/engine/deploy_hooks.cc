@@ -5,6 +5,7 @@
 #include "base/digest.h"
 #include "model/core/output_mask.h"
 #include "ops/core/secret_values.h"
+#include "ops/engine/group.h"
 #include "ops/plan/remedies.h"
 
 namespace cctl::ops {
@@ -179,7 +180,20 @@ HookResult runPreDeploy(const Effects& effects, const Planned& planned, bool rep
     CCTL_CHECK(updateHookRecord(registers, effects.service(),
                                 [&](HookRecord& now) { now.post_due = version; }));
   if (due.front() != DeployHook::kPreDeploy) return std::nullopt;
-  return runHook(effects, setting, planned.intent.withData().front(), DeployHook::kPreDeploy);
+  return runHook(effects, setting,
+                 hookPlace(effects.operation(), planned, planned.intent.withData().front()),
+                 DeployHook::kPreDeploy);
+}
+
+Placed hookPlace(Operation& operation, const Planned& planned, const Placed& usual) {
+  if (!planned.intent.manifest().isGroup()) return usual;
+  const Members members = observeMembers(operation, planned.intent.service()).value_or(Members());
+  if (std::ranges::count(members, "", &Member::trouble) == 0) return usual;
+  const Result<Member> primary = awaitPrimary(operation, planned.intent.service());
+  // A host that the instance is leaving does not get the release.
+  return primary && std::ranges::count(planned.intent.withData(), primary->where) > 0
+             ? primary->where
+             : usual;
 }
 
 HookResult runPostDeploy(const Effects& effects, const RunSetting& setting, const Placed& where) {

@@ -2,6 +2,7 @@
 
 #include "base/append.h"
 #include "ops/engine/answer_watch.h"
+#include "ops/engine/group.h"
 #include "ops/engine/steps.h"
 
 namespace cctl::ops {
@@ -131,7 +132,17 @@ Result<void> observeKept(const Execution& run, const Plan& plan, Progress& progr
   return {};
 }
 
-Result<void> executeAll(const Execution& run, const Plan& plan, Progress& progress) {
+// An undo would stop further members, so the earlier waves stay if this fails.
+Result<void> awaitMembers(const Execution& run, Plan& plan, size_t next, Progress& progress) {
+  beginWave(progress, {});
+  Result<void> turn = awaitTurn(run, plan.waves, next);
+  if (turn || turn.error().code == Code::kCancelled) return turn;
+  progress.is_undoable = false;
+  if (next > 0) turn.error().code = Code::kPartial;
+  return turn;
+}
+
+Result<void> executeAll(const Execution& run, Plan plan, Progress& progress) {
   progress.first_there.insert(plan.first_there.begin(), plan.first_there.end());
   progress.is_undoable = false;
   // A failover runs one plan per instance, and restores no endpoints.
@@ -144,8 +155,10 @@ Result<void> executeAll(const Execution& run, const Plan& plan, Progress& progre
   if (adopted.error) return fail(*adopted.error);
   AnswerWatch answers(run, plan, progress);
   CCTL_CHECK(answers.begin(progress));
-  for (size_t i = 0; i < plan.waves.size() && !progress.spent; ++i)
+  for (size_t i = 0; i < plan.waves.size() && !progress.spent; ++i) {
+    if (plan.guards_members) CCTL_CHECK(awaitMembers(run, plan, i, progress));
     CCTL_CHECK(executeWave(run, plan, i, answers, progress));
+  }
   advance(progress, findLostSince(run, progress));
   return {};
 }

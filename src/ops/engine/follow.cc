@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "ops/engine/executor.h"
+#include "ops/plan/members.h"
 
 namespace cctl::ops {
 namespace {
@@ -15,7 +16,10 @@ Result<void> runBatch(const Execution& run, const Snapshot& snapshot, OnChange a
                              action,
                              snapshot.desired.refused_by,
                              snapshot.details.renderings.reaction.why == Why::kRestored};
-  Progress progress = execute(run, planReconfigure(snapshot, run.manifest().upgrade, step));
+  Plan plan = planReconfigure(snapshot, run.manifest().upgrade, step);
+  if (run.manifest().isGroup() && action == OnChange::kRestart)
+    plan = forGroup(std::move(plan), {});
+  Progress progress = execute(run, plan);
   if (progress.error) executeUndo(run, planUndo(progress, 0), progress);
   const Results& results = progress.results;
   for (const InstanceId& id : results.signalled) followed.behind.erase(id);
@@ -69,6 +73,11 @@ FollowProgress beginFollowing(const Execution& run, const Snapshot& snapshot) {
 
 void followBatch(const Execution& run, const Snapshot& snapshot, FollowProgress& progress) {
   const auto [action, why] = snapshot.details.renderings.reaction;
+  if (run.manifest().isGroup())
+    std::ranges::stable_sort(progress.pending, {}, [&](const StaleInstance& one) {
+      const protocol::InstanceStatus* status = snapshot.current(one.host, one.id.index);
+      return status != nullptr ? observedFrom(one.host, *status).turn() : StopTurn::kBroken;
+    });
   const auto batch =
       takeBatch(progress.pending, snapshot.desired, batchSize(snapshot, run.manifest(), action));
   Result<void> done = why == Why::kRestored

@@ -4,11 +4,13 @@
 #include <deque>
 
 #include "base/append.h"
+#include "model/core/primary.h"
 #include "ops/core/difference.h"
 #include "ops/core/observe.h"
 #include "ops/core/value_keepers.h"
 #include "ops/engine/deploy_hooks.h"
 #include "ops/engine/executor.h"
+#include "ops/engine/group.h"
 #include "ops/plan/ownership.h"
 #include "ops/plan/remedies.h"
 #include "ops/plan/storage_warnings.h"
@@ -59,6 +61,23 @@ Result<void> compareInstances(Operation& operation, const Intent& intent,
               "{0}\n  {1} has ports in the inventory that it does not run with yet: 'clusterctl "
               "apply {1}' first",
               compared.error().message, coming.front());
+}
+
+bool mayStopMembers(const Intent& intent, const Snapshot& snapshot) {
+  return (intent.manifest().isGroup() || !primaryProbeOf(snapshot.published).empty()) &&
+         (intent.isRollout() || intent.action == Action::kStop ||
+          intent.action == Action::kRestart || intent.action == Action::kPause);
+}
+
+// Before its members start, so that nobody publishes an empty group.
+Result<void> markAwaitedRestore(Operation& operation, const Planned& part) {
+  const Intent& intent = part.intent;
+  const bool awaits = intent.manifest().isGroup() && !intent.awaiting_restore.empty();
+  const bool decides =
+      intent.action == Action::kDeploy || (intent.action == Action::kStart && intent.without_data);
+  if (decides && awaits != part.snapshot.desired.awaits_restore)
+    CCTL_CHECK(recordEdit(operation, intent.service(), recordAwaitsRestore(awaits)));
+  return {};
 }
 
 // `drain` marks the host before it reads placements, and a rollout writes its placement before it
@@ -130,6 +149,7 @@ Result<void> markBegun(const Execution& run, const Planned& part) {
   Operation& operation = run.operation;
   const ServiceName& service = part.intent.service();
   CCTL_CHECK(keepOwners(operation, part));
+  CCTL_CHECK(markAwaitedRestore(operation, part));
   if (part.intent.action == Action::kRemove) {
     operation.reached("mark retired");
     return markRetired(operation.registers, service, !operation.inventory().hasService(service));
@@ -258,13 +278,17 @@ Result<Planned> planIntent(Operation& operation, Intent intent,
            observeService(operation, intent.service(), std::vector(hosts.begin(), hosts.end())));
   for (const HostName& host : intent.hosts) CCTL_CHECK(checkAnswered(operation, snapshot, host));
   if (intent.isRollout()) CCTL_CHECK(compareInstances(operation, intent, earlier, snapshot));
+  if (mayStopMembers(intent, snapshot)) {
+    CCTL_TRY(intent.members, observeMembers(operation, intent.service()));
+    intent.allows_degraded = operation.allows_degraded;
+  }
   Plan plan = planChange(snapshot, intent);
   for (const DisturbedWork& work : findDisturbedWork(snapshot.generations(), plan))
     operation.warnOnce(work.where.instance.text(), disturbanceText(work, intent.manifest()));
   Planned planned{std::move(intent), std::move(snapshot), std::move(plan)};
-  // A rollout has this among its checks.
-  if (const std::string text = planned.intent.isRollout() ? "" : majorityWarning(planned);
-      !text.empty())
+  if (planned.intent.isRollout()) return planned;  // it has the rest among its checks
+  CCTL_CHECK(checkMembersAllow(planned));
+  if (const std::string text = majorityWarning(planned); !text.empty())
     operation.warnOnce(planned.intent.service().str(), text);
   return planned;
 }

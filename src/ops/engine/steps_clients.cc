@@ -2,6 +2,7 @@
 #include <algorithm>
 
 #include "model/config/unset_keys.h"
+#include "model/core/primary.h"
 #include "ops/core/contacts.h"
 #include "ops/core/host_settings.h"
 #include "ops/core/name_push.h"
@@ -39,9 +40,14 @@ Result<void> announce(const Execution& run, Why why, const EndpointChange* chang
   return reconfigureDependents(rollback, run.service(), why);
 }
 
-Result<void> publishEntries(const Execution& run, const std::vector<Endpoint>& entries, Why why,
+// The members of a group that waits for a restore run, but get no clients.
+Result<void> publishEntries(const Execution& run, std::vector<Endpoint> entries, Why why,
                             const std::vector<InstanceId>& withdrawn = {},
                             bool is_temporary = false) {
+  if (!primaryProbeOf(entries).empty()) {
+    CCTL_TRY(const Desired desired, readDesired(run.operation.registers, run.service()));
+    if (desired.awaits_restore) entries.clear();
+  }
   if (entries.empty() && withdrawn.empty()) return {};
   CCTL_TRY(const EndpointChange change, run.effects.changeEndpoints(withdrawn, entries));
   return announce(run, why, &change, is_temporary);
@@ -51,7 +57,8 @@ Result<Endpoint> endpointOf(const Execution& run, const InstanceId& id, const Ru
   CCTL_TRY(const HostConnection* host, run.operation.fleet.await(running.host));
   const std::string& address =
       running.bound_address.empty() ? host->published_address : running.bound_address;
-  return readyEndpoint({id, running.host}, address, running.version, running.ports);
+  return readyEndpoint({id, running.host}, address, running.version, running.ports,
+                       running.primary_probe);
 }
 
 // Of those that were started. A job has none.
@@ -137,6 +144,7 @@ Result<std::vector<Endpoint>> endpointsToKeep(const Execution& run, const Plan& 
     if (lost.contains(one.host)) continue;
     Running running{one.host, one.generation, one.version, one.ports};
     running.bound_address = one.bound_address;
+    running.primary_probe = one.primary_probe;
     if (failed.contains(one.id)) {
       const auto older = std::ranges::find_if(orphans, [&](const OldGeneration& old) {
         return old.id == one.id && old.host == one.host;
@@ -185,7 +193,7 @@ Result<void> restore(const Execution& run, const RestoreStep& step, const Progre
            step.withheld.contains(one.instance);
   });
   CCTL_CHECK(publishEntries(run, entries, Why::kRestored, step.items, !step.withheld.empty()));
-  if (!step.drains_new) return {};
+  if (!step.drains_new || run.manifest().isGroup()) return {};
   // Unreachable hosts never got the new endpoints.
   CCTL_CHECK(awaitViewsOf(run, {}, progress, nullptr));
   std::vector<OldGeneration> fresh;

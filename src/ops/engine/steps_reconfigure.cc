@@ -53,7 +53,8 @@ Result<void> follow(const Execution& run, const ReconfigureStep& step, const Old
   CCTL_TRY(const auto running, generationOn(run.operation, one.place(), one.generation));
   CCTL_TRY(const auto fresh,
            renderAgain(run.operation, run.manifest(), one.host, running, endpoints));
-  const Running rewritten{one.host, one.generation, Version(fresh.version), fresh.ports};
+  Running rewritten{one.host, one.generation, Version(fresh.version), fresh.ports};
+  rewritten.primary_probe = running.primary_probe;
   const bool reloads = step.action == OnChange::kReload;
   CCTL_TRY(auto before,
            step.action == OnChange::kNone ? protocol::InstanceStatus() : statusOf(run, one));

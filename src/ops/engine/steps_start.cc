@@ -48,6 +48,7 @@ Result<protocol::StartReply> startNew(const Execution& run, const Placed& where,
   CCTL_CHECK(run.effects.prepare(where.host, std::move(spec)));
   attempt.running = {where.host, allocated.generation, run.setting.version,   allocated.ports,
                      0,          allocated.current,    run.manifest().isJob()};
+  attempt.running->primary_probe = run.manifest().primary_probe;
   return run.effects.start(where, allocated.generation, run.operation.cancel, in_handover);
 }
 
@@ -140,7 +141,8 @@ Attempt attemptFrom(const Execution& run, const Placed& where,
   run.operation.events.step(where.instance.text(), fmt::format("ready on {} in {}", where.host,
                                                                humanDuration(reply->took)));
   return {Running{where.host, reply->generation, Version(spec->version), spec->ports, 0, 0,
-                  spec->schedule.has_value(), boundAddressOf(run, where, *spec)}};
+                  spec->schedule.has_value(), boundAddressOf(run, where, *spec),
+                  spec->primary_probe}};
 }
 
 Result<void> startOld(const Execution& run, const OldGeneration& old) {
@@ -246,7 +248,8 @@ StepResult perform(const Execution& run, const RestartStep& step, const Progress
     const OldGeneration& old = step.items[i];
     if (busy.contains(old.id)) reportEndedRun(run, old.place(), result.results);
     std::optional<InstanceFailure>& failure = attempts[i].failure;
-    if (failure && run.lease != nullptr && !readyFor(run.operation.fleet, old.place())) {
+    if (failure && run.lease != nullptr && !run.manifest().isGroup() &&
+        !readyFor(run.operation.fleet, old.place())) {
       result.results.down.insert(old.id);
       if (failure->unreachable)
         failure->problem +=

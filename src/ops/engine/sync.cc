@@ -9,6 +9,7 @@
 #include "ops/core/name_push.h"
 #include "ops/core/observe.h"
 #include "ops/engine/deployed.h"
+#include "ops/engine/group.h"
 #include "ops/fleet/fleet_acceptors.h"
 #include "ops/ingress/ingress_steps.h"
 #include "ops/masters/checkout_push.h"
@@ -224,6 +225,14 @@ void syncDetails(SyncRun& run) {
                    run.changed);
 }
 
+// Null: of all services.
+void syncLineages(Operation& operation, const Changed* changed) {
+  for (const auto& [name, manifest] : operation.inventory().services)
+    if (manifest.isGroup() && manifest.backup &&
+        (changed == nullptr || changed->services.contains(name)))
+      shareLineage(operation, name);
+}
+
 }  // namespace
 
 Propagation syncAfterChange(Operation& operation, const Changed& changed, CheckoutUse use,
@@ -245,6 +254,7 @@ Propagation syncAfterChange(Operation& operation, const Changed& changed, Checko
   propagation.stale_view = checkViews(operation, run.connections, changed.services);
   updateIngress(operation, changed.services, propagation);
   syncDetails(run);
+  syncLineages(operation, &changed);
   propagation.unfit = findUnfit(operation, changed, propagation.unfit);
   return propagation;
 }
@@ -287,6 +297,7 @@ Result<SyncOutcome> syncServices(Operation& operation, bool dry_run, SyncOutcome
   syncSettings(run);
   syncDetails(run);
   if (!dry_run) syncIngress(operation, run.outcome.propagation);
+  if (!dry_run) syncLineages(operation, nullptr);
   run.outcome.views = failingViews(operation, run.connections);
   warnOfLostSignOff(operation);
   // What was not asked any more looks like nothing to do.

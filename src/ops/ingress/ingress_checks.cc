@@ -5,8 +5,10 @@
 #include "model/core/route_users.h"
 #include "model/reference/key_versions.h"
 #include "ops/acme/keys.h"
+#include "ops/core/render.h"
 #include "ops/ingress/ingress_hosts.h"
 #include "ops/ingress/ingress_rules.h"
+#include "protocol/links.h"
 #include "release/requirements.h"
 #include "transport/shell_quote.h"
 
@@ -72,6 +74,11 @@ Result<void> checkProxiesFit(Operation& operation, const Manifest& manifest,
       if (const std::string version = findOutdatedProxy(*host, operation.cancel); !version.empty())
         return fail(Code::kBadInput, "{}: nothing was changed: HAProxy {} on {} is too old; {}",
                     manifest.service, version, host->name, kInstallIngressProgram);
+  if (manifest.isGroup() && !manifest.routes.empty()) {
+    operation.fleet.begin(inventory.ingress->hosts, Need::kShim);
+    for (const HostConnection* host : connectedOf(operation.fleet, inventory.ingress->hosts))
+      if (!host->bare) CCTL_CHECK(checkFeatures(*host, {protocol::kPrimaryFeature}));
+  }
   const auto [key, format] = keyOfNewestTable(inventory, manifest);
   if (key.empty()) return {};
   for (const HostName& host : inventory.ingress->hosts)

@@ -341,6 +341,10 @@ DesiredEdit forgetGoodExcept(std::set<std::string> versions) {
   }};
 }
 
+DesiredEdit recordAwaitsRestore(bool awaits) {
+  return {[awaits](Desired& desired) { desired.awaits_restore = awaits; }};
+}
+
 DesiredEdit recordRefusals(std::set<int> cleared, std::set<int> refusing, std::string digest) {
   return {[cleared = std::move(cleared), refusing = std::move(refusing),
            digest = std::move(digest)](Desired& desired) {

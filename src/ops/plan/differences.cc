@@ -161,10 +161,14 @@ void checkPublished(const Facts& facts, const Placed& placed, const InstanceStat
                     Differences& found) {
   const Snapshot& snapshot = facts.snapshot;
   if (status.state != InstanceState::kReady || !status.wanted || status.job) return;
+  if (status.member && facts.desired.awaits_restore) return;
   const Endpoint* published = facts.endpointOf(status.index);
   const bool is_here = published != nullptr && published->host == placed.host;
-  if (is_here && (published->state == EndpointState::kDraining ||
-                  sightOf(*published, snapshot.hosts.at(placed.host).instances) == Sight::kReady))
+  // An older build drops the probe when it rewrites the list.
+  const bool has_probe =
+      is_here && published->primary_probe == (status.member ? status.member->probe : "");
+  if (has_probe && (published->state == EndpointState::kDraining ||
+                    sightOf(*published, snapshot.hosts.at(placed.host).instances) == Sight::kReady))
     return;
   StateDifference unpublished = about(Wrong::kUnpublished, placed);
   unpublished.endpoint = snapshot.endpointFor(placed.host, status);

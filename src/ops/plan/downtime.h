@@ -12,4 +12,7 @@ using Downtime = std::map<ServiceName, std::vector<ServiceName>>;
 bool hasDowntime(const std::vector<ObservedInstance>& observed, const Placement& unobserved,
                  const Plan& plan);
 
+// Generation 0 stands for all of an instance's.
+std::vector<OldGeneration> endedBy(const Step& step);
+
 }  // namespace cctl::ops

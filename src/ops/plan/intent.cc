@@ -78,6 +78,37 @@ Plan planPause(const Snapshot& snapshot, const Placed& where, Millis drain) {
   return planOf({WithdrawStep{{where.instance}, true}, DrainStep{stop.items, drain}, stop});
 }
 
+Plan planSteps(const Snapshot& snapshot, const Intent& intent) {
+  const Placement reachable = intent.reachable();
+  const std::vector<InstanceId> ids = instancesOf(reachable);
+  const std::vector<OldGeneration> current = currentGenerations(reachable);
+  const Millis drain = intent.manifest().upgrade.drain;
+  switch (intent.action) {
+    case Action::kStart:
+      if (intent.without_quorum) return planOf({StartExistingStep{current}});
+      return planOf(
+          {MarkStep{ids, MarkStep::As::kStarted}, StartExistingStep{current}, PublishStep{ids}});
+    case Action::kStop:
+      return intent.without_quorum ? planOf({HoldStep{reachable}}) : planStop(snapshot, intent);
+    case Action::kRestart:
+      if (intent.without_quorum) return planOf({RestartStep{current}});
+      return planRestartOf(snapshot, intent.manifest(), reachable);
+    case Action::kReload:
+    case Action::kSignal:
+      return planOf({SignalStep{reachable, intent.signal}});
+    case Action::kWithdraw:
+      return planOf({WithdrawStep{ids}, DrainStep{current, drain}});
+    case Action::kRemove:
+      return planRemoval(snapshot, drain);
+    case Action::kPause:
+      return planPause(snapshot, reachable.front(), drain);
+    case Action::kDeploy:
+    case Action::kMove:
+      break;
+  }
+  return planRollout(planInputOf(snapshot, intent));
+}
+
 }  // namespace
 
 std::string_view actionName(Action action) {
@@ -120,7 +151,8 @@ PlanInput planInputOf(const Snapshot& snapshot, const Intent& intent) {
   for (const StateDifference& one : findDifferences(snapshot, nullptr))
     if (one.kind == Wrong::kUnrecordedStop) input.held.push_back(one.id.index);
   std::erase_if(input.held, [&](int index) { return intent.released.contains(index); });
-  for (const Placed& one : intent.awaiting_restore) std::erase(input.placement, one);
+  if (!intent.manifest().isGroup())
+    for (const Placed& one : intent.awaiting_restore) std::erase(input.placement, one);
   if (!intent.isMove()) input.unseen = findUnseen(snapshot, intent);
   input.is_upgrade =
       !intent.isMove() && std::ranges::any_of(snapshot.compared, [](const auto& one) {
@@ -136,34 +168,14 @@ PlanInput planInputOf(const Snapshot& snapshot, const Intent& intent) {
 }
 
 Plan planChange(const Snapshot& snapshot, const Intent& intent) {
-  const Placement reachable = intent.reachable();
-  const std::vector<InstanceId> ids = instancesOf(reachable);
-  const std::vector<OldGeneration> current = currentGenerations(reachable);
-  const Millis drain = intent.manifest().upgrade.drain;
-  switch (intent.action) {
-    case Action::kStart:
-      if (intent.without_quorum) return planOf({StartExistingStep{current}});
-      return planOf(
-          {MarkStep{ids, MarkStep::As::kStarted}, StartExistingStep{current}, PublishStep{ids}});
-    case Action::kStop:
-      return intent.without_quorum ? planOf({HoldStep{reachable}}) : planStop(snapshot, intent);
-    case Action::kRestart:
-      if (intent.without_quorum) return planOf({RestartStep{current}});
-      return planRestartOf(snapshot, intent.manifest(), reachable);
-    case Action::kReload:
-    case Action::kSignal:
-      return planOf({SignalStep{reachable, intent.signal}});
-    case Action::kWithdraw:
-      return planOf({WithdrawStep{ids}, DrainStep{current, drain}});
-    case Action::kRemove:
-      return planRemoval(snapshot, drain);
-    case Action::kPause:
-      return planPause(snapshot, reachable.front(), drain);
-    case Action::kDeploy:
-    case Action::kMove:
-      break;
-  }
-  return planRollout(planInputOf(snapshot, intent));
+  Plan plan = planSteps(snapshot, intent);
+  return intent.members ? forGroup(std::move(plan), *intent.members) : plan;
+}
+
+Result<void> checkMembersAllow(const Planned& planned) {
+  const Intent& intent = planned.intent;
+  if (!intent.members || intent.allows_degraded) return {};
+  return checkNotDegrading(planned.plan, *intent.members);
 }
 
 bool Planned::opensRollout() const {
@@ -198,7 +210,8 @@ EndpointStages predictEndpoints(const Planned& planned) {
       ports[port.name] =
           port.fixed.value_or(port.socket && old.contains(port.name) ? old.at(port.name) : 0);
     fresh[one.instance] =
-        readyEndpoint(one, snapshot.hosts.at(one.host).address, intent.setting.version, ports);
+        readyEndpoint(one, snapshot.hosts.at(one.host).address, intent.setting.version, ports,
+                      intent.manifest().primary_probe);
   }
   Plan whole = planOf({PublishStep{instancesOf(plan.kept_running)}});
   whole.waves.insert(whole.waves.end(), plan.waves.begin(), plan.waves.end());

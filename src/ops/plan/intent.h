@@ -2,6 +2,7 @@
 #pragma once
 
 #include "ops/core/render.h"
+#include "ops/plan/members.h"
 #include "ops/plan/progress.h"
 #include "ops/plan/snapshot.h"
 
@@ -41,11 +42,14 @@ struct Intent {
   bool stateful = false;
   std::set<int> released{};  // were stopped for a drained host, which they now leave
   std::map<InstanceId, Handover> handovers{};
-  Placement awaiting_restore{};  // are placed, but not started
+  Placement awaiting_restore{};  // are placed, but not started, or in a group not published
   // If set, it ends once so many instances have the new spec, and leaves the rollout open.
   std::optional<size_t> canary_only{};
   ChangeMark change{};      // known under the lock; without its digests
   bool is_undoable = true;  // it changes something that a rollback does not keep
+
+  std::optional<Members> members{};  // of a group, as planIntent() has found them
+  bool allows_degraded = false;
 
   const Manifest& manifest() const { return *setting.manifest; }
   const ServiceName& service() const { return setting.manifest->service; }
@@ -87,6 +91,9 @@ struct Planned {
   std::vector<Move> moves() const;
   Placement wholePlacement() const;  // of a move: with the instances that stay
 };
+
+// kRefused if it stops a member that its group needs.
+[[nodiscard]] Result<void> checkMembersAllow(const Planned& planned);
 
 // What would be published after each step. Ports that a host has yet to choose are 0.
 EndpointStages predictEndpoints(const Planned& planned);

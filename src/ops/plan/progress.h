@@ -38,6 +38,7 @@ struct Running {
   int before = 0;                   // the generation that a boot would have started
   bool is_job = false;
   std::string bound_address{};  // empty: it listens at its host's published address
+  std::string primary_probe{};
 };
 
 // What a plan may tolerate, and what it does about the rest.
@@ -99,7 +100,7 @@ struct Progress {
   std::optional<Error> error;      // ended the plan early
   std::optional<Error> spent;      // a budget is spent, and the limits forbid a rollback
   std::optional<Error> lock_lost;  // so nothing could be undone
-  bool is_undoable = true;         // false: the error came before the first wave
+  bool is_undoable = true;  // false: the error came before the first wave, or from a degraded group
 
   std::set<InstanceId> failed() const;
   std::set<HostName> lostHosts() const;

@@ -55,8 +55,22 @@ NextStep withoutDataRemedy(const ServiceFacts& facts, int index, std::string lab
                      fmt::format("start {}/{} --without-data", facts.service, index));
 }
 
+bool isOfGroup(const ServiceFacts& facts) {
+  return facts.manifest != nullptr && facts.manifest->isGroup();
+}
+
+// Without a primary, the lost member may have had the only current data.
+constexpr char kWhilePrimaryExists[] = "check that another instance is the primary";
+
+NextStep rejoinRemedy(const ServiceFacts& facts, int index) {
+  NextStep step = withoutDataRemedy(facts, index, "Copy the data from the primary");
+  step.do_first = kWhilePrimaryExists;
+  return step;
+}
+
+// A member of a group is replaced, and never restored.
 bool isBackedUp(const ServiceFacts& facts) {
-  return facts.manifest != nullptr && facts.manifest->backup;
+  return facts.manifest != nullptr && facts.manifest->backup && !isOfGroup(facts);
 }
 
 const Desired& lastChangedOf(const ServiceFacts& facts) {
@@ -228,7 +242,9 @@ Remedies forLostHost(const ServiceFacts& facts, const HostName& host) {
   const ServiceName& name = facts.service;
   const bool is_pinned = facts.manifest != nullptr && !facts.manifest->place.count;
   const bool has_data = facts.manifest != nullptr && facts.manifest->stateful;
-  const std::string label = fmt::format("Move {}{}", name, has_data ? " without its data" : "");
+  const std::string label =
+      isOfGroup(facts) ? fmt::format("Replace the member of {}", name)
+                       : fmt::format("Move {}{}", name, has_data ? " without its data" : "");
   Remedies steps;
   if (isOfMasters(facts)) {
     steps = {remedyBySsh(facts, Aim::kRepair, "Replace this master", "serve --install")};
@@ -248,11 +264,13 @@ Remedies forLostHost(const ServiceFacts& facts, const HostName& host) {
     steps = {remedyByApi(facts, Aim::kRepair, label, "migrate", std::move(parameters))};
   }
   for (NextStep& step : steps) {
-    if (has_data && step.loss.empty()) step = givingUp(step, kWhatIsLost);
+    if (has_data && step.loss.empty()) step = givingUp(step, isOfGroup(facts) ? "" : kWhatIsLost);
     if (is_pinned)
       step.do_first = fmt::format(
           "replace {} in {}", host,
           name.str() == kIngressService ? "`ingress.hosts`" : "the `place` of " + name.str());
+    if (isOfGroup(facts))
+      step.do_first = kWhilePrimaryExists + (is_pinned ? ", " + step.do_first : "");
   }
   return steps;
 }
@@ -268,10 +286,14 @@ Remedies forMissingInstance(const ServiceFacts& facts, int index) {
       remedyBySsh(facts, Aim::kRepair, "Start it",
                   isOfMasters(facts) ? "serve --install" : "apply " + facts.service.str())};
   if (isBackedUp(facts)) steps.push_back(restoreRemedy(facts, index, "Restore data that is gone"));
+  if (isOfGroup(facts)) steps.push_back(rejoinRemedy(facts, index));
   return steps;
 }
 
 Remedies forAbsentData(const ServiceFacts& facts, int index) {
+  if (isOfGroup(facts))
+    return {commandStep("See its members", "status " + facts.service.str(), Aim::kInspect),
+            rejoinRemedy(facts, index)};
   NextStep from_archive =
       commandStep("Import an archive", fmt::format("data import {}/{}", facts.service, index),
                   Aim::kGiveUpData);
@@ -279,6 +301,13 @@ Remedies forAbsentData(const ServiceFacts& facts, int index) {
   return {commandStep("See its copies", "data list " + facts.service.str(), Aim::kInspect),
           isBackedUp(facts) ? restoreRemedy(facts, index, "Restore it") : from_archive,
           withoutDataRemedy(facts, index, "Give that data up")};
+}
+
+Remedies forEmptyGroup(const ServiceFacts& facts) {
+  return {remedyBySsh(facts, Aim::kRepair, "Restore it",
+                      fmt::format("data restore {} --if-lost", facts.service)),
+          remedyBySsh(facts, Aim::kGiveUpData, "Publish it empty",
+                      fmt::format("start {} --without-data", facts.service))};
 }
 
 Remedies forAbsentDisk(const ServiceFacts& facts, int index) {

@@ -35,6 +35,7 @@ Remedies forLostHost(const ServiceFacts& facts, const HostName& host);
 NextStep restoreOnto(const InstanceId& lost, const HostName& host);
 Remedies forMissingInstance(const ServiceFacts& facts, int index);
 Remedies forAbsentData(const ServiceFacts& facts, int index);
+Remedies forEmptyGroup(const ServiceFacts& facts);
 Remedies forAbsentDisk(const ServiceFacts& facts, int index);
 // By default those of the running version. It leaves a waiting canary as it is.
 Remedies forDueHooks(const ServiceFacts& facts, const Version& version = {});

@@ -13,6 +13,7 @@ namespace {
 std::string whySnapshotDoesNotFit(const BackupSnapshot& snapshot, const Manifest& manifest) {
   if (snapshot.is_dump)
     return manifest.backup->load.empty() ? "it is a dump, and `backup` has no `load`" : "";
+  if (manifest.isGroup()) return "it has files, and a service with `primary` can load only a dump";
   if (snapshot.volumes.empty() && manifest.container) return "it was made without an image";
   const auto is_unknown = [&](const std::string& name) {
     return !manifest.container || !manifest.container->volumes.contains(name);
@@ -51,8 +52,9 @@ std::set<std::string> portsKnownToLoad(const Manifest& manifest) {
 
 }  // namespace
 
-Result<BackupSnapshot> chooseSnapshot(const std::string& name, const BackupSnapshots& list,
+Result<BackupSnapshot> chooseSnapshot(const std::string& name, BackupSnapshots list,
                                       const std::string& origin, const std::string& id) {
+  if (id.empty()) std::erase_if(list, std::mem_fn(&BackupSnapshot::is_before_restore));
   if (list.empty() && id.empty())
     return fail(Code::kRefused,
                 "{} has no snapshot; check the cluster's name and `backups.repository`", name);

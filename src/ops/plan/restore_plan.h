@@ -10,8 +10,7 @@ namespace cctl::ops {
 // The newest snapshot of the cluster with this `origin`, or the one whose ID begins with `id`.
 // `list` is the answer for that `id`. A cluster without snapshots takes another's, if there is only
 // one.
-[[nodiscard]] Result<BackupSnapshot> chooseSnapshot(const std::string& name,
-                                                    const BackupSnapshots& list,
+[[nodiscard]] Result<BackupSnapshot> chooseSnapshot(const std::string& name, BackupSnapshots list,
                                                     const std::string& origin,
                                                     const std::string& id);
 [[nodiscard]] Result<void> checkSnapshotFits(const InstanceId& instance, const Manifest& manifest,

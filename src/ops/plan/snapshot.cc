@@ -65,13 +65,14 @@ size_t Snapshot::countServing(const std::vector<InstanceId>& except) const {
 Endpoint Snapshot::endpointFor(const HostName& host, const protocol::InstanceStatus& status) const {
   return readyEndpoint({{service, status.index}, host},
                        status.bound_address.empty() ? hosts.at(host).address : status.bound_address,
-                       Version(status.version), status.ports);
+                       Version(status.version), status.ports,
+                       status.member ? status.member->probe : "");
 }
 
 Endpoint readyEndpoint(const Placed& where, const std::string& address, const Version& version,
-                       const std::map<std::string, int>& ports) {
-  return {where.instance, where.host,           address, {ports.begin(), ports.end()},
-          version,        EndpointState::kReady};
+                       const std::map<std::string, int>& ports, const std::string& primary_probe) {
+  return {where.instance,        where.host,   address, {ports.begin(), ports.end()}, version,
+          EndpointState::kReady, primary_probe};
 }
 
 void putEndpoints(const std::vector<Endpoint>& fresh, std::vector<Endpoint>& endpoints) {
@@ -100,6 +101,9 @@ ObservedInstance observedFrom(const HostName& host, const protocol::InstanceStat
   observed.has_data = status.has_data;
   observed.job_runs = status.job && status.job->running_since;
   observed.bound_address = status.bound_address;
+  if (status.member) observed.primary_probe = status.member->probe;
+  observed.is_primary = status.isPrimary();
+  observed.has_lapsed = status.hasLapsed();
   observed.runs = status.runs;
   return observed;
 }

@@ -68,7 +68,8 @@ std::set<HostName> recordedHosts(const Desired& desired, const std::vector<Endpo
 
 // The entry that publishes a ready instance.
 Endpoint readyEndpoint(const Placed& where, const std::string& address, const Version& version,
-                       const std::map<std::string, int>& ports);
+                       const std::map<std::string, int>& ports,
+                       const std::string& primary_probe = {});
 
 // Its difference from today's rendering is left unknown.
 ObservedInstance observedFrom(const HostName& host, const protocol::InstanceStatus& status);

@@ -1,10 +1,12 @@
 #include "ops/queries/backup_listing.h"
 
+#include "model/render/repository.h"
 #include "ops/core/observe.h"
 #include "ops/core/render_context.h"
 #include "ops/engine/backup_origin.h"
 #include "ops/engine/backups.h"
 #include "ops/engine/deployed.h"
+#include "ops/plan/members.h"
 #include "ops/plan/targets.h"
 
 namespace cctl::ops {
@@ -43,6 +45,13 @@ Result<std::vector<InstanceBackups>> listBackups(Operation& operation, const std
     CCTL_TRY(const Snapshot seen, observeService(operation, name));
     if (seen.desired.spec_digest.empty()) continue;
     for (const Placed& where : placementOf(name, seen.desired)) {
+      if (manifest.isGroup()) {
+        all.push_back({{repositoryOwner(manifest, where.instance), where.host},
+                       backupOfGroup(reportsOf(membersOf(seen))),
+                       snapshotsOf(operation, seen.desired, where),
+                       origin});
+        break;
+      }
       const protocol::InstanceStatus* status = seen.current(where.host, where.instance.index);
       all.push_back({where, status != nullptr ? status->backup : std::nullopt,
                      snapshotsOf(operation, seen.desired, where), origin});

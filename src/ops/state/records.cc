@@ -71,6 +71,7 @@ Desired desiredFrom(const Json& json) {
   desired.canary = json.value("canary", "");
   if (const Json name = json.value("application", Json()); !name.is_null())
     desired.application = name.get<std::string>();
+  desired.awaits_restore = json.value("awaits_restore", false);
   desired.prefers_nat = json.value("prefers_nat", false);
   desired.rolling_to = json.at("rolling_to");
   desired.rolling_by = json.at("rolling_by");
@@ -187,6 +188,7 @@ JsonText encodeDesired(const Desired& desired) {
                         {"canary", desired.canary},
                         {"application", desired.application ? Json(*desired.application) : Json()},
                         {"prefers_nat", desired.prefers_nat},
+                        {"awaits_restore", desired.awaits_restore},
                         {"targets", encodeTargets(desired.targets, sealsOf(desired))},
                         {"changes", encodeMarks(desired.changes, sealsOf(desired))},
                         {"rolling_to", desired.rolling_to},

@@ -61,6 +61,7 @@ struct Desired {
   std::optional<std::string> application;
   // It was first deployed by 0.5.0 or later, so its containers use NAT unless the manifest chooses.
   bool prefers_nat = false;
+  bool awaits_restore = false;  // a group that has started empty stays unpublished until then
 
   bool isRetired() const { return spec_digest.empty() && !version.empty(); }  // in part
   std::string unfinished() const;  // "2.0.0 by alice@ws1"; empty: there is none

@@ -106,11 +106,14 @@ void addServiceMetrics(const ServiceName& name, const ServiceSummary& service, E
   for (const InstanceRow& row : service.instances) {
     const std::string instance = instanceLabels(name.str(), row.index, row.host);
     out.add("instance_ready", "Whether the instance is ready.", instance,
-            row.condition == Condition::kReady);
+            row.condition == Condition::kReady && !row.status->hasLapsed());
+    if (service.group)
+      out.add("instance_primary", "Whether the instance is the primary of its service.", instance,
+              std::ranges::count(service.group->primaries, row.index) > 0);
     if (row.status == nullptr) continue;
     out.add("instance_restarts_total", "Automatic restarts since a command started the instance.",
             instance, row.status->restarts);
-    if (const auto& backup = row.status->backup) {
+    if (const protocol::BackupStatus* backup = service.backupOf(row)) {
       const protocol::BackupSuccess last = backup->last.value_or(protocol::BackupSuccess());
       out.add("backup_last_success_timestamp_seconds",
               "When the last successful backup began; 0 without one.", instance,

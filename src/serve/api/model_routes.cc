@@ -95,6 +95,14 @@ Json rowJson(const Call& call, const ClusterSnapshot& snapshot, const ServiceNam
       row.status != nullptr ? *row.status : unreported, host,
       known != snapshot.hosts.end() ? known->second->address : "", service.view);
   json["condition"] = conditionName(row.condition);
+  if (const protocol::BackupStatus* backup = service.backupOf(row);
+      service.group && backup != nullptr) {
+    protocol::InstanceStatus of_group;
+    of_group.backup.emplace(*backup).lineage = {};
+    json["backup"] = protocol::encode(of_group)["backup"];
+  }
+  if (row.condition == Condition::kUnknown && json.erase("role") > 0)
+    json["note"] = "";  // it may have changed
   return json;
 }
 
@@ -154,8 +162,8 @@ Json serviceBackupJson(const ServiceSummary& service) {
   WallTime oldest = WallTime::max();
   bool failed = false;
   for (const InstanceRow& row : service.instances) {
-    if (row.status == nullptr || !row.status->backup) continue;
-    const protocol::BackupStatus& backup = *row.status->backup;
+    if (service.backupOf(row) == nullptr) continue;
+    const protocol::BackupStatus& backup = *service.backupOf(row);
     oldest = std::min(oldest, backup.last ? backup.last->at : WallTime::min());
     failed = failed || !backup.failure.empty();
   }

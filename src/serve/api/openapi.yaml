@@ -315,7 +315,7 @@ paths:
         the service has no release, and takes `force`, `canary_only`, `run_hooks`, `version_only`, `without_data`,
         `accept_links` and `no_rollback`. rollback takes `version` or `change`, and `no_rollback`.
         restart, start and stop take `index` and `host`. migrate takes `index`, `from`, `to`, `without_data` and `accept_links`. All take
-        `skip_unreachable`.
+        `skip_unreachable`, and all but start take `allow_degraded`.
       parameters:
         - $ref: "#/components/parameters/name"
         - {name: action, in: path, required: true, schema: {enum: [deploy, rollback, restart, start, stop, migrate]}}
@@ -330,7 +330,7 @@ paths:
       summary: Drain or undrain a host
       description: >-
         Needs the role operate. drain takes `stop`, `leave` and `skip_unreachable`. undrain takes `back`. Both take
-        `without_data` and `accept_links`.
+        `without_data`, `accept_links` and `allow_degraded`.
       parameters:
         - $ref: "#/components/parameters/name"
         - {name: action, in: path, required: true, schema: {enum: [drain, undrain]}}
@@ -463,6 +463,7 @@ components:
               back: {type: boolean}
               without_data: {type: boolean}
               accept_links: {type: boolean}
+              allow_degraded: {type: boolean}
               duration: {type: string, description: Such as 30m or 2h}
               event: {type: string}
               service: {type: string}
@@ -586,7 +587,7 @@ components:
         kind:
           anyOf:
             - enum: [no-quorum, no-leader, brake, failover-paused, inventory, host, disk, registry, service-down, rollout,
-                     canary, crowded, instance, crashing, missed-run, difference, certificate, route, data, blocked, errors,
+                     canary, primary, crowded, instance, crashing, missed-run, difference, certificate, route, data, blocked, errors,
                      backup, undelivered, locked-out]
             - {type: string, pattern: ^alert/, description: "alert/EVENT, an open alert that no other problem explains"}
         severity: {enum: [critical, warning]}
@@ -678,6 +679,7 @@ components:
         restarts: {type: integer}
         note: {type: string}
         status_text: {type: string}
+        role: {type: string, enum: [primary, standby], description: "Only of a running instance with `primary`."}
         backup:
           type: object
           description: Only for an instance with `backup`.

@@ -5,6 +5,7 @@
 #include <tuple>
 
 #include "ops/queries/status_feed.h"
+#include "serve/core/groups.h"
 
 namespace cctl::serve {
 namespace {
@@ -81,7 +82,10 @@ void findPlacedInstances(const ClusterSnapshot& snapshot, ServiceSummary& servic
 }
 
 ServiceHealth healthOf(const ServiceSummary& service, bool is_interrupted, WallTime now) {
-  const bool is_down = service.desired > 0 && service.ready == 0;
+  const bool is_down =
+      service.desired > 0 &&
+      (service.ready == 0 ||
+       (service.group && (service.group->wrong_since || service.view->desired.awaits_restore)));
   if (service.view != nullptr && ops::isOpen(service.view->desired))
     return is_down && !service.view->desired.version.empty() ? ServiceHealth::kDown
            : is_interrupted                                  ? ServiceHealth::kDegraded
@@ -89,10 +93,11 @@ ServiceHealth healthOf(const ServiceSummary& service, bool is_interrupted, WallT
   if (service.instances.empty()) return ServiceHealth::kUndeployed;
   if (service.desired == 0) return ServiceHealth::kStopped;
   if (is_down) return ServiceHealth::kDown;
-  const bool crashes = std::ranges::any_of(
-      service.instances, [now](const InstanceRow& row) { return row.keepsCrashing(now); });
-  return service.ready < service.desired || crashes ? ServiceHealth::kDegraded
-                                                    : ServiceHealth::kHealthy;
+  const bool is_shaky = std::ranges::any_of(service.instances, [now](const InstanceRow& row) {
+    return row.keepsCrashing(now) || (row.status != nullptr && row.status->hasLapsed());
+  });
+  return service.ready < service.desired || is_shaky ? ServiceHealth::kDegraded
+                                                     : ServiceHealth::kHealthy;
 }
 
 }  // namespace
@@ -103,6 +108,12 @@ bool isInterrupted(const ClusterSnapshot& snapshot, const ServiceName& name) {
          std::ranges::any_of(*lasting->second, [](const LastingDifference& one) {
            return one.difference.kind == ops::Wrong::kInterrupted;
          });
+}
+
+const protocol::BackupStatus* ServiceSummary::backupOf(const InstanceRow& row) const {
+  if (group)
+    return group->backup && group->primaries.front() == row.index ? &*group->backup : nullptr;
+  return row.status != nullptr && row.status->backup ? &*row.status->backup : nullptr;
 }
 
 bool InstanceRow::keepsCrashing(WallTime now) const {
@@ -136,6 +147,7 @@ ClusterSummary summarize(std::shared_ptr<const ClusterSnapshot> snapshot, WallTi
       ++service.desired;
       if (row.condition == Condition::kReady) ++service.ready;
     }
+    service.group = summarizeGroup(*snapshot, service, now);
     service.health = healthOf(service, isInterrupted(*snapshot, name), now);
     if (service.health == ServiceHealth::kHealthy && snapshot->ingress->errors.contains(name.str()))
       service.health = ServiceHealth::kDegraded;

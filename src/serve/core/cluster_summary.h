@@ -51,6 +51,14 @@ struct InstanceRow {
   bool keepsCrashing(WallTime now) const;
 };
 
+// Of a service with `primary`.
+struct GroupSummary {
+  std::vector<int> primaries{};  // by index
+  // Set once there has been none, or more than one, for longer than an election takes.
+  std::optional<WallTime> wrong_since{};
+  std::optional<protocol::BackupStatus> backup{};
+};
+
 struct ServiceSummary {
   const ServiceView* view = nullptr;  // null: not deployed
   std::vector<InstanceRow> rows;      // by index, host and generation; includes orphans
@@ -59,7 +67,11 @@ struct ServiceSummary {
   int desired = 0;  // placed, and not stopped by an operator
   int ready = 0;    // of the desired ones
   ServiceHealth health = ServiceHealth::kUndeployed;
+  std::optional<GroupSummary> group;
 
+  bool hasPrimary() const { return group && group->primaries.size() == 1; }
+  // May be null. That of a group stands at its primary.
+  const protocol::BackupStatus* backupOf(const InstanceRow& row) const;
   bool isStoppedByOperator(int index) const { return view->desired.held.contains(index); }
 };
 

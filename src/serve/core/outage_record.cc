@@ -84,6 +84,16 @@ Result<StoredEvents> readOutages(registry::Registers& registers) {
   return decodeOutages(value);
 }
 
+Result<void> recordOutages(registry::Registers& registers, const std::vector<ClusterEvent>& own,
+                           const std::string& by) {
+  const auto add = [&](const protocol::RegisterValue& value) -> Result<JsonText> {
+    CCTL_TRY(StoredEvents stored, decodeOutages(value));
+    return encodeOutages(mergeOutages(std::move(stored), own, by));
+  };
+  CCTL_CHECK(registry::update(registers, kOutagesKey, add));
+  return {};
+}
+
 OutageRecorder::OutageRecorder(ClusterAccess& cluster) : cluster_(cluster) {
   ticker_ = ops::systemRuntime().every(kRecordEvery, [this] {
     turn();
@@ -109,11 +119,7 @@ void OutageRecorder::turn() {
   if (pending_.size() > kMostStoredEvents)
     pending_.erase(pending_.begin(), pending_.end() - kMostStoredEvents);
   if (pending_.empty() || !master.leads || !master.has_quorum) return;
-  const auto add = [&](const protocol::RegisterValue& value) -> Result<JsonText> {
-    CCTL_TRY(StoredEvents stored, decodeOutages(value));
-    return encodeOutages(mergeOutages(std::move(stored), pending_, master.name));
-  };
-  if (registry::update(cluster_.registers(), kOutagesKey, add)) pending_.clear();
+  if (recordOutages(cluster_.registers(), pending_, master.name)) pending_.clear();
 }
 
 }  // namespace cctl::serve

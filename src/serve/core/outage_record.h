@@ -19,6 +19,9 @@ bool isOutageEvent(const ClusterEvent& event);
 StoredEvents mergeOutages(StoredEvents stored, const std::vector<ClusterEvent>& own,
                           const std::string& by);
 [[nodiscard]] Result<StoredEvents> readOutages(registry::Registers& registers);
+[[nodiscard]] Result<void> recordOutages(registry::Registers& registers,
+                                         const std::vector<ClusterEvent>& own,
+                                         const std::string& by);
 
 // Stores a master's events while it leads, including those that it saw when nobody led.
 class OutageRecorder {

@@ -7,6 +7,7 @@
 #include "model/config/master_service.h"
 #include "ops/queries/outages.h"
 #include "serve/core/causes.h"
+#include "serve/core/groups.h"
 #include "serve/core/service_problems.h"
 
 namespace cctl::serve {
@@ -136,7 +137,7 @@ void addHostProblems(const ClusterSummary& summary, const HostView& host,
       host.drained && std::ranges::all_of(problem.services,
                                           [](const auto& name) { return name == kMasterService; });
   if (is_expected || host.state == HostState::kSuspect) problem.alert.reset();
-  problem.critical &= !is_expected;
+  problem.critical &= !is_expected && !outliveTheirHost(summary, problem.services);
   if (problem.loses_member) problem.notes.emplace_back("it is a member of the registry");
   if (!is_expected || problem.loses_member) problems.push_back(std::move(problem));
 }
@@ -232,8 +233,9 @@ std::string ClusterProblem::subject() const {
 }
 
 bool ClusterProblem::isAboutServing() const {
-  return kind == ProblemKind::kServiceDown || kind == ProblemKind::kInstance ||
-         kind == ProblemKind::kCrashing || kind == ProblemKind::kErrors ||
+  return kind == ProblemKind::kServiceDown || kind == ProblemKind::kPrimary ||
+         kind == ProblemKind::kInstance || kind == ProblemKind::kCrashing ||
+         kind == ProblemKind::kErrors ||
          (kind == ProblemKind::kRoute && critical && !host.empty() && !service.empty());
 }
 

@@ -9,6 +9,7 @@
 #include "ops/ingress/route_errors.h"
 #include "ops/masters/bundle_loading.h"
 #include "serve/core/crowding.h"
+#include "serve/core/groups.h"
 #include "serve/core/traffic_problems.h"
 
 namespace cctl::serve {
@@ -80,7 +81,9 @@ class ServiceProblems {
     for (const InstanceRow& row : service_.instances)
       if (row.condition != Condition::kUnknown && !service_.isStoppedByOperator(row.index))
         addInstance(row);
-    if (service_.health == ServiceHealth::kDown && !desired().isRetired()) addOutage();
+    if (service_.health == ServiceHealth::kDown && service_.ready == 0 && !desired().isRetired())
+      addOutage();
+    appendTo(found_, groupProblemsOf(summary_, name_));
     const auto& differences = summary_.snapshot->differences;
     if (const auto lasting = differences.find(name_); lasting != differences.end())
       for (const LastingDifference& one : *lasting->second) addDifference(one);
@@ -190,8 +193,10 @@ class ServiceProblems {
 
   // An instance that does not run has its own problem, or was stopped on purpose.
   void addBackup(const InstanceRow& row) {
-    if (row.condition != Condition::kReady || row.status == nullptr || !row.status->backup) return;
-    const protocol::BackupStatus& backup = *row.status->backup;
+    if (row.condition != Condition::kReady || service_.backupOf(row) == nullptr ||
+        desired().awaits_restore)
+      return;
+    const protocol::BackupStatus& backup = *service_.backupOf(row);
     const bool has_failed = !backup.failure.empty();
     for (const protocol::BackupProof* proof : {&backup.check, &backup.verify})
       if (!proof->failure.empty() && (proof->damaged || !has_failed))

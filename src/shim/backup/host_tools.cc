@@ -1,6 +1,8 @@
 #include "shim/backup/host_tools.h"
 
+#include <fcntl.h>
 #include <sys/stat.h>
+#include "base/file.h"
 #include "model/core/host_paths.h"
 #include "model/core/utf8.h"
 #include "protocol/backup_fields.h"
@@ -137,6 +139,19 @@ Result<void> forgetSnapshots(const BackupSnapshots& expired, const Restic& resti
   return fail(Code::kFailed, "the storage refuses that; if it is append-only, set `keep: forever`");
 }
 
+Result<BackupFindings> readDump(const Host& host, const GenerationSpec& spec,
+                                const BackupStep& step, const Restic& restic) {
+  if (step.kind == BackupStep::Kind::kRead) {
+    CCTL_TRY(const Fd nowhere, openFile("/dev/null", O_WRONLY));
+    CCTL_CHECK(restic.writeDump(step.snapshot.id, nowhere));
+  } else {
+    CCTL_TRY(const InsideCommand load,
+             planInsideCommand(host, spec, spec.backup->load, step.main_pid));
+    CCTL_CHECK(restic.loadDump(step.snapshot.id, load));
+  }
+  return BackupFindings();
+}
+
 Result<BackupFindings> performStep(const Host& host, const GenerationSpec& spec,
                                    const BackupStep& step, const ByteCounter& counter) {
   using Kind = BackupStep::Kind;
@@ -148,6 +163,8 @@ Result<BackupFindings> performStep(const Host& host, const GenerationSpec& spec,
   if (step.kind == Kind::kSurvey) return surveyForBackup(host.root, spec, restic);
   if (step.kind == Kind::kDescribe) return describeData(host.root, spec, restic);
   if (step.kind == Kind::kMark) return markSnapshot(step.snapshot, restic);
+  if (step.kind == Kind::kRead || step.kind == Kind::kLoad)
+    return readDump(host, spec, step, restic);
   if (step.kind == Kind::kSave) {
     CCTL_TRY(const SavedSnapshot saved, saveData(host, spec, step, restic));
     return BackupFindings{.on_same_disk = isRepositoryOnDataDisk(host.root, spec),

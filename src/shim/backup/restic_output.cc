@@ -50,7 +50,8 @@ std::string readableResticLine(std::string_view line) {
 void readSnapshotTag(std::string_view tag, BackupSnapshot& snapshot) {
   const std::string_view name = tag.substr(0, tag.find('='));
   const std::string_view value = tag.substr(std::min(name.size() + 1, tag.size()));
-  snapshot.is_complete |= tag == kCompleteTag;
+  snapshot.is_before_restore |= tag == "before-restore";
+  snapshot.is_complete |= tag == kCompleteTag || snapshot.is_before_restore;
   snapshot.is_dump |= tag == "dump";
   snapshot.is_empty |= tag == "empty";
   if (name == "origin") snapshot.origin = value;
@@ -82,6 +83,8 @@ std::string tagsOfSnapshot(const BackupSnapshot& snapshot) {
     tags += fmt::format(",secret.{}={}", name, mark);
   if (snapshot.is_dump) tags += ",dump";
   if (snapshot.is_empty) tags += ",empty";
+  // Whoever asks restic for the latest complete snapshot does not want this one.
+  if (snapshot.is_before_restore) return tags + ",before-restore";
   return snapshot.is_complete ? tags + "," + kCompleteTag : tags;
 }
 

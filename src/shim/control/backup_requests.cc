@@ -55,6 +55,24 @@ KeptRequest onBackup(const Parts& parts, const protocol::BackupRequest& request,
       parts.host.loop, responder, std::bind_front(&Backups::progress, &backups, request.instance));
 }
 
+KeptRequest onLoad(const Parts& parts, const protocol::LoadRequest& request,
+                   const Responder& responder) {
+  if (!isSha256Hex(request.snapshot.id) || request.epoch < (request.saves_first ? 1 : 0))
+    return reject(responder, {Code::kBadInput, "the snapshot or the epoch is invalid"});
+  if (auto may = admitRestoreCaller(parts, request.instance, request.caller); !may)
+    return reject(responder, may.error());
+  Backups& backups = parts.supervisor.backups();
+  backups.load(request, answer<protocol::LoadReply>(responder));
+  return std::make_shared<ProgressStream>(
+      parts.host.loop, responder, std::bind_front(&Backups::progress, &backups, request.instance));
+}
+
+KeptRequest onLineage(const Parts& parts, const protocol::LineageRequest& request,
+                      const Responder& responder) {
+  answer<protocol::Empty>(responder)(parts.supervisor.backups().setLineage(request));
+  return {};
+}
+
 KeptRequest onProof(const Parts& parts, const protocol::ProofRequest& request,
                     const Responder& responder) {
   Backups& backups = parts.supervisor.backups();
@@ -137,6 +155,8 @@ KeptRequest onRevertRestore(const Parts& parts, Restores& restores,
 void addBackupRequests(Router& router, const Parts& parts, Restores& restores, Workers& workers) {
   router.add(parts, onBackup);
   router.add(parts, onProof);
+  router.add(parts, onLoad);
+  router.add(parts, onLineage);
   router.add<protocol::PrepareRestoreRequest>(
       std::bind_front(onPrepareRestore, std::cref(parts), std::ref(restores)));
   router.add<protocol::SnapshotsRequest>(

@@ -2,7 +2,12 @@
 
 namespace cctl::shim {
 
-void addLinkRequests(Router& router, Links& links) {
+void addLinkRequests(Router& router, Links& links, Primaries& primaries) {
+  router.add<protocol::PrimaryRequest>(
+      [&primaries](const protocol::PrimaryRequest& request, const Responder& responder) {
+        responder.reply(protocol::encodeReply(primaries.answer(request)));
+        return KeptRequest();
+      });
   router.add<protocol::LinksReserveRequest>(
       [&links](const protocol::LinksReserveRequest& request, const Responder& responder) {
         answer<protocol::ReservedLinks>(responder)(links.reserve(request));

@@ -6,7 +6,7 @@
 
 namespace cctl::shim {
 
-// `links` must outlive the router.
-void addLinkRequests(Router& router, Links& links);
+// Both must outlive the router.
+void addLinkRequests(Router& router, Links& links, Primaries& primaries);
 
 }  // namespace cctl::shim

@@ -63,8 +63,9 @@ Ops::Ops(Host& host, Supervisor& supervisor, Acceptor& acceptor, Names& names, S
       monitor_(router_, parts_, names, records_.series()),
       runs_(host),
       reach_(host.loop, std::bind_front(&Ops::onReachChange, this)),
-      links_(host, supervisor, names, runs_, reach_, records_, facts_.digest),
-      ingress_(router_, parts_, names, reach_, records_),
+      primaries_(host, names, reach_),
+      links_(host, supervisor, names, runs_, reach_, primaries_, records_, facts_.digest),
+      ingress_(router_, parts_, names, reach_, primaries_, records_),
       workers_(host.loop),
       restores_(host, supervisor) {
   host.blocked = std::bind_front(&ReachWatch::blocked, &reach_);
@@ -89,7 +90,7 @@ Ops::Ops(Host& host, Supervisor& supervisor, Acceptor& acceptor, Names& names, S
   addReleaseRequests(router_, parts_);
   addInstanceRequests(router_, parts_, restores_);
   addRunRequests(router_, parts_, runs_, links_);
-  addLinkRequests(router_, links_);
+  addLinkRequests(router_, links_, primaries_);
   addRecordRequests(router_, parts_, records_, links_);
   addContainerRequests(router_, parts_);
   addSecretRequests(router_, parts_);

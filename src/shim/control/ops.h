@@ -106,6 +106,7 @@ class Ops {
   MonitorRequests monitor_;
   Runs runs_;
   ReachWatch reach_;
+  Primaries primaries_;
   Links links_;
   Ingress ingress_;
   Workers workers_;

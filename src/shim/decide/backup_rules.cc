@@ -29,7 +29,10 @@ std::string whyNotSuccessor(const BackupQuestion& question, const BackupSnapshot
   // Epochs of two repositories cannot be compared. One that was only moved has the same snapshots.
   if (!question.repository_was_used && (!record.last || record.last->snapshot != newest.shortId()))
     return "its repository has changed, and the snapshots there may be of other data";
-  if (std::pair(record.epoch, record.serial) < std::pair(newest.epoch, newest.serial))
+  if (record.epoch < newest.epoch && newest.is_before_restore)
+    return "it may have half of an interrupted restore";
+  const int serial = question.is_of_group ? newest.serial : record.serial;
+  if (std::pair(record.epoch, serial) < std::pair(newest.epoch, newest.serial))
     return "its data is an outdated copy, because a newer one was backed up since";
   const std::vector<std::string> emptied = emptiedVolumes(record, question.empty_volumes);
   if ((question.is_empty && !newest.is_empty) || (!emptied.empty() && emptied.front().empty()))
@@ -72,8 +75,8 @@ void inheritOrigin(protocol::BackupRecord& record, const protocol::BackupRecord&
 }
 
 Result<int> epochForBackup(const BackupQuestion& question) {
-  const std::string name =
-      fmt::format("{}/{}", question.request.instance.service, question.request.instance.index);
+  const auto& [service, index] = question.request.instance;
+  const std::string name = question.is_of_group ? service : fmt::format("{}/{}", service, index);
   const bool force = question.request.force;
   if (!question.repository_exists && question.repository_was_used && !force)
     return fail(Code::kRefused,
@@ -100,9 +103,30 @@ Result<int> epochForBackup(const BackupQuestion& question) {
   if (force || protects_nothing) return std::max(newest->epoch, question.record.epoch) + 1;
   return fail(
       Code::kRefused,
-      "{0}; 'clusterctl data restore {1}' brings back the data of {2}, and 'clusterctl data "
+      "{0}; 'clusterctl data restore {1}{3}' brings back the data of {2}, and 'clusterctl data "
       "backup {1} --force' goes on with the present data",
-      why, name, formatTime(newest->time));
+      why, name, formatTime(newest->time),
+      newest->is_before_restore ? " --snapshot " + newest->shortId() : "");
+}
+
+int lastSerial(const BackupSnapshots& snapshots, int epoch) {
+  int serial = 0;
+  for (const BackupSnapshot& one : snapshots)
+    if (one.epoch == epoch) serial = std::max(serial, one.serial);
+  return serial;
+}
+
+protocol::BackupLineage lineageOf(const protocol::BackupRecord& record) {
+  return {record.epoch, record.repository, record.origin, record.former_origin};
+}
+
+void adoptLineage(protocol::BackupRecord& record, const protocol::BackupLineage& lineage) {
+  record.epoch = lineage.epoch;
+  record.serial = std::max(record.serial, 1);  // the group has snapshots under this origin
+  record.repository = lineage.repository;
+  record.origin = lineage.origin;
+  record.former_origin = lineage.former_origin;
+  if (!record.failure.empty()) record.retry_at = WallTime();
 }
 
 std::vector<std::string> emptiedVolumes(const protocol::BackupRecord& record,
@@ -149,7 +173,8 @@ protocol::SnapshotList restorableSnapshots(BackupSnapshots snapshots, const std:
   protocol::SnapshotList list{.epoch = epoch};
   std::set<std::string> origins;
   for (auto one = snapshots.rbegin(); one != snapshots.rend(); ++one) {
-    const bool is_newest = origins.insert(one->origin).second;
+    const bool is_newest =
+        (!one->is_before_restore || !id.empty()) && origins.insert(one->origin).second;
     if (!is_newest) one->secret_marks.clear();
     if (is_newest || list.snapshots.size() < protocol::SnapshotList::kMost)
       list.snapshots.push_back(std::move(*one));

@@ -36,9 +36,16 @@ struct BackupQuestion {
   const BackupSnapshots& snapshots;
   bool is_empty = false;
   std::vector<std::string> empty_volumes{};
+  bool is_of_group = false;  // other members have made some of its backups
 };
 // The epoch of the new snapshot. kRefused if that could pass for better data than it has.
 [[nodiscard]] Result<int> epochForBackup(const BackupQuestion& question);
+// The highest serial of this epoch; 0 without one.
+int lastSerial(const BackupSnapshots& snapshots, int epoch);
+
+protocol::BackupLineage lineageOf(const protocol::BackupRecord& record);
+// A refused backup is then tried again.
+void adoptLineage(protocol::BackupRecord& record, const protocol::BackupLineage& lineage);
 
 // Those of `empty` that had files at the last backup, and are expected to keep some.
 std::vector<std::string> emptiedVolumes(const protocol::BackupRecord& record,

@@ -18,6 +18,7 @@ void Route::update(const protocol::RouteMessage& message) {
   link_ = message.link;
   const bool has_new = balancer_.setReady(message.ready);
   outage_.onEndpoints(balancer_.hasReady(), has_new, link_.wait, shared_.loop.now());
+  resets_others_ = message.resets_others;
   is_stopped_ = message.stopped;
   while (is_stopped_ && !waiting_.empty()) waiting_.begin()->second.giveUp();
   for (auto& [id, dialer] : waiting_) dialer.onEndpointsChanged();
@@ -116,7 +117,7 @@ void Route::checkSoon() {
 
 void Route::checkTunnels() {
   for (auto tunnel = open_.begin(); tunnel != open_.end();) {
-    const Tunnel::Health health = tunnel->second.check();
+    const Tunnel::Health health = tunnel->second.check(resets_others_);
     if (health == Tunnel::Health::kSuspect) checkSoon();
     if (health != Tunnel::Health::kDead) {
       ++tunnel;

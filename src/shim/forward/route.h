@@ -72,6 +72,7 @@ class Route {
   RouteResources& shared_;
   protocol::Link link_;
   bool is_stopped_ = false;
+  bool resets_others_ = false;
   Balancer balancer_;
   LinkOutage outage_;
   Listener listener_;

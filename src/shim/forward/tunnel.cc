@@ -95,13 +95,13 @@ bool Tunnel::copy(Side& from, Side& to) {
   return true;
 }
 
-Tunnel::Health Tunnel::check() {
+Tunnel::Health Tunnel::check(bool needs_ready) {
   if (isClientGone()) resume_ = loop_.after(Millis(0), [this] { pump(); });
   const bool ready = backend_->ready;
   if (std::exchange(was_ready_, ready) != ready)
     keepAlive(server_.socket, ready ? kOrdinaryKeepalive : kUrgentKeepalive);
   if (ready) return Health::kServed;
-  if (!peerIgnoresData(server_.socket)) return Health::kSuspect;
+  if (!needs_ready && !peerIgnoresData(server_.socket)) return Health::kSuspect;
   resetBoth();
   return Health::kDead;
 }

@@ -36,7 +36,7 @@ class Tunnel {
   };
   // Sets the keepalive that suits the state of the endpoint. The probes are no new connections, so
   // a draining endpoint does not notice them.
-  Health check();
+  Health check(bool needs_ready);
 
   protocol::ForwardedConnection ends() const;
 

@@ -26,15 +26,18 @@ Result<protocol::IngressTable> readIngressTable(const std::string& root) {
 }  // namespace
 
 Ingress::Ingress(Router& router, const Parts& parts, Names& names, ReachWatch& reach,
-                 Records& records)
+                 Primaries& primaries, Records& records)
     : parts_(parts),
       names_(names),
       reach_(reach),
+      primaries_(primaries),
       records_(records),
       table_(readIngressTable(parts.host.root)) {
-  names.onChange([this](const std::string& service) {
+  const auto follow = [this](const std::string& service) {
     if (proxy_) proxy_->onEndpoints(service);
-  });
+  };
+  names.onChange(follow);
+  primaries.onChange(follow);
   router.add<protocol::IngressRequest>(
       [this](const protocol::IngressRequest&, const Responder& responder) {
         responder.reply(protocol::encodeReply(protocol::IngressStatus{
@@ -67,7 +70,7 @@ void Ingress::followInstances() {
                       return one.ref.service == kIngressService;
                     }));
   if (has_instance_ && !proxy_ && table_)
-    proxy_ = std::make_unique<ProxyKeeper>(host, names_, reach_, records_, *table_,
+    proxy_ = std::make_unique<ProxyKeeper>(host, names_, reach_, primaries_, records_, *table_,
                                            [this] { return mainPid(); });
   if (had_instance && !has_instance_) {
     proxy_.reset();

@@ -10,7 +10,8 @@ namespace cctl::shim {
 class Ingress {
  public:
   // Adds its requests to the router. All arguments must outlive it.
-  Ingress(Router& router, const Parts& parts, Names& names, ReachWatch& reach, Records& records);
+  Ingress(Router& router, const Parts& parts, Names& names, ReachWatch& reach, Primaries& primaries,
+          Records& records);
 
   // Call it before the supervisor resumes, so that HAProxy finds its files.
   void followInstances();
@@ -28,6 +29,7 @@ class Ingress {
   const Parts& parts_;
   const Names& names_;
   ReachWatch& reach_;
+  Primaries& primaries_;
   Records& records_;
   Result<protocol::IngressTable>
       table_;  // while it is unreadable, the proxy's files stay as they are

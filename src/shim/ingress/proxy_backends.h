@@ -15,6 +15,7 @@ struct ServerPool {
   std::set<std::string> targets{};  // ADDRESS:PORT
   bool is_stopped = false;
   std::set<std::string> set_aside{};  // the names of those that get no new requests
+  bool ends_others = false;           // the sessions of the servers that have left it
 };
 using ProxyServers = std::map<std::string, ServerPool>;  // by proxyPoolName()
 using ProxyTexts = std::map<std::string, std::string>;   // users and pages, by digest

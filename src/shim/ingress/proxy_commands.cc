@@ -139,6 +139,8 @@ ServerCommands serverCommands(const ProxyServers& desired, const ObservedProxy& 
     if (const auto pool = desired.find(poolOfBackend(backend)); pool != desired.end())
       enableServers(backend, pool->second, unused, commands.required);
   for (const auto& [server, state] : unused) {
+    if (desired.at(poolOfBackend(server.substr(0, server.find('/')))).ends_others)
+      commands.cleanup.push_back("shutdown sessions server " + server);
     if (state == HaproxyState::kMaint)
       commands.cleanup.push_back("del server " + server);
     else

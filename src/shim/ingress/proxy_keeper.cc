@@ -34,11 +34,13 @@ ServerPool poolOfOwnMaster(const Host& host, const std::string& address) {
 
 }  // namespace
 
-ProxyKeeper::ProxyKeeper(Host& host, const Names& names, ReachWatch& reach, Records& records,
-                         protocol::IngressTable table, std::function<int()> main_pid)
+ProxyKeeper::ProxyKeeper(Host& host, const Names& names, ReachWatch& reach, Primaries& primaries,
+                         Records& records, protocol::IngressTable table,
+                         std::function<int()> main_pid)
     : host_(host),
       names_(names),
       reach_(reach),
+      primaries_(primaries),
       records_(records),
       main_pid_(std::move(main_pid)),
       workers_(host.root) {
@@ -132,6 +134,7 @@ ProxyServers ProxyKeeper::selectServers() {
   ProxyServers servers;
   port_problems_.clear();
   std::vector<ReachWatch::Trials> trials;
+  const auto followed = std::exchange(groups_, {});  // they must not end in between
   for (const protocol::IngressRoute& route : table_.routes) {
     const auto [pool, is_new] = servers.try_emplace(proxyPoolName(route));
     pool->second.is_stopped = std::ranges::count(table_.stopped, route.service) > 0;
@@ -141,7 +144,15 @@ ProxyServers ProxyKeeper::selectServers() {
     }
     const std::string* shown = names_.shown(route.service);
     if (!is_new || shown == nullptr) continue;
-    RouteTargets found = targetsOfRoute(route, parseShownEndpoints(*shown));
+    const auto group = primaries_.follow(route.service);
+    if (group) {
+      groups_.push_back(group);
+      pool->second.ends_others = group->choice().is_confirmed;
+      trials.push_back(
+          reach_.watch(kIngressService, group->probed(), ReachWatch::When::kOnSuspicion));
+    }
+    RouteTargets found =
+        targetsOfRoute(route, group ? group->chosen() : parseShownEndpoints(*shown));
     pool->second.targets = std::move(found.targets);
     if (!found.problem.empty()) port_problems_[route.service] = found.problem;
     trials.push_back(reach_.watch(kIngressService, found.ready, ReachWatch::When::kRegularly));

@@ -10,6 +10,7 @@
 #include "shim/ingress/proxy_workers.h"
 #include "shim/ingress/server_watch.h"
 #include "shim/launch/command.h"
+#include "shim/links/primaries.h"
 #include "shim/links/reach_watch.h"
 #include "shim/records/records.h"
 
@@ -19,8 +20,8 @@ class ProxyKeeper {
  public:
   // The references must outlive it. `main_pid` returns HAProxy's PID, or 0. HAProxy can start
   // as soon as this returns.
-  ProxyKeeper(Host& host, const Names& names, ReachWatch& reach, Records& records,
-              protocol::IngressTable table, std::function<int()> main_pid);
+  ProxyKeeper(Host& host, const Names& names, ReachWatch& reach, Primaries& primaries,
+              Records& records, protocol::IngressTable table, std::function<int()> main_pid);
 
   ~ProxyKeeper();
 
@@ -50,8 +51,10 @@ class ProxyKeeper {
   Host& host_;
   const Names& names_;
   ReachWatch& reach_;
+  Primaries& primaries_;
   Records& records_;
   std::vector<ReachWatch::Trials> trials_;  // for each pool
+  std::vector<std::shared_ptr<const PrimaryWatch>> groups_;
   const std::function<int()> main_pid_;
   protocol::IngressTable table_;
   ProxyCertificates certificates_;

@@ -1,9 +1,7 @@
 #include "shim/links/link_rules.h"
 
 #include <algorithm>
-#include <nlohmann/json.hpp>
 
-#include "model/core/endpoint.h"
 #include "model/render/links.h"
 
 namespace cctl::shim {
@@ -30,18 +28,16 @@ std::map<int, protocol::Link> mergeLinks(const std::vector<protocol::Link>& link
 }
 
 std::vector<Destination> readyDestinations(const protocol::Link& link, std::string_view host,
-                                           std::string_view endpoints) {
+                                           const std::vector<Endpoint>& endpoints) {
   std::vector<Destination> ready;
+  if (link.follows_primary && endpoints.size() > 1) return ready;  // they have no probe
   bool is_here = false;
-  const auto list = parseJson(endpoints);
-  if (!list) return ready;
-  for (const Json& item : *list) {
-    const auto endpoint = parseEndpoint(item);
-    if (!endpoint || (link.instance && *link.instance != endpoint->instance.index)) continue;
-    is_here |= endpoint->host.str() == host;
-    const auto port = endpoint->ports.find(link.port);
-    if (endpoint->state == EndpointState::kReady && port != endpoint->ports.end())
-      ready.push_back({endpoint->instance, endpoint->host, {endpoint->address, port->second}});
+  for (const Endpoint& one : endpoints) {
+    if (link.instance && *link.instance != one.instance.index) continue;
+    is_here |= one.host.str() == host;
+    const auto port = one.ports.find(link.port);
+    if (one.state == EndpointState::kReady && port != one.ports.end())
+      ready.push_back({one.instance, one.host, {one.address, port->second}});
   }
   // The target may have dropped `local` and moved, before this link's service is deployed again.
   if (!link.to_loopback || !is_here) return ready;
@@ -50,12 +46,10 @@ std::vector<Destination> readyDestinations(const protocol::Link& link, std::stri
   return ready;
 }
 
-bool hasEndpoint(const protocol::Link& link, std::string_view endpoints) {
-  const auto list = parseJson(endpoints);
-  return list && std::any_of(list->begin(), list->end(), [&](const Json& item) {
-           const auto endpoint = parseEndpoint(item);
-           return endpoint && (!link.instance || *link.instance == endpoint->instance.index);
-         });
+bool hasEndpoint(const protocol::Link& link, const std::vector<Endpoint>& endpoints) {
+  return std::ranges::any_of(endpoints, [&](const Endpoint& one) {
+    return !link.instance || *link.instance == one.instance.index;
+  });
 }
 
 }  // namespace cctl::shim

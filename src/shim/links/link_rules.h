@@ -5,7 +5,7 @@
 #include <string_view>
 #include <vector>
 
-#include "model/core/names.h"
+#include "model/core/endpoint.h"
 #include "protocol/forwarder.h"
 
 namespace cctl::shim {
@@ -22,11 +22,11 @@ struct Destination {
   protocol::TcpAddress address;
 };
 
-// Where new connections of a link on `host` may go. `endpoints` is the target's list in JSON.
+// Where new connections of a link on `host` may go. For a group, `endpoints` is its primary.
 std::vector<Destination> readyDestinations(const protocol::Link& link, std::string_view host,
-                                           std::string_view endpoints);
+                                           const std::vector<Endpoint>& endpoints);
 
 // Whether the list has an endpoint for this link, in any state.
-bool hasEndpoint(const protocol::Link& link, std::string_view endpoints);
+bool hasEndpoint(const protocol::Link& link, const std::vector<Endpoint>& endpoints);
 
 }  // namespace cctl::shim

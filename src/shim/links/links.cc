@@ -3,6 +3,7 @@
 #include <cerrno>
 
 #include "model/render/links.h"
+#include "shim/discovery/view_text.h"
 #include "shim/links/link_rules.h"
 #include "shim/os/socket_address.h"
 
@@ -29,12 +30,13 @@ Result<Fd> listenOnLoopback(int port) {
 }  // namespace
 
 Links::Links(Host& host, Supervisor& supervisor, Names& names, const Runs& runs, ReachWatch& reach,
-             Records& records, std::string digest)
+             Primaries& primaries, Records& records, std::string digest)
     : host_(host),
       supervisor_(supervisor),
       names_(names),
       runs_(runs),
       reach_(reach),
+      primaries_(primaries),
       forwarders_(
           host.loop, host.root, std::move(digest),
           {[this](const protocol::Link& link, Fd listener) { onFound(link, std::move(listener)); },
@@ -48,6 +50,7 @@ Links::Links(Host& host, Supervisor& supervisor, Names& names, const Runs& runs,
              records.addUse(use.target, protocol::kLinkUse, use.service, use.connections);
            }}) {
   names.onChange([this](const std::string& service) { onTargetChanged(service); });
+  primaries.onChange([this](const std::string& service) { onTargetChanged(service); });
 }
 
 void Links::onTargetChanged(const std::string& target) {
@@ -177,14 +180,20 @@ void Links::refresh(Entry& entry) {
   entry.problem = bound ? "" : bound.error().message;
   if (std::exchange(entry.has_endpoints, true)) return;
   const std::string* endpoints = names_.shown(link.target);
+  const std::vector<Endpoint> all = parseShownEndpoints(endpoints != nullptr ? *endpoints : "[]");
+  const auto& group = entry.group = link.instance ? nullptr : primaries_.follow(link.target);
   const std::vector<Destination> ready =
-      readyDestinations(link, host_.identity.host, endpoints != nullptr ? *endpoints : "[]");
+      readyDestinations(link, host_.identity.host, group ? group->chosen() : all);
+  entry.served.route.resets_others = group && group->choice().is_confirmed;
+  entry.probe_trials =
+      reach_.watch(link.service, group ? group->probed() : std::vector<Destination>(),
+                   ReachWatch::When::kOnSuspicion);
   entry.trials = reach_.watch(link.service, ready, ReachWatch::When::kOnSuspicion);
   entry.served.route.ready.clear();
   for (const Destination& one : ready) entry.served.route.ready.push_back(one.address);
   entry.served.route.stopped = link.fails_if_stopped && endpoints != nullptr &&
                                stopped_at_[link.target] == names_.revisionOf(link.target) &&
-                               !hasEndpoint(link, *endpoints);
+                               !hasEndpoint(link, all);
   entry.served.route_serial = ++serial_;
 }
 

@@ -13,6 +13,7 @@
 #include "protocol/links.h"
 #include "shim/discovery/names.h"
 #include "shim/links/forwarders.h"
+#include "shim/links/primaries.h"
 #include "shim/links/reach_watch.h"
 #include "shim/records/records.h"
 #include "shim/runs/runs.h"
@@ -24,7 +25,7 @@ class Links {
  public:
   // All must outlive it. `digest` is that of this executable.
   Links(Host& host, Supervisor& supervisor, Names& names, const Runs& runs, ReachWatch& reach,
-        Records& records, std::string digest);
+        Primaries& primaries, Records& records, std::string digest);
 
   // Call once, before services start: takes over from earlier supervisors, and binds the ports.
   void resume();
@@ -53,6 +54,8 @@ class Links {
     SteadyTime reserved_until{};
     std::string problem{};  // why the port is not bound
     ReachWatch::Trials trials{};
+    std::shared_ptr<const PrimaryWatch> group{};
+    ReachWatch::Trials probe_trials{};
   };
 
   Entry& entryFor(const protocol::Link& link);
@@ -70,6 +73,7 @@ class Links {
   const Names& names_;
   const Runs& runs_;
   ReachWatch& reach_;
+  Primaries& primaries_;
   std::map<int, Entry> entries_;                // by local port
   std::map<std::string, uint64_t> stopped_at_;  // the revision, by target
   uint64_t serial_ = 0;

@@ -79,7 +79,8 @@ void BackupRun::onSurveyed(const BackupFindings& found) {
        .repository_was_used = order_.record.repository == sha256Hex(settings().repository.url),
        .snapshots = snapshots_,
        .is_empty = fresh_.is_empty,
-       .empty_volumes = found.empty_volumes});
+       .empty_volumes = found.empty_volumes,
+       .is_of_group = !spec_.primary_probe.empty()});
   if (!epoch) return failWith(epoch.error());
   fresh_.epoch = *epoch;
   filled_ = found.filled_volumes;
@@ -96,7 +97,8 @@ void BackupRun::describeData(const BackupFindings& /*found*/) {
 
 // The record must never be behind the repository. On a full disk, the serial is used again.
 Result<void> BackupRun::recordLineage() {
-  fresh_.serial = order_.record.serial;
+  fresh_.serial = std::max(order_.record.serial,
+                           lastSerial(ownSnapshots(snapshots_, order_.record), fresh_.epoch));
   bool was_replaced = false;
   const Result<void> written =
       platform_.backup_tools.edit(order_.id.ref, [&](protocol::BackupRecord& record) {
@@ -168,7 +170,7 @@ bool BackupRun::isDisturbed() const {
     return true;
   if (!needs_instance_) return false;
   if (hasPaused()) return !generation->isPaused();
-  return generation->state().phase != Phase::kReady ||
+  return generation->state().phase != Phase::kReady || generation->isStandby() ||
          generation->record().process->started != process_.started;
 }
 

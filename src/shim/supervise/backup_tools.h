@@ -17,6 +17,8 @@ struct BackupStep {
     kSave,      // a dump is saved whole or not at all
     kMark,      // marks `snapshot` as complete, and lists the snapshots
     kForget,
+    kRead,  // the dump of `snapshot`, to no purpose but to see that it is whole
+    kLoad,  // the same, into the running instance
     // `snapshot` has the instance's origin.
     kReindex,
     kDiscard,  // removes the snapshots that have lost data

@@ -15,7 +15,7 @@ constexpr Millis kBackupClockPoll{60'000};  // timers use the steady clock, and 
 
 bool canBeBackedUp(const Generation* generation) {
   return generation != nullptr && generation->state().phase == Phase::kReady &&
-         !generation->situation().on_standby;
+         !generation->situation().on_standby && !generation->isStandby();
 }
 
 // A backup that has failed after a stop waits for its next time, or it would keep stopping the
@@ -86,25 +86,54 @@ void Backups::prove(const protocol::ProofRequest& request, ReplyTo<protocol::Pro
   updateIn(request.instance, Millis(0));
 }
 
+void Backups::load(const protocol::LoadRequest& request, ReplyTo<protocol::LoadReply> done) {
+  const InstanceRef& ref = request.instance;
+  const Generation* current = currentOf(ref);
+  if (!canBeBackedUp(current) || current->member() == nullptr)
+    return done(fail(Code::kRefused, "{} is no longer the primary", instanceName(ref)));
+  Instance& instance = instanceOf(ref);
+  if (instance.load) return done(fail(Code::kRefused, "another restore is in progress"));
+  instance.run.reset();  // a requested one begins again afterwards
+  instance.on_loaded = std::move(done);
+  instance.load = std::make_unique<LoadRun>(platform_, *current, request, instance.record,
+                                            [this, ref] { updateIn(ref, Millis(0)); });
+}
+
+Result<protocol::Empty> Backups::setLineage(const protocol::LineageRequest& request) {
+  const InstanceRef& ref = request.instance;
+  const Generation* current = currentOf(ref);
+  if (current == nullptr || current->member() == nullptr)
+    return fail(Code::kRefused, "it runs without `primary` or `backup`");
+  change(ref, [&](BackupRecord& record) {
+    if (record.epoch == request.replaces) adoptLineage(record, request.lineage);
+  });
+  updateIn(ref, Millis(0));
+  return {};
+}
+
 protocol::BackupStatus Backups::status(const Generation& generation) {
   const InstanceRef& ref = generation.id().ref;
   const Instance& instance = instanceOf(ref);
   BackupRecord record = instance.record;
   if (record.since == WallTime()) record.since = generation.state().since;
-  return {.last = record.last,
-          .failure = record.failure,
-          .failing_since = record.failing_since,
-          .overdue_at = backupOverdueAt(*generation.spec().backup, ref.index, record),
-          .running = instance.run != nullptr,
-          .paused = generation.isPaused(),
-          .unproven = record.proven != generation.spec().backup->digest,
-          .origin = record.origin,
-          .check = record.check,
-          .verify = record.verify};
+  if (generation.isStandby()) record.failure.clear();  // it is from its time as the primary
+  return {
+      .last = record.last,
+      .failure = record.failure,
+      .failing_since = record.failing_since,
+      .overdue_at = backupOverdueAt(*generation.spec().backup, ref.index, record),
+      .running = instance.run != nullptr,
+      .paused = generation.isPaused(),
+      .unproven = record.proven != generation.spec().backup->digest,
+      .origin = record.origin,
+      .check = record.check,
+      .verify = record.verify,
+      .lineage = generation.member() != nullptr ? lineageOf(record) : protocol::BackupLineage()};
 }
 
 protocol::BackupProgress Backups::progress(const InstanceRef& ref) const {
   const auto found = instances_.find(ref);
+  if (found != instances_.end() && found->second.load) return found->second.load->progress();
   if (found == instances_.end() || !found->second.run) return {};
   protocol::BackupProgress progress = found->second.run->progress();
   if (found->second.run->order().is_scheduled) progress.stage = "waiting for a scheduled backup";
@@ -137,6 +166,8 @@ void Backups::updateIn(const InstanceRef& ref, Millis delay) {
 void Backups::update(InstanceRef ref) {
   Instance& instance = instanceOf(ref);
   followProof(ref);
+  followLoad(ref);
+  if (instance.load) return;
   if (instance.run) {
     instance.run->follow();
     // Whoever waits for the backup may need the instance next.
@@ -146,7 +177,9 @@ void Backups::update(InstanceRef ref) {
   }
   const Generation* current = currentOf(ref);
   const WallTime now = platform_.loop.clock().wall();
-  if (canBeBackedUp(current))
+  // A standby's clock runs too, so that it makes up a missed backup once it is the primary.
+  if (canBeBackedUp(current) ||
+      (current != nullptr && current->isStandby() && current->state().phase == Phase::kReady))
     change(ref, [&](BackupRecord& record) {  // the clock may have been set back
       record.since = record.since == WallTime() ? now : std::min(record.since, now);
       record.attempted = std::min(record.attempted, now);
@@ -167,6 +200,17 @@ void Backups::update(InstanceRef ref) {
   const WallTime due = nextBackup(*current->spec().backup, ref.index, instance.record);
   due <= now ? begin(*current)
              : updateIn(ref, std::min(std::min(due, proof_due) - now, kBackupClockPoll));
+}
+
+void Backups::followLoad(const InstanceRef& ref) {
+  Instance& instance = instanceOf(ref);
+  if (!instance.load) return;
+  instance.load->follow(canBeBackedUp(currentOf(ref)) ? currentOf(ref) : nullptr);
+  if (!instance.load->outcome()) return;
+  const std::unique_ptr<LoadRun> run = std::move(instance.load);
+  change(ref, [&](BackupRecord& record) { run->note(record); });
+  platform_.storage.journal(run->event());
+  std::exchange(instance.on_loaded, {})(*run->outcome());
 }
 
 void Backups::followProof(const InstanceRef& ref) {
@@ -216,6 +260,7 @@ WallTime Backups::beginProofIfDue(const Generation& generation) {
   } else {
     const protocol::ProofRequest& request = instance.proof_waiting.front().request;
     order.caller = request.caller;
+    if (generation.member() != nullptr) order.steps.pop_back();  // it cannot run alone
     if (request.reindexes) order.steps = {Kind::kReindex};
     if (request.discards) order.steps.push_front(Kind::kDiscard);
   }
@@ -231,8 +276,9 @@ void Backups::answerWithoutRun(const InstanceRef& ref, const Generation* current
   updateIn(ref, Millis(0));
   if (canBeBackedUp(current)) return first.done(protocol::BackupReply());
   first.done(fail(Code::kRefused, "{}; see 'clusterctl status {}'",
-                  current == nullptr ? "it runs without `backup`"
-                                     : "only an instance that runs and is ready is backed up",
+                  current == nullptr     ? "it runs without `backup`"
+                  : current->isStandby() ? "only the primary is backed up"
+                                         : "only an instance that runs and is ready is backed up",
                   ref.service));
 }
 

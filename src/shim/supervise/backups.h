@@ -4,6 +4,7 @@
 
 #include <deque>
 #include "shim/supervise/backup_run.h"
+#include "shim/supervise/load_run.h"
 #include "shim/supervise/proof_run.h"
 #include "shim/supervise/requests.h"
 
@@ -20,6 +21,9 @@ class Backups {
   void request(const protocol::BackupRequest& request, ReplyTo<protocol::BackupReply> done);
   // It takes the place of a scheduled proof.
   void prove(const protocol::ProofRequest& request, ReplyTo<protocol::ProofReply> done);
+  // It ends a backup in progress, which would save the data that is to be replaced.
+  void load(const protocol::LoadRequest& request, ReplyTo<protocol::LoadReply> done);
+  [[nodiscard]] Result<protocol::Empty> setLineage(const protocol::LineageRequest& request);
 
   // Of a current generation that has backups.
   protocol::BackupStatus status(const Generation& generation);
@@ -42,6 +46,8 @@ class Backups {
     std::unique_ptr<BackupRun> run;
     std::deque<ProofWaiter> proof_waiting;  // the first owns `proof`
     std::unique_ptr<ProofRun> proof;
+    std::unique_ptr<LoadRun> load;  // backups wait for it
+    ReplyTo<protocol::LoadReply> on_loaded;
     Timer timer;
   };
 
@@ -52,6 +58,7 @@ class Backups {
   void answerWithoutRun(const protocol::InstanceRef& ref, const Generation* current);
   void begin(const Generation& generation);
   void finish(const protocol::InstanceRef& ref);
+  void followLoad(const protocol::InstanceRef& ref);
   void followProof(const protocol::InstanceRef& ref);
   // Returns when to ask again.
   WallTime beginProofIfDue(const Generation& generation);

@@ -51,6 +51,8 @@ class Generation {
   bool isDownForPause() const { return pause_ == Pause::kDown; }
   WallTime readyBeforePause() const { return ready_before_pause_; }
   bool onlyRestores() const { return spec_.backup && spec_.backup->only_restores; }
+  const protocol::MemberStatus* member() const { return health_.member(); }  // may be null
+  bool isStandby() const { return member() != nullptr && !member()->is_primary; }
 
   const GenerationId& id() const { return id_; }
   const protocol::GenerationSpec& spec() const { return spec_; }

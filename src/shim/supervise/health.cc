@@ -24,6 +24,18 @@ T notifiedNumber(const std::string& text) {
 
 }  // namespace
 
+Health::Health(const Platform& platform, const protocol::GenerationSpec& spec, ProcessTree& tree,
+               EventSink sink)
+    : platform_(platform), spec_(spec), tree_(tree), sink_(std::move(sink)) {
+  if (spec.primary_probe.empty()) return;
+  member_ = std::make_unique<MemberWatch>(platform.loop, spec.primary_probe,
+                                          [this](const std::string& news) {
+                                            platform_.on_state_change({spec_.service, spec_.index});
+                                            if (!news.empty())
+                                              sink_(on::Note{protocol::EventKind::kOrder, news});
+                                          });
+}
+
 void Health::followAddress() {
   if (protocol::renderedAddress(spec_) != address_) run(checks_);
 }
@@ -36,10 +48,12 @@ void Health::run(HealthChecks checks) {
   default_liveness_.reset();
   memory_.reset();
   watchdog_.reset();
+  if (member_) member_->stop();
   if (checks == HealthChecks::kNone) return;
   address_ = protocol::renderedAddress(spec_);
   if (checks == HealthChecks::kReadiness) return checkReadiness();
   checkMemory();
+  if (member_) checkMember();
   if (checks == HealthChecks::kLivenessAndMemory) checkLiveness();
 }
 
@@ -101,6 +115,13 @@ void Health::checkLiveness() {
   target->attempt_timeout = spec_.live->timeout;
   liveness_ = std::make_unique<LivenessProbe>(
       platform_.loop, std::move(*target), spec_.live->interval, spec_.live->failures, on_change);
+}
+
+void Health::checkMember() {
+  auto readiness = targetOf(spec_.ready);
+  auto role = targetOf(roleProbeOf(spec_.primary_probe));
+  if (readiness && role) return member_->start(std::move(*readiness), std::move(*role));
+  sink_(on::Note{protocol::EventKind::kUnhealthy, (role ? readiness : role).error().message});
 }
 
 void Health::checkMemory() {

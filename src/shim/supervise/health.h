@@ -5,6 +5,7 @@
 #include <memory>
 
 #include "shim/supervise/default_liveness.h"
+#include "shim/supervise/member_watch.h"
 #include "shim/supervise/memory_watch.h"
 #include "shim/supervise/platform.h"
 
@@ -14,8 +15,7 @@ class Health {
  public:
   // The references must outlive it.
   Health(const Platform& platform, const protocol::GenerationSpec& spec, ProcessTree& tree,
-         EventSink sink)
-      : platform_(platform), spec_(spec), tree_(tree), sink_(std::move(sink)) {}
+         EventSink sink);
 
   // Replaces the checks in progress.
   void run(HealthChecks checks);
@@ -25,12 +25,15 @@ class Health {
   // What the readiness probe last saw.
   std::string lastAnswer() const { return readiness_ ? readiness_->lastAnswer() : probe_problem_; }
   on::NotReady diagnose() const;
+  // Null without `primary`.
+  const protocol::MemberStatus* member() const { return member_ ? &member_->status() : nullptr; }
 
  private:
   [[nodiscard]] Result<ProbeTarget> targetOf(const protocol::Probe& probe) const;
   void checkReadiness();
   void checkLiveness();
   void checkMemory();
+  void checkMember();
   bool hasWatchdog() const;
   void armWatchdog(int parts);
 
@@ -46,6 +49,7 @@ class Health {
   std::unique_ptr<LivenessProbe> liveness_;
   std::unique_ptr<DefaultLiveness> default_liveness_;
   std::unique_ptr<MemoryWatch> memory_;
+  std::unique_ptr<MemberWatch> member_;
   Timer watchdog_;
 };
 

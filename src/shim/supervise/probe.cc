@@ -63,7 +63,11 @@ std::string printable(std::string_view text) {
 // Common to all: the callback at most once, last, and the deadline.
 class Attempt : public ProbeAttempt {
  public:
-  Attempt(EventLoop& loop, Millis timeout, Done done) : loop_(loop), done_(std::move(done)) {
+  Attempt(EventLoop& loop, const ProbeTarget& target, Done done)
+      : loop_(loop),
+        of_silence_(target.excuses_silence ? Verdict::kUnheard : Verdict::kBad),
+        done_(std::move(done)) {
+    const Millis timeout = target.attempt_timeout;
     const SteadyTime due = loop_.now() + timeout;
     deadline_ = loop_.after(timeout, [this, due, timeout] {
       if (loop_.now() - due < kHeldUp) return finish(at_deadline_, late_ + detail_);
@@ -81,7 +85,8 @@ class Attempt : public ProbeAttempt {
   }
 
   EventLoop& loop_;
-  Verdict at_deadline_ = Verdict::kBad;
+  const Verdict of_silence_;
+  Verdict at_deadline_ = of_silence_;
   std::string late_ = "no answer in time";
   std::string detail_;
   std::unique_ptr<Command> command_;  // of an exec probe
@@ -101,7 +106,7 @@ bool isForWant(int error) {
 class SocketAttempt final : public Attempt {
  public:
   SocketAttempt(EventLoop& loop, const ProbeTarget& target, Done done)
-      : Attempt(loop, target.attempt_timeout, std::move(done)),
+      : Attempt(loop, target, std::move(done)),
         target_(target),
         wanting_(!target.addresses.empty()) {
     timer_ = loop_.after(Millis(0), [this] { connectNext("no address to try"); });
@@ -127,9 +132,10 @@ class SocketAttempt final : public Attempt {
       detail_ = fmt::format(" from {}:{}", text, target_.port);
       if (begin(*address)) return;
       wanting_ = wanting_ && isForWant(errno);
+      refused_ |= errno == ECONNREFUSED;
       why = std::strerror(errno) + detail_;
     }
-    finish(wanting_ ? Verdict::kUnheard : Verdict::kBad, why);
+    finish(wanting_ ? Verdict::kUnheard : refused_ ? Verdict::kBad : of_silence_, why);
   }
 
   bool begin(const SocketAddress& address) {
@@ -149,6 +155,7 @@ class SocketAttempt final : public Attempt {
     socklen_t length = sizeof error;
     ::getsockopt(socket_.get(), SOL_SOCKET, SO_ERROR, &error, &length);
     wanting_ = wanting_ && error != 0 && isForWant(error);
+    refused_ |= error == ECONNREFUSED;
     if (error != 0) return connectNext(std::strerror(error) + detail_);
     watch_.reset();
     if (target_.taker) return look();
@@ -163,7 +170,7 @@ class SocketAttempt final : public Attempt {
     if (taker == Taker::kService) return ask();
     // Of the next connection nobody may have taken yet when the time is up.
     others_took_ = others_took_ || taker == Taker::kAnother;
-    at_deadline_ = others_took_ ? Verdict::kUnheard : Verdict::kBad;
+    at_deadline_ = others_took_ ? Verdict::kUnheard : of_silence_;
     late_ =
         others_took_
             ? "another process on the same port takes every connection (`notify` tells them apart)"
@@ -190,7 +197,7 @@ class SocketAttempt final : public Attempt {
   }
 
   void ask() {
-    at_deadline_ = Verdict::kBad;
+    at_deadline_ = of_silence_;
     late_ = "no answer in time";
     if (target_.probe.kind == ProbeKind::kTcp) return conclude(Verdict::kGood, "connected");
     const std::string& host = target_.probe.host;
@@ -240,6 +247,7 @@ class SocketAttempt final : public Attempt {
   Millis interval_ = kFirstLook;
   size_t next_ = 0;
   bool others_took_ = false;
+  bool refused_ = false;
   bool wanting_;  // nothing was heard of anybody so far, for want of something of ours
   Fd socket_;
   Watch watch_;
@@ -250,7 +258,7 @@ class SocketAttempt final : public Attempt {
 class ExecAttempt final : public Attempt {
  public:
   ExecAttempt(EventLoop& loop, const ProbeTarget& target, Done done)
-      : Attempt(loop, target.attempt_timeout, std::move(done)) {
+      : Attempt(loop, target, std::move(done)) {
     start_ = loop_.after(Millis(0), [this, start = target.command] {
       command_ = start(std::nullopt, [this](const CommandResult& result) { onEnd(result); });
     });

@@ -26,6 +26,7 @@ struct ProbeTarget {
   CommandStarter command;                               // for exec
   std::function<std::string()> why_early;  // a readiness probe waits until this is empty
   Millis attempt_timeout{2'000};
+  bool excuses_silence = false;  // only an answer or a refused connection is kBad
 };
 
 enum class Verdict {

@@ -4,6 +4,7 @@
 
 #include "model/core/names.h"
 #include "shim/decide/host_shutdown.h"
+#include "shim/decide/redaction.h"
 #include "shim/decide/status.h"
 #include "shim/supervise/backups.h"
 #include "shim/supervise/ordered_stop.h"
@@ -381,6 +382,8 @@ std::vector<protocol::InstanceStatus> Supervisor::status(const std::string& serv
       if (!instance.held) status.blocked = platform_.blocked(status.service);
       status.missing_disk = platform_.missing_disk(instance.ref);
       if (is_current && loaded->spec().backup) status.backup = backups_->status(*loaded);
+      if (const protocol::MemberStatus* member = loaded->member())
+        status.member.emplace(*member).lapse = redact(member->lapse, loaded->secrets());
       if (!with_figures) continue;
       status.has_data = storage_.hasData(instance.ref);
       if (status.pid != 0) loaded->tree().addUsage(status);

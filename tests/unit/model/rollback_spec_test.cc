@@ -85,6 +85,13 @@ reload: {signal: HUP}
 health: {ready: {tcp: main}, live: {tcp: main}}
 )",
     "place: {hosts: [host1]}\nrun: [a]\nstateful: true\nbackup: {live: false, max_stop: 5s}\n",
+    R"(place: {group: all}
+run: [bin/app]
+stateful: true
+ports: {api: 8008}
+primary: {http: "api:/primary"}
+health: {ready: {tcp: api}}
+)",
     "place: {group: all}\nrun: [bin/app]\nhealth: {ready: {notify: true}, live: {notify: true}}\n",
 };
 

@@ -33,6 +33,33 @@ struct ThreeInstances {
   test::FakeCluster cluster{3};
 };
 
+TEST_CASE_FIXTURE(ThreeInstances, "no primary, two, and a lapsed standby are problems") {
+  const auto set = [&](const char* host, protocol::MemberStatus member) {
+    cluster.model().updateHost(HostName(host),
+                               [&](HostView& view) { view.instances.front().member = member; });
+  };
+  for (const char* host : {"host1", "host2", "host3"}) set(host, {});
+  CHECK(problems() == "!primary//web/ ");
+  set("host1", {.since = SystemClock().wall()});
+  CHECK(problems().empty());
+  for (const char* host : {"host1", "host2"}) set(host, {.is_primary = true});
+  CHECK(problems() == "!primary//web/ ");
+  set("host2", {.is_primary = true, .is_silent = true});
+  CHECK(problems().empty());
+  set("host2", {.lapse = "503"});
+  CHECK(problems() == "instance/host2/web/1 ");
+
+  Manifest manifest;
+  manifest.stateful = true;
+  manifest.primary_probe = "api:/primary";
+  manifest.backup.emplace();
+  cluster.model().setManifest(ServiceName("web"), std::make_shared<Manifest>(manifest));
+  cluster.setHostState("host2", HostState::kDown);
+  CHECK(problems() == "host/host2// ");
+  CHECK(first().alert.has_value());
+  CHECK(first().notes.at(0).ends_with("'clusterctl apply web --skip-unreachable --without-data'"));
+}
+
 TEST_CASE_FIXTURE(ThreeInstances, "a problem lasts only as long as its cause") {
   CHECK(problems().empty());
   cluster.setState("web", 0, protocol::InstanceState::kBackoff);

@@ -4,6 +4,7 @@
 
 #include <array>
 
+#include "shim/discovery/view_text.h"
 #include "shim/forward/route.h"
 #include "shim/forward/tcp_options.h"
 #include "shim/links/link_rules.h"
@@ -87,7 +88,7 @@ TEST_CASE("links: only ready endpoints with the port and the instance are used")
   protocol::Link link{"app", "db", "db", "sql"};
   const auto ready_on = [&](const char* host) {
     std::vector<TcpAddress> addresses;
-    for (const Destination& one : readyDestinations(link, host, list))
+    for (const Destination& one : readyDestinations(link, host, parseShownEndpoints(list)))
       addresses.push_back(one.address);
     return addresses;
   };

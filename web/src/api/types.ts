@@ -146,6 +146,7 @@ export interface Instance {
   restarts: number;
   note: string;
   status_text?: string;
+  role?: "primary" | "standby";
   last_exit?: Exit | null;
   backup?: { last?: { at: string; bytes: number }; failure?: string; check?: Proof; verify?: Proof } | null;
   /** Only for a scheduled job. */

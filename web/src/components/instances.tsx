@@ -38,10 +38,12 @@ function InstanceRow({ instance, showHost, showBackup }: RowProps) {
   return (
     <tr>
       <th scope="row"><SubjectLink of={instance} /></th>
-      <td><Status of={condition} /></td>
+      <td><Status of={condition} />{instance.role && <span class="muted"> {instance.role}</span>}</td>
       {showHost && <td><HostLink host={instance.host} /></td>}
       <td>{instance.version}</td>
-      {showBackup && <td>{instance.backup && <LastBackup backup={instance.backup} />}</td>}
+      {showBackup && (
+        <td>{instance.backup && instance.role !== "standby" && <LastBackup backup={instance.backup} />}</td>
+      )}
       <td class="optional muted">{portsText(instance)}</td>
       <td class="optional number">{instance.restarts}</td>
       <td class="optional number">{condition !== "unknown" && <Age of={instance.since} />}</td>

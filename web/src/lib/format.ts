@@ -76,6 +76,6 @@ export function flowText(value: unknown): string {
 
 /** The note is written for `status`. The page has its own places for the last backup and the status text. */
 export function ownNote({ note }: { note: string }): string {
-  return note.replace(/(^|; )says: .*/s, "").split("; ").filter((part) => !part.startsWith("last backup at "))
-    .join("; ");
+  return note.replace(/(^|; )says: .*/s, "").split("; ")
+    .filter((part) => !/^(last backup at |primary$|standby$)/.test(part)).join("; ");
 }

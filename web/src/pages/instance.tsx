@@ -55,6 +55,7 @@ function InstanceDetails({ instance }: { instance: Instance }) {
       )}
       <Facts>
         <Fact name="Host"><HostLink host={host} /> <span class="muted">{instance.address}</span></Fact>
+        {instance.role && <Fact name="Role">{instance.role}</Fact>}
         <Fact name="Version">{instance.version} <span class="muted">generation {instance.generation}</span></Fact>
         <Fact name="Ports">{portsText(instance)}</Fact>
         <Fact name="PID">{instance.pid}</Fact>

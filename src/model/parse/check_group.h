@@ -1,0 +1,10 @@
+// Checks `primary` against the other keys of its manifest.
+#pragma once
+
+#include "model/config/manifest.h"
+
+namespace cctl {
+
+void checkGroupKeys(const Manifest& manifest, const Location& where, Problems& problems);
+
+}  // namespace cctl

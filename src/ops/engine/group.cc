@@ -1,0 +1,84 @@
+#include "ops/engine/group.h"
+
+#include <algorithm>
+
+#include "ops/core/observe.h"
+#include "protocol/backups.h"
+
+namespace cctl::ops {
+namespace {
+
+constexpr Millis kAskMembersEvery{250};
+constexpr Millis kFirstRoleWithin{6'000};
+constexpr Millis kRepairAwaitsMembers{10'000};  // it is tried again later
+
+void shareLineageAmong(Operation& operation, const Members& members) {
+  const std::optional<protocol::BackupLineage> lineage = lineageOfGroup(members);
+  for (const auto& [where, status, trouble] : members) {
+    if (!lineage || !trouble.empty() || !status->member || !status->backup ||
+        status->backup->lineage == *lineage)
+      continue;
+    const protocol::LineageRequest request{operation.ref(where.instance), *lineage,
+                                           status->backup->lineage.epoch};
+    if (const auto sent = askHost(operation.fleet, where.host, request); !sent)
+      operation.warnOnce(
+          where.instance.text(),
+          "cannot take over the backups until 'clusterctl sync': " + sent.error().message);
+  }
+}
+
+}  // namespace
+
+Result<Members> observeMembers(Operation& operation, const ServiceName& service) {
+  Operation live = operation;
+  live.answers = nullptr;
+  CCTL_TRY(const Desired desired, readDesired(live.registers, service));
+  std::vector<HostName> hosts = hostsOf(placementOf(service, desired));
+  std::erase_if(hosts,
+                [&](const HostName& host) { return !live.inventory().hosts.contains(host); });
+  live.fleet.begin(hosts, Need::kShim);
+  for (const Timer end(live.runtime(), kFirstRoleWithin);;) {
+    CCTL_TRY(Members members, observeService(live, service, hosts).map(membersOf));
+    if (end.passed() || std::ranges::none_of(members, &Member::isPending)) return members;
+    CCTL_CHECK(live.runtime().sleep(kAskMembersEvery, live.cancel));
+  }
+}
+
+Result<Member> awaitPrimary(Operation& operation, const ServiceName& service, Millis patience) {
+  for (const Timer end(operation.runtime(), patience);;) {
+    CCTL_TRY(const Members members, observeMembers(operation, service));
+    const Result<const Member*> primary = primaryOf(service, members);
+    if (primary) return **primary;
+    if (end.passed()) return fail(primary.error());
+    CCTL_CHECK(operation.runtime().sleep(kAskMembersEvery, operation.cancel));
+  }
+}
+
+// A member that an earlier wave has added may be elected in this one, so it gets the lineage now.
+Result<void> awaitTurn(const Execution& run, std::vector<Wave>& waves, size_t next) {
+  Operation& operation = run.operation;
+  const Millis timeout = run.manifest().health.start_timeout;
+  const Timer end(operation.runtime(),
+                  run.limits.vetoable ? timeout : std::min(timeout, kRepairAwaitsMembers));
+  for (std::string reported;;) {
+    CCTL_TRY(const Members members, observeMembers(operation, run.service()));
+    chooseNextWave(waves, next, members);
+    const std::string why = whyDegrading(waves[next], members);
+    if (why.empty() || operation.allows_degraded) {
+      shareLineageAmong(operation, members);
+      return {};
+    }
+    if (end.passed())
+      return fail(run.limits.vetoable ? Code::kPartial : Code::kFailed,
+                  "{}; repeat the command once all members are ready, or add --allow-degraded",
+                  why);
+    if (std::exchange(reported, why) != why) operation.events.phase("waiting: " + why);
+    CCTL_CHECK(operation.runtime().sleep(kAskMembersEvery, operation.cancel));
+  }
+}
+
+void shareLineage(Operation& operation, const ServiceName& service) {
+  shareLineageAmong(operation, observeMembers(operation, service).value_or(Members()));
+}
+
+}  // namespace cctl::ops

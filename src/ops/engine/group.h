@@ -1,0 +1,22 @@
+// Asks the members of a group for their roles, and waits for them.
+#pragma once
+
+#include "ops/engine/execution.h"
+#include "ops/plan/members.h"
+
+namespace cctl::ops {
+
+// Always asks the hosts anew.
+[[nodiscard]] Result<Members> observeMembers(Operation& operation, const ServiceName& service);
+
+// An election takes some seconds, so this waits that long. kRefused without exactly one.
+[[nodiscard]] Result<Member> awaitPrimary(Operation& operation, const ServiceName& service,
+                                          Millis patience = Millis(10'000));
+
+// Makes `waves[next]` the wave whose turn it is, and waits until the group can spare its member.
+[[nodiscard]] Result<void> awaitTurn(const Execution& run, std::vector<Wave>& waves, size_t next);
+
+// Lets each ready member continue the group's backups once it is elected. A failure is a warning.
+void shareLineage(Operation& operation, const ServiceName& service);
+
+}  // namespace cctl::ops

@@ -1,0 +1,195 @@
+#include "ops/plan/members.h"
+
+#include <algorithm>
+
+#include "ops/plan/downtime.h"
+#include "ops/plan/remedies.h"
+
+namespace cctl::ops {
+namespace {
+
+std::string troubleOfMember(const Snapshot& snapshot, const Member& member) {
+  if (snapshot.desired.held.contains(member.where.instance.index)) return "is stopped";
+  if (!snapshot.hosts.contains(member.where.host)) return "is unreachable";
+  if (!member.status) return "does not run";
+  if (member.status->hasLapsed()) return "fails its readiness check";
+  const bool is_ready = member.status->state == protocol::InstanceState::kReady;
+  return is_ready && !member.isPending() ? "" : "is not ready";
+}
+
+bool stopsMember(const Wave& wave, const Member& member) {
+  for (const Step& step : wave.steps)
+    for (const OldGeneration& one : endedBy(step))
+      if (one.place() == member.where) return true;
+  return false;
+}
+
+template <typename... Kinds>
+bool isStepOf(const Step& step) {
+  return (std::holds_alternative<Kinds>(step) || ...);
+}
+
+// A new generation may be elected at once, so it is published before it is observed.
+void keepPublished(std::vector<Step>& steps) {
+  std::erase_if(steps, isStepOf<DrainStep>);
+  if (const auto publish = std::ranges::find_if(steps, isStepOf<PublishStep>);
+      publish != steps.end()) {
+    std::rotate(std::find_if(steps.begin(), publish, isStepOf<ObserveStep>), publish, publish + 1);
+    std::erase_if(steps, isStepOf<WithdrawStep>);
+  }
+  const auto withdraw = std::ranges::find_if(steps, isStepOf<WithdrawStep>);
+  if (const auto stop = std::find_if(withdraw, steps.end(), isStepOf<StopStep, HoldStep>);
+      stop != steps.end())
+    std::rotate(withdraw, withdraw + 1, stop + 1);
+}
+
+// A removal cannot be undone, so it stays last.
+std::pair<bool, StopTurn> turnOfWave(const Wave& wave, const Members& members) {
+  StopTurn turn = StopTurn::kBroken;
+  for (const Member& one : members)
+    if (stopsMember(wave, one)) turn = std::max(turn, one.turn());
+  return {std::ranges::none_of(
+              wave.steps, isStepOf<StopStep, StartStep, RestartStep, ReloadStep, CommitMoveStep>),
+          turn};
+}
+
+void assumeDone(const Wave& wave, Members& members) {
+  const Plan part = planOf(wave.steps);
+  Placement started = itemsOf<StartStep>(part);
+  for (const OldGeneration& one : itemsOf<RestartStep>(part)) started.push_back(one.place());
+  for (const Placed& one : started) {
+    std::erase_if(members, [&](const Member& old) { return old.where.instance == one.instance; });
+    members.push_back({one});
+  }
+}
+
+}  // namespace
+
+StopTurn Member::turn() const {
+  if (status && status->isPrimary()) return StopTurn::kPrimary;
+  return trouble.empty() ? StopTurn::kReady : StopTurn::kBroken;
+}
+
+bool Member::isPending() const {
+  return status && status->state == protocol::InstanceState::kReady && status->member &&
+         !status->member->is_known;
+}
+
+Members membersOf(const Snapshot& snapshot) {
+  Members members;
+  for (const Placed& where : placementOf(snapshot.service, snapshot.desired)) {
+    Member& member = members.emplace_back(Member{where});
+    if (const auto* status = snapshot.current(where.host, where.instance.index))
+      member.status = *status;
+    member.trouble = troubleOfMember(snapshot, member);
+  }
+  const std::vector<size_t> primaries = findPrimaries(reportsOf(members));
+  for (size_t i = 0; i < members.size(); ++i)
+    if (members[i].status && members[i].status->isPrimary())
+      members[i].status->member->is_primary = std::ranges::count(primaries, i) > 0;
+  return members;
+}
+
+std::vector<const protocol::InstanceStatus*> reportsOf(const Members& members) {
+  std::vector<const protocol::InstanceStatus*> reports;
+  for (const Member& one : members) reports.push_back(one.status ? &*one.status : nullptr);
+  return reports;
+}
+
+std::vector<size_t> findPrimaries(const std::vector<const protocol::InstanceStatus*>& reports) {
+  std::vector<size_t> answering, silent;
+  for (size_t i = 0; i < reports.size(); ++i)
+    if (reports[i] != nullptr && reports[i]->isPrimary())
+      (reports[i]->member->is_silent ? silent : answering).push_back(i);
+  return answering.empty() ? silent : answering;
+}
+
+Result<const Member*> primaryOf(const ServiceName& service, const Members& members) {
+  const std::vector<size_t> primaries = findPrimaries(reportsOf(members));
+  if (primaries.size() == 1) return &members[primaries.front()];
+  return fail(Code::kRefused, "{} has {} primary; {}", service,
+              primaries.empty() ? "no" : "more than one",
+              remediesText({commandStep("See its members", "status " + service.str())}));
+}
+
+std::optional<protocol::BackupStatus> backupOfGroup(
+    const std::vector<const protocol::InstanceStatus*>& reports) {
+  const std::vector<size_t> primaries = findPrimaries(reports);
+  if (primaries.empty() || !reports[primaries.front()]->backup) return std::nullopt;
+  protocol::BackupStatus all = *reports[primaries.front()]->backup;
+  for (const protocol::InstanceStatus* one : reports) {
+    if (one == nullptr || !one->backup) continue;
+    const protocol::BackupStatus& other = *one->backup;
+    if (other.last && (!all.last || other.last->at > all.last->at)) {
+      all.last = other.last;
+      all.overdue_at = other.overdue_at;
+    }
+    if (other.check.attempted > all.check.attempted) all.check = other.check;
+  }
+  // The member that made the last one may be dead, so a new primary has time for its own.
+  const WallTime elected = reports[primaries.front()]->member->since;
+  if (all.running && all.overdue_at < elected) all.overdue_at = elected + std::chrono::hours(1);
+  return all;
+}
+
+// A primary without an epoch may have started empty, so it gets none from a standby.
+std::optional<protocol::BackupLineage> lineageOfGroup(const Members& members) {
+  const auto primary = primaryOf({}, members);
+  if (!primary || !(*primary)->status->backup) return std::nullopt;
+  protocol::BackupLineage lineage = (*primary)->status->backup->lineage;
+  if (lineage.epoch == 0) return std::nullopt;
+  for (const Member& one : members)
+    if (one.trouble.empty() && one.status->backup &&
+        one.status->backup->lineage.repository == lineage.repository &&
+        one.status->backup->lineage.epoch > lineage.epoch)
+      lineage = one.status->backup->lineage;
+  return lineage;
+}
+
+Plan forGroup(Plan plan, const Members& members) {
+  for (Wave& wave : plan.waves) keepPublished(wave.steps);
+  for (size_t i = 0; i < plan.waves.size(); ++i) chooseNextWave(plan.waves, i, members);
+  plan.watches_answers = false;  // a standby gets no requests
+  plan.guards_members = true;
+  return plan;
+}
+
+void chooseNextWave(std::vector<Wave>& waves, size_t next, const Members& members) {
+  const auto first = waves.begin() + static_cast<std::ptrdiff_t>(next);
+  const auto best = std::ranges::min_element(
+      first, waves.end(), {}, [&](const Wave& wave) { return turnOfWave(wave, members); });
+  std::rotate(first, best, best + 1);
+}
+
+std::string whyDegrading(const Wave& wave, const Members& members) {
+  std::vector<InstanceId> stopped;
+  std::vector<std::string> troubles;
+  size_t staying = 0;
+  for (const Member& one : members) {
+    if (!stopsMember(wave, one)) {
+      ++staying;
+      if (!one.trouble.empty())
+        troubles.push_back(
+            fmt::format("{} on {} {}", one.where.instance, one.where.host, one.trouble));
+    } else if (one.turn() != StopTurn::kBroken) {
+      stopped.push_back(one.where.instance);
+    }
+  }
+  if (stopped.empty() || staying == 0) return "";
+  if (troubles.empty() && members.size() > 2 && staying * 2 <= members.size())
+    troubles.push_back(fmt::format("only {} of {} members would run", staying, members.size()));
+  if (troubles.empty()) return "";
+  return fmt::format("stopping {} could stop all writes, because {}", fmt::join(stopped, ", "),
+                     fmt::join(troubles, " and "));
+}
+
+Result<void> checkNotDegrading(const Plan& plan, Members members) {
+  for (const Wave& wave : plan.waves) {
+    if (const std::string why = whyDegrading(wave, members); !why.empty())
+      return fail(Code::kRefused, "nothing was changed: {}; --allow-degraded accepts that", why);
+    assumeDone(wave, members);
+  }
+  return {};
+}
+
+}  // namespace cctl::ops

@@ -1,0 +1,43 @@
+// The members of a group, and which of them may stop. Pure.
+#pragma once
+
+#include "model/plan/plan.h"
+#include "ops/plan/snapshot.h"
+
+namespace cctl::ops {
+
+struct Member {
+  Placed where;
+  std::optional<protocol::InstanceStatus> status{};
+  std::string trouble{};  // why it is not ready; empty: it is
+
+  StopTurn turn() const;
+  // Its shim is about to report its role.
+  bool isPending() const;
+};
+using Members = std::vector<Member>;
+
+Members membersOf(const Snapshot& snapshot);
+
+// Of these reports, which may be null. One whose probe is silent counts only without a rival.
+std::vector<size_t> findPrimaries(const std::vector<const protocol::InstanceStatus*>& reports);
+// kRefused unless there is exactly one.
+[[nodiscard]] Result<const Member*> primaryOf(const ServiceName& service, const Members& members);
+// The primary's state, with the group's last successes.
+std::optional<protocol::BackupStatus> backupOfGroup(
+    const std::vector<const protocol::InstanceStatus*>& reports);
+std::vector<const protocol::InstanceStatus*> reportsOf(const Members& members);
+// The lineage that all ready members should have; nullopt if that is unknown.
+std::optional<protocol::BackupLineage> lineageOfGroup(const Members& members);
+
+// Stopping a member makes its program hand over, so none is withdrawn or drained before that.
+Plan forGroup(Plan plan, const Members& members);
+// Moves the wave that should run next to `next`: broken members come first, and the primary last.
+void chooseNextWave(std::vector<Wave>& waves, size_t next, const Members& members);
+
+// Empty unless the wave stops a member that the group needs.
+std::string whyDegrading(const Wave& wave, const Members& members);
+// kRefused if that holds for any wave, given that the earlier ones succeed.
+[[nodiscard]] Result<void> checkNotDegrading(const Plan& plan, Members members);
+
+}  // namespace cctl::ops

@@ -1,0 +1,109 @@
+#include "serve/core/groups.h"
+
+#include <algorithm>
+
+#include "model/config/master_service.h"
+#include "ops/plan/members.h"
+
+namespace cctl::serve {
+namespace {
+
+constexpr Millis kLongestElection{45'000};
+
+ClusterProblem problemOfRoles(const ServiceName& name, const GroupSummary& group) {
+  std::vector<InstanceId> claims;
+  for (const int index : group.primaries) claims.push_back({name, index});
+  return {.kind = ProblemKind::kPrimary,
+          .critical = true,
+          .text = claims.empty()
+                      ? "no reachable instance is the primary"
+                      : fmt::format("{} each claim to be the primary, so new connections wait",
+                                    fmt::join(claims, " and ")),
+          .service = name.str(),
+          .since = group.wrong_since,
+          .next = {commandStep("Read the logs", "logs " + name.str(), Aim::kInspect)}};
+}
+
+}  // namespace
+
+std::optional<GroupSummary> summarizeGroup(const ClusterSnapshot& cluster,
+                                           const ServiceSummary& service, WallTime now) {
+  if (std::ranges::none_of(service.instances, [](const InstanceRow& row) {
+        return row.status != nullptr && row.status->member;
+      }))
+    return std::nullopt;
+  std::vector<const protocol::InstanceStatus*> reports;
+  WallTime changed{};
+  bool may_have_unseen = false;
+  for (const InstanceRow& row : service.instances) {
+    const bool is_known = row.condition != Condition::kUnknown;
+    reports.push_back(is_known ? row.status : nullptr);
+    if (row.status != nullptr && row.status->member)
+      changed = std::max(changed, row.status->member->since);
+    may_have_unseen |=
+        row.condition == Condition::kReady && !row.status->member;  // the key is being rolled out
+    const auto host = cluster.hosts.find(HostName(std::string(row.host)));
+    if (is_known || host == cluster.hosts.end()) continue;
+    changed = std::max(changed, host->second->since);
+    // Only the master has lost it, or its shim.
+    may_have_unseen |= host->second->state != HostState::kDown &&
+                       host->second->state != HostState::kSuspect &&
+                       (row.status == nullptr || row.status->isPrimary());
+  }
+  GroupSummary group{.backup = ops::backupOfGroup(reports)};
+  for (const size_t at : ops::findPrimaries(reports))
+    group.primaries.push_back(service.instances[at].index);
+  const bool is_wrong = group.primaries.empty() ? !may_have_unseen : group.primaries.size() > 1;
+  if (is_wrong && service.ready > 0 && now - changed >= kLongestElection)
+    group.wrong_since = changed;
+  return group;
+}
+
+ClusterProblems groupProblemsOf(const ClusterSummary& summary, const ServiceName& name) {
+  const ServiceSummary& service = summary.services.at(name);
+  ClusterProblems found;
+  if (!service.group) return found;
+  if (service.group->wrong_since) return {problemOfRoles(name, *service.group)};
+  if (service.view->desired.awaits_restore && service.desired > 0)
+    found.push_back({.kind = ProblemKind::kData,
+                     .critical = true,
+                     .text = "has started empty, and gets no clients until it is restored",
+                     .service = name.str(),
+                     .next = ops::forEmptyGroup(factsOf(summary, name))});
+  for (const InstanceRow& row : service.instances) {
+    if (row.condition != Condition::kReady || !row.status->hasLapsed()) continue;
+    const protocol::MemberStatus& member = *row.status->member;
+    found.push_back(
+        {.kind = ProblemKind::kInstance,
+         .text = fmt::format("fails its readiness check{}: {}",
+                             member.is_primary ? "" : ", and may have stopped replicating",
+                             member.lapse),
+         .host = std::string(row.host),
+         .service = name.str(),
+         .index = row.index,
+         .since = member.lapsed_at,
+         .next = {commandStep("Read the logs", fmt::format("logs {}/{}", name, row.index),
+                              Aim::kInspect)}});
+    if (summary.now - member.lapsed_at < kLongestElection) found.back().alert.reset();
+  }
+  return found;
+}
+
+bool outliveTheirHost(const ClusterSummary& summary, const std::vector<std::string>& services) {
+  std::set<ServiceName> covered;
+  for (const std::string& one : services) {
+    const ServiceName name(one);
+    const ServiceSummary& service = summary.services.at(name);
+    // A database with synchronous commits also needs a standby.
+    if (service.ready * 2 <= service.desired && one != kMasterService) return false;
+    if (!service.hasPrimary()) continue;
+    covered.insert({name, ServiceName(kMasterService)});
+    if (const Manifest* manifest = summary.snapshot->manifestOf(name))
+      covered.insert(manifest->depends_on.begin(), manifest->depends_on.end());
+  }
+  return !covered.empty() && std::ranges::all_of(services, [&](const std::string& one) {
+    return covered.contains(ServiceName(one));
+  });
+}
+
+}  // namespace cctl::serve

@@ -1,0 +1,114 @@
+#include <doctest/doctest.h>
+
+#include <random>
+
+#include "sim/ops/election.h"
+#include "sim/ops/scenarios.h"
+
+namespace cctl::opsim {
+namespace {
+
+struct ThreeMembers {
+  ThreeMembers() {
+    putGroup(world, "db", "{hosts: [host1, host2, host3]}",
+             "backup: {dump: [bin/server], load: [bin/server]}\n");
+    mustRun(world, deploy("db", "1"));
+  }
+
+  FakeGeneration& member(int host) {
+    FakeInstance& instance = world.host(host).instances.begin()->second;
+    return instance.generations.at(instance.current);
+  }
+  void lag(int host) { member(host).lagging_pid = member(host).pid; }
+  int epoch(int host) {
+    return world.host(host).lineages[world.host(host).instances.begin()->first].epoch;
+  }
+
+  World world{4, "backups: {repository: /b, env: {RESTIC_PASSWORD_FILE: /p}}\n"};
+};
+
+TEST_CASE("group: the primary goes last, also if it changes during the rollout") {
+  const ThreeMembers deployed;
+  for (unsigned seed = 0; seed < 12; ++seed) {
+    CAPTURE(seed);
+    ThreeMembers group = deployed;
+    std::mt19937 random(seed);
+    std::set<std::string> left{"host1", "host2", "host3"};
+    if (seed % 3 == 0) group.lag(3);
+    RunOptions options;
+    options.before_step = [&](Process&, std::string_view step) {
+      if (step == "publish")
+        for (auto turns = random() % 3; turns > 0; --turns) switchOver(group.world);
+    };
+    options.before_effect = [&](Process&, const Effect& effect) {
+      if (effect.op != "stop" && effect.op != "restart") return;
+      if (seed % 3 == 0 && left.size() == 3) CHECK(effect.host == "host3");
+      left.erase(effect.host);
+      CHECK((left.empty() || effect.host != hostOfPrimary(group.world, "db")));
+      CHECK(group.world.endpoints("db").size() == 3);
+    };
+    const Outcome outcome =
+        run(group.world, seed % 2 == 0 ? deploy("db", "2") : restart("db"), options);
+    CHECK_MESSAGE(outcome.done(), outcome.text());
+    CHECK(left.empty());
+  }
+}
+
+TEST_CASE_FIXTURE(ThreeMembers, "group: no command stops a member that the others need") {
+  mustRun(world, stop("db/2"));
+  for (const Command& command :
+       {stop("db/1"), restart("db/0"), deploy("db", "2"), drain("host2", ops::OnStuck::kStop)}) {
+    CAPTURE(command.text);
+    World copy = world;
+    CHECK(run(copy, command).error.value().code == Code::kRefused);
+    CHECK(copy.running("db") == world.running("db"));
+    mustRun(copy, {command.text, [&](ops::Operation& operation) {
+                     operation.allows_degraded = true;
+                     return command.run(operation);
+                   }});
+  }
+  mustRun(world, stop("db"));
+  CHECK(world.running("db").empty());
+}
+
+TEST_CASE_FIXTURE(ThreeMembers, "group: a rollout stays open if a member fails in the middle") {
+  const Outcome outcome =
+      run(world, deploy("db", "2"), atStep("publish", [&](Process&) { lag(2); }));
+  CHECK(outcome.error.value().code == Code::kPartial);
+  CHECK(world.serving("db") == std::vector<std::string>{"host1 1", "host2 2", "host3 1"});
+  mustRun(world, rollback("db"));
+  CHECK(world.serving("db") == std::vector<std::string>{"host1 1", "host2 1", "host3 1"});
+}
+
+TEST_CASE_FIXTURE(ThreeMembers,
+                  "group: a new member starts without a restore, and can continue the backups") {
+  for (auto& [name, host] : world.hosts) host.reaches_snapshot = true;
+  world.editFile("services/db.yaml", "host3]", "host3, host4]");
+  mustRun(world, apply());
+  CHECK(epoch(4) == 1);
+  world.host(4).cut = true;
+  run(world, restoreData("db", "", [](auto&) {}));
+  CHECK(std::pair(epoch(2), epoch(4)) == std::pair(3, 1));
+  world.heal();
+  mustRun(world, sync());
+  CHECK(epoch(4) == 3);
+}
+
+TEST_CASE_FIXTURE(ThreeMembers,
+                  "group: an empty one stays unpublished, wherever its deploy is killed") {
+  putGroup(world, "new", "{hosts: [host1, host2]}",
+           "backup: {dump: [bin/server], load: [bin/server]}\n");
+  for (auto& [name, host] : world.hosts) host.reaches_snapshot = true;
+  for (const char* step : {"start", "publish", "record"}) {
+    World copy = world;
+    run(copy, deploy("new", "1"), atStep(step, [](Process& process) { process.kill(); }));
+    run(copy, sync());
+    run(copy, deploy("new", "1"));
+    CHECK_MESSAGE(copy.endpoints("new").empty(), step);
+    mustRun(copy, restoreData("new", "", [](auto&) {}));
+    CHECK(copy.endpoints("new").size() == 2);
+  }
+}
+
+}  // namespace
+}  // namespace cctl::opsim
