@@ -34,11 +34,6 @@ struct VerifiedData {
 [[nodiscard]] Result<std::vector<VerifiedData>> verifyData(Operation& operation,
                                                            const VerifyDataRequest& request);
 
-struct RestoreOutcome : MigrateOutcome {
-  RestoreChoice choice{};
-  bool is_needless = false;  // see ChangeOptions::only_if_lost
-  std::string previous{};    // of a group: the snapshot of the data that was replaced
-};
 // An error means that nothing was changed.
 [[nodiscard]] Result<RestoreOutcome> restoreData(Operation& operation,
                                                  const RestoreDataRequest& request);

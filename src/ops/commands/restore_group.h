@@ -1,7 +1,7 @@
 // `data restore` for a group: it loads a dump into the running primary, and stops nothing.
 #pragma once
 
-#include "ops/commands/backup.h"
+#include "ops/commands/restore_request.h"
 
 namespace cctl::ops {
 

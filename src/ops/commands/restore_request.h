@@ -1,8 +1,8 @@
-// What `data restore` is asked for, and what it chooses.
+// What `data restore` is asked for, what it chooses, and its outcome.
 #pragma once
 
 #include "model/plan/plan.h"
-#include "ops/commands/request.h"
+#include "ops/commands/moves.h"
 
 namespace cctl::ops {
 
@@ -24,6 +24,11 @@ struct RestoreDataRequest : ChangeOptions {
   bool with_version = false;
   // Asked before the lock. An error ends the command.
   std::function<Result<void>(const RestoreChoice&)> confirm{};
+};
+struct RestoreOutcome : MigrateOutcome {
+  RestoreChoice choice{};
+  bool is_needless = false;  // see ChangeOptions::only_if_lost
+  std::string previous{};    // of a group: the snapshot of the data that was replaced
 };
 
 }  // namespace cctl::ops
