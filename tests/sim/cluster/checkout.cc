@@ -3,6 +3,7 @@
 #include <cstdlib>
 
 #include "protocol/runs.h"
+#include "sim/ops/election.h"
 #include "sim/ops/fake_release.h"
 #include "sim/ops/scenarios.h"
 
@@ -52,6 +53,10 @@ World makeBasicWorld() {
                    "run:", "backup: {dump: [bin/server], load: [bin/server]}\nrun:");
   }
   for (const char* service : {"web", "front", "db", "job"}) deployFirstVersion(world, service);
+  if (clusterHasGroup()) {
+    putGroup(world, "pg", "{group: back, per_host: 1}", "backup: {dump: [bin/server], load: [bin/server]}\n");
+    mustRun(world, deploy("pg", "1"));
+  }
   world.hosts.at(world.desired("db").placement.at(0)).data[{"db", 0}] = "rows";
   for (auto& [name, host] : world.hosts) host.reaches_snapshot = databaseHasBackups();
   return world;
@@ -89,6 +94,11 @@ void editShop(const Checkout& checkout, World& world) {
 bool& databaseHasBackups() {
   static bool has_backups = false;
   return has_backups;
+}
+
+bool& clusterHasGroup() {
+  static bool has_group = false;
+  return has_group;
 }
 
 void Checkout::edit(const std::string& subject) {

@@ -6,6 +6,7 @@
 #include <string>
 #include <vector>
 
+#include "base/temp_dir.h"
 #include "ops/plan/differences.h"
 #include "sim/cluster/checkout.h"
 #include "sim/cluster/fibers.h"
@@ -62,6 +63,9 @@ struct Cluster {
   World world = setup.is_old ? oldWorld(setup.with_shop) : deployedWorld(setup.with_shop);
   const Millis began = world.now;
   Checkout checkout;
+  // Of the installed masters of an old cluster: their own store, and by bundle their inventories.
+  std::optional<TempDir> master_store;
+  std::map<std::string, std::shared_ptr<const Inventory>> master_inventories;
   Fibers fibers{world};
   std::map<std::pair<std::string, std::string>, Cut> cuts;  // by master and host
   std::set<std::string> shutting_down;                      // their sshd refuses connections

@@ -9,6 +9,7 @@
 #include "serve/core/observed_cluster.h"
 #include "sim/cluster/installed_bundle.h"
 #include "sim/cluster/twin_runs.h"
+#include "sim/ops/election.h"
 
 namespace cctl::opsim {
 namespace {
@@ -44,6 +45,9 @@ void killProcesses(FakeHost& host, const std::string& service, WallTime now) {
 
 Stage::Stage(Mutant mutant, Setup setup) : cluster_(std::move(mutant), setup) {
   if (setup.masters == Masters::kInstalled) installBundle(cluster_.world);
+  if (setup.masters == Masters::kInstalled && setup.is_old)
+    fillOldMasterStore(
+        cluster_.master_store.emplace(TempDir::create("clusterctl-master").value()).path());
   backup_ = cluster_.world.registers;
   supervise();
   if (setup.masters == Masters::kNone) return;
@@ -67,6 +71,7 @@ Stage::~Stage() {
 void Stage::supervise() {
   for (auto& [name, host] : cluster_.world.hosts)
     if (host.powered) host.supervise(cluster_.world.wall(), cluster_.world.programs);
+  if (clusterHasGroup()) electPrimaries(cluster_.world);
   checkData();
   checkRoute();
   cluster_.fibers.at(cluster_.world.now + kSuperviseEvery, nullptr, [this] { supervise(); });
@@ -125,6 +130,8 @@ void Stage::play(const std::string& event) {
   else if (verb == "rewind-service")  // a restored backup, before `registry recover`
     for (const char* prefix : {"desired/", "endpoints/"})
       cluster_.world.registers[prefix + words.at(1)] = backup_.at(prefix + words.at(1));
+  else if (verb == "switchover")
+    switchOver(cluster_.world);
   else if (verb == "kill-waiter")
     team_.killWaiter();
   else if (verb == "kill-command" || verb == "interrupt-command")
@@ -230,7 +237,7 @@ void Stage::startCommand(CommandLine line) {
     if (step == "store secrets" || step == "record") requests_.onCommit(*request);
   };
   const bool without_data = line.has("--without-data");
-  const bool restores = line.word(0) == "restore";
+  const bool restores = line.word(0) == "restore" && line.word(1) != "pg";
   if (restores) data_checks_.beginRestore();
   const auto waiver = data_checks_.commands.insert(
       data_checks_.commands.end(), {without_data || restores || line.has("--skip-unreachable"),

@@ -9,7 +9,8 @@
 namespace cctl::opsim {
 
 std::shared_ptr<const Inventory> loadInstalledBundle(Cluster& cluster, const std::string& master) {
-  static std::map<std::string, std::shared_ptr<const Inventory>> loaded;
+  static std::map<std::string, std::shared_ptr<const Inventory>> common;
+  auto& loaded = cluster.setup.is_old ? cluster.master_inventories : common;
   const std::string digest = Json::parse(cluster.world.read("masters").value.text).at("bundle");
   for (const auto& [name, host] : cluster.world.hosts) {
     const auto stored = host.secrets.find({kMasterService, digest});
@@ -20,7 +21,9 @@ std::shared_ptr<const Inventory> loadInstalledBundle(Cluster& cluster, const std
       cluster.reportOnce("bundle", "the masters have lost the route to a host");
       return nullptr;
     }
-    return loaded[digest] = std::make_shared<Inventory>(ops::inventoryOfBundle(bundle).value());
+    const auto inventory = std::make_shared<Inventory>(ops::inventoryOfBundle(bundle).value());
+    if (cluster.master_store) inventory->releases = cluster.master_store->path();
+    return loaded[digest] = inventory;
   }
   return nullptr;
 }

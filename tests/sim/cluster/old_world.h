@@ -11,5 +11,7 @@ inline constexpr char kLastOldSetting[] = "old0";
 
 // It runs the same as deployedWorld(), from the same inventory.
 const World& oldWorld(bool with_shop);
+// Fills the store of an installed master, which has dropped most uploads of `web`.
+void fillOldMasterStore(const std::string& directory);
 
 }  // namespace cctl::opsim

@@ -95,6 +95,18 @@ constexpr Pattern kRestorePatterns[] = {
     {1, "wipe {b}; boot {b}"},
 };
 
+constexpr Pattern kGroupPatterns[] = {
+    {1, "switchover"},
+    {1, "crash {h} pg"},
+    {1, "$ deploy pg {v}{o}; wait 300; switchover"},
+    {1, "$ deploy pg {v}{o}; wait 300; power-off {b}"},
+    {1, "$ deploy pg 2; wait 300; kill-command"},
+    {1, "$ restart pg{o}; wait 100; switchover"},
+    {1, "$ stop pg/1{o}"},
+    {1, "$ start pg{o}"},
+    {1, "$ data restore pg{o}"},
+};
+
 class Dice {
  public:
   explicit Dice(uint64_t seed) : random_(seed) {}
@@ -110,7 +122,9 @@ class Dice {
     const Pattern* pattern = kPatterns;
     for (auto left = static_cast<int>(below(total)); left >= pattern->weight; ++pattern)
       left -= pattern->weight;
-    if (databaseHasBackups() && below(4) == 0)
+    if (clusterHasGroup() && below(3) == 0)
+      pattern = &kGroupPatterns[below(std::size(kGroupPatterns))];
+    else if (databaseHasBackups() && !clusterHasGroup() && below(4) == 0)
       pattern = &kRestorePatterns[below(std::size(kRestorePatterns))];
     const char* host = oneOf({"host1", "host2", "host3", "host4", "host4", "host5", "host5"});
     const char* master = oneOf({"master1", "master2"});

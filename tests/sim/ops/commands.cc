@@ -1,5 +1,6 @@
 #include "sim/ops/commands.h"
 
+#include "model/core/primary.h"
 #include "ops/artifacts/release_source.h"
 #include "ops/commands/apply_inventory.h"
 #include "ops/commands/backup.h"
@@ -160,7 +161,7 @@ Command migrate(const std::string& instance, const std::string& to,
 Command restoreData(const std::string& instance, const std::string& to,
                     const Adjust<ops::ChangeOptions>& adjust) {
   ops::RestoreDataRequest request;
-  request.id = parseInstanceId(instance).value();
+  request.id = parseInstanceId(instance).value_or(InstanceId{ServiceName(instance), kWholeGroup});
   if (!to.empty()) request.to = HostName(to);
   adjust(request);
   return {fmt::format("data restore {} {}", instance, to), [=](ops::Operation& operation) {

@@ -43,9 +43,9 @@ class Handler {
         (!host_.features.empty() &&
          tryEach<ReleasesRequest, ReleaseShowRequest, ReleaseReadRequest, ReleaseRemoveRequest,
                  OfferRequest, UnstagedRequest, DataInfoRequest, DataReadRequest, DataWriteRequest,
-                 DataCommitRequest, BackupRequest, SnapshotsRequest, RestoreRequest,
-                 PrepareRestoreRequest, RevertRestoreRequest, RunRequest, RunAwaitRequest,
-                 IngressRequest, IngressPutRequest>(op, json));
+                 DataCommitRequest, BackupRequest, LineageRequest, LoadRequest, SnapshotsRequest,
+                 RestoreRequest, PrepareRestoreRequest, RevertRestoreRequest, RunRequest,
+                 RunAwaitRequest, IngressRequest, IngressPutRequest>(op, json));
     if (!known) answer_.reply = encodeError({Code::kBadInput, "the fake shim does not know " + op});
     return std::move(answer_);
   }
@@ -421,10 +421,29 @@ class Handler {
   }
 
   // The supervisor's simulator has the backups themselves.
-  static Result<BackupReply> serve(const BackupRequest&) { return BackupReply(); }
+  Result<BackupReply> serve(const BackupRequest& request) {
+    if (!host_.reaches_snapshot) host_.lineages[request.instance].epoch = 1;
+    return BackupReply();
+  }
+
+  Result<Empty> serve(const LineageRequest& request) {
+    BackupLineage& own = host_.lineages[request.instance];
+    if (own.epoch == request.replaces) own = request.lineage;
+    return Empty();
+  }
+
+  Result<LoadReply> serve(const LoadRequest& request) {
+    const FakeGeneration* generation = host_.currentGeneration(request.instance);
+    if (generation == nullptr || !generation->isPrimary())
+      return fail(Code::kRefused, "it is no longer the primary");
+    host_.lineages[request.instance].epoch = request.epoch + 1;
+    return LoadReply();
+  }
 
   Result<SnapshotList> serve(const SnapshotsRequest& request) const {
-    if (!host_.reaches_snapshot || !request.repository.url.ends_with("/0")) return SnapshotList();
+    if (!host_.reaches_snapshot ||
+        !(request.repository.url.ends_with("/0") || request.repository.url.ends_with("/primary")))
+      return SnapshotList();
     return SnapshotList{
         {{.id = sha256Hex(""), .epoch = 1, .is_complete = true, .is_dump = true, .version = "1"}},
         1};
@@ -604,6 +623,16 @@ std::vector<InstanceStatus> FakeHost::statuses(const std::string& service) const
         status.stopped_by = instance.held_by;
       status.stateful = generation.spec->stateful;
       if (generation.spec->schedule) status.job.emplace();
+      if (!generation.spec->primary_probe.empty())
+        status.member = {
+            .probe = generation.spec->primary_probe,
+            .is_known = generation.ready(),
+            .is_primary = generation.isPrimary(),
+            .since = generation.since,
+            .lapse = generation.ready() && generation.lagging_pid == generation.pid ? "503" : ""};
+      if (status.member && generation.spec->backup)
+        status.backup = {.overdue_at = WallTime(std::chrono::years(200)),
+                         .lineage = lineages.contains(ref) ? lineages.at(ref) : BackupLineage()};
       status.has_data = data.contains(ref);
       all.push_back(std::move(status));
     }

@@ -62,6 +62,10 @@ struct FakeGeneration {
   // The lifecycle's last step, which the fields above reflect; null after a boot.
   std::shared_ptr<const shim::Transition> life;
 
+  int primary_pid = 0;  // its process that was elected
+  int lagging_pid = 0;  // the same for one that has stopped replicating
+
+  bool isPrimary() const { return ready() && primary_pid == pid; }
   bool ready() const { return state == protocol::InstanceState::kReady; }
 };
 
@@ -183,6 +187,7 @@ struct FakeHost {
     bool was_noted = false;
   };
   std::map<protocol::InstanceRef, Restore> restores;
+  std::map<protocol::InstanceRef, protocol::BackupLineage> lineages;  // of members
   bool reaches_snapshot = false;  // the repository of each instance 0 has one, of kRestoredData
   bool hides_restarts = false;    // for a mutant
   protocol::SettingsReply settings;

@@ -42,6 +42,7 @@ Violations checkNotPublished(const World& world, const std::string& host, const 
   bool published = false;
   bool others_serve = false;
   for (const Endpoint& one : world.endpoints(ended.ref.service)) {
+    if (!one.primary_probe.empty()) return {};  // its clients probe it
     const FakeHost& there = world.hosts.at(one.host.str());
     if (one.instance.index == ended.ref.index && one.host.str() == host)
       published = std::map<std::string, int>(one.ports.begin(), one.ports.end()) == ended.ports;

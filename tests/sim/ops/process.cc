@@ -5,6 +5,7 @@
 #include <climits>
 #include <nlohmann/json.hpp>
 
+#include "sim/ops/election.h"
 #include "sim/ops/fake_connection.h"
 #include "sim/ops/invariants.h"
 #include "sim/ops/sim_runtime.h"
@@ -333,6 +334,7 @@ class SimProcess final : public OpenProcess, public ops::EventSink {
     if (dropped) return fakedAnswer(op);
     if (op == protocol::opOf<protocol::LeaderQuestion>())
       return askLeader(to.host, protocol::decode<protocol::LeaderQuestion>(request).value());
+    electPrimaries(world_);
     Answer answer = to.host.handle(request, world_.wall(), world_.programs);
     if (changes)
       log(fmt::format("{}: {} {}{}", effect.host, op, effect.subject,

@@ -2,6 +2,8 @@
 
 #include <stdexcept>
 
+#include "sim/ops/election.h"
+
 namespace cctl::opsim {
 namespace {
 
@@ -95,6 +97,10 @@ std::vector<Scenario> scenarios() {
   const World app = withApplication();
   const Goal app_at_1 = {{"app-web", {"host2 1"}}, {"app-worker", {"host1 1", "host2 1"}}};
   const Goal app_at_2 = {{"app-web", {"host2 2"}}, {"app-worker", {"host1 2", "host2 2"}}};
+  World group;
+  putGroup(group, "svc", "{group: everywhere, per_host: 1}");
+  mustRun(group, deploy("svc", "1"));
+  const Goal group_at_1 = {{"svc", {"host1 1", "host2 1", "host3 1"}}};
   World removed = base;
   removed.removeFile("services/svc.yaml");
   return {
@@ -113,6 +119,13 @@ std::vector<Scenario> scenarios() {
       {"apply", edited(base, kFirstTwo, "env: {COLOR: red}\n"), apply(), at_1, one_down},
       {"apply-removal", removed, apply(), gone},
       {"restart", base, restart("svc"), at_1, one_down},
+      {"group-deploy",
+       group,
+       deploy("svc", "2"),
+       {{"svc", {"host1 2", "host2 2", "host3 2"}}},
+       one_down},
+      {"group-restart", group, restart("svc"), group_at_1, one_down},
+      {"group-stop", group, stop("svc/0"), {{"svc", {"host2 1", "host3 1"}}}},
       {"reload", base, reload("svc"), at_1, one_down},
       {"stop", base, stop("svc"), gone},
       {"start", after(base, stop("svc")), start("svc"), at_1},
@@ -139,6 +152,8 @@ std::vector<Fault> faults() {
       {"interrupt", [](Process& process, const Scenario&, uint64_t) { process.interrupt(); }},
       {"lost-reply", [](Process& process, const Scenario&, uint64_t) { process.loseReply(); }},
       {"paused", [](Process& process, const Scenario&, uint64_t) { process.pauseFor(sync()); }},
+      {"switchover",
+       [](Process& process, const Scenario&, uint64_t) { switchOver(process.world()); }},
       onHosts("host-dies", {kVictim}, power_off),
       onHosts("network-cut", {kVictim}, cut),
       onHosts("disk-full", {kVictim}, [](FakeHost& host) { host.disk_full = true; }),

@@ -13,6 +13,11 @@ bool isDataInUse(const Machine& machine) {
   });
 }
 
+bool isOfRestore(const BackupStep& step) {
+  return step.kind == BackupStep::Kind::kRead || step.kind == BackupStep::Kind::kLoad ||
+         step.snapshot.is_before_restore;
+}
+
 class FakeBackupTask final : public BackupTask {
  public:
   FakeBackupTask(Machine& machine, EventLoop& loop, BackupStep step, Done done)
@@ -20,7 +25,8 @@ class FakeBackupTask final : public BackupTask {
         loop_(loop),
         step_(std::move(step)),
         done_(std::move(done)),
-        ends_at_(machine.oneIn(15) ? kNever : machine.within(400)) {
+        ends_at_(!isOfRestore(step_) && machine.oneIn(15) ? kNever : machine.within(400)) {
+    machine.is_half_loaded |= step_.kind == BackupStep::Kind::kLoad;
     watch();
   }
 
@@ -53,10 +59,14 @@ class FakeBackupTask final : public BackupTask {
     if (step_.kind == BackupStep::Kind::kSurvey && !all.empty() && machine_.oneIn(10))
       all.push_back(
           {.id = "drill", .epoch = 99, .is_complete = machine_.oneIn(2), .origin = kDrillOrigin});
+    if (step_.kind == BackupStep::Kind::kLoad) machine_.is_half_loaded = id.ends_with("half");
     if (step_.kind == BackupStep::Kind::kSave) {
+      require(!machine_.is_half_loaded || isOfRestore(step_), Invariant::kBackupIsWhole,
+              "half a restore is backed up");
       is_torn_ |= isDataInUse(machine_);
       all.emplace_back(step_.snapshot).id = id =
-          fmt::format("{}{}", is_torn_ ? "torn" : "", machine_.random());
+          fmt::format("{}{}{}", is_torn_ ? "torn" : "", machine_.random(),
+                      machine_.is_half_loaded ? "half" : "");
     }
     if (step_.kind == BackupStep::Kind::kMark) {
       require(!id.starts_with("torn"), Invariant::kBackupIsWhole,
@@ -92,8 +102,10 @@ class FakeBackupTools final : public BackupTools {
   Result<void> edit(const protocol::InstanceRef&, const Edit& edit) override {
     protocol::BackupRecord record = machine_.disk.backup;
     edit(record);
-    require(record.failure.find("--force") == std::string::npos, Invariant::kBackupNotRefused,
-            "the instance's own data is refused");
+    const bool has_restored =
+        std::ranges::any_of(machine_.repository, &BackupSnapshot::is_before_restore);
+    require(has_restored || record.failure.find("--force") == std::string::npos,
+            Invariant::kBackupNotRefused, "the instance's own data is refused");
     if (record == machine_.disk.backup) return {};
     if (machine_.disk.full) return fail(Code::kNoSpace, "the disk is full");
     if (machine_.mutant == Mutant::kForgetsBackupRecord) record.serial = 0;
@@ -123,12 +135,12 @@ protocol::BackupSpec randomBackup(Machine& machine) {
       .cron = machine.mutant == Mutant::kIgnoresBackupSchedule ? "@yearly" : "*/3 * * * * *",
       .timeout = Millis(3'000),
       .keep_days = 2};
-  if (machine.oneIn(3))
+  if (machine.has_group || machine.oneIn(3))
     backup.dump = backup.load = {"command"};
   else if (machine.mutant != Mutant::kSavesRunningFiles)
     backup.max_stop = Millis(1'000);
   if (machine.oneIn(2)) backup.check_cron = "*/4 * * * * *";
-  if (machine.oneIn(2)) backup.verify_cron = "*/6 * * * * *";
+  if (!machine.has_group && machine.oneIn(2)) backup.verify_cron = "*/6 * * * * *";
   return backup;
 }
 
@@ -138,7 +150,10 @@ std::unique_ptr<BackupTools> makeFakeBackupTools(Machine& machine, EventLoop& lo
 
 void checkBackups(const Machine& machine, const protocol::InstanceStatus& status) {
   constexpr Millis kLongestGap{9'000};  // a step that hangs, and one period
-  if (status.backup && status.state == protocol::InstanceState::kReady && !status.waits)
+  if (status.member && machine.is_standby)
+    require(machine.now() > machine.last_backup_step + kLongestGap, Invariant::kBackupIsWhole,
+            "a standby is backed up");
+  else if (status.backup && status.state == protocol::InstanceState::kReady && !status.waits)
     require(machine.now() < std::max(status.since, machine.last_backup_step) + kLongestGap,
             Invariant::kBackupsGoOn, "a ready instance is not backed up");
 }

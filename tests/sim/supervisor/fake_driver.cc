@@ -189,6 +189,20 @@ class FakeTree final : public ProcessTree {
     };
   }
 
+  // The only HTTP probe asks for the role, and the machine has no sockets.
+  void aim(ProbeTarget& target) const override {
+    if (target.probe.kind != protocol::ProbeKind::kHttp) return;
+    target.probe.kind = protocol::ProbeKind::kExec;
+    target.command = [this](std::optional<Millis> /*timeout*/, const Command::Done& done) {
+      return std::make_unique<FakeCommand>(machine_, loop_, kCommandTimeout,
+                                           [this, done](const CommandResult&) {
+                                             CommandResult role;
+                                             role.exit.exit_status = machine_.is_standby ? 1 : 0;
+                                             done(role);
+                                           });
+    };
+  }
+
   bool contains(const Sender& sender) const override {
     return sender.tag != 0 && sender.tag == main_.run;
   }

@@ -104,7 +104,7 @@ struct Disk {
 
 struct Machine {
   Machine(uint64_t seed, Mutant chosen, bool traces)
-      : mutant(chosen), tracing(traces), random(seed) {}
+      : mutant(chosen), tracing(traces), has_group(seed % 4 == 0), random(seed) {}
 
   WallTime now() const { return clock.wall(); }
   int below(int limit) { return static_cast<int>(random() % static_cast<uint64_t>(limit)); }
@@ -126,6 +126,7 @@ struct Machine {
 
   const Mutant mutant;
   const bool tracing;
+  const bool has_group;  // `db` has `primary`
   std::mt19937_64 random;
   ManualClock clock;
   Oracle oracle{*this};
@@ -139,6 +140,8 @@ struct Machine {
   Disk disk;
   BackupSnapshots repository;
   WallTime last_backup_step{};
+  bool is_standby = false;      // db/0, if it has `primary`
+  bool is_half_loaded = false;  // its data
   bool has_supervisor = false;
   bool in_request = false;                    // so a run that begins now is not a scheduled one
   std::map<GenerationId, WallTime> due_runs;  // the scheduled time of each job's latest run

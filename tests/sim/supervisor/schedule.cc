@@ -52,6 +52,10 @@ protocol::GenerationSpec randomSpec(Machine& machine, const GenerationId& id) {
   if (machine.oneIn(2)) spec.ready.kind = ProbeKind::kNotify;
   if (machine.oneIn(3)) spec.ready = exec;
   if (machine.oneIn(3)) spec.live = {.probe = exec, .timeout = kCommandTimeout, .failures = 1};
+  if (spec.stateful && machine.has_group) {
+    spec.primary_probe = "api:/primary";
+    spec.ready = exec;
+  }
   return spec;
 }
 
@@ -103,6 +107,7 @@ class Session {
             {.instance = ref, .signal = SIGHUP, .caller = caller_, .reload = true},
             expect<protocol::Empty>("reload", ref));
       case 10:
+        if (ref.service != "job" && machine_.has_group && machine_.oneIn(2)) return changeGroup();
         if (ref.service == "db")
           return supervisor_.backups().request({ref, caller_},
                                                expect<protocol::BackupReply>("backup", ref));
@@ -159,6 +164,14 @@ class Session {
       on_ready(reply.generation);
       if (replaces != 0) retire({ref, replaces});
     });
+  }
+
+  void changeGroup() {
+    machine_.is_standby = machine_.oneIn(3);
+    int epoch = 0;
+    for (const BackupSnapshot& one : machine_.repository) epoch = std::max(epoch, one.epoch);
+    supervisor_.backups().load({.instance = {"db"}, .caller = caller_, .epoch = epoch + 1},
+                               expect<protocol::LoadReply>("restore", {"db"}));
   }
 
   void start(const GenerationId& id, int replaces = 0) {

@@ -1,0 +1,19 @@
+// What Patroni does for a service with `primary`.
+#pragma once
+
+#include "sim/ops/world.h"
+
+namespace cctl::opsim {
+
+// Gives each group a primary among its ready members that replicate, unless it has one.
+void electPrimaries(World& world);
+// Passes the role on to the next member.
+void switchOver(World& world);
+// Empty without one.
+std::string hostOfPrimary(const World& world, const std::string& service);
+
+// Adds the manifest, and gives all hosts the current features.
+void putGroup(World& world, const std::string& service, const std::string& place,
+              const std::string& more = "");
+
+}  // namespace cctl::opsim
