@@ -14,6 +14,8 @@ from images import Image, programs
 from serve_harness import Master
 from test_images import ImageTest
 
+STORE = "10.138.149.155"  # the address of every link to the service "store", in every build
+
 # Answers every query for an IPv4 address with the bytes of its second argument.
 NAME_SERVER = r"""
 import socket, sys
@@ -38,7 +40,7 @@ class Names(ImageTest):
         server = self.enterContext(subprocess.Popen(command, stdout=subprocess.PIPE))
         self.addCleanup(server.kill)
         self.assertEqual(server.stdout.readline(), b"\n")
-        (self.c.bed.live_root(1) / "etc/resolv.conf").write_text(f"nameserver {address}\n")
+        (self.c.bed.live_root(1) / "etc/resolv.conf").write_text(f"nameserver {address}\nsearch corp.test\n")
 
     def test_a_container_resolves_its_links_and_follows_the_hosts_resolver(self) -> None:
         image = Image([*images.base(), programs("redis-server")], Cmd=["redis-server", "--port", "53"])
@@ -50,10 +52,41 @@ class Names(ImageTest):
                       run=["sh", "-c", f"redis-server --port 53 >/dev/null & {script}"], ports={"main": {"inside": 53}})
         self.use_name_server(2, self.c.bed.addr(2), "192.0.2.7")
         self.deploy("app", image)
-        self.await_log("app", f"10.213.251.10 db 10.213.251.10 db.internal {self.c.bed.addr(1)} host.docker.internal "
+        self.await_log("app", f"{STORE} db {STORE} db.internal {self.c.bed.addr(1)} host.docker.internal "
                               "192.0.2.7 far.test")
+        self.assertIn("redis", self.c.run("run", "--inside", "store", "--", "bash", "-c",
+                                          f": </dev/tcp/{STORE}/53 && echo redis").stdout)
+        self.manifest("plain", network="host", init=True, run=["sh", "-c", script])
+        self.deploy("plain", image)
         self.use_name_server(1, "127.0.0.53", "192.0.2.8")
-        self.await_log("app", "192.0.2.8 far.test")
+        for service in "app", "plain":
+            self.await_log(service, "192.0.2.8 far.test")
+
+
+class StoppedTarget(ImageTest):
+    HOSTS = 2
+
+    def test_only_an_operators_stop_ends_the_wait_and_only_with_the_key(self) -> None:
+        def counts() -> dict[str, tuple[int, int]]:
+            return {link["name"]: (link["waiting"], link["failed"])
+                    for host in self.c.json("status")["hosts"] for link in host.get("links", [])}
+
+        def expect(**wanted: tuple[int, int]) -> None:
+            self.c.run("run", "--inside", "app", "--", "bash", "-c", ": </dev/tcp/quick/80; : </dev/tcp/patient/80")
+            wait_for(lambda: counts() == wanted, what=str(wanted))
+
+        self.manifest("cache", ports={"main": {"inside": 80}}, place={"hosts": ["host2"]}, stateful=True,
+                      volumes={"data": "/data"})
+        self.deploy("cache", images.nginx("1"))
+        link = {"service": "cache", "wait": "1h"}
+        self.manifest("app", connect={"quick": {**link, "wait_if_stopped": False}, "patient": link})
+        self.deploy("app", images.shell())
+        self.c.run("stop", "cache", "--yes")
+        expect(quick=(0, 1), patient=(1, 0))
+        self.c.run("start", "cache")
+        expect(quick=(0, 1), patient=(0, 0))
+        self.c.run("drain", "host2", "--yes")
+        expect(quick=(1, 1), patient=(1, 0))
 
 
 class NatTest(ImageTest):
@@ -113,6 +146,27 @@ class Nat(NatTest):
         self.c.run("unbootstrap", "host1", "--yes")
         self.assertNotIn("cctl", self.ruleset())
         self.assertEqual(bed.exec(1, "cat /proc/sys/net/ipv4/conf/eth0/forwarding").stdout, "0\n")
+
+
+class FirewallReload(NatTest):
+    def test_the_manuals_line_keeps_a_connection_while_the_shims_rules_are_gone(self) -> None:
+        bed = self.c.bed
+        [line] = re.findall(r"`(table ip keep_nat .*)`", (Path(__file__).parents[2] / "docs/containers.md").read_text())
+        bed.exec(1, "nft", f"flush ruleset; {line}")
+        with bed.tcp_socket(2) as server:
+            server.settimeout(60)
+            server.bind((bed.addr(2), 7000))
+            server.listen()
+            self.manifest("app", init=True, run=["bash", "-c", f"exec 3<>/dev/tcp/{bed.addr(2)}/7000; cat <&3 >&3"])
+            self.deploy("app", images.shell())
+            peer = self.enterContext(server.accept()[0])
+        peer.settimeout(30)
+        shim = [str(pid) for pid in self.c.shim_pids(1)]
+        bed.exec(1, "kill", "-STOP", *shim)
+        self.addCleanup(bed.exec, 1, "kill", "-CONT", *shim)
+        bed.exec(1, "nft", f"flush ruleset; {line}")
+        peer.sendall(b"x")
+        self.assertEqual(peer.recv(1), b"x")
 
 
 class Trial(NatTest):

@@ -49,9 +49,15 @@ NameServers parseNameServers(std::string_view text) {
   return servers;
 }
 
-DnsLookup::DnsLookup(EventLoop& loop, NameServers servers, std::string query, bool over_tcp,
-                     Done done)
+std::string SilentServers::keyOf(const SocketAddress& server) {
+  return {reinterpret_cast<const char*>(&server),
+          server.any.sa_family == AF_INET ? sizeof server.v4 : sizeof server.v6};
+}
+
+DnsLookup::DnsLookup(EventLoop& loop, SilentServers& silent, NameServers servers, std::string query,
+                     bool over_tcp, Done done)
     : loop_(loop),
+      silent_(silent),
       servers_(std::move(servers)),
       query_(std::move(query)),
       over_tcp_(over_tcp),
@@ -88,10 +94,18 @@ void DnsLookup::advance(Attempt& attempt) {
   std::string reply = over_tcp_ ? takeDnsMessage(attempt.received).value_or("")
                                 : std::exchange(attempt.received, {});
   const DnsReply kind = classifyDnsReply(query_, reply);
-  if (kind == DnsReply::kFinal) return finish(std::move(reply));
   if (kind == DnsReply::kUnrelated) return;
+  recordReply(attempt, kind == DnsReply::kFinal);
+  if (kind == DnsReply::kFinal) return finish(std::move(reply));
   failure_ = std::move(reply);
   abandon(attempt);
+}
+
+void DnsLookup::recordReply(const Attempt& attempt, bool is_final) {
+  size_t i = 0;
+  for (; &attempts_[i] != &attempt; ++i)
+    if (is_final && attempts_[i].socket) silent_.add(servers_.addresses[i]);
+  silent_.remove(servers_.addresses[i]);
 }
 
 void DnsLookup::abandon(Attempt& attempt) {

@@ -3,6 +3,7 @@
 
 #include <deque>
 #include <functional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -18,6 +19,19 @@ struct NameServers {
 // From the text of a resolv.conf(5). Pure.
 NameServers parseNameServers(std::string_view text);
 
+// The servers that were still silent when a later one answered, and have not replied since.
+class SilentServers {
+ public:
+  bool contains(const SocketAddress& server) const { return keys_.contains(keyOf(server)); }
+  void add(const SocketAddress& server) { keys_.insert(keyOf(server)); }
+  void remove(const SocketAddress& server) { keys_.erase(keyOf(server)); }
+
+ private:
+  static std::string keyOf(const SocketAddress& server);
+
+  std::set<std::string> keys_;
+};
+
 // Asks the servers in order. The next one is asked as soon as one fails, or when one has used its
 // share of the timeout; a late answer still counts.
 class DnsLookup {
@@ -25,8 +39,9 @@ class DnsLookup {
   // Called once, from the loop, with a server's reply or with SERVFAIL. It may destroy the lookup.
   using Done = std::function<void(const std::string& reply)>;
 
-  // `loop` must outlive it.
-  DnsLookup(EventLoop& loop, NameServers servers, std::string query, bool over_tcp, Done done);
+  // `loop` and `silent` must outlive it. It updates `silent`.
+  DnsLookup(EventLoop& loop, SilentServers& silent, NameServers servers, std::string query,
+            bool over_tcp, Done done);
   DnsLookup(const DnsLookup&) = delete;
   DnsLookup& operator=(const DnsLookup&) = delete;
 
@@ -41,10 +56,12 @@ class DnsLookup {
 
   void askNext();
   void advance(Attempt& attempt);
+  void recordReply(const Attempt& attempt, bool is_final);
   void abandon(Attempt& attempt);
   void finish(std::string reply);
 
   EventLoop& loop_;
+  SilentServers& silent_;
   const NameServers servers_;
   const std::string query_;
   const bool over_tcp_;

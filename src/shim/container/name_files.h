@@ -6,6 +6,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/cancel.h"
 #include "base/result.h"
 #include "shim/container/order.h"
 
@@ -21,9 +22,21 @@ std::vector<std::pair<std::string, std::string>> ownNames(const ContainerOrder& 
 
 // For a private network, from the text of the host's file. Pure.
 std::string privateHosts(const ContainerOrder& order, std::string_view of_host);
-std::string privateResolvConf(std::string_view of_host);
+std::string privateResolvConf(std::string_view of_host, bool has_links);
 
 // Writes them in place, so that it can be repeated while they are mounted.
 [[nodiscard]] Result<void> writeNameFiles(const ContainerOrder& order);
+
+// A container in the host's network has no resolver, so its copy of resolv.conf must stay current.
+class ResolvConfFollower {
+ public:
+  // Create it before the copy is first written.
+  ResolvConfFollower();
+  // Rewrites the copy if the host's file has changed. Returns when to call it again.
+  Deadline follow();
+
+ private:
+  std::string copied_;
+};
 
 }  // namespace cctl::shim

@@ -82,6 +82,7 @@ void NetworkHelpers::onExit(int pid) {
 }
 
 Deadline NetworkHelpers::revive() {
+  if (!order_.private_network) return resolv_conf_.follow();
   if (problem_ends_.passed()) {
     std::ignore = removeTree(layout::kNetworkProblem);
     problem_ends_ = Deadline::never();

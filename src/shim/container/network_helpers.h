@@ -9,6 +9,7 @@
 #include "base/result.h"
 #include "shim/container/gateway.h"
 #include "shim/container/link_entrances.h"
+#include "shim/container/name_files.h"
 #include "shim/container/order.h"
 #include "shim/container/resolver.h"
 
@@ -16,7 +17,7 @@ namespace cctl::shim {
 
 class NetworkHelpers {
  public:
-  // `order` must outlive it. With the host's network, nothing here has an effect.
+  // `order` must outlive it. With the host's network, only resolv.conf is kept current.
   explicit NetworkHelpers(const ContainerOrder& order) : order_(order), links_(order) {}
 
   // Creates the network, so that the runtime can start.
@@ -50,6 +51,7 @@ class NetworkHelpers {
   const ContainerOrder& order_;
   Fd gate_;
   ResolverSockets resolver_;
+  ResolvConfFollower resolv_conf_;
   Gateway ports_;
   LinkEntrances links_;
   std::vector<Helper> helpers_;

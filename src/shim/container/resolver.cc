@@ -4,6 +4,7 @@
 
 #include <array>
 #include <cctype>
+#include <utility>
 
 #include "base/file.h"
 #include "shim/container/layout.h"
@@ -18,6 +19,7 @@ namespace {
 constexpr size_t kMostDnsLookups = 1'024;
 constexpr size_t kMostDnsClients = 128;
 constexpr Millis kDnsClientIdle{30'000};
+constexpr Millis kBetweenDnsRetries{1'000};
 
 Result<Fd> bindResolverSocket(int type) {
   return openInNetwork(layout::kSideNetwork, [type] {
@@ -36,13 +38,29 @@ Resolver::Resolver(EventLoop& loop, const ResolverSockets& sockets, DnsNames nam
       udp_(loop.watch(sockets.udp.get(), EPOLLIN, [this](uint32_t) { answerDatagram(); })),
       tcp_(loop.watch(sockets.tcp.get(), EPOLLIN, [this](uint32_t) { acceptClient(); })) {}
 
+// The first server may know names that the others lack, so a copy of the query finds it again.
+NameServers Resolver::chooseServers(const std::string& query) {
+  NameServers servers = servers_();
+  std::vector<SocketAddress> silent;
+  for (const SocketAddress& one : std::exchange(servers.addresses, {}))
+    (silent_.contains(one) ? silent : servers.addresses).push_back(one);
+  for (const SocketAddress& one : silent) servers.addresses.push_back(one);
+  if (silent.empty() || loop_.now() < next_retry_) return servers;
+  next_retry_ = loop_.now() + kBetweenDnsRetries;
+  retries_.clear();
+  for (const SocketAddress& one : silent)
+    retries_.emplace_back(loop_, silent_, NameServers{{one}, servers.timeout}, query, false,
+                          [](const std::string&) {});
+  return servers;
+}
+
 void Resolver::answerDatagram() {
   std::array<char, kLongestDnsMessage> block;  // NOLINT(cppcoreguidelines-pro-type-member-init)
   SocketAddress from{};
   socklen_t length = sizeof from;
   const ssize_t got =
       ::recvfrom(sockets_.udp.get(), block.data(), block.size(), 0, &from.any, &length);
-  std::string query(block.data(), got < 0 ? 0 : static_cast<size_t>(got));
+  const std::string query(block.data(), got < 0 ? 0 : static_cast<size_t>(got));
   if (!isDnsQuery(query)) return;
   const uint64_t number = ++datagrams_;
   const auto send = [this, from, length, number](const std::string& reply) {
@@ -51,7 +69,7 @@ void Resolver::answerDatagram() {
   };
   if (const auto answer = answerDnsQuery(query, names_)) return send(*answer);
   if (lookups_.size() == kMostDnsLookups) lookups_.erase(lookups_.begin());
-  lookups_.try_emplace(number, loop_, servers_(), std::move(query), false, send);
+  lookups_.try_emplace(number, loop_, silent_, chooseServers(query), query, false, send);
 }
 
 void Resolver::acceptClient() {
@@ -78,14 +96,14 @@ void Resolver::serve(ClientPlace client) {
   client->watch.reset();
   client->idle.reset();
   if (!client->unsent.empty()) return await(EPOLLOUT);
-  std::optional<std::string> query = takeDnsMessage(client->received);
+  const std::optional<std::string> query = takeDnsMessage(client->received);
   if (!query) return await(EPOLLIN);
   if (!isDnsQuery(*query)) return close();
   if (const auto answer = answerDnsQuery(*query, names_)) {
     client->unsent = frameDnsMessage(*answer);
     return await(EPOLLOUT);
   }
-  client->lookup.emplace(loop_, servers_(), std::move(*query), true,
+  client->lookup.emplace(loop_, silent_, chooseServers(*query), *query, true,
                          [this, client](const std::string& reply) {
                            client->unsent = frameDnsMessage(reply);
                            serve(client);

@@ -1,7 +1,8 @@
 // The name server of a container's private network, at Docker's address 127.0.0.11.
 //
 // It answers the container's own names, and relays every other query from the host's network to the
-// servers that the host uses at that moment. It has no cache.
+// servers that the host uses at that moment. It has no cache. A server that was silent is asked
+// last, until it answers again.
 #pragma once
 
 #include <list>
@@ -39,6 +40,7 @@ class Resolver {
   };
   using ClientPlace = std::list<Client>::iterator;
 
+  NameServers chooseServers(const std::string& query);
   void answerDatagram();
   void acceptClient();
   void serve(ClientPlace client);
@@ -47,6 +49,9 @@ class Resolver {
   const ResolverSockets& sockets_;
   const DnsNames names_;
   const std::function<NameServers()> servers_;
+  SilentServers silent_;
+  std::list<DnsLookup> retries_;  // of the silent servers; no client waits for them
+  SteadyTime next_retry_{};
   uint64_t datagrams_ = 0;
   std::map<uint64_t, DnsLookup> lookups_;  // the oldest first
   std::list<Client> clients_;              // the oldest first

@@ -60,9 +60,10 @@ TEST_CASE("a link hides a host of the same name, and loopback entries are droppe
   order.links.push_back({{"db"}, "10.130.1.2"});
   CHECK(privateHosts(order, "127.0.1.1 host1\n10.0.0.2 db\n10.0.0.3\tdb mail # old\n")
             .ends_with("\n10.130.1.2 db\n10.213.251.2 web-0\n10.0.0.3 mail\n"));
-  CHECK(
-      privateResolvConf("nameserver 127.0.0.53\nnameserver ::1\nnameserver 10.0.0.1\nsearch a\n") ==
-      "nameserver 127.0.0.11\nsearch a\n");
+  CHECK(privateResolvConf("nameserver 127.0.0.53\nnameserver ::1\nnameserver 10.0.0.1\nsearch a\n",
+                          false) == "nameserver 127.0.0.11\nsearch a\n");
+  CHECK(privateResolvConf("search a", true).ends_with(" ndots:0\n"));
+  CHECK(privateResolvConf("search a\noptions ndots:2", true).ends_with(" ndots:2\n"));
 }
 
 }  // namespace

@@ -116,6 +116,24 @@ TEST_CASE_FIXTURE(ResolverFixture, "a silent server is passed, and silence ends 
   CHECK(receive(client, 1) == replyWithCode('\x82'));
 }
 
+TEST_CASE_FIXTURE(ResolverFixture, "a silent server delays one lookup, and is first again later") {
+  const Fd first = dnsTestSocket(SOCK_DGRAM);
+  const Fd second = dnsTestSocket(SOCK_DGRAM);
+  const auto look_up_at = [&](const Fd& server) {
+    const Fd client = send(SOCK_DGRAM, kOtherQuery);
+    answer(server, {replyWithCode(0)});
+    CHECK(receive(client, 1) == replyWithCode(0));
+  };
+  servers = {{boundAddressOf(first), boundAddressOf(second)}, Millis(2'000)};
+  look_up_at(second);
+  answer(first, {});
+  servers.timeout = std::chrono::hours(1);
+  look_up_at(second);
+  answer(first, {replyWithCode(0)});
+  receive(send(SOCK_DGRAM, kOwnQuery), 1);  // the resolver has read that reply by then
+  look_up_at(first);
+}
+
 TEST_CASE_FIXTURE(ResolverFixture, "one TCP connection carries several queries") {
   const Fd closed = dnsTestSocket(SOCK_STREAM);
   const Fd listener = dnsTestListener();
