@@ -191,7 +191,7 @@ class Tasks(ImageTest):
     def test_a_task_runs_once_for_each_version_before_those_that_wait(self):
         self.manifest("task", schedule="@deploy", stateful=True, volumes={"runs": "/runs"})
         self.manifest("web", depends_on=["task"])
-        script = "echo $CLUSTERCTL_VERSION >>/runs/log; [ -e /runs/works ]"
+        script = "echo $CLUSTERCTL_VERSION >>/runs/log; printf 'step %s' $CLUSTERCTL_VERSION; [ -e /runs/works ]"
         task = self.source(images.shell(Entrypoint=["sh", "-c"], Cmd=[script]))
         for version in "12":
             self.c.run("release", "add", "task", version, "--image", task)
@@ -199,7 +199,10 @@ class Tasks(ImageTest):
         both = ["apply", "--yes", "--set", "task=1", "--set", "web=1"]
         self.c.run(*both, check=3)
         self.assertEqual(self.c.instances(check=None), {})
-        Path(self.c.live_path(1, "services/task/instances/0/data/runs/works")).touch()
+        self.assertIn("the task of version 1 failed: exit status 1", self.c.run("status").stdout)
+        self.await_log("task", "step 1")
+        works = Path(self.c.live_path(1, "services/task/instances/0/data/runs/works"))
+        works.touch()
         for command in both, both, ["deploy", "task", "2"], ["rollback", "task"], ["restart", "task", "web", "--yes"]:
             self.c.run(*command)
         self.assertEqual(self.shell("task", "cat /runs/log").split(), ["1", "1", "2"])
@@ -209,6 +212,17 @@ class Tasks(ImageTest):
         self.assertIn("--run-hooks", warnings)
         self.assertNotIn("nothing serves", warnings)
         self.c.run("status", "--strict")
+
+        works.unlink()
+        self.c.run("deploy", "task", "2", "--run-hooks", check=3)
+        [problem] = self.c.json("status")["problems"]
+        self.assertIn("deploy task 2 --run-hooks", str(problem["next"]))
+        self.c.run("deploy", "task", "1")
+        self.assertEqual(self.c.json("status")["problems"], [])
+        works.touch()
+        self.c.run("deploy", "task", "2", "--run-hooks")
+        self.assertRegex(self.c.run("status", "task").stdout, r"last run at \S+ succeeded")
+        self.assertEqual(self.c.run("logs", "task").stdout.count("step 2"), 3)
 
 
 class ThreeHosts(ComposeTest):

@@ -5,6 +5,7 @@
 
 #include "cli/format/report.h"
 #include "ops/plan/differences.h"
+#include "ops/state/task_run.h"
 
 namespace cctl::cli {
 namespace {
@@ -89,7 +90,7 @@ std::string instanceNote(const protocol::InstanceStatus& status, const HostName&
   if (!deployed.empty())
     notes.push_back(
         fmt::format("the registry has {}: see 'clusterctl plan {}'", deployed, status.service));
-  if (status.job) notes.push_back(jobText(*status.job));
+  if (status.job) notes.push_back(jobText(ops::jobWithTaskRun(status, records.desired)));
   if (status.backup && status.backup->last)
     notes.push_back("last backup at " + formatTime(status.backup->last->at).substr(0, 19) + "Z");
   if (!status.not_limited.empty()) notes.push_back(notLimitedText(status.not_limited));
@@ -102,7 +103,9 @@ std::string instanceNote(const protocol::InstanceStatus& status, const HostName&
 
 Json instanceStatusJson(const protocol::InstanceStatus& status, const HostName& host,
                         const std::string& address, const ServiceRecords& records) {
-  Json json = protocol::encode(status);
+  protocol::InstanceStatus shown = status;
+  if (shown.job) shown.job = ops::jobWithTaskRun(status, records.desired);
+  Json json = protocol::encode(shown);
   json.erase("stopped_by");  // `note` has it
   json.erase("blocked");     // `problems` has it
   json["instance"] = fmt::format("{}/{}", status.service, status.index);

@@ -5,18 +5,37 @@
 #include "base/digest.h"
 #include "model/core/output_mask.h"
 #include "ops/core/secret_values.h"
+#include "ops/plan/desired_edits.h"
 #include "ops/plan/remedies.h"
 
 namespace cctl::ops {
 namespace {
 
+struct HookEnd {
+  std::string failure;  // empty: it succeeded
+  Millis took{0};
+};
+
+HookEnd hookEndOf(const protocol::RunResult& result) {
+  return {result.succeeded() ? "" : runEndText(result), result.took};
+}
+
 // The result belongs to this run only, in case the lock was lost and another one is recorded.
-Result<void> recordHookResult(const Effects& effects, const HookRun& run, bool succeeded) {
-  return updateHookRecord(effects.operation().registers, effects.service(),
-                          [&](HookRecord& record) {
-                            if (record.running && record.running->id == run.id)
-                              record.finish(succeeded);
-                          });
+Result<void> recordHookResult(const Effects& effects, const Manifest& manifest, const HookRun& run,
+                              const HookEnd& end) {
+  Operation& operation = effects.operation();
+  if (manifest.isTask() && run.hook == DeployHook::kPreDeploy) {
+    const TaskRun task{.version = run.version,
+                       .deployed = "",
+                       .host = run.host.str(),
+                       .started = operation.runtime().wall() - end.took,
+                       .took = end.took,
+                       .failure = end.failure};
+    CCTL_CHECK(recordEdit(operation, effects.service(), recordTaskRun(task)));
+  }
+  return updateHookRecord(operation.registers, effects.service(), [&](HookRecord& record) {
+    if (record.running && record.running->id == run.id) record.finish(end.failure.empty());
+  });
 }
 
 Error hookResultUnknown(const ServiceName& service, const HookRun& run, const Error& cause) {
@@ -29,25 +48,25 @@ Error hookResultUnknown(const ServiceName& service, const HookRun& run, const Er
                   withoutHost(run.host, cause.message))};
 }
 
-// Whether it succeeded. One that never started, or whose host was given up, did not.
-Result<bool> awaitEarlierHook(const Effects& effects, const HookRun& run) {
+// One that never started, or whose host was given up, has failed.
+Result<HookEnd> awaitEarlierHook(const Effects& effects, const HookRun& run) {
   Operation& operation = effects.operation();
   const std::string what =
       fmt::format("{} of {}, which an earlier command started", hookName(run.hook), run.version);
   if (operation.inventory().findHost(run.host) == nullptr) {
     operation.events.warning(run.host.str(),
                              fmt::format("has left the inventory, so {}, counts as failed", what));
-    return false;
+    return HookEnd{"its host has left the inventory"};
   }
   if (const auto host = operation.fleet.await(run.host); !host)
     return fail(hookResultUnknown(effects.service(), run, host.error()));
   operation.events.phase(fmt::format("waiting for {} on {}", what, run.host));
   const auto result = awaitOneOff(operation, run.host, {effects.service().str(), run.id});
-  if (!result && result.error().code == Code::kNotFound) return false;
+  if (!result && result.error().code == Code::kNotFound) return HookEnd{"it never started"};
   if (!result) return fail(hookResultUnknown(effects.service(), run, result.error()));
   operation.events.step(run.host.str(),
                         fmt::format("{}: {}", hookName(run.hook), runEndText(*result)));
-  return result->succeeded();
+  return hookEndOf(*result);
 }
 
 // Shows a hook's output line by line, with secrets masked.
@@ -127,7 +146,7 @@ HookResult runHook(const Effects& effects, const RunSetting& setting, const Plac
   output.finish();
   // The shim could not start it.
   if (!result && result.error().code == Code::kFailed) {
-    CCTL_CHECK(recordHookResult(effects, run, false));
+    CCTL_CHECK(recordHookResult(effects, *setting.manifest, run, {"it could not start"}));
     return failureOf(where.instance, where.host, result.error().context(name + " failed"));
   }
   if (!result) {
@@ -139,7 +158,7 @@ HookResult runHook(const Effects& effects, const RunSetting& setting, const Plac
   }
 
   operation.reached("record result");
-  CCTL_CHECK(recordHookResult(effects, run, result->succeeded()));
+  CCTL_CHECK(recordHookResult(effects, *setting.manifest, run, hookEndOf(*result)));
   if (!result->succeeded()) return runFailure(where, name, *result);
   operation.events.step(name, "done in " + humanDuration(result->took));
   return std::nullopt;
@@ -165,14 +184,18 @@ HookResult runPreDeploy(const Effects& effects, const Planned& planned, bool rep
   const std::string& version = setting.version.str();
   CCTL_TRY(HookRecord record, readHookRecord(registers, effects.service()));
   if (record.running) {
-    CCTL_TRY(const bool succeeded, awaitEarlierHook(effects, *record.running));
-    CCTL_CHECK(recordHookResult(effects, *record.running, succeeded));
-    record.finish(succeeded);
+    CCTL_TRY(const HookEnd end, awaitEarlierHook(effects, *record.running));
+    CCTL_CHECK(recordHookResult(effects, *setting.manifest, *record.running, end));
+    record.finish(end.failure.empty());
   }
   CCTL_TRY(const Desired desired, readDesired(registers, effects.service()));
   const std::vector<DeployHook> due =
       dueHooks(setting.manifest->hooks, desired, record, version, repeat);
   reportSkippedHooks(effects.operation(), planned, due);
+  // Whoever names another version has given up the one that failed.
+  if (const auto& last = desired.task_run;
+      last && !last->failure.empty() && last->version != version)
+    CCTL_CHECK(recordEdit(effects.operation(), effects.service(), recordTaskRun(std::nullopt)));
   if (due.empty()) return std::nullopt;
   // Once the rollout is recorded, the version no longer looks new.
   if (due.back() == DeployHook::kPostDeploy)

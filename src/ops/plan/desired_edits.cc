@@ -280,6 +280,13 @@ DesiredEdit recordRenewals(std::set<int> started, std::set<int> failed) {
   }};
 }
 
+DesiredEdit recordTaskRun(std::optional<TaskRun> run) {
+  return {[run = std::move(run)](Desired& desired) {
+    desired.task_run = run;
+    if (desired.task_run) desired.task_run->deployed = desired.version;
+  }};
+}
+
 DesiredEdit recordProven(GoodSpec good) {
   return {[good = std::move(good)](Desired& desired) { recordGood(desired, good); }};
 }

@@ -28,6 +28,8 @@ DesiredEdit recordMoves(std::vector<Move> moves);
 DesiredEdit recordRequest(MarkStep mark, Held held);
 // These instances were started at their targets, or have failed there.
 DesiredEdit recordRenewals(std::set<int> started, std::set<int> failed);
+// Fills in `deployed`. nullopt removes the record.
+DesiredEdit recordTaskRun(std::optional<TaskRun> run);
 DesiredEdit recordProven(GoodSpec good);
 // These hosts have missed a change, and must catch up when they return.
 DesiredEdit recordSkips(std::set<HostName> hosts);

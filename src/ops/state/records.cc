@@ -7,9 +7,16 @@
 
 #include "base/stored_format.h"
 #include "ops/state/packed_value.h"
+#include "protocol/define.h"
 #include "registry/register_snapshot.h"
 
 namespace cctl::ops {
+
+CCTL_DESCRIBE(TaskRun) {
+  v("version", m.version), v("deployed", m.deployed), v("host", m.host), v("started", m.started);
+  v("took", m.took), v("failure", m.failure);
+}
+
 namespace {
 
 constexpr int kRecordFormat = 1;
@@ -42,6 +49,16 @@ TargetSeals sealsOf(const Desired& desired) {
           desired.unfinished()};
 }
 
+Json encodeTaskRun(const std::optional<TaskRun>& run) {
+  return run ? Json::parse(protocol::encodeFields(*run)) : Json();
+}
+
+std::optional<TaskRun> decodeTaskRun(const Json& json) {
+  if (json.is_null()) return std::nullopt;
+  const auto run = protocol::decodeFields<TaskRun>(json);
+  return run ? std::optional(*run) : std::nullopt;
+}
+
 Desired desiredFrom(const Json& json) {
   Desired desired;
   desired.version = json.at("version");
@@ -72,6 +89,7 @@ Desired desiredFrom(const Json& json) {
   if (const Json name = json.value("application", Json()); !name.is_null())
     desired.application = name.get<std::string>();
   desired.prefers_nat = json.value("prefers_nat", false);
+  desired.task_run = decodeTaskRun(json.value("task_run", Json()));
   desired.rolling_to = json.at("rolling_to");
   desired.rolling_by = json.at("rolling_by");
   desired.targets = decodeTargets(json.value("targets", Json()), sealsOf(desired));
@@ -187,6 +205,7 @@ JsonText encodeDesired(const Desired& desired) {
                         {"canary", desired.canary},
                         {"application", desired.application ? Json(*desired.application) : Json()},
                         {"prefers_nat", desired.prefers_nat},
+                        {"task_run", encodeTaskRun(desired.task_run)},
                         {"targets", encodeTargets(desired.targets, sealsOf(desired))},
                         {"changes", encodeMarks(desired.changes, sealsOf(desired))},
                         {"rolling_to", desired.rolling_to},

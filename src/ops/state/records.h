@@ -23,6 +23,16 @@ struct Held {
   WallTime at{};
 };
 
+// The last run of a task that a deploy has started. Read it through task_run.h.
+struct TaskRun {
+  std::string version;
+  std::string deployed;  // Desired::version at that time
+  std::string host;
+  WallTime started{};
+  Millis took{0};
+  std::string failure{};  // empty: it succeeded
+};
+
 // What a roll-out brought to its end, its observe window included.
 struct GoodSpec {
   std::string version;
@@ -61,6 +71,7 @@ struct Desired {
   std::optional<std::string> application;
   // It was first deployed by 0.5.0 or later, so its containers use NAT unless the manifest chooses.
   bool prefers_nat = false;
+  std::optional<TaskRun> task_run;
 
   bool isRetired() const { return spec_digest.empty() && !version.empty(); }  // in part
   std::string unfinished() const;  // "2.0.0 by alice@ws1"; empty: there is none

@@ -8,7 +8,9 @@
 #include "model/core/node_set.h"
 #include "ops/ingress/route_errors.h"
 #include "ops/masters/bundle_loading.h"
+#include "ops/state/task_run.h"
 #include "serve/core/crowding.h"
+#include "serve/core/task_problems.h"
 #include "serve/core/traffic_problems.h"
 
 namespace cctl::serve {
@@ -86,6 +88,7 @@ class ServiceProblems {
       for (const LastingDifference& one : *lasting->second) addDifference(one);
     for (const InstanceRow& row : service_.instances) addBackup(row);
     addBlocked();
+    appendTo(found_, taskProblemsOf(summary_, name_));
     appendTo(found_, trafficProblemsOf(summary_, name_));
     if (found_.size() > 1) preferEndOfCanary();
     if (found_.empty()) appendTo(found_, crowdingOf(summary_, name_));
@@ -164,7 +167,8 @@ class ServiceProblems {
           {readLogs(row.index), ops::serviceStep("Restart", "restart", {name_, row.index})});
     } else if (status != nullptr && status->job) {
       const protocol::JobStatus& job = *status->job;
-      if (job.last_run && !job.last_run->succeeded)
+      if (job.last_run && !job.last_run->succeeded &&
+          ops::currentTaskRun(desired(), status) == nullptr)
         add(ProblemKind::kInstance, "the last run failed: " + job.last_run->result,
             job.last_run->started, {readLogs(row.index)});
       else if (job.missed_run)

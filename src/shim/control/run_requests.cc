@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <array>
+#include <list>
 
 #include "base/base64.h"
 #include "model/core/names.h"
@@ -13,6 +14,7 @@
 #include "shim/releases/linked_release.h"
 #include "shim/releases/verification.h"
 #include "shim/runs/run_input.h"
+#include "shim/runs/task_log.h"
 #include "shim/storage/owner_pass.h"
 #include "shim/storage/presence.h"
 #include "shim/supervise/backups.h"
@@ -29,10 +31,12 @@ constexpr size_t kMaxPipedAfterEnd = 2u << 20;
 // Sends a run's output and then its result.
 class RunStream final : public Request {
  public:
-  RunStream(const Parts& parts, Runs& runs, Links& links, const Responder& responder)
+  RunStream(const Parts& parts, Runs& runs, Links& links, std::list<TaskLog>& task_logs,
+            const Responder& responder)
       : parts_(parts),
         runs_(runs),
         links_(links),
+        task_logs_(task_logs),
         responder_(responder),
         heartbeat_(parts.host.loop, responder),
         linker_(parts.host) {}
@@ -158,6 +162,7 @@ class RunStream final : public Request {
     parts_.supervisor.backups().beforeCommand({spec.service, spec.index});
     links_.openForRun(forwardedLinks(spec));
     CCTL_TRY(RunHandle handle, runs_.start(request, std::move(prepared_)));
+    if (runsTask(request)) copyToLog(request);
     protocol::Event event;
     event.service = spec.service;
     event.version = spec.version;
@@ -166,6 +171,15 @@ class RunStream final : public Request {
     event.text = "run " + request.id;  // without the command, which may contain secrets
     parts_.host.journal.append(std::move(event));
     return handle;
+  }
+
+  void copyToLog(const protocol::RunRequest& request) {
+    const protocol::InstanceRef ref{request.spec.service, request.spec.index};
+    task_logs_.remove_if([](const TaskLog& one) { return one.hasEnded(); });
+    if (auto run = runs_.open(ref.service, request.id))
+      task_logs_.emplace_back(
+          parts_.host, request.spec, std::move(*run),
+          [&supervisor = parts_.supervisor, ref] { return supervisor.logOf(ref); });
   }
 
   void pumpAfter(Millis delay) {
@@ -199,6 +213,7 @@ class RunStream final : public Request {
   const Parts& parts_;
   Runs& runs_;
   Links& links_;
+  std::list<TaskLog>& task_logs_;  // they outlive their requests
   const Responder responder_;
   Heartbeat heartbeat_;
   StorageCheck storage_;
@@ -219,6 +234,7 @@ class RunStream final : public Request {
 void addRunRequests(Router& router, const Parts& parts, Runs& runs, Links& links) {
   using RunKey = std::pair<std::string, std::string>;
   const auto with_input = std::make_shared<std::map<RunKey, std::weak_ptr<RunStream>>>();
+  const auto task_logs = std::make_shared<std::list<TaskLog>>();
   router.add<protocol::RunInputRequest>(
       [with_input](const protocol::RunInputRequest& request, const Responder& responder) {
         const auto found = with_input->find({request.service, request.id});
@@ -235,8 +251,8 @@ void addRunRequests(Router& router, const Parts& parts, Runs& runs, Links& links
         return KeptRequest();
       });
   router.add<protocol::RunRequest>(
-      [&, with_input](const protocol::RunRequest& request, const Responder& responder) {
-        auto stream = std::make_shared<RunStream>(parts, runs, links, responder);
+      [&, with_input, task_logs](const protocol::RunRequest& request, const Responder& responder) {
+        auto stream = std::make_shared<RunStream>(parts, runs, links, *task_logs, responder);
         std::erase_if(*with_input, [](const auto& one) { return one.second.expired(); });
         if (request.input) with_input->emplace(RunKey{request.spec.service, request.id}, stream);
         auto existing = runs.open(request.spec.service, request.id);
@@ -247,8 +263,8 @@ void addRunRequests(Router& router, const Parts& parts, Runs& runs, Links& links
         return stream;
       });
   router.add<protocol::RunAwaitRequest>(
-      [&](const protocol::RunAwaitRequest& request, const Responder& responder) {
-        auto stream = std::make_shared<RunStream>(parts, runs, links, responder);
+      [&, task_logs](const protocol::RunAwaitRequest& request, const Responder& responder) {
+        auto stream = std::make_shared<RunStream>(parts, runs, links, *task_logs, responder);
         stream->follow(runs.open(request.service, request.id));
         return stream;
       });

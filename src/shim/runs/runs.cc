@@ -81,10 +81,6 @@ Result<Fd> createResultFile(const std::string& dir) {
   return file;
 }
 
-bool runsTask(const protocol::RunRequest& request) {
-  return request.argv.empty() && request.spec.schedule && request.spec.schedule->cron == kAtDeploy;
-}
-
 protocol::GenerationSpec specOfRun(const protocol::RunRequest& request, const std::string& root,
                                    const std::string& dir) {
   protocol::GenerationSpec spec = request.spec;
@@ -107,6 +103,10 @@ protocol::GenerationSpec specOfRun(const protocol::RunRequest& request, const st
 }
 
 }  // namespace
+
+bool runsTask(const protocol::RunRequest& request) {
+  return request.argv.empty() && request.spec.schedule && request.spec.schedule->cron == kAtDeploy;
+}
 
 std::optional<protocol::RunResult> RunHandle::outcome() const {
   if (keeperLives(result)) return std::nullopt;

@@ -38,6 +38,8 @@ struct PreparedRun {
   int main_pid = 0;  // of the instance, for a run inside it; `files` is then empty
 };
 
+bool runsTask(const protocol::RunRequest& request);
+
 class Runs {
  public:
   static constexpr size_t kKeptResults = 10;  // per service

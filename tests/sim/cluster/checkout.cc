@@ -45,6 +45,10 @@ World makeBasicWorld() {
   world.putFile("services/job.yaml",
                 "service: job\nplace: {group: back, count: 1}\nrun: [bin/server]\n"
                 "schedule: \"30 2 * * *\"\n");
+  if (releasesAreImages()) {
+    world.editFile("services/job.yaml", "30 2 * * *", "@deploy");
+    for (auto& [name, host] : world.hosts) host.features.emplace_back(protocol::kRunFeature);
+  }
   if (databaseHasBackups()) {
     world.editFile("cluster.yaml",
                    "vars:", "backups: {repository: /b, env: {RESTIC_PASSWORD_FILE: /p}}\nvars:");

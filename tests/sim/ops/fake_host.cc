@@ -357,7 +357,7 @@ class Handler {
   Result<RunResult> serve(const RunRequest& request) {
     CCTL_CHECK(fence(request.spec.service, request.caller));
     CCTL_CHECK(needRoom());
-    host_.runs[request.id] = request.spec.version;
+    host_.runs[request.id] = request.spec.schedule ? "task" : request.spec.version;
     return serve(RunAwaitRequest{request.spec.service, request.id});
   }
 

@@ -1,0 +1,25 @@
+#include "serve/core/task_problems.h"
+
+#include "ops/plan/remedies.h"
+#include "ops/state/task_run.h"
+
+namespace cctl::serve {
+
+ClusterProblems taskProblemsOf(const ClusterSummary& summary, const ServiceName& name) {
+  const ServiceSummary& service = summary.services.at(name);
+  if (service.view == nullptr || !summary.snapshot->inventory->hasService(name)) return {};
+  const ops::TaskRun* run = ops::currentTaskRun(
+      service.view->desired, service.instances.empty() ? nullptr : service.instances[0].status);
+  if (run == nullptr || run->failure.empty()) return {};
+  ops::Remedies next = ops::forDueHooks(factsOf(summary, name), Version(run->version));
+  next.front().label = "Run it again";
+  next.insert(next.begin(), commandStep("Read the logs", "logs " + name.str(), Aim::kInspect));
+  return {{.kind = ProblemKind::kInstance,
+           .text = fmt::format("the task of version {} failed: {}", run->version, run->failure),
+           .host = run->host,
+           .service = name.str(),
+           .since = run->started,
+           .next = std::move(next)}};
+}
+
+}  // namespace cctl::serve
