@@ -6,6 +6,7 @@
 #include "model/compose/nearby_config.h"
 #include "model/compose/network.h"
 #include "model/compose/nodes.h"
+#include "model/compose/peers.h"
 #include "model/compose/read_project.h"
 #include "model/compose/service_names.h"
 #include "model/compose/tasks.h"
@@ -84,7 +85,8 @@ void addEnvironment(const Service& service, Secrets& secrets, Node& manifest) {
   if (!members.empty()) setMember(manifest, "env", Node(service.where, std::move(members)));
 }
 
-void addSupervision(const Service& service, Secrets& secrets, Node& manifest, Problems& notes) {
+void addSupervision(const Service& service, const std::optional<PeerUse>& peer, Secrets& secrets,
+                    Node& manifest, Problems& notes) {
   const HealthCheck& health = service.health;
   const Location& where = service.where;
   if (service.is_task)
@@ -104,7 +106,14 @@ void addSupervision(const Service& service, Secrets& secrets, Node& manifest, Pr
     notes.add(where, "it has its own command and no port, so the image's HEALTHCHECK is not used");
   const bool image_may_check = !service.image_config || !service.image_config->health_check.empty();
   Node ready;
-  if (!health.command.empty()) {
+  if (peer && !health.is_disabled && (!health.command.empty() || image_may_check)) {
+    setMember(ready, "tcp", textNode(where, peer->port));
+    notes.add(where,
+              fmt::format("{0} and {1} may need each other to become healthy, so {0} is ready when "
+                          "its port is open",
+                          service.name, peer->peer),
+              "if its health check passes alone, use that as `health.ready`");
+  } else if (!health.command.empty()) {
     setMember(ready, "exec", listNode(where, secrets.command(health.command)));
     setMember(ready, "timeout", textNode(where, formatDuration(health.timeout)));
   } else if (has_foreign_check || (health.is_disabled && image_may_check)) {
@@ -167,7 +176,8 @@ Node manifestOf(const Service& service, const Destination& destination, const Ne
   network.addPorts(service, destination.publishing, manifest, storage.notes);
   network.addLinks(service, manifest, storage.notes);
   addStorage(service, storage, manifest);
-  addSupervision(service, storage.secrets, manifest, storage.notes);
+  addSupervision(service, findPeer(service, storage.project.services, network), storage.secrets,
+                 manifest, storage.notes);
   addEnvironment(service, storage.secrets, manifest);
   if (usesSecrets(manifest) && !storage.secrets.values().empty())
     setMember(manifest, "secrets_from",

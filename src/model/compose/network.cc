@@ -29,7 +29,7 @@ std::string settingsTextOf(const Service& service) {
   return plainText(text);
 }
 
-// 0 stands for an address without a port. `text` starts and ends with a line end.
+// 0 stands for an address without a TCP port. `text` starts and ends with a line end.
 std::set<int> portsAfter(const std::string& host, std::string_view text) {
   const auto in_name = [](char c) {
     return isLetterOrDigit(c) || c == '.' || c == '-' || c == '_';
@@ -45,7 +45,8 @@ std::set<int> portsAfter(const std::string& host, std::string_view text) {
       continue;
     const bool has_number = after[0] == ':' && after[1] != '\n';
     uint16_t port = before.ends_with("http://") && !has_number && !is_upstream ? 80 : 0;
-    if (has_number) std::from_chars(after.begin() + 1, after.end(), port);
+    if (has_number && !before.ends_with("udp://"))
+      std::from_chars(after.begin() + 1, after.end(), port);
     if (port != 0 || before.ends_with("//") || before.ends_with('@') || before.ends_with("-h "))
       ports.insert(port);
   }
@@ -66,6 +67,15 @@ Words exposedBy(const Service& service) {
                 images))
       return {port};
   return {};
+}
+
+// An address does not say which protocol it is for. A TCP port that is declared too is added
+// anyway.
+bool declaresUdpPort(const Service& service, int number) {
+  return std::ranges::count(exposedBy(service), fmt::format("{}/udp", number)) > 0 ||
+         std::ranges::any_of(service.ports, [&](const PortMapping& port) {
+           return port.udp && port.inside == number;
+         });
 }
 
 void addPort(const NamedPort& port, std::vector<NamedPort>& ports) {
@@ -132,6 +142,17 @@ bool Network::isUsed(const Service& service) const {
   });
 }
 
+std::string Network::portUsedBy(const std::string& client, const std::string& target) const {
+  if (!uses(client, target)) return "";
+  std::string first;
+  for (const auto& [port, is_optional, name] : ports_.at(target)) {
+    if (port.udp) continue;
+    if (used_.at({client, target}).contains(port.inside)) return name;
+    if (first.empty() && !is_optional) first = name;
+  }
+  return first;
+}
+
 bool Network::isAddressed(const std::string& service) const {
   return mentioned_.contains(service) || std::ranges::any_of(services_, [&](const auto& other) {
            return uses(other.first, service);
@@ -144,7 +165,7 @@ void Network::addMentionedPorts(const Service& service, std::vector<NamedPort>& 
   constexpr int kLowestPort = 21;  // a lower number is the tag of an image
   if (!mentioned_.contains(service.name)) return;
   for (const int number : mentioned_.at(service.name))
-    if (number >= kLowestPort && ports.size() < kMostPorts)
+    if (number >= kLowestPort && ports.size() < kMostPorts && !declaresUdpPort(service, number))
       addPort({.mapping = {number}, .is_optional = true}, ports);
 }
 
@@ -156,11 +177,13 @@ std::vector<NamedPort> Network::gatherPorts(const Service& service) const {
   if (!service.host_network && services_.size() > 1) {
     for (const auto& [pair, numbers] : used_)
       for (const int number : numbers)
-        if (pair.second == service.name) addPort({{number}}, ports);
+        if (pair.second == service.name && !declaresUdpPort(service, number))
+          addPort({{number}}, ports);
     for (const char* host : {"localhost", "127.0.0.1"})
       for (const int number : portsAfter(
                host, plainText(fmt::format("\n{}\n", fmt::join(service.health.command, " ")))))
-        addPort({.mapping = {number}, .is_optional = true}, ports);
+        if (!declaresUdpPort(service, number))
+          addPort({.mapping = {number}, .is_optional = true}, ports);
     const bool shares_image = std::ranges::count(services_, service.image, [](const auto& one) {
                                 return one.second.image;
                               }) > 1;
@@ -198,7 +221,7 @@ void Network::addPorts(const Service& service, const Publishing& publishing, Nod
                                          service.name));
   if (ports_.at(service.name).empty())
     notes.add(service.where,
-              "no port of this service is known, so the others cannot reach it by name",
+              "no TCP port of this service is known, so the others cannot reach it by name",
               "if it has one, add `expose`");
 }
 
@@ -235,11 +258,11 @@ void Network::addLinksTo(const Service& target, const Service& client, std::set<
     std::erase(aliases, name);
     Node link = mapNode(client.where, {{"service", target.cluster_name},
                                        {"port", ports_.at(target.name).size() > 1 ? port : ""},
-                                       {"ordered", is_ordered ? "" : "false"}});
+                                       {"ordered", is_ordered ? "" : "false"},
+                                       {"wait_if_stopped", "false"}});
     if (!aliases.empty())
       setMember(link, "aliases", listNode(target.where, std::exchange(aliases, {})));
-    setMember(manifest, "connect", name,
-              link.members().size() == 1 ? memberOf(link, "service") : link);
+    setMember(manifest, "connect", name, link);
   }
 }
 

@@ -30,6 +30,8 @@ class Network {
   bool uses(const std::string& client, const std::string& target) const {
     return used_.contains({client, target});
   }
+  // The name of a TCP port of `target` that `client` connects to. Empty if it has none.
+  std::string portUsedBy(const std::string& client, const std::string& target) const;
   // Whether any other service has an address of it.
   bool isAddressed(const std::string& service) const;
 

@@ -62,6 +62,7 @@ struct Dependency {
   bool must_complete = false;
   bool is_required = true;
   Location where{};
+  bool must_be_healthy = false;
 };
 
 struct ImageBuild {

@@ -68,7 +68,8 @@ void readDependencies(Keys& keys, const Reading& r) {
                                                  {"service_healthy", false},
                                                  {"service_completed_successfully", true}},
                                                 r.problems) == true;
-    r.service.depends_on[name] = {must_complete, entry.flag("required", true), where};
+    r.service.depends_on[name] = {must_complete, entry.flag("required", true), where,
+                                  condition.text() == "service_healthy"};
     entry.allowOnly("restart");
   }
   for (const std::string& link : keys.words("links")) {

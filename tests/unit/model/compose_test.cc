@@ -202,11 +202,39 @@ TEST_CASE("compose: names lead to the services of a common network, and only dep
 networks: {back: })");
   project.has("db", "ports: {main: {inside: 5432, local: true}}");
   project.has("api", "{inside: 8000, local: true}");
-  project.has("api", "db: {service: db, ordered: false, aliases: [pg.local]}");
-  project.has("api", "web: {service: web, port: tcp80, ordered: false, aliases: [p-web-1]}");
-  project.has("web", "connect: {api: {service: api, aliases: [p-api-1]}}");
+  project.has("api",
+              "db: {service: db, ordered: false, wait_if_stopped: false, aliases: [pg.local]}");
+  project.has("api",
+              "web: {service: web, port: tcp80, ordered: false, wait_if_stopped: false, aliases: "
+              "[p-web-1]}");
+  project.has("web", "connect: {api: {service: api, wait_if_stopped: false, aliases: [p-api-1]}}");
   CHECK(project.render("web").env.at("PORT_UDP53") == "53");
   CHECK(project.result().rounds == std::vector<Words>{{"db"}, {"api", "web"}});
+}
+
+TEST_CASE("compose: peers are ready when they listen, unless one is known to be healthy alone") {
+  const std::string peers = R"(services:
+  client: {image: a, command: "one:1", healthcheck: {test: [CMD, check]}}
+  one: {image: a, command: "two:2", healthcheck: {test: [CMD, check]}}
+  two: {image: a, command: "one:2", healthcheck: {test: [CMD, check]})";
+  const Imported together(peers + ", depends_on: [one]}");
+  together.has("one", "tcp: tcp2");
+  together.has("two", "tcp: main");
+  together.has("client", "exec: [check]");
+  together.reports("one and two may need each other");
+  const Imported ordered(peers + ", depends_on: {one: {condition: service_healthy}}}");
+  for (const char* name : {"one", "two"}) ordered.has(name, "exec: [check]");
+}
+
+TEST_CASE("compose: the address of a UDP port gives no TCP port") {
+  const Imported project(R"(services:
+  app: {image: a, command: "stats:8125 udp://log:514 dns:53"}
+  dns: {image: d, expose: [53, 53/udp]}
+  log: {image: l, expose: [80]}
+  stats: {image: s, ports: ["8125:8125/udp"]})");
+  project.has("stats", "{main: {port: 8125, inside: 8125, protocol: udp");
+  project.has("log", "{main: {inside: 80,");
+  project.has("dns", "{main: {inside: 53,");
 }
 
 TEST_CASE("compose: no two processes of a service write to its data at once") {
@@ -237,7 +265,7 @@ TEST_CASE("compose: a task with the same image becomes one hook, and any other a
   const Imported same(start + "build: .}");
   CHECK(same.render("a").pre_deploy == Words{"env", "MODE=up", "migrate"});
   CHECK(same.render("b").pre_deploy.empty());
-  same.has("a", "connect: {db: {service: db, aliases: [p-db-1]}}");
+  same.has("a", "connect: {db: {service: db, wait_if_stopped: false, aliases: [p-db-1]}}");
   same.has("b", "depends_on: [a]");
   const Imported other(start + "image: other}");
   other.has("task", "@deploy");
