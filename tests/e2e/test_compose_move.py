@@ -97,6 +97,10 @@ class Move(ComposeTest):
         self.assertIn("/cache/\nerror: the image has data", self.paste(self.c.run("import", file).stdout, check=1))
         report = self.c.run("import", file).stdout
         self.assertIn("runs under that name", self.paste(report.replace("project=shop", "project=other"), check=1))
+        self.c.bed.exec(1, "mount --bind /dev/null /usr/bin/catatonit")
+        self.assertIn("install the package catatonit", self.paste(report, check=1))
+        self.assertTrue(self.visit(8081))
+        self.c.bed.exec(1, "umount /usr/bin/catatonit")
         self.paste(report, failing_copy("shop_uploads"), check=1)
         database = docker("start", docker("ps", "-aqf", "name=db"))
         self.assertIn("copies are outdated", self.paste(report, check=1))
@@ -117,6 +121,10 @@ class Move(ComposeTest):
         self.assertFalse(self.visit(8082, "/uploads/two"))
         self.assertEqual(json.loads(self.visit(8081)), moved)
         self.assertTrue(self.c.json("plan")["empty"])
+
+        self.assertTrue(self.visit(8081, "/three", "POST"))
+        self.paste(report.partition("as of the move:")[2].partition("\n\n")[0])
+        self.assertEqual(json.loads(wait_for(lambda: self.visit(8081), what="Compose"))["cache"], ["one", "two"])
 
 
 if __name__ == "__main__":

@@ -75,6 +75,7 @@ std::string importText(const ImportReport& report) {
     section("If the project has moved already",
             {"Deployed services keep their versions and their data.",
              "Unless a service or a volume is new, `apply` does all that the commands below do."});
+  section("To go back to Compose later, with its data as of the move", commandsToGoBack(report));
   section(fmt::format("To deploy {}on {}, run", result.refused.empty() ? "" : "the other services ",
                       report.host.name),
           commands);
@@ -97,6 +98,7 @@ Json importJson(const ImportReport& report) {
           {"ignored", problemsJson(report.ignored)},
           {"notes", problemsJson(report.conversion.notes.sorted())},
           {"data", dataLines(report.conversion.data)},
+          {"way_back", commandsToGoBack(report)},
           {"commands", nextCommands(report)}};
 }
 

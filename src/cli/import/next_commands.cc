@@ -57,7 +57,10 @@ class CommandWriter {
                       "choose another port in the new manifest"));
     for (const auto& [name, service] : result_.services)
       if (!report_.stored.contains(name)) addImage(service);
-    if (result_.data.may_change) addStops();
+    if (result_.data.may_change) {
+      addChecks();
+      addStops();
+    }
     for (const auto& [path, source] : result_.data.to_host)
       if (!isCopiedWithParent(path)) add(ifFound(source, copyToHost(source, path)));
     for (const auto& [service, sources] : result_.data.to_volumes)
@@ -65,6 +68,16 @@ class CommandWriter {
         add(ifFound(source, copyToVolume(source, service, volume)));
     for (const Words& round : result_.rounds) addDeploys(round);
     return std::move(commands_);
+  }
+
+  // Docker lists the newest container first, which is usually a client.
+  Words writeWayBack() const {
+    if (!result_.data.may_change) return {};
+    std::string stop = program_ + " stop";
+    for (const auto& [name, service] : result_.services) stop += " " + service.cluster_name;
+    return {stop, fmt::format("docker ps -aq {} -f label=com.docker.compose.oneoff=False | tac | "
+                              "xargs -rn1 docker start",
+                              containerFilter(""))};
   }
 
  private:
@@ -140,8 +153,42 @@ class CommandWriter {
                                          shellQuote("label=com.docker.compose.service=" + service));
   }
 
-  // A refused service keeps running. Docker lists the newest first, which is usually a client.
-  void addStops() {
+  // While Compose runs the service, it may hold the host's port. A service that waits for a task is
+  // refused until that has run.
+  void addDryRun(const compose::Service& service) {
+    for (const auto& [name, dependency] : service.depends_on)
+      if (result_.services.at(name).is_task) return;
+    Words ways;
+    if (report_.merged.known.contains(service.cluster_name)) ways.push_back(isDeployed(service));
+    ways.push_back(fmt::format("out=$({} --dry-run deploy {} {} 2>&1)", program_,
+                               service.cluster_name, service.release.version));
+    if (std::ranges::any_of(service.ports, &compose::PortMapping::is_published))
+      ways.push_back(fmt::format(
+          R"sh({{ [[ $out = *'which is no service'* ]] && [ "$(docker ps -q {})" ]; }})sh",
+          containerFilter(service.name)));
+    add(fmt::format(R"({{ {} || ! echo "$out"; }})", fmt::join(ways, " || ")));
+  }
+
+  bool mayBeInUse(const DataSource& volume) const {
+    return !result_.refused.empty() || !volume.name.starts_with(report_.project + "_");
+  }
+
+  void addSourceCheck(const DataSource& source) {
+    if (source.kind == DataSource::Kind::kPath)
+      add(shellJoin({"sudo", "ls", "-d", source.name}) + " >/dev/null");
+    if (source.kind != DataSource::Kind::kVolume || !mayBeInUse(source)) return;
+    std::string own;
+    for (const auto& [name, service] : result_.services)
+      own += " -e " + shellQuote(fmt::format("({}/{})", report_.project, name));
+    add(refuseIfAny(
+        fmt::format(
+            "docker ps -f {} --format '{}' | grep -vF{}", shellQuote("volume=" + source.name),
+            R"x({{.Names}} ({{.Label "com.docker.compose.project"}}/{{.Label "com.docker.compose.service"}}))x",
+            own),
+        "stop that container, which uses the volume " + source.name));
+  }
+
+  void addChecks() {
     add(fmt::format("{} bootstrap {}", program_, report_.host.name));
     if (!result_.data.to_host.empty()) add(onHost("sudo true"));
     add(fmt::format(
@@ -152,6 +199,18 @@ class CommandWriter {
                 shellQuote("label=com.docker.compose.project.working_dir=" + report_.project_dir)),
             "the project runs under that name; import it with COMPOSE_PROJECT_NAME, or omit this "
             "line for an empty copy")));
+    for (const auto& [path, source] : result_.data.to_host) addSourceCheck(source);
+    for (const auto& [service, sources] : result_.data.to_volumes)
+      for (const auto& [volume, source] : sources) addSourceCheck(source);
+    for (const auto& [name, service] : result_.services) addDryRun(service);
+    // Its other findings need not concern this project.
+    add(refuseIfAny(fmt::format("{0} doctor --limit {1} 2>&1 | grep -A1 '{1}: containers:'",
+                                program_, report_.host.name),
+                    "the host cannot run containers"));
+  }
+
+  // A refused service keeps running. Docker lists the newest first, which is usually a client.
+  void addStops() {
     const std::string list = "docker ps --format '{{.Names}}' ";
     Words lists;
     if (result_.refused.empty())
@@ -190,11 +249,9 @@ class CommandWriter {
       return shellJoin({"sudo", "tar", "-c", "--numeric-owner", "-C", source.name, "."});
     if (source.kind == DataSource::Kind::kAnonymousVolume)
       return fmt::format(R"(docker cp "$found":{} -)", shellQuote(source.name + "/."));
-    const bool may_be_in_use =
-        !result_.refused.empty() || !source.name.starts_with(report_.project + "_");
     return fmt::format(
         R"({}c=$(docker create -v "$found":/from:ro {} none) && docker cp "$c":/from/. - && docker rm -v "$c" >/dev/null)",
-        may_be_in_use
+        mayBeInUse(source)
             ? R"(! docker ps -f volume="$found" --format 'stop {{.Names}}, which uses the volume' | grep . >&2 && )"
             : "",
         shellQuote(result_.services.at(source.service).image));
@@ -281,6 +338,8 @@ class CommandWriter {
 }  // namespace
 
 Words nextCommands(const ImportReport& report) { return CommandWriter(report).write(); }
+
+Words commandsToGoBack(const ImportReport& report) { return CommandWriter(report).writeWayBack(); }
 
 std::string describeSource(const DataSource& source) {
   if (source.kind == DataSource::Kind::kPath) return source.name;
