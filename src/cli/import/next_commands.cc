@@ -12,6 +12,10 @@ using compose::Words;
 using ssh::shellJoin;
 using ssh::shellQuote;
 
+// Whether the dry run in $out has missed only paths that are copied after the stop.
+constexpr char kLacksOnlyCopies[] =
+    R"(echo "$out" | awk 'on && !/names .srv.clusterctl-volumes/ {on=0; exit} /cannot run there/ {on=1} END {exit !on}')";
+
 // A password is taken from the environment, and not printed.
 std::string buildArgument(const std::string& name, const std::string& marked) {
   const std::string value = compose::plainText(marked);
@@ -166,6 +170,11 @@ class CommandWriter {
       ways.push_back(fmt::format(
           R"sh({{ [[ $out = *'which is no service'* ]] && [ "$(docker ps -q {})" ]; }})sh",
           containerFilter(service.name)));
+    const auto is_local = [](const auto& one) {
+      return one.second.kind == compose::Mount::Kind::kLocalPath;
+    };
+    if (!result_.data.to_host.empty() && std::ranges::any_of(service.mounts, is_local))
+      ways.emplace_back(kLacksOnlyCopies);
     add(fmt::format(R"({{ {} || ! echo "$out"; }})", fmt::join(ways, " || ")));
   }
 
