@@ -12,6 +12,7 @@ import images
 from harness import CLUSTERCTL, wait_for
 from images import Image, directory, file, layer, programs
 from proxy_load import get_from_proxy, requests_to_proxy
+from serve_harness import Master
 from test_images import ImageTest
 
 PASSWORD = "s3same{{x}}"
@@ -189,9 +190,11 @@ class Shop(ComposeTest):
 
 class Tasks(ImageTest):
     def test_a_task_runs_once_for_each_version_before_those_that_wait(self):
-        self.manifest("task", schedule="@deploy", stateful=True, volumes={"runs": "/runs"})
+        self.manifest("task", schedule="@deploy", stateful=True, volumes={"runs": "/runs"},
+                      secrets={"key": {"file": "key"}}, env={"KEY": "{{secret.key}}"})
+        Path(self.c.inventory, "key").write_text("hush-hush")
         self.manifest("web", depends_on=["task"])
-        script = "echo $CLUSTERCTL_VERSION >>/runs/log; printf 'step %s' $CLUSTERCTL_VERSION; [ -e /runs/works ]"
+        script = "echo $CLUSTERCTL_VERSION >>/runs/log; printf \"$KEY step $CLUSTERCTL_VERSION\"; [ -e /runs/works ]"
         task = self.source(images.shell(Entrypoint=["sh", "-c"], Cmd=[script]))
         for version in "12":
             self.c.run("release", "add", "task", version, "--image", task)
@@ -201,13 +204,16 @@ class Tasks(ImageTest):
         self.assertEqual(self.c.instances(check=None), {})
         self.assertIn("the task of version 1 failed: exit status 1", self.c.run("status").stdout)
         self.await_log("task", "step 1")
+        self.assertNotIn("hush", self.c.run("logs", "task").stdout)
+        with Master(self.c) as master:
+            wait_for(lambda: "deploy task 1 --run-hooks" in json.dumps(master.get("problems")), what="the problem")
         works = Path(self.c.live_path(1, "services/task/instances/0/data/runs/works"))
         works.touch()
         for command in both, both, ["deploy", "task", "2"], ["rollback", "task"], ["restart", "task", "web", "--yes"]:
             self.c.run(*command)
         self.assertEqual(self.shell("task", "cat /runs/log").split(), ["1", "1", "2"])
         self.c.run("start", "task", "--now")
-        self.c.edit("task", '"schedule"', '"env": {"A": "1"}, "schedule"')
+        self.c.edit("task", '"KEY"', '"A": "1", "KEY"')
         warnings = self.c.run("apply", "--yes").stderr
         self.assertIn("--run-hooks", warnings)
         self.assertNotIn("nothing serves", warnings)

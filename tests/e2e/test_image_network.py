@@ -85,7 +85,7 @@ class StoppedTarget(ImageTest):
         expect(quick=(0, 1), patient=(1, 0))
         self.c.run("start", "cache")
         expect(quick=(0, 1), patient=(0, 0))
-        self.c.run("drain", "host2", "--yes")
+        self.c.run("drain", "host2", "--stop", "--yes")
         expect(quick=(1, 1), patient=(1, 0))
 
 

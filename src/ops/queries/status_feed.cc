@@ -6,6 +6,7 @@
 #include "ops/ingress/route_errors.h"
 #include "ops/state/lock.h"
 #include "ops/state/read_sets.h"
+#include "ops/state/task_run.h"
 
 namespace cctl::ops {
 namespace {
@@ -18,8 +19,8 @@ protocol::TrafficReply askTraffic(Operation& operation, HostConnection* host) {
   const auto& ingress = operation.inventory().ingress;
   if (host == nullptr || !ingress || std::ranges::count(ingress->hosts, host->name) == 0) return {};
   return host->shim
-      ->call<protocol::TrafficReply>(protocol::TrafficRequest{.servers = true}, Deadline::in(kRequestTimeout),
-                                     operation.cancel)
+      ->call<protocol::TrafficReply>(protocol::TrafficRequest{.servers = true},
+                                     Deadline::in(kRequestTimeout), operation.cancel)
       .value_or(protocol::TrafficReply());
 }
 
@@ -39,6 +40,8 @@ WantedView readWanted(Operation& live) {
     return view;
   }
   view.desired = std::move(*desired);
+  if (const auto runs = readFirstTaskRuns(operation.registers, operation.inventory(), view.desired))
+    for (const auto& [service, run] : *runs) view.desired[service].task_run = run;
   for (const auto& [service, manifest] : operation.inventory().services) view.desired[service];
   if (auto endpoints = readAllEndpoints(operation.registers))
     view.endpoints = std::move(*endpoints);

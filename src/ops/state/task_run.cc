@@ -2,6 +2,18 @@
 
 namespace cctl::ops {
 
+Result<std::map<ServiceName, TaskRun>> readFirstTaskRuns(
+    registry::Registers& registers, const Inventory& inventory,
+    const std::map<ServiceName, Desired>& deployed) {
+  std::map<ServiceName, TaskRun> runs;
+  for (const auto& [service, manifest] : inventory.services) {
+    if (!manifest.isTask() || deployed.contains(service)) continue;
+    CCTL_TRY(const Desired desired, readDesired(registers, service));
+    if (desired.task_run) runs.emplace(service, *desired.task_run);
+  }
+  return runs;
+}
+
 const TaskRun* currentTaskRun(const Desired& desired, const protocol::InstanceStatus* status) {
   if (!desired.task_run) return nullptr;
   const TaskRun& run = *desired.task_run;

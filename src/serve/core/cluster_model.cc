@@ -149,6 +149,11 @@ void ClusterModel::setService(const ServiceName& name, std::optional<ServiceView
   });
 }
 
+void ClusterModel::setFirstTaskRuns(std::map<ServiceName, ops::TaskRun> runs) {
+  if (const std::lock_guard lock(mutex_); runs.empty() && current_.first_task_runs.empty()) return;
+  write([&] { current_.first_task_runs = std::move(runs); });
+}
+
 void ClusterModel::setDifferences(const ServiceName& name, std::vector<LastingDifference> lasting) {
   {
     const auto is_same = [](const auto& a, const auto& b) {

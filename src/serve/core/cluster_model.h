@@ -122,6 +122,7 @@ struct ClusterSnapshot {
   MasterView master;
   std::map<HostName, std::shared_ptr<const HostView>> hosts;
   std::map<ServiceName, std::shared_ptr<const ServiceView>> services;  // the deployed ones
+  std::map<ServiceName, ops::TaskRun> first_task_runs;  // of tasks that are not deployed
   // Those that have lasted for some seconds.
   std::map<ServiceName, std::shared_ptr<const std::vector<LastingDifference>>> differences;
   std::map<ServiceName, std::shared_ptr<const Manifest>> manifests;  // as deployed, once loaded
@@ -174,6 +175,7 @@ class ClusterModel {
   void updateHost(const HostName& name, const std::function<void(HostView&)>& change);
   // nullopt removes the service.
   void setService(const ServiceName& name, std::optional<ServiceView> view);
+  void setFirstTaskRuns(std::map<ServiceName, ops::TaskRun> runs);
   void setDifferences(const ServiceName& name, std::vector<LastingDifference> lasting);
   // Null removes it.
   void setManifest(const ServiceName& name, std::shared_ptr<const Manifest> deployed);

@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "ops/state/task_run.h"
+
 namespace cctl::serve {
 namespace {
 
@@ -79,6 +81,10 @@ Result<void> ServiceMonitor::readAll() {
   std::map<ServiceName, ServiceView> all;
   CCTL_TRY(auto desired, ops::readAllDesired(context_.registers));
   CCTL_TRY(auto endpoints, ops::readAllEndpoints(context_.registers));
+  if (const auto inventory = context_.model.snapshot()->inventory) {
+    CCTL_TRY(auto runs, ops::readFirstTaskRuns(context_.registers, *inventory, desired));
+    context_.model.setFirstTaskRuns(std::move(runs));
+  }
   for (auto& [name, one] : desired) all[name].desired = std::move(one);
   for (auto& [name, one] : endpoints) all[name].endpoints = std::move(one);
   for (auto& [name, service] : all) record(name, std::move(service));
