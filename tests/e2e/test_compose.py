@@ -189,6 +189,10 @@ class Shop(ComposeTest):
 
 
 class Tasks(ImageTest):
+    def problems(self):
+        """Without that of the master which the test has ended."""
+        return [one for one in self.c.json("status")["problems"] if one["kind"] != "no-leader"]
+
     def test_a_task_runs_once_for_each_version_before_those_that_wait(self):
         self.manifest("task", schedule="@deploy", stateful=True, volumes={"runs": "/runs"},
                       secrets={"key": {"file": "key"}}, env={"KEY": "{{secret.key}}"})
@@ -221,10 +225,10 @@ class Tasks(ImageTest):
 
         works.unlink()
         self.c.run("deploy", "task", "2", "--run-hooks", check=3)
-        [problem] = self.c.json("status")["problems"]
+        [problem] = self.problems()
         self.assertIn("deploy task 2 --run-hooks", str(problem["next"]))
         self.c.run("deploy", "task", "1")
-        self.assertEqual(self.c.json("status")["problems"], [])
+        self.assertEqual(self.problems(), [])
         works.touch()
         self.c.run("deploy", "task", "2", "--run-hooks")
         self.assertRegex(self.c.run("status", "task").stdout, r"last run at \S+ succeeded")

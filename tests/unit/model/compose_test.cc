@@ -303,12 +303,12 @@ TEST_CASE("compose: a second project gets a prefix, and its containers keep thei
       "services: {db: {image: redis}, web: {image: w, depends_on: [db], command: 'w p_db_1:6379'}}";
   const std::string own = manifestHeading("p", ".");
   const Imported project(yaml, {}, {{"db", manifestHeading("other", ".")}});
-  project.has("p-web", "db: {service: p-db, aliases: [p-db-1, p_db_1]}");
+  project.has("p-web", "db: {service: p-db, wait_if_stopped: false, aliases: [p-db-1, p_db_1]}");
   project.has("p-db", "aliases: [db, p-db-1]");
   CHECK(project.render("p-web").argv.size() == 2);
   Imported(yaml, {}, {{"db", own}, {"mail", ""}}).has("web", "service: db,");
   Imported(yaml, {}, {{"db", manifestHeading("p", "../other/p")}})
-      .has("p2-web", "service: p2-db, aliases: [p-db-1");
+      .has("p2-web", "service: p2-db, wait_if_stopped: false, aliases: [p-db-1");
   Imported(yaml, {}, {{"p-db", own}}).has("p-web", "service: p-db,");
   Imported(yaml, {}, {{"db", own}, {"web", ""}}).has("p-web", "service: db,");
   Imported(yaml, {}, {{"db", ""}, {"p-db", ""}}).has("p-web", "service: p-db-2,");
