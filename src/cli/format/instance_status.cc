@@ -5,6 +5,7 @@
 
 #include "cli/format/report.h"
 #include "ops/plan/differences.h"
+#include "ops/state/task_run.h"
 
 namespace cctl::cli {
 namespace {
@@ -99,7 +100,7 @@ std::string instanceNote(const protocol::InstanceStatus& status, const HostName&
   if (status.hasLapsed()) notes.emplace_back("fails its readiness check");
   if (status.isPrimary() && status.member->is_silent)
     notes.emplace_back("its probe does not answer");
-  if (status.job) notes.push_back(jobText(*status.job));
+  if (status.job) notes.push_back(jobText(ops::jobWithTaskRun(status, records.desired)));
   if (status.backup && status.backup->last && (!status.member || status.isPrimary()))
     notes.push_back("last backup at " + formatTime(status.backup->last->at).substr(0, 19) + "Z");
   if (!status.not_limited.empty()) notes.push_back(notLimitedText(status.not_limited));
@@ -112,7 +113,9 @@ std::string instanceNote(const protocol::InstanceStatus& status, const HostName&
 
 Json instanceStatusJson(const protocol::InstanceStatus& status, const HostName& host,
                         const std::string& address, const ServiceRecords& records) {
-  Json json = protocol::encode(status);
+  protocol::InstanceStatus shown = status;
+  if (shown.job) shown.job = ops::jobWithTaskRun(status, records.desired);
+  Json json = protocol::encode(shown);
   json.erase("stopped_by");  // `note` has it
   json.erase("blocked");     // `problems` has it
   json.erase("member");

@@ -7,9 +7,16 @@
 
 #include "base/stored_format.h"
 #include "ops/state/packed_value.h"
+#include "protocol/define.h"
 #include "registry/register_snapshot.h"
 
 namespace cctl::ops {
+
+CCTL_DESCRIBE(TaskRun) {
+  v("version", m.version), v("deployed", m.deployed), v("host", m.host), v("started", m.started);
+  v("took", m.took), v("failure", m.failure);
+}
+
 namespace {
 
 constexpr int kRecordFormat = 1;
@@ -40,6 +47,16 @@ TargetSeals sealsOf(const Desired& desired) {
   return {fmt::format("{:.16} {}", desired.spec_digest,
                       desired.good.empty() ? "" : formatTime(desired.good.front().at)),
           desired.unfinished()};
+}
+
+Json encodeTaskRun(const std::optional<TaskRun>& run) {
+  return run ? Json::parse(protocol::encodeFields(*run)) : Json();
+}
+
+std::optional<TaskRun> decodeTaskRun(const Json& json) {
+  if (json.is_null()) return std::nullopt;
+  const auto run = protocol::decodeFields<TaskRun>(json);
+  return run ? std::optional(*run) : std::nullopt;
 }
 
 Desired desiredFrom(const Json& json) {
@@ -73,6 +90,7 @@ Desired desiredFrom(const Json& json) {
     desired.application = name.get<std::string>();
   desired.awaits_restore = json.value("awaits_restore", false);
   desired.prefers_nat = json.value("prefers_nat", false);
+  desired.task_run = decodeTaskRun(json.value("task_run", Json()));
   desired.rolling_to = json.at("rolling_to");
   desired.rolling_by = json.at("rolling_by");
   desired.targets = decodeTargets(json.value("targets", Json()), sealsOf(desired));
@@ -189,6 +207,7 @@ JsonText encodeDesired(const Desired& desired) {
                         {"application", desired.application ? Json(*desired.application) : Json()},
                         {"prefers_nat", desired.prefers_nat},
                         {"awaits_restore", desired.awaits_restore},
+                        {"task_run", encodeTaskRun(desired.task_run)},
                         {"targets", encodeTargets(desired.targets, sealsOf(desired))},
                         {"changes", encodeMarks(desired.changes, sealsOf(desired))},
                         {"rolling_to", desired.rolling_to},
