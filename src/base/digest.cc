@@ -93,7 +93,7 @@ std::string sha256Hex(std::string_view data) {
 
 Result<std::string> sha256HexOfFd(int fd) {
   Sha256 sha;
-  std::vector<char> buffer(256 * 1024);
+  std::array<char, 32 * 1024> buffer;  // zeroing it would cost more than hashing a small file
   for (;;) {
     const ssize_t got = ::read(fd, buffer.data(), buffer.size());
     if (got < 0 && errno == EINTR) continue;
@@ -111,9 +111,12 @@ Result<std::string> sha256HexOfFile(const std::string& path) {
 }
 
 bool isSha256Hex(std::string_view text) {
-  return text.size() == 64 && std::all_of(text.begin(), text.end(), [](char c) {
-           return (c >= '0' && c <= '9') || (c >= 'a' && c <= 'f');
-         });
+  // A branch on random digits would be mispredicted.
+  unsigned digits = 0;
+  for (const char c : text)
+    digits += unsigned{static_cast<unsigned>(c - '0') < 10} +
+              unsigned{static_cast<unsigned>(c - 'a') < 6};
+  return text.size() == 64 && digits == 64;
 }
 
 std::string randomHex(size_t bytes) {

@@ -10,10 +10,12 @@ namespace {
 
 Json toJson(const FileEntry& file) {
   if (file.isLink()) return {{"path", file.path}, {"link", file.link_target}};
-  return {{"path", file.path},
-          {"mode", fmt::format("{:04o}", file.mode)},
-          {"size", file.size},
-          {"sha256", file.sha256}};
+  Json json;  // an initializer list takes three times as long
+  json["path"] = file.path;
+  json["mode"] = fmt::format("{:04o}", file.mode);
+  json["size"] = file.size;
+  json["sha256"] = file.sha256;
+  return json;
 }
 
 Json toJson(const ElfNeeds& elf) {
@@ -110,17 +112,38 @@ Result<ReleaseInfo> releaseOf(const Json& json) {
 
 }  // namespace
 
+Json encodeRelease(const ReleaseInfo& release) {
+  return {{"format", kReleaseFormat},           {"service", release.service.str()},
+          {"version", release.version.str()},   {"digest", release.digest},
+          {"added", formatTime(release.added)}, {"files", listToJson(release.files)},
+          {"elf", listToJson(release.elf)},     {"scripts", listToJson(release.scripts)}};
+}
+
 std::string releaseToJson(const ReleaseInfo& release) {
-  const Json json = {
-      {"format", kReleaseFormat},           {"service", release.service.str()},
-      {"version", release.version.str()},   {"digest", release.digest},
-      {"added", formatTime(release.added)}, {"files", listToJson(release.files)},
-      {"elf", listToJson(release.elf)},     {"scripts", listToJson(release.scripts)}};
-  return dumpJsonPretty(json) + "\n";
+  return dumpJsonPretty(encodeRelease(release)) + "\n";
+}
+
+std::string programsToJson(const ReleaseInfo& release) {
+  return dumpJson({{"format", kReleaseFormat},
+                   {"elf", listToJson(release.elf)},
+                   {"scripts", listToJson(release.scripts)}});
+}
+
+Result<void> readProgramsJson(std::string_view text, ReleaseInfo& release) try {
+  CCTL_TRY(const Json json, parseJson(text));
+  CCTL_CHECK(checkFormat(json));
+  CCTL_TRY(release.elf, listOf(json.at("elf"), elfOf));
+  CCTL_TRY(release.scripts, listOf(json.at("scripts"), scriptOf));
+  return {};
+} catch (const Json::exception& error) {
+  return fail(Code::kCorrupt, "{}", jsonProblem(error));
 }
 
 Result<ReleaseInfo> parseReleaseJson(std::string_view text) {
-  CCTL_TRY(const Json json, parseJson(text));
+  return parseJson(text).and_then(decodeRelease);
+}
+
+Result<ReleaseInfo> decodeRelease(const Json& json) {
   try {
     auto release = releaseOf(json);
     // Whatever rule was broken: this text was written by clusterctl and is not so any more.

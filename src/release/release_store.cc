@@ -144,10 +144,11 @@ Result<void> makeLink(const FileEntry& entry, const std::string& destination) {
 Result<Ingested> ingest(const std::string& path, const SourceTree& tree, const std::string& files,
                         const CancelToken* cancel, const PreviousVersion& previous = {}) {
   Ingested ingested{{}, tree.warnings};
+  ParentMaker parents;
   for (const SourceFile& file : tree.files) {
     ingested.release.files.push_back(file.entry);
     const std::string target = files.empty() ? "" : paths::join(files, file.entry.path);
-    if (!files.empty()) CCTL_CHECK(makeDirs(target.substr(0, target.rfind('/'))));
+    if (!files.empty()) CCTL_CHECK(parents.makeFor(target));
     if (file.entry.isLink()) {
       if (!files.empty()) CCTL_CHECK(makeLink(file.entry, target));
       continue;
@@ -340,14 +341,33 @@ Result<AddOutcome> ReleaseStore::add(const ServiceName& service, const Version& 
     CCTL_TRY(Ingested ours, ingest(path, tree, "", options.cancel));
     return compare(service, version, ours.release, std::move(ours.warnings));
   }
-  if (!options.dry_run) return bringIn(service, version, path, tree, options);
-  CCTL_TRY(Ingested ours, ingest(path, tree, "", options.cancel));
-  return AddOutcome{std::move(ours.release), false, std::move(ours.warnings)};
+  const auto write = [&](const std::string& files) -> Result<AddOutcome> {
+    CCTL_TRY(Ingested ours,
+             ingest(path, tree, files, options.cancel,
+                    files.empty() ? PreviousVersion() : PreviousVersion(*this, service)));
+    ours.release.service = service;
+    ours.release.version = version;
+    ours.release.added = options.added;
+    return AddOutcome{std::move(ours.release), false, std::move(ours.warnings)};
+  };
+  return options.dry_run ? write("") : bringIn(service, version, write);
 }
 
-Result<AddOutcome> ReleaseStore::bringIn(const ServiceName& service, const Version& version,
-                                         const std::string& path, const SourceTree& tree,
-                                         const AddOptions& options) const {
+Result<AddOutcome> ReleaseStore::addListed(ReleaseInfo release, const Fill& fill,
+                                           bool dry_run) const {
+  const ServiceName service = release.service;
+  const Version version = release.version;
+  if (exists(releaseDirectory(service, version))) return compare(service, version, release, {});
+  if (dry_run) return AddOutcome{std::move(release), false, {}};
+  return bringIn(service, version, [&](const std::string& files) -> Result<AddOutcome> {
+    CCTL_CHECK(fill(files));
+    return AddOutcome{std::move(release), false, {}};
+  });
+}
+
+Result<AddOutcome> ReleaseStore::bringIn(
+    const ServiceName& service, const Version& version,
+    const std::function<Result<AddOutcome>(const std::string& files)>& write) const {
   CCTL_CHECK(createStore(directory_));
   CCTL_CHECK(makeDirs(serviceDirectory(service)));
   CCTL_TRY(const Fd lock, lockStore(directory_));
@@ -355,17 +375,12 @@ Result<AddOutcome> ReleaseStore::bringIn(const ServiceName& service, const Versi
       paths::join(serviceDirectory(service), std::string(kAddingPrefix) + randomHex(8)));
   const std::string files = paths::join(incoming.path(), kFiles);
   CCTL_CHECK(makeDirs(files));
-  const PreviousVersion previous(options.share_with != nullptr ? *options.share_with : *this,
-                                 service);
-  CCTL_TRY(Ingested ours, ingest(path, tree, files, options.cancel, previous));
-  ours.release.service = service;
-  ours.release.version = version;
-  ours.release.added = options.added;
+  CCTL_TRY(AddOutcome ours, write(files));
   CCTL_CHECK(writeIncoming(incoming.path(), ours.release));
   CCTL_TRY(const bool won, publish(incoming.path(), releaseDirectory(service, version)));
   if (!won) return compare(service, version, ours.release, std::move(ours.warnings));
   incoming.keep();
-  return AddOutcome{std::move(ours.release), false, std::move(ours.warnings)};
+  return ours;
 }
 
 Result<AddOutcome> ReleaseStore::compare(const ServiceName& service, const Version& version,
@@ -505,6 +520,14 @@ Result<std::string> ReleaseStore::addSignature(const ReleaseInfo& release,
   CCTL_CHECK(makeDirs(paths::join(directory, kSignatures)));
   CCTL_CHECK(replaceFile(paths::join(directory, name), text, 0644));
   return name;
+}
+
+std::function<Result<Fd>(const FileEntry&)> fileOpener(std::shared_ptr<const ReleaseStore> store,
+                                                       const ReleaseInfo& release) {
+  return [store = std::move(store),
+          name = ReleaseInfo{release.service, release.version, {}, {}, {}}](const FileEntry& file) {
+    return store->openFile(name, file);
+  };
 }
 
 }  // namespace cctl::release

@@ -36,16 +36,12 @@
 
 namespace cctl::release {
 
-class ReleaseStore;
-
 struct AddOptions {
   WallTime added{};                     // recorded as the time of adding
   const CancelToken* cancel = nullptr;  // looked at between blocks of files
   bool dry_run = false;                 // says what it would add, and writes nothing
   SourcePatterns patterns{};
   std::function<Result<void>(const SourceTree&)> check{};  // may refuse, before anything is copied
-  // Unchanged files become hard links to the latest version in this store; null: in the own one.
-  const ReleaseStore* share_with = nullptr;
 };
 
 struct AddOutcome {
@@ -72,6 +68,12 @@ class ReleaseStore {
   // kNoSpace; kCancelled. After any error the store holds what it held before.
   [[nodiscard]] Result<AddOutcome> add(const ServiceName& service, const Version& version,
                                        const std::string& path, const AddOptions& options) const;
+
+  // Adds a release whose list is known. Unless the version is there, `fill` must put exactly the
+  // listed files into the empty directory that it gets. Errors are those of add().
+  using Fill = std::function<Result<void>(const std::string& files)>;
+  [[nodiscard]] Result<AddOutcome> addListed(ReleaseInfo release, const Fill& fill,
+                                             bool dry_run = false) const;
 
   // Adds a pattern that skips this store, if it lies inside `source`. add() applies it.
   SourcePatterns excludeFrom(const std::string& source, SourcePatterns patterns) const;
@@ -116,10 +118,10 @@ class ReleaseStore {
   std::string filesDirectory(const ServiceName& service, const Version& version) const;
 
  private:
-  // Copies, then publishes by a rename; compares when another process was quicker.
-  Result<AddOutcome> bringIn(const ServiceName& service, const Version& version,
-                             const std::string& path, const SourceTree& tree,
-                             const AddOptions& options) const;
+  // Writes, then publishes by a rename; compares when another process was quicker.
+  Result<AddOutcome> bringIn(
+      const ServiceName& service, const Version& version,
+      const std::function<Result<AddOutcome>(const std::string& files)>& write) const;
   // `ours` against the release that is there.
   Result<AddOutcome> compare(const ServiceName& service, const Version& version,
                              const ReleaseInfo& ours, std::vector<std::string> warnings) const;
@@ -128,5 +130,9 @@ class ReleaseStore {
 
   std::string directory_;
 };
+
+// ReleaseStore::openFile() for later calls. It keeps no copy of the release's list.
+std::function<Result<Fd>(const FileEntry&)> fileOpener(std::shared_ptr<const ReleaseStore> store,
+                                                       const ReleaseInfo& release);
 
 }  // namespace cctl::release

@@ -5,6 +5,7 @@
 #include <cctype>
 #include <set>
 
+#include "base/digest.h"
 #include "base/file.h"
 
 namespace cctl::release {
@@ -42,18 +43,35 @@ std::string contentIfRegular(const std::string& path) {
   return readFile(path).value_or("");
 }
 
-}  // namespace
-
-Result<SecretScan> scanForSecrets(const SourceTree& tree,
-                                  const std::map<std::string, std::string>& private_files) {
-  std::map<std::string, std::string> reasons;  // by content
-  std::set<uint64_t> sizes;
+std::map<std::string, std::string> reasonsByContent(
+    const std::map<std::string, std::string>& private_files) {
+  std::map<std::string, std::string> reasons;
   for (const auto& [path, key] : private_files) {
     std::string content = contentIfRegular(path);
     if (content.find_first_not_of(" \t\r\n") == std::string::npos) continue;
-    sizes.insert(content.size());
     reasons[std::move(content)] = fmt::format("has the content of `{}` ({})", key, path);
   }
+  return reasons;
+}
+
+}  // namespace
+
+std::vector<SecretFile> findPrivateFiles(const std::vector<FileEntry>& files,
+                                         const std::map<std::string, std::string>& private_files) {
+  std::vector<SecretFile> found;
+  for (const auto& [content, reason] : reasonsByContent(private_files)) {
+    const std::string sha256 = sha256Hex(content);
+    for (const FileEntry& file : files)
+      if (file.sha256 == sha256) found.push_back({file.path, reason});
+  }
+  return found;
+}
+
+Result<SecretScan> scanForSecrets(const SourceTree& tree,
+                                  const std::map<std::string, std::string>& private_files) {
+  const std::map<std::string, std::string> reasons = reasonsByContent(private_files);
+  std::set<uint64_t> sizes;
+  for (const auto& [content, reason] : reasons) sizes.insert(content.size());
   SecretScan scan;
   for (const SourceFile& file : tree.files) {
     const FileEntry& entry = file.entry;

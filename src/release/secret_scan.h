@@ -24,4 +24,8 @@ struct SecretScan {
 [[nodiscard]] Result<SecretScan> scanForSecrets(
     const SourceTree& tree, const std::map<std::string, std::string>& private_files);
 
+// Only `named`, for files whose checksums are known.
+std::vector<SecretFile> findPrivateFiles(const std::vector<FileEntry>& files,
+                                         const std::map<std::string, std::string>& private_files);
+
 }  // namespace cctl::release

@@ -62,17 +62,26 @@ bool PreviousVersion::has(const FileEntry& file) const {
   return own != nullptr && *own == file;
 }
 
-bool PreviousVersion::copy(const FileEntry& file, const std::string& directory) const {
+bool PreviousVersion::reuse(const FileEntry& file, const std::string& destination) const {
   if (!has(file)) return false;
-  const std::string path = paths::join(directory, file.path);
+  const std::string path = paths::join(directory_, file.path);
+  struct stat info {};
+  if (::lstat(path.c_str(), &info) != 0 || !S_ISREG(info.st_mode)) return false;
   std::error_code error;
-  // No list has a file below a link, but a file system may ignore case.
-  for (size_t at = path.rfind('/'); at > directory.size(); at = path.rfind('/', at - 1))
-    if (std::filesystem::is_symlink(path.substr(0, at), error)) return false;
-  if (std::filesystem::is_symlink(path, error)) return false;
-  return makeDirs(path.substr(0, path.rfind('/'))) &&
-         std::filesystem::copy_file(paths::join(directory_, file.path), path, error) &&
-         ::chmod(path.c_str(), file.mode) == 0 && sha256HexOfFile(path).value_or("") == file.sha256;
+  const bool is_made =
+      (info.st_mode == (S_IFREG | file.mode) && ::link(path.c_str(), destination.c_str()) == 0) ||
+      (std::filesystem::copy_file(path, destination, error) &&
+       ::chmod(destination.c_str(), file.mode) == 0);
+  if (is_made && sha256HexOfFile(destination).value_or("") == file.sha256) return true;
+  if (error != std::errc::file_exists) ::unlink(destination.c_str());
+  return false;
+}
+
+Result<void> ParentMaker::makeFor(const std::string& path) {
+  std::string parent = path.substr(0, path.rfind('/'));
+  if (parent != last_) CCTL_CHECK(makeDirs(parent));
+  last_ = std::move(parent);
+  return {};
 }
 
 }  // namespace cctl::release

@@ -8,6 +8,15 @@
 
 namespace cctl::release {
 
+// Creates the directories for a series of files, most of which lie beside the previous one.
+class ParentMaker {
+ public:
+  [[nodiscard]] Result<void> makeFor(const std::string& path);
+
+ private:
+  std::string last_;
+};
+
 // The version of a service that a store got last. Without a readable one, it has no files. Its
 // files may be damaged or pruned at any time, so each is hashed when it is used.
 class PreviousVersion {
@@ -20,8 +29,9 @@ class PreviousVersion {
                                             const CancelToken* cancel) const;
 
   bool has(const FileEntry& file) const;
-  // Copies it to its path below `directory`. False unless the copy has the file's checksum.
-  [[nodiscard]] bool copy(const FileEntry& file, const std::string& directory) const;
+  // Makes the free path `destination` a hard link to this version's equal file, or else a copy.
+  // False, and the path stays free, unless that has the file's checksum.
+  [[nodiscard]] bool reuse(const FileEntry& file, const std::string& destination) const;
 
  private:
   // The regular file with the same path, mode and size; else null.

@@ -1,6 +1,7 @@
 #include "release/upload_format.h"
 
 #include <fcntl.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include <cerrno>
@@ -24,12 +25,11 @@ constexpr uint64_t kUploadBlock = 16U << 10U;
 Result<UploadHeader> decodeUploadHeader(const std::string& line) {
   // A real list of files takes about six times the memory of its text.
   constexpr size_t kSpareMemory = 24U << 20U;
-  CCTL_TRY(Json json, parseBoundedJson(line, {.items = kMaxReleaseFiles,
-                                              .memory = kSpareMemory + 8 * line.size()}));
+  CCTL_TRY(const Json json, parseBoundedJson(line, {.items = kMaxReleaseFiles,
+                                                    .memory = kSpareMemory + 8 * line.size()}));
   try {
     CCTL_CHECK(refuseNewerFormat(json, kUploadFormat, "it"));
-    const std::string listed = dumpJson(std::exchange(json.at("release"), nullptr));
-    CCTL_TRY(ReleaseInfo release, parseReleaseJson(listed));
+    CCTL_TRY(ReleaseInfo release, decodeRelease(json.at("release")));
     auto signatures = json.at("signatures").get<std::vector<std::string>>();
     const auto is_long = [](const std::string& text) { return text.size() > kMaxSignatureFile; };
     if (signatures.size() > kMostUploadedSignatures || std::ranges::any_of(signatures, is_long))
@@ -66,16 +66,6 @@ Result<ReleaseInfo> withoutKnownFiles(const ReleaseInfo& release, std::string_vi
   return rest;
 }
 
-Result<void> copyKnownFiles(const ReleaseStore& store, const ReleaseInfo& release,
-                            std::string_view known_files, const std::string& directory) {
-  if (known_files.empty()) return {};
-  const PreviousVersion previous(store, release.service);
-  for (size_t i = 0; i < std::min(known_files.size(), release.files.size()); ++i)
-    if (known_files[i] == '1' && !previous.copy(release.files[i], directory))
-      return fail(Code::kBadInput, "the master cannot reuse {}", release.files[i].path);
-  return {};
-}
-
 Result<uint64_t> uploadSize(const ReleaseInfo& release) {
   uint64_t size = 0;
   for (const FileEntry& file : release.files) {
@@ -91,20 +81,21 @@ Result<uint64_t> uploadSize(const ReleaseInfo& release) {
 
 std::string encodeUploadHeader(const UploadHeader& header) {
   return dumpJson({{"format", kUploadFormat},
-                   {"release", Json::parse(releaseToJson(header.release))},
+                   {"release", encodeRelease(header.release)},
                    {"signatures", header.signatures},
                    {"files_follow", header.files_follow},
                    {"known_files", header.known_files}}) +
          "\n";
 }
 
-UploadBytes uploadContent(const ReleaseStore& store, const ReleaseInfo& release) {
-  return [&store, &release, next = release.files.begin(), file = std::make_shared<Fd>(),
-          left = uint64_t{0}]() mutable -> Result<std::string> {
+UploadBytes uploadContent(std::string directory, const ReleaseInfo& release) {
+  return [directory = std::move(directory), &release, next = release.files.begin(),
+          file = std::make_shared<Fd>(), left = uint64_t{0}]() mutable -> Result<std::string> {
     for (; left == 0; ++next) {
       if (next == release.files.end()) return std::string();
       if (next->isLink()) continue;
-      CCTL_TRY(*file, store.openFile(release, *next));
+      CCTL_TRY(*file,
+               openFile(paths::join(directory, next->path), O_RDONLY | O_NOFOLLOW | O_NONBLOCK));
       left = next->size;
     }
     std::string block(std::min(left, kUploadBlock), '\0');
@@ -148,8 +139,8 @@ Result<UploadHeader> UploadReader::readHeader() {
 }
 
 Result<void> UploadReader::readFile(const FileEntry& file, const std::string& path) {
-  CCTL_TRY(const Fd fd,
-           openFile(path, O_WRONLY | O_CREAT | O_EXCL, file.isExecutable() ? 0700 : 0600));
+  CCTL_TRY(const Fd fd, openFile(path, O_WRONLY | O_CREAT | O_EXCL, 0600));
+  if (::fchmod(fd.get(), file.mode) != 0) return failErrno(errno, file.path);
   for (uint64_t left = file.size; left > 0;) {
     CCTL_TRY(const bool has_more, hasMore());
     if (!has_more) return fail(Code::kBadInput, "the upload ends within {}", file.path);
@@ -167,11 +158,6 @@ Result<void> UploadReader::readFiles(const ReleaseInfo& release, const std::stri
     CCTL_CHECK(makeDirs(path.substr(0, path.rfind('/'))));
     if (!file.isLink()) CCTL_CHECK(readFile(file, path));
   }
-  // Links come last, so that nothing is written through one.
-  for (const FileEntry& file : release.files)
-    if (file.isLink() &&
-        ::symlink(file.link_target.c_str(), paths::join(directory, file.path).c_str()) != 0)
-      return failErrno(errno, file.path);
   CCTL_TRY(const bool has_more, hasMore());
   if (has_more) return fail(Code::kBadInput, "the upload continues after its last file");
   return {};

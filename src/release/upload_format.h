@@ -28,10 +28,6 @@ std::string knownFiles(const ReleaseStore& store, const ReleaseInfo& release);
 // The release with only those entries that are uploaded. kBadInput if `known_files` is malformed.
 [[nodiscard]] Result<ReleaseInfo> withoutKnownFiles(const ReleaseInfo& release,
                                                     std::string_view known_files);
-// Copies the other entries below `directory`. kBadInput if the store has no intact copy of one.
-[[nodiscard]] Result<void> copyKnownFiles(const ReleaseStore& store, const ReleaseInfo& release,
-                                          std::string_view known_files,
-                                          const std::string& directory);
 
 // Returns the next bytes, and "" at the end.
 using UploadBytes = std::function<Result<std::string>()>;
@@ -39,8 +35,8 @@ using UploadBytes = std::function<Result<std::string>()>;
 // kRefused beyond kLargestUpload.
 [[nodiscard]] Result<uint64_t> uploadSize(const ReleaseInfo& release);
 std::string encodeUploadHeader(const UploadHeader& header);  // with the line's end
-// What follows the header. The arguments must outlive the result.
-UploadBytes uploadContent(const ReleaseStore& store, const ReleaseInfo& release);
+// What follows the header. `release` must outlive the result.
+UploadBytes uploadContent(std::string directory, const ReleaseInfo& release);
 
 // Malformed input is kBadInput.
 class UploadReader {
@@ -50,7 +46,7 @@ class UploadReader {
   // Up to the next line's end, or else the end of the input.
   [[nodiscard]] Result<std::string> readLine(size_t longest);
   [[nodiscard]] Result<UploadHeader> readHeader();
-  // Reads the rest of the input into a new directory. The caller must check the digests.
+  // Reads the rest of the input into a new directory, for completeUpload().
   [[nodiscard]] Result<void> readFiles(const ReleaseInfo& release, const std::string& directory);
   [[nodiscard]] Result<bool> hasMore();
 

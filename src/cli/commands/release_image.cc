@@ -1,10 +1,10 @@
 #include "cli/commands/release_image.h"
 
 #include "base/clock.h"
-#include "base/temp_dir.h"
 #include "cli/commands/release_secrets.h"
 #include "cli/context.h"
 #include "cli/format/report.h"
+#include "model/core/release_tree.h"
 #include "release/image/flatten.h"
 #include "release/image/provenance.h"
 #include "release/unpack.h"
@@ -28,6 +28,13 @@ Result<release::ImageOptions> imageOptionsOf(const SourceOptions& given,
   return fail(Code::kUsage, "--arch: expected amd64 or arm64");
 }
 
+std::string shownImageName(const SourceOptions& options) {
+  if (options.is_built) return "the build";
+  if (options.image == "-") return "the standard input";
+  return options.image.substr(options.image.starts_with(kRegistryPrefix) ? kRegistryPrefix.size()
+                                                                         : 0);
+}
+
 }  // namespace
 
 std::string imageOfManifest(const Inventory& inventory, const ServiceName& service,
@@ -37,31 +44,39 @@ std::string imageOfManifest(const Inventory& inventory, const ServiceName& servi
   return fmt::format("{}{}:{}", kRegistryPrefix, manifest->repository, version);
 }
 
+Result<ListedImage> listImage(Context& context, const release::ReleaseStore& store,
+                              const ServiceName& service, const Version& version,
+                              const SourceOptions& options) {
+  CCTL_TRY(release::ImageOptions image, imageOptionsOf(options, context.cancel()));
+  image.version = version.str();
+  const std::string name = shownImageName(options);
+  context.progress().phase("reading the image from " + name);
+  const auto flat =
+      std::make_shared<release::FlatImage>(image, release::PreviousVersion(store, service));
+  auto files = flat->read(options.image, service);
+  if (!files) return fail(files.error().context("nothing was added: " + name));
+  CCTL_CHECK(warnOfImageSecrets(context, *files));
+  return ListedImage{{.service = service,
+                      .version = version,
+                      .digest = releaseDigest(*files),
+                      .files = std::move(*files),
+                      .elf = {},
+                      .added = SystemClock().wall()},
+                     flat};
+}
+
 Result<release::AddOutcome> addImage(Context& context, const release::ReleaseStore& store,
                                      const ServiceName& service, const Version& version,
                                      const SourceOptions& options, bool dry_run) {
-  CCTL_TRY(release::ImageOptions image, imageOptionsOf(options, context.cancel()));
-  image.version = version.str();
-  std::string name = options.image == "-" ? "the standard input" : options.image;
-  if (name.starts_with(kRegistryPrefix)) name.erase(0, kRegistryPrefix.size());
-  if (options.is_built) name = "the build";
-  context.progress().phase("reading the image from " + name);
-
-  CCTL_TRY(const TempDir scratch, TempDir::create("clusterctl-image"));
-  const std::string files = scratch.path() + "/files";
-  const auto copy = release::fetchImage(options.image, scratch.path(), image);
-  const auto flattened = copy.and_then(
-      [&](const auto& fetched) { return release::flattenImage(fetched.dir, files, image); });
-  if (!flattened) return fail(flattened.error().context("nothing was added: " + name));
-  CCTL_TRY(release::AddOutcome added,
-           store.add(service, version, files,
-                     {.added = SystemClock().wall(),
-                      .cancel = &context.cancel(),
-                      .dry_run = dry_run,
-                      .check = std::bind_front(warnOfImageSecrets, std::ref(context))}));
+  CCTL_TRY(const ListedImage listed, listImage(context, store, service, version, options));
+  const auto fill = [&](const std::string& files) {
+    return listed.image->write(listed.release.files, files);
+  };
+  CCTL_TRY(release::AddOutcome added, store.addListed(listed.release, fill, dry_run));
   if (dry_run) return added;
   if (const auto noted = release::writeProvenance(
-          store, added.release, {options.image == "-" ? "-" : name, copy->digest});
+          store, added.release,
+          {options.image == "-" ? "-" : shownImageName(options), listed.image->digest()});
       !noted)
     added.warnings.push_back("its source was not recorded: " + noted.error().message);
   return added;

@@ -1,7 +1,5 @@
 #include "cli/commands/release_secrets.h"
 
-#include <filesystem>
-
 #include "model/config/private_files.h"
 #include "model/core/image_layout.h"
 #include "release/secret_scan.h"
@@ -50,16 +48,10 @@ Result<void> checkReleaseSecrets(Context& context, const release::SourceTree& tr
   return {};
 }
 
-Result<void> warnOfImageSecrets(Context& context, release::SourceTree tree) {
+Result<void> warnOfImageSecrets(Context& context, const std::vector<FileEntry>& files) {
   CCTL_TRY(const Inventory* inventory, context.inventory());
-  const auto private_files = privatePathsOf(*inventory);
-  std::set<uint64_t> sizes;
-  std::error_code ignored;
-  for (const auto& [path, key] : private_files)
-    sizes.insert(std::filesystem::file_size(path, ignored));
-  std::erase_if(tree.files, [&](const auto& file) { return !sizes.contains(file.entry.size); });
-  CCTL_TRY(const release::SecretScan scan, release::scanForSecrets(tree, private_files));
-  for (const release::SecretFile& file : scan.named)
+  for (const release::SecretFile& file :
+       release::findPrivateFiles(files, privatePathsOf(*inventory)))
     context.progress().warning(
         "", fmt::format(
                 "the image's file /{} {}; add it to .dockerignore, and build a new version",

@@ -12,6 +12,7 @@ namespace cctl::cli {
                                                bool is_stored, bool is_built);
 
 // Warns only of the inventory's private files, because base images bring many sample keys.
-[[nodiscard]] Result<void> warnOfImageSecrets(Context& context, release::SourceTree tree);
+[[nodiscard]] Result<void> warnOfImageSecrets(Context& context,
+                                              const std::vector<FileEntry>& files);
 
 }  // namespace cctl::cli

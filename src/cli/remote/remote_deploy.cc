@@ -3,15 +3,14 @@
 #include <nlohmann/json.hpp>
 
 #include "base/file.h"
-#include "base/temp_dir.h"
 #include "base/text.h"
 #include "cli/commands/release_image.h"
 #include "cli/exit_codes.h"
 #include "cli/format/report.h"
 #include "cli/remote/job_checkout.h"
 #include "cli/remote/remote_run.h"
+#include "cli/remote/upload_source.h"
 #include "ops/artifacts/release_source.h"
-#include "ops/artifacts/source_commit.h"
 #include "ops/artifacts/throttle.h"
 #include "release/upload_format.h"
 #include "serve/api/broadcast.h"
@@ -32,10 +31,11 @@ http::BodyReader meteredUpload(Context& context, release::UploadBytes content, u
   };
 }
 
-Result<Json> putUpload(Context& context, MasterClient& masters, const release::ReleaseStore& store,
-                       const release::UploadHeader& header) {
+Result<Json> putUpload(Context& context, MasterClient& masters, const UploadSource& source) {
+  const release::UploadHeader& header = source.header;
   CCTL_TRY(const ReleaseInfo info, release::withoutKnownFiles(header.release, header.known_files));
   CCTL_TRY(const uint64_t size, release::uploadSize(info));
+  CCTL_TRY(const std::string directory, header.files_follow ? source.provide(info.files) : "");
   const auto make = [&](bool /*again*/) {
     http::ClientRequest request{
         "PUT",
@@ -45,7 +45,7 @@ Result<Json> putUpload(Context& context, MasterClient& masters, const release::R
     if (!header.files_follow) return request;
     context.progress().phase(fmt::format("uploading {} {}: {}, {}", info.service, info.version,
                                          counted(info.files.size(), "file"), humanSize(size)));
-    request.rest = meteredUpload(context, release::uploadContent(store, info), size);
+    request.rest = meteredUpload(context, release::uploadContent(directory, info), size);
     request.rest_size = size;
     return request;
   };
@@ -53,32 +53,23 @@ Result<Json> putUpload(Context& context, MasterClient& masters, const release::R
 }
 
 // The header goes alone first, so that a refused or repeated upload sends no files.
-Result<void> uploadRelease(Context& context, MasterClient& masters,
-                           const release::ReleaseStore& store, release::UploadHeader& header) {
-  CCTL_TRY(const Json offer, putUpload(context, masters, store, header));
+Result<void> uploadRelease(Context& context, MasterClient& masters, UploadSource& source) {
+  release::UploadHeader& header = source.header;
+  CCTL_TRY(const Json offer, putUpload(context, masters, source));
   if (offer.at("stored").get<bool>()) return {};
   header.files_follow = true;
   header.known_files = offer.value("known_files", "");
-  Result<Json> end = putUpload(context, masters, store, header);
+  Result<Json> end = putUpload(context, masters, source);
   // The master's copy may be damaged or gone, or another master may have answered.
   if (!end && end.error().code == Code::kBadInput && !header.known_files.empty()) {
     context.progress().warning("", end.error().message + "; uploading all files");
     header.known_files.clear();
-    end = putUpload(context, masters, store, header);
+    end = putUpload(context, masters, source);
   }
   if (!end) return fail(end.error());
   if (end->at("stored").get<bool>()) return {};
   const ReleaseInfo& info = header.release;
   return fail(Code::kError, "the master did not store {} {}", info.service, info.version);
-}
-
-Result<release::UploadHeader> headerOfStored(const release::ReleaseStore& store,
-                                             const ServiceName& name, const Version& version) {
-  release::UploadHeader header;
-  CCTL_TRY(header.release, store.load(name, version));
-  CCTL_TRY(const auto signatures, store.signatures(header.release));
-  for (const release::StoredSignature& one : signatures) header.signatures.push_back(one.text);
-  return header;
 }
 
 }  // namespace
@@ -108,8 +99,7 @@ Result<int> deployThroughMaster(Context& context, Remote& remote, SourceOptions 
   CCTL_TRY(const Inventory* inventory, loaded);
   const ServiceName name = inventory->applicationOf(ServiceName(operands[0]));
   const Version version(operands[1]);
-  release::ReleaseStore store(inventory->releases);
-  std::optional<TempDir> temporary;
+  const release::ReleaseStore store(inventory->releases);
   const bool is_stored = exists(store.filesDirectory(name, version));
   // A master never fetches an image.
   if (const std::string tag = imageOfManifest(*inventory, name, version);
@@ -118,16 +108,14 @@ Result<int> deployThroughMaster(Context& context, Remote& remote, SourceOptions 
     from.image = tag;
   if (is_stored) {
     CCTL_CHECK(ops::checkLocalCopy(*inventory, name, version));
-  } else if (from.isGiven()) {
-    CCTL_TRY(TempDir directory, TempDir::create("clusterctl-upload"));
-    store = release::ReleaseStore(temporary.emplace(std::move(directory)).path());
-  } else {
+    if (from.isGiven()) CCTL_CHECK(addRelease(context, store, name, version, from, false));
+  } else if (!from.isGiven()) {
     return changeThroughMaster(context, remote);
   }
-  if (from.isGiven()) CCTL_CHECK(addRelease(context, store, name, version, from, false));
-  CCTL_TRY(release::UploadHeader header, headerOfStored(store, name, version));
-  remote.call.checkout = describeJobCheckout(*inventory, ServiceName(operands[0]),
-                                             ops::readSourceCommit(store, header.release));
+  CCTL_TRY(UploadSource source, is_stored ? uploadFromStore(store, name, version)
+                                          : uploadFromSource(context, store, name, version, from));
+  const release::UploadHeader& header = source.header;
+  remote.call.checkout = describeJobCheckout(*inventory, ServiceName(operands[0]), source.commit);
 
   // A token that may not upload may still deploy the same release if the cluster has it.
   const auto is_unneeded = [&](const Error& error) {
@@ -137,7 +125,7 @@ Result<int> deployThroughMaster(Context& context, Remote& remote, SourceOptions 
   if (remote.call.dry_run) {
     Result<int> code = readThroughMaster(context, remote, release::encodeUploadHeader(header));
     if (code || !is_unneeded(code.error())) return code;
-  } else if (const auto uploaded = uploadRelease(context, remote.masters, store, header);
+  } else if (const auto uploaded = uploadRelease(context, remote.masters, source);
              !uploaded && !is_unneeded(uploaded.error())) {
     if (has_lost_upload != nullptr)
       *has_lost_upload = header.files_follow && uploaded.error().code != Code::kNoSpace;
@@ -155,8 +143,9 @@ Result<int> pushThroughMaster(Context& context, Remote& remote) {
   const ServiceName name = inventory->applicationOf(service);
   const release::ReleaseStore store(inventory->releases);
   CCTL_CHECK(ops::checkLocalCopy(*inventory, name, version));
-  CCTL_TRY(release::UploadHeader header, headerOfStored(store, name, version));
-  if (!remote.call.dry_run) CCTL_CHECK(uploadRelease(context, remote.masters, store, header));
+  CCTL_TRY(UploadSource source, uploadFromStore(store, name, version));
+  const release::UploadHeader& header = source.header;
+  if (!remote.call.dry_run) CCTL_CHECK(uploadRelease(context, remote.masters, source));
   context.printEither({{"format", 1},
                        {"dry_run", remote.call.dry_run},
                        {"service", name.str()},

@@ -54,6 +54,8 @@ inline std::string incomingReleaseDir(std::string_view root, std::string_view se
 inline constexpr std::string_view kSumsFile = "SHA256SUMS";
 // Inside the release of an image: its tree, which the host builds from hard links.
 inline constexpr std::string_view kImageRoot = ".root";
+// In its place, if the image shares its files: the same tree, but its files have no content.
+inline constexpr std::string_view kImageAttributes = ".attributes";
 
 inline std::string specsDir(std::string_view root, std::string_view service) {
   return join(serviceDir(root, service), "specs");

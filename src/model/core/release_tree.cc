@@ -26,6 +26,7 @@ bool hasC1Control(std::string_view text) {
 
 std::vector<std::string_view> splitPath(std::string_view path) {
   std::vector<std::string_view> parts;
+  parts.reserve(16);
   while (true) {
     const size_t slash = path.find('/');
     parts.push_back(path.substr(0, slash));
@@ -156,6 +157,7 @@ Result<void> checkLink(const FileEntry& link, const LinkFollower& follower) {
 }  // namespace
 
 bool isPlainText(std::string_view text) {
+  if (std::ranges::all_of(text, [](char c) { return c >= ' ' && c <= '~'; })) return true;
   return text.find_first_of("\t\n\r") == std::string_view::npos && !findBadByte(text) &&
          !hasC1Control(text);
 }

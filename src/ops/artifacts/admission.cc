@@ -3,6 +3,8 @@
 #include <sys/statvfs.h>
 
 #include <algorithm>
+#include <cstdio>
+#include <utility>
 
 #include "base/file.h"
 #include "base/text.h"
@@ -16,6 +18,7 @@
 #include "ops/artifacts/stage.h"
 #include "ops/artifacts/upload_cleanup.h"
 #include "release/tree_check.h"
+#include "release/upload_check.h"
 
 namespace cctl::ops {
 namespace {
@@ -84,27 +87,28 @@ Result<void> checkSameAsStored(const release::ReleaseStore& store, const Release
 // Of the header, only the digest is used. All else is found again in the files.
 Result<ReleaseSource> verifyUpload(const Operation& operation, ReleaseSource source,
                                    const std::string* scratch, std::string_view known_files) {
-  const ReleaseInfo claimed = source.info;
+  const ReleaseInfo claimed = std::exchange(source.info, {});
   if (scratch == nullptr) {
     CCTL_CHECK(checkLocalCopy(operation.inventory(), claimed.service, claimed.version));
+    CCTL_TRY(source.info, source.store->load(claimed.service, claimed.version));
   } else {
     const std::string files = paths::join(*scratch, "files");
-    CCTL_CHECK(release::copyKnownFiles(*source.store, claimed, known_files, files));
-    const auto own = source.store;
+    CCTL_TRY(ReleaseInfo found,
+             release::completeUpload(*source.store, claimed, known_files, files, operation.cancel));
+    found.added = SystemClock().wall();
     source.store = std::make_shared<const release::ReleaseStore>(paths::join(*scratch, "store"));
-    CCTL_CHECK(source.store->add(
-        claimed.service, claimed.version, files,
-        {.added = SystemClock().wall(), .cancel = operation.cancel, .share_with = own.get()}));
-    CCTL_CHECK(removeTree(files));
+    const auto move = [&](const std::string& to) -> Result<void> {
+      if (::rename(files.c_str(), to.c_str()) != 0) return failErrno(errno, to);
+      return {};
+    };
+    CCTL_TRY(release::AddOutcome added, source.store->addListed(std::move(found), move));
+    source.info = std::move(added.release);
   }
-  CCTL_TRY(source.info, source.store->load(claimed.service, claimed.version));
   if (source.info.digest != claimed.digest)
     return fail(Code::kRefused, "the upload of {} {} differs from its list of files: {}",
                 claimed.service, claimed.version,
                 release::firstFew(release::compareLists(claimed.files, source.info.files)));
-  source.open = [store = source.store, info = source.info](const FileEntry& file) {
-    return store->openFile(info, file);
-  };
+  source.open = release::fileOpener(source.store, source.info);
   return source;
 }
 
@@ -179,13 +183,11 @@ Result<std::shared_ptr<const std::string>> receiveUpload(const ReleaseSource& ch
                                                          std::string_view known_files,
                                                          release::UploadReader& reader) {
   CCTL_TRY(const ReleaseInfo sent, release::withoutKnownFiles(checked.info, known_files));
-  CCTL_TRY(const uint64_t size, release::uploadSize(checked.info));
+  CCTL_TRY(const uint64_t size, release::uploadSize(sent));
   CCTL_TRY(auto scratch, checked.store->makeScratch());
   struct statvfs disk {};
   if (::statvfs(scratch->c_str(), &disk) != 0) return failErrno(errno, *scratch);
-  // Verifying makes a second copy.
-  const uint64_t needed =
-      2 * (size + checked.info.files.size() * disk.f_frsize) + kDiskLeftByUploads;
+  const uint64_t needed = size + checked.info.files.size() * disk.f_frsize + kDiskLeftByUploads;
   if (const uint64_t available = disk.f_bavail * disk.f_frsize; available < needed)
     return fail(Code::kNoSpace, "the upload needs {} on the master's disk, but only {} is free",
                 humanSize(needed), humanSize(available));

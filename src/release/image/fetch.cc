@@ -4,6 +4,7 @@
 #include <poll.h>
 #include <unistd.h>
 
+#include <cstdio>
 #include <filesystem>
 #include <nlohmann/json.hpp>
 
@@ -141,12 +142,66 @@ Result<std::string> runSkopeo(std::vector<std::string> argv, const std::string& 
               skopeoAdvice(problem, registry));
 }
 
+Result<std::string> hexDigestOf(const std::string& digest) {
+  if (!digest.starts_with("sha256:") || !isSha256Hex(digest.substr(7)))
+    return fail(Code::kBadInput, "\"{}\" is not a SHA-256 digest", printable(digest));
+  return digest.substr(7);
+}
+
+// Returns the manifest's digest.
+Result<std::string> copyIntoCache(const std::string& from, const LayerCache& cache,
+                                  const ImageOptions& options) {
+  const std::string dir = cache.scratch() + "/" + randomHex(8);
+  const std::vector<std::string> copy = {
+      "skopeo",
+      "--tmpdir=" + cache.scratch(),
+      "--override-os=linux",
+      fmt::format("--override-arch={}", options.architecture.name),
+      "copy",
+      "--quiet",
+      "--retry-times=2"};
+  // Without --preserve-digests, skopeo compresses layers, and drops HEALTHCHECK from the config.
+  std::vector<std::string> sharing = copy;
+  sharing.insert(sharing.end(),
+                 {"--preserve-digests", "--remove-signatures", "--digestfile=" + dir + ".digest",
+                  "--dest-shared-blob-dir=" + cache.directory()});
+  const auto shared = runSkopeo(sharing, from, "oci:" + dir, kLongestFetch, options.cancel);
+  if (shared) return readFile(dir + ".digest").and_then(hexDigestOf);
+  if (shared.error().message.find("unknown flag") == std::string::npos) return fail(shared.error());
+
+  // Before version 1.6, skopeo must copy every layer.
+  CCTL_CHECK(runSkopeo(copy, from, "dir:" + dir, kLongestFetch, options.cancel));
+  CCTL_TRY(std::string manifest, sha256HexOfFile(dir + "/manifest.json"));
+  CCTL_TRY(const std::vector<std::string> names, listDir(dir));
+  for (const std::string& name : names) {
+    const std::string blob = cache.blobPath(name == "manifest.json" ? manifest : name);
+    if (::rename(fmt::format("{}/{}", dir, name).c_str(), blob.c_str()) != 0)
+      return failErrno(errno, blob);
+  }
+  return manifest;
+}
+
 // skopeo makes up the manifest for the output of `docker save`. Docker shows the config's digest.
-Result<std::string> digestOfCopy(const std::string& dir, bool has_own_manifest) {
-  CCTL_TRY(const std::string text, readFile(dir + "/manifest.json", kMaxImageConfig));
-  if (has_own_manifest) return "sha256:" + sha256Hex(text);
-  CCTL_TRY(const Json manifest, parseJson(text));
-  return manifest.value("config", Json::object()).value("digest", "");
+Result<FetchedImage> readFetched(const LayerCache& cache, const std::string& digest,
+                                 bool has_own_manifest) try {
+  const auto read = [&](const std::string& blob) {
+    return readFile(cache.blobPath(blob), kMaxImageConfig).and_then(parseJson);
+  };
+  CCTL_TRY(const Json manifest, read(digest));
+  const auto config_digest = manifest.at("config").at("digest").get<std::string>();
+  CCTL_TRY(const Json config, hexDigestOf(config_digest).and_then(read));
+  FetchedImage image{.manifest = digest,
+                     .digest = has_own_manifest ? "sha256:" + digest : config_digest,
+                     .platform = config.value("os", "") + "/" + config.value("architecture", ""),
+                     .config = dumpJson(config.value("config", Json::object()))};
+  for (const Json& layer : manifest.at("layers")) {
+    CCTL_TRY(image.layers.emplace_back(), hexDigestOf(layer.at("digest").get<std::string>()));
+  }
+  if (image.layers.empty() || image.layers.size() != config.at("rootfs").at("diff_ids").size())
+    return fail(Code::kBadInput, "layers are missing");
+  return image;
+} catch (const Json::exception& error) {
+  return fail(Code::kBadInput, "{}", jsonProblem(error));
 }
 
 }  // namespace
@@ -167,21 +222,28 @@ Result<ImageConfig> fetchImageConfig(const std::string& name, const CancelToken&
   return parseImageConfig(json.contains("config") ? dumpJson(json.at("config")) : "{}");
 }
 
-Result<ImageCopy> fetchImage(const std::string& source, const std::string& scratch,
-                             const ImageOptions& options) {
+Result<std::string> openImageSource(const std::string& source, const std::string& scratch,
+                                    const ImageOptions& options) {
   const std::string archive = scratch + "/archive";
-  const std::string dir = scratch + "/image";
-  CCTL_TRY(const std::string from, skopeoSource(source, archive, options));
+  CCTL_TRY(std::string from, skopeoSource(source, archive, options));
   if (from.starts_with("oci:")) ::unlink(archive.c_str());  // to save space
-  const auto copied = runSkopeo({"skopeo", "--tmpdir=" + scratch, "--override-os=linux",
-                                 fmt::format("--override-arch={}", options.architecture.name),
-                                 "copy", "--quiet", "--retry-times=2"},
-                                from, "dir:" + dir, kLongestFetch, options.cancel);
-  ::unlink(archive.c_str());
-  CCTL_CHECK(removeTree(archive + kLayoutSuffix));
-  CCTL_CHECK(copied);
-  CCTL_TRY(const std::string digest, digestOfCopy(dir, !from.starts_with("docker-archive:")));
-  return ImageCopy{dir, digest};
+  return from;
+}
+
+Result<FetchedImage> fetchImage(const std::string& from, const LayerCache& cache,
+                                const ImageOptions& options) {
+  CCTL_TRY(const std::string manifest, copyIntoCache(from, cache, options));
+  Result<FetchedImage> image = readFetched(cache, manifest, !from.starts_with("docker-archive:"));
+  if (!image)
+    return fail(Code::kBadInput, "it is damaged, or not a container image: {}",
+                image.error().message);
+  // skopeo checks this only if it has a choice.
+  if (image->platform != fmt::format("linux/{}", options.architecture.name))
+    return fail(Code::kBadInput,
+                "it is for {}, not linux/{}; build it for the hosts, or name theirs with --arch",
+                printable(image->platform), options.architecture.name);
+  CCTL_CHECK(parseImageConfig(image->config));
+  return image;
 }
 
 }  // namespace cctl::release

@@ -1,13 +1,15 @@
-// Copies an image to a local directory with skopeo, which knows registries, their logins and the
-// archive formats.
+// Copies an image into the cache of layers with skopeo, which knows registries, their logins and
+// the archive formats.
 #pragma once
 
 #include <string>
+#include <vector>
 
 #include "base/cancel.h"
 #include "base/result.h"
 #include "model/core/image_config.h"
 #include "model/core/image_layout.h"
+#include "release/image/layer_cache.h"
 
 namespace cctl::release {
 
@@ -21,15 +23,23 @@ struct ImageOptions {
 // Fails once the command is interrupted, or an archive has grown to more than the limit.
 [[nodiscard]] Result<void> checkArchiveProgress(uint64_t size, const ImageOptions& options);
 
-struct ImageCopy {
-  std::string dir;     // in skopeo's format "dir"
-  std::string digest;  // see ImageProvenance
+// `source` is "-" for the standard input, "oci:DIR[:TAG]", an archive, or a name in a registry.
+// Returns its name for skopeo, which may refer to files below `scratch`.
+[[nodiscard]] Result<std::string> openImageSource(const std::string& source,
+                                                  const std::string& scratch,
+                                                  const ImageOptions& options);
+
+struct FetchedImage {
+  std::string manifest;  // its digest in the cache
+  std::string digest;    // see ImageProvenance
+  std::string platform;  // "linux/amd64"
+  std::string config;
+  std::vector<std::string> layers{};  // their digests in the cache, the lowest first
 };
 
-// `source` is "-" for the standard input, "oci:DIR[:TAG]", an archive, or a name in a registry. The
-// copy is below `scratch`.
-[[nodiscard]] Result<ImageCopy> fetchImage(const std::string& source, const std::string& scratch,
-                                           const ImageOptions& options);
+// Copies the layers that the cache lacks. `from` is the result of openImageSource().
+[[nodiscard]] Result<FetchedImage> fetchImage(const std::string& from, const LayerCache& cache,
+                                              const ImageOptions& options);
 
 // Reads only the config of an image in a registry. Thread-safe.
 [[nodiscard]] Result<ImageConfig> fetchImageConfig(const std::string& name,
