@@ -106,7 +106,7 @@ CCTL_FIELDS(ReleaseFile) {
 }
 CCTL_FIELDS(PushRequest) {
   v("service", m.service), v("version", m.version), v("digest", m.digest), v("files", m.files);
-  v.maybe("by", m.by), v.maybe("share", m.share);
+  v.maybe("by", m.by), v.maybe("share", m.share), v.maybe("programs", m.programs);
 }
 CCTL_FIELDS(PushNeed) { v("files", m.files); }
 CCTL_FIELDS(PushReply) { v("installed", m.installed), v("received", m.received); }
@@ -124,6 +124,7 @@ CCTL_FIELDS(VerifyItem) {
 CCTL_FIELDS(ReleaseShowRequest) { v("service", m.service), v("version", m.version); }
 CCTL_FIELDS(ReleaseContents) {
   v("digest", m.digest), v("files", m.files), v.maybe("signatures", m.signatures);
+  v.maybe("programs", m.programs);
 }
 CCTL_FIELDS(SignaturesRequest) {
   v("service", m.service), v("version", m.version), v("signatures", m.signatures);

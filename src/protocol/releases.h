@@ -26,8 +26,9 @@ struct PushRequest {
   std::string version;
   std::string digest;  // of the whole release
   std::vector<ReleaseFile> files;
-  std::string by{};    // who, for the journal; so in the next two that have it
-  bool share = false;  // the service cannot write to its release, so versions may share files
+  std::string by{};        // who, for the journal; so in the next two that have it
+  bool share = false;      // the service cannot write to its release, so versions may share files
+  std::string programs{};  // what its programs need of a host; the shim only keeps this text
 };
 struct PushNeed {
   std::vector<uint32_t> files;  // indices into PushRequest::files; empty: all is here
@@ -71,6 +72,7 @@ struct ReleaseContents {
   std::string digest;
   std::vector<ReleaseFile> files;
   std::vector<std::string> signatures{};  // as SignaturesRequest brought them, not judged here
+  std::string programs{};                 // as in its PushRequest
 };
 // Keeps signature files beside an installed release, for whoever fetches it from here. Those that
 // are there stay. Reply Empty; kNotFound without the release.

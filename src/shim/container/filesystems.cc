@@ -11,6 +11,7 @@
 
 #include "base/file.h"
 #include "model/core/host_paths.h"
+#include "shim/container/image_mount.h"
 #include "shim/container/image_user.h"
 #include "shim/container/layout.h"
 #include "shim/data/archive.h"
@@ -66,8 +67,9 @@ Result<void> mountOverlay(const std::string& image_root, const std::string& dir)
       ::stat("image", &top) != 0 || ::mkdir("work", 0700) != 0 || ::mkdir("upper", 0700) != 0 ||
       ::chown("upper", top.st_uid, top.st_gid) != 0 || ::chmod("upper", top.st_mode & 07777) != 0)
     return failErrno(errno, dir);
+  CCTL_TRY(const std::string lower, lowerLayersOf(image_root));
   // Without "volatile" (Linux 5.10), each exit syncs the host's whole file system.
-  const std::string layers = "lowerdir=image,upperdir=upper,workdir=work";
+  const std::string layers = lower + ",upperdir=upper,workdir=work";
   for (const std::string& options : {layers + ",volatile", layers})
     if (::mount("overlay", layout::kRootfs, "overlay", MS_NODEV, options.c_str()) == 0) return {};
   return failErrno(errno, "cannot mount an overlay file system on " + dir);

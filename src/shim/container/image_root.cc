@@ -14,6 +14,8 @@
 #include "base/file.h"
 #include "model/core/host_paths.h"
 #include "model/core/image_layout.h"
+#include "shim/container/image_content.h"
+#include "shim/container/image_mount.h"
 
 namespace cctl::shim {
 namespace {
@@ -60,11 +62,23 @@ bool applyAttributes(const ImageEntry& entry, const char* path) {
          ::utimensat(AT_FDCWD, path, times.data(), AT_SYMLINK_NOFOLLOW) == 0;
 }
 
+Result<void> ensureExtendedAttribute(const std::string& path, const char* name,
+                                     const std::string& value) {
+  if (::lgetxattr(path.c_str(), name, nullptr, 0) < 0 &&
+      ::lsetxattr(path.c_str(), name, value.data(), value.size(), 0) != 0)
+    return failErrno(errno, path);
+  return {};
+}
+
 class RootBuilder {
  public:
   RootBuilder(const ReleaseManifest& release, const std::string& dir,
-              const std::vector<ImageEntry>& entries)
-      : release_(release), dir_(dir), entries_(entries) {}
+              const std::vector<ImageEntry>& entries, bool is_separate)
+      : release_(release),
+        dir_(dir),
+        entries_(entries),
+        is_separate_(is_separate),
+        root_(paths::join(dir, is_separate ? paths::kImageAttributes : paths::kImageRoot)) {}
 
   // Parents come first, so each is a real directory before anything is done below it.
   Result<void> run() const {
@@ -72,7 +86,11 @@ class RootBuilder {
       CCTL_CHECK(entry.kind == EntryKind::kFile ? ensureFile(entry) : ensureOther(entry));
     for (const ImageEntry& entry : entries_)
       if (!applyAttributes(entry, pathOf(entry).c_str())) return failErrno(errno, pathOf(entry));
-    return removeOriginals();
+    if (!is_separate_) return removeOriginals();
+    for (const ImageEntry& entry : entries_)
+      if (entry.kind == EntryKind::kDirectory)
+        CCTL_CHECK(removeExtraContent(release_, dir_, entry));
+    return ensureExtendedAttribute(root_, kBuiltAttribute, "");
   }
 
  private:
@@ -95,15 +113,26 @@ class RootBuilder {
   }
 
   std::string pathOf(const ImageEntry& entry) const {
-    const std::string root = paths::join(dir_, paths::kImageRoot);
-    return entry.path.empty() ? root : paths::join(root, entry.path);
+    return entry.path.empty() ? root_ : paths::join(root_, entry.path);
   }
 
   Result<void> ensureFile(const ImageEntry& entry) const {
     const protocol::ReleaseFile* content = release_.find(imageContentPath(entry));
     if (content == nullptr || !content->link.empty())
       return fail(Code::kCorrupt, "the image's table names a file that its release lacks");
-    const std::string source = release_.locate(dir_, content->path);
+    if (!is_separate_) return ensureLink(entry, release_.locate(dir_, content->path));
+    if (entry.target.empty()) return ensureStandIn(dir_, *content, pathOf(entry));
+    const ImageEntry* first = findImageEntry(entries_, entry.target);
+    if (first == nullptr || first >= &entry || first->kind != EntryKind::kFile ||
+        !first->target.empty())
+      return fail(Code::kCorrupt, "the image's table has a hard link to no file");
+    // Only the first name has content.
+    if (content->path.starts_with(kImageContent))
+      CCTL_CHECK(ensureExtendedAttribute(pathOf(*first), kRedirectAttribute, "/" + first->path));
+    return ensureLink(entry, pathOf(*first));
+  }
+
+  Result<void> ensureLink(const ImageEntry& entry, const std::string& source) const {
     const std::string path = pathOf(entry);
     struct stat original {};
     struct stat linked {};
@@ -119,7 +148,7 @@ class RootBuilder {
 
   // In one step, because a running container would remember that the file was missing.
   Result<void> replaceLink(const ImageEntry& entry, const std::string& source) const {
-    const std::string fresh = paths::join(paths::join(dir_, paths::kImageRoot), ".clusterctl-new");
+    const std::string fresh = paths::join(root_, ".clusterctl-new");
     if (::link(source.c_str(), fresh.c_str()) != 0 || !applyAttributes(entry, fresh.c_str()) ||
         ::rename(fresh.c_str(), pathOf(entry).c_str()) != 0)
       return failErrno(errno, pathOf(entry));
@@ -154,7 +183,24 @@ class RootBuilder {
   const ReleaseManifest& release_;
   const std::string& dir_;
   const std::vector<ImageEntry>& entries_;
+  const bool is_separate_;  // the tree has only attributes
+  const std::string root_;
 };
+
+// A tree that was built keeps its kind, because containers may use it.
+Result<bool> prepareForSeparateTree(const ReleaseManifest& release, const std::string& dir) {
+  for (const std::string_view name : {paths::kImageRoot, paths::kImageAttributes})
+    if (release.find(name) != nullptr || release.hasDirectory(std::string(name)))
+      return fail(Code::kRefused, "the release of an image cannot have the path {}", name);
+  const std::string tree = imageTreeOf(dir);
+  if (tree.ends_with(paths::kImageRoot)) return false;
+  if (hasBuiltAttribute(tree)) return true;
+  if (release.share && release.hasDirectory("content") &&
+      canSeparateAttributes(paths::join(tree, ".clusterctl-trial")))
+    return true;
+  CCTL_CHECK(unshareContent(release, dir));
+  return false;
+}
 
 }  // namespace
 
@@ -175,7 +221,13 @@ Result<void> ensureImageRoot(const ReleaseManifest& release, const std::string& 
   if (::flock(top.get(), LOCK_EX) != 0 || ::fstat(top.get(), &info) != 0 ||
       ((info.st_mode & 077) != 0 && ::fchmod(top.get(), 0500) != 0))
     return failErrno(errno, dir);
-  return RootBuilder(release, dir, entries).run();
+  CCTL_TRY(const bool is_separate, prepareForSeparateTree(release, dir));
+  return RootBuilder(release, dir, entries, is_separate).run();
+}
+
+bool hasImageRoot(const std::string& dir) {
+  const std::string tree = imageTreeOf(dir);
+  return tree.ends_with(paths::kImageRoot) || hasBuiltAttribute(tree);
 }
 
 }  // namespace cctl::shim

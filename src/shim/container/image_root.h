@@ -1,7 +1,8 @@
 // An image as it is installed on a host.
 //
-// Its tree lies inside the release, and the release's files move into it. So it takes no further
-// space, each file has the image's link count, and verifying the release verifies what runs.
+// Its tree lies inside the release, so verifying the release verifies what runs. If the release may
+// share its files, the tree has only their attributes (image_mount.h). Otherwise, or if the host
+// cannot mount that, the files move into the tree. In both, each file has the image's link count.
 #pragma once
 
 #include <string>
@@ -19,5 +20,6 @@ namespace cctl::shim {
 // Builds the tree, or repairs whatever differs from the image's table. It changes nothing else, so
 // containers may run meanwhile.
 [[nodiscard]] Result<void> ensureImageRoot(const ReleaseManifest& release, const std::string& dir);
+bool hasImageRoot(const std::string& dir);
 
 }  // namespace cctl::shim

@@ -12,6 +12,7 @@
 #include "model/render/links.h"
 #include "protocol/containers.h"
 #include "protocol/generation_spec.h"
+#include "shim/container/image_mount.h"
 #include "shim/container/image_root.h"
 #include "shim/container/name_files.h"
 #include "shim/container/network.h"
@@ -89,8 +90,7 @@ std::string hostAddressFor(const Host& host, const ContainerSettings& settings) 
 
 void addContainerFiles(const protocol::GenerationSpec& spec, const std::string& files_dir,
                        ContainerOrder& order) {
-  order.image_root =
-      paths::join(paths::releaseDir(order.root, spec.service, spec.version), paths::kImageRoot);
+  order.image_root = imageTreeOf(paths::releaseDir(order.root, spec.service, spec.version));
   order.conf_dir = files_dir.empty() ? paths::confDir(order.root, spec.service, spec.index,
                                                       static_cast<uint64_t>(spec.generation))
                                      : paths::join(files_dir, "conf");

@@ -4,6 +4,7 @@
 
 #include "base/file.h"
 #include "model/core/host_paths.h"
+#include "shim/container/image_root.h"
 #include "shim/decide/job_plan.h"
 #include "shim/launch/host_plans.h"
 #include "shim/os/interpreter.h"
@@ -117,7 +118,7 @@ class HostPreparation final : public Preparation {
   bool mustBuildImage() const {
     return spec_.container &&
            (run_->cause != StartCause::kCrash || linked_.lock() != run_->release ||
-            !exists(paths::join(host_.store.dirOf(*run_->release), paths::kImageRoot)));
+            !hasImageRoot(host_.store.dirOf(*run_->release)));
   }
 
   void linkRelease() {

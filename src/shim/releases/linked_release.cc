@@ -1,6 +1,7 @@
 #include "shim/releases/linked_release.h"
 
 #include <fcntl.h>
+#include <sys/mman.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -11,6 +12,7 @@
 #include "base/file.h"
 #include "model/core/host_paths.h"
 #include "shim/container/image_root.h"
+#include "shim/releases/fingerprint.h"
 #include "shim/releases/generation_files.h"
 
 namespace cctl::shim {
@@ -71,13 +73,21 @@ Result<void> ensureSymbolicLink(const std::string& target, const std::string& pa
 
 // The inodes are compared because only the installed release is verified, and a repair replaces its
 // files. The verification also reports a missing source.
-Result<void> ensureHardLink(const std::string& source, const std::string& path) {
+// A new link changes the file's ctime, and so the release's fingerprint by what is added to
+// `drift`.
+Result<void> ensureHardLink(const LinkPlan& plan, const std::string& file, uint64_t& drift) {
+  const std::string source = paths::join(plan.release_dir, file);
+  const std::string path = paths::join(plan.tree, file);
   struct stat original {};
   struct stat linked {};
   if (::lstat(source.c_str(), &original) != 0) return removeTree(path);
   if (::lstat(path.c_str(), &linked) == 0 && linked.st_ino == original.st_ino) return {};
   CCTL_CHECK(clearLinkPath(path));
   if (::link(source.c_str(), path.c_str()) != 0) return failErrno(errno, "cannot link " + path);
+  if (::lstat(path.c_str(), &linked) != 0) return failErrno(errno, path);
+  drift -= fingerprintOf(file, original);
+  original.st_ctim = linked.st_ctim;
+  drift += fingerprintOf(file, original);
   return {};
 }
 
@@ -101,7 +111,7 @@ Result<void> makeSharedPath(const LinkPlan& plan, const std::string& path) {
   return {};
 }
 
-Result<void> linkTree(const LinkPlan& plan) {
+Result<void> linkTree(const LinkPlan& plan, uint64_t& drift) {
   if (plan.is_image) return ensureImageRoot(*plan.release, plan.release_dir);
   for (const protocol::ReleaseFile& file : plan.release->files) {
     const auto hides_file = [&](const std::string& shared) {
@@ -109,7 +119,7 @@ Result<void> linkTree(const LinkPlan& plan) {
     };
     if (std::any_of(plan.shared.begin(), plan.shared.end(), hides_file)) continue;
     const std::string path = paths::join(plan.tree, file.path);
-    CCTL_CHECK(file.link.empty() ? ensureHardLink(paths::join(plan.release_dir, file.path), path)
+    CCTL_CHECK(file.link.empty() ? ensureHardLink(plan, file.path, drift)
                                  : ensureSymbolicLink(file.link, path));
   }
   for (const std::string& path : plan.shared) {
@@ -134,13 +144,35 @@ void ReleaseLinker::begin(const protocol::GenerationSpec& spec, const std::strin
   if (spec.shared.empty() && !spec.container) return done({});
   const auto plan = planLinks(host_, spec, files_dir);
   if (!plan) return done(fail(plan.error()));
-  if (!plan->release->hasManyFiles() && !plan->is_image) return done(linkTree(*plan));
-  // The child reports only success or failure. A second attempt here yields the error.
-  child_.begin(
-      [plan, shim = ::getpid()] { return becomeWorkerOf(shim) && linkTree(*plan).has_value(); },
-      [plan, on_done = std::move(done), alive = std::weak_ptr<bool>(alive_)](bool succeeded) {
-        if (!alive.expired()) on_done(succeeded ? Result<void>() : linkTree(*plan));
-      });
+  const ReleaseManifest& release = *plan->release;
+  if (!plan->is_image) {
+    if (!release.hasManyFiles()) return done(linkTree(*plan, release.intact_fingerprint));
+    static constexpr Millis kPollTurnEvery{10};
+    if (!release.linking.expired() || !release.verifying.expired()) {
+      wait_ = host_.loop.after(kPollTurnEvery,
+                               [this, spec, files_dir, done] { begin(spec, files_dir, done); });
+      return;
+    }
+    release.linking = linking_ = std::make_shared<bool>(true);
+  }
+  drift_.reset(::memfd_create("drift", MFD_CLOEXEC));
+  const auto work = [this, plan, shim = ::getpid()] {
+    uint64_t drift = 0;
+    return becomeWorkerOf(shim) && linkTree(*plan, drift) &&
+           ::write(drift_.get(), &drift, sizeof drift) > 0;
+  };
+  // The child does not report its error. A second attempt here yields it.
+  const auto end = [this, plan, on_done = std::move(done),
+                    alive = std::weak_ptr<bool>(alive_)](bool succeeded) {
+    if (alive.expired()) return;
+    uint64_t& fingerprint = plan->release->intact_fingerprint;
+    if (uint64_t drift = 0; ::pread(drift_.get(), &drift, sizeof drift, 0) > 0)
+      fingerprint += drift;
+    linking_.reset();
+    drift_.reset();
+    on_done(succeeded ? Result<void>() : linkTree(*plan, fingerprint));
+  };
+  child_.begin(work, end, drift_.get());
 }
 
 }  // namespace cctl::shim

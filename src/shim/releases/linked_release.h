@@ -10,6 +10,7 @@
 #include <memory>
 #include <string>
 
+#include "base/fd.h"
 #include "shim/host.h"
 #include "shim/os/background.h"
 
@@ -35,6 +36,9 @@ class ReleaseLinker {
 
  private:
   const Host& host_;
+  Timer wait_;
+  std::shared_ptr<bool> linking_;
+  Fd drift_;  // a memfd that the child writes
   Background child_;
   std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
 };

@@ -4,12 +4,12 @@
 #include <unistd.h>
 
 #include <algorithm>
-#include <array>
 #include <cerrno>
 #include <ctime>
 
 #include "base/file.h"
 #include "model/core/host_paths.h"
+#include "shim/releases/fingerprint.h"
 
 namespace cctl::shim {
 namespace {
@@ -29,7 +29,8 @@ bool openForWriting(int fd) {
 }
 
 bool isCompiled(const std::string& path) {
-  return ("/" + path + "/").find(fmt::format("/{}/", kCompiled)) != std::string::npos;
+  return path.find(kCompiled) != std::string::npos &&
+         ("/" + path + "/").find(fmt::format("/{}/", kCompiled)) != std::string::npos;
 }
 
 }  // namespace
@@ -126,25 +127,23 @@ ReleaseCheck::ReleaseCheck(std::string dir, std::shared_ptr<const ReleaseManifes
       cache_(hasManyFiles() ? nullptr : cache),  // their entries would take too much memory
       hashes_everything_(cache == nullptr) {}
 
-std::string ReleaseCheck::compareFingerprint() {
-  Sha256 sha;
+uint64_t ReleaseCheck::compareFingerprint() {
+  uint64_t fingerprint = 0;
   int64_t newest = 0;
   for (const protocol::ReleaseFile& file : manifest_->files) {
+    if (!file.link.empty()) continue;
     struct stat info {};
     if (::lstat(manifest_->locate(dir_, file.path).c_str(), &info) != 0) info = {};
-    const std::array<int64_t, 5> fields = {static_cast<int64_t>(info.st_dev),
-                                           static_cast<int64_t>(info.st_ino), info.st_size,
-                                           nanos(info.st_mtim), nanos(info.st_ctim)};
-    sha.update({reinterpret_cast<const char*>(fields.data()), sizeof fields});
+    fingerprint += fingerprintOf(file.path, info);
     // Some file systems store whole seconds.
     newest =
         std::max(newest, nanos(info.st_ctim) + (info.st_ctim.tv_nsec == 0 ? 1'000'000'000 : 0));
   }
+  is_unchanged_ = !hashes_everything_ && fingerprint == manifest_->intact_fingerprint;
+  if (is_unchanged_) return fingerprint;
   // The kernel stamps files with this clock. A second write within one tick gets the same ctime.
   timespec now{};
-  if (::clock_gettime(CLOCK_REALTIME_COARSE, &now) != 0 || nanos(now) <= newest) return {};
-  std::string fingerprint = sha.hex();
-  is_unchanged_ = !hashes_everything_ && fingerprint == manifest_->intact_fingerprint;
+  if (::clock_gettime(CLOCK_REALTIME_COARSE, &now) != 0 || nanos(now) <= newest) return 0;
   return fingerprint;
 }
 
@@ -231,7 +230,8 @@ bool ReleaseCheck::listExtras(const std::string& relative) {
   bool clean = true;
   for (const std::string& name : *names) {
     const std::string path = relative.empty() ? name : relative + "/" + name;
-    if (manifest_->find(path) || (path == paths::kImageRoot && manifest_->isImage())) continue;
+    const bool is_tree = path == paths::kImageRoot || path == paths::kImageAttributes;
+    if (manifest_->find(path) || (is_tree && manifest_->isImage())) continue;
     struct stat info {};
     const bool directory =
         ::lstat((dir_ + "/" + path).c_str(), &info) == 0 && S_ISDIR(info.st_mode);

@@ -53,6 +53,7 @@ class FileCheck {
   bool step(size_t& budget);
   void skipHashing() { done_ = true; }
   const std::string& problem() const { return problem_; }
+  const struct stat& info() const { return info_; }
   Fd takeFd() { return std::move(fd_); }
 
  private:
@@ -89,9 +90,9 @@ class ReleaseCheck {
   static constexpr size_t kFileCost = 32u << 10;  // of opening a file, as bytes of a budget
   // Checks only the listed files. Call it before step().
   void ignoreExtras() { unlisted_.clear(); }
-  // Returns a fingerprint of the files' inodes, sizes and times, or "" if a change could go
+  // Returns a fingerprint of the files' inodes, sizes and times, or 0 if a change could go
   // unnoticed. If it is the release's `intact_fingerprint`, step() then hashes nothing.
-  std::string compareFingerprint();
+  uint64_t compareFingerprint();
   bool hashesEverything() const { return hashes_everything_; }
   const ReleaseManifest& release() const { return *manifest_; }
   bool hasManyFiles() const { return manifest_->hasManyFiles(); }

@@ -175,8 +175,8 @@ Result<ReleaseManifest> manifestOf(const protocol::PushRequest& request) {
   if (request.files.empty() || request.files.size() > kMaxFiles)
     return fail(Code::kRefused, "a release of {} files; 1 to {} are possible", request.files.size(),
                 kMaxFiles);
-  ReleaseManifest manifest{request.service, request.version, request.digest, request.files,
-                           request.share};
+  ReleaseManifest manifest{request.service, request.version, request.digest,
+                           request.files,   request.share,   request.programs};
   for (const ReleaseFile& file : manifest.files) CCTL_CHECK(checkFile(file));
   const auto by_path = [](const ReleaseFile& a, const ReleaseFile& b) { return a.path < b.path; };
   if (!std::is_sorted(manifest.files.begin(), manifest.files.end(), by_path))
@@ -187,7 +187,8 @@ Result<ReleaseManifest> manifestOf(const protocol::PushRequest& request) {
 
 Json encodeManifest(const ReleaseManifest& manifest) {
   return protocol::encode(protocol::PushRequest{manifest.service, manifest.version, manifest.digest,
-                                                manifest.files, "", manifest.share});
+                                                manifest.files, "", manifest.share,
+                                                manifest.programs});
 }
 
 Result<ReleaseManifest> decodeManifest(const Json& json) {

@@ -18,16 +18,18 @@ struct ReleaseManifest {
   std::string digest;
   std::vector<protocol::ReleaseFile> files;  // sorted by path
   bool share = false;                        // as in its PushRequest
+  std::string programs{};                    // likewise
   // What the verifications of a release with many files share. It is kept only in memory.
-  mutable std::string intact_fingerprint{};  // of the files when they were last found intact
-  mutable std::weak_ptr<bool> verifying{};   // expires when the leading verification ends
+  mutable uint64_t intact_fingerprint = 0;  // of the files when they were last found intact
+  mutable std::weak_ptr<bool> verifying{};  // expires when the leading verification ends
+  mutable std::weak_ptr<bool> linking{};    // expires when a tree for `shared` is linked
 
   // Too many to handle in one turn of the loop.
   bool hasManyFiles() const { return files.size() > 256; }
   bool needsFileList() const;
   bool isImage() const;
-  // Where a file is below `dir`, the release's directory. The content of an image moves into its
-  // tree when that is built.
+  // Where a file is below `dir`, the release's directory. The content of an image that shares
+  // no files moves into its tree when that is built.
   std::string locate(const std::string& dir, const std::string& path) const;
   std::vector<protocol::ReleaseFile>::const_iterator lowerBound(std::string_view path) const;
   bool hasDirectory(const std::string& path) const;

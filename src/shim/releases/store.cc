@@ -12,8 +12,10 @@
 #include "base/file.h"
 #include "model/core/host_paths.h"
 #include "protocol/file_list.h"
+#include "shim/container/image_mount.h"
 #include "shim/os/sealed_file.h"
 #include "shim/persist/leftovers.h"
+#include "shim/releases/fingerprint.h"
 #include "shim/releases/packs.h"
 
 namespace cctl::shim {
@@ -48,8 +50,23 @@ Result<ReleaseManifest> readListedRecord(const std::string& root, const Json& re
   if (record["list_sha256"] != sha256Hex(text))
     return fail(Code::kCorrupt, "{}: its checksum does not hold", path);
   CCTL_CHECK(protocol::takeFileLines(text, head.files));
-  return ReleaseManifest{head.service, head.version, head.digest, std::move(head.files),
-                         head.share};
+  return ReleaseManifest{head.service,          head.version, head.digest,
+                         std::move(head.files), head.share,   head.programs};
+}
+
+// One that has a file of the same path, mode and content; else null.
+const ReleaseManifest* releaseHaving(
+    const std::vector<std::shared_ptr<const ReleaseManifest>>& releases, const ReleaseFile& file) {
+  if (!file.link.empty()) return nullptr;
+  for (const auto& other : releases)
+    if (const ReleaseFile* same = other->find(file.path); same != nullptr && *same == file)
+      return other.get();
+  return nullptr;
+}
+
+// Such a tree changes the attributes of the release's files.
+bool hasWholeImageTree(const ReleaseManifest& release, const std::string& dir) {
+  return release.isImage() && exists(paths::join(dir, paths::kImageRoot));
 }
 
 }  // namespace
@@ -77,6 +94,16 @@ Result<void> Incoming::begin() {
     if (other->service != manifest_.service && other->version == manifest_.version &&
         other->digest == manifest_.digest)
       others_.push_back(other);
+  const bool is_image = manifest_.isImage();
+  for (const auto& [key, other] : store_.releases_) {
+    if (!manifest_.share || !other->share || other->isImage() != is_image ||
+        hasWholeImageTree(*other, store_.dirOf(*other)))
+      continue;
+    if (other->service == manifest_.service)
+      sharing_.push_back(other);
+    else if (is_image)
+      (std::ranges::count(others_, other) > 0 ? sharing_ : foreign_).push_back(other);
+  }
   CCTL_CHECK(checkSpace());
   CCTL_CHECK(makeDirs(parentOf(dir_)));
   if (::mkdir(dir_.c_str(), 0700) != 0) return failErrno(errno, dir_);
@@ -88,7 +115,7 @@ Result<void> Incoming::checkSpace() const {
   if (::statvfs(store_.root_.c_str(), &disk) != 0) return failErrno(errno, store_.root_);
   uint64_t need = kSpareBytes;
   for (const ReleaseFile& file : manifest_.files)
-    need += versionSharing(file) != nullptr ? kBytesOfLink : file.size + disk.f_frsize;
+    need += releaseHaving(sharing_, file) != nullptr ? kBytesOfLink : file.size + disk.f_frsize;
   const uint64_t available = uint64_t{disk.f_bavail} * disk.f_frsize;
   if (need <= available) return {};
   return fail(
@@ -98,30 +125,54 @@ Result<void> Incoming::checkSpace() const {
                                   : "");
 }
 
-const ReleaseManifest* Incoming::versionSharing(const ReleaseFile& file) const {
-  if (!manifest_.share || !file.link.empty()) return nullptr;
-  for (const auto& other : others_)
-    if (other->share && other->service == manifest_.service)
-      if (const ReleaseFile* same = other->find(file.path); same != nullptr && *same == file)
-        return other.get();
-  return nullptr;
-}
-
-void Incoming::beginLink(const ReleaseFile& file) {
-  const ReleaseManifest* other = versionSharing(file);
-  if (other == nullptr) return;
+bool Incoming::linkFrom(const ReleaseManifest* other, const ReleaseFile& file,
+                        const std::string& path) const {
+  if (other == nullptr) return false;
   const std::string source = paths::join(store_.dirOf(*other), file.path);
-  const std::string path = paths::join(dir_, file.path);
   const mode_t mode = S_IFREG | (file.executable ? 0555U : 0444U);
   struct stat info {};
-  if (::lstat(source.c_str(), &info) == 0 && info.st_mode == mode && info.st_uid == 0 &&
-      ::link(source.c_str(), path.c_str()) == 0)
-    linked_.emplace(path, file, nullptr);
+  return ::lstat(source.c_str(), &info) == 0 && info.st_mode == mode && info.st_uid == 0 &&
+         ::link(source.c_str(), path.c_str()) == 0;
+}
+
+// These files were received all the same. Otherwise, the number of bytes sent would show a token
+// which files another application has.
+Result<void> Incoming::shareWithOtherServices() const {
+  const std::string fresh = dir_ + "-link";
+  for (const uint32_t index : unshared_) {
+    const ReleaseFile& file = order_[index];
+    if (!linkFrom(releaseHaving(foreign_, file), file, fresh)) continue;
+    const std::string path = paths::join(dir_, file.path);
+    if (openChecked(fresh, file, nullptr) && ::rename(fresh.c_str(), path.c_str()) != 0)
+      return failErrno(errno, path);
+    ::unlink(fresh.c_str());
+  }
+  return {};
+}
+
+// Running containers have mounted the installed directories, so those must stay.
+Result<void> Incoming::repairInPlace() const {
+  const std::string installed = store_.dirOf(manifest_);
+  CCTL_TRY(const Fd top, cctl::openFile(installed, O_RDONLY | O_DIRECTORY));
+  for (const Difference& one : damaged_)
+    if (one.extra) CCTL_CHECK(removeTree(paths::join(installed, one.path)));
+  for (const Difference& one : damaged_) {
+    if (one.extra) continue;
+    const std::string path = paths::join(installed, one.path);
+    CCTL_CHECK(isDirectory(path) ? removeTree(path) : makeDirs(parentOf(path), 0500));
+    if (::rename(paths::join(dir_, one.path).c_str(), path.c_str()) != 0)
+      return failErrno(errno, path);
+  }
+  if (::syncfs(top.get()) != 0) return failErrno(errno, installed);
+  return {};
 }
 
 Result<void> Incoming::makeDirectoryOrLink(const ReleaseFile& file) {
   const std::string path = dir_ + "/" + file.path;
-  CCTL_CHECK(makeDirs(parentOf(path)));
+  if (std::string parent = parentOf(path); parent != last_parent_) {
+    CCTL_CHECK(makeDirs(parent));
+    last_parent_ = std::move(parent);
+  }
   if (!file.link.empty() && ::symlink(file.link.c_str(), path.c_str()) != 0)
     return failErrno(errno, path);
   return {};
@@ -146,6 +197,7 @@ Result<bool> Incoming::reuse(size_t budget) {
     const Difference* altered = check_->altered();
     if (!altered) return true;
     damage_ = altered->text();
+    damaged_ = check_->differences();
     check_.reset();
     CCTL_CHECK(begin());
   }
@@ -160,11 +212,16 @@ Result<bool> Incoming::reuse(size_t budget) {
     if (!source_ && !linked_) {
       budget -= std::min(budget, ReleaseCheck::kFileCost);
       CCTL_CHECK(makeDirectoryOrLink(file));
-      beginLink(file);
+      if (std::string path = paths::join(dir_, file.path);
+          linkFrom(releaseHaving(sharing_, file), file, path))
+        linked_.emplace(std::move(path), file, nullptr);
+      else
+        unshared_.push_back(reuse_next_);
     }
     if (linked_) {
       if (!linked_->step(budget)) return false;
       const bool is_intact = linked_->problem().empty();
+      if (is_intact) manifest_.intact_fingerprint += fingerprintOf(file.path, linked_->info());
       linked_.reset();
       if (is_intact) {
         ++reuse_next_;
@@ -246,6 +303,8 @@ Result<void> Incoming::closeFile(const ReleaseFile& file) {
     return fail(Code::kCorrupt, "{}: what arrived does not have the SHA-256 that was announced",
                 file.path);
   if (::fchmod(file_.get(), file.executable ? 0555 : 0444) != 0) return failErrno(errno, file.path);
+  if (struct stat info{}; ::fstat(file_.get(), &info) == 0)
+    manifest_.intact_fingerprint += fingerprintOf(file.path, info);
   // seal() syncs many files at once.
   if (!manifest_.hasManyFiles() && ::fsync(file_.get()) != 0) return failErrno(errno, file.path);
   file_.reset();
@@ -291,13 +350,22 @@ Result<void> Incoming::unpack(const std::string& pack) {
 
 void Incoming::markUnpacked() {
   file_.reset();
+  constexpr size_t kMostInOneTurn = 4096;  // with more, the first start hashes the release
+  for (size_t i = need_next_; i < std::min(needed_.size(), kMostInOneTurn); ++i) {
+    const std::string& path = order_[needed_[i]].path;
+    if (struct stat info{}; ::lstat(paths::join(dir_, path).c_str(), &info) == 0)
+      manifest_.intact_fingerprint += fingerprintOf(path, info);
+  }
   need_next_ = needed_.size();
   sealed_ = true;
 }
 
 Result<void> Incoming::seal() {
-  std::vector<std::string> dirs;
-  collectDirs(dir_, dirs);
+  CCTL_CHECK(shareWithOtherServices());
+  std::set<std::string> dirs = {dir_};
+  for (const ReleaseFile& file : manifest_.files)
+    for (std::string dir = parentOf(dir_ + "/" + file.path); dirs.insert(dir).second;)
+      dir = parentOf(dir);
   for (const std::string& dir : dirs) {
     if (!manifest_.hasManyFiles()) CCTL_CHECK(syncDir(dir));
     if (::chmod(dir.c_str(), manifest_.isImage() ? 0500 : 0555) != 0) return failErrno(errno, dir);
@@ -313,6 +381,11 @@ Result<bool> Incoming::finish() {
   if (need_next_ < needed_.size())
     return fail(Code::kCorrupt, "the release ended before {}", order_[needed_[need_next_]].path);
   if (!sealed_) CCTL_CHECK(seal());
+  if (installed_ && installed_.get() == store_.find(manifest_.service, manifest_.version) &&
+      manifest_.isImage() && hasBuiltAttribute(imageTreeOf(store_.dirOf(manifest_)))) {
+    CCTL_CHECK(repairInPlace());
+    return true;
+  }
   CCTL_TRY(const bool installed, store_.install(manifest_, dir_, installed_.get()));
   finished_ = installed;
   return installed;
@@ -386,8 +459,8 @@ Result<void> Store::writeRecord(const ReleaseManifest& manifest) const {
   for (const ReleaseFile& file : manifest.files) protocol::appendFileLine(file, list);
   CCTL_CHECK(
       replaceFile(paths::releaseFileList(root_, manifest.service, manifest.version), list, 0600));
-  Json record =
-      encodeManifest({manifest.service, manifest.version, manifest.digest, {}, manifest.share});
+  Json record = encodeManifest(
+      {manifest.service, manifest.version, manifest.digest, {}, manifest.share, manifest.programs});
   record["list_sha256"] = sha256Hex(list);
   return writeSealed(path, "release", record, Sync::kYes);
 }
@@ -506,8 +579,8 @@ Result<void> Store::adoptUnrecorded(const ReleaseManifest& manifest) {
 
 Result<std::unique_ptr<Incoming>> Store::push(const protocol::PushRequest& request) {
   CCTL_TRY(ReleaseManifest manifest, manifestOf(request));
-  // Without root, services run as the files' owner. An image's tree changes its files' attributes.
-  if (::geteuid() != 0 || manifest.isImage()) manifest.share = false;
+  // Without root, services run as the files' owner.
+  if (::geteuid() != 0 || hasWholeImageTree(manifest, dirOf(manifest))) manifest.share = false;
   CCTL_TRY(const bool there, alreadyThere(manifest));
   std::unique_ptr<Incoming> incoming(new Incoming(*this, std::move(manifest), request.files));
   if (!there) {

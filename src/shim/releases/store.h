@@ -48,7 +48,8 @@ class Incoming {
   // Whether finish() would block for long. If so, call seal() in a child process and then
   // markSealed().
   bool isSlowToSeal() const {
-    return !check_ && need_next_ == needed_.size() && manifest_.hasManyFiles();
+    return !check_ && need_next_ == needed_.size() &&
+           (manifest_.hasManyFiles() || !foreign_.empty());
   }
   [[nodiscard]] Result<void> seal();
   void markSealed() { sealed_ = true; }
@@ -70,10 +71,11 @@ class Incoming {
   [[nodiscard]] Result<void> write(std::string_view bytes);
   [[nodiscard]] Result<void> closeFile(const protocol::ReleaseFile& file);
   [[nodiscard]] Result<bool> copySome(size_t& budget);
-  // Another version that may share its file of the same path, mode and content; else null.
-  const ReleaseManifest* versionSharing(const protocol::ReleaseFile& file) const;
-  // Links that file, if possible, and sets linked_.
-  void beginLink(const protocol::ReleaseFile& file);
+  // Links the equal file of `other` to `path`. The caller must check its content.
+  bool linkFrom(const ReleaseManifest* other, const protocol::ReleaseFile& file,
+                const std::string& path) const;
+  [[nodiscard]] Result<void> shareWithOtherServices() const;
+  [[nodiscard]] Result<void> repairInPlace() const;
   [[nodiscard]] Result<void> checkSpace() const;
   // An installed file with this content, or "".
   std::string pathOfContent(const std::string& sha256) const;
@@ -83,9 +85,11 @@ class Incoming {
   std::shared_ptr<const ReleaseManifest> installed_;  // before this one
   std::unique_ptr<ReleaseCheck> check_;               // of that; stays when it is whole
   std::string damage_;
+  std::vector<Difference> damaged_;
   ReleaseManifest manifest_;
   std::vector<protocol::ReleaseFile> order_;  // as in the request
   std::string dir_;
+  std::string last_parent_;  // the directory that was made last
   uint32_t reuse_next_ = 0;
   Fd source_;                        // of the file being copied
   std::optional<FileCheck> linked_;  // of the file that was just linked
@@ -100,7 +104,10 @@ class Incoming {
   // The other versions of the service and the same release of other services, and their files by
   // SHA-256.
   std::vector<std::shared_ptr<const ReleaseManifest>> others_;
-  size_t indexed_ = 0;  // of others_
+  std::vector<std::shared_ptr<const ReleaseManifest>> sharing_;  // those of them that share files
+  std::vector<std::shared_ptr<const ReleaseManifest>> foreign_;  // other services' images that do
+  std::vector<uint32_t> unshared_;                               // the files that `sharing_` lacks
+  size_t indexed_ = 0;                                           // of others_
   std::unordered_map<std::string_view,
                      std::pair<const ReleaseManifest*, const protocol::ReleaseFile*>>
       contents_;

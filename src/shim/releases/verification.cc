@@ -3,6 +3,7 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
+#include <cstdlib>
 #include <utility>
 
 #include "base/file.h"
@@ -27,7 +28,7 @@ void Verification::begin() {
 
 void Verification::beginAfterLeader() {
   static constexpr Millis kPollLeaderEvery{10};
-  if (!leader_.expired()) {
+  if (!leader_.expired() || !check_.release().linking.expired()) {
     next_ = loop_.after(kPollLeaderEvery, [this] { beginAfterLeader(); });
     return;
   }
@@ -47,18 +48,18 @@ void Verification::step() {
     return;
   }
   if (purpose_ == Purpose::kStart) check_.removeCompiled();
-  if (check_.altered() != nullptr) check_.release().intact_fingerprint.clear();
+  if (check_.altered() != nullptr) check_.release().intact_fingerprint = 0;
   finish(check_.differences());
 }
 
-// Writes the fingerprint, which is empty unless the release is intact. Then each difference is a
+// Writes the fingerprint, which is 0 unless the release is intact. Then each difference is a
 // flag byte with the path, and the description. A NUL byte ends each field.
 bool Verification::runInChild() {
-  std::string text = check_.compareFingerprint();
+  const uint64_t fingerprint = check_.compareFingerprint();
   while (!check_.step(SIZE_MAX)) {
   }
   if (purpose_ == Purpose::kStart) check_.removeCompiled();
-  if (check_.altered() != nullptr) text.clear();
+  std::string text = std::to_string(check_.altered() == nullptr ? fingerprint : 0);
   text += '\0';
   for (const Difference& one : check_.differences())
     text += (one.extra ? '+' : '!') + one.path + '\0' + one.what + '\0';
@@ -70,7 +71,7 @@ void Verification::readResult(bool succeeded) {
   const auto text = readAll(result_.get());
   if (!succeeded || !text) return step();
   const size_t end = text->find('\0');
-  check_.release().intact_fingerprint = text->substr(0, end);
+  check_.release().intact_fingerprint = std::strtoull(text->c_str(), nullptr, 10);
   std::vector<Difference> found;
   for (const char* at = text->c_str() + end + 1; *at != '\0';) {
     Difference one{at + 1, {}, *at == '+'};

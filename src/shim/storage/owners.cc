@@ -10,6 +10,7 @@
 #include "base/file.h"
 #include "model/core/auto_account.h"
 #include "model/core/host_paths.h"
+#include "shim/container/image_mount.h"
 #include "shim/container/image_user.h"
 #include "shim/data/entries.h"
 #include "shim/releases/default_user.h"
@@ -131,8 +132,10 @@ struct ImageOwners {
 };
 
 // Every path and link resolves inside the image meanwhile.
-Result<ImageOwners> readImageOwners(const std::string& image_root, const std::string& user,
+Result<ImageOwners> readImageOwners(const std::string& release_dir, const std::string& user,
                                     const StoragePlaces& places) {
+  CCTL_CHECK(revealImageContent(release_dir));
+  const std::string image_root = imageTreeOf(release_dir);
   CCTL_TRY(const Fd host_root, openFile("/", O_RDONLY | O_DIRECTORY));
   if (::chroot(image_root.c_str()) != 0 || ::chdir("/") != 0) return failErrno(errno, image_root);
   const auto read = [](const char* path) -> std::string {
@@ -217,10 +220,9 @@ Result<void> passVolumesToUser(const std::string& root, const GenerationSpec& sp
       spec.user.empty()
           ? image_user
           : containerUser(spec.user, spec.application.empty() ? spec.service : spec.application);
-  CCTL_TRY(const ImageOwners image,
-           readImageOwners(
-               paths::join(paths::releaseDir(root, spec.service, spec.version), paths::kImageRoot),
-               user, record.places));
+  CCTL_TRY(
+      const ImageOwners image,
+      readImageOwners(paths::releaseDir(root, spec.service, spec.version), user, record.places));
   if (!image.user) return {};  // the container reports that
   std::vector<StorageRecord> others;
   for (const InstanceRef& other : instancesOnDisk(root))

@@ -1,0 +1,26 @@
+// The directory `content` of an installed image, whose files other releases may share.
+#pragma once
+
+#include <string>
+
+#include "base/result.h"
+#include "model/core/image_layout.h"
+#include "shim/releases/release_manifest.h"
+
+namespace cctl::shim {
+
+// In all of these, `dir` is the release's directory.
+
+// Makes `path`, in the tree of attributes, a file that a container reads as `content`.
+[[nodiscard]] Result<void> ensureStandIn(const std::string& dir,
+                                         const protocol::ReleaseFile& content,
+                                         const std::string& path);
+
+// Removes what is not part of the release from one directory, because containers would see it.
+[[nodiscard]] Result<void> removeExtraContent(const ReleaseManifest& release,
+                                              const std::string& dir, const ImageEntry& directory);
+
+// Replaces each shared file by a copy, whose attributes may then change.
+[[nodiscard]] Result<void> unshareContent(const ReleaseManifest& release, const std::string& dir);
+
+}  // namespace cctl::shim
