@@ -8,12 +8,14 @@
 #include "ops/artifacts/upload.h"
 #include "protocol/file_list.h"
 #include "protocol/staging.h"
+#include "release/release_json.h"
 
 namespace cctl::ops {
 namespace {
 
 // A longer list is streamed, because a request is held in memory once for each host.
 constexpr size_t kMostFilesInRequest = 1'000;
+constexpr size_t kMostProgramsBytes = 128U << 10U;  // they share a message with the file list
 
 protocol::PushRequest encodePush(const Operation& operation, const ReleaseInfo& info) {
   protocol::PushRequest request;
@@ -89,6 +91,9 @@ class Pusher::Attempt {
     };
     protocol::PushRequest request = encodePush(operation_, info_);
     request.share = pusher_.share_;
+    if (std::string programs = release::programsToJson(info_);
+        programs.size() <= kMostProgramsBytes && !pusher_.release_.on_hosts)
+      request.programs = std::move(programs);
     if (!listed)
       for (const FileEntry& file : info_.files) request.files.push_back(toWireFile(file));
     CCTL_TRY(const auto reply, listed ? call(protocol::PushListRequest{request}) : call(request));

@@ -33,11 +33,11 @@ struct ReleaseSource {
     uint64_t sent = UINT64_MAX;  // by the upload to it, if there was one
   };
   std::shared_ptr<Holder> holder = std::make_shared<Holder>();
-  // Set if the files are only on hosts. `info` then lacks `elf` and `scripts`, and `open` gives
-  // only an image's config and table.
+  // Set if the files are only on hosts. `open` then gives only an image's config and table.
   struct OnHosts {
     std::function<Result<ReleaseSource>(Operation&)> download;
     std::optional<GitCommit> source_commit{};
+    bool knows_programs = false;  // otherwise `info` lacks `elf` and `scripts`
   };
   std::shared_ptr<const OnHosts> on_hosts{};
 

@@ -9,9 +9,11 @@
 #include "base/file.h"
 #include "base/temp_dir.h"
 #include "model/core/host_paths.h"
+#include "model/core/image_layout.h"
 #include "ops/artifacts/source_commit.h"
 #include "ops/artifacts/specs.h"
 #include "ops/state/records.h"
+#include "release/release_json.h"
 #include "release/release_store.h"
 
 namespace cctl::ops {
@@ -47,9 +49,7 @@ Result<ReleaseSource> signedOff(const Inventory& inventory, const Store& store,
                                 WallTime now) {
   CCTL_TRY(const release::SignOffVerdict verdict, judge(inventory, info, signatures, now));
   CCTL_CHECK(release::checkSignOff(inventory.sign_off, info, verdict));
-  ReleaseSource source{info,
-                       [store, info](const FileEntry& file) { return store->openFile(info, file); },
-                       verdict.signers};
+  ReleaseSource source{info, release::fileOpener(store, info), verdict.signers};
   source.store = store;
   for (const release::SignatureVerdict& signature : verdict.signatures)
     if (signature.genuine) source.signatures.push_back(signature.text);
@@ -131,7 +131,10 @@ Result<ReleaseSource> releaseOnHosts(Operation& operation, const ServiceName& se
                                      .version = info.version.str(),
                                      .digest = info.digest,
                                      .verify = !dry_run};
-  CCTL_TRY(info.files, fetchFileList(operation, offer, hosts, directory));
+  CCTL_TRY(HostFileList list, fetchFileList(operation, offer, hosts, directory));
+  info.files = std::move(list.files);
+  const bool knows_programs = imageArchitectureOf(info.files) != nullptr ||
+                              release::readProgramsJson(list.programs, info).has_value();
   const Inventory& inventory = operation.inventory();
   const WallTime now = SystemClock().wall();
   CCTL_TRY(const Signatures signatures,
@@ -147,10 +150,30 @@ Result<ReleaseSource> releaseOnHosts(Operation& operation, const ServiceName& se
   ReleaseSource::OnHosts on_hosts{[service, version = info.version, dry_run](Operation& later) {
     return findRelease(later, service, version, dry_run);
   }};
+  on_hosts.knows_programs = knows_programs;
   if (const auto commits = readCommits(operation.registers, service))
     on_hosts.source_commit = commits->sourceOf(info.version.str());
   source.on_hosts = std::make_shared<const ReleaseSource::OnHosts>(std::move(on_hosts));
   return source.forService(service);
+}
+
+// The digest to ask the hosts for, if the stored release is not the deployed one through no fault
+// of the user: two builds of one commit may differ, and git may ignore files of a committed store.
+Result<std::optional<std::string>> digestOfStandIn(Operation& operation, const ServiceName& service,
+                                                   const ReleaseInfo& stored, bool is_intact) {
+  const Inventory& inventory = operation.inventory();
+  if (const Manifest* manifest = inventory.findService(service);
+      manifest != nullptr && manifest->build) {
+    CCTL_TRY(auto deployed, readReleaseDigest(operation.registers, service, stored.version));
+    if (deployed && *deployed != stored.digest) return deployed;
+  }
+  const std::string files =
+      release::ReleaseStore(inventory.releases).filesDirectory(stored.service, stored.version);
+  const auto is_missing = [&](const FileEntry& file) {
+    return !file.isLink() && !exists(paths::join(files, file.path));
+  };
+  if (is_intact || std::ranges::none_of(stored.files, is_missing)) return std::nullopt;
+  return stored.digest;
 }
 
 }  // namespace
@@ -188,12 +211,10 @@ Result<ReleaseSource> bringRelease(Operation& operation, const ServiceName& serv
   auto store = std::make_shared<const release::ReleaseStore>(inventory.releases);
   const ServiceName stored_as = storedName(inventory, service, version);
   auto info = loadExact(*store, stored_as, version);
-  // Two builds of one commit have the same version, but may differ. The cluster's counts.
-  if (const Manifest* manifest = inventory.findService(service);
-      info && manifest != nullptr && manifest->build) {
-    CCTL_TRY(const auto deployed, readReleaseDigest(operation.registers, service, version));
-    if (deployed && *deployed != info->digest)
-      return copyFromHosts(operation, service, *info, *deployed);
+  if (const auto stored = info ? info : store->load(stored_as, version)) {
+    CCTL_TRY(const auto other, digestOfStandIn(operation, service, *stored, info.has_value()));
+    if (other)
+      if (auto copy = copyFromHosts(operation, service, *stored, *other); copy || info) return copy;
   }
   auto local = info ? signedOff(inventory, store, *info, now).map(asReleaseOf(service))
                     : Result<ReleaseSource>(fail(info.error()));
@@ -232,22 +253,9 @@ Result<ReleaseSource> bringRelease(Operation& operation, const ServiceName& serv
   return signedOff(inventory, store, *info, signatures, now).map(asReleaseOf(service));
 }
 
-Result<ReleaseSource> replaceIncompleteRelease(Operation& operation, const ServiceName& service,
-                                               const Version& version) {
-  const Inventory& inventory = operation.inventory();
-  const release::ReleaseStore own(inventory.releases);
-  CCTL_TRY(const ReleaseInfo info, own.load(storedName(inventory, service, version), version));
-  if (std::ranges::all_of(info.files, [&](const FileEntry& file) {
-        return file.isLink() ||
-               exists(paths::join(own.filesDirectory(info.service, version), file.path));
-      }))
-    return fail(Code::kNotFound, "{} {} lacks no file", service, version);
-  return copyFromHosts(operation, service, info, info.digest);
-}
-
 Result<ReleaseSource> findRelease(Operation& operation, const ServiceName& service,
-                                  const Version& version, bool dry_run) {
-  auto found = bringRelease(operation, service, version, dry_run);
+                                  const Version& version, bool dry_run, FetchFiles fetch) {
+  auto found = bringRelease(operation, service, version, dry_run, fetch);
   if (found || found.error().code != Code::kNotFound) return found;
   return fail(releaseIsNowhere(operation.inventory().applicationOf(service), version));
 }

@@ -33,21 +33,17 @@ enum class FetchFiles { kNow, kWhenNeeded };
 // or only signatures that `sign_off` wants, is fetched into it from hosts that have it, and checked
 // by the digest in the registry. A dry run fetches the release to where it is gone again when this
 // returns: it has been judged as the real run would, and its files cannot be opened. With
-// kWhenNeeded, the result may be `on_hosts`, and the store then stays as it is.
+// kWhenNeeded, the result may be `on_hosts`, and the store then stays as it is. So it does if it
+// has another build of the deployed commit, or lacks files: the hosts' copy then stands in.
 [[nodiscard]] Result<ReleaseSource> bringRelease(Operation& operation, const ServiceName& service,
                                                  const Version& version, bool dry_run,
                                                  FetchFiles fetch = FetchFiles::kNow);
 
-// For a stored release that lacks files, as when git has ignored them in a committed store: a
-// temporary copy from the hosts. kNotFound if no file is missing.
-[[nodiscard]] Result<ReleaseSource> replaceIncompleteRelease(Operation& operation,
-                                                             const ServiceName& service,
-                                                             const Version& version);
-
 // bringRelease() for a version that a user names. It finds every release that was deployed or
 // pushed, and the kNotFound error says how to push one.
 [[nodiscard]] Result<ReleaseSource> findRelease(Operation& operation, const ServiceName& service,
-                                                const Version& version, bool dry_run);
+                                                const Version& version, bool dry_run,
+                                                FetchFiles fetch = FetchFiles::kNow);
 Error releaseIsNowhere(const ServiceName& application, const Version& version);
 
 // A release that is offered to the store, if it is signed off by `offered` and the signatures that

@@ -150,13 +150,12 @@ Result<ReleaseInfo> fetchRelease(Operation& operation, const release::ReleaseSto
   return std::move(added.release);
 }
 
-Result<std::vector<FileEntry>> fetchFileList(Operation& operation,
-                                             const protocol::OfferRequest& offer,
-                                             const std::vector<HostName>& hosts,
-                                             const std::string& directory) {
+Result<HostFileList> fetchFileList(Operation& operation, const protocol::OfferRequest& offer,
+                                   const std::vector<HostName>& hosts,
+                                   const std::string& directory) {
   const ServiceName service(offer.service);
   const Version version(offer.version);
-  const auto ask = [&](HostConnection& session) -> Result<std::vector<FileEntry>> {
+  const auto ask = [&](HostConnection& session) -> Result<HostFileList> {
     const auto reply = session.shim->call<protocol::OfferReply>(
         offer, Deadline::in(kRequestTimeout), operation.cancel);
     if (!reply && !isUnknownRequest(session, reply.error())) return fail(reply.error());
@@ -171,10 +170,9 @@ Result<std::vector<FileEntry>> fetchFileList(Operation& operation,
       });
       CCTL_CHECK(downloadEachFile(operation, *host, {service, version, contents.files, directory}));
     }
-    return entries;
+    return HostFileList{std::move(entries), std::move(contents.programs)};
   };
-  return fromAny<std::vector<FileEntry>>(operation, hosts, fmt::format("{} {}", service, version),
-                                         ask);
+  return fromAny<HostFileList>(operation, hosts, fmt::format("{} {}", service, version), ask);
 }
 
 Result<std::vector<release::StoredSignature>> fetchSignatures(Operation& operation,

@@ -46,12 +46,17 @@ std::vector<FileEntry> fileEntriesOf(const std::vector<protocol::ReleaseFile>& f
                                                const std::vector<HostName>& hosts,
                                                const ServiceName& stored_as = {});
 
+struct HostFileList {
+  std::vector<FileEntry> files;
+  std::string programs;  // as in PushRequest; no digest covers it
+};
+
 // The file list from the first host that has the offered release, checked against its digest. An
 // image's config and table are written below `directory`. kNotFound if no reachable host has it.
-[[nodiscard]] Result<std::vector<FileEntry>> fetchFileList(Operation& operation,
-                                                           const protocol::OfferRequest& offer,
-                                                           const std::vector<HostName>& hosts,
-                                                           const std::string& directory);
+[[nodiscard]] Result<HostFileList> fetchFileList(Operation& operation,
+                                                 const protocol::OfferRequest& offer,
+                                                 const std::vector<HostName>& hosts,
+                                                 const std::string& directory);
 
 // What those of these hosts that can be reached call its signatures: one that got the release
 // earlier may have fewer. Nothing of it has been judged.

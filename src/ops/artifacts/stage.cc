@@ -36,16 +36,17 @@ protocol::OfferRequest offerOf(const Staging& staging) {
           .verify = !staging.verified};
 }
 
-// The host check reads the programs of a release, but not those of an image.
+// The host check must know the programs of a release.
 bool needsReleaseFiles(const Staging& staging, const protocol::OfferReply& reply) {
   if (!reply.has_release) return true;
-  if (staging.only_stores || staging.manifest.container) return false;
+  if (staging.only_stores || staging.release.on_hosts->knows_programs) return false;
   return !reply.has_spec || (staging.has_new_hosts && !staging.verified);
 }
 
-// A write to a shared file would damage every version that has it.
+// A write to a shared file would damage every version that has it. A container writes to a
+// layer of its own.
 bool mayShareFiles(const Manifest& manifest) {
-  return !manifest.container && privilegeOf(manifest, {}).empty();
+  return manifest.container || privilegeOf(manifest, {}).empty();
 }
 
 class Stager {

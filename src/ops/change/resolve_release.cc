@@ -63,23 +63,15 @@ Result<void> setRelease(const ReleaseSource& release, WantedService& wanted) {
   return checkImageConfig(wanted.manifest(), *wanted.release);
 }
 
-Result<void> resolveDeployedRelease(Operation& operation, WantedService& wanted, FetchFiles fetch) {
+Result<void> resolveDeployedRelease(Operation& operation, WantedService& wanted) {
   if (wanted.release) return {};
-  // The store may have another build of the deployed commit, which resolveRelease() would return.
-  if (const Manifest* manifest = operation.inventory().findService(wanted.service);
-      manifest != nullptr && manifest->build)
-    if (const auto deployed =
-            bringRelease(operation, wanted.sibling.empty() ? wanted.service : wanted.sibling,
-                         wanted.version, wanted.options.dry_run, fetch))
-      return setRelease(*deployed, wanted);
-  auto found =
-      resolveRelease(operation, wanted.service, wanted.version, {}, wanted.options.dry_run, fetch);
-  if (!found && !wanted.sibling.empty())
-    found = resolveRelease(operation, wanted.sibling, wanted.version, {}, wanted.options.dry_run,
-                           fetch);
-  if (!found && found.error().code == Code::kRefused)
-    if (auto copy = replaceIncompleteRelease(operation, wanted.service, wanted.version))
-      found = std::move(copy);
+  const bool dry_run = wanted.options.dry_run;
+  auto found = bringRelease(operation, wanted.sibling.empty() ? wanted.service : wanted.sibling,
+                            wanted.version, dry_run, FetchFiles::kWhenNeeded);
+  // The hosts of the application's other processes may have the release, or its signatures.
+  if (!found && (found.error().code == Code::kNotFound || found.error().code == Code::kRefused))
+    found = resolveRelease(operation, wanted.service, wanted.version, {}, dry_run,
+                           FetchFiles::kWhenNeeded);
   CCTL_CHECK(found);
   return setRelease(*found, wanted);
 }

@@ -23,7 +23,6 @@ struct ReleaseSources {
 
 [[nodiscard]] Result<void> setRelease(const ReleaseSource& release, WantedService& wanted);
 // For a version that has been deployed before. It does nothing if `wanted` has its release.
-[[nodiscard]] Result<void> resolveDeployedRelease(Operation& operation, WantedService& wanted,
-                                                  FetchFiles fetch = FetchFiles::kWhenNeeded);
+[[nodiscard]] Result<void> resolveDeployedRelease(Operation& operation, WantedService& wanted);
 
 }  // namespace cctl::ops

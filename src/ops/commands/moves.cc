@@ -9,6 +9,7 @@
 #include "ops/engine/reconcile.h"
 #include "ops/plan/handovers.h"
 #include "ops/plan/targets.h"
+#include "protocol/staging.h"
 
 namespace cctl::ops {
 namespace {
@@ -57,6 +58,21 @@ Result<bool> redirect(Operation& operation, ServiceMoves& moves) {
   return any;
 }
 
+bool isOnNewHosts(Operation& operation, const WantedService& wanted, const ServiceMoves& moves) {
+  const protocol::OfferRequest offer{.service = wanted.service.str(),
+                                     .version = wanted.version.str(),
+                                     .digest = wanted.release_digest,
+                                     .verify = !wanted.options.dry_run};
+  return std::ranges::all_of(moves.moves, [&](const Move& move) {
+    operation.fleet.begin({move.to}, Need::kShim);
+    const auto reply = operation.fleet.await(move.to).and_then([&](HostConnection* host) {
+      return host->shim->call<protocol::OfferReply>(offer, Deadline::in(kRequestTimeout),
+                                                    operation.cancel);
+    });
+    return reply && reply->has_release;
+  });
+}
+
 // One service's moves, as a rollout of what is deployed to other places.
 Result<WantedService> resolveMoves(Operation& operation, const MoveSettings& settings,
                                    const ServiceMoves& moves) {
@@ -67,8 +83,13 @@ Result<WantedService> resolveMoves(Operation& operation, const MoveSettings& set
   wanted.version = moves.version;
   wanted.restore = settings.restore;
   wanted.stateful |= deployed.manifest->stateful;
-  // The new host needs the files, so a move must not begin without them.
-  CCTL_CHECK(resolveDeployedRelease(operation, wanted, FetchFiles::kNow));
+  CCTL_CHECK(resolveDeployedRelease(operation, wanted));
+  // A move must not begin without the files that a new host needs.
+  if (const auto on_hosts = wanted.release->on_hosts;
+      on_hosts && !(on_hosts->knows_programs && isOnNewHosts(operation, wanted, moves))) {
+    CCTL_TRY(const ReleaseSource whole, on_hosts->download(operation));
+    CCTL_CHECK(setRelease(whole, wanted));
+  }
   return wanted;
 }
 

@@ -102,8 +102,8 @@ Result<RunPlace> chooseRunPlace(Operation& operation, const RunCommandRequest& r
 Result<ReleaseSource> releaseForRun(Operation& operation, const RunCommandRequest& request,
                                     const Version& version) {
   if (request.inside) return ReleaseSource();
-  CCTL_TRY(ReleaseSource release,
-           findRelease(operation, request.service, version, request.dry_run));
+  CCTL_TRY(ReleaseSource release, findRelease(operation, request.service, version, request.dry_run,
+                                              FetchFiles::kWhenNeeded));
   CCTL_CHECK(
       checkReleaseDigest(operation.registers, request.service, version, release.info.digest));
   return release;
