@@ -108,7 +108,7 @@ def patch(setup: Setup) -> list[Figure]:
 def make_bare_bundle(setup: Setup, service: str) -> None:
     runner = setup.processes(service)[1]
     config = json.loads((setup.root / f"proc/{runner}/root/run/user/0/container/config.json").read_text())
-    shutil.copytree(setup.root / f"opt/clusterctl/services/{service}/1/.root", setup.root / "bare/rootfs",
+    shutil.copytree(setup.root / f"proc/{runner}/root/run/user/0/container/rootfs", setup.root / "bare/rootfs",
                     symlinks=True)
     config["hooks"] = {}
     config["root"]["path"] = "rootfs"

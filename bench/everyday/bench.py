@@ -46,6 +46,7 @@ class Comparison:
                 self.site.publish(self.app.image(), version)
             if empty_store:
                 shutil.rmtree(self.site.store)
+                shutil.rmtree(self.site.home / ".cache", ignore_errors=True)
             costs.append(self.site.measure(deploy, version))
         return Cost(*(statistics.median(column) for column in zip(*costs[1:])))
 

@@ -56,10 +56,21 @@ class EmptyStore(SharedCluster):
         self.assertEqual(file.read_bytes(), content)
 
     def test_a_new_manifest_is_still_checked_against_the_programs(self):
-        self.deploy_and_empty_store("tool", "1", {"bin/other": "#!/usr/bin/env no-such-language\n"})
+        store = self.deploy_and_empty_store("tool", "1", {"bin/other": "#!/usr/bin/env no-such-language\n"})
         self.c.edit("tool", "bin/run", "bin/other")
         for more in ["--dry-run"], []:
             self.assertIn("no-such-language", self.c.run("deploy", "tool", "1", *more, check=77).stderr)
+        self.assertFalse(store.exists())
+
+    def test_a_command_a_new_manifest_and_a_move_need_none(self):
+        store = self.deploy_and_empty_store("app", "1", {})
+        self.c.kill_shim(1)
+        self.c.run("run", "app", "--", "true")
+        self.c.edit("app", "hosts: [host1, host2]}", "group: all, count: 1}\nenv: {NEW: setting}")
+        self.c.run("deploy", "app", "1", "--yes")
+        self.c.run("migrate", "app/0", "--to", "host2", "--yes")
+        self.assertEqual(self.c.instances("app")["app/0"]["host"], "host2")
+        self.assertFalse(store.exists())
 
 
 if __name__ == "__main__":

@@ -135,6 +135,12 @@ class ImageTest(SharedCluster):
             return one.get("state") == "ready" and one["pid"] != after_pid and one
         return wait_for(ready, what=service)
 
+    def container_root(self, service):
+        """The image as its running container on host1 has mounted it, without volumes."""
+        holder = str(self.await_ready(service)["pid"])
+        runner = self.c.bed.exec(1, "pgrep", "-oP", holder).stdout.strip()
+        return self.c.bed.live_root(1) / f"proc/{runner}/root/run/user/0/container/rootfs"
+
     def tool(self, *words):
         subprocess.run(words, env=self.c.environment(), check=True, stdout=subprocess.DEVNULL)
 
@@ -368,8 +374,9 @@ class Features(ImageTest):
     def test_a_restart_has_a_clean_and_verified_tree(self):
         self.manifest("clean", run=["sh", "-c", f"echo found $(ls /srv) $(cat /srv/a).; echo >/srv/b; {images.IDLE}"])
         self.deploy("clean", images.shell(file("srv/a", "intact", 0o600)))
-        tree = Path(self.c.live_path(1, "services/clean/1/.root/srv"))
+        tree = Path(self.c.live_path(1, "services/clean/1/content/srv"))
         (tree / "c").write_text("forged")
+        (tree / "../../.attributes/srv/d").write_text("forged")
         self.c.run("restart", "clean")
         wait_for(lambda: self.c.run("logs", "clean").stdout.count("found a intact.") == 2)
         (tree / "a").write_text("forged")
@@ -388,7 +395,7 @@ class Features(ImageTest):
                       reload={"run": ["cat", "/srv/unread"]})
         self.deploy("mended", images.shell(file("srv/a", "intact"), file("srv/unread")))
         pids = self.pids("mended")
-        Path(self.c.live_path(1, "services/mended/1/.root/srv/a")).write_text("forged")
+        Path(self.c.live_path(1, "services/mended/1/content/srv/a")).write_text("forged")
         self.c.run("deploy", "mended", "1")
         self.c.run("verify", "mended")
         self.c.run("reload", "mended")

@@ -58,7 +58,9 @@ class Postgresql(ImageTest):
             self.assertEqual(query("postgres:hunter22").stdout, "42\n")
 
         self.tool("umoci", "unpack", "--image", source.removeprefix("oci:"), f"{home}/umoci")
-        ours = describe_tree(self.c.root_path(1, "services/postgres/17.2/.root"))
+        self.c.bed.exec(1, "cd /opt/clusterctl/services/postgres/17.2 && mkdir /opt/view && "
+                           "mount -t overlay -o lowerdir=.attributes:content,metacopy=on overlay /opt/view")
+        ours = describe_tree(self.c.bed.live_root(1) / "opt/view")
         self.assertGreater(len(ours), 5000)
         self.assertEqual(sorted(ours.items() ^ describe_tree(f"{home}/umoci/rootfs").items())[:10], [])
 

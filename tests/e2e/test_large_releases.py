@@ -101,11 +101,18 @@ class Deploys(SharedCluster):
             counters = c.bed.exec(1, 'cat /proc/$(pgrep -of "^clusterctl-shim supervise")/io').stdout
             return int(counters.split()[1])
 
-        c.manifest("six", "service: six\nplace: {group: all, count: 6}\nrun: [bin/run]\nupgrade: {observe: 0s}\n")
+        c.manifest("six", "service: six\nplace: {group: all, count: 6}\nrun: [bin/run]\nupgrade: {observe: 0s}\n"
+                          "shared: [uploads]\n")
         c.release("six", "1", {"bin/run": WAIT, **{f"m/{i}": bytes(65536) for i in range(300)}})
         c.run("release", "push", "six", "1")
         before = bytes_read()
         c.run("deploy", "six", "1")
+        deployed = bytes_read()
+        self.assertLess(deployed - before, size)  # the push has hashed it
+        c.kill_shim(1)
+        c.run("bootstrap")
+        before = bytes_read()
+        c.run("restart", "six", "--yes")
         deployed = bytes_read()
         self.assertLess(deployed - before, 2 * size)
         c.run("verify", "six")

@@ -10,6 +10,36 @@ from harness import SharedCluster, wait_for
 from serve_harness import Master
 from test_remote import Runner
 
+RECORDS = "/opt/clusterctl/shim/state/releases"
+
+
+def installation_steps(service):
+    """Each is a system call, its count, and the path that it must name."""
+    top = f"/opt/clusterctl/services/{service}"
+    return [("link(at)?", 100, ""), ("syncfs", 1, ""), ("fsync", 1, RECORDS), ("fsync", 1, top)]
+
+
+def cut_power_at(cluster, step, *command):
+    """Cuts the power in place of that system call of the shim, boots the host, and verifies it."""
+    call, count, path = step
+    log = Path(cluster.bed.live_root(1), "tmp/calls")
+    log.write_text("")
+    cluster.bed.exec(1, f"setsid -f strace -f -e 'trace=/^{call}$' {path and '-P'} {path} "
+                        f"-e 'inject=/^{call}$:retval=0:signal=STOP:when={count}' "
+                        "-p $(pgrep -of '^clusterctl-shim supervise') </dev/null >/tmp/calls 2>&1")
+    wait_for(lambda: "attached" in log.read_text(), what="strace")
+    with cluster.start(*command) as client:
+        try:
+            wait_for(lambda: "stopped by SIGSTOP" in log.read_text(), what=step)
+            # This commits the journal, so that new names reach the disk without their data.
+            cluster.bed.exec(1, "date >/opt/commit && sync /opt/commit")
+            cluster.bed.kill(1)
+        finally:
+            client.kill()
+    cluster.bed.boot(1)
+    cluster.await_host(1)
+    cluster.run("verify")
+
 
 class SharedFilesCase(SharedCluster):
     HOSTS = 1
@@ -79,7 +109,7 @@ class Uploads(SharedFilesCase):
         self.assertRegex(self.deploy("web", "2", web).stderr, r"uploading web 2: 2 files, 1 B(?s:(?!.*uploading))")
         for place in self.stored, self.installed:
             self.assertTrue(place("web", "1").samefile(place("web", "2")))
-        self.assertIn("1 file, 0 B", web.run("deploy", "web", "2.1", "--from", self.source).stderr)
+        self.assertIn("1 file, 0 B", web.run("deploy", "web", "2.1", "--from", self.source, TMPDIR="/absent").stderr)
 
         release = json.loads((self.stored("web", "2").parents[1] / "release.json").read_text())
         for known, problem in ("1101", "cannot reuse"), ("1", "a 0 or a 1 for each"):
@@ -114,6 +144,22 @@ class PowerCut(SharedFilesCase):
         self.c.await_host(1)
         self.c.run("verify")
 
+    def test_at_each_step(self):
+        for number in range(300):
+            (self.source / str(number)).write_text(str(number))
+        self.manifest("steps")
+        self.deploy("steps", "1")
+        for version, step in zip("2345", installation_steps("steps"), strict=True):
+            (self.source / "version").write_text(version)
+            cut_power_at(self.c, step, "deploy", "steps", version, "--from", self.source)
+            self.deploy("steps", version)
+            self.assertTrue(self.installed("steps", version).samefile(self.installed("steps", "1")))
+        for version in "67":
+            self.c.run("release", "add", "steps", version, self.source)
+            self.c.run("release", "push", "steps", version)
+        cut_power_at(self.c, ("unlinkat", 100, ""), "release", "prune", "steps", "--keep", "1", "--yes")
+        self.assertEqual(self.installed("steps", "7").read_bytes(), self.content)
+
     def test_links_survive_it_and_the_pruning_of_their_origin(self):
         self.manifest("web")
         self.c.run("release", "add", "web", "1", self.source)
@@ -121,7 +167,7 @@ class PowerCut(SharedFilesCase):
         self.deploy("web", "2")
         self.cut_power_and_verify()
         self.assertEqual(self.installed("web", "2").stat().st_nlink, 2)
-        self.c.run("release", "prune", "--keep", "1", "--yes")
+        self.c.run("release", "prune", "web", "--keep", "1", "--yes")
         self.cut_power_and_verify()
         for place in self.stored, self.installed:
             self.assertFalse(place("web", "1").exists())

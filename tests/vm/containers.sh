@@ -30,6 +30,7 @@ left_nothing() {
 
 check "an image is deployed" cluster deploy boxed 1
 check "it serves its port" serves
+check "its tree has only attributes" test -d /opt/clusterctl/services/boxed/1/.attributes
 check "AppArmor confines its pasta" is_confined
 check "it sees its memory limit" sees_limit
 check "a container reaches out" cluster run boxed -- bash -c 'read -rt 30 </dev/tcp/10.77.0.1/22'
