@@ -1,6 +1,7 @@
 #include "release/upload_format.h"
 
 #include <fcntl.h>
+#include <malloc.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -132,6 +133,7 @@ Result<std::string> UploadReader::readLine(size_t longest) {
 Result<UploadHeader> UploadReader::readHeader() {
   CCTL_TRY(const std::string line, readLine(kLargestUploadHeader));
   Result<UploadHeader> header = decodeUploadHeader(line);
+  ::malloc_trim(0);  // another thread continues, which cannot reuse what the JSON took
   if (!header)
     return fail(Code::kBadInput, "the upload's header is invalid: {}", header.error().message);
   CCTL_CHECK(uploadSize(header->release));

@@ -1,4 +1,6 @@
 // serve
+#include <malloc.h>
+
 #include <CLI/CLI.hpp>
 #include <algorithm>
 
@@ -86,6 +88,9 @@ Result<int> serveUntilDone(
     Context& context, const std::shared_ptr<const Inventory>& inventory, ssh::SshPolicy policy,
     const serve::ApiOptions& api_options, const std::string& name,
     const std::function<Result<void>(serve::Master&, serve::ApiServer&)>& attend) {
+  // With an arena each, the threads would all keep the memory of a large release's file list.
+  ::mallopt(M_ARENA_MAX, 2);
+  ::mallopt(M_MMAP_THRESHOLD, 1 << 20);
   policy.on_notice = logMasterLine;
   const std::unique_ptr<serve::Dialer> dialer = serve::makeSshDialer(std::move(policy));
   const auto master = serve::Master::start(inventory, *dialer, {name, logMasterLine});
