@@ -71,8 +71,9 @@ class Site:
         return f"{self.registry}/app:{version}"
 
     def publish(self, image: Any, version: str) -> None:
+        """skopeo compresses only the layers that it has not pushed before."""
         with tempfile.TemporaryDirectory(dir=self.home) as layout:
-            subprocess.run(["skopeo", "copy", "--quiet", image.oci(layout, 1), f"docker://{self.tag(version)}"],
+            subprocess.run(["skopeo", "copy", "--quiet", image.oci(layout), f"docker://{self.tag(version)}"],
                            env=self.cluster.environment(), check=True)
 
     def cpu_seconds(self) -> float:

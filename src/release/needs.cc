@@ -74,10 +74,11 @@ std::vector<std::string> dynamicWarnings(const ReleaseInfo& release) {
 // ld.so looks into a release only where RUNPATH or LD_LIBRARY_PATH sends it.
 std::vector<std::string> unreachedWarnings(const ReleaseInfo& release) {
   std::map<std::string, std::filesystem::path> own;  // by name
-  for (const FileEntry& file : release.files) {
-    const std::filesystem::path path = file.path;
-    own.emplace(path.filename(), path);
-  }
+  std::set<std::string> needed;
+  for (const ElfNeeds& elf : release.elf) needed.insert(elf.needed.begin(), elf.needed.end());
+  for (const FileEntry& file : release.files)
+    if (std::string name = file.path.substr(file.path.rfind('/') + 1); needed.contains(name))
+      own.emplace(std::move(name), file.path);
   std::vector<std::string> lines;
   for (const ElfNeeds& elf : release.elf) {
     if (elf.interpreter.empty() || !elf.run_path.empty()) continue;
@@ -113,7 +114,8 @@ Result<ReleaseNeeds> releaseNeeds(const ReleaseInfo& release) {
     needs.machine = entry_points.front().machine;
   else if (!release.elf.empty() && checkOneMachine(release.elf))
     needs.machine = release.elf.front().machine;
-  const std::set<std::string> own = release.ownLibraries();
+  const std::set<std::string> own =
+      release.elf.empty() ? std::set<std::string>() : release.ownLibraries();
   for (const ElfNeeds& elf : release.elf) addNeeds(elf, own, needs);
   for (const ScriptNeeds& script : release.scripts)
     if (script.interpreter.starts_with('/')) needs.interpreters.insert(script.interpreter);

@@ -1,9 +1,12 @@
 #include "release/shared_files.h"
 
+#include <fcntl.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #include <algorithm>
+#include <array>
+#include <cstring>
 #include <filesystem>
 
 #include "base/digest.h"
@@ -11,6 +14,27 @@
 #include "model/core/host_paths.h"
 
 namespace cctl::release {
+
+namespace {
+
+// Whether both have the content of `file`. Comparing costs less than a second checksum.
+bool areBothCopiesOf(const FileEntry& file, int one, int other, const CancelToken* cancel) {
+  std::array<std::array<char, 32U << 10U>, 2> blocks;
+  Sha256 sha;
+  for (uint64_t left = file.size; left > 0;) {
+    const size_t size = std::min<uint64_t>(left, blocks[0].size());
+    if ((cancel != nullptr && cancel->cancelled()) ||
+        ::read(one, blocks[0].data(), size) != static_cast<ssize_t>(size) ||
+        ::read(other, blocks[1].data(), size) != static_cast<ssize_t>(size) ||
+        std::memcmp(blocks[0].data(), blocks[1].data(), size) != 0)
+      return false;
+    sha.update({blocks[0].data(), size});
+    left -= size;
+  }
+  return sha.hex() == file.sha256;
+}
+
+}  // namespace
 
 // It goes by the directories' times, because a store may have hundreds of long file lists.
 PreviousVersion::PreviousVersion(const ReleaseStore& store, const ServiceName& service) {
@@ -44,17 +68,26 @@ Result<ReadFile> PreviousVersion::linkOrCopy(const SourceFile& file, const std::
   const FileEntry* own = findAlike(file.entry);
   if (own == nullptr) return readSource(file, destination, cancel);
   const std::string path = paths::join(directory_, own->path);
+  const Fd source(::open(file.source.c_str(), O_RDONLY | O_NONBLOCK | O_CLOEXEC));
+  const Fd stored(::open(path.c_str(), O_RDONLY | O_NONBLOCK | O_NOFOLLOW | O_CLOEXEC));
   // The source may itself be a link into the store, and its owner may edit it.
   struct stat info {};
-  if (::lstat(path.c_str(), &info) != 0 || info.st_mode != (S_IFREG | own->mode) ||
-      (info.st_dev == file.identity.device && info.st_ino == file.identity.inode))
+  const bool may_link = ::fstat(stored.get(), &info) == 0 &&
+                        info.st_mode == (S_IFREG | own->mode) &&
+                        info.st_size == file.identity.size &&
+                        (info.st_dev != file.identity.device || info.st_ino != file.identity.inode);
+  if (!may_link || !areBothCopiesOf(*own, source.get(), stored.get(), cancel) ||
+      ::link(path.c_str(), destination.c_str()) != 0)
     return readSource(file, destination, cancel);
-  CCTL_TRY(ReadFile read, readSource(file, "", cancel));
-  if (read.sha256 == own->sha256 && ::link(path.c_str(), destination.c_str()) == 0) {
-    if (sha256HexOfFile(destination).value_or("") == read.sha256) return read;
+  // The version may have been removed and added again meanwhile.
+  if (struct stat linked{};
+      ::lstat(destination.c_str(), &linked) != 0 || linked.st_ino != info.st_ino) {
     CCTL_CHECK(removeTree(destination));
+    return readSource(file, destination, cancel);
   }
-  return readSource(file, destination, cancel);
+  CCTL_TRY(Inspection found,
+           inspectFile(own->path, own->isExecutable(), FdSource(stored.get(), own->size)));
+  return ReadFile{own->sha256, std::move(found)};
 }
 
 bool PreviousVersion::has(const FileEntry& file) const {

@@ -24,7 +24,8 @@ constexpr size_t kChunk = 256 * 1024;
 
 class Scanner {
  public:
-  explicit Scanner(const SourcePatterns& patterns) {
+  // A repeated scan is only compared with the first, so it skips the slow checks.
+  Scanner(const SourcePatterns& patterns, bool is_repeated) : is_repeated_(is_repeated) {
     tree_.patterns = patterns;
     unmatched_.insert(patterns.executable.begin(), patterns.executable.end());
   }
@@ -122,7 +123,7 @@ class Scanner {
     file.source = source;
     file.identity = FileIdentity::of(info);
     tree_.files.push_back(std::move(file));
-    if (::getxattr(source.c_str(), "security.capability", nullptr, 0) > 0)
+    if (!is_repeated_ && ::getxattr(source.c_str(), "security.capability", nullptr, 0) > 0)
       tree_.warnings.push_back(
           fmt::format("{} has file capabilities, which a release does not keep", path));
   }
@@ -169,6 +170,7 @@ class Scanner {
   Result<SourceTree> finish(const std::string& path) {
     std::sort(tree_.files.begin(), tree_.files.end(),
               [](const auto& a, const auto& b) { return a.entry.path < b.entry.path; });
+    if (is_repeated_) return std::move(tree_);
     std::vector<FileEntry> entries;
     for (const SourceFile& file : tree_.files) {
       entries.push_back(file.entry);
@@ -179,6 +181,7 @@ class Scanner {
     return std::move(tree_);
   }
 
+  const bool is_repeated_;
   SourceTree tree_;
   std::vector<std::string> problems_;
   std::set<std::string> unmatched_;  // of the patterns for executables
@@ -246,7 +249,7 @@ bool operator==(const FileIdentity& a, const FileIdentity& b) {
 }
 
 Result<SourceTree> scanSource(const std::string& path, const SourcePatterns& patterns) {
-  return Scanner(patterns).scan(path);
+  return Scanner(patterns, false).scan(path);
 }
 
 Result<ReadFile> readSource(const SourceFile& file, const std::string& destination,
@@ -264,7 +267,7 @@ Result<ReadFile> readSource(const SourceFile& file, const std::string& destinati
 }
 
 Result<void> checkUnchanged(const std::string& path, const SourceTree& tree) {
-  CCTL_TRY(const SourceTree now, scanSource(path, tree.patterns));
+  CCTL_TRY(const SourceTree now, Scanner(tree.patterns, true).scan(path));
   if (now.files == tree.files) return {};
   const auto differs =
       std::mismatch(tree.files.begin(), tree.files.end(), now.files.begin(), now.files.end());

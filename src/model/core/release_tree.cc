@@ -41,6 +41,7 @@ enum class LinkEnd { kInside, kDangling, kHost, kOutside, kLoop };
 class LinkFollower {
  public:
   explicit LinkFollower(const std::vector<FileEntry>& files) {
+    entries_.reserve(files.size());
     for (const FileEntry& file : files) {
       entries_.emplace(file.path, &file);
       for (size_t slash = file.path.rfind('/'); slash != std::string::npos && slash > 0;
@@ -217,7 +218,7 @@ std::vector<std::string> resolveLinks(const std::vector<FileEntry>& files,
 std::string releaseSums(const std::vector<FileEntry>& files) {
   std::string text;
   for (const FileEntry& file : files)
-    if (!file.isLink()) text += fmt::format("{}  {}\n", file.sha256, file.path);
+    if (!file.isLink()) text.append(file.sha256).append("  ").append(file.path).append("\n");
   return text;
 }
 

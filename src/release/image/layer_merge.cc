@@ -17,7 +17,7 @@ constexpr int kMostLinksInPath = 40;
 constexpr size_t kMostTextBytes = kMaxImageTable / 4;  // escaping can triple them
 
 std::string childPath(std::string_view parent, std::string_view name) {
-  return parent.empty() ? std::string(name) : fmt::format("{}/{}", parent, name);
+  return parent.empty() ? std::string(name) : std::string(parent).append("/").append(name);
 }
 
 // The last name comes first.
@@ -81,6 +81,13 @@ Result<std::string> LayerMerge::resolveParents(std::string_view name) const {
   if (std::ranges::count(ahead, std::string_view("..")) > 0)
     return fail(Code::kBadInput, "has a path with \"..\"");
   std::string path;
+  // Usually the parent is a known directory, and then no link leads to it.
+  if (const auto parent = names_.find(std::string(imageParentOf(name)));
+      parent != names_.end() && parent->second.inode->attributes.kind == Kind::kDirectory &&
+      !ahead.empty() && ahead.front() == name.substr(name.rfind('/') + 1)) {
+    path = parent->first;
+    ahead.resize(1);
+  }
   for (int links = 0; !ahead.empty();) {
     const std::string_view next = ahead.back();
     ahead.pop_back();
@@ -124,6 +131,10 @@ Result<const LayerMerge::Inode*> LayerMerge::inodeFor(const ArchiveEntry& entry,
 }
 
 Result<void> LayerMerge::makeParents(const std::string& path) {
+  if (const auto parent = names_.find(std::string(imageParentOf(path)));
+      parent != names_.end() && parent->second.layer == layer_ &&
+      parent->second.inode->attributes.kind == Kind::kDirectory)
+    return {};
   for (size_t at = path.find('/'); at != std::string::npos; at = path.find('/', at + 1)) {
     const auto found = names_.find(path.substr(0, at));
     if (found == names_.end())
