@@ -772,10 +772,10 @@ class MoveTest(Scenarios):
 
         from_nothing("far/0 moved: host1 → host3", "migrate", "far/0", "--to", "host3")
         self.c.append("services/far.yaml", "env: {NEW: setting}\n")
-        from_nothing("far 1.0.0: 2 of 2 instances ready", "apply", "far")
-        from_nothing("host3: drained", "drain", "host3", "-y")
+        shutil.rmtree(store)  # these hosts have the release
+        self.assertIn("far 1.0.0: 2 of 2 instances ready", self.c.run("apply", "far").stdout)
+        self.assertIn("host3: drained", self.c.run("drain", "host3", "-y").stdout)
         self.assertEqual(self.hosts("far"), {"far/0": "host1", "far/1": "host2"})
-        shutil.rmtree(store)
         self.c.run("stop", "far", "-y")
         self.c.run("start", "far")
         self.assertFalse(os.path.exists(store))
