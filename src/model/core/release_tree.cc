@@ -26,6 +26,7 @@ bool hasC1Control(std::string_view text) {
 
 std::vector<std::string_view> splitPath(std::string_view path) {
   std::vector<std::string_view> parts;
+  parts.reserve(16);
   while (true) {
     const size_t slash = path.find('/');
     parts.push_back(path.substr(0, slash));
@@ -40,6 +41,7 @@ enum class LinkEnd { kInside, kDangling, kHost, kOutside, kLoop };
 class LinkFollower {
  public:
   explicit LinkFollower(const std::vector<FileEntry>& files) {
+    entries_.reserve(files.size());
     for (const FileEntry& file : files) {
       entries_.emplace(file.path, &file);
       for (size_t slash = file.path.rfind('/'); slash != std::string::npos && slash > 0;
@@ -156,6 +158,7 @@ Result<void> checkLink(const FileEntry& link, const LinkFollower& follower) {
 }  // namespace
 
 bool isPlainText(std::string_view text) {
+  if (std::ranges::all_of(text, [](char c) { return c >= ' ' && c <= '~'; })) return true;
   return text.find_first_of("\t\n\r") == std::string_view::npos && !findBadByte(text) &&
          !hasC1Control(text);
 }
@@ -215,7 +218,7 @@ std::vector<std::string> resolveLinks(const std::vector<FileEntry>& files,
 std::string releaseSums(const std::vector<FileEntry>& files) {
   std::string text;
   for (const FileEntry& file : files)
-    if (!file.isLink()) text += fmt::format("{}  {}\n", file.sha256, file.path);
+    if (!file.isLink()) text.append(file.sha256).append("  ").append(file.path).append("\n");
   return text;
 }
 
