@@ -39,6 +39,15 @@ Result<int> startCopy(const std::function<Result<int>()>& body) {
   ::_exit(status.value_or(kContainerFailed));
 }
 
+bool succeedsInChild(const std::function<bool()>& test) {
+  const pid_t child = ::fork();
+  if (child == 0) ::_exit(test() ? 0 : 1);
+  int status = -1;
+  while (child > 0 && ::waitpid(child, &status, 0) < 0 && errno == EINTR) {
+  }
+  return status == 0;
+}
+
 Result<int> becomeProgram(std::vector<std::string> argv) {
   std::vector<char*> words(argv.size() + 1);
   for (size_t i = 0; i < argv.size(); ++i) words[i] = argv[i].data();

@@ -19,6 +19,9 @@ void reportToLog(const std::string& text);
 // Runs `body` in a copy of this process. It returns an exit status; an error is reported.
 [[nodiscard]] Result<int> startCopy(const std::function<Result<int>()>& body);
 
+// Runs a short `test` in a copy of this process, and waits for its result.
+bool succeedsInChild(const std::function<bool()>& test);
+
 // Executes a program of the host, with none of the service's environment.
 [[nodiscard]] Result<int> becomeProgram(std::vector<std::string> argv);
 

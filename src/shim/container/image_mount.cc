@@ -2,7 +2,6 @@
 
 #include <sched.h>
 #include <sys/mount.h>
-#include <sys/wait.h>
 #include <sys/xattr.h>
 #include <unistd.h>
 
@@ -10,6 +9,7 @@
 
 #include "base/file.h"
 #include "model/core/host_paths.h"
+#include "shim/container/children.h"
 
 namespace cctl::shim {
 namespace {
@@ -53,12 +53,8 @@ Result<void> revealImageContent(const std::string& dir) {
 }
 
 bool canSeparateAttributes(const std::string& scratch) {
-  const pid_t child = ::fork();
-  if (child == 0) ::_exit(readsThroughAttributes(scratch) ? 0 : 1);
-  int status = -1;
-  while (child > 0 && ::waitpid(child, &status, 0) < 0 && errno == EINTR) {
-  }
-  return removeTree(scratch) && status == 0;
+  const bool works = succeedsInChild([&] { return readsThroughAttributes(scratch); });
+  return removeTree(scratch) && works;
 }
 
 }  // namespace cctl::shim

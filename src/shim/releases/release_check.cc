@@ -133,7 +133,9 @@ uint64_t ReleaseCheck::compareFingerprint() {
   for (const protocol::ReleaseFile& file : manifest_->files) {
     if (!file.link.empty()) continue;
     struct stat info {};
-    if (::lstat(manifest_->locate(dir_, file.path).c_str(), &info) != 0) info = {};
+    if (::lstat(paths::join(dir_, file.path).c_str(), &info) != 0 &&
+        ::lstat(manifest_->locate(dir_, file.path).c_str(), &info) != 0)
+      info = {};
     fingerprint += fingerprintOf(file.path, info);
     // Some file systems store whole seconds.
     newest =
