@@ -41,6 +41,7 @@ CCTL_DESCRIBE(LoadRequest) {
 }
 CCTL_DESCRIBE(LoadReply) {
   v.maybe("saved", m.saved), v.maybe("failure", m.failure), v.maybe("undone", m.is_undone);
+  v.maybe("untouched", m.is_untouched);
 }
 CCTL_DESCRIBE(LineageRequest) {
   v("instance", m.instance), v("lineage", m.lineage), v("replaces", m.replaces);

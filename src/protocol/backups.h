@@ -107,6 +107,7 @@ struct LoadReply {
   std::string saved{};    // the snapshot of the previous data
   std::string failure{};  // empty: it was loaded
   bool is_undone = false;
+  bool is_untouched = false;  // the failed `load` has said so
 };
 // Needs kPrimaryFeature. The member has the same data as one with this lineage.
 struct LineageRequest {

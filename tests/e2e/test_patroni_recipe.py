@@ -54,6 +54,13 @@ class RecipeTest(unittest.TestCase):
             wait_for(lambda: c.query("SELECT count(*) FROM orders WHERE n <= 1000", f"db/{index}") == ["1000"])
         c.await_write()
 
+        c.query("CREATE FUNCTION f() RETURNS bool LANGUAGE sql AS 'SELECT count(*) > 0 FROM orders'; "
+                "CREATE TABLE cannot_load (n int CHECK (f())); INSERT INTO cannot_load VALUES (1)")
+        c.run("data", "backup", "db")
+        replaced = c.lost_rows()
+        self.assertIn("has changed nothing", c.run("data", "restore", "db", "--yes", check=3).stdout)
+        self.assertEqual(c.lost_rows(), replaced)
+
         c.bed.kill(3)
         c.await_write()
         etcdctl = f"etcdctl --endpoints {c.bed.addr(1)}:2379 member"

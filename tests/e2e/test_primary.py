@@ -161,7 +161,8 @@ class BackupsTest(Group):
     def setUp(self):
         self.set_up()
         self.describe(backup={"dump": ["cat", "/opt/rows"], "schedule": "@yearly", "load": [
-            "sh", "-c", "cat >/opt/rows; test ! -e /opt/hangs || sleep 999; ! rm /opt/fails"]})
+            "sh", "-c", "! rm /opt/declines || exit 75; cat >/opt/rows; "
+                        "test ! -e /opt/hangs || sleep 999; ! rm /opt/fails"]})
         self.c.text("deploy", "db")
 
     def rows(self, host):
@@ -179,6 +180,31 @@ class BackupsTest(Group):
         c.text("data", "restore", "db", "--yes")
         self.assertEqual(self.rows(2), "second")
         self.assertEqual([one["kind"] for one in c.snapshots("db")][:4], ["dump"] * 2 + ["before-restore"] * 2)
+
+    def test_a_load_that_has_changed_nothing_is_not_undone(self):
+        self.c.bed.exec(3, "touch /opt/declines; touch -d @0 /opt/rows")
+        self.assertIn("has changed nothing", self.c.text("data", "restore", "db", "--yes", check=3))
+        self.assertEqual((self.c.bed.live_root(3) / "opt/rows").stat().st_mtime, 0)
+        self.c.text("data", "backup", "db")
+
+    def test_all_members_have_lost_their_data(self):
+        c = self.c
+
+        def lose_data(*command):
+            for host in 2, 3:
+                c.bed.exec(host, "cd /opt/clusterctl/services/db/instances/*/data; touch table")
+            c.run("restart", "db", "--yes")
+            c.run(*command, "db", "--yes")
+            for host in 2, 3:
+                c.bed.exec(host, "rm -r /opt/clusterctl/services/db/instances/*/data")
+
+        lose_data("stop")
+        c.run("start", "db", "--without-data")
+        self.assertIn("leave --if-lost out", c.text("data", "restore", "db", "--if-lost", "--yes", check=77))
+        lose_data("retire", "--force")
+        self.assertIn("data restore db --if-lost", c.text("deploy", "db", check=2))
+        c.text("data", "restore", "db", "--if-lost", "--yes")
+        self.assertEqual(len(c.endpoints("db")), 2)
 
     def test_half_a_restore_is_not_backed_up(self):
         c = self.c

@@ -182,7 +182,11 @@ int restoreExitCode(ops::RestoreOutcome outcome) {
 
 std::string groupRestoreText(const ops::RestoreOutcome& outcome, bool dry_run) {
   const ServiceName& service = outcome.choice.move.id.service;
-  if (outcome.error) return fmt::format("{}: NOT restored: {}\n", service, outcome.error->message);
+  if (outcome.error)
+    return fmt::format(
+        "{}: {}: {}\n", service,
+        outcome.error->code == Code::kRolledBack ? "NOT restored" : "the restore is not confirmed",
+        outcome.error->message);
   const std::string what = fmt::format("from {}, through its primary on {}",
                                        chosenSnapshotText(outcome.choice), outcome.choice.move.to);
   if (dry_run) return fmt::format("{} would be restored {}\n", service, what);

@@ -101,7 +101,8 @@ std::string instanceNote(const protocol::InstanceStatus& status, const HostName&
   if (status.isPrimary() && status.member->is_silent)
     notes.emplace_back("its probe does not answer");
   if (status.job) notes.push_back(jobText(ops::jobWithTaskRun(status, records.desired)));
-  if (status.backup && status.backup->last && (!status.member || status.isPrimary()))
+  if (status.backup && status.backup->last &&
+      (!status.member || (status.isPrimary() && status.backup->last->at >= status.member->since)))
     notes.push_back("last backup at " + formatTime(status.backup->last->at).substr(0, 19) + "Z");
   if (!status.not_limited.empty()) notes.push_back(notLimitedText(status.not_limited));
   if (const auto said = firstLine(status.status_text); !said.empty())

@@ -60,6 +60,8 @@ std::optional<Error> errorOfLoad(const Placed& primary, const Result<protocol::L
                     "end, and 'clusterctl data list {2}' the snapshot of the previous data",
                     reply.error().message, primary.host, service)};
   if (reply->failure.empty()) return std::nullopt;
+  if (reply->is_untouched)
+    return Error{Code::kRolledBack, reply->failure + "\n`load` has changed nothing"};
   if (reply->is_undone)
     return Error{Code::kRolledBack,
                  reply->failure +
@@ -106,6 +108,11 @@ Result<RestoreOutcome> restoreGroup(Operation& operation, const RestoreDataReque
   RestoreOutcome outcome;
   outcome.choice.move = {request.id, primary.where.host, primary.where.host};
   outcome.is_needless = request.only_if_lost && !desired.awaits_restore;
+  if (outcome.is_needless && primary.status->backup && primary.status->backup->lineage.epoch == 0)
+    return fail(Code::kRefused,
+                "{} was not restored: its data may not be that of its snapshots, but clients "
+                "may have written to it; to replace it, leave --if-lost out",
+                service);
   if (outcome.is_needless) return outcome;
   CCTL_TRY(const RunSetting setting, withDeployedContext(operation, deployed, {primary.where}));
   CCTL_TRY(const FoundSource found, findRestoreSource(operation, setting, primary.where, request));

@@ -184,7 +184,18 @@ Result<Placement> checkDataPresent(Operation& operation, const Planned& planned)
 
 Result<void> requireData(const Effects& effects, const Planned& planned) {
   Operation& operation = effects.operation();
-  CCTL_TRY(const Placement accepted, checkDataPresent(operation, planned));
+  CCTL_TRY(Placement accepted, checkDataPresent(operation, planned));
+  // A group must run in order to be restored. It gets no clients before that.
+  for (const Placed& one : itemsOf<StartStep>(planned.plan)) {
+    if (std::ranges::count(planned.intent.awaiting_restore, one) == 0) continue;
+    CCTL_TRY(
+        const auto found,
+        examine(operation, one, protocol::storageUseOf(planned.intent.manifest().container, true)));
+    if (found.storage.absent.empty()) continue;
+    operation.warnOnce(one.instance.text(),
+                       "starts without the data that it had: " + found.storage.absent);
+    accepted.push_back(one);
+  }
   for (const auto& [id, host] : accepted)
     CCTL_CHECK(askHost(operation.fleet, host,
                        protocol::DataAcceptRequest{operation.ref(id), effects.caller()}));

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "base/append.h"
 #include "ops/core/observe.h"
 #include "protocol/backups.h"
 
@@ -44,6 +45,17 @@ Result<Members> observeMembers(Operation& operation, const ServiceName& service)
   }
 }
 
+Result<Members> observeWithElectors(Operation& operation, const Manifest& manifest) {
+  CCTL_TRY(Members members, observeMembers(operation, manifest.service));
+  for (const ServiceName& needed : manifest.depends_on) {
+    const Manifest* other = operation.inventory().findService(needed);
+    if (other == nullptr || !other->stateful) continue;
+    CCTL_TRY(const Members electors, observeMembers(operation, needed));
+    appendTo(members, missingFromQuorum(electors));
+  }
+  return members;
+}
+
 Result<Member> awaitPrimary(Operation& operation, const ServiceName& service, Millis patience) {
   for (const Timer end(operation.runtime(), patience);;) {
     CCTL_TRY(const Members members, observeMembers(operation, service));
@@ -61,7 +73,7 @@ Result<void> awaitTurn(const Execution& run, std::vector<Wave>& waves, size_t ne
   const Timer end(operation.runtime(),
                   run.limits.vetoable ? timeout : std::min(timeout, kRepairAwaitsMembers));
   for (std::string reported;;) {
-    CCTL_TRY(const Members members, observeMembers(operation, run.service()));
+    CCTL_TRY(const Members members, observeWithElectors(operation, run.manifest()));
     chooseNextWave(waves, next, members);
     const std::string why = whyDegrading(waves[next], members);
     if (why.empty() || operation.allows_degraded) {

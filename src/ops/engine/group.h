@@ -9,6 +9,9 @@ namespace cctl::ops {
 // Always asks the hosts anew.
 [[nodiscard]] Result<Members> observeMembers(Operation& operation, const ServiceName& service);
 
+// The same, and then missingFromQuorum() of each dependency.
+[[nodiscard]] Result<Members> observeWithElectors(Operation& operation, const Manifest& manifest);
+
 // An election takes some seconds, so this waits that long. kRefused without exactly one.
 [[nodiscard]] Result<Member> awaitPrimary(Operation& operation, const ServiceName& service,
                                           Millis patience = Millis(10'000));

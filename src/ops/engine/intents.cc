@@ -279,7 +279,7 @@ Result<Planned> planIntent(Operation& operation, Intent intent,
   for (const HostName& host : intent.hosts) CCTL_CHECK(checkAnswered(operation, snapshot, host));
   if (intent.isRollout()) CCTL_CHECK(compareInstances(operation, intent, earlier, snapshot));
   if (mayStopMembers(intent, snapshot)) {
-    CCTL_TRY(intent.members, observeMembers(operation, intent.service()));
+    CCTL_TRY(intent.members, observeWithElectors(operation, intent.manifest()));
     intent.allows_degraded = operation.allows_degraded;
   }
   Plan plan = planChange(snapshot, intent);

@@ -77,4 +77,10 @@ inline std::optional<Error> joinErrors(const std::vector<Result<void>>& results)
   return joined;
 }
 
+// Publishes members as unhealthy before they start, so that a slow one keeps no client from the
+// primary.
+[[nodiscard]] Result<void> publishAhead(const Execution& run,
+                                        const std::vector<OldGeneration>& members,
+                                        const Progress& progress);
+
 }  // namespace cctl::ops

@@ -259,6 +259,21 @@ StepResult perform(const Execution& run, const SwapStep& step, const Progress& /
   return {.results = {.has_swapped = swapped.value_or(false)}, .error = errorOf(swapped)};
 }
 
+Result<void> publishAhead(const Execution& run, const std::vector<OldGeneration>& members,
+                          const Progress& progress) {
+  std::vector<Endpoint> entries;
+  for (const OldGeneration& one : members) {
+    if (std::ranges::count(progress.published, one.id, &Endpoint::instance) > 0) continue;
+    const auto spec = generationOn(run.operation, one.place(), one.generation);
+    if (!spec || spec->primary_probe.empty()) continue;  // its start reports an error
+    Running running{one.host, spec->generation, Version(spec->version), spec->ports};
+    running.primary_probe = spec->primary_probe;
+    CCTL_TRY(entries.emplace_back(), endpointOf(run, one.id, running));
+    entries.back().state = EndpointState::kUnhealthy;
+  }
+  return publishEntries(run, entries, Why::kChanged);
+}
+
 StepResult adoptKept(const Execution& run, const Plan& plan, const Progress& progress) {
   StepResult result;
   result.error = errorOf(adopt(run, plan, progress, result));

@@ -213,8 +213,10 @@ StepResult perform(const Execution& run, const StartStep& step, const Progress& 
   return result;
 }
 
-StepResult perform(const Execution& run, const StartExistingStep& step,
-                   const Progress& /*progress*/) {
+StepResult perform(const Execution& run, const StartExistingStep& step, const Progress& progress) {
+  if (run.manifest().isGroup() && progress.results.is_marked)
+    if (const auto error = errorOf(publishAhead(run, step.items, progress)))
+      return {.error = error};
   std::vector<Attempt> attempts =
       attemptEach(run, step.items, run.operation.fleet.forks(), [&](const OldGeneration& old) {
         Attempt attempt =

@@ -59,7 +59,7 @@ void assumeDone(const Wave& wave, Members& members) {
   for (const OldGeneration& one : itemsOf<RestartStep>(part)) started.push_back(one.place());
   for (const Placed& one : started) {
     std::erase_if(members, [&](const Member& old) { return old.where.instance == one.instance; });
-    members.push_back({one});
+    members.insert(members.begin(), {one});
   }
 }
 
@@ -146,6 +146,13 @@ std::optional<protocol::BackupLineage> lineageOfGroup(const Members& members) {
   return lineage;
 }
 
+Members missingFromQuorum(const Members& electors) {
+  Members missing;
+  for (const Member& one : electors)
+    if (!one.trouble.empty()) missing.push_back({one.where, std::nullopt, one.trouble});
+  return electors.size() > 2 && missing.size() * 2 >= electors.size() ? missing : Members();
+}
+
 Plan forGroup(Plan plan, const Members& members) {
   for (Wave& wave : plan.waves) keepPublished(wave.steps);
   for (size_t i = 0; i < plan.waves.size(); ++i) chooseNextWave(plan.waves, i, members);
@@ -167,7 +174,7 @@ std::string whyDegrading(const Wave& wave, const Members& members) {
   size_t staying = 0;
   for (const Member& one : members) {
     if (!stopsMember(wave, one)) {
-      ++staying;
+      if (one.where.instance.service == members.front().where.instance.service) ++staying;
       if (!one.trouble.empty())
         troubles.push_back(
             fmt::format("{} on {} {}", one.where.instance, one.where.host, one.trouble));
@@ -176,7 +183,9 @@ std::string whyDegrading(const Wave& wave, const Members& members) {
     }
   }
   if (stopped.empty() || staying == 0) return "";
-  if (troubles.empty() && members.size() > 2 && staying * 2 <= members.size())
+  // Two members could otherwise never be restarted.
+  const bool returns = std::ranges::any_of(wave.steps, isStepOf<PublishStep, CommitMoveStep>);
+  if (troubles.empty() && (members.size() > 2 || !returns) && staying * 2 <= members.size())
     troubles.push_back(fmt::format("only {} of {} members would run", staying, members.size()));
   if (troubles.empty()) return "";
   return fmt::format("stopping {} could stop all writes, because {}", fmt::join(stopped, ", "),

@@ -30,6 +30,11 @@ std::vector<const protocol::InstanceStatus*> reportsOf(const Members& members);
 // The lineage that all ready members should have; nullopt if that is unknown.
 std::optional<protocol::BackupLineage> lineageOfGroup(const Members& members);
 
+// A group holds its elections in a stateful dependency, such as etcd. If that has no majority,
+// these are its broken instances. Behind the group's own, they count like members that are not
+// ready.
+Members missingFromQuorum(const Members& electors);
+
 // Stopping a member makes its program hand over, so none is withdrawn or drained before that.
 Plan forGroup(Plan plan, const Members& members);
 // Moves the wave that should run next to `next`: broken members come first, and the primary last.

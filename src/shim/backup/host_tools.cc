@@ -82,7 +82,7 @@ Result<BackupFindings> describeData(const std::string& root, const GenerationSpe
   const std::string dir = withoutLinks(savedDirOf(root, spec));
   const auto data = inspectTree(dir, SIZE_MAX).value_or(protocol::DataInfo());
   BackupFindings found{.space = data.space, .notes = notesOnLinks(spec, data)};
-  if (!spec.backup->dump.empty())
+  if (!spec.backup->dump.empty() && spec.primary_probe.empty())
     for (const std::string& name : entriesAt(dir, kMostNamed + 1))
       found.unsaved.push_back(found.unsaved.size() < kMostNamed ? printable(name) : "...");
   if (const TextsByName secrets = secretsOfFacts(spec.facts); !secrets.empty()) {
@@ -242,7 +242,7 @@ Result<InsideCommand> planInsideCommand(const Host& host, const GenerationSpec& 
                                         const std::vector<std::string>& argv, int main_pid) {
   CCTL_TRY(Launch launch, planOnHost(host, spec, {Purpose::kDump, argv, main_pid}));
   return InsideCommand{host.launcher(), std::move(launch), spec.secrets,
-                       savedDirOf(host.root, spec)};
+                       savedDirOf(host.root, spec), !spec.primary_probe.empty()};
 }
 
 }  // namespace cctl::shim

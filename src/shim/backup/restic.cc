@@ -4,6 +4,7 @@
 #include <poll.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
+#include <sysexits.h>
 #include <unistd.h>
 #include <algorithm>
 #include <nlohmann/json.hpp>
@@ -323,9 +324,14 @@ Result<void> feedLoad(BlockingProcess& writer, const Fd& pipe, const InsideComma
   CCTL_TRY(const auto reader, BlockingProcess::start("load", load.launcher, load.launch,
                                                      {.in = input.command.get()}, load.secrets));
   reader->guard([&] { return checkNotFull(load.data_dir); });
-  CCTL_CHECK(relayAll({writer, pipe.get(), *reader, input.shim.get()}, deadline, counter));
-  input.shim.reset();
-  CCTL_CHECK(reader->wait(deadline));
+  Result<void> fed = relayAll({writer, pipe.get(), *reader, input.shim.get()}, deadline, counter)
+                         .and_then([&](uint64_t /*bytes*/) {
+                           input.shim.reset();
+                           return reader->wait(deadline);
+                         });
+  if (!fed && load.may_decline && reader->exitedWith(EX_TEMPFAIL))
+    fed.error().code = Code::kRolledBack;
+  CCTL_CHECK(fed);
   if (char byte = 0; ::read(input.command.get(), &byte, 1) > 0)
     return fail(Code::kFailed, "load exited before it had read all of its input");
   return {};

@@ -11,7 +11,8 @@ struct InsideCommand {
   Launcher launcher;
   Launch launch;
   std::vector<std::string> secrets;
-  std::string data_dir;  // which `load` fills
+  std::string data_dir;      // which `load` fills
+  bool may_decline = false;  // exit status 75 is kRolledBack: `load` has changed nothing
 };
 
 // Passes the output of `writer`, which arrives at `pipe`, to `load`.

@@ -101,6 +101,11 @@ Result<int> epochForBackup(const BackupQuestion& question) {
   const bool protects_nothing = question.record.epoch == 0 &&
                                 std::ranges::all_of(question.snapshots, &BackupSnapshot::is_empty);
   if (force || protects_nothing) return std::max(newest->epoch, question.record.epoch) + 1;
+  if (question.is_of_group && question.is_scheduled)
+    return fail(Code::kRefused,
+                "it cannot tell whether its data continues the snapshots; 'clusterctl data backup "
+                "{}' asks the other members",
+                name);
   return fail(
       Code::kRefused,
       "{0}; 'clusterctl data restore {1}{3}' brings back the data of {2}, and 'clusterctl data "

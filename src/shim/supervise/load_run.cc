@@ -49,7 +49,8 @@ void LoadRun::run(Stage stage) {
 }
 
 void LoadRun::onStep(const Result<BackupFindings>& found) {
-  if (!found) return failWith(found.error().message, true);
+  reply_.is_untouched = !found && found.error().code == Code::kRolledBack && step_ == Stage::kLoad;
+  if (!found) return failWith(found.error().message, !reply_.is_untouched);
   if (step_ == Stage::kRead) return run(Stage::kSave);
   if (step_ == Stage::kSave) {
     saved_.id = found->saved;
@@ -84,7 +85,8 @@ void LoadRun::end(Result<protocol::LoadReply> outcome) {
 // Data that was not backed up before a failed restore must not pass for good data after it.
 void LoadRun::note(protocol::BackupRecord& record) const {
   if (!*outcome_) return;
-  const bool is_back = reply_.is_undone && record.epoch > 0 && record.epoch + 1 >= request_.epoch;
+  const bool is_back = (reply_.is_undone || reply_.is_untouched) && record.epoch > 0 &&
+                       record.epoch + 1 >= request_.epoch;
   if (reply_.failure.empty() || is_back) {
     record.failure.clear();
     adoptLineage(record,

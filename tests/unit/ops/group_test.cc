@@ -110,5 +110,33 @@ TEST_CASE_FIXTURE(ThreeMembers,
   }
 }
 
+TEST_CASE_FIXTURE(ThreeMembers, "group: a start publishes the members before it waits for any") {
+  mustRun(world, stop("db"));
+  size_t published = 0;
+  CHECK(run(world, start("db"),
+            atEffect("start", [&](Process&) { published = world.endpoints("db").size(); }))
+            .done());
+  CHECK(published == 3);
+}
+
+TEST_CASE_FIXTURE(ThreeMembers, "group: two members may restart, but not become one") {
+  world.editFile("services/db.yaml", ", host3]", "]");
+  mustRun(world, apply());
+  mustRun(world, restart("db"));
+  world.editFile("services/db.yaml", ", host2]", "]");
+  CHECK(run(world, apply()).error.value().code == Code::kRefused);
+}
+
+TEST_CASE_FIXTURE(ThreeMembers, "group: no member stops while its dependency has no majority") {
+  putGroup(world, "etcd", "{hosts: [host1, host2, host3]}");
+  world.editFile("services/etcd.yaml", "primary:", "#");
+  world.editFile("services/db.yaml", "run:", "depends_on: [etcd]\nrun:");
+  for (const Command& command :
+       {deploy("etcd", "1"), apply(), stop("etcd/0"), restart("db"), stop("etcd/1")})
+    mustRun(world, command);
+  CHECK(run(world, stop("db/2")).error.value().code == Code::kRefused);
+  mustRun(world, stop("db"));
+}
+
 }  // namespace
 }  // namespace cctl::opsim

@@ -19,6 +19,19 @@ BackupSnapshot completeAt(int hours, int epoch = 1) {
           .is_complete = true};
 }
 
+TEST_CASE("backup: a member that may only have missed the epoch advises no restore") {
+  const Result<int> epoch =
+      epochForBackup({.record = {.epoch = 1},
+                      .request = {{"db", 1}, {}},
+                      .is_scheduled = true,
+                      .repository_exists = true,
+                      .repository_was_used = true,
+                      .snapshots = {{.epoch = 2, .is_complete = true, .is_before_restore = true}},
+                      .is_of_group = true});
+  REQUIRE_FALSE(epoch);
+  CHECK(epoch.error().message.ends_with("'clusterctl data backup db' asks the other members"));
+}
+
 TEST_CASE("backups: only the data that the newest snapshot was made of is saved") {
   const BackupSnapshots snapshots{completeAt(9, 1), completeAt(5, 2)};
   const auto epoch_of = [&](const protocol::BackupRecord& record, bool force = false,
