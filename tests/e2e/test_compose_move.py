@@ -127,5 +127,36 @@ class Move(ComposeTest):
         self.assertEqual(json.loads(wait_for(lambda: self.visit(8081), what="Compose"))["cache"], ["one", "two"])
 
 
+class WayBack(ComposeTest):
+    OPTIONS = CLUSTER_OPTIONS
+
+    def test_a_project_goes_back_and_forth(self):
+        docker = Docker(self.c.bed)
+        image = f"127.0.0.1:{reserved_port()}/shell:1"
+        docker.load(image, images.shell())
+        environment = {**self.c.environment(), **docker.environment()}
+        self.c.environment = lambda: environment
+        file = Path(self.c.directory, "shop/compose.yaml")
+        db = {"image": image, "volumes": ["rows:/data"]}
+        reset = {**db, "profiles": ["tools"], "command": ["sh", "-c", "echo empty >/data/rows"]}
+        write_files(file.parent, {file.name: json.dumps({"services": {"db": db, "reset": reset},
+                                                         "volumes": {"rows": {}}})})
+        self.tool("docker-compose", "-f", file, "--profile", "tools", "up", "-d")
+        database, resetter = (docker("ps", "-aqf", f"name={name}") for name in ("db", "reset"))
+        docker("wait", resetter)
+        docker("exec", database, "sh", "-c", "echo one >/data/rows")
+        report = self.c.run("import", file).stdout
+        way_back = report.partition("as of the move:")[2].partition("\n\n")[0]
+        self.paste(report)
+        self.paste(way_back)
+        docker("wait", resetter)
+        self.assertEqual(docker("exec", database, "cat", "/data/rows"), "one")
+
+        self.tool("docker-compose", "-f", file, "down")
+        self.c.run("start", "db")
+        self.assertIn("docker compose up", self.paste(way_back, check=1))
+        self.assertEqual(self.c.instances()["db/0"]["state"], "ready")
+
+
 if __name__ == "__main__":
     unittest.main()

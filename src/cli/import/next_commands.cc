@@ -12,6 +12,12 @@ using compose::Words;
 using ssh::shellJoin;
 using ssh::shellQuote;
 
+// The commands keep their state in these files of the project's private directory.
+// The containers that they have stopped, one in each line.
+constexpr char kStoppedNames[] = "compose-containers";
+// It exists once Compose is down.
+constexpr char kStopMark[] = "compose-stopped";
+
 // Whether the dry run in $out has missed only paths that are copied after the stop.
 constexpr char kLacksOnlyCopies[] =
     R"(echo "$out" | awk 'on && !/names .srv.clusterctl-volumes/ {on=0; exit} /cannot run there/ {on=1} END {exit !on}')";
@@ -74,17 +80,34 @@ class CommandWriter {
     return std::move(commands_);
   }
 
-  // Docker lists the newest container first, which is usually a client.
+  // It starts only what the move has stopped: a container that had ended may be one that resets the
+  // database. `stop` fails if nothing is deployed yet, which must not keep Compose down.
   Words writeWayBack() const {
     if (!result_.data.may_change) return {};
-    std::string stop = program_ + " stop";
-    for (const auto& [name, service] : result_.services) stop += " " + service.cluster_name;
-    return {stop, fmt::format("docker ps -aq {} -f label=com.docker.compose.oneoff=False | tac | "
-                              "xargs -rn1 docker start",
-                              containerFilter(""))};
+    const std::string stopped = fmt::format(
+        "docker ps -a --format '{{{{.Names}}}}' {} -f label=com.docker.compose.oneoff=False | "
+        "grep -xFf {}",
+        containerFilter(""), stateFile(kStoppedNames));
+    const std::string advice = fmt::format(
+        "error: Docker has no container that the move has stopped; run `{}`, then `docker compose "
+        "up -d`",
+        forAllServices("stop"));
+    return {fmt::format(
+        R"(if found=$({}); then {}; echo "$found" | tac | xargs -rn1 docker start; else echo {}; false; fi)",
+        stopped, forAllServices("stop"), shellQuote(advice))};
   }
 
  private:
+  std::string stateFile(std::string_view name) const {
+    return shellQuote(fmt::format("{}/{}/{}", report_.inventory, result_.private_dir, name));
+  }
+
+  std::string forAllServices(std::string_view verb) const {
+    std::string command = fmt::format("{} {}", program_, verb);
+    for (const auto& [name, service] : result_.services) command += " " + service.cluster_name;
+    return command;
+  }
+
   // Services share builds.
   void add(std::string command) {
     if (std::ranges::count(commands_, command) == 0) commands_.push_back(std::move(command));
@@ -227,14 +250,14 @@ class CommandWriter {
     else
       for (const auto& [name, service] : result_.services)
         lists.push_back(list + containerFilter(name));
-    const std::string mark =
-        fmt::format("{}/{}/compose-stopped", report_.inventory, result_.private_dir);
-    add(fmt::format(R"(found=$({}) && {} && echo "$found" | xargs -rn1 docker stop && touch {})",
-                    fmt::join(lists, " && "),
-                    refuseIfAny(fmt::format(R"([ -e {} ] && echo "$found")", shellQuote(mark)),
-                                "Compose has run since the last attempt, so its copies are "
-                                "outdated; see \"The move\" in compose.md"),
-                    shellQuote(mark)));
+    const std::string mark = stateFile(kStopMark);
+    add(fmt::format(
+        R"(found=$({}) && {} && echo "$found" >>{} && echo "$found" | xargs -rn1 docker stop && touch {})",
+        fmt::join(lists, " && "),
+        refuseIfAny(fmt::format(R"([ -e {} ] && echo "$found")", mark),
+                    "Compose has run since the last attempt, so its copies are "
+                    "outdated; see \"The move\" in compose.md"),
+        stateFile(kStoppedNames), mark));
   }
 
   // A project that has never run has no volumes. Docker that cannot be asked is a failure.
