@@ -105,6 +105,8 @@ class Move(ComposeTest):
         database = docker("start", docker("ps", "-aqf", "name=db"))
         self.assertIn("copies are outdated", self.paste(report, check=1))
         docker("stop", database)
+        self.assertIn("copies are outdated", self.paste(report, check=1))
+        Path(self.c.inventory, "secrets/shop/compose-stopped").unlink()
         self.assertNotIn("skipped", self.paste(report, failing_copy("shop_rows"), check=65))
         self.assertEqual((self.c.instances(), docker("ps", "-q")), ({}, ""))
         output = self.paste(report)
@@ -152,7 +154,9 @@ class WayBack(ComposeTest):
         docker("wait", resetter)
         self.assertEqual(docker("exec", database, "cat", "/data/rows"), "one")
 
+        docker("exec", database, "sh", "-c", "echo two >/data/rows")
         self.tool("docker-compose", "-f", file, "down")
+        self.assertIn("copies are outdated", self.paste(report, check=1))
         self.c.run("start", "db")
         self.assertIn("docker compose up", self.paste(way_back, check=1))
         self.assertEqual(self.c.instances()["db/0"]["state"], "ready")

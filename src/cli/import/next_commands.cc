@@ -15,7 +15,7 @@ using ssh::shellQuote;
 // The commands keep their state in these files of the project's private directory.
 // The containers that they have stopped, one in each line.
 constexpr char kStoppedNames[] = "compose-containers";
-// It exists once Compose is down.
+// It exists once Compose is down, and says when each container had last started.
 constexpr char kStopMark[] = "compose-stopped";
 
 // Whether the dry run in $out has missed only paths that are copied after the stop.
@@ -93,8 +93,8 @@ class CommandWriter {
         "up -d`",
         forAllServices("stop"));
     return {fmt::format(
-        R"(if found=$({}); then {}; echo "$found" | tac | xargs -rn1 docker start; else echo {}; false; fi)",
-        stopped, forAllServices("stop"), shellQuote(advice))};
+        R"(if found=$({}); then {}; echo went-back >>{}; echo "$found" | tac | xargs -rn1 docker start; else echo {}; false; fi)",
+        stopped, forAllServices("stop"), stateFile(kStopMark), shellQuote(advice))};
   }
 
  private:
@@ -241,23 +241,38 @@ class CommandWriter {
                     "the host cannot run containers"));
   }
 
-  // A refused service keeps running. Docker lists the newest first, which is usually a client.
-  void addStops() {
-    const std::string list = "docker ps --format '{{.Names}}' ";
+  // Sets $found. A refused service keeps running.
+  std::string findContainers(const std::string& list) const {
     Words lists;
     if (result_.refused.empty())
       lists.push_back(list + containerFilter(""));
     else
       for (const auto& [name, service] : result_.services)
         lists.push_back(list + containerFilter(name));
+    return fmt::format("found=$({})", fmt::join(lists, " && "));
+  }
+
+  // Docker lists the newest first, which is usually a client. The mark of 0.5.0 is empty.
+  void addStops() {
     const std::string mark = stateFile(kStopMark);
+    const std::string outdated =
+        "Compose has run since the last attempt, so its copies are outdated; see \"After a "
+        "failure\" in compose.md";
+    const std::string find_starts =
+        findContainers("docker ps -aq ") +
+        R"( && found=$(echo "$found" | xargs -r docker inspect -f '{{.Name}} {{.State.StartedAt}}'))";
     add(fmt::format(
-        R"(found=$({}) && {} && echo "$found" >>{} && echo "$found" | xargs -rn1 docker stop && touch {})",
-        fmt::join(lists, " && "),
-        refuseIfAny(fmt::format(R"([ -e {} ] && echo "$found")", mark),
-                    "Compose has run since the last attempt, so its copies are "
-                    "outdated; see \"The move\" in compose.md"),
-        stateFile(kStoppedNames), mark));
+        "{} && {}", find_starts,
+        refuseIfAny(
+            fmt::format(
+                R"([ -s {0} ] && {{ grep -x went-back {0} || echo "$found" | grep -vxFf {0}; }})",
+                mark),
+            outdated)));
+    add(fmt::format(R"({} && {} && echo "$found" >>{} && echo "$found" | xargs -rn1 docker stop)",
+                    findContainers("docker ps --format '{{.Names}}' "),
+                    refuseIfAny(fmt::format(R"([ -e {} ] && echo "$found")", mark), outdated),
+                    stateFile(kStoppedNames)));
+    add(fmt::format(R"({0} && if [ ! -e {1} ]; then echo "$found" >{1}; fi)", find_starts, mark));
   }
 
   // A project that has never run has no volumes. Docker that cannot be asked is a failure.
