@@ -157,9 +157,15 @@ class WayBack(ComposeTest):
         docker("exec", database, "sh", "-c", "echo two >/data/rows")
         self.tool("docker-compose", "-f", file, "down")
         self.assertIn("copies are outdated", self.paste(report, check=1))
-        self.c.run("start", "db")
+        Path(self.c.inventory, "secrets/shop/compose-stopped").unlink()
+        self.paste(report.replace(" --if-new", ""))
+        self.assertEqual(self.c.run("run", "--inside", "db", "--", "cat", "/data/rows").stdout, "two\n")
+
         self.assertIn("docker compose up", self.paste(way_back, check=1))
         self.assertEqual(self.c.instances()["db/0"]["state"], "ready")
+        self.c.run("stop", "db", "--yes")
+        self.paste(report)
+        self.assertEqual(self.c.instances()["db/0"]["state"], "stopped")
 
 
 if __name__ == "__main__":

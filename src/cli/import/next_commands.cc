@@ -17,6 +17,8 @@ using ssh::shellQuote;
 constexpr char kStoppedNames[] = "compose-containers";
 // It exists once Compose is down, and says when each container had last started.
 constexpr char kStopMark[] = "compose-stopped";
+// It exists from then until the services run.
+constexpr char kMoveMark[] = "compose-moving";
 
 // Whether the dry run in $out has missed only paths that are copied after the stop.
 constexpr char kLacksOnlyCopies[] =
@@ -76,7 +78,11 @@ class CommandWriter {
     for (const auto& [service, sources] : result_.data.to_volumes)
       for (const auto& [volume, source] : sources)
         add(ifFound(source, copyToVolume(source, service, volume)));
+    // The way back stops the services, and a deploy leaves them stopped. A task may need them, so
+    // they start first. That fails for those that are new, or that only the deploy repairs.
+    addWhileMoving(forAllServices("start") + " >/dev/null 2>&1 || true");
     for (const Words& round : result_.rounds) addDeploys(round);
+    addWhileMoving(fmt::format("{} && rm -f {}", forAllServices("start"), stateFile(kMoveMark)));
     return std::move(commands_);
   }
 
@@ -111,6 +117,12 @@ class CommandWriter {
   // Services share builds.
   void add(std::string command) {
     if (std::ranges::count(commands_, command) == 0) commands_.push_back(std::move(command));
+  }
+
+  // After the move, the commands must not undo an operator's stop.
+  void addWhileMoving(const std::string& command) {
+    if (result_.data.may_change)
+      add(fmt::format("if [ -e {} ]; then {}; fi", stateFile(kMoveMark), command));
   }
 
   // `COPY .` would put the secrets and the stored images into the image.
@@ -272,7 +284,8 @@ class CommandWriter {
                     findContainers("docker ps --format '{{.Names}}' "),
                     refuseIfAny(fmt::format(R"([ -e {} ] && echo "$found")", mark), outdated),
                     stateFile(kStoppedNames)));
-    add(fmt::format(R"({0} && if [ ! -e {1} ]; then echo "$found" >{1}; fi)", find_starts, mark));
+    add(fmt::format(R"({0} && if [ ! -e {1} ]; then touch {2} && echo "$found" >{1}; fi)",
+                    find_starts, mark, stateFile(kMoveMark)));
   }
 
   // A project that has never run has no volumes. Docker that cannot be asked is a failure.
