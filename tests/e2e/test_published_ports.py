@@ -107,6 +107,12 @@ class ClosedIngress(OutsideTest):
         self.assertIn("cannot tell whether visitors reach port 80 or 443", self.doctor())
 
 
+class ClosedOnLoopbackToo(OutsideTest):
+    def test_the_warning_has_the_command(self) -> None:
+        self.c.bed.exec(1, "iptables -A INPUT -p tcp --dport 8000 -j DROP")
+        self.follow_advice(self.publish("web", 8000, all_addresses=True), 8000)
+
+
 class ClosedByUfw(OutsideTest):
     def test_the_warning_has_the_command(self) -> None:
         etc = self.c.bed.live_root(1) / "etc"

@@ -96,20 +96,22 @@ std::vector<std::string> checkFromOutside(HostPool& fleet, HostConnection& host,
   }
   const std::vector<int> closed = portsClosedToUs(fleet, link.address, ports, cancel);
   if (closed.empty()) return {};
-  // A port that its program has not opened is no fault of the network.
+  // A port that its program has not opened is no fault of the network. But a rule of the firewall
+  // may close it on loopback too.
   const auto inside = host.shim->call<protocol::ReachReply>(
       protocol::ReachRequest{kLinkHost, closed}, Deadline::in(kRequestTimeout), cancel);
-  if (!inside || inside->answering.empty()) return {};
+  if (!inside) return {};
   const std::string firewall = listFirewall(host, cancel);
   std::vector<std::string> texts;
-  for (const int port : inside->answering) {
-    if (!services.contains(port)) continue;
+  for (const int port : closed) {
+    const bool listens = std::ranges::count(inside->answering, port) > 0;
     const std::string advice = adviseOnFirewall(firewall, port);
-    texts.push_back(fmt::format("{} listens on port {}, but this machine cannot reach that at {}{}",
-                                services.at(port), port, link.address,
-                                advice.empty()
-                                    ? "; check the firewalls of the provider and of the host"
-                                    : ", because the host's firewall closes it; " + advice));
+    if (!listens && advice.empty()) continue;
+    texts.push_back(
+        fmt::format("{} {} port {}, but this machine cannot reach that at {}{}", services.at(port),
+                    listens ? "listens on" : "publishes", port, link.address,
+                    advice.empty() ? "; check the firewalls of the provider and of the host"
+                                   : ", because the host's firewall closes it; " + advice));
   }
   return texts;
 }
