@@ -9,11 +9,12 @@ from typing import Any
 
 import images
 from harness import CLUSTERCTL
+from reserved_port import reserved_port
 from test_compose import NO_DOCKER, ComposeTest, write_files
 
 
 def project(**services: dict[str, Any]) -> dict[str, str]:
-    built = {name: {"build": "src", **keys} for name, keys in services.items()}
+    built = {name: keys if "image" in keys else {"build": "src", **keys} for name, keys in services.items()}
     return {"compose.yaml": json.dumps({"name": "p", "services": built})}
 
 
@@ -63,6 +64,17 @@ class Merging(unittest.TestCase):
         self.assertIn("hush-old", self.values.with_stem("former-1").read_text())
         self.run_import(other=env(TOKEN="hush-other"))
         self.assertIn("hush-new", self.values.read_text())
+
+    def test_a_new_tag_that_cannot_be_read_keeps_the_ports_and_their_links(self) -> None:
+        image = f"127.0.0.1:{reserved_port()}/api"  # nothing listens
+        self.run_import(web={}, api={"image": f"{image}:1"})
+        source = images.Image([images.layer(images.file("api"))], Cmd=["/api"], ExposedPorts={"9000/tcp": {}})
+        subprocess.run([CLUSTERCTL, "release", "add", "api", "1", "--image", source.oci(self.home / "image")],
+                       cwd=self.home, check=True, capture_output=True)
+        for tag in "122":
+            self.run_import(web={}, api={"image": f"{image}:{tag}"})
+            self.assertIn("service: api", self.web.read_text(), tag)
+            self.assertIn("inside: 9000", self.web.with_stem("api").read_text())
 
     def test_without_a_record_it_replaces_nothing(self) -> None:
         self.run_import(web={"ports": ["80:80"], **env(PASSWORD="hush-first")})

@@ -95,6 +95,21 @@ Result<void> readImageConfigs(Context& context, const Inventory& inventory,
   return {};
 }
 
+// A new tag that cannot be read must not take a service's ports away, and the links to them.
+// They stand in for the image's EXPOSE, as those of a Dockerfile do.
+void keepKnownPorts(const Inventory& inventory, compose::Project& project) {
+  for (auto& [name, service] : project.services) {
+    const Manifest* manifest = inventory.findService(ServiceName(service.cluster_name));
+    if (service.image_config || service.build || manifest == nullptr ||
+        !manifest->hasPrivateNetwork())
+      continue;
+    for (const Port& port : manifest->ports)
+      if (!port.fixed)
+        service.dockerfile.ports.push_back(fmt::format(
+            "{}/{}", manifest->container->inside_ports.at(port.name), port.udp ? "udp" : "tcp"));
+  }
+}
+
 // By the names that they take. A manifest that is invalid takes that of its file.
 std::map<std::string, std::string> manifestTexts(const Inventory& inventory) {
   const DiskFiles disk;
@@ -204,6 +219,7 @@ Result<int> runImport(Context& context, const ImportOptions& options) {
   report.dry_run = context.globals().dry_run;
   report.ignored = project.ignored.sorted();
   CCTL_CHECK(readImageConfigs(context, inventory, project, report));
+  keepKnownPorts(inventory, project);
   findNeighbors(inventory, project, report);
   report.conversion = compose::convertProject(std::move(project), destination, machine);
   if (!report.conversion.services.empty()) {
