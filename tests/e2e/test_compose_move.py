@@ -105,6 +105,8 @@ class Move(ComposeTest):
         database = docker("start", docker("ps", "-aqf", "name=db"))
         self.assertIn("copies are outdated", self.paste(report, check=1))
         docker("stop", database)
+        self.assertIn("copies are outdated", self.paste(report, check=1))
+        Path(self.c.inventory, "secrets/shop/compose-stopped").unlink()
         self.assertNotIn("skipped", self.paste(report, failing_copy("shop_rows"), check=65))
         self.assertEqual((self.c.instances(), docker("ps", "-q")), ({}, ""))
         output = self.paste(report)
@@ -125,6 +127,45 @@ class Move(ComposeTest):
         self.assertTrue(self.visit(8081, "/three", "POST"))
         self.paste(report.partition("as of the move:")[2].partition("\n\n")[0])
         self.assertEqual(json.loads(wait_for(lambda: self.visit(8081), what="Compose"))["cache"], ["one", "two"])
+
+
+class WayBack(ComposeTest):
+    OPTIONS = CLUSTER_OPTIONS
+
+    def test_a_project_goes_back_and_forth(self):
+        docker = Docker(self.c.bed)
+        image = f"127.0.0.1:{reserved_port()}/shell:1"
+        docker.load(image, images.shell())
+        environment = {**self.c.environment(), **docker.environment()}
+        self.c.environment = lambda: environment
+        file = Path(self.c.directory, "shop/compose.yaml")
+        db = {"image": image, "volumes": ["rows:/data"]}
+        reset = {**db, "profiles": ["tools"], "command": ["sh", "-c", "echo empty >/data/rows"]}
+        write_files(file.parent, {file.name: json.dumps({"services": {"db": db, "reset": reset},
+                                                         "volumes": {"rows": {}}})})
+        self.tool("docker-compose", "-f", file, "--profile", "tools", "up", "-d")
+        database, resetter = (docker("ps", "-aqf", f"name={name}") for name in ("db", "reset"))
+        docker("wait", resetter)
+        docker("exec", database, "sh", "-c", "echo one >/data/rows")
+        report = self.c.run("import", file).stdout
+        way_back = report.partition("as of the move:")[2].partition("\n\n")[0]
+        self.paste(report)
+        self.paste(way_back)
+        docker("wait", resetter)
+        self.assertEqual(docker("exec", database, "cat", "/data/rows"), "one")
+
+        docker("exec", database, "sh", "-c", "echo two >/data/rows")
+        self.tool("docker-compose", "-f", file, "down")
+        self.assertIn("copies are outdated", self.paste(report, check=1))
+        Path(self.c.inventory, "secrets/shop/compose-stopped").unlink()
+        self.paste(report.replace(" --if-new", ""))
+        self.assertEqual(self.c.run("run", "--inside", "db", "--", "cat", "/data/rows").stdout, "two\n")
+
+        self.assertIn("docker compose up", self.paste(way_back, check=1))
+        self.assertEqual(self.c.instances()["db/0"]["state"], "ready")
+        self.c.run("stop", "db", "--yes")
+        self.paste(report)
+        self.assertEqual(self.c.instances()["db/0"]["state"], "stopped")
 
 
 if __name__ == "__main__":

@@ -12,6 +12,14 @@ using compose::Words;
 using ssh::shellJoin;
 using ssh::shellQuote;
 
+// The commands keep their state in these files of the project's private directory.
+// The containers that they have stopped, one in each line.
+constexpr char kStoppedNames[] = "compose-containers";
+// It exists once Compose is down, and says when each container had last started.
+constexpr char kStopMark[] = "compose-stopped";
+// It exists from then until the services run.
+constexpr char kMoveMark[] = "compose-moving";
+
 // Whether the dry run in $out has missed only paths that are copied after the stop.
 constexpr char kLacksOnlyCopies[] =
     R"(echo "$out" | awk 'on && !/names .srv.clusterctl-volumes/ {on=0; exit} /cannot run there/ {on=1} END {exit !on}')";
@@ -70,24 +78,51 @@ class CommandWriter {
     for (const auto& [service, sources] : result_.data.to_volumes)
       for (const auto& [volume, source] : sources)
         add(ifFound(source, copyToVolume(source, service, volume)));
+    // The way back stops the services, and a deploy leaves them stopped. A task may need them, so
+    // they start first. That fails for those that are new, or that only the deploy repairs.
+    addWhileMoving(forAllServices("start") + " >/dev/null 2>&1 || true");
     for (const Words& round : result_.rounds) addDeploys(round);
+    addWhileMoving(fmt::format("{} && rm -f {}", forAllServices("start"), stateFile(kMoveMark)));
     return std::move(commands_);
   }
 
-  // Docker lists the newest container first, which is usually a client.
+  // It starts only what the move has stopped: a container that had ended may be one that resets the
+  // database. `stop` fails if nothing is deployed yet, which must not keep Compose down.
   Words writeWayBack() const {
     if (!result_.data.may_change) return {};
-    std::string stop = program_ + " stop";
-    for (const auto& [name, service] : result_.services) stop += " " + service.cluster_name;
-    return {stop, fmt::format("docker ps -aq {} -f label=com.docker.compose.oneoff=False | tac | "
-                              "xargs -rn1 docker start",
-                              containerFilter(""))};
+    const std::string stopped = fmt::format(
+        "docker ps -a --format '{{{{.Names}}}}' {} -f label=com.docker.compose.oneoff=False | "
+        "grep -xFf {}",
+        containerFilter(""), stateFile(kStoppedNames));
+    const std::string advice = fmt::format(
+        "error: Docker has no container that the move has stopped; run `{}`, then `docker compose "
+        "up -d`",
+        forAllServices("stop"));
+    return {fmt::format(
+        R"(if found=$({}); then {}; echo went-back >>{}; echo "$found" | tac | xargs -rn1 docker start; else echo {}; false; fi)",
+        stopped, forAllServices("stop"), stateFile(kStopMark), shellQuote(advice))};
   }
 
  private:
+  std::string stateFile(std::string_view name) const {
+    return shellQuote(fmt::format("{}/{}/{}", report_.inventory, result_.private_dir, name));
+  }
+
+  std::string forAllServices(std::string_view verb) const {
+    std::string command = fmt::format("{} {}", program_, verb);
+    for (const auto& [name, service] : result_.services) command += " " + service.cluster_name;
+    return command;
+  }
+
   // Services share builds.
   void add(std::string command) {
     if (std::ranges::count(commands_, command) == 0) commands_.push_back(std::move(command));
+  }
+
+  // After the move, the commands must not undo an operator's stop.
+  void addWhileMoving(const std::string& command) {
+    if (result_.data.may_change)
+      add(fmt::format("if [ -e {} ]; then {}; fi", stateFile(kMoveMark), command));
   }
 
   // `COPY .` would put the secrets and the stored images into the image.
@@ -218,23 +253,39 @@ class CommandWriter {
                     "the host cannot run containers"));
   }
 
-  // A refused service keeps running. Docker lists the newest first, which is usually a client.
-  void addStops() {
-    const std::string list = "docker ps --format '{{.Names}}' ";
+  // Sets $found. A refused service keeps running.
+  std::string findContainers(const std::string& list) const {
     Words lists;
     if (result_.refused.empty())
       lists.push_back(list + containerFilter(""));
     else
       for (const auto& [name, service] : result_.services)
         lists.push_back(list + containerFilter(name));
-    const std::string mark =
-        fmt::format("{}/{}/compose-stopped", report_.inventory, result_.private_dir);
-    add(fmt::format(R"(found=$({}) && {} && echo "$found" | xargs -rn1 docker stop && touch {})",
-                    fmt::join(lists, " && "),
-                    refuseIfAny(fmt::format(R"([ -e {} ] && echo "$found")", shellQuote(mark)),
-                                "Compose has run since the last attempt, so its copies are "
-                                "outdated; see \"The move\" in compose.md"),
-                    shellQuote(mark)));
+    return fmt::format("found=$({})", fmt::join(lists, " && "));
+  }
+
+  // Docker lists the newest first, which is usually a client. The mark of 0.5.0 is empty.
+  void addStops() {
+    const std::string mark = stateFile(kStopMark);
+    const std::string outdated =
+        "Compose has run since the last attempt, so its copies are outdated; see \"After a "
+        "failure\" in compose.md";
+    const std::string find_starts =
+        findContainers("docker ps -aq ") +
+        R"( && found=$(echo "$found" | xargs -r docker inspect -f '{{.Name}} {{.State.StartedAt}}'))";
+    add(fmt::format(
+        "{} && {}", find_starts,
+        refuseIfAny(
+            fmt::format(
+                R"([ -s {0} ] && {{ grep -x went-back {0} || echo "$found" | grep -vxFf {0}; }})",
+                mark),
+            outdated)));
+    add(fmt::format(R"({} && {} && echo "$found" >>{} && echo "$found" | xargs -rn1 docker stop)",
+                    findContainers("docker ps --format '{{.Names}}' "),
+                    refuseIfAny(fmt::format(R"([ -e {} ] && echo "$found")", mark), outdated),
+                    stateFile(kStoppedNames)));
+    add(fmt::format(R"({0} && if [ ! -e {1} ]; then touch {2} && echo "$found" >{1}; fi)",
+                    find_starts, mark, stateFile(kMoveMark)));
   }
 
   // A project that has never run has no volumes. Docker that cannot be asked is a failure.
