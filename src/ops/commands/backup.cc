@@ -183,7 +183,7 @@ Result<BackupTargets> findBackupTargets(Operation& operation, const Target& targ
   CCTL_TRY(const RunSetting setting, settingWithBackup(operation, target, desired));
   BackupTargets found{{}, setting.manifest->backup->stopsInstance(), setting.manifest->isGroup()};
   if (found.is_group) {
-    CCTL_TRY(const Member primary, awaitPrimary(operation, target.service));
+    CCTL_TRY(const GroupMember primary, awaitPrimary(operation, target.service));
     found.instances = {primary.where};
     return found;
   }

@@ -78,7 +78,7 @@ Result<ChangeEnd> loadUnderLock(Operation& operation, Lease& lease,
                                 const RestoreDataRequest& request, const RunSetting& setting,
                                 RestoreOutcome& outcome) {
   const ServiceName& service = request.id.service;
-  CCTL_TRY(const Member primary, awaitPrimary(operation, service));
+  CCTL_TRY(const GroupMember primary, awaitPrimary(operation, service));
   outcome.choice.move = {request.id, primary.where.host, primary.where.host};
   CCTL_TRY(auto load,
            prepareLoad(operation, request, setting, primary.where, outcome.choice.snapshot));
@@ -104,7 +104,7 @@ Result<RestoreOutcome> restoreGroup(Operation& operation, const RestoreDataReque
   const ServiceName& service = request.id.service;
   CCTL_CHECK(checkGroupRequest(request));
   CCTL_TRY(const Desired desired, readDesired(operation.registers, service));
-  CCTL_TRY(const Member primary, awaitPrimary(operation, service));
+  CCTL_TRY(const GroupMember primary, awaitPrimary(operation, service));
   RestoreOutcome outcome;
   outcome.choice.move = {request.id, primary.where.host, primary.where.host};
   outcome.is_needless = request.only_if_lost && !desired.awaits_restore;

@@ -96,7 +96,7 @@ Result<RunPlace> chooseRunPlace(Operation& operation, const RunCommandRequest& r
                                 const Manifest& manifest, const Desired& desired,
                                 const Placement& placement) {
   if (request.inside && manifest.isGroup() && !request.index && !request.host) {
-    CCTL_TRY(const Member primary, awaitPrimary(operation, request.service, Millis(2'000)));
+    CCTL_TRY(const GroupMember primary, awaitPrimary(operation, request.service, Millis(2'000)));
     return findRunningInstance(operation, request, {primary.where});
   }
   if (request.inside) return findRunningInstance(operation, request, placement);

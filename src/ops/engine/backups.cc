@@ -83,7 +83,7 @@ Placement findFirstToBackUp(Operation& operation, const Planned& planned,
       operation.events.warning(one.instance.text(),
                                "as the primary, it could make no backup: " + list.error().message);
   }
-  const Result<Member> primary = awaitPrimary(operation, intent.service());
+  const Result<GroupMember> primary = awaitPrimary(operation, intent.service());
   if (primary) return {primary->where};
   open.push_back({running.front().instance, running.front().host,
                   "its backup was not tried: " + primary.error().message});

@@ -211,8 +211,8 @@ HookResult runPreDeploy(const Effects& effects, const Planned& planned, bool rep
 Placed hookPlace(Operation& operation, const Planned& planned, const Placed& usual) {
   if (!planned.intent.manifest().isGroup()) return usual;
   const Members members = observeMembers(operation, planned.intent.service()).value_or(Members());
-  if (std::ranges::count(members, "", &Member::trouble) == 0) return usual;
-  const Result<Member> primary = awaitPrimary(operation, planned.intent.service());
+  if (std::ranges::count(members, "", &GroupMember::trouble) == 0) return usual;
+  const Result<GroupMember> primary = awaitPrimary(operation, planned.intent.service());
   // A host that the instance is leaving does not get the release.
   return primary && std::ranges::count(planned.intent.withData(), primary->where) > 0
              ? primary->where

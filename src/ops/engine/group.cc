@@ -40,7 +40,7 @@ Result<Members> observeMembers(Operation& operation, const ServiceName& service)
   live.fleet.begin(hosts, Need::kShim);
   for (const Timer end(live.runtime(), kFirstRoleWithin);;) {
     CCTL_TRY(Members members, observeService(live, service, hosts).map(membersOf));
-    if (end.passed() || std::ranges::none_of(members, &Member::isPending)) return members;
+    if (end.passed() || std::ranges::none_of(members, &GroupMember::isPending)) return members;
     CCTL_CHECK(live.runtime().sleep(kAskMembersEvery, live.cancel));
   }
 }
@@ -56,10 +56,11 @@ Result<Members> observeWithElectors(Operation& operation, const Manifest& manife
   return members;
 }
 
-Result<Member> awaitPrimary(Operation& operation, const ServiceName& service, Millis patience) {
+Result<GroupMember> awaitPrimary(Operation& operation, const ServiceName& service,
+                                 Millis patience) {
   for (const Timer end(operation.runtime(), patience);;) {
     CCTL_TRY(const Members members, observeMembers(operation, service));
-    const Result<const Member*> primary = primaryOf(service, members);
+    const Result<const GroupMember*> primary = primaryOf(service, members);
     if (primary) return **primary;
     if (end.passed()) return fail(primary.error());
     CCTL_CHECK(operation.runtime().sleep(kAskMembersEvery, operation.cancel));

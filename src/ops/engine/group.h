@@ -13,8 +13,8 @@ namespace cctl::ops {
 [[nodiscard]] Result<Members> observeWithElectors(Operation& operation, const Manifest& manifest);
 
 // An election takes some seconds, so this waits that long. kRefused without exactly one.
-[[nodiscard]] Result<Member> awaitPrimary(Operation& operation, const ServiceName& service,
-                                          Millis patience = Millis(10'000));
+[[nodiscard]] Result<GroupMember> awaitPrimary(Operation& operation, const ServiceName& service,
+                                               Millis patience = Millis(10'000));
 
 // Makes `waves[next]` the wave whose turn it is, and waits until the group can spare its member.
 [[nodiscard]] Result<void> awaitTurn(const Execution& run, std::vector<Wave>& waves, size_t next);

@@ -8,7 +8,7 @@
 namespace cctl::ops {
 namespace {
 
-std::string troubleOfMember(const Snapshot& snapshot, const Member& member) {
+std::string troubleOfMember(const Snapshot& snapshot, const GroupMember& member) {
   if (snapshot.desired.held.contains(member.where.instance.index)) return "is stopped";
   if (!snapshot.hosts.contains(member.where.host)) return "is unreachable";
   if (!member.status) return "does not run";
@@ -17,7 +17,7 @@ std::string troubleOfMember(const Snapshot& snapshot, const Member& member) {
   return is_ready && !member.isPending() ? "" : "is not ready";
 }
 
-bool stopsMember(const Wave& wave, const Member& member) {
+bool stopsMember(const Wave& wave, const GroupMember& member) {
   for (const Step& step : wave.steps)
     for (const OldGeneration& one : endedBy(step))
       if (one.place() == member.where) return true;
@@ -46,7 +46,7 @@ void keepPublished(std::vector<Step>& steps) {
 // A removal cannot be undone, so it stays last.
 std::pair<bool, StopTurn> turnOfWave(const Wave& wave, const Members& members) {
   StopTurn turn = StopTurn::kBroken;
-  for (const Member& one : members)
+  for (const GroupMember& one : members)
     if (stopsMember(wave, one)) turn = std::max(turn, one.turn());
   return {std::ranges::none_of(
               wave.steps, isStepOf<StopStep, StartStep, RestartStep, ReloadStep, CommitMoveStep>),
@@ -58,19 +58,20 @@ void assumeDone(const Wave& wave, Members& members) {
   Placement started = itemsOf<StartStep>(part);
   for (const OldGeneration& one : itemsOf<RestartStep>(part)) started.push_back(one.place());
   for (const Placed& one : started) {
-    std::erase_if(members, [&](const Member& old) { return old.where.instance == one.instance; });
+    std::erase_if(members,
+                  [&](const GroupMember& old) { return old.where.instance == one.instance; });
     members.insert(members.begin(), {one});
   }
 }
 
 }  // namespace
 
-StopTurn Member::turn() const {
+StopTurn GroupMember::turn() const {
   if (status && status->isPrimary()) return StopTurn::kPrimary;
   return trouble.empty() ? StopTurn::kReady : StopTurn::kBroken;
 }
 
-bool Member::isPending() const {
+bool GroupMember::isPending() const {
   return status && status->state == protocol::InstanceState::kReady && status->member &&
          !status->member->is_known;
 }
@@ -78,7 +79,7 @@ bool Member::isPending() const {
 Members membersOf(const Snapshot& snapshot) {
   Members members;
   for (const Placed& where : placementOf(snapshot.service, snapshot.desired)) {
-    Member& member = members.emplace_back(Member{where});
+    GroupMember& member = members.emplace_back(GroupMember{where});
     if (const auto* status = snapshot.current(where.host, where.instance.index))
       member.status = *status;
     member.trouble = troubleOfMember(snapshot, member);
@@ -92,7 +93,7 @@ Members membersOf(const Snapshot& snapshot) {
 
 std::vector<const protocol::InstanceStatus*> reportsOf(const Members& members) {
   std::vector<const protocol::InstanceStatus*> reports;
-  for (const Member& one : members) reports.push_back(one.status ? &*one.status : nullptr);
+  for (const GroupMember& one : members) reports.push_back(one.status ? &*one.status : nullptr);
   return reports;
 }
 
@@ -104,7 +105,7 @@ std::vector<size_t> findPrimaries(const std::vector<const protocol::InstanceStat
   return answering.empty() ? silent : answering;
 }
 
-Result<const Member*> primaryOf(const ServiceName& service, const Members& members) {
+Result<const GroupMember*> primaryOf(const ServiceName& service, const Members& members) {
   const std::vector<size_t> primaries = findPrimaries(reportsOf(members));
   if (primaries.size() == 1) return &members[primaries.front()];
   return fail(Code::kRefused, "{} has {} primary; {}", service,
@@ -138,7 +139,7 @@ std::optional<protocol::BackupLineage> lineageOfGroup(const Members& members) {
   if (!primary || !(*primary)->status->backup) return std::nullopt;
   protocol::BackupLineage lineage = (*primary)->status->backup->lineage;
   if (lineage.epoch == 0) return std::nullopt;
-  for (const Member& one : members)
+  for (const GroupMember& one : members)
     if (one.trouble.empty() && one.status->backup &&
         one.status->backup->lineage.repository == lineage.repository &&
         one.status->backup->lineage.epoch > lineage.epoch)
@@ -148,7 +149,7 @@ std::optional<protocol::BackupLineage> lineageOfGroup(const Members& members) {
 
 Members missingFromQuorum(const Members& electors) {
   Members missing;
-  for (const Member& one : electors)
+  for (const GroupMember& one : electors)
     if (!one.trouble.empty()) missing.push_back({one.where, std::nullopt, one.trouble});
   return electors.size() > 2 && missing.size() * 2 >= electors.size() ? missing : Members();
 }
@@ -172,7 +173,7 @@ std::string whyDegrading(const Wave& wave, const Members& members) {
   std::vector<InstanceId> stopped;
   std::vector<std::string> troubles;
   size_t staying = 0;
-  for (const Member& one : members) {
+  for (const GroupMember& one : members) {
     if (!stopsMember(wave, one)) {
       if (one.where.instance.service == members.front().where.instance.service) ++staying;
       if (!one.trouble.empty())

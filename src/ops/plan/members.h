@@ -6,7 +6,7 @@
 
 namespace cctl::ops {
 
-struct Member {
+struct GroupMember {
   Placed where;
   std::optional<protocol::InstanceStatus> status{};
   std::string trouble{};  // why it is not ready; empty: it is
@@ -15,14 +15,15 @@ struct Member {
   // Its shim is about to report its role.
   bool isPending() const;
 };
-using Members = std::vector<Member>;
+using Members = std::vector<GroupMember>;
 
 Members membersOf(const Snapshot& snapshot);
 
 // Of these reports, which may be null. One whose probe is silent counts only without a rival.
 std::vector<size_t> findPrimaries(const std::vector<const protocol::InstanceStatus*>& reports);
 // kRefused unless there is exactly one.
-[[nodiscard]] Result<const Member*> primaryOf(const ServiceName& service, const Members& members);
+[[nodiscard]] Result<const GroupMember*> primaryOf(const ServiceName& service,
+                                                   const Members& members);
 // The primary's state, with the group's last successes.
 std::optional<protocol::BackupStatus> backupOfGroup(
     const std::vector<const protocol::InstanceStatus*>& reports);
