@@ -87,6 +87,12 @@ class Scanner {
           return matchesSourcePattern(pattern, path, S_ISDIR(info.st_mode));
         }))
       return 0;
+    // Some CI systems can keep a cache only inside the checkout.
+    if (source.ends_with("/clusterctl/layers") && isDirectory(source + "/sha256")) {
+      tree_.warnings.push_back(
+          fmt::format("skipped {}, because cached image layers may hold secrets", printable(path)));
+      return 0;
+    }
     if (path == ".git" || path.ends_with("/.git"))
       tree_.warnings.push_back(fmt::format(
           "{} is part of the release, so the repository goes to every host; use --exclude .git",

@@ -54,6 +54,16 @@ class LayerCache(unittest.TestCase):
         self.assertEqual(self.cache.stat().st_mode & 0o777, 0o700)
         self.assertEqual(subprocess.run(["grep", "-r", "deleted secret", self.home / "store"]).returncode, 1)
 
+    def test_a_cache_in_the_checkout_reaches_neither_git_nor_a_release(self):
+        checkout = self.home / "checkout"
+        subprocess.run(["git", "init", "-q", checkout], check=True)
+        (checkout / "page").touch()
+        self.add("1", XDG_CACHE_HOME=checkout / ".cache")
+        subprocess.run([CLUSTERCTL, "-i", self.home, "release", "add", "site", "1", checkout, "--exclude", ".git"],
+                       check=True, capture_output=True)
+        self.assertEqual(os.listdir(self.home / "store/site/1/files"), ["page"])
+        self.assertEqual(subprocess.check_output(["git", "-C", checkout, "status", "--porcelain"]), b"?? page\n")
+
     def test_damage_is_not_inherited(self):
         files = self.add("1")
         for part in "sha256", "lists":

@@ -83,6 +83,8 @@ Result<void> LayerCache::enter(const std::string& directory) {
   scratch_ = directory + "/scratch/" + randomHex(8);
   for (const std::string& path : {blobPath(""), listPath(""), scratch_})
     CCTL_CHECK(makeDirs(path, 0700));
+  if (const std::string ignore = directory + "/.gitignore"; !exists(ignore))
+    CCTL_CHECK(replaceFile(ignore, "*\n", 0600, Sync::kNo));
   lock_ = std::move(lock);
   return {};
 }
