@@ -160,6 +160,29 @@ class Repairs(SharedImageCase):
         self.c.run("verify")
 
 
+class ReplacedStandIn(SharedImageCase):
+    def test_it_is_reported_and_refused_and_repaired(self):
+        self.ship("web", 1)
+        stand_in = self.installed("web", 1, ".attributes/srv/a")
+
+        def replace():
+            stand_in.unlink()
+            stand_in.write_text("edited")
+            self.assertIn("srv/a: its entry in .attributes differs", self.c.run("verify", check=77).stdout)
+
+        replace()
+        with stand_in.open() as opened:
+            self.c.run("deploy", "web", "1")
+            self.assertEqual(opened.read(), "edited")  # and not zeros
+        replace()
+        self.c.bed.exec(1, "kill", "-KILL", str(self.await_ready("web")["pid"]))
+        wait_for(lambda: ".attributes differs" in self.c.run("events").stdout, what="the refusal")
+        shutil.rmtree(Path(self.c.directory, "releases/web"))
+        self.c.run("deploy", "web", "1")
+        self.assert_sees("web", 1)
+        self.c.run("verify")
+
+
 class Uploads(SharedImageCase):
     def test_a_pipeline_unpacks_and_sends_only_new_files(self):
         self.manifest("web", user="4000", upgrade={"observe": "0s"})

@@ -31,17 +31,24 @@ Result<void> copyImageFile(const std::string& from, const std::string& to) {
 
 }  // namespace
 
+bool isStandInFor(const protocol::ReleaseFile& content, const std::string& path) {
+  struct stat info {};
+  return ::lstat(path.c_str(), &info) == 0 && S_ISREG(info.st_mode) &&
+         info.st_size == static_cast<off_t>(content.size) &&
+         ::getxattr(path.c_str(), kMetacopyAttribute, nullptr, 0) >= 0;
+}
+
 // A file under `renamed/` is outside the mounted layer, so the tree gets a copy.
 Result<void> ensureStandIn(const std::string& dir, const protocol::ReleaseFile& content,
                            const std::string& path) {
   const auto size = static_cast<off_t>(content.size);
   const bool is_copy = !content.path.starts_with(kImageContent);
   if (struct stat info{}; ::lstat(path.c_str(), &info) == 0) {
-    if (S_ISREG(info.st_mode) && info.st_size == size &&
-        (is_copy ? sha256HexOfFile(path).value_or("") == content.sha256
-                 : ::getxattr(path.c_str(), kMetacopyAttribute, nullptr, 0) >= 0))
+    if (is_copy ? S_ISREG(info.st_mode) && sha256HexOfFile(path).value_or("") == content.sha256
+                : isStandInFor(content, path))
       return {};
-    if (!S_ISREG(info.st_mode)) CCTL_CHECK(removeTree(path));
+    // A running container would read zeros if this file became a hole.
+    CCTL_CHECK(removeTree(path));
   }
   if (is_copy) {
     const std::string source = paths::join(dir, content.path);

@@ -16,6 +16,9 @@ namespace cctl::shim {
                                          const protocol::ReleaseFile& content,
                                          const std::string& path);
 
+// Whether a container reads `content`, a file below `content/`, through `path`.
+bool isStandInFor(const protocol::ReleaseFile& content, const std::string& path);
+
 // Removes what is not part of the release from one directory, because containers would see it.
 [[nodiscard]] Result<void> removeExtraContent(const ReleaseManifest& release,
                                               const std::string& dir, const ImageEntry& directory);

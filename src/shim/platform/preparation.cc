@@ -148,6 +148,7 @@ class HostPreparation final : public Preparation {
     }
     ReleaseCheck check(dir, std::move(files), &host_.store.cache());
     if (only_program) check.ignoreExtras();
+    if (run_->linker) check.ignoreStandIns();
     run_->verification.emplace(host_.loop, std::move(check), Verification::Purpose::kStart,
                                [this](const auto& differences) { onVerified(differences); });
     run_->verification->begin();

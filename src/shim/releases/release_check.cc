@@ -9,6 +9,9 @@
 
 #include "base/file.h"
 #include "model/core/host_paths.h"
+#include "model/core/image_layout.h"
+#include "shim/container/image_content.h"
+#include "shim/container/image_mount.h"
 #include "shim/releases/fingerprint.h"
 
 namespace cctl::shim {
@@ -125,7 +128,8 @@ ReleaseCheck::ReleaseCheck(std::string dir, std::shared_ptr<const ReleaseManifes
     : dir_(std::move(dir)),
       manifest_(std::move(manifest)),
       cache_(hasManyFiles() ? nullptr : cache),  // their entries would take too much memory
-      hashes_everything_(cache == nullptr) {}
+      hashes_everything_(cache == nullptr),
+      checks_stand_ins_(hasBuiltAttribute(imageTreeOf(dir_))) {}
 
 uint64_t ReleaseCheck::compareFingerprint() {
   uint64_t fingerprint = 0;
@@ -162,6 +166,14 @@ void ReleaseCheck::checkLink(const protocol::ReleaseFile& file) {
     differences_.push_back({file.path, "not the link that was installed"});
 }
 
+// Any other file in the tree of attributes would hide the verified content from containers.
+void ReleaseCheck::checkStandIn(const protocol::ReleaseFile& file) {
+  if (!checks_stand_ins_ || !file.path.starts_with(kImageContent)) return;
+  const std::string tree = paths::join(dir_, paths::kImageAttributes);
+  if (!isStandInFor(file, paths::join(tree, file.path.substr(kImageContent.size()))))
+    differences_.push_back({file.path, "its entry in .attributes differs"});
+}
+
 bool ReleaseCheck::step(size_t budget) {
   while (next_ < manifest_->files.size()) {
     if (budget == 0) return false;
@@ -178,7 +190,10 @@ bool ReleaseCheck::step(size_t budget) {
         current_.emplace(manifest_->locate(dir_, file.path), file, cache_, manifest_->isImage());
       if (is_unchanged_) current_->skipHashing();
       if (!current_->step(budget)) return false;
-      if (!current_->problem().empty()) differences_.push_back({file.path, current_->problem()});
+      if (current_->problem().empty())
+        checkStandIn(file);
+      else
+        differences_.push_back({file.path, current_->problem()});
       current_.reset();
     }
     ++next_;

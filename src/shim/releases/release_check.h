@@ -90,6 +90,8 @@ class ReleaseCheck {
   static constexpr size_t kFileCost = 32u << 10;  // of opening a file, as bytes of a budget
   // Checks only the listed files. Call it before step().
   void ignoreExtras() { unlisted_.clear(); }
+  // For an image whose tree has just been built. Call it before step().
+  void ignoreStandIns() { checks_stand_ins_ = false; }
   // Returns a fingerprint of the files' inodes, sizes and times, or 0 if a change could go
   // unnoticed. If it is the release's `intact_fingerprint`, step() then hashes nothing.
   uint64_t compareFingerprint();
@@ -110,6 +112,7 @@ class ReleaseCheck {
  private:
   bool isCompiledAndGone(const protocol::ReleaseFile& file) const;
   void checkLink(const protocol::ReleaseFile& file);
+  void checkStandIn(const protocol::ReleaseFile& file);
   void findExtras(const std::string& relative);
   bool listExtras(const std::string& relative);
   std::vector<std::string> subdirectories(const std::string& relative) const;
@@ -118,6 +121,7 @@ class ReleaseCheck {
   std::shared_ptr<const ReleaseManifest> manifest_;
   InodeCache* cache_;
   bool hashes_everything_;
+  bool checks_stand_ins_;
   bool is_unchanged_ = false;
   size_t next_ = 0;
   std::optional<FileCheck> current_;

@@ -13,6 +13,7 @@
 #include "model/core/host_paths.h"
 #include "protocol/file_list.h"
 #include "shim/container/image_mount.h"
+#include "shim/container/image_root.h"
 #include "shim/os/sealed_file.h"
 #include "shim/persist/leftovers.h"
 #include "shim/releases/fingerprint.h"
@@ -163,6 +164,7 @@ Result<void> Incoming::repairInPlace() const {
     if (::rename(paths::join(dir_, one.path).c_str(), path.c_str()) != 0)
       return failErrno(errno, path);
   }
+  CCTL_CHECK(ensureImageRoot(*installed_, installed));
   if (::syncfs(top.get()) != 0) return failErrno(errno, installed);
   return {};
 }
