@@ -54,6 +54,16 @@ class LayerCache(unittest.TestCase):
         self.assertEqual(self.cache.stat().st_mode & 0o777, 0o700)
         self.assertEqual(subprocess.run(["grep", "-r", "deleted secret", self.home / "store"]).returncode, 1)
 
+    def test_a_cache_in_the_checkout_reaches_neither_git_nor_a_release(self):
+        checkout = self.home / "checkout"
+        subprocess.run(["git", "init", "-q", checkout], check=True)
+        (checkout / "page").touch()
+        self.add("1", XDG_CACHE_HOME=checkout / ".cache")
+        subprocess.run([CLUSTERCTL, "-i", self.home, "release", "add", "site", "1", checkout, "--exclude", ".git"],
+                       check=True, capture_output=True)
+        self.assertEqual(os.listdir(self.home / "store/site/1/files"), ["page"])
+        self.assertEqual(subprocess.check_output(["git", "-C", checkout, "status", "--porcelain"]), b"?? page\n")
+
     def test_damage_is_not_inherited(self):
         files = self.add("1")
         for part in "sha256", "lists":
@@ -147,6 +157,29 @@ class Repairs(SharedImageCase):
         self.c.run("release", "prune", "web", "--keep", "1", "--yes")
         self.assertFalse(self.installed("web", 4).exists())
         self.assert_sees("web", 5)
+        self.c.run("verify")
+
+
+class ReplacedStandIn(SharedImageCase):
+    def test_it_is_reported_and_refused_and_repaired(self):
+        self.ship("web", 1)
+        stand_in = self.installed("web", 1, ".attributes/srv/a")
+
+        def replace():
+            stand_in.unlink()
+            stand_in.write_text("edited")
+            self.assertIn("srv/a: its entry in .attributes differs", self.c.run("verify", check=77).stdout)
+
+        replace()
+        with stand_in.open() as opened:
+            self.c.run("deploy", "web", "1")
+            self.assertEqual(opened.read(), "edited")  # and not zeros
+        replace()
+        self.c.bed.exec(1, "kill", "-KILL", str(self.await_ready("web")["pid"]))
+        wait_for(lambda: ".attributes differs" in self.c.run("events").stdout, what="the refusal")
+        shutil.rmtree(Path(self.c.directory, "releases/web"))
+        self.c.run("deploy", "web", "1")
+        self.assert_sees("web", 1)
         self.c.run("verify")
 
 
