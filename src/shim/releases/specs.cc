@@ -189,6 +189,8 @@ Result<Fd> openReleaseFile(Host& host, const protocol::ReleaseReadRequest& reque
 
 std::set<GenerationId> generationsToPrune(Host& host, const protocol::PruneRequest& request) {
   std::set<GenerationId> ids;
+  // Without the lock, a rollout may be about to start one of them again.
+  if (request.caller.token == 0 && !request.dry_run) return ids;
   for (const InstanceRecord& record : host.state.data().instances)
     for (const GenerationRecord& one : record.generations) {
       if (record.ref.service != request.service || record.current == 0 ||
