@@ -58,7 +58,8 @@ World makeBasicWorld() {
   }
   for (const char* service : {"web", "front", "db", "job"}) deployFirstVersion(world, service);
   if (clusterHasGroup()) {
-    putGroup(world, "pg", "{group: back, per_host: 1}", "backup: {dump: [bin/server], load: [bin/server]}\n");
+    putGroup(world, "pg", "{group: back, per_host: 1}",
+             "backup: {dump: [bin/server], load: [bin/server]}\n");
     mustRun(world, deploy("pg", "1"));
   }
   world.hosts.at(world.desired("db").placement.at(0)).data[{"db", 0}] = "rows";
