@@ -69,7 +69,7 @@ def measure(cluster: Any, begin: Callable[[int], Any], end: Callable[[int], Any]
 
 
 def figures_of(event: str, runs: list[list[Sample]]) -> list[Figure]:
-    ours, theirs = (Sample(*map(statistics.median, zip(*column))) for column in zip(*runs))
+    ours, theirs = (Sample(*(statistics.median(one) for one in zip(*column))) for column in zip(*runs))
     pause = Figure(f"{event}: no writes", "s", ours.pause, peers={"HAProxy": theirs.pause},
                    notes=[", ".join(f"{one[0].pause:.1f}" for one in runs)])
     if event == "switchover":
@@ -96,8 +96,7 @@ def run(options: Options) -> list[Figure]:
             "power-loss": (cluster.bed.kill, cluster.bed.boot),
             "partition": (cluster.isolate, cluster.rejoin)}
         figures = []
-        for event, steps in events.items():
-            if options.wants(event):
-                figures += figures_of(event, [measure(cluster, *steps) for _ in range(1 if options.quick else 3)])
+        for event in filter(options.wants, events):
+            figures += figures_of(event, [measure(cluster, *events[event]) for _ in range(1 if options.quick else 3)])
         cluster.await_members()
         return [*figures, Figure("acknowledged rows lost", "rows", len(cluster.lost_rows()), target="none", limit=0)]
