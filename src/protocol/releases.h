@@ -88,8 +88,8 @@ struct ReleaseReadRequest {
   std::string path;
 };
 
-// Removes releases and specs of a service that nothing here needs: none that runs, that the
-// current generation of an instance has, or that has cores, whatever the lists say.
+// Removes releases and specs of a service that nothing here needs: none that runs, that a
+// generation of an instance was made of, or that has cores, whatever the lists say.
 struct PruneRequest {
   std::string service;
   std::vector<std::string> keep;        // versions
