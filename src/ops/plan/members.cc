@@ -8,8 +8,10 @@
 namespace cctl::ops {
 namespace {
 
+constexpr const char* kStopped = "is stopped";
+
 std::string troubleOfMember(const Snapshot& snapshot, const GroupMember& member) {
-  if (snapshot.desired.held.contains(member.where.instance.index)) return "is stopped";
+  if (snapshot.desired.held.contains(member.where.instance.index)) return kStopped;
   if (!snapshot.hosts.contains(member.where.host)) return "is unreachable";
   if (!member.status) return "does not run";
   if (member.status->hasLapsed()) return "fails its readiness check";
@@ -62,6 +64,14 @@ void assumeDone(const Wave& wave, Members& members) {
                   [&](const GroupMember& old) { return old.where.instance == one.instance; });
     members.insert(members.begin(), {one});
   }
+}
+
+// Nothing but an operator brings such a member back.
+std::string adviceForStopped(const Members& members) {
+  const auto stopped = std::ranges::find(members, kStopped, &GroupMember::trouble);
+  if (stopped == members.end()) return "";
+  const std::string instance = stopped->where.instance.text();
+  return "; " + remediesText({commandStep("Start that member first", "start " + instance)});
 }
 
 }  // namespace
@@ -196,7 +206,8 @@ std::string whyDegrading(const Wave& wave, const Members& members) {
 Result<void> checkNotDegrading(const Plan& plan, Members members) {
   for (const Wave& wave : plan.waves) {
     if (const std::string why = whyDegrading(wave, members); !why.empty())
-      return fail(Code::kRefused, "nothing was changed: {}; --allow-degraded accepts that", why);
+      return fail(Code::kRefused, "nothing was changed: {}; --allow-degraded accepts that{}", why,
+                  adviceForStopped(members));
     assumeDone(wave, members);
   }
   return {};
