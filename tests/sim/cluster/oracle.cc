@@ -270,13 +270,14 @@ class ServiceCheck {
     if (now != nullptr && now->state == protocol::InstanceState::kFailed)
       return differs("given-up", index, host, "its shim gave up",
                      hasSpareHost(host) && servesSameSpec(*now) && !wasFailedOver(index));
+    const bool is_stateful = service_ == "db" || service_ == "pg";
     // Without an instance, data on the host may be the outdated copy that a move has left.
     if (now == nullptr || !now->ready())
-      return differs(
-          "missing", index, host, "it does not run",
-          can_run && (now == nullptr ? hasSecrets() && hasSpec() && service_ != "db" : !now->up) &&
-              !desired_.version.ends_with("-crash") &&
-              (service_ != "db" || there.data.contains({service_, index})));
+      return differs("missing", index, host, "it does not run",
+                     can_run &&
+                         (now == nullptr ? hasSecrets() && hasSpec() && !is_stateful : !now->up) &&
+                         !desired_.version.ends_with("-crash") &&
+                         (!is_stateful || there.data.contains({service_, index})));
     const std::string unasked = see_.requests.findUnasked(*now->spec);
     if (!unasked.empty() || (now->spec->version != desired_.version &&
                              ops::openKindOf(desired_) != ops::OpenKind::kCanary))
@@ -424,6 +425,7 @@ Violations checkConvergedOrReported(Stage& stage, Expected expected) {
   for (const char* service :
        {"web", "front", "db", "job", "shop-site", "shop-worker", "shop-mailer"})
     is_converged &= ServiceCheck(observer, service, found).run();
+  if (clusterHasGroup()) is_converged &= ServiceCheck(observer, "pg", found).run();
   if (is_converged) checkNoProblems(observer, found);
   if (expected == Expected::kReport) return found;
   checkRevisions(stage, cluster, found);

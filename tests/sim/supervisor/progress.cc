@@ -57,8 +57,11 @@ bool Progress::mayRest(const GenerationId& id) const {
   if (spec.schedule || record == instance->generations.end() || record->up) return false;
   if (record->failure.empty())
     return spec.restart.when != RestartWhen::kAlways && ended_cleanly_.contains(id);
+  // An altered release needs an operator, so the default of endless retries does not cover it.
+  const bool has_limit =
+      !isUnset(spec, kRestartLimitKey) || record->failure.ends_with("last: altered");
   return spec.restart.when == RestartWhen::kNever ||
-         (record->failure.starts_with("crash loop") && !isUnset(spec, kRestartLimitKey) &&
+         (record->failure.starts_with("crash loop") && has_limit &&
           attempts_.at(id) > spec.restart.limit_count);
 }
 
