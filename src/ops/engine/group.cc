@@ -10,8 +10,14 @@ namespace cctl::ops {
 namespace {
 
 constexpr Millis kAskMembersEvery{250};
-constexpr Millis kFirstRoleWithin{6'000};
+constexpr Millis kRolesSettleWithin{6'000};
 constexpr Millis kRepairAwaitsMembers{10'000};  // it is tried again later
+
+// Each host probes its member on its own beat, so two can report a primary after a switchover.
+bool areRolesSettled(const Members& members) {
+  return std::ranges::none_of(members, &GroupMember::isPending) &&
+         findPrimaries(reportsOf(members)).size() <= 1;
+}
 
 void shareLineageAmong(Operation& operation, const Members& members) {
   const std::optional<protocol::BackupLineage> lineage = lineageOfGroup(members);
@@ -38,9 +44,9 @@ Result<Members> observeMembers(Operation& operation, const ServiceName& service)
   std::erase_if(hosts,
                 [&](const HostName& host) { return !live.inventory().hosts.contains(host); });
   live.fleet.begin(hosts, Need::kShim);
-  for (const Timer end(live.runtime(), kFirstRoleWithin);;) {
+  for (const Timer end(live.runtime(), kRolesSettleWithin);;) {
     CCTL_TRY(Members members, observeService(live, service, hosts).map(membersOf));
-    if (end.passed() || std::ranges::none_of(members, &GroupMember::isPending)) return members;
+    if (end.passed() || areRolesSettled(members)) return members;
     CCTL_CHECK(live.runtime().sleep(kAskMembersEvery, live.cancel));
   }
 }

@@ -54,6 +54,20 @@ TEST_CASE("group: the primary goes last, also if it changes during the rollout")
   }
 }
 
+TEST_CASE_FIXTURE(ThreeMembers, "group: a former primary's late report does not decide the order") {
+  REQUIRE(hostOfPrimary(world, "db") == "host1");
+  member(3).primary_pid = member(3).pid;
+  const Millis noticed_at = world.now + Millis(3'000);
+  std::vector<std::string> order;
+  RunOptions options;
+  options.before_effect = [&](Process&, const Effect& effect) {
+    if (world.now >= noticed_at) member(3).primary_pid = 0;
+    if (effect.op == "stop" || effect.op == "restart") order.push_back(effect.host);
+  };
+  CHECK(run(world, restart("db"), options).done());
+  CHECK(order == std::vector<std::string>{"host2", "host3", "host1"});
+}
+
 TEST_CASE_FIXTURE(ThreeMembers, "group: no command stops a member that the others need") {
   mustRun(world, stop("db/2"));
   for (const Command& command :
