@@ -75,7 +75,8 @@ class FirewallTest(NetworkCase):
 
     def check_problem(self, client, provoke=lambda: None):
         self.drop(1, "tcp dport 5432")
-        (problem,) = wait_for(lambda: provoke() or self.blocked(), what="the problem")
+        # An endpoint that has accepted before must be silent for a minute, because it may only be busy.
+        (problem,) = wait_for(lambda: provoke() or self.blocked(), seconds=240, what="the problem")
         self.assertEqual((problem["service"], problem["host"]), (client, "host2"))
         self.assertIn(f"cannot reach db/0 on host1 at {self.c.bed.addr(1)}:5432", problem["text"])
         self.assertIn(problem["text"], str(self.c.json("doctor")["findings"]))
