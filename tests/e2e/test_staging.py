@@ -126,6 +126,18 @@ class StagingTest(SharedCluster):
             self.assertEqual(self.installed(2, "slow", f"{size}.2").read_bytes(), new)
         self.assertEqual(self.partial_packs("slow"), [])
 
+    def test_a_patch_reads_only_the_file_list_of_its_base(self):
+        self.service("aged")
+        data = random.Random(3).randbytes(600_000)
+        for version in "123":
+            self.release("aged", version, data + version.encode())
+        for version in "12":
+            self.push("aged", version)
+        oldest = f"{self.c.directory}/releases/aged/1/release.json"
+        os.utime(oldest, (0, 0))
+        self.assertEqual(self.push("aged", "3", *SLOW)["encoding"], "patch")
+        self.assertEqual(os.stat(oldest).st_atime, 0)
+
     def test_a_patch_for_a_modified_base_falls_back_to_whole_files(self):
         self.service("bent")
         old = random.Random(1).randbytes(600_000)

@@ -8,6 +8,7 @@
 #include <algorithm>
 #include <cerrno>
 #include <cstdio>
+#include <filesystem>
 
 #include "base/digest.h"
 #include "base/file.h"
@@ -33,12 +34,31 @@ void evictOldestPacks(const std::string& directory) {
   for (size_t i = kPacksPerRelease - 1; i < packs.size(); ++i) ::unlink(packs[i].second.c_str());
 }
 
+// It goes by the directories' times, because a store may have hundreds of long file lists.
+auto sortByTimeFrom(const ReleaseInfo& release, const release::ReleaseStore& store,
+                    const std::vector<protocol::OtherVersion>& versions) {
+  std::error_code error;
+  const auto time_of = [&](const Version& version) {
+    return std::filesystem::last_write_time(store.filesDirectory(release.service, version), error);
+  };
+  std::multimap<std::filesystem::file_time_type::duration, const protocol::OtherVersion*> sorted;
+  const auto own = time_of(release.version);
+  if (error) return sorted;
+  for (const protocol::OtherVersion& other : versions) {
+    const Result<Version> version = parseVersion(other.version);
+    if (!version) continue;
+    if (const auto time = time_of(*version); !error)
+      sorted.emplace(std::chrono::abs(own - time), &other);
+  }
+  return sorted;
+}
+
 }  // namespace
 
 const std::optional<ReleaseInfo>& PackCache::loadBase(const std::string& version) {
   const auto [entry, is_new] = bases_.try_emplace(version);
   std::optional<ReleaseInfo>& base = entry->second;
-  if (!is_new || !parseVersion(version)) return base;
+  if (!is_new) return base;
   const auto info = store_.load(release_.service, Version(version));
   if (!info) return base;
   base = ReleaseInfo{info->service, info->version, info->digest, {}, {}, {}, info->added};
@@ -49,15 +69,16 @@ const std::optional<ReleaseInfo>& PackCache::loadBase(const std::string& version
 
 const ReleaseInfo* PackCache::chooseBase(const std::vector<protocol::OtherVersion>& on_host,
                                          const std::vector<uint32_t>& needed) {
-  const auto distance = [this](const ReleaseInfo& other) {
-    return std::chrono::abs(release_.added - other.added);
-  };
+  if (std::ranges::all_of(
+          needed, [this](uint32_t i) { return release_.files[i].size < kSmallestPatchedFile; }))
+    return nullptr;
   const std::lock_guard lock(mutex_);
   const ReleaseInfo* best = nullptr;
-  for (const protocol::OtherVersion& other : on_host) {
-    const std::optional<ReleaseInfo>& base = loadBase(other.version);
-    if (!base || base->digest != other.digest) continue;
-    if (best == nullptr || distance(*base) < distance(*best)) best = &*base;
+  for (const auto& [distance, other] : sortByTimeFrom(release_, store_, on_host)) {
+    const std::optional<ReleaseInfo>& base = loadBase(other->version);
+    if (!base || base->digest != other->digest) continue;
+    best = &*base;
+    break;
   }
   for (const PackInput& input : pairWithBases(release_, needed, best))
     if (input.base != nullptr) return best;
