@@ -185,6 +185,8 @@ bool ReleaseCheck::step(size_t budget) {
     }
     if (!file.link.empty()) {
       checkLink(file);
+    } else if (is_unchanged_ && manifest_->isImage()) {  // only root could have it open
+      checkStandIn(file);
     } else {
       if (!current_)
         current_.emplace(manifest_->locate(dir_, file.path), file, cache_, manifest_->isImage());
