@@ -135,6 +135,13 @@ class Sharing(SharedImageCase):
         self.c.run("verify")
 
 
+class LongPaths(SharedImageCase):
+    def test_a_file_with_a_long_path_can_be_linked(self):
+        path = "/".join(["d" * 100] * 3)
+        self.ship("deep", 4, file(path, "far"))
+        self.assertEqual(self.shell("deep", f"ln /{path} /near && cat /near"), "far")
+
+
 class SharingUnderCrun(Sharing):
     def setUp(self):
         self.c.bed.exec(1, "mount --bind /dev/null $(command -v runc)")

@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include <cstdio>
+#include <tuple>
 
 #include "base/file.h"
 #include "model/core/host_paths.h"
@@ -57,6 +58,12 @@ Result<void> addFilesOfDocker() {
   if (::symlink("/proc/mounts", "/etc/mtab") != 0 && errno == ENOSPC)
     return failErrno(errno, "/etc/mtab");
   return {};
+}
+
+// Opening a file for writing does that. A copy would part a file from its other hard links.
+void copyUp(const std::string& path) {
+  if (struct stat info{}; ::lstat(path.c_str(), &info) == 0 && info.st_nlink == 1)
+    std::ignore = openFile(path, O_WRONLY | O_NOFOLLOW | O_NONBLOCK);
 }
 
 // The paths are relative, because a comma or a colon would end them.
@@ -163,7 +170,11 @@ Result<void> mountContainerRoot(const ContainerOrder& order, const std::string& 
     return failErrno(errno, "cannot create a mount namespace");
   CCTL_CHECK(makeDirs(layout::kRootfs));
   CCTL_CHECK(mountOverlay(order.image_root, dir));
-  return insideImage(addFilesOfDocker);
+  const std::vector<std::string> long_paths = filesWithLongPaths(order.image_root);
+  return insideImage([&] {
+    for (const std::string& path : long_paths) copyUp(path);
+    return addFilesOfDocker();
+  });
 }
 
 Result<User> findContainerUser(const ContainerOrder& order) {

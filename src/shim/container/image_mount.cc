@@ -5,10 +5,13 @@
 #include <sys/xattr.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <cerrno>
 
 #include "base/file.h"
+#include "base/split.h"
 #include "model/core/host_paths.h"
+#include "model/core/image_layout.h"
 #include "shim/container/children.h"
 
 namespace cctl::shim {
@@ -39,6 +42,19 @@ Result<std::string> lowerLayersOf(const std::string& tree) {
   if (hasBuiltAttribute(tree)) return "lowerdir=image:image/../content,metacopy=on";
   return fail(Code::kCorrupt,
               "{} has lost its extended attributes; 'clusterctl restart' repairs it", tree);
+}
+
+std::vector<std::string> filesWithLongPaths(const std::string& tree) {
+  static constexpr size_t kLongPath = 255;
+  const auto is_long = [](std::string_view text) { return text.size() >= kLongPath; };
+  std::vector<std::string> found;
+  if (!tree.ends_with(paths::kImageAttributes)) return found;
+  const std::string table = readFile(tree + "/../" + kImageTable, kMaxImageTable).value_or("");
+  // Parsing the table would delay each restart.
+  if (std::ranges::none_of(splitAt(table, "\n"), is_long)) return found;
+  for (const ImageEntry& entry : parseImageTable(table).value_or(std::vector<ImageEntry>()))
+    if (entry.kind == ImageEntry::Kind::kFile && is_long(entry.path)) found.push_back(entry.path);
+  return found;
 }
 
 Result<void> revealImageContent(const std::string& dir) {

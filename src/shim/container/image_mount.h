@@ -6,6 +6,7 @@
 #pragma once
 
 #include <string>
+#include <vector>
 
 #include "base/result.h"
 
@@ -22,6 +23,10 @@ bool hasBuiltAttribute(const std::string& tree);
 
 // The options that mount `tree` as lower layers, if the link "image" leads to it.
 [[nodiscard]] Result<std::string> lowerLayersOf(const std::string& tree);
+
+// The files of `tree` that a container could neither link nor move until their data is copied up.
+// The kernel must record where such a file's data is, and takes no path above 256 bytes.
+std::vector<std::string> filesWithLongPaths(const std::string& tree);
 
 // Makes the files in imageTreeOf(dir) readable. It changes the mount namespace and the working
 // directory, so call it in a child process.
