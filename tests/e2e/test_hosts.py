@@ -169,7 +169,7 @@ class HostsTest(unittest.TestCase):
         c = self.cluster(1, disk_size={1: "100M"})
         c.manifest("web", "service: web\nplace: {hosts: [host1]}\nrun: [sleep, 1d]\nupgrade: {observe: 0s}\n")
         for version in range(10):
-            c.release("web", version, {"big": os.urandom(10 << 20)})
+            c.release("web", version, {"big": os.urandom(16 << 20)})  # fewer fit than an instance has generations
             if (done := c.run("deploy", "web", version, check=None)).returncode != 0:
                 break
         self.assertIn("'clusterctl release prune --keep 2'", done.stderr)

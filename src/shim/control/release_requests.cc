@@ -94,6 +94,9 @@ KeptRequest onPrune(const Parts& parts, const PruneRequest& request, const Respo
   const auto pruned = [&]() -> Result<PruneReply> {
     CCTL_CHECK(parseServiceName(request.service));
     CCTL_CHECK(parts.supervisor.fence(request.service, request.caller));
+    if (!request.dry_run)
+      for (const GenerationId& id : generationsToPrune(parts.host, request))
+        parts.supervisor.discard(id);
     CCTL_TRY(PruneReply reply, prune(parts.host, request));
     CCTL_CHECK(pruneSecrets(parts.host.root, request));
     return reply;

@@ -2,6 +2,7 @@
 
 #include <fcntl.h>
 #include <sys/stat.h>
+#include <sys/statvfs.h>
 
 #include <algorithm>
 #include <map>
@@ -43,13 +44,14 @@ void noteCores(const Host& host, const protocol::InstanceRef& ref, Needed& neede
                               fmt::format("{}/{} has a core of it", ref.service, ref.index));
 }
 
-Needed whatIsNeeded(Host& host, const std::string& service) {
+Needed whatIsNeeded(Host& host, const std::string& service,
+                    const std::set<GenerationId>& except = {}) {
   Needed needed;
   for (const InstanceRecord& record : host.state.data().instances) {
     if (record.ref.service != service) continue;
     for (const GenerationRecord& generation : record.generations) {
       const auto spec = readGeneration(host.root, record.ref, generation.generation);
-      if (!spec) continue;
+      if (!spec || except.contains({record.ref, generation.generation})) continue;
       needed.specs.insert(spec->spec_digest);
       const bool runs = generation.process || generation.up;
       needed.versions.emplace(spec->version,
@@ -74,6 +76,13 @@ uint64_t sizeOf(const ReleaseManifest& release) {
 
 bool contains(const std::vector<std::string>& list, const std::string& one) {
   return std::find(list.begin(), list.end(), one) != list.end();
+}
+
+bool releasesExceedFreeSpace(const Host& host) {
+  uint64_t size = 0;
+  for (const ReleaseManifest* release : host.store.releases("")) size += sizeOf(*release);
+  struct statvfs disk {};
+  return ::statvfs(host.root.c_str(), &disk) == 0 && size > uint64_t{disk.f_bavail} * disk.f_frsize;
 }
 
 Result<void> pruneReleases(Host& host, const protocol::PruneRequest& request, const Needed& needed,
@@ -186,10 +195,29 @@ Result<Fd> openReleaseFile(Host& host, const protocol::ReleaseReadRequest& reque
   return fd;
 }
 
+std::set<GenerationId> generationsToPrune(Host& host, const protocol::PruneRequest& request) {
+  std::set<GenerationId> ids;
+  // Without the lock, a rollout may be about to start one of them again.
+  if (request.caller.token == 0 && !request.dry_run) return ids;
+  if (!releasesExceedFreeSpace(host)) return ids;
+  for (const InstanceRecord& record : host.state.data().instances)
+    for (const GenerationRecord& one : record.generations) {
+      if (record.ref.service != request.service || record.current == 0 ||
+          one.generation == record.current || one.process || one.up)
+        continue;
+      if (const auto spec = readGeneration(host.root, record.ref, one.generation);
+          spec && !contains(request.keep, spec->version))
+        ids.insert({record.ref, one.generation});
+    }
+  return ids;
+}
+
 Result<protocol::PruneReply> prune(Host& host, const protocol::PruneRequest& request) {
   CCTL_CHECK(parseServiceName(request.service));
   protocol::PruneReply reply;
-  const Needed needed = whatIsNeeded(host, request.service);
+  const Needed needed =
+      whatIsNeeded(host, request.service,
+                   request.dry_run ? generationsToPrune(host, request) : std::set<GenerationId>());
   CCTL_CHECK(pruneReleases(host, request, needed, reply));
   CCTL_CHECK(pruneSpecs(host, request, needed, reply));
   if (request.dry_run) return reply;

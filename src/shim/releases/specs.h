@@ -4,6 +4,7 @@
 #include "protocol/messages.h"
 #include "protocol/spare_specs.h"
 #include "protocol/staging.h"
+#include "shim/decide/generation_id.h"
 #include "shim/host.h"
 
 namespace cctl::shim {
@@ -24,5 +25,9 @@ protocol::SpareSpecsReply listSpareSpecs(Host& host);
 // matter.
 [[nodiscard]] Result<protocol::PruneReply> prune(Host& host, const protocol::PruneRequest& request);
 [[nodiscard]] Result<void> removeRelease(Host& host, const protocol::ReleaseRemoveRequest& request);
+
+// If space is short, the ended generations that hold a release which is to go. Remove them before
+// prune().
+std::set<GenerationId> generationsToPrune(Host& host, const protocol::PruneRequest& request);
 
 }  // namespace cctl::shim

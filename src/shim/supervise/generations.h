@@ -41,6 +41,7 @@ class Generations {
   void prune(const protocol::InstanceRef& ref);
   // It must be at rest.
   void removeInstance(const protocol::InstanceRef& ref);
+  void remove(const GenerationId& id);
   // Closes the listening sockets that no generation in use has.
   void releaseSockets(const protocol::InstanceRef& ref);
 
@@ -49,7 +50,6 @@ class Generations {
   void promote(const GenerationId& id);
   void makeCurrent(const GenerationId& id);
   void onRest(const protocol::InstanceRef& ref);
-  void remove(const GenerationId& id);
 
   const Platform& platform_;
   Storage& storage_;

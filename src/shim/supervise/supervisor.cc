@@ -110,6 +110,11 @@ Result<void> Supervisor::fence(const std::string& service, const Caller& caller)
   return checkToken(platform_, service, caller);
 }
 
+void Supervisor::discard(const GenerationId& id) {
+  if (const Generation* loaded = generations_->find(id); !loaded || loaded->state().atRest())
+    generations_->remove(id);
+}
+
 void Supervisor::fence(const protocol::FenceRequest& request, Done<protocol::Empty> done) {
   if (auto name = parseServiceName(request.service); !name) return done(fail(name.error()));
   if (auto fenced = fence(request.service, request.caller); !fenced)

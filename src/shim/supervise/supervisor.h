@@ -63,6 +63,8 @@ class Supervisor {
   // kLocked: the lock of this order was taken over. kBadInput: it comes of a registry that was
   // given up. Each order begins with it.
   [[nodiscard]] Result<void> fence(const std::string& service, const protocol::Caller& caller);
+  // Removes a generation that is not the current one, if it is at rest.
+  void discard(const GenerationId& id);
   // The instances stay desired, so a boot starts them. If `caller` is the host's shutdown, the exit
   // reports say so.
   void stopEverything(const protocol::Caller& caller, std::function<void()> done);
