@@ -11,7 +11,7 @@ endif()
 
 set(CLUSTERCTL_SANITIZE "" CACHE STRING "Sanitizers for every target, as -fsanitize= takes them")
 option(CLUSTERCTL_UNIT_ONLY "Build only what the unit tests need" OFF)
-set(CLUSTERCTL_UNIT ON CACHE STRING "Which unit tests to build: ON, OFF, upper (ops, serve and cli) or lower (the rest)")
+set(CLUSTERCTL_UNIT ON CACHE STRING "Which unit tests to build: ON, OFF or lower (all but those of ops, serve and cli)")
 option(CLUSTERCTL_UNITY "Compile each folder as one unit" ON)
 
 include(GNUInstallDirs)

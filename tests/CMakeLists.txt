@@ -9,7 +9,7 @@ endif()
 
 # tools/run_tests.py finds the Python scripts tests/*/test_*.py by itself; they are not registered here.
 
-if(CLUSTERCTL_UNIT AND NOT CLUSTERCTL_UNIT STREQUAL "upper")
+if(CLUSTERCTL_UNIT)
   add_test(NAME check_layers COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/check_layers.py)
   add_test(NAME check_layers_self COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/check_layers.py --self-test)
   set_tests_properties(check_layers check_layers_self PROPERTIES LABELS unit)

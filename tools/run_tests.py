@@ -42,8 +42,8 @@ def parse_arguments() -> argparse.Namespace:
         help="run the scripts against this build, and its ctest tests (default: build/release)")
     add("--unit-build", type=directory, action="append", default=[], metavar="DIR",
         help="also run the unit tests of this build; may be repeated")
-    add("--fallback-build", type=directory, action="append", default=[], metavar="DIR",
-        help="take the unit tests that --build lacks from this build")
+    add("--part", choices=["quick", "rest"],
+        help="without a pattern: skip the tests in tests/release_only.txt, or run those and one of each other script")
     add("--compile", action="store_true", help="first build what the selected tests need")
     add("-j", "--jobs", type=positive, default=3 * CPUS, metavar="N",
         help="jobs at once (default: 3 per CPU, because end-to-end tests often wait)")
@@ -65,11 +65,17 @@ def find_tests(options: argparse.Namespace) -> list[Test]:
     tests += catalog.ctest_tests(options.build, unit_only=False)
     for build in options.unit_build:
         tests += catalog.ctest_tests(build, unit_only=True)
-    for build in options.fallback_build:
-        known = {test.name.partition("/")[2] for test in tests}
-        tests += [test for test in catalog.ctest_tests(build, unit_only=True)
-                  if test.name.partition("/")[2] not in known]
     return tests
+
+
+def choose_tests(everything: Sequence[Test], costs: schedule.Costs, options: argparse.Namespace) -> list[Test]:
+    if options.patterns or is_full_run():
+        return catalog.select(everything, options.patterns)
+    tests = catalog.without_listed(everything, options.tests_dir / "full_only.txt")
+    if options.part is None:
+        return tests
+    quick = catalog.without_listed(tests, options.tests_dir / "release_only.txt")
+    return quick if options.part == "quick" else catalog.rest_after(quick, tests, costs)
 
 
 def build_step(build: Path, targets: Sequence[str]) -> Test:
@@ -93,11 +99,10 @@ def build_now(step: Test, report: Report) -> bool:
 def plan_builds(tests: Sequence[Test], jobs: list[Job], options: argparse.Namespace) -> tuple[list[Test], list[Job]]:
     """The builds that come first, and all jobs. A full run compiles the unit builds while the scripts run."""
     needed = {build: sorted({target for test in tests if test.build == build for target in test.targets})
-              for build in (options.build, *options.unit_build, *options.fallback_build)}
+              for build in (options.build, *options.unit_build)}
     if options.patterns:
         return [build_step(build, targets) for build, targets in needed.items() if targets], jobs
     steps = {build: build_step(build, []) for build in options.unit_build}
-    steps |= {build: build_step(build, needed[build]) for build in options.fallback_build if needed[build]}
     jobs = [dataclasses.replace(job, after=steps[job.tests[0].build].name) if job.tests[0].build in steps else job
             for job in jobs]
     return [build_step(options.build, [])], [Job((step,), 0) for step in steps.values()] + jobs
@@ -109,7 +114,9 @@ def update_costs(costs_file: Path, times_file: Path, tests: Sequence[Test]) -> N
         raise UsageError(f"{times_file} does not exist; run the tests first")
     names = {name for test in tests for name in (test.name, schedule.fixture_name(test.group))}
     costs = {**schedule.read_costs(costs_file), **schedule.read_costs(times_file)}
-    schedule.write_costs(costs_file, {name: cost for name, cost in costs.items() if name in names})
+    own = ("build/", f"{times_file.parent.name}/")
+    other_builds = {name for name in costs if "." not in name and not name.startswith(own)}
+    schedule.write_costs(costs_file, {name: costs[name] for name in costs.keys() & (names | other_builds)})
 
 
 def stop(number: int, _frame: object) -> None:
@@ -156,9 +163,8 @@ def main() -> int:
         raise UsageError("--stress needs a pattern that selects the tests to repeat")
     costs_file, times_file = options.tests_dir / "costs.tsv", options.build / "test-times.tsv"
     everything = find_tests(options)
-    tests = catalog.select(everything, options.patterns)
-    if not options.patterns and not is_full_run():
-        tests = catalog.without_listed(tests, options.tests_dir / "full_only.txt")
+    costs = schedule.read_costs(costs_file)
+    tests = choose_tests(everything, costs, options)
     if options.list:
         print("\n".join(test.name for test in tests))
     elif options.update_costs:
@@ -166,7 +172,7 @@ def main() -> int:
     else:
         for one in STOP_SIGNALS:
             signal.signal(one, stop)
-        return run(tests, schedule.read_costs(costs_file), times_file, options)
+        return run(tests, costs, times_file, options)
     return 0
 
 

@@ -173,15 +173,29 @@ class RunnerTest(unittest.TestCase):
         self.run_tests(*options, "unit_good", status=0, last_line="1 passed, 0 failed")
         self.assertIn("not run: see build/side", self.run_tests(*options, status=1, last_line="0 passed, 3 failed"))
 
-    def test_a_fallback_build_runs_only_the_unit_tests_that_the_main_build_lacks(self):
-        def listing(**programs):
-            return "".join(f'add_test({name} {program})\nset_tests_properties({name} PROPERTIES LABELS "unit")\n'
-                           for name, program in programs.items())
+    def test_the_two_parts_have_all_tests_and_the_rest_has_one_of_each_script(self):
+        def part(name):
+            with mock.patch.dict(os.environ, TEST_VARIANTS=""):
+                return [test.rpartition("_")[2] for test in self.run_tests("--list", "--part", name, status=0).split()]
 
-        (self.dir / "side").mkdir()
-        (self.dir / "main/CTestTestfile.cmake").write_text(listing(both="true"))
-        (self.dir / "side/CTestTestfile.cmake").write_text(listing(both="false", more="true"))
-        self.run_tests("--fallback-build", self.dir / "side", status=0, last_line="2 passed, 0 failed")
+        self.script("""
+            PROGRAM = "clusterctl"
+            class A(unittest.TestCase):
+                def test_one(self): pass
+                def test_two(self): pass
+            """)
+        (self.dir / "main/CTestTestfile.cmake").write_text("add_test(few_seeds true)\n")
+        (self.dir / "costs.tsv").write_text("e2e/test_a.A.test_two\t1\t1\n")
+        self.assertEqual((part("quick"), part("rest")), (["one", "two", "seeds"], ["two", "seeds"]))
+        (self.dir / "release_only.txt").write_text("test_one\n")
+        self.assertEqual((part("quick"), part("rest")), (["two", "seeds"], ["one", "seeds"]))
+
+    def test_new_costs_keep_those_of_another_build(self):
+        (self.dir / "main/CTestTestfile.cmake").write_text("add_test(new true)\n")
+        (self.dir / "costs.tsv").write_text("main/gone\t1\t1\nside/unit\t1\t1\n")
+        self.run_tests(status=0)
+        self.run_tests("--update-costs", status=0)
+        self.assertEqual(list(schedule.read_costs(self.dir / "costs.tsv")), ["main/new", "side/unit"])
 
     def test_the_output_of_a_failed_ctest_test_ends_with_its_own_error(self):
         (self.dir / "main/CTestTestfile.cmake").write_text('add_test(bad sh -c "echo wrong answer; exit 1")\n')

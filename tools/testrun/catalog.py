@@ -9,6 +9,7 @@ from collections.abc import Iterable, Sequence
 from pathlib import Path
 
 from .model import TOP, Test, UsageError
+from .schedule import Costs
 
 WORKER = Path(__file__).with_name("worker.py")
 
@@ -101,6 +102,20 @@ def without_listed(tests: Sequence[Test], listing: Path) -> list[Test]:
     except UsageError as error:
         raise UsageError(f"{listing}: {error}") from None
     return [test for test in tests if test.name not in listed]
+
+
+def rest_after(quick: Sequence[Test], tests: Sequence[Test], costs: Costs) -> list[Test]:
+    """What the optimized build runs: the tests that `quick` lacks, its ctest tests, and one of each other script.
+
+    That one is the script's costliest, which does the most. A script that needs no built program is not repeated.
+    """
+    chosen = set(tests) - {test for test in quick if test.script}
+    covered = {test.script for test in chosen}
+    for test in sorted(quick, key=lambda test: -costs.get(test.name, (0.0, 0.0))[1]):
+        if test.targets and test.script not in covered:
+            chosen.add(test)
+            covered.add(test.script)
+    return [test for test in tests if test in chosen]
 
 
 def _matches(name: str, pattern: str) -> bool:
