@@ -160,6 +160,11 @@ class GuideCase(ImageTest):
         step = yaml.safe_load((job.path / ".github/workflows/deploy.yml").read_text())["jobs"]["deploy"]["steps"][-1]
         self.elsewhere(step["run"], token, job.path, check=check, **step["env"])
 
+    def change_password(self):
+        self.shell("script -qec 'clusterctl run --inside --tty postgres -- psql' /dev/null",
+                   typed="ALTER ROLE shop PASSWORD 'a-newer-password';\n\\q\n")
+        self.shell("sed -i 's/^DB_PASSWORD=.*/DB_PASSWORD=a-newer-password/' ~/shop.env; clusterctl apply --yes")
+
     def run_everyday_operations(self):
         for words in re.findall(r"^\| [^|]+ \| `(.*?)`", PAGE.partition("## Everyday operations")[2], re.M)[1:]:
             # `script` provides the terminal for psql and for confirmations.
@@ -172,6 +177,7 @@ class GuideCase(ImageTest):
         token = self.follow_steps()
         self.assertIn("[shop]", self.c.bed.exec(OUTSIDE, "cat /opt/alerts").stdout)
 
+        self.change_password()  # the restore below must not bring back the old one
         self.push({program: "not a program"}, token, check=3)
         self.assertEqual(self.visit(), "one 2")
         self.push({**files, "text": "two"}, token)
