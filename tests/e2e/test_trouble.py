@@ -95,6 +95,19 @@ class LivenessTest(TroubleCase):
         self.assertIn("good is back", self.c.run("deploy", "web", "bad", check=3).stdout)
 
 
+class DroppedRequestsTest(TroubleCase):
+    def test_requests_that_get_no_answer_on_a_used_connection_are_a_problem(self):
+        self.deploy(1)
+
+        def visit():
+            with contextlib.closing(self.connect()) as connection:
+                self.assertEqual(fetch(connection, "other.test").status, 404)
+                self.assertRaises(ConnectionError, fetch, connection, SHOP, "/drop")
+
+        [problem] = wait_for(lambda: visit() or self.problems("errors"), what="the problem")
+        self.assertIn("only 0 of", problem["text"])
+
+
 class DeadRouteTest(TroubleCase):
     def test_a_wrong_protocol_is_planned_and_is_a_problem_without_traffic(self):
         self.deploy(1)

@@ -39,11 +39,12 @@ void addTableRow(std::string_view table, const std::vector<std::string_view>& wo
 
 // A row of `show stat`, whose columns keep their places in all versions. `eresp` counts the
 // requests for which the proxy sent a 502 or 504. No column has those that the visitor gave up
-// before the answer, so they are what the others leave over.
+// before the answer, or those that the instance dropped if the visitor's connection is HTTP/2 or
+// was used before. So they are what the others leave over.
 void addStatRow(const std::vector<std::string_view>& columns, ObservedProxy& proxy) {
   constexpr size_t kScur = 4, kStot = 7, kEcon = 13, kEresp = 14, kWredis = 16, kHrsp1xx = 39,
-                   kHrsp5xx = 43, kHrspOther = 44, kCliAbrt = 49;
-  if (columns.size() <= kCliAbrt || columns[1].find(':') == std::string_view::npos) return;
+                   kHrsp5xx = 43, kHrspOther = 44;
+  if (columns.size() <= kHrspOther || columns[1].find(':') == std::string_view::npos) return;
   const auto sum = [&](size_t first, size_t last) {
     uint64_t count = 0;
     for (size_t i = first; i <= last; ++i) count += counterIn<uint64_t>(columns[i]);
@@ -57,7 +58,7 @@ void addStatRow(const std::vector<std::string_view>& columns, ObservedProxy& pro
   counters.answers[name] = {.total = total,
                             .errors = one(kEresp) + one(kHrsp5xx),
                             .succeeded = sum(kHrsp1xx, kHrspOther) - one(kHrsp5xx)};
-  counters.abandoned[name] = std::min(one(kCliAbrt), total - std::min(total, explained));
+  counters.abandoned[name] = total - std::min(total, explained);
   const uint64_t unconnected = sum(kEcon, kWredis) - one(kEresp);
   proxy.activity[name] = {.requests = total - std::min(total, unconnected),
                           .answers = sum(kHrsp1xx, kHrspOther),

@@ -1,8 +1,8 @@
 #!/usr/bin/python3 -S
 """A server with one blocking worker. On SIGTERM it finishes the request in hand, and accepts no more.
 
-The end of the path decides: /page takes 0.2 s, /hang blocks the worker for good, and /crash ends the process.
-Version "bad" answers 500 to all but /healthz.
+The end of the path decides: /page takes 0.2 s, /hang blocks the worker for good, /drop gets no answer,
+and /crash ends the process. Version "bad" answers 500 to all but /healthz.
 """
 
 import os
@@ -22,6 +22,8 @@ while not stopping:
             request = client.recv(9999)
             if b"/crash " in request:
                 os._exit(1)
+            if b"/drop " in request:
+                continue
             while b"/hang " in request and not stopping:
                 time.sleep(0.2)
             if b"/page " in request:
