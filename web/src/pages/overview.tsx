@@ -70,14 +70,15 @@ function Total({ name, counts, states }: TotalProps) {
   );
 }
 
-function FailoverState({ master }: { master: Master }) {
+function FailoverState({ master, hosts = 0 }: { master: Master; hosts: number | undefined }) {
+  const usual = hosts === 1 ? "One host" : "Ready";
   const held = master.failover_paused_by ? "Paused" : master.brake && "Braked";
   return (
     <div>
       <dt>Failover</dt>
       <dd>
         <span class="spread">
-          <span class="figure">{held || (master.leader && master.quorum ? "Ready" : "Unavailable")}</span>
+          <span class="figure">{held || (master.leader && master.quorum ? usual : "Unavailable")}</span>
           <ActionButton action={held ? resumeFailover() : pauseFailover()} look="small"
             name={held ? "Resume failover" : "Pause failover"} />
         </span>
@@ -105,7 +106,7 @@ export function OverviewPage({ overview }: { overview: Overview }) {
           ]} />
         <Total name="Hosts" counts={overview.hosts}
           states={["up", "down", "suspect", "shim-down", "sshd-down", "cut-off", "connecting"]} />
-        <FailoverState master={master} />
+        <FailoverState master={master} hosts={overview.hosts.total} />
       </dl>
       <SilenceList />
       <ServiceGrid hostCount={overview.hosts.total ?? 0} />

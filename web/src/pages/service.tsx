@@ -65,7 +65,7 @@ function HistoryRow({ entry }: { entry: HistoryEntry }) {
   return (
     <tr>
       <th scope="row">{label(entry.action)}</th>
-      <td>
+      <td class="difference">
         {from && to && from !== to ? `${from} → ${to}` : to || from}
         {entry.settings?.map((name) => <div key={name} class="muted">{name}</div>)}
       </td>
@@ -131,12 +131,14 @@ function Versions({ service: { service, application, versions, version: deployed
               const running = versions[version];
               return (
                 <li key={version}>
-                  <span class="name" title={release.digest}>{version}</span>
-                  <span class="muted">
-                    {setback && <><Status of={setback} />{" "}</>}
-                    {running ? plural(running, "instance") : good && !setback && "Known good"}
-                    {commit && <div title={commit.id}>{commitText(commit)}</div>}
-                  </span>
+                  <div class="release">
+                    <span class="name" title={release.digest}>{version}</span>
+                    <span class="muted">
+                      {setback && <Status of={setback} />}
+                      {running ? plural(running, "instance") : good && !setback && "Known good"}
+                      {commit && <span title={commit.id}>{commitText(commit)}</span>}
+                    </span>
+                  </div>
                   {added && <span class="age"><Age of={added} suffix=" ago" /></span>}
                   {version === deployed
                     ? <Tags of={["Deployed"]} />
