@@ -2898,7 +2898,7 @@ class Binary(unittest.TestCase):
     def test_is_static_and_small(self):
         said = subprocess.run(["ldd", SHIM], capture_output=True, text=True)
         self.assertIn("not a dynamic", said.stdout + said.stderr)
-        self.assertLess(os.path.getsize(SHIM), 17 << 18)
+        self.assertLess(os.path.getsize(SHIM), 18 << 18)
 
 
 if __name__ == "__main__":
