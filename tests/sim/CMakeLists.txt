@@ -8,7 +8,7 @@ add_executable(registry_sim registry_sim.cc weather.cc)
 target_link_libraries(registry_sim PRIVATE registry_history)
 clusterctl_tune(registry_sim 2)
 
-# Without the optimizer a schedule takes about ten times as long, so all simulators run fewer.
+# Without the optimizer a schedule takes about ten times as long, so the simulators run fewer.
 add_test(NAME registry_sim COMMAND registry_sim run --schedules $<IF:$<CONFIG:Release>,2000,200>)
 set_tests_properties(registry_sim PROPERTIES LABELS unit TIMEOUT 900)
 if(NOT CLUSTERCTL_SANITIZE)
