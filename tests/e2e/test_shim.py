@@ -1133,19 +1133,19 @@ class Processes(ShimTest):
             sleep 1000 &
             echo child $!
             setsid sleep 999 &
+            echo daemon $!
             while true; do sleep 1; done
             """).encode()
         _, reply = self.deploy(self.client, {"bin/w": (script, True)}, ["bin/w"], stop_grace=300)
         child = int(wait_until(lambda: re.search(r"child (\d+)", self.log_text()))[1])
+        daemon = int(wait_until(lambda: re.search(r"daemon (\d+)", self.log_text()))[1])
         began = time.monotonic()
         stopped = self.client.ask("stop", instance={"service": "svc", "index": 0}, hold=True,
                                   caller=CALLER)
         self.assertEqual((stopped["stopped"], stopped["killed"]), (1, True))
         self.assertLess(time.monotonic() - began, 30)
         wait_until(lambda: not alive(child), what="end of the child")
-        subprocess.run(["sh", "-c", "for p in /proc/[0-9]*; do "
-                        "grep -qa 'sleep.999' $p/cmdline 2>/dev/null && kill -9 ${p#/proc/}; done"],
-                       check=False)
+        wait_until(lambda: not alive(daemon), what="end of the child that left the session")
 
     def test_restart_signal_and_reconfigure(self):
         script = b"#!/bin/sh\ntrap 'echo hup' HUP\necho conf: $(cat \"$1\")\nwhile true; do sleep 0.05; done\n"
