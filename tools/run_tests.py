@@ -98,9 +98,9 @@ def build_now(step: Test, report: Report) -> bool:
 
 def plan_builds(tests: Sequence[Test], jobs: list[Job], options: argparse.Namespace) -> tuple[list[Test], list[Job]]:
     """The builds that come first, and all jobs. A full run compiles the unit builds while the scripts run."""
-    needed = {build: sorted({target for test in tests if test.build == build for target in test.targets})
-              for build in (options.build, *options.unit_build)}
     if options.patterns:
+        needed = {build: sorted({target for test in tests if test.build == build for target in test.targets})
+                  for build in (options.build, *options.unit_build)}
         return [build_step(build, targets) for build, targets in needed.items() if targets], jobs
     steps = {build: build_step(build, []) for build in options.unit_build}
     jobs = [dataclasses.replace(job, after=steps[job.tests[0].build].name) if job.tests[0].build in steps else job
