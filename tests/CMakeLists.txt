@@ -7,7 +7,7 @@ if(EXISTS ${CMAKE_CURRENT_SOURCE_DIR}/drivers/CMakeLists.txt AND NOT CLUSTERCTL_
   add_subdirectory(drivers)
 endif()
 
-# tools/run_tests.py finds the Python scripts tests/*/test_*.py by itself; they are not registered here.
+# tools/run_tests.py finds the Python scripts test_*.py by itself; they are not registered here.
 
 if(CLUSTERCTL_UNIT)
   add_test(NAME check_layers COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/check_layers.py)
@@ -16,9 +16,10 @@ if(CLUSTERCTL_UNIT)
 endif()
 
 if(CLUSTERCTL_SANITIZE STREQUAL "thread")
-  add_test(NAME master_races COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/e2e/master_races.py
+  add_test(NAME master_races COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/e2e/masters/master_races.py
            $<TARGET_FILE:clusterctl>)
-  set_tests_properties(master_races PROPERTIES LABELS unit TIMEOUT 900)
+  set_tests_properties(master_races PROPERTIES LABELS unit TIMEOUT 900
+                       ENVIRONMENT PYTHONPATH=${CMAKE_CURRENT_SOURCE_DIR}/e2e/support)
 endif()
 
 if(NOT CLUSTERCTL_UNIT_ONLY)

@@ -49,7 +49,7 @@ def time_backup(cluster: Any, service: str) -> float:
 
 def run(options: Options) -> list[Figure]:
     os.environ["BUILD_DIR"] = options.build
-    sys.path.append(str(Path(__file__).parents[2] / "tests/e2e"))
+    sys.path.append(str(Path(__file__).parents[2] / "tests/e2e/support"))
     with importlib.import_module("harness").Cluster(1, fast=False) as cluster:
         cluster.append("cluster.yaml", "backups: {repository: /opt/vault, env: {RESTIC_PASSWORD: password}}\n")
         cluster.bed.exec(1, "head -c 500000000 /dev/urandom | basenc --base16 -w0 >/opt/rows; sync", timeout=900)

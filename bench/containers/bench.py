@@ -27,7 +27,7 @@ MB = 1e6
 class Setup:
     def __init__(self, options: Options) -> None:
         os.environ["BUILD_DIR"] = options.build
-        sys.path.append(str(Path(__file__).parents[2] / "tests/e2e"))
+        sys.path.append(str(Path(__file__).parents[2] / "tests/e2e/support"))
         self.images = importlib.import_module("images")
         self.cluster = importlib.import_module("harness").Cluster(2, fast=False, containers=True)
         self.home = Path(self.cluster.directory)

@@ -137,7 +137,7 @@ def compare(site: Site, kind: str, quick: bool) -> list[Figure]:
 
 def run(options: Options) -> list[Figure]:
     os.environ["BUILD_DIR"] = options.build
-    sys.path.append(str(Path(__file__).parents[2] / "tests/e2e"))
+    sys.path.append(str(Path(__file__).parents[2] / "tests/e2e/support"))
     figures = []
     for kind in filter(options.wants, ["directory", "image"]):
         with contextlib.ExitStack() as stack:

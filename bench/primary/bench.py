@@ -80,7 +80,7 @@ def figures_of(event: str, runs: list[list[Sample]]) -> list[Figure]:
 
 def run(options: Options) -> list[Figure]:
     os.environ["BUILD_DIR"] = options.build
-    sys.path.append(str(Path(__file__).parents[2] / "tests/e2e"))
+    sys.path.append(str(Path(__file__).parents[2] / "tests/e2e/support"))
     with importlib.import_module("patroni_cluster").PatroniCluster(4, fast=False) as cluster:
         cluster.set_up()
         cluster.template("haproxy.mustache", PROXY_CONFIG)

@@ -13,8 +13,8 @@ sys.path.insert(0, os.path.join(os.path.dirname(__file__), "..", "supervisor"))
 import processes  # noqa: E402
 
 HERE = os.path.dirname(os.path.abspath(__file__))
-sys.path.insert(0, os.path.join(HERE, "..", "..", "tests", "e2e"))
-from test_shim import Client  # noqa: E402  (the control socket, spoken in Python)
+sys.path.insert(0, os.path.join(HERE, "..", "..", "tests", "e2e/support"))
+from shim_harness import Client  # noqa: E402  (the control socket, spoken in Python)
 
 ENDPOINTS = 20
 SUBSCRIBERS = 1000

@@ -13,7 +13,7 @@ import figures
 
 
 TOP = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..")
-sys.path.insert(0, os.path.join(TOP, "tests", "e2e"))
+sys.path.insert(0, os.path.join(TOP, "tests", "e2e/support"))
 
 SIZE = 512
 NODES = (3, 5)

@@ -14,8 +14,8 @@ import sys
 from . import processes
 from .record import wait_for
 
-sys.path.insert(0, os.path.join(os.path.dirname(__file__), "..", "..", "tests", "e2e"))
-from test_shim import Client  # noqa: E402  (the control socket, spoken in Python)
+sys.path.insert(0, os.path.join(os.path.dirname(__file__), "..", "..", "tests", "e2e/support"))
+from shim_harness import Client  # noqa: E402  (the control socket, spoken in Python)
 
 LOG_SIZE = 1 << 20
 LOG_KEEP = 1000  # all that a run writes: its lines are counted

@@ -1,5 +1,5 @@
 // Does one thing over the SSH transport and prints one JSON line about it: what
-// tests/e2e/test_transport.py drives.
+// tests/e2e/ssh/test_transport.py drives.
 //   transport_driver [--option value]… COMMAND [ARG]…
 #include <fcntl.h>
 #include <sys/resource.h>

@@ -6,9 +6,9 @@ import subprocess
 import unittest
 from pathlib import Path
 
-import test_shim_faults as faults  # it adds tests/e2e to the path
-
 import images
+from shim_faults import SERVICES, WRITER, FaultCase
+from shim_harness import wait_until
 
 # A run is named after its holder, the nearest ancestor on the host that leads a session and is called "container".
 FIND_HOLDER = b"""
@@ -23,8 +23,8 @@ run = f"{fields[0]}.{fields[21]}"
 
 
 @images.needs_containers
-class ContainerFaults(faults.Faults):
-    SERVICES = {name: faults.SERVICES[name] for name in ("fast-a", "crash-child", "ordered")}
+class ContainerFaults(FaultCase):
+    SERVICES = {name: SERVICES[name] for name in ("fast-a", "crash-child", "ordered")}
     ORDERED, WORK = ("ordered",), "data/work"
     CRASH_SIGNAL = signal.SIGUSR1  # on SIGSEGV, a runc that is still starting writes its stack trace to the log
 
@@ -35,7 +35,7 @@ class ContainerFaults(faults.Faults):
         super().setUp()
 
     def deploy(self, client, files, argv, **spec):
-        writer = faults.WRITER.replace(b'run = f"{os.getpid()}.{ticks}"', FIND_HOLDER)
+        writer = WRITER.replace(b'run = f"{os.getpid()}.{ticks}"', FIND_HOLDER)
         release, container = images.on_host_programs({"writer": (writer, True)})
         container["mounts"].append({"host": "/mnt", "inside": "/host", "read_only": True})
         return super().deploy(client, release, ["writer"], container={**container, "init": True}, **spec)
@@ -49,8 +49,14 @@ class ContainerFaults(faults.Faults):
             return [*Path(self.root, "containers").iterdir(), *Path("/sys/fs/cgroup").glob("*/*/cgroup.procs"),
                     *processes - {os.getpid(), *self.shim_processes()}]
 
-        faults.wait_until(lambda: not remains(), what="the removal of the containers")
+        wait_until(lambda: not remains(), what="the removal of the containers")
         self.assertLessEqual(set(Path("/proc/self/mounts").read_text().splitlines()), set(self.mounts.splitlines()))
+
+    def test_one_process_at_a_time_loses_nothing(self):
+        self.kill_one_process_at_a_time()
+
+    def test_both_at_once_doubles_nothing(self):
+        self.kill_both_at_once()
 
 
 if __name__ == "__main__":

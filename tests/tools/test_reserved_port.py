@@ -1,4 +1,4 @@
-"""tests/e2e/reserved_port.py."""
+"""tests/e2e/support/reserved_port.py."""
 
 import socket
 import sys
@@ -6,7 +6,7 @@ import unittest
 from pathlib import Path
 from unittest import mock
 
-sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "e2e"))
+sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "e2e/support"))
 import reserved_port  # noqa: E402
 
 

@@ -212,8 +212,8 @@ class PlanTest(unittest.TestCase):
                          [tests[7:], tests[:3], tests[3:6], tests[6:7]])
 
     def test_the_path_of_a_script_selects_only_that_script(self):
-        tests = [model.Test("e2e/test_shim.A.test_x"), model.Test("e2e/test_shim_services.A.test_x")]
-        self.assertEqual(catalog.select(tests, ["tests/e2e/test_shim.py"]), tests[:1])
+        tests = [model.Test("e2e/shim/test_shim.A.test_x"), model.Test("e2e/shim/test_shim_services.A.test_x")]
+        self.assertEqual(catalog.select(tests, ["tests/e2e/shim/test_shim.py"]), tests[:1])
 
     def test_a_script_needs_the_programs_that_it_and_its_helpers_use(self):
         def targets(script):
@@ -222,8 +222,13 @@ class PlanTest(unittest.TestCase):
         self.assertLessEqual({"shim_stripped"}, targets("fault/test_shim_faults.py"))
         self.assertLessEqual({"clusterctl", "registry_writer", "registry_sim"},
                              targets("fault/test_registry_faults.py"))
-        self.assertNotIn("clusterctl_faults", targets("e2e/test_deploy.py"))
-        self.assertLessEqual({"clusterctl", "clusterctl_sim"}, targets("e2e/test_apply.py"))
+        self.assertNotIn("clusterctl_faults", targets("e2e/deploys/test_deploy.py"))
+        self.assertLessEqual({"clusterctl", "clusterctl_sim"}, targets("e2e/deploys/test_apply.py"))
+
+    def test_no_script_imports_a_test(self):
+        scripts = [script for folder in ("tests", "bench") for script in (model.TOP / folder).rglob("*.py")]
+        self.assertEqual([script for script in scripts for line in script.read_text().splitlines()
+                          if line.startswith(("import test_", "from test_"))], [])
 
 
 if __name__ == "__main__":

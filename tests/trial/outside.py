@@ -11,7 +11,7 @@ import threading
 import time
 
 from ingress_harness import Authority
-from test_image_network import NAME_SERVER
+from nat_case import NAME_SERVER
 
 HOST = 7
 CERTIFICATE_SECONDS = 900  # so that the masters renew it during a run

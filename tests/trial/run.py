@@ -7,7 +7,7 @@ import sys
 import traceback
 from pathlib import Path
 
-sys.path.insert(1, str(Path(__file__).resolve().parents[1] / "e2e"))
+sys.path.insert(1, str(Path(__file__).resolve().parents[1] / "e2e/support"))
 
 import backup_events  # noqa: E402
 import changes  # noqa: E402

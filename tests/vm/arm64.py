@@ -9,10 +9,10 @@ from pathlib import Path
 import arm64_image
 from arm64_machine import Machine
 
-sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "e2e"))
+sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "e2e/support"))
 from harness import TOP, Cluster, wait_for  # noqa: E402
 from reserved_port import reserved_port  # noqa: E402
-from test_package import glibc_versions_after_2_34, output_of  # noqa: E402
+from package_checks import glibc_versions_after_2_34, output_of  # noqa: E402
 
 PACKAGES = Path(TOP, "build/vm-packages")
 IMAGE = Path(TOP, "build/vm-arm64")

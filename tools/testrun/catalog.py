@@ -8,10 +8,11 @@ import sys
 from collections.abc import Iterable, Sequence
 from pathlib import Path
 
-from .model import TOP, Test, UsageError
+from .model import SUPPORT, TOP, Test, UsageError
 from .schedule import Costs
 
 WORKER = Path(__file__).with_name("worker.py")
+SCRIPTS = ("*/test_*.py", "e2e/*/test_*.py", "check_naming_install.py")
 
 # A script needs the target if its text, or that of a helper that it imports, matches. Programs in tests/drivers
 # need no entry: a script that uses one contains its name.
@@ -29,7 +30,7 @@ TARGET_HINTS = {
 
 def script_tests(tests_dir: Path, build: Path) -> list[Test]:
     """Every test method of the Python scripts. A script that cannot be imported becomes one failing test."""
-    scripts = sorted([*tests_dir.glob("*/test_*.py"), *tests_dir.glob("check_naming_install.py")])
+    scripts = sorted(script for pattern in SCRIPTS for script in tests_dir.glob(pattern))
     listing = subprocess.run(["env", f"BUILD_DIR={build}", sys.executable, "-B", WORKER, "list", *scripts],
                              stdout=subprocess.PIPE, check=True)
     cases: dict[str, list[str] | None] = json.loads(listing.stdout)
@@ -60,7 +61,7 @@ def _sources(script: Path, seen: set[Path]) -> Iterable[str]:
     text = script.read_text()
     yield text
     for module in re.findall(r"^(?:from|import) (\w+)", text, re.M):
-        for folder in (script.parent, TOP / "tests/e2e"):
+        for folder in (script.parent, SUPPORT):
             yield from _sources(folder / f"{module}.py", seen)
 
 

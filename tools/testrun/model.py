@@ -4,6 +4,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 TOP = Path(__file__).resolve().parents[2]
+SUPPORT = TOP / "tests/e2e/support"  # the fixtures that any script may import
 
 PASSED, FAILED, SKIPPED = "passed", "failed", "skipped"
 FIXTURE = "fixture"  # not a test: the time that a class spent in set-up and tear-down

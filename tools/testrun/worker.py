@@ -17,12 +17,12 @@ from types import ModuleType
 sys.path[0] = str(Path(__file__).resolve().parents[1])
 
 from testrun import cpu  # noqa: E402
-from testrun.model import FAILED, PASSED, SKIPPED  # noqa: E402
+from testrun.model import FAILED, PASSED, SKIPPED, SUPPORT  # noqa: E402
 
 
 def load(script: str) -> ModuleType:
     path = Path(script)
-    sys.path.insert(0, str(path.parent))
+    sys.path[:0] = [str(path.parent), str(SUPPORT)]
     spec = importlib.util.spec_from_file_location(path.stem, path)
     assert spec and spec.loader
     module = sys.modules[path.stem] = importlib.util.module_from_spec(spec)

@@ -1,4 +1,4 @@
-// An operator's session against a real master. tests/e2e/test_dashboard.py sets up the cluster, and passes its
+// An operator's session against a real master. tests/e2e/masters/test_dashboard.py sets up the cluster, and passes its
 // details as JSON on standard input. Each step continues where the previous one ended.
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";

@@ -1,4 +1,4 @@
-// The traffic charts of a service. tests/e2e/test_ingress_sites.py sets up the cluster and sends the requests.
+// The traffic charts of a service. tests/e2e/ingress/test_ingress_sites.py sets up the cluster and sends the requests.
 import process from "node:process";
 import { json } from "node:stream/consumers";
 

@@ -1,4 +1,4 @@
-// Tests of the page's pure modules. tests/e2e/test_dashboard.py runs them.
+// Tests of the page's pure modules. tests/e2e/masters/test_dashboard.py runs them.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 

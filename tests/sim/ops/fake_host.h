@@ -1,5 +1,5 @@
 // A host and its shim as a plain value, so that a whole cluster can be copied.
-// tests/e2e/test_shim_contract.py holds it to the behavior of the real shim.
+// tests/e2e/shim/test_shim_contract.py holds it to the behavior of the real shim.
 #pragma once
 
 #include <functional>

@@ -1,0 +1,139 @@
+"""Busy, hanging and failing servers behind the ingress, with the default settings. Each test needs its own cluster."""
+
+import concurrent.futures
+import contextlib
+import http.client
+import threading
+import unittest
+from pathlib import Path
+
+from harness import TOP, wait_for
+from ingress_case import SHOP
+from ingress_harness import fetch
+from site_case import SiteCase
+
+SERVER = Path(TOP, "tests/trial/programs/catalog.py").read_text()
+
+
+class TroubleCase(SiteCase):
+    def deploy(self, count, **keys):
+        self.ingress()
+        self.service("web", {"host": SHOP}, count, upgrade={"order": "start-first"},
+                     health={"ready": {"http": "http:/healthz"}, "start_timeout": "2m"}, **keys)
+        for version in "good", "next", "bad":
+            self.c.release("web", version, {"bin/echo": SERVER})
+        self.c.run("apply", "--set", "web=good")
+
+    @contextlib.contextmanager
+    def visitors(self):
+        """Five a second, who give up after three seconds."""
+        def visit():
+            with contextlib.suppress(OSError), \
+                    contextlib.closing(http.client.HTTPConnection(self.addresses[0], timeout=3)) as connection:
+                fetch(connection, SHOP)
+
+        def arrive():
+            while not finished.wait(0.2):
+                pool.submit(visit)
+
+        finished = threading.Event()
+        with concurrent.futures.ThreadPoolExecutor(20) as pool:
+            pool.submit(arrive)
+            try:
+                yield
+            finally:
+                finished.set()
+
+    def outliers(self):
+        return [one for one in self.problems("errors") if one["index"] is not None]
+
+
+class HangTest(TroubleCase):
+    def test_a_hanging_instance_is_named_and_set_aside_until_it_answers(self):
+        self.deploy(2)
+        first, second = (str(self.c.instances("web")[f"web/{index}"]["pid"]) for index in (0, 1))
+
+        def answered_by():
+            return {self.get().body.decode() for _ in range(6)}
+
+        self.c.bed.exec(1, "kill", "-STOP", second)
+        with self.visitors():
+            wait_for(lambda: [one["index"] for one in self.outliers() if "no request" in one["text"]] == [1],
+                     what="the problem")
+            self.assertEqual(answered_by(), {first})
+        self.c.bed.exec(1, "kill", "-CONT", second)
+        wait_for(lambda: answered_by() == {first, second}, 150, "its return")
+        wait_for(lambda: answered_by() and not self.outliers(), what="the end of the problem")
+
+
+class CanaryTest(TroubleCase):
+    def test_a_waiting_canary_that_fails_is_a_problem(self):
+        self.deploy(5)
+        self.c.run("deploy", "web", "bad", "--canary-only")
+        with self.visitors():
+            [problem] = wait_for(self.outliers, what="the problem")
+        self.assertIn("the canary of bad", problem["text"])
+        self.assertEqual(problem["alert"], "problem")
+        self.assertRegex(problem["next"][0]["command"], r"^clusterctl rollback web --change \w+$")
+
+
+class QueueTest(TroubleCase):
+    def test_a_drain_empties_the_accept_queue(self):
+        self.deploy(1, stop={"grace": "2m"})
+        connections = [self.connect() for _ in range(75)]
+        for connection in connections:
+            connection.request("GET", "/page", headers={"Host": SHOP})
+        self.c.run("deploy", "web", "next")
+        self.assertEqual({one.getresponse().status for one in connections}, {200})
+
+
+class LivenessTest(TroubleCase):
+    def test_a_release_that_never_passes_its_liveness_check_is_rolled_back(self):
+        self.deploy(1)
+        self.service("web", {"host": SHOP}, upgrade={"observe": "20s"},
+                     health={"ready": {"http": "http:/healthz"}, "live": {"http": "http:/live"}})
+        self.assertIn("good is back", self.c.run("deploy", "web", "bad", check=3).stdout)
+
+
+class DroppedRequestsTest(TroubleCase):
+    def test_requests_that_get_no_answer_on_a_used_connection_are_a_problem(self):
+        self.deploy(1)
+
+        def visit():
+            with contextlib.closing(self.connect()) as connection:
+                self.assertEqual(fetch(connection, "other.test").status, 404)
+                self.assertRaises(ConnectionError, fetch, connection, SHOP, "/drop")
+
+        [problem] = wait_for(lambda: visit() or self.problems("errors"), what="the problem")
+        self.assertIn("only 0 of", problem["text"])
+
+
+class DeadRouteTest(TroubleCase):
+    def test_a_wrong_protocol_is_planned_and_is_a_problem_without_traffic(self):
+        self.deploy(1)
+        self.c.edit("web", '"route": {', '"route": {"protocol": "h2c", ')
+        self.assertRegex(self.c.run("plan").stdout, f"route {SHOP}/ changes: protocol\nplan: 1 route to change")
+        self.c.run("apply")
+        [problem] = wait_for(lambda: self.problems("route"), what="the problem")
+        self.assertEqual((problem["service"], problem["severity"]), ("web", "critical"))
+
+
+class CheckTest(TroubleCase):
+    def test_the_checks_of_the_proxy_end_without_a_reset(self):
+        self.ingress()
+        self.service("web", {"host": SHOP})
+        self.c.run("apply", "--set", "web=1")
+        port = self.c.endpoints("web")[0]["ports"]["http"]
+        rules = "; ".join(f"tcp dport {port} tcp flags {flag} counter" for flag in ("syn", "rst"))
+        self.c.bed.exec(1, "nft",
+                        f"add table ip seen {{ chain in {{ type filter hook input priority 0; {rules}; }}; }}")
+
+        def packets():
+            return [int(part.split()[0]) for part in self.c.bed.exec(1, "nft list ruleset").stdout.split("packets")[1:]]
+
+        wait_for(lambda: packets()[0] >= 4, what="some checks")
+        self.assertEqual(packets()[1], 0)
+
+
+if __name__ == "__main__":
+    unittest.main()

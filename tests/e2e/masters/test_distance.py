@@ -1,0 +1,91 @@
+"""What spares an operator who is far from the hosts."""
+
+import os
+import unittest
+from pathlib import Path
+
+from ci_runner import Runner
+from harness import Cluster, SharedCluster, wait_for
+from serve_harness import Master
+from sleeper import SLEEPER, sleeper
+
+
+class LeaderCopies(SharedCluster):
+    @classmethod
+    def setUpClass(cls):
+        super().setUpClass()
+        cls.c.manifest("big", "service: big\n" + SLEEPER.replace("count: 2", "per_host: 1"))
+        cls.c.run("serve", "--install")
+
+    def deploy(self, version, step=0, action="interrupt", command=""):
+        source = Path(sleeper(Path(self.c.directory, "source", version), version))
+        if not (source / "payload").exists():
+            (source / "payload").write_bytes(os.urandom(4 << 20))
+        return self.c.run_faulty(step, action, "-v", "deploy", "big", version, "--from", source, name="leader copies",
+                                 command=command)[1]
+
+    def assert_runs(self, version, done):
+        self.assertEqual(done.returncode, 0, done.stdout + done.stderr)
+        self.assertEqual([one["version"] for one in self.c.instances("big").values()], [version] * 3)
+        sent = Path(self.c.directory, "source", version, "payload").read_bytes()
+        for host in (1, 2, 3):
+            self.assertTrue(Path(self.c.live_path(host, f"services/big/{version}/payload")).read_bytes() == sent)
+
+    def test_a_release_is_uploaded_once_and_needs_no_leader(self):
+        done = self.deploy("1")
+        self.assert_runs("1", done)
+        self.assertEqual(done.stderr.count("copied by the leader"), 2, done.stderr)
+
+        self.assertEqual(self.deploy("2", 1).returncode, 130)
+        self.assert_runs("2", self.deploy("2"))
+
+        leader = self.c.json("registry", "show", "leader")["value"]["name"]
+        [pid] = [one["pid"] for one in self.c.instances("clusterctl-master").values() if one["host"] == leader]
+        done = self.deploy("3", 1, "exec", lambda: self.c.bed.exec(int(leader[-1]), "kill", "-KILL", str(pid)))
+        self.assert_runs("3", done)
+
+
+class MovesThroughMaster(SharedCluster):
+    HOSTS = 2
+
+    def test_they_take_the_data_along_and_need_the_role_operate(self):
+        c = self.c
+        c.manifest("db", "service: db\nplace: {group: all, count: 1}\nrelease: none\nstateful: true\nuser: nobody\n"
+                   "run: [/bin/sleep, '9999']\nupgrade: {observe: 0s, drain: 0s}\n")
+        c.run("deploy", "db")
+        rows = {host: Path(c.live_path(host, "services/db/instances/0/data/rows")) for host in (1, 2)}
+        data = b"a row\n" * 500_000 + os.urandom(1 << 20)
+        rows[1].write_bytes(data)
+        tokens = [c.run("token", "add", role, "--role", role, *more).stdout.strip()
+                  for role, *more in (["operate"], ["deploy", "--service", "db"])]
+        master = Master(c)
+        self.addCleanup(master.close)
+        wait_for(lambda: master.get("overview")["hosts"]["up"] == self.HOSTS, what="the master's sessions")
+        operator, job = (Runner(c.directory, master.url, token) for token in tokens)
+
+        for words in (["migrate", "db/0", "--to", "host2"], ["drain", "host1"]):
+            job.run(*words, "--yes", check=77)
+        operator.run("migrate", "db/0", "--to", "host2", "--yes")
+        self.assertTrue(rows[2].read_bytes() == data)
+        rows[2].write_text("newer")
+        operator.run("drain", "host2", "--yes")
+        self.assertEqual(rows[1].read_text(), "newer")
+
+        c.run("undrain", "host2")
+        rows[1].write_bytes(b"x" * (101 << 20))
+        self.assertRegex(c.run("migrate", "db/0", "--to", "host2", "--dry-run").stderr,
+                         r"its 10.* of data .* CLUSTERCTL_SERVER")
+
+
+class SlowLogin(unittest.TestCase):
+    def test_connect_timeout_covers_start_up_files(self):
+        with Cluster(1, user="plain") as c:
+            c.bed.exec(1, "sh", "-c", "echo 'sleep 12' >/home/plain/.bashrc")
+            file = Path(c.inventory, "cluster.yaml")
+            file.write_text(file.read_text().replace("ssh: {", "ssh: {connect_timeout: 60s, ", 1))
+            c.run("bootstrap")
+            self.assertTrue(c.shim_pids(1))
+
+
+if __name__ == "__main__":
+    unittest.main()
