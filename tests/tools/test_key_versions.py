@@ -10,7 +10,8 @@ TOP = Path(__file__).resolve().parents[2]
 sys.path.insert(0, str(TOP / "packaging"))
 from key_reference import keys_of  # noqa: E402
 
-RELEASES_WITH_MASTERS = {"0.2.0": "b30194d", "0.3.0": "99828b47", "0.4.0": "f26b3c12"}
+RELEASES_WITH_MASTERS = {"0.2.0": "b30194d", "0.3.0": "99828b47", "0.4.0": "f26b3c12", "0.5.0": "6c073ff6",
+                         "0.6.0": "b64c4ec8"}
 
 
 def paths_in(schema, prefix=""):
