@@ -8,13 +8,16 @@
 
 import io
 import json
+import os
 import re
 import shutil
 import subprocess
 import tarfile
 
-from compat_cluster import HERE, IDLE, wait_for
+from compat_cluster import HERE, IDLE, SERVER, wait_for
 from images import Image, directory, file, layer, link
+from ingress_harness import self_signed
+from repositories import Repository
 
 HOSTS = (1, 2, 3)
 OPERATOR_FILES = ("inventory", "releases", "web.plan")
@@ -95,6 +98,25 @@ run: [/bin/sleep, "100000"]
 env: {API_KEY: key-of-billing}
 secrets: [API_KEY]
 """
+TENANTS = """\
+service: tenants
+place: {hosts: [host1]}
+build: {context: source}
+run: [/usr/bin/python3, "{{release_dir}}/server.py"]
+ports: {main: auto}
+health: {ready: {http: "main:/"}, start_timeout: 60s}
+secrets: {cert: {file: cert.pem}, key: {file: key.pem}}
+route: {host: "*.tenants.example.com", tls: {cert: "{{secret.cert}}", key: "{{secret.key}}"}}
+"""
+PAIR = """\
+service: pair
+place: {hosts: [host1, host2]}
+stateful: true
+run: [bin/server]
+ports: {main: auto}
+health: {ready: {http: "main:/"}, start_timeout: 60s}
+primary: {http: "main:/healthz"}
+"""
 
 # The first run writes enough to rotate and compress its log.
 WORKER_PROGRAM = """\
@@ -156,13 +178,18 @@ def populate_as_of_0_3(c):
     (c.path / "deploy-token").write_text(token)
 
 
-def populate_as_of_0_4(c):
-    """An image with `user: auto`, a volume and a link. It borrows the host's programs, to keep the recording small."""
+def deploy_box(c, version, *more_layers):
+    """The image borrows the host's programs, to keep the recording small."""
     files = layer(*(link(name, f"usr/{name}") for name in ("bin", "lib", "lib64")), directory("notes"),
                   file("notes/seed", "from the image\n"), file("start", CONTAINER_PROGRAM, 0o755))
-    (c.path / "box.tar").write_bytes(Image([files], Cmd=["/start"]).saved())
+    (c.path / "box.tar").write_bytes(Image([files, *more_layers], Cmd=["/start"]).saved())
+    c.run("deploy", "box", version, "--image", "box.tar")
+
+
+def populate_as_of_0_4(c):
+    """An image with `user: auto`, a volume and a link."""
     c.manifest("box", CONTAINER)
-    c.run("deploy", "box", "1", "--image", "box.tar")
+    deploy_box(c, "1")
 
 
 def populate_as_of_0_5(c):
@@ -175,6 +202,20 @@ def populate_as_of_0_5(c):
         c.manifest(service, manifest)
         c.run("deploy", service)
     c.run("data", "backup", "ledger")
+
+
+def populate_as_of_0_6(c):
+    """Images that share files, a built commit with a wildcard route, and a service whose primary is on host2."""
+    deploy_box(c, "2", layer(file("added", "in version 2\n")))
+    server = SERVER.format(version="1", mode="good")
+    Repository(c.path / "source", c.environment()).commit({"server.py": server})
+    self_signed(c.inventory, "DNS:*.tenants.example.com", days=36500)
+    c.manifest("tenants", TENANTS)
+    c.run("deploy", "tenants")
+    c.manifest("pair", PAIR)
+    on_standby = 'os.environ["CLUSTERCTL_HOST"] != "host2"'
+    c.release("pair", "1", {"bin/server": server.replace('MODE == "never-ready"', on_standby)})
+    c.run("deploy", "pair", "1")
 
 
 def populate(c, release):
@@ -212,6 +253,8 @@ def populate(c, release):
         populate_as_of_0_4(c)
     if release >= "0.5.0":
         populate_as_of_0_5(c)
+    if release >= "0.6.0":
+        populate_as_of_0_6(c)
     if release != "0.1.0":
         populate_as_of_0_2(c)
     c.run("drain", "host3", "--yes")
@@ -239,11 +282,15 @@ def collect_answers(c, queries, streams):
 
 
 def check_portable(c, path):
-    """Fails if the archive contains a private key or a path of this machine."""
+    """Fails if the archive contains a path of this machine, or a private key other than that of the wildcard."""
+    samples = [text.encode() for key in c.path.glob("inventory/key.pem")
+               for text in (key.read_text().strip(), json.dumps(key.read_text().strip())[1:-1])]
     forbidden = [text.encode() for text in ("PRIVATE KEY", c.directory, str(c.bed.state.dir), c.binary)]
     with tarfile.open(path) as archive:
         for member in filter(tarfile.TarInfo.isfile, archive):
             content = archive.extractfile(member).read()
+            for sample in samples:
+                content = content.replace(sample, b"")
             if found := [text for text in forbidden if text in content]:
                 raise AssertionError(f"{member.name} contains {found}")
 
@@ -262,6 +309,15 @@ def record(c, release):
 
 
 def pack(c, path, operator_files, answers):
+    def with_attributes(member):
+        if SKIPPED.match(member.name):
+            return None
+        source = c.root_path(host, *member.name.split("/")[1:])
+        for name in os.listxattr(source, follow_symlinks=False):
+            value = os.getxattr(source, name, follow_symlinks=False)
+            member.pax_headers[f"SCHILY.xattr.{name}"] = value.decode(errors="surrogateescape")
+        return member
+
     answers = json.dumps(answers, indent=1).encode()
     for host in HOSTS:
         c.bed.kill(host)
@@ -269,7 +325,7 @@ def pack(c, path, operator_files, answers):
         for name in operator_files:
             archive.add(c.path / name, f"operator/{name}")
         for host in HOSTS:
-            archive.add(c.root_path(host), f"host{host}", filter=lambda one: None if SKIPPED.match(one.name) else one)
+            archive.add(c.root_path(host), f"host{host}", filter=with_attributes)
         member = tarfile.TarInfo("answers.json")
         member.size = len(answers)
         archive.addfile(member, io.BytesIO(answers))
@@ -280,7 +336,8 @@ def restore(c, path):
     """Puts the recorded files on the hosts and the operator's machine, and returns the recorded answers."""
     add_fixed_addresses(c)
     shutil.rmtree(c.inventory)
-    extract = ["tar", "--extract", "--same-permissions", "--strip-components=1", "--file", path, "--directory"]
+    extract = ["tar", "--extract", "--same-permissions", "--xattrs", "--xattrs-include=*", "--strip-components=1",
+               "--file", path, "--directory"]
     subprocess.run([*extract, c.path, "operator"], check=True)
     for host in HOSTS:
         c.bed.exec(host, "mkdir", "-p", "/opt/clusterctl")

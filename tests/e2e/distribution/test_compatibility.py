@@ -158,6 +158,25 @@ class StoredData(unittest.TestCase):
             self.c.run("data", "restore", "ledger/0", "--yes")
             self.assertEqual(rows.read_text(), "first row\n")
 
+    @needs_containers
+    def test_all_of_0_6_0_opens_with_its_build_shared_images_wildcard_and_primary(self):
+        with CompatCluster(containers=True) as self.c:
+            self.open(stored_data.restore(self.c, HERE / "0.6.0/data.tar.gz"), "worker/0", "db/0", "nightly/0",
+                      "shop-site/0", "shop-site/1", "shop-mailer/0", "clusterctl-ingress/0", "box/0", "ledger/0",
+                      "billing/0", "tenants/0", "pair/0", "pair/1")
+            self.check_changes()
+            self.c.run("serve", "--uninstall")
+            for service in "box", "tenants", "pair":
+                self.assertTrue(self.c.json("plan", service)["empty"], service)
+                self.c.run("verify", service)
+            self.assertEqual([one["role"] for one in self.c.instances("pair").values()], ["standby", "primary"])
+            visit = "curl -sfk --noproxy '*' --connect-to ::127.0.0.1: https://a.tenants.example.com"
+            answer = wait_for(lambda: self.c.bed.exec(1, visit, check=False).stdout, what="the wildcard route")
+            self.assertRegex(json.loads(answer)["env"]["CLUSTERCTL_VERSION"], "^[0-9a-f]{12}")
+            self.assertEqual(self.c.run("run", "--inside", "box", "--", "cat", "/added").stdout, "in version 2\n")
+            self.c.run("rollback", "box")
+            self.c.run("run", "--inside", "box", "--", "sh", "-c", "test -s /start && test ! -e /added")
+
     def test_the_etcd_engine_of_0_2_0_opens(self):
         with CompatCluster() as self.c, etcd_data.restored(self.c, "0.2.0") as answers:
             self.open(answers)
