@@ -123,6 +123,19 @@ std::map<std::string, std::string> manifestTexts(const Inventory& inventory) {
   return texts;
 }
 
+ProjectManifests manifestsOfProject(const Inventory& inventory, const std::string& project,
+                                    const ImportRecord& last) {
+  ProjectManifests all{manifestTexts(inventory)};
+  std::erase_if(all.present, [&](const auto& one) {
+    return !last.versions.contains(one.first) && !compose::belongsTo(one.second, project);
+  });
+  for (const auto& [path, text] : last.files)
+    if (const std::string name = fs::path(path).stem();
+        path.starts_with("services/") && !all.present.contains(name))
+      all.removed[name] = text;
+  return all;
+}
+
 void findNeighbors(const Inventory& inventory, compose::Project& project, ImportReport& report) {
   ServiceMap others = inventory.services;
   for (const auto& [name, service] : project.services)
@@ -221,8 +234,10 @@ Result<int> runImport(Context& context, const ImportOptions& options) {
   CCTL_CHECK(readImageConfigs(context, inventory, project, report));
   keepKnownPorts(inventory, project);
   findNeighbors(inventory, project, report);
+  const ProjectManifests earlier = manifestsOfProject(inventory, project.cluster_name, last);
   report.conversion = compose::convertProject(std::move(project), destination, machine);
   if (!report.conversion.services.empty()) {
+    report.former_holders = findFormerHolders(report.conversion, earlier);
     CCTL_TRY(report.merged, mergeImport(inventory, report.conversion, last));
     for (const Problem& note : report.merged.notes) report.conversion.notes.add(note);
     files.merge(report.merged.files);

@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "base/json.h"
+#include "cli/import/former_holders.h"
 #include "cli/import/merge_import.h"
 #include "model/compose/convert.h"
 #include "model/config/inventory.h"
@@ -15,6 +16,7 @@ namespace cctl::cli {
 struct ImportReport {
   compose::Conversion conversion;
   MergedImport merged;
+  FormerHolders former_holders;
   std::vector<Problem> ignored;
   std::vector<std::string> written;
   std::set<std::string> stored;       // the services whose image is in the release store

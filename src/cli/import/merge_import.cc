@@ -35,6 +35,7 @@ class ImportMerger {
   Result<MergedImport> merge() {
     merged_.record = last_;
     compareServices();
+    noteCopiedPaths();
     CCTL_TRY(const MergedSecrets secrets, addSecrets());
     for (const auto& [name, text] : conversion_.files)
       if (!name.starts_with("secrets/")) CCTL_CHECK(addFile(name, withSecretNames(text, secrets)));
@@ -66,11 +67,25 @@ class ImportMerger {
              fmt::format("Compose now has version {}, but a deployed service keeps its own",
                          version),
              fmt::format("after the commands below, deploy that version of {}", name));
+      else if (old && service.build)
+        note(manifestName(name),
+             "its image is not built again, so edits of its source take no effect",
+             fmt::format("build it, and deploy a new version of {} with --image", name));
     }
     for (const auto& [name, version] : former)
       if (exists(pathOf(manifestName(name))))
         note(manifestName(name), "this import does not have the service, and leaves it as it is",
              "retire it if it is no longer needed");
+  }
+
+  void noteCopiedPaths() {
+    for (const auto& [path, source] : conversion_.data.to_host)
+      for (const auto& [name, text] : last_.files)
+        if (source.kind == compose::DataSource::Kind::kPath && text.find(path) != std::string::npos)
+          note(name,
+               fmt::format("{} is copied only once, so later edits there take no effect",
+                           source.name),
+               fmt::format("copy them to {} on the host", path));
   }
 
   // Those of the services that this import does not have.

@@ -1,6 +1,7 @@
 #include "cli/import/next_commands.h"
 
 #include <algorithm>
+
 #include "model/compose/passwords.h"
 #include "transport/shell_quote.h"
 
@@ -74,10 +75,12 @@ class CommandWriter {
       addStops();
     }
     for (const auto& [path, source] : result_.data.to_host)
-      if (!isCopiedWithParent(path)) add(ifFound(source, copyToHost(source, path)));
+      if (!isCopiedWithParent(path))
+        add(unlessMoved(path, ifFound(source, copyToHost(source, path))));
     for (const auto& [service, sources] : result_.data.to_volumes)
       for (const auto& [volume, source] : sources)
-        add(ifFound(source, copyToVolume(source, service, volume)));
+        add(unlessMoved(fmt::format("{}/{}", service, volume),
+                        ifFound(source, copyToVolume(source, service, volume))));
     // The way back stops the services, and a deploy leaves them stopped. A task may need them, so
     // they start first. That fails for those that are new, or that only the deploy repairs.
     addWhileMoving(forAllServices("start") + " >/dev/null 2>&1 || true");
@@ -156,7 +159,7 @@ class CommandWriter {
                                   command, fetch)
                     : fetch;
     if (is_doubtful && report_.merged.known.contains(service.cluster_name))
-      command = fmt::format("{{ {} || {}; }}", isDeployed(service), command);
+      command = fmt::format("{{ {} || {}; }}", isDeployed(service.cluster_name), command);
     // A stored version refuses other content, which a second build may give.
     add(is_doubtful ? command
                     : fmt::format("{{ {} release show {} >/dev/null 2>&1 || {}; }}", program_,
@@ -198,7 +201,8 @@ class CommandWriter {
     for (const auto& [name, dependency] : service.depends_on)
       if (result_.services.at(name).is_task) return;
     Words ways;
-    if (report_.merged.known.contains(service.cluster_name)) ways.push_back(isDeployed(service));
+    if (report_.merged.known.contains(service.cluster_name))
+      ways.push_back(isDeployed(service.cluster_name));
     ways.push_back(fmt::format("out=$({} --dry-run deploy {} {} 2>&1)", program_,
                                service.cluster_name, service.release.version));
     if (std::ranges::any_of(service.ports, &compose::PortMapping::is_published))
@@ -288,6 +292,31 @@ class CommandWriter {
                     find_starts, mark, stateFile(kMoveMark)));
   }
 
+  // `copy` takes Docker's data, which is outdated once the cluster has run with its own.
+  std::string unlessMoved(const std::string& destination, const std::string& copy) const {
+    const auto found = report_.former_holders.find(destination);
+    if (found == report_.former_holders.end()) return copy;
+    const std::string& former = found->second.service;
+    const std::string service = destination.substr(0, destination.find('/'));
+    const std::string has_arrived =
+        service.empty() ? onHost("sudo test -e " + shellQuote(destination)) : isDeployed(service);
+    const std::string pass =
+        found->second.passes_whole
+            ? fmt::format(
+                  "{{ ! {3} || {0} stop {1}; }} && {{ {0} data export {1}/0 || echo incomplete; }} "
+                  "| {0} data import {2}/0 --if-new",
+                  program_, former, service, isDeployed(former))
+            : fmt::format(
+                  "echo {}; false",
+                  shellQuote(fmt::format("error: Docker's data for {0} is outdated, because it has "
+                                         "moved to {1}; stop {1}, fill {0} from `clusterctl data "
+                                         "export {1}/0` or from its mount, and omit this line",
+                                         destination, former)));
+    return fmt::format(
+        "if {}; then true; elif {} || {{ [ -e {} ] && [ ! -e {} ]; }}; then {}; else {}; fi",
+        has_arrived, isDeployed(former), stateFile(kStopMark), stateFile(kMoveMark), pass, copy);
+  }
+
   // A project that has never run has no volumes. Docker that cannot be asked is a failure.
   std::string ifFound(const DataSource& source, const std::string& command) const {
     if (source.kind == DataSource::Kind::kPath) return command;
@@ -363,18 +392,18 @@ class CommandWriter {
   }
 
   // A condition for the shell, because an import contacts no host.
-  std::string isDeployed(const compose::Service& service) const {
+  std::string isDeployed(const std::string& service) const {
     return fmt::format(
         R"sh([ "$({} -o json status {} 2>/dev/null | grep '"last_good": *"[^"]')" ])sh", program_,
-        service.cluster_name);
+        service);
   }
 
   std::string deployCommand(const compose::Service& service) const {
     std::string deploy =
         fmt::format("{} deploy {} {}", program_, service.cluster_name, service.release.version);
     if (!report_.merged.known.contains(service.cluster_name)) return deploy;
-    return fmt::format("if {}; then {} apply {}; else {}; fi", isDeployed(service), program_,
-                       service.cluster_name, deploy);
+    return fmt::format("if {}; then {} apply {}; else {}; fi", isDeployed(service.cluster_name),
+                       program_, service.cluster_name, deploy);
   }
 
   // One `apply` would also deploy the edits of other services, and replace deployed versions.

@@ -11,12 +11,6 @@ std::string headingStart(const std::string& project) {
   return fmt::format("# Imported from the Compose project {} in ", project);
 }
 
-// A manifest of 0.4.0 has no heading.
-bool belongsTo(const std::string& manifest, const std::string& project) {
-  return manifest.find(headingStart(project)) != std::string::npos ||
-         containsAny(manifest, fmt::format("secrets/{}/values.yaml", project));
-}
-
 // Compose names a project after its directory, which is often just "docker" or "deploy".
 void nameProject(Project& project, const std::string& source,
                  const std::map<std::string, std::string>& manifests) {
@@ -35,6 +29,12 @@ void nameProject(Project& project, const std::string& source,
 }
 
 }  // namespace
+
+// A manifest of 0.4.0 has no heading.
+bool belongsTo(const std::string& manifest, const std::string& project) {
+  return manifest.find(headingStart(project)) != std::string::npos ||
+         containsAny(manifest, fmt::format("secrets/{}/values.yaml", project));
+}
 
 std::string manifestHeading(const std::string& project, const std::string& source) {
   return fmt::format("{}{}/\n", headingStart(project), printable(source));

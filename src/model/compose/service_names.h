@@ -12,4 +12,7 @@ std::string manifestHeading(const std::string& project, const std::string& sourc
 void nameServices(Project& project, const std::string& source,
                   const std::map<std::string, std::string>& manifests);
 
+// Whether an import of this project has written the manifest.
+bool belongsTo(const std::string& manifest, const std::string& project);
+
 }  // namespace cctl::compose
