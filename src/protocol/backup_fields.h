@@ -13,7 +13,7 @@ CCTL_DESCRIBE(BackupSnapshot) {
   v("version", m.version), v.maybe("volumes", m.volumes);
   v.maybe("origin", m.origin), v.maybe("former_origin", m.former_origin);
   v.maybe("secret_marks", m.secret_marks), v.maybe("space", m.space), v.maybe("seal", m.seal);
-  v.maybe("before_restore", m.is_before_restore);
+  v.maybe("before_restore", m.is_before_restore), v.maybe("layer_databases", m.layer_databases);
 }
 CCTL_DESCRIBE(BackupSpec) {
   v("repository", m.repository), v("cron", m.cron), v("time_zone", m.time_zone);
@@ -30,6 +30,7 @@ CCTL_DESCRIBE(BackupProof) {
   v.maybe("at", m.at), v.maybe("snapshot", m.snapshot), v.maybe("successes", m.successes);
   v.maybe("attempted", m.attempted), v.maybe("retry_at", m.retry_at), v.maybe("failure", m.failure);
   v.maybe("failing_since", m.failing_since), v.maybe("damaged", m.damaged);
+  v.maybe("empty_snapshot", m.empty_snapshot);
 }
 CCTL_DESCRIBE(BackupRecord) {
   v("epoch", m.epoch), v("serial", m.serial), v.maybe("volume", m.volume);

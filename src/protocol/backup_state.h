@@ -2,6 +2,7 @@
 #pragma once
 
 #include <optional>
+
 #include "model/core/repository.h"
 
 namespace cctl::protocol {
@@ -46,7 +47,8 @@ struct BackupProof {
   std::optional<WallTime> retry_at{};
   std::string failure{};  // of the last attempt
   WallTime failing_since{};
-  bool damaged = false;  // the failure lies in the repository's content
+  bool damaged = false;          // the failure lies in the repository's content
+  std::string empty_snapshot{};  // the last attempt has restored this one, which had no data
   bool operator==(const BackupProof&) const = default;
 };
 
@@ -97,6 +99,11 @@ struct BackupStatus {
   BackupProof check{}, verify{};
   BackupLineage lineage{};  // only of a member
   bool operator==(const BackupStatus&) const = default;
+
+  // Only a verification can tell that of a dump.
+  bool isLastEmpty() const {
+    return last && (last->bytes == 0 || last->snapshot == verify.empty_snapshot);
+  }
 };
 
 }  // namespace cctl::protocol

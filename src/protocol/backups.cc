@@ -29,7 +29,9 @@ CCTL_DESCRIBE(ProofRequest) {
   v("instance", m.instance), v("caller", m.caller), v.maybe("reindexes", m.reindexes);
   v.maybe("discards", m.discards);
 }
-CCTL_DESCRIBE(ProofReply) { v.maybe("snapshot", m.snapshot), v.maybe("notes", m.notes); }
+CCTL_DESCRIBE(ProofReply) {
+  v.maybe("snapshot", m.snapshot), v.maybe("notes", m.notes), v.maybe("empty", m.is_empty);
+}
 CCTL_DESCRIBE(PrepareRestoreRequest) {
   v("instance", m.instance), v("repository", m.repository), v("snapshot", m.snapshot);
   v.maybe("volume", m.volume), v.maybe("secrets", m.secrets), v.maybe("fetches", m.fetches);

@@ -41,6 +41,7 @@ struct ProofRequest {
 struct ProofReply {
   std::string snapshot{};
   std::vector<std::string> notes{};
+  bool is_empty = false;  // so it proves nothing
 };
 
 // The host needs only restic, and stores none of the request.

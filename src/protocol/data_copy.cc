@@ -3,6 +3,7 @@
 #include "protocol/backup_fields.h"
 #include "protocol/container_fields.h"
 #include "protocol/define.h"
+#include "protocol/disk_fields.h"
 
 namespace cctl::protocol {
 
@@ -25,6 +26,11 @@ CCTL_DESCRIBE(DataCommitRequest) {
 CCTL_DESCRIBE(DataCommitReply) { v.maybe("set_aside", m.set_aside); }
 CCTL_DESCRIBE(StorageUse) {
   v("stateful", m.stateful), v.maybe("volumes", m.volumes), v.maybe("mounts", m.mounts);
+  v.maybe("named_paths", m.named_paths);
+}
+CCTL_DESCRIBE(ShiftedPlace) {
+  v("path", m.path), v("from", m.from), v("to", m.to);
+  v.maybe("may_be_rearranged", m.may_be_rearranged);
 }
 CCTL_DESCRIBE(DataInfoRequest) {
   v("instance", m.instance), v.maybe("whole", m.whole), v.maybe("set_aside", m.set_aside);
@@ -38,7 +44,8 @@ CCTL_DESCRIBE(DataInfo) {
   v.maybe("noted", m.is_noted), v.maybe("unknown", m.is_unknown), v.maybe("in_place", m.in_place);
   v.maybe("absent", m.storage.absent), v.maybe("filled", m.storage.filled);
   v.maybe("left", m.storage.left), v.maybe("displaced", m.storage.displaced);
-  v.maybe("displaced_by", m.storage.displaced_by);
+  v.maybe("displaced_by", m.storage.displaced_by), v.maybe("shifted", m.storage.shifted);
+  v.maybe("layer_databases", m.layer_databases);
 }
 CCTL_DESCRIBE(DataAcceptRequest) { v("instance", m.instance), v("caller", m.caller); }
 CCTL_DESCRIBE(DataListRequest) { v.maybe("service", m.service); }

@@ -15,6 +15,7 @@
 #include "model/core/container.h"
 #include "protocol/backup_state.h"
 #include "protocol/declare.h"
+#include "protocol/disks.h"
 
 namespace cctl::protocol {
 
@@ -73,7 +74,15 @@ struct StorageUse {
   bool stateful = false;
   std::map<std::string, std::string> volumes{};  // the path inside, by name
   std::vector<HostMount> mounts{};
+  std::vector<std::string> named_paths{};  // inside those, as far as the settings mention them
   bool operator==(const StorageUse&) const = default;
+};
+// A place with files that would be mounted higher or lower, where the program does not find them.
+struct ShiftedPlace {
+  std::string path{};
+  std::string from{}, to{};        // inside the container
+  bool may_be_rearranged = false;  // it would look the same if somebody had moved the files to fit
+  bool operator==(const ShiftedPlace&) const = default;
 };
 // How the host's storage compares with the instance's record and with a StorageUse.
 struct StorageVerdict {
@@ -82,6 +91,7 @@ struct StorageVerdict {
   std::vector<std::string> left{};    // a few volumes with files that the spec no longer has
   std::string displaced{};            // a place with files,
   std::string displaced_by{};         // and the empty one that the container would get instead
+  std::optional<ShiftedPlace> shifted{};
 };
 
 // Allowed while the instance runs.
@@ -106,6 +116,7 @@ struct DataInfo {
   bool is_unknown = false;  // its files come from no import, and no backup was made of them
   bool in_place = false;    // an import is unpacked inside it, so the instance must stop first
   StorageVerdict storage{};
+  LayerDatabases layer_databases{};  // a few, of its running containers
 };
 
 // Makes the present storage the instance's own, whatever it has used before. The copy that a move

@@ -1,4 +1,4 @@
-// The encoding of DiskUse. Included by .cc files only.
+// The encoding of DiskUse and LayerDatabase. Included by .cc files only.
 #pragma once
 
 #include "protocol/define.h"
@@ -10,5 +10,7 @@ CCTL_DESCRIBE(DiskUse) {
   v.maybe("path", m.path), v("total", m.total), v("free", m.free);
   v.maybe("inodes_total", m.inodes_total), v.maybe("inodes_free", m.inodes_free);
 }
+
+CCTL_DESCRIBE(LayerDatabase) { v("path", m.path), v.maybe("fits_volume", m.fits_volume); }
 
 }  // namespace cctl::protocol

@@ -29,6 +29,14 @@ struct DiskUse {
   bool operator==(const DiskUse&) const = default;
 };
 
+// A SQLite database that a container has written outside its volumes.
+struct LayerDatabase {
+  std::string path{};        // in the container
+  bool fits_volume = false;  // a volume at its directory would hide none of the program's files
+  bool operator==(const LayerDatabase&) const = default;
+};
+using LayerDatabases = std::vector<LayerDatabase>;
+
 // Needs the feature `storage`.
 struct DiskRoomRequest {
   std::string path;  // of a DiskUse

@@ -220,6 +220,7 @@ struct InstanceStatus {
   bool is_requested = false;      // a command waits for its start or restart
   bool has_old_defaults = false;  // its generation has no `unset`
   std::optional<MemberStatus> member{};
+  LayerDatabases layer_databases{};  // a few
 
   bool isPrimary() const { return member && member->is_primary; }
   bool hasLapsed() const { return member && !member->lapse.empty(); }

@@ -288,7 +288,7 @@ CCTL_FIELDS(InstanceStatus) {
   v.maybe("network_problem", m.network_problem);
   v.maybe("crash_loop", m.crash_loop), v.maybe("late", m.is_late);
   v.maybe("requested", m.is_requested), v.maybe("old_defaults", m.has_old_defaults);
-  v.maybe("member", m.member);
+  v.maybe("member", m.member), v.maybe("layer_databases", m.layer_databases);
 }
 CCTL_FIELDS(LinkStatus) {
   v("service", m.service), v("name", m.name), v("target", m.target), v("local_port", m.local_port);

@@ -2,9 +2,9 @@
 #pragma once
 
 #include <functional>
+#include <set>
 #include <string>
 
-#include <set>
 #include "base/clock.h"
 #include "protocol/instances.h"
 #include "protocol/messages.h"
@@ -61,6 +61,7 @@ struct Host {
   std::function<std::vector<protocol::BlockedEndpoint>(const std::string& service)> blocked = {};
   // A container is about to start.
   std::function<void()> on_container = {};
+  std::function<protocol::LayerDatabases(const protocol::GenerationSpec&)> layer_databases = {};
   StorageWatch storage{loop, root};
   OomLog oom_log = OomLog();
 

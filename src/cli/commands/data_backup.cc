@@ -1,6 +1,7 @@
 #include "cli/commands/data_backup.h"
 
 #include <CLI/CLI.hpp>
+
 #include "base/append.h"
 #include "cli/exit_codes.h"
 #include "cli/format/plan_text.h"
@@ -30,23 +31,31 @@ const char* snapshotKind(const BackupSnapshot& one) {
   return one.is_before_restore ? "before-restore" : one.is_dump ? "dump" : "files";
 }
 
-Json backupSnapshotJson(const BackupSnapshot& one) {
+bool isKnownEmpty(const BackupSnapshot& one, const protocol::BackupStatus& status) {
+  if (status.last && status.last->snapshot == one.shortId()) return status.isLastEmpty();
+  return one.is_empty || one.shortId() == status.verify.empty_snapshot;
+}
+
+Json backupSnapshotJson(const BackupSnapshot& one, const protocol::BackupStatus& status = {}) {
   return {{"id", one.shortId()},
           {"at", formatTime(one.time)},
           {"version", one.version},
           {"epoch", one.epoch},
           {"origin", one.origin.empty() ? Json() : Json(one.origin)},
+          {"empty", isKnownEmpty(one, status)},
           {"kind", snapshotKind(one)}};
 }
 
 Json backupProofJson(const protocol::BackupProof& proof) {
   return {{"at", proof.at ? Json(formatTime(*proof.at)) : Json()},
           {"snapshot", proof.snapshot.empty() ? Json() : Json(proof.snapshot)},
+          {"empty", !proof.empty_snapshot.empty()},
           {"failure", proof.failure.empty() ? Json() : Json(proof.failure)}};
 }
 
 std::string backupProofText(const protocol::BackupProof& proof) {
   if (!proof.failure.empty()) return "failed";
+  if (!proof.empty_snapshot.empty()) return "empty";
   return proof.at ? ageOfBackup(*proof.at) + " ago" : "-";
 }
 
@@ -121,6 +130,9 @@ std::string verifiedDataText(const ops::VerifiedData& one, bool dry_run) {
   if (dry_run) return fmt::format("{}: would be verified on {}\n", id, one.where.host);
   if (one.reply->snapshot.empty())
     return fmt::format("{}: its repository is intact; no dump was loaded\n", id);
+  if (one.reply->is_empty)
+    return fmt::format("{}: snapshot {} is empty, and so proves nothing\n", id,
+                       one.reply->snapshot);
   return fmt::format("{}: snapshot {} can be restored\n", id, one.reply->snapshot);
 }
 
@@ -142,6 +154,7 @@ Result<int> runDataVerify(Context& context, const std::string& name, bool repair
            {"host", one.where.host.str()},
            {"snapshot",
             one.reply && !one.reply->snapshot.empty() ? Json(one.reply->snapshot) : Json()},
+           {"empty", one.reply && one.reply->is_empty},
            {"error", one.reply ? Json() : Json(one.reply.error().message)}});
       text += verifiedDataText(one, dry_run);
       if (!one.reply) exit_code = exitCodeOf(one.reply.error().code);
@@ -320,7 +333,8 @@ Json backupsJson(const std::vector<ops::InstanceBackups>& all) {
              {"verify", status ? backupProofJson(status->verify) : Json()},
              {"snapshots", snapshots ? Json::array() : Json()}});
     for (const BackupSnapshot& snapshot : snapshots.value_or(BackupSnapshots()))
-      one["snapshots"].push_back(backupSnapshotJson(snapshot));
+      one["snapshots"].push_back(
+          backupSnapshotJson(snapshot, status.value_or(protocol::BackupStatus())));
   }
   return list;
 }
@@ -338,13 +352,19 @@ std::string backupsText(const std::vector<ops::InstanceBackups>& all, bool with_
       const bool is_foreign = !one.origin.empty() && one.origin != origin;
       if (!is_foreign && !one.is_before_restore) last = one.time;
       if (with_snapshots)
-        each.add({repositoryPath(where.instance), one.shortId(), formatTime(one.time),
-                  ageOfBackup(one.time), snapshotKind(one), one.version, std::to_string(one.epoch),
-                  originName(one.origin) + (is_foreign ? " (another cluster)" : "")});
+        each.add(
+            {repositoryPath(where.instance), one.shortId(), formatTime(one.time),
+             ageOfBackup(one.time),
+             fmt::format("{}{}", snapshotKind(one), isKnownEmpty(one, status) ? " (empty)" : ""),
+             one.version, std::to_string(one.epoch),
+             originName(one.origin) + (is_foreign ? " (another cluster)" : "")});
     }
     if (!last && status.last) last = status.last->at;
     lasts.add({repositoryPath(where.instance), last ? formatTime(*last) : "-",
-               last ? ageOfBackup(*last) : "-", status.last ? humanSize(status.last->bytes) : "-",
+               last ? ageOfBackup(*last) : "-",
+               status.isLastEmpty() ? "empty"
+               : status.last        ? humanSize(status.last->bytes)
+                                    : "-",
                snapshots ? std::to_string(snapshots->size()) : "unknown",
                backupProofText(status.check), backupProofText(status.verify),
                firstBackupFailure(status)});

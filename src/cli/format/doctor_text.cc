@@ -291,6 +291,13 @@ FindingText findingText(const Inventory& inventory, const Finding& finding) {
                           "restart a busy server and give up after a crash loop",
                           fmt::join(finding.names, ", ")),
               "their next replacement changes that, such as: clusterctl " + finding.detail};
+    case Trouble::kEmptyBackup:
+      return {
+          "backups",
+          fmt::format("the last saved or verified snapshot of {} is empty", finding.names.front()),
+          fmt::format("once it has data, run 'clusterctl data backup {0}' and 'clusterctl data "
+                      "verify {0}'; if it has some, check where it writes, and what `dump` names",
+                      finding.names.front())};
     case Trouble::kNoBackup:
       return {"backups",
               fmt::format("the data of {} is not backed up", fmt::join(finding.names, ", ")),

@@ -181,6 +181,14 @@ inline std::string commandDir(std::string_view root, std::string_view service,
 
 // A directory for each running container, with what it has written outside its volumes.
 inline std::string containersDir(std::string_view root) { return join(root, "containers"); }
+// The databases of discarded layers. They are renamed to it, so it must be on the same mount.
+inline std::string setAsideLayersDir(std::string_view root) {
+  return join(containersDir(root), "set-aside");
+}
+// `owner` is an instance such as "blog/0", or "blog/commands".
+inline std::string setAsideLayersDir(std::string_view root, std::string_view owner) {
+  return join(setAsideLayersDir(root), owner);
+}
 
 // ---- masters ----
 inline std::string masterDir(std::string_view root) { return join(root, "master"); }

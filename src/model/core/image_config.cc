@@ -120,6 +120,13 @@ Result<void> checkImageUse(const ImageConfig& image, const ContainerSettings& se
       return (volume + "/").starts_with(dir);
     };
     if (settings.discards_data || std::ranges::any_of(kept, contains_it)) continue;
+    for (const auto& [name, inside] : settings.volumes)
+      if (inside.starts_with(volume + "/"))
+        return fail(Code::kBadInput,
+                    "the image keeps data in {0}, but the volume `{1}` is at {2}; set `volumes: "
+                    "{{{1}: {0}}}`. If the volume has data, back it up and stop the service before "
+                    "that deploy, and restore it afterwards",
+                    printable(volume), name, inside);
     return fail(
         Code::kBadInput,
         "the image keeps data in {0}, which each restart would erase; add `volumes: {{data: "

@@ -4,6 +4,7 @@
 #include <map>
 #include <string>
 #include <vector>
+
 #include "base/clock.h"
 
 namespace cctl {
@@ -37,6 +38,8 @@ struct BackupSnapshot {
   uint64_t space = 0;                                 // that the data took on its disk; 0: unknown
   std::string seal{};              // the ID of a snapshot that stands in for the tag `complete`
   bool is_before_restore = false;  // the data that a group's restore has replaced
+  // The number of databases outside its volumes. nullopt: an older build has made it.
+  std::optional<int> layer_databases{};
   bool operator==(const BackupSnapshot&) const = default;
 
   std::string shortId() const { return id.substr(0, 8); }

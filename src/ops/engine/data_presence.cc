@@ -5,6 +5,7 @@
 #include "ops/core/observe.h"
 #include "ops/core/probe.h"
 #include "ops/engine/data_copy.h"
+#include "ops/engine/layer_databases.h"
 #include "ops/plan/ownership.h"
 #include "ops/plan/storage_warnings.h"
 #include "protocol/features.h"
@@ -88,10 +89,29 @@ bool keepsVolumes(const Intent& intent) {
          (intent.action == Action::kDeploy && container && !container->volumes.empty());
 }
 
+// A stopped instance may get the new path, because a restore or an operator can still fill it.
+Result<void> checkNotShifted(const Planned& planned, const Placed& where,
+                             const protocol::ShiftedPlace& place) {
+  const Intent& intent = planned.intent;
+  const bool is_stopped = planned.snapshot.desired.held.contains(where.instance.index);
+  if (intent.without_data ||
+      (is_stopped && (place.may_be_rearranged || intent.action == Action::kDeploy)))
+    return {};
+  return fail(Code::kRefused,
+              "{0} was not changed, because its files in {1} on {2} would move from {3} to {4}, "
+              "where the program would find no data\nto keep them, undo that change; or run "
+              "'clusterctl stop {0}', deploy, and then 'clusterctl data {5} {0}'\nif the program "
+              "does look there, {6} goes on, and deletes nothing",
+              where.instance, place.path, where.host, place.from, place.to,
+              intent.manifest().backup ? "restore" : "import",
+              withoutDataCommand(planned, where, intent.action != Action::kDeploy));
+}
+
 Result<void> checkVolumesKept(Operation& operation, const Planned& planned, const Placed& where,
                               const protocol::StorageVerdict& storage) {
   if (!storage.displaced.empty() && !planned.intent.without_data)
     return fail(dataIsDisplaced(planned, where, storage));
+  if (storage.shifted) CCTL_CHECK(checkNotShifted(planned, where, *storage.shifted));
   std::set<std::string> left(storage.left.begin(), storage.left.end());
   // The source of a move was not asked about its mounts.
   if (const auto& container = planned.intent.manifest().container)
@@ -148,6 +168,7 @@ Result<void> checkMountsFollow(Operation& operation, const Intent& intent, const
 Result<Placement> checkDataPresent(Operation& operation, const Planned& planned) {
   const Intent& intent = planned.intent;
   const bool stateful = intent.stateful || intent.manifest().stateful;
+  CCTL_CHECK(checkLayerDatabases(operation, planned));
   Placement accepted;
   const std::set<Placed> used = directoriesUsedBy(planned);
   if (used.empty() || !(stateful || keepsVolumes(intent) || intent.without_data)) return accepted;
@@ -162,6 +183,7 @@ Result<Placement> checkDataPresent(Operation& operation, const Planned& planned)
     CCTL_TRY(const HostConnection* host, operation.fleet.await(where.host));
     if (host->asleep) continue;  // only in a dry run
     protocol::StorageUse use = protocol::storageUseOf(intent.manifest().container, stateful);
+    use.named_paths = storagePathsNamedBy(*intent.setting.inventory, intent.manifest());
     if (is_source) use.mounts.clear();
     CCTL_TRY(const auto found, examine(operation, where, use));
     if (intent.without_data && !is_source && !found.storage.absent.empty())

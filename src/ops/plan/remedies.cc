@@ -315,6 +315,15 @@ Remedies forAbsentDisk(const ServiceFacts& facts, int index) {
           withoutDataRemedy(facts, index, "Give that disk up")};
 }
 
+Remedies forLayerDatabase(const ServiceFacts& facts, std::string lines) {
+  const std::string apply = "apply " + facts.application().str();
+  Remedies steps = {remedyBySsh(facts, Aim::kRepair, "Keep it", apply),
+                    remedyBySsh(facts, Aim::kGiveUpData, "Accept its loss", apply)};
+  steps.front().do_first = std::move(lines);
+  steps.back().do_first = "set `stateful: false`";
+  return steps;
+}
+
 Remedies forDueHooks(const ServiceFacts& facts, const Version& version) {
   const OpenChange open = openChangeOf(facts.desired);
   const bool waits = version.empty() && open.kind == OpenKind::kCanary;

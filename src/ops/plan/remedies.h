@@ -53,4 +53,7 @@ std::string withRemedies(const std::string& cause, const Remedies& remedies);
 // "next: COMMAND", and a line for each other remedy that changes something.
 std::vector<std::string> remedyLines(const Remedies& remedies);
 
+// `lines` say how the manifest keeps a database that lies outside the volumes.
+Remedies forLayerDatabase(const ServiceFacts& facts, std::string lines);
+
 }  // namespace cctl::ops

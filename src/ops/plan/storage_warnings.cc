@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "model/render/render.h"
 #include "ops/plan/remedies.h"
 
 namespace cctl::ops {
@@ -102,6 +103,43 @@ std::string removedDataWarning(const Snapshot& snapshot) {
       fmt::format("its data stays on {}, and a service of another name starts without it",
                   fmt::join(hosts, ", ")),
       {commandStep("Read it", fmt::format("data export {}/0", snapshot.service))});
+}
+
+std::string layerDatabasesText(const protocol::LayerDatabases& all) {
+  std::string files;
+  for (const protocol::LayerDatabase& one : all) files += (files.empty() ? "" : ", ") + one.path;
+  return "writes a SQLite database outside its volumes, so each restart begins without it: " +
+         files;
+}
+
+std::string linesToKeep(const protocol::LayerDatabases& all, const Manifest* manifest) {
+  const protocol::LayerDatabase& first = all.front();
+  const std::string dir = first.path.substr(0, first.path.rfind('/'));
+  std::string name = "data";
+  for (int i = 2;
+       manifest != nullptr && manifest->container && manifest->container->volumes.contains(name);
+       ++i)
+    name = fmt::format("data{}", i);
+  return fmt::format(
+      "add `volumes: {{{}: {}}}` and `stateful: true` to the manifest{}", name,
+      first.fits_volume ? dir : "/" + name,
+      first.fits_volume
+          ? ""
+          : ", and move the database there (docs/containers.md#a-database-outside-the-volumes)");
+}
+
+std::vector<std::string> storagePathsNamedBy(const Inventory& inventory, const Manifest& manifest) {
+  if (!manifest.container) return {};
+  std::vector<std::string> tops;
+  for (const auto& [name, inside] : manifest.container->volumes) tops.push_back(inside);
+  for (const HostMount& mount : manifest.container->mounts) tops.push_back(mount.inside);
+  std::set<std::string> named;
+  for (const TemplateText& one : templateTexts(manifest, inventory.templates, DeployHooks::kSkip))
+    for (const std::string& top : tops)
+      for (size_t at = one.text.find(top); at != std::string::npos; at = one.text.find(top, at + 1))
+        named.insert(
+            one.text.substr(at, one.text.find_first_of(" \t\r\n\"';:,?)", at + top.size()) - at));
+  return {named.begin(), named.end()};
 }
 
 }  // namespace cctl::ops

@@ -18,4 +18,11 @@ std::string inheritedStorageWarning(const Inventory& inventory, const Manifest& 
 // For the removal of a service whose stateful instances have data.
 std::string removedDataWarning(const Snapshot& snapshot);
 
+// Names the files, and the lines of the manifest that keep them. `all` is not empty.
+std::string layerDatabasesText(const protocol::LayerDatabases& all);
+std::string linesToKeep(const protocol::LayerDatabases& all, const Manifest* manifest);
+
+// For StorageUse::named_paths.
+std::vector<std::string> storagePathsNamedBy(const Inventory& inventory, const Manifest& manifest);
+
 }  // namespace cctl::ops

@@ -137,6 +137,7 @@ class Judge {
     judgeShim();
     judgeInstances();
     judgeDefaults();
+    judgeBackups();
     judgeUser();
     if (auto saved = servicesWith([](const Manifest& one) {
           return one.backup && !one.backup->repository.env.contains("PATH");
@@ -204,6 +205,14 @@ class Judge {
         add(is_given_up ? Trouble::kGivenUp : Trouble::kKeepsEnding, Level::kBad, one.note)
             .names = {InstanceId{ServiceName(one.service), one.index}.text()};
     }
+  }
+
+  void judgeBackups() {
+    for (const protocol::InstanceStatus& one : exam_.instances)
+      if (one.backup && (!one.member || one.isPrimary()) &&
+          (one.backup->isLastEmpty() || !one.backup->verify.empty_snapshot.empty()))
+        add(Trouble::kEmptyBackup, Level::kWarning, "").names = {
+            InstanceId{ServiceName(one.service), one.index}.text()};
   }
 
   void judgeDefaults() {

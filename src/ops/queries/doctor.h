@@ -72,6 +72,7 @@ enum class Trouble {
   kNoProxy,           // an ingress host lacks HAProxy, or has the old version in `detail`
   kNoRestic,          // names: services with `backup` that may run there
   kNoBackup,          // of no host; names: stateful services that do not set `backup`
+  kEmptyBackup,       // names: instances
   kOldDefaults,       // names: services with a generation from before 0.6.0; detail: a command
   kContainers,        // detail: what a trial start showed, in the shim's words
   kExposedPort,       // detail: the problem and its remedy

@@ -18,7 +18,7 @@ struct ChangedNames {
 
 auto visibleFields(const protocol::InstanceStatus& s) {
   return std::tie(s.service, s.index, s.generation, s.state, s.since, s.pid, s.restarts, s.current,
-                  s.wanted, s.note, s.status_text, s.job, s.backup, s.member);
+                  s.wanted, s.note, s.status_text, s.job, s.backup, s.member, s.layer_databases);
 }
 
 auto visibleFields(const HostView& h) {

@@ -161,15 +161,18 @@ Json serviceRoutesJson(const ClusterSnapshot& snapshot, const ServiceName& name)
 Json serviceBackupJson(const ServiceSummary& service) {
   WallTime oldest = WallTime::max();
   bool failed = false;
+  bool empty = false;
   for (const InstanceRow& row : service.instances) {
     if (service.backupOf(row) == nullptr) continue;
     const protocol::BackupStatus& backup = *service.backupOf(row);
     oldest = std::min(oldest, backup.last ? backup.last->at : WallTime::min());
+    empty = empty || backup.isLastEmpty();
     failed = failed || !backup.failure.empty();
   }
   if (oldest == WallTime::max()) return nullptr;
   return {{"at", oldest == WallTime::min() ? Json() : Json(formatTime(oldest))},
-          {"failed", failed}};
+          {"failed", failed},
+          {"empty", empty}};
 }
 
 Json serviceJson(const ClusterSnapshot& snapshot, const ServiceName& name,

@@ -690,7 +690,7 @@ components:
             overdue_at: {type: string}
             origin: {type: string}
             check: {type: object, description: "The repository's checks: `at` of the last success, and `failure`."}
-            verify: {type: object, description: "The trial restores: `at` and `snapshot` of the last success, and `failure`."}
+            verify: {type: object, description: "The trial restores: `at` and `snapshot` of the last success, `failure`, and `empty_snapshot` if the last had no data."}
             running: {type: boolean}
             paused: {type: boolean}
         total_rss: {type: integer}
@@ -753,6 +753,7 @@ components:
           properties:
             at: {type: [string, "null"], description: The oldest of the instances' last backups. Null if one has none.}
             failed: {type: boolean, description: The last attempt of some instance failed}
+            empty: {type: boolean, description: The last snapshot of some instance has no data}
         routes:
           type: array
           description: Its routes, or all routes for clusterctl-ingress.

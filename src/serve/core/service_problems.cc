@@ -8,6 +8,7 @@
 #include "model/core/node_set.h"
 #include "ops/ingress/route_errors.h"
 #include "ops/masters/bundle_loading.h"
+#include "ops/plan/storage_warnings.h"
 #include "ops/state/task_run.h"
 #include "serve/core/crowding.h"
 #include "serve/core/groups.h"
@@ -95,6 +96,7 @@ class ServiceProblems {
     appendTo(found_, trafficProblemsOf(summary_, name_));
     if (found_.size() > 1) preferEndOfCanary();
     if (found_.empty()) appendTo(found_, crowdingOf(summary_, name_));
+    addLayerDatabase();
     if (isMasterService(*summary_.snapshot->inventory, name_)) addLockedOut();
     if (hasLeftInventory() && !desired().isRetired())
       for (ClusterProblem& one : found_) adviseRemoval(one);
@@ -182,6 +184,19 @@ class ServiceProblems {
       return;
     }
     if (status != nullptr && status->crashes) found_.back().count = status->crashes->count;
+  }
+
+  // The instances run the same program, so one problem stands for all.
+  void addLayerDatabase() {
+    for (const InstanceRow& row : service_.instances) {
+      if (row.status == nullptr || row.status->layer_databases.empty()) continue;
+      const protocol::LayerDatabases& all = row.status->layer_databases;
+      return found_.push_back(
+          {.kind = ProblemKind::kData,
+           .text = ops::layerDatabasesText(all),
+           .service = name_.str(),
+           .next = ops::forLayerDatabase(facts(), ops::linesToKeep(all, facts().manifest))});
+    }
   }
 
   void addFailedProof(const InstanceRow& row, const protocol::BackupProof& proof) {

@@ -2,6 +2,7 @@
 
 #include <fcntl.h>
 #include <sys/stat.h>
+
 #include "base/file.h"
 #include "model/core/host_paths.h"
 #include "model/core/utf8.h"
@@ -10,6 +11,7 @@
 #include "shim/backup/mapped_files.h"
 #include "shim/backup/proof_steps.h"
 #include "shim/backup/secret_marks.h"
+#include "shim/container/layer_scan.h"
 #include "shim/data/archive.h"
 #include "shim/data/entries.h"
 #include "shim/data/workers.h"
@@ -27,7 +29,7 @@ CCTL_DESCRIBE(BackupFindings) {
   v("exists", m.repository_exists), v("snapshots", m.snapshots), v("empty", m.is_empty);
   v("saved", m.saved), v("bytes", m.bytes);
   v("filled_volumes", m.filled_volumes), v("empty_volumes", m.empty_volumes);
-  v("on_same_disk", m.on_same_disk);
+  v("on_same_disk", m.on_same_disk), v("layer_databases", m.layer_databases);
   v("space", m.space), v("secret_marks", m.secret_marks), v("notes", m.notes),
       v("unsaved", m.unsaved);
 }
@@ -82,6 +84,8 @@ Result<BackupFindings> describeData(const std::string& root, const GenerationSpe
   const std::string dir = withoutLinks(savedDirOf(root, spec));
   const auto data = inspectTree(dir, SIZE_MAX).value_or(protocol::DataInfo());
   BackupFindings found{.space = data.space, .notes = notesOnLinks(spec, data)};
+  found.layer_databases = static_cast<int>(
+      liveDatabasesOf(root, fmt::format("{}/{}", spec.service, spec.index)).size());
   if (!spec.backup->dump.empty() && spec.primary_probe.empty())
     for (const std::string& name : entriesAt(dir, kMostNamed + 1))
       found.unsaved.push_back(found.unsaved.size() < kMostNamed ? printable(name) : "...");
@@ -97,8 +101,10 @@ Result<SavedSnapshot> saveDataFiles(const std::string& root, const GenerationSpe
                                     const BackupStep& step, const Restic& restic) {
   const std::string data = savedDirOf(root, spec);
   touchMappedFiles(data, step.is_second_pass ? step.snapshot.time : WallTime::max());
-  Result<SavedSnapshot> saved = restic.saveFiles(paths::instanceDir(root, spec.service, spec.index),
-                                                 step.snapshot, step.rereads);
+  BackupSnapshot snapshot = step.snapshot;
+  snapshot.is_empty = snapshot.is_empty && !hasAnyFile(data);  // Redis writes its file at the stop
+  Result<SavedSnapshot> saved =
+      restic.saveFiles(paths::instanceDir(root, spec.service, spec.index), snapshot, step.rereads);
   if (!step.is_second_pass && spec.backup->max_stop > Millis(0)) touchMappedFiles(data);
   return saved;
 }

@@ -2,7 +2,9 @@
 
 #include <poll.h>
 #include <unistd.h>
+
 #include <array>
+
 #include "base/clock.h"
 
 namespace cctl::shim {
@@ -11,6 +13,7 @@ namespace {
 constexpr Millis kTrialDumpTime{20'000};
 constexpr uint64_t kLargestEmptyDump = 16 << 20;
 constexpr uint64_t kDumpNoise = 64;  // dumps of the same data differ, as by their dates
+constexpr uint64_t kDumpJitter = 2;  // less than any row
 constexpr uint64_t kConvincingGrowth = 4 << 10;
 
 // nullopt unless it succeeds with fewer bytes than `limit`.
@@ -34,14 +37,18 @@ std::optional<uint64_t> dumpSizeBelow(const InsideCommand& dump, uint64_t limit)
 
 }  // namespace
 
-Result<void> loadAndCheck(const InsideCommand& dump,
-                          const std::function<Result<uint64_t>()>& load) {
+Result<Loaded> loadAndCheck(const InsideCommand& dump,
+                            const std::function<Result<uint64_t>()>& load) {
   const std::optional<uint64_t> before = dumpSizeBelow(dump, kLargestEmptyDump);
   CCTL_TRY(const uint64_t loaded, load());
-  if (!before || loaded < *before + kDumpNoise) return {};
+  if (!before) return Loaded::kData;
+  if (loaded < *before + kDumpNoise) {
+    const auto after = dumpSizeBelow(dump, *before + kDumpJitter);
+    return after && *after + kDumpJitter > *before ? Loaded::kNothing : Loaded::kData;
+  }
   const auto after =
       dumpSizeBelow(dump, *before + std::min((loaded - *before) / 4, kConvincingGrowth));
-  if (!after) return {};
+  if (!after) return Loaded::kData;
   return fail(Code::kFailed,
               "load has read {}, but the instance is still empty: its dump has only {}; `load` "
               "must pass the data to the running program",

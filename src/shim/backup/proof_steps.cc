@@ -2,6 +2,7 @@
 
 #include <fcntl.h>
 #include <unistd.h>
+
 #include "base/file.h"
 #include "model/core/host_paths.h"
 #include "shim/backup/coverage.h"
@@ -9,6 +10,7 @@
 #include "shim/backup/restore_preparations.h"
 #include "shim/backup/sandbox.h"
 #include "shim/backup/scratch_instance.h"
+#include "shim/data/archive.h"
 #include "shim/decide/backup_rules.h"
 #include "shim/host.h"
 
@@ -49,16 +51,21 @@ Result<BackupFindings> restoreIntoScratch(const Host& host, const protocol::Gene
   CCTL_TRY(const Fd dir, scratch.open());
   if (!snapshot.is_dump) {
     CCTL_CHECK(failureAsDamage(restic.restoreFiles(snapshot.id, "", pathBelow(dir, "files"))));
-    return BackupFindings();
+    return BackupFindings{.is_empty = size == 0};
   }
   CCTL_TRY(const Fd dump, openFile(pathBelow(dir, "dump"), O_WRONLY | O_CREAT, 0600));
   CCTL_CHECK(failureAsDamage(restic.writeDump(snapshot.id, dump)));
-  CCTL_CHECK(runInSandbox(host.root, spec, dir, [&](const std::string& inside) {
-    return loadIntoScratchInstance(host, spec, inside + "/dump", deadline, counter);
+  CCTL_CHECK(runInSandbox(host.root, spec, dir, [&](const std::string& inside) -> Result<void> {
+    CCTL_TRY(const Loaded result,
+             loadIntoScratchInstance(host, spec, inside + "/dump", deadline, counter));
+    return result == Loaded::kNothing ? makeDirs(inside + "/loaded-nothing") : Result<void>();
   }));
-  return BackupFindings{.notes =
-                            notesOnUnloadedFiles(savedDirOf(host.root, spec),
-                                                 pathBelow(dir, "data/" + spec.backup->volume))};
+  const std::string copy = pathBelow(dir, "data/" + spec.backup->volume);
+  if (exists(pathBelow(dir, "loaded-nothing"))) {
+    CCTL_TRY(const protocol::DataInfo empty, inspectTree(copy, SIZE_MAX));
+    return BackupFindings{.is_empty = true, .space = empty.space};
+  }
+  return BackupFindings{.notes = notesOnUnloadedFiles(savedDirOf(host.root, spec), copy)};
 }
 
 Result<BackupFindings> discardDamaged(const Restic& restic, const BackupSnapshots& all,

@@ -2,6 +2,7 @@
 
 #include <charconv>
 #include <set>
+
 #include "base/digest.h"
 #include "base/json.h"
 #include "base/split.h"
@@ -59,6 +60,8 @@ void readSnapshotTag(std::string_view tag, BackupSnapshot& snapshot) {
   if (name == "space") std::from_chars(value.begin(), value.end(), snapshot.space);
   if (name.starts_with("secret."))
     snapshot.secret_marks[std::string(name.substr(name.find('.') + 1))] = value;
+  if (name == "layer-databases")
+    std::from_chars(value.begin(), value.end(), snapshot.layer_databases.emplace());
   if (name == "version") snapshot.version = value;
   if (name == "volume") snapshot.volumes.emplace_back(value);
   if ((name == "epoch" || name == "serial") && value.size() < 10)
@@ -81,6 +84,8 @@ std::string tagsOfSnapshot(const BackupSnapshot& snapshot) {
   if (snapshot.space > 0) tags += fmt::format(",space={}", snapshot.space);
   for (const auto& [name, mark] : snapshot.secret_marks)
     tags += fmt::format(",secret.{}={}", name, mark);
+  if (snapshot.layer_databases)
+    tags += fmt::format(",layer-databases={}", *snapshot.layer_databases);
   if (snapshot.is_dump) tags += ",dump";
   if (snapshot.is_empty) tags += ",empty";
   // Whoever asks restic for the latest complete snapshot does not want this one.

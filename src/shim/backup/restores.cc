@@ -139,9 +139,9 @@ void Restores::load(Restore& restore, const protocol::StartReply& started) {
     CCTL_TRY(const InsideCommand dump,
              planInsideCommand(host_, restore.spec, backup.dump, started.pid));
     return withoutPayload(loadAndCheck(dump, [&]() -> Result<uint64_t> {
-      CCTL_CHECK(restic.loadDump(restore.request.snapshot.id, command));
-      return restore.counter->load();
-    }));
+                            CCTL_CHECK(restic.loadDump(restore.request.snapshot.id, command));
+                            return restore.counter->load();
+                          }).map([](Loaded) {}));
   };
   restore.worker = std::make_unique<Worker>(host_.loop, work, then(restore, &Restores::stopLoaded),
                                             Worker::Options());

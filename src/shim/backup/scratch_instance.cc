@@ -3,7 +3,9 @@
 #include <fcntl.h>
 #include <sys/socket.h>
 #include <sys/un.h>
+
 #include <array>
+
 #include "base/file.h"
 #include "model/render/links.h"
 #include "protocol/rendered_address.h"
@@ -120,9 +122,9 @@ Result<void> awaitScratchReady(const Host& host, const GenerationSpec& spec,
 
 }  // namespace
 
-Result<void> loadIntoScratchInstance(const Host& host, GenerationSpec spec,
-                                     const std::string& dump_file, Deadline deadline,
-                                     const ByteCounter& counter) {
+Result<Loaded> loadIntoScratchInstance(const Host& host, GenerationSpec spec,
+                                       const std::string& dump_file, Deadline deadline,
+                                       const ByteCounter& counter) {
   if (spec.container) CCTL_CHECK(adaptContainer(host, spec));
   if (spec.pre_start) {
     CCTL_TRY(const auto hook, startInScratch(host, spec, "pre_start of the scratch instance",
@@ -139,7 +141,7 @@ Result<void> loadIntoScratchInstance(const Host& host, GenerationSpec spec,
            planInsideCommand(host, spec, spec.backup->dump, program->pid()));
   CCTL_TRY(const InsideCommand load,
            planInsideCommand(host, spec, spec.backup->load, program->pid()));
-  CCTL_CHECK(loadAndCheck(dump, [&]() -> Result<uint64_t> {
+  const auto feed = [&]() -> Result<uint64_t> {
     CCTL_TRY(PipeEnds pipe, makePipe());
     CCTL_TRY(const auto writer,
              BlockingProcess::start("cat", Launcher(), planTool({"cat", dump_file}),
@@ -147,8 +149,9 @@ Result<void> loadIntoScratchInstance(const Host& host, GenerationSpec spec,
     pipe.write.reset();
     CCTL_CHECK(feedLoad(*writer, pipe.read, load, deadline, counter));
     return counter->load();
-  }));
-  if (!program->endsWithin(Millis(0))) return {};
+  };
+  CCTL_TRY(const Loaded loaded, loadAndCheck(dump, feed));
+  if (!program->endsWithin(Millis(0))) return loaded;
   return fail(Code::kFailed, "the scratch instance ended during the load{}", program->lastWords());
 }
 

@@ -2,6 +2,7 @@
 #pragma once
 
 #include "protocol/generation_spec.h"
+#include "shim/backup/load_check.h"
 #include "shim/backup/process.h"
 
 namespace cctl::shim {
@@ -9,8 +10,9 @@ namespace cctl::shim {
 struct Host;
 
 // Call it only inside a sandbox, whose end also ends the instance.
-[[nodiscard]] Result<void> loadIntoScratchInstance(const Host& host, protocol::GenerationSpec spec,
-                                                   const std::string& dump_file, Deadline deadline,
-                                                   const ByteCounter& counter);
+[[nodiscard]] Result<Loaded> loadIntoScratchInstance(const Host& host,
+                                                     protocol::GenerationSpec spec,
+                                                     const std::string& dump_file,
+                                                     Deadline deadline, const ByteCounter& counter);
 
 }  // namespace cctl::shim

@@ -13,6 +13,8 @@
 #include "model/core/host_paths.h"
 #include "shim/container/children.h"
 #include "shim/container/inside.h"
+#include "shim/container/layer_note.h"
+#include "shim/container/layer_scan.h"
 #include "shim/container/layout.h"
 #include "shim/container/processes.h"
 #include "shim/container/runner.h"
@@ -41,7 +43,19 @@ Result<int> holdChild(int death_signal, const std::function<Result<int>()>& work
   }
 }
 
-Result<int> holdContainer(const ContainerOrder& order) {
+// The runner has its own PID namespace, and so cannot tell which containers have ended.
+std::vector<std::string> findEndedLayers(const ContainerOrder& order) {
+  const auto own = decodeLayerNote(order.layer_note);
+  if (!own || (order.volumes.empty() && std::ranges::none_of(order.mounts, &HostMount::create)))
+    return {};
+  std::vector<std::string> dirs = containerDirs(order.root);
+  std::erase_if(dirs, [&](const std::string& dir) {
+    return containerLives(dir) || readLayerNote(dir).value_or(LayerNote()).owner != own->owner;
+  });
+  return dirs;
+}
+
+Result<int> holdContainer(ContainerOrder order) {
   if (order.inside_of != 0) {
     CCTL_CHECK(joinRunnerOf(order.inside_of));
     return holdChild(SIGTERM, [&] { return runInside(order); });
@@ -50,6 +64,8 @@ Result<int> holdContainer(const ContainerOrder& order) {
       paths::join(paths::containersDir(order.root), containerNameOf(::getpid()));
   CCTL_CHECK(makeDirs(dir, 0700));
   CCTL_CHECK(replaceFile(paths::join(dir, layout::kCgroupNote), order.cgroup, 0600, Sync::kNo));
+  if (!order.layer_note.empty()) CCTL_CHECK(writeLayerNote(dir, order.layer_note));
+  order.ended_layers = findEndedLayers(order);
   if (::unshare(CLONE_NEWPID) != 0) return failErrno(errno, "cannot create a PID namespace");
   return holdChild(SIGKILL, [&] { return runContainer(order, dir); });
 }

@@ -18,7 +18,7 @@ CCTL_DESCRIBE(ContainerOrder) {
   v.maybe("aliases", m.aliases), v.maybe("own_addresses", m.own_addresses);
   v("user_owns_volumes", m.user_owns_volumes), v("capabilities", m.capabilities);
   v("conf_dir", m.conf_dir), v("mounts", m.mounts), v("volumes", m.volumes), v("pasta", m.pasta);
-  v("ports", m.ports), v("links", m.links), v("service", m.service);
+  v("layer_note", m.layer_note), v("ports", m.ports), v("links", m.links), v("service", m.service);
   v("read_only", m.read_only), v("tmpfs", m.tmpfs), v("host_address", m.host_address);
   v("account_name", m.account_name), v("setuid", m.setuid);
   v("private_network", m.private_network), v("wants_nat", m.wants_nat);

@@ -35,6 +35,8 @@ struct ContainerOrder {
   std::string image_root;  // empty: an empty tree
   std::string cgroup;      // a name for Cgroups
   std::string cgroup_path;
+  std::string layer_note;                 // empty: nothing of the layer is set aside
+  std::vector<std::string> ended_layers;  // the holder finds these, of the same owner
   std::string hostname;
   std::vector<std::string> aliases;
   std::string service;       // a further name of its own address; may be empty

@@ -6,6 +6,8 @@
 
 #include "base/file.h"
 #include "model/core/host_paths.h"
+#include "shim/container/layer_copies.h"
+#include "shim/container/layer_scan.h"
 #include "shim/container/layout.h"
 #include "shim/container/processes.h"
 
@@ -35,11 +37,13 @@ void ContainerSweeper::sweepSoon() {
   if (timer_.pending()) return;
   timer_ = host_.loop.after(kContainerSweepInterval, [this] {
     sweepSoon();
+    layers_.poll();
     const std::vector<std::string> ended = releaseEnded();
     if (ended.empty()) return;
-    remover_.begin([ended, shim = ::getpid()] {
+    remover_.begin([ended, root = host_.root, shim = ::getpid()] {
       if (!becomeWorkerOf(shim)) return false;
-      for (const std::string& dir : ended) std::ignore = removeTree(dir);  // or the next time
+      for (const std::string& dir : ended)
+        if (setDatabasesAside(root, dir)) std::ignore = removeTree(dir);  // or the next time
       return true;
     });
   });
@@ -48,11 +52,9 @@ void ContainerSweeper::sweepSoon() {
 // Returns the directories that are no longer needed. A generation keeps its group while it has a
 // process.
 std::vector<std::string> ContainerSweeper::releaseEnded() const {
-  const std::string parent = paths::containersDir(host_.root);
   std::vector<std::string> ended;
-  for (const std::string& name : listDir(parent).value_or(std::vector<std::string>())) {
-    if (holderLives(name)) continue;
-    const std::string dir = paths::join(parent, name);
+  for (const std::string& dir : containerDirs(host_.root)) {
+    if (containerLives(dir)) continue;
     const std::string group = readFile(paths::join(dir, layout::kCgroupNote)).value_or("");
     if (group.empty() || group.front() == '\0' || host_.survivors.pidOf(group) != 0 ||
         host_.cgroups.removeEverywhere(group))

@@ -1,11 +1,12 @@
 // Removes the only things that outlast a container: its writable layer and its control group.
 // It polls, because a holder may belong to a keeper or to an earlier supervisor. The keeper of
-// the rules for NAT starts with it.
+// the rules for NAT and the watch for databases start with it.
 #pragma once
 
 #include <string>
 #include <vector>
 
+#include "shim/container/layer_watch.h"
 #include "shim/host.h"
 #include "shim/nat/keeper.h"
 #include "shim/os/background.h"
@@ -27,6 +28,7 @@ class ContainerSweeper {
   Host& host_;
   Background remover_;
   NatKeeper nat_;
+  LayerWatch layers_{host_};
   Timer timer_;
 };
 

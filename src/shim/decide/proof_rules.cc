@@ -46,8 +46,32 @@ void noteProofEnded(protocol::BackupProof& proof, const Result<std::string>& res
   if (proof.failure.empty()) proof.failing_since = now;
   proof.attempted = now;
   proof.retry_at.reset();
+  proof.empty_snapshot.clear();
   proof.failure = result.error().message;
   proof.damaged = result.error().code == Code::kCorrupt;
+}
+
+Result<void> checkMayBeEmpty(const BackupSnapshot& snapshot, uint64_t empty_space) {
+  // Even an empty database collects logs.
+  constexpr uint64_t kGrowthWithoutData = 4, kSlack = 256U << 10;
+  if (!snapshot.layer_databases) return {};
+  if (*snapshot.layer_databases > 0)
+    return fail(Code::kFailed,
+                "snapshot {} is empty, because the program had its database outside its volumes",
+                snapshot.shortId());
+  if (!snapshot.is_dump || snapshot.space <= kGrowthWithoutData * empty_space + kSlack) return {};
+  return fail(Code::kFailed,
+              "snapshot {} is the dump of an empty database, although the data took {}; check "
+              "which database `dump` names",
+              snapshot.shortId(), humanSize(snapshot.space));
+}
+
+void noteEmptySnapshot(protocol::BackupProof& proof, const std::string& snapshot, WallTime now) {
+  proof = {.at = proof.at,
+           .snapshot = proof.snapshot,
+           .successes = proof.successes,
+           .attempted = now,
+           .empty_snapshot = snapshot};
 }
 
 }  // namespace cctl::shim

@@ -14,6 +14,7 @@
 #include "protocol/generation_spec.h"
 #include "shim/container/image_mount.h"
 #include "shim/container/image_root.h"
+#include "shim/container/layer_note.h"
 #include "shim/container/link_address.h"
 #include "shim/container/name_files.h"
 #include "shim/container/network.h"
@@ -205,6 +206,9 @@ Result<Launch> planContainer(const Host& host, const protocol::GenerationSpec& s
   addContainerFiles(spec, invocation.files_dir, order);
   if (!settings.host_network) CCTL_CHECK(addPrivateNetwork(settings, order));
   order.service = spec.service;
+  if (!settings.discards_data)
+    order.layer_note = encodeLayerNote(layerNoteOf(
+        spec, host.loop.clock().wall(), rulesOf(invocation.purpose).place != Place::kInstance));
   order.aliases = settings.aliases;
   order.host_address = hostAddressFor(host, settings);
   order.links = containerLinksOf(spec);

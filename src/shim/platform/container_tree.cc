@@ -6,8 +6,10 @@
 #include <csignal>
 
 #include "base/file.h"
+#include "model/core/host_paths.h"
 #include "model/render/links.h"
 #include "protocol/generation_spec.h"
+#include "shim/container/layer_note.h"
 #include "shim/container/layout.h"
 #include "shim/container/netlink.h"
 #include "shim/container/network.h"
@@ -34,6 +36,11 @@ class ContainerTree final : public ProcessTree {
 
   void start(Purpose purpose) override { holder_->start(purpose); }
   std::optional<on::Adopted> adopt(const ProcessRecord& process) override {
+    // An older shim has left no note.
+    const std::string name = containerNameOf(process.pid);
+    const std::string dir = paths::join(paths::containersDir(host_.root), name);
+    if (!name.empty() && !spec_.container->discards_data && !readLayerNote(dir))
+      std::ignore = writeLayerNote(dir, encodeLayerNote(layerNoteOf(spec_, process.started)));
     return holder_->adopt(process);
   }
   ProcessExit clearMissed(const ProcessRecord& process, bool is_newest) override {

@@ -32,7 +32,8 @@ HostPlatform::HostPlatform(Host& host)
             return host.blocked ? host.blocked(service) : std::vector<protocol::BlockedEndpoint>();
           },
       .missing_disk = [&host](const auto& ref) { return host.storage.missingDisk(ref); },
-      .add_address = BoundAddresses()});
+      .add_address = BoundAddresses(),
+      .layer_databases = [&host](const auto& spec) { return host.layer_databases(spec); }});
   for (const InstanceRecord& instance : host.state.data().instances)
     host.storage.follow(instance.ref);
 }

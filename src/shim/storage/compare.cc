@@ -134,4 +134,35 @@ StoragePlaces placesAfterUse(const StoragePlaces& noted, const StoragePlaces& fo
   return places;
 }
 
+std::optional<protocol::ShiftedPlace> findShifted(
+    const StoragePlaces& noted, const StoragePlaces& found,
+    const std::vector<std::string>& named_paths,
+    const std::function<bool(const std::string&)>& has_files) {
+  const auto is_within = [](const std::string& path, const std::string& dir) {
+    return path == dir || isBelow(path, dir);
+  };
+  for (const StoragePlace& place : found) {
+    const StoragePlace* old = findPlace(noted, place.path);
+    if (!place.has_files || place.inside.empty() || old == nullptr || old->inside.empty()) continue;
+    const std::string& from = old->inside;
+    const std::string& to = place.inside;
+    const bool goes_up = isBelow(from, to);
+    if (!goes_up && !isBelow(to, from)) continue;
+    const std::string step = goes_up ? from.substr(to.size()) : to.substr(from.size());
+    const bool is_nested = has_files(place.path + step);
+    if (goes_up && is_nested) continue;
+    // The settings may send the program to where its files are from now on.
+    const auto leads_to_files = [&](const std::string& path) {
+      return is_within(path, is_nested ? to + step : to) &&
+             has_files(place.path + path.substr(to.size()));
+    };
+    const auto stays = [&](const std::string& path) { return goes_up && is_within(path, from); };
+    if (std::ranges::any_of(named_paths, leads_to_files) &&
+        std::ranges::none_of(named_paths, stays))
+      continue;
+    return protocol::ShiftedPlace{place.path, from, to, !goes_up && !is_nested};
+  }
+  return std::nullopt;
+}
+
 }  // namespace cctl::shim

@@ -19,4 +19,10 @@ protocol::StorageVerdict compareStorage(const StoragePlaces& noted, const Storag
 // What to note once the instance uses `found`. A place that is absent keeps its note.
 StoragePlaces placesAfterUse(const StoragePlaces& noted, const StoragePlaces& found, bool stateful);
 
+// `has_files` is asked about paths below the places of `found`.
+std::optional<protocol::ShiftedPlace> findShifted(
+    const StoragePlaces& noted, const StoragePlaces& found,
+    const std::vector<std::string>& named_paths,
+    const std::function<bool(const std::string&)>& has_files);
+
 }  // namespace cctl::shim

@@ -118,9 +118,12 @@ protocol::StorageVerdict examineStorage(const std::string& root, const InstanceR
   const StorageRecord record = readStorageRecord(root, ref);
   StoragePlaces wanted = use ? placesOf(dataDirOf(root, ref), *use) : placesInUse(record);
   if (!use) std::erase_if(wanted, std::mem_fn(&StoragePlace::is_mount));
+  const StoragePlaces found = surveyPlaces(root, record.places, std::move(wanted));
   protocol::StorageVerdict verdict =
-      compareStorage(record.places, surveyPlaces(root, record.places, std::move(wanted)),
-                     use ? use->stateful : record.stateful);
+      compareStorage(record.places, found, use ? use->stateful : record.stateful);
+  if (use)
+    verdict.shifted = findShifted(record.places, found, use->named_paths,
+                                  [](const std::string& path) { return hasAnyFile(path); });
   if (!verdict.absent.empty() && !record.moved_to.empty() && exists(record.moved_to))
     verdict.absent = "it was moved to another host, and has left the outdated " + record.moved_to;
   // A service without an image has used the whole directory, so its entries are no volumes.

@@ -1,6 +1,7 @@
 #include "shim/supervise/backup_run.h"
 
 #include <csignal>
+
 #include "base/append.h"
 #include "base/digest.h"
 #include "shim/decide/backup_rules.h"
@@ -122,6 +123,7 @@ Result<void> BackupRun::recordLineage() {
 
 void BackupRun::save(const BackupFindings& described) {
   fresh_.space = described.space;
+  fresh_.layer_databases = described.layer_databases;
   fresh_.secret_marks = described.secret_marks;
   reply_.notes = described.notes;
   reply_.unsaved = described.unsaved;

@@ -4,6 +4,7 @@
 
 #include <functional>
 #include <memory>
+
 #include "protocol/generation_spec.h"
 
 namespace cctl::shim {
@@ -46,6 +47,7 @@ struct BackupFindings {
   std::string saved{};  // the ID of the new snapshot
   uint64_t bytes = 0;
   uint64_t space = 0;
+  int layer_databases = 0;
   std::map<std::string, std::string> secret_marks{};
   std::vector<std::string> notes{}, unsaved{};  // as in BackupReply
 };

@@ -130,6 +130,7 @@ struct Platform {
   std::function<std::vector<protocol::BlockedEndpoint>(const std::string& service)> blocked;
   std::function<std::string(const protocol::InstanceRef&)> missing_disk;
   std::function<void(const protocol::GenerationSpec&, protocol::InstanceStatus&)> add_address{};
+  std::function<protocol::LayerDatabases(const protocol::GenerationSpec&)> layer_databases{};
 };
 
 }  // namespace cctl::shim

@@ -50,7 +50,12 @@ void ProofRun::onStep(const Result<BackupFindings>& found) {
                spec_.service, spec_.index));
     snapshot_ = found->snapshots.back();
   }
-  if (order_.steps.front() == ProofStep::kVerify) reply_.snapshot = snapshot_.shortId();
+  if (order_.steps.front() == ProofStep::kVerify) {
+    reply_.snapshot = snapshot_.shortId();
+    reply_.is_empty = found->is_empty;
+    if (const auto allowed = checkMayBeEmpty(snapshot_, found->space); found->is_empty && !allowed)
+      return end(fail(allowed.error()));
+  }
   if (order_.steps.size() == 1) return end(reply_);
   order_.steps.pop_front();
   runStep();
@@ -94,15 +99,19 @@ void ProofRun::note(protocol::BackupRecord& record) const {
   }
   if (order_.steps.front() != ProofStep::kVerify) return;
   noteProofEnded(record.check, "", now);
+  if (result && reply_.is_empty) return noteEmptySnapshot(record.verify, *result, now);
   if (result || result.error().code != Code::kRefused || order_.is_scheduled)
     noteProofEnded(record.verify, result, now);
+  if (reply_.is_empty) record.verify.empty_snapshot = reply_.snapshot;
 }
 
 protocol::Event ProofRun::event() const {
   const Result<protocol::ProofReply>& outcome = *outcome_;
   const bool has_failed = !outcome && outcome.error().code != Code::kCancelled;
   std::string text = fmt::format("backup: {}: {}", progress().stage,
-                                 outcome ? "succeeded" : outcome.error().message);
+                                 !outcome          ? outcome.error().message
+                                 : reply_.is_empty ? "it is empty"
+                                                   : "succeeded");
   for (const std::string& one : reply_.notes) text += "; " + one;
   protocol::Event made = eventAbout(
       GenerationId::of(spec_),

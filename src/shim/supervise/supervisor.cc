@@ -385,6 +385,8 @@ std::vector<protocol::InstanceStatus> Supervisor::status(const std::string& serv
       if (status.pid != 0) status.network_problem = loaded->tree().networkProblem();
       if (platform_.add_address) platform_.add_address(loaded->spec(), status);
       if (!instance.held) status.blocked = platform_.blocked(status.service);
+      if (platform_.layer_databases && loaded->spec().container)
+        status.layer_databases = platform_.layer_databases(loaded->spec());
       status.missing_disk = platform_.missing_disk(instance.ref);
       if (is_current && loaded->spec().backup) status.backup = backups_->status(*loaded);
       if (const protocol::MemberStatus* member = loaded->member())

@@ -22,6 +22,29 @@ with open("rows", "w+b", 0) as file:
 """
 
 
+class EmptyTest(WithRepository):
+    HOSTS = 2
+
+    def test_no_files_are_no_proof(self):
+        notes = Notes(self.c, "astray", dumps=False, run=["sleep", "100000"])
+        self.c.text("deploy", "astray")
+        self.assertIn("is empty", notes.verify())
+        listed = notes.listed()
+        self.assertEqual((listed["verify"]["at"], listed["snapshots"][0]["empty"]), (None, True))
+        self.assertIn("astray/0 is empty", self.c.text("doctor", check=(0, 2)))
+
+    def test_an_empty_dump_fails_only_beside_data(self):
+        notes = Notes(self.c, "misnamed")
+        self.c.text("deploy", "misnamed")
+        self.assertIn("is empty", notes.verify())
+        self.c.bed.exec(2, f"head -c 1M /dev/urandom >{notes.data}/real")
+        notes.back_up()
+        self.assertIn("which database `dump` names", notes.verify(check=2))
+        notes.write("saved")
+        notes.back_up()
+        self.assertIn("can be restored", notes.verify())
+
+
 class OriginTest(unittest.TestCase):
     def test_a_drill_leaves_production_alone(self):
         c = self.enterContext(BackupCluster(3))

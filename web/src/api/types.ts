@@ -128,6 +128,7 @@ export interface JournalEvent {
 export interface Proof {
   at?: string;
   failure?: string;
+  empty_snapshot?: string;
 }
 
 export interface Instance {
@@ -175,7 +176,7 @@ export interface Service {
   depends_on: string[];
   dependants: string[];
   routes?: ServiceRoute[];
-  backup?: { at: string | null; failed: boolean } | null;
+  backup?: { at: string | null; failed: boolean; empty?: boolean } | null;
 }
 
 export interface ServiceRoute {

@@ -20,7 +20,7 @@ export function portsText({ ports }: Instance): string {
 export function LastBackup({ backup: { last, failure, ...proofs } }: { backup: Instance["backup"] & object }) {
   return (
     <>
-      {last ? <><Age of={last.at} suffix=" ago" />, {bytes(last.bytes)}</> : "none"}
+      {last ? <><Age of={last.at} suffix=" ago" />, {last.bytes > 0 ? bytes(last.bytes) : "empty"}</> : "none"}
       {failure && <> <Status of="failed" /></>}
       {last && <LastProof of={proofs} />}
     </>

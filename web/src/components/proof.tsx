@@ -7,6 +7,7 @@ function Outcome({ name, proof }: { name: string; proof: Proof | undefined }) {
   return (
     <span title={proof?.failure}>
       {proof?.at ? <>{name} <Age of={proof.at} suffix=" ago" /></> : `never ${name}`}
+      {proof?.empty_snapshot && ` (snapshot ${proof.empty_snapshot} is empty)`}
       {proof?.failure && <> <Status of="failed" /></>}
     </span>
   );

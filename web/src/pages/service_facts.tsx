@@ -69,7 +69,8 @@ function LastDeploy({ service: { service } }: Props) {
 }
 
 function Backup({ service: { backup } }: Props) {
-  return <>{backup?.at ? <Age of={backup.at} suffix=" ago" /> : "None"} {backup?.failed && <Status of="failed" />}</>;
+  const age = backup?.at ? <Age of={backup.at} suffix=" ago" /> : "None";
+  return <>{age}{backup?.empty && ", empty"} {backup?.failed && <Status of="failed" />}</>;
 }
 
 export interface ServiceFact {

@@ -1,0 +1,13 @@
+// Looks for databases in the writable layers that a plan discards.
+#pragma once
+
+#include "ops/core/operation.h"
+#include "ops/plan/intent.h"
+
+namespace cctl::ops {
+
+// Names each, and where the host sets it aside. kRefused if a new volume is meant to keep one, and
+// would start without it.
+[[nodiscard]] Result<void> checkLayerDatabases(Operation& operation, const Planned& planned);
+
+}  // namespace cctl::ops

@@ -1,0 +1,24 @@
+// Bounds the databases that a host has set aside for one instance.
+#pragma once
+
+#include <string>
+#include <vector>
+
+#include "base/clock.h"
+
+namespace cctl::shim {
+
+inline constexpr size_t kMostLayerCopies = 10;
+inline constexpr uint64_t kMostLayerCopyBytes = uint64_t{1} << 30;
+
+struct LayerCopy {
+  std::string name{};
+  uint64_t bytes = 0;
+  Millis written_for{0};  // from its container's start to its last write
+};
+
+// `copies` has the oldest first. A program recreates its schema at each start, so those go first
+// that were written only then. The oldest, the largest and the newest always stay.
+std::vector<std::string> layerCopiesToEvict(std::vector<LayerCopy> copies);
+
+}  // namespace cctl::shim

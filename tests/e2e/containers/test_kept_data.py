@@ -1,0 +1,78 @@
+"""A database outside the volumes, and a volume whose path moves."""
+
+import contextlib
+import sqlite3
+import unittest
+
+import images
+from harness import wait_for
+from image_case import ImageTest
+
+DATABASE = "/storage/production.sqlite3"
+QUICK = {"observe": "0s", "drain": "0s"}
+
+
+def database(text):
+    with contextlib.closing(sqlite3.connect(":memory:")) as connection:
+        connection.executescript(f"create table posts (text); insert into posts values ('{text}')")
+        return connection.serialize()
+
+
+class KeptData(ImageTest):
+    def inside(self, service, script, data=b""):
+        return self.piped("run", "--inside", "--stdin", service, "--", "sh", "-ec", script, data=data)
+
+    def start(self, service, **keys):
+        self.manifest(service, upgrade=QUICK, **keys)
+        self.deploy(service, images.shell(images.directory("storage"), images.file("atlas", database("shipped"))))
+        self.inside(service, f": >>/atlas; cat >{DATABASE}", database("first"))
+
+    def copies(self, service):
+        top = self.c.bed.live_root(1) / "opt/clusterctl/containers/set-aside" / service
+        return [path.read_bytes() for path in sorted(top.rglob("*")) if path.is_file()]
+
+    def problems(self, service):
+        return [one for one in self.c.json("status", service)["problems"] if one["kind"] == "data"]
+
+    def test_a_database_is_set_aside_and_the_advice_keeps_it(self):
+        self.start("blog")
+        [problem] = wait_for(lambda: self.problems("blog"), what="the problem")
+        self.assertTrue(problem["text"].endswith(f": {DATABASE}"), problem)
+        self.assertIn("`volumes: {data: /storage}`", problem["next"][0]["do_first"])
+        self.assertIn(DATABASE, self.c.run("deploy", "blog", "1", "--force").stderr)
+        self.assertEqual(wait_for(lambda: self.copies("blog")), [database("first")])
+        self.inside("blog", f"cat >{DATABASE}", database("second"))
+        self.manifest("blog", upgrade=QUICK, stateful=True, volumes={"data": "/storage"},
+                      hooks={"pre_deploy": ["sh", "-c", ":"]})
+        self.assertIn("clusterctl apply blog", self.deploy("blog", images.shell(), "2", check=77))
+        self.c.run("apply", "blog")
+        self.assertEqual(self.inside("blog", f"cat {DATABASE}"), database("second"))
+        self.assertEqual(self.problems("blog"), [])
+
+    def test_a_power_cut_sets_it_aside_unless_the_service_is_not_stateful(self):
+        self.start("notes")
+        self.start("cache", stateful=False)
+        self.c.bed.kill(1)
+        self.c.bed.boot(1)
+        self.c.await_host(1)
+        self.assertEqual(wait_for(lambda: self.copies("notes")), [database("first")])
+        layers = f"ls /opt/clusterctl/containers/*/upper{DATABASE}"
+        wait_for(lambda: not self.c.bed.exec(1, layers, check=False).stdout, what="the sweep")
+        self.assertEqual(self.copies("cache"), [])
+
+    def test_a_filled_volume_moves_up_only_with_its_files(self):
+        self.manifest("db", upgrade=QUICK, stateful=True, volumes={"data": "/db/data"})
+        self.deploy("db", images.shell())
+        self.inside("db", "echo 1000 >/db/data/orders")
+        self.c.edit("db", "/db/data", "/db")
+        self.assertIn("would find no data", self.c.run("apply", "db", check=77).stderr)
+        self.c.run("stop", "db", "-y")
+        self.c.run("apply", "db")
+        self.assertIn("would find no data", self.c.run("start", "db", check=77).stderr)
+        self.c.bed.exec(1, "cd /opt/clusterctl/services/db/instances/0/data/data; mkdir data; mv orders data")
+        self.c.run("start", "db")
+        self.assertEqual(self.inside("db", "cat /db/data/orders"), b"1000\n")
+
+
+if __name__ == "__main__":
+    unittest.main()

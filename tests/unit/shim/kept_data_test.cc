@@ -1,0 +1,69 @@
+// Data that an ordinary step could lose: in a writable layer, a shifted volume or an empty snapshot.
+#include <doctest/doctest.h>
+#include <unistd.h>
+
+#include "base/file.h"
+#include "base/temp_dir.h"
+#include "shim/container/layer_copies.h"
+#include "shim/decide/layer_bounds.h"
+#include "shim/decide/proof_rules.h"
+#include "shim/storage/compare.h"
+
+namespace cctl::shim {
+namespace {
+
+TEST_CASE("layers: only databases and their journals are set aside, and no link") {
+  const TempDir root = TempDir::create("layers").value();
+  const std::string dir = root.path() + "/containers/ended", app = dir + "/upper/app/";
+  std::string database = "SQLite format 3";
+  database.resize(4096);
+  REQUIRE(makeDirs(app));
+  REQUIRE(writeLayerNote(dir, encodeLayerNote({.owner = "blog/0", .spec = "abc"})));
+  for (const std::string& path : {app + "rows", root.path() + "/outside"}) REQUIRE(replaceFile(path, database));
+  for (const char* name : {"rows-wal", "log.sqlite3"}) REQUIRE(replaceFile(app + name, "text"));
+  for (const char* name : {"link", "rows-journal"}) REQUIRE(::symlink((root.path() + "/outside").c_str(), (app + name).c_str()) == 0);
+  REQUIRE(::symlink(root.path().c_str(), (app + "up").c_str()) == 0);
+  for (int i = 0; i < 2; ++i) REQUIRE(setDatabasesAside(root.path(), dir));
+  const std::string copy = newestLayerCopy(root.path(), "blog/0");
+  CHECK(listDir(copy + "/app") == std::vector<std::string>{"rows", "rows-wal"});
+  CHECK(specOfLayerCopy(copy) == "abc");
+  CHECK(readFile(root.path() + "/outside") == database);
+}
+
+TEST_CASE("layers: a crash loop evicts neither the oldest, the largest nor a used copy") {
+  std::vector<LayerCopy> copies{{"oldest", 10}, {"used", 10, Millis(60'000)}, {"largest", 20}};
+  for (int i = 0; i < 30; ++i) {
+    copies.push_back({std::to_string(i), 10, Millis(500)});
+    for (const std::string& name : layerCopiesToEvict(copies)) std::erase_if(copies, [&](const LayerCopy& one) { return one.name == name; });
+  }
+  CHECK(copies.size() == kMostLayerCopies);
+  CHECK(copies[2].name == "largest");
+  copies[2].bytes = kMostLayerCopyBytes;
+  CHECK(layerCopiesToEvict(copies).size() == kMostLayerCopies - 3);
+}
+
+TEST_CASE("storage: a shifted volume counts unless its files or the settings have followed") {
+  const auto is_shifted = [](const char* from, const char* to, std::string file, const std::vector<std::string>& named = {}) {
+    return findShifted({{.path = "/v", .inside = from}}, {{.path = "/v", .inside = to, .has_files = true}}, named,
+        [&](const std::string& path) { return file.starts_with(path); }).has_value();
+  };
+  CHECK(is_shifted("/db/data", "/db", "/v/rows"));
+  CHECK(is_shifted("/db/data", "/db", "/v/rows", {"/db/18"}));
+  CHECK(is_shifted("/db/data", "/db", "/v/rows", {"/db", "/db/data"}));
+  CHECK(is_shifted("/db", "/db/data", "/v/data/rows", {"/db/data"}));
+  CHECK_FALSE(is_shifted("/db/data", "/db", "/v/data/rows"));
+  CHECK_FALSE(is_shifted("/db/data", "/db", "/v/rows", {"/db/rows"}));
+  CHECK_FALSE(is_shifted("/db", "/db2", "/v/rows"));
+}
+
+TEST_CASE("proofs: an empty snapshot fails only if it is new, and the data was not empty") {
+  BackupSnapshot dump{.is_dump = true, .space = 50U << 20};
+  CHECK(checkMayBeEmpty(dump, 0));
+  dump.layer_databases = 0;
+  CHECK_FALSE(checkMayBeEmpty(dump, 0));
+  CHECK(checkMayBeEmpty(dump, 40U << 20));
+  CHECK_FALSE(checkMayBeEmpty({.layer_databases = 1}, 0));
+}
+
+}  // namespace
+}  // namespace cctl::shim
