@@ -89,8 +89,7 @@ Result<int> deployVersion(Context& context, const DeployOptions& options,
   const SystemClock clock;
   Timings timings(clock);
   CCTL_TRY(const Inventory* inventory, context.inventory());
-  if (context.inMaster())
-    adoptJobCheckout(context.backend()->jobCheckout(), *inventory, request, context.progress());
+  if (context.inMaster()) adoptJobCheckout(context.backend()->jobCheckout(), request);
   const JobTimes jobs = jobTimesOf(context, *inventory, inventory->processesOf(request.service));
   request.sources = releaseSources(context, options.from);
   request.sources.given = timedSource(timings, request.sources.given);
@@ -153,7 +152,7 @@ Result<int> runRollback(Context& context, const DeployOptions& options) {
     context.progress().warning(
         request.service.str(),
         fmt::format("runs as it was with {}; the inventory says otherwise by now, and the next "
-                    "deploy or apply follows the inventory",
+                    "deploy or apply over SSH follows the inventory",
                     outcome.version));
   return showRollback(context, request, outcome);
 }

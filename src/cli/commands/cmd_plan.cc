@@ -5,6 +5,7 @@
 #include "base/file.h"
 #include "base/text.h"
 #include "cli/command.h"
+#include "cli/commands/other_inputs.h"
 #include "cli/commands/release_sources.h"
 #include "cli/exit_codes.h"
 #include "cli/format/failure_summary.h"
@@ -219,6 +220,7 @@ Result<int> runPlan(Context& context, const PlanOptions& options) {
   context.onlyLook();
   CCTL_TRY(ops::Operation * operation, context.operation());
   CCTL_TRY(const ops::Proposal plan, ops::planCluster(*operation, request));
+  CCTL_CHECK(applyOtherInputs(context, plan, !request.service, true));
   const bool dry_run = context.globals().dry_run;
   if (!options.out.empty() && !dry_run) {
     auto written =
@@ -379,7 +381,8 @@ Result<int> reportApplied(Context& context, const ops::ApplyOutcome& outcome,
   return exit_code;
 }
 
-int reportNothing(Context& context, const ops::Propagation& propagation, ops::Proposal plan) {
+int reportNothing(Context& context, const ops::Propagation& propagation, ops::Proposal plan,
+                  bool has_other_edits) {
   warnMissed(context, propagation.missed);
   if (!context.globals().dry_run) plan.settings.clear();  // they have been pushed
   const int exit_code = withPropagation(propagation, leavesOut(plan) ? kExitUnreachable : kExitOk);
@@ -388,7 +391,8 @@ int reportNothing(Context& context, const ops::Propagation& propagation, ops::Pr
     return exit_code;
   }
   std::string text = clusterText(context, plan);
-  context.print(text + "apply: nothing to do\n");
+  context.print(text +
+                (has_other_edits ? "apply: no instance was changed\n" : "apply: nothing to do\n"));
   return exit_code;
 }
 
@@ -425,8 +429,10 @@ Result<int> runApply(Context& context, PlanOptions options) {
   };
   CCTL_TRY(const ops::ApplyOutcome outcome,
            ops::applyInventory(*operation, request, {verify, confirm}));
+  CCTL_TRY(const bool has_other_edits,
+           applyOtherInputs(context, outcome.proposal, !request.service, request.dry_run));
   if (outcome.proposal.empty())
-    return reportNothing(context, outcome.propagation, outcome.proposal);
+    return reportNothing(context, outcome.propagation, outcome.proposal, has_other_edits);
   return request.dry_run ? reportDryApply(context, outcome.proposal)
                          : reportApplied(context, outcome, outcome.proposal);
 }

@@ -5,17 +5,6 @@
 #include "base/digest.h"
 
 namespace cctl::cli {
-namespace {
-
-// Of the manifest and its templates.
-std::string manifestDigest(const Inventory& inventory, const ServiceName& name) {
-  Sha256 digest;
-  for (const ServiceName& process : inventory.processesOf(name))
-    digest.update(specDigest(inventory, inventory.services.at(process), Version(kSystemVersion)));
-  return digest.hex();
-}
-
-}  // namespace
 
 std::string describeJobCheckout(const Inventory& inventory, const ServiceName& name,
                                 const std::optional<ops::GitCommit>& source) {
@@ -24,15 +13,11 @@ std::string describeJobCheckout(const Inventory& inventory, const ServiceName& n
   return dumpJson(json);
 }
 
-void adoptJobCheckout(const std::string& text, const Inventory& inventory,
-                      ops::DeployRequest& request, ops::EventSink& events) {
+void adoptJobCheckout(const std::string& text, ops::DeployRequest& request) {
   const Json json = parseJson(text).value_or(Json());
   if (json.contains("source")) request.source_commit = ops::commitFromJson(json.at("source"));
-  if (json.contains("manifest") &&
-      json.at("manifest") != manifestDigest(inventory, request.service))
-    events.warning(request.service.str(),
-                   "the manifest or a template in this job's inventory differs from the masters', "
-                   "and theirs is deployed; 'clusterctl sync' over SSH sends them a new inventory");
+  if (json.contains("manifest") && json.at("manifest").is_string())
+    request.job_manifest = json.at("manifest");
 }
 
 }  // namespace cctl::cli

@@ -14,8 +14,7 @@ namespace cctl::cli {
 std::string describeJobCheckout(const Inventory& inventory, const ServiceName& name,
                                 const std::optional<ops::GitCommit>& source);
 
-// In the master: takes the commit into the request, and warns if the job has another manifest.
-void adoptJobCheckout(const std::string& text, const Inventory& inventory,
-                      ops::DeployRequest& request, ops::EventSink& events);
+// In the master: takes the commit and the manifest's digest into the request.
+void adoptJobCheckout(const std::string& text, ops::DeployRequest& request);
 
 }  // namespace cctl::cli

@@ -212,6 +212,18 @@ Result<void> runBuild(Context& context, const CommitBuild& build) {
   return fail(added.error());
 }
 
+bool hasOtherBuildSettings(const Inventory& inventory, const ServiceName& name,
+                           const Version& version, const CancelToken& cancel) {
+  const BuildSettings* settings = buildSettingsOf(inventory, name);
+  if (settings == nullptr || !version.str().starts_with('g') || version.str().size() != 20)
+    return false;
+  auto tree =
+      readWorkTree(fmt::format("{}/../{}", inventory.directory, settings->context), {}, cancel);
+  if (!tree) return false;
+  tree->head.id = version.str().substr(1);
+  return versionOfBuild(*tree, *settings) != version;
+}
+
 Run defineReleaseBuild(CLI::App& app) {
   auto service = std::make_shared<std::string>();
   auto version = std::make_shared<std::string>();

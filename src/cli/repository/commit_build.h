@@ -29,4 +29,9 @@ const BuildSettings* buildSettingsOf(const Inventory& inventory, const ServiceNa
 
 Run defineReleaseBuild(CLI::App& app);
 
+// Whether `version` is that of a commit, built with other settings than the manifest has now. False
+// without a checkout of its repository.
+bool hasOtherBuildSettings(const Inventory& inventory, const ServiceName& name,
+                           const Version& version, const CancelToken& cancel);
+
 }  // namespace cctl::cli

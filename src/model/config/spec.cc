@@ -121,4 +121,11 @@ Result<Spec> parseSpec(std::string_view text) {
   return spec;
 }
 
+std::string manifestDigest(const Inventory& inventory, const ServiceName& name) {
+  Sha256 digest;
+  for (const ServiceName& process : inventory.processesOf(name))
+    digest.update(specDigest(inventory, inventory.services.at(process), Version(kSystemVersion)));
+  return digest.hex();
+}
+
 }  // namespace cctl

@@ -36,4 +36,7 @@ std::string specDigest(const Spec& spec);
 // `manifest` has the form of Node::canonical().
 [[nodiscard]] Result<Spec> withManifest(const Spec& spec, const Json& manifest);
 
+// Of the specs of a service or an application, whatever their version.
+std::string manifestDigest(const Inventory& inventory, const ServiceName& name);
+
 }  // namespace cctl

@@ -61,13 +61,7 @@ Result<UploadHosts> hostsForUpload(Operation& operation, const Manifest& manifes
 
 Result<void> checkUnprivileged(const Manifest& manifest,
                                const std::vector<HostConnection*>& hosts) {
-  std::set<std::string> users;
-  for (const HostConnection* host : hosts) {
-    users.insert({host->hello.user, std::to_string(host->hello.uid)});
-    for (const unsigned uid : host->hello.operators) users.insert(std::to_string(uid));
-    if (host->link) users.insert(host->link->info().user);
-  }
-  const std::string privilege = privilegeOf(manifest, users);
+  const std::string privilege = privilegeOf(manifest, shimUsersOf({hosts.begin(), hosts.end()}));
   if (privilege.empty()) return {};
   return fail(Code::kRefused,
               "{} {}, so an upload could control its hosts; give it an unprivileged `user`, or "

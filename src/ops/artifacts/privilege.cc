@@ -18,4 +18,14 @@ std::string privilegeOf(const Manifest& manifest, const std::set<std::string>& s
   return "";
 }
 
+std::set<std::string> shimUsersOf(const std::vector<const HostConnection*>& hosts) {
+  std::set<std::string> users;
+  for (const HostConnection* host : hosts) {
+    users.insert({host->hello.user, std::to_string(host->hello.uid)});
+    for (const unsigned uid : host->hello.operators) users.insert(std::to_string(uid));
+    if (host->link) users.insert(host->linkInfo().user);
+  }
+  return users;
+}
+
 }  // namespace cctl::ops

@@ -1,6 +1,7 @@
 #include "ops/change/decide_checks.h"
 
 #include <algorithm>
+
 #include "base/text.h"
 #include "model/config/master_service.h"
 #include "model/config/rollback_spec.h"
@@ -10,6 +11,7 @@
 #include "model/render/shadowed.h"
 #include "ops/artifacts/preflight.h"
 #include "ops/artifacts/release_source.h"
+#include "ops/change/decide_origin.h"
 #include "ops/engine/container_network.h"
 #include "ops/ingress/deployed_routes.h"
 #include "ops/ingress/ingress_checks.h"
@@ -27,36 +29,6 @@
 
 namespace cctl::ops {
 namespace {
-
-struct Check : CheckInput {
-  Severity severity = Severity::kWarning;  // of the current row's refusals
-  std::vector<Objection> found{};
-
-  const Manifest& manifest() const { return wanted.manifest(); }
-  const Inventory& inventory() const { return *wanted.inventory; }
-  const Intent& intent() const { return seen.placement->intent; }
-  const Planned& planned() const { return seen.plan->planned; }
-  ServiceName application() const { return inventory().applicationOf(wanted.service); }
-
-  std::string withDueHooks(const std::string& cause) const {
-    return withRemedies(cause,
-                        forDueHooks(factsOf(planned().snapshot, &inventory()), wanted.version));
-  }
-
-  void warn(std::string subject, std::string text, std::optional<NextStep> next = {}) {
-    found.push_back(
-        {Severity::kWarning, std::move(subject), {Code::kError, std::move(text)}, std::move(next)});
-  }
-  void warnIfAny(std::string text) {
-    if (!text.empty()) warn(wanted.service.str(), std::move(text));
-  }
-  void refuse(Code code, std::string text, std::optional<NextStep> next = {}) {
-    found.push_back({severity, "", {code, std::move(text)}, std::move(next)});
-  }
-  void require(const Result<void>& holds) {
-    if (!holds) found.push_back({severity, "", holds.error()});
-  }
-};
 
 // ---- the spec and its release
 
@@ -89,42 +61,6 @@ void mastersUnderstand(Check& c) {
   c.require(checkMastersAccept(masters, versionedUsesOf(c.inventory(), c.manifest())));
   if (c.wanted.from_checkout)
     c.require(checkMastersAccept(masters, versionedUsesOfCluster(c.inventory())));
-}
-
-// A deploy from an outdated checkout would silently undo what colleagues have changed.
-void onlyVersionChanges(Check& c) {
-  const auto& changes = c.seen.plan->other_changes;
-  if (!changes && c.wanted.options.version_only) c.require(fail(changes.error()));
-  if (!changes || changes->empty()) return;
-  const std::string text =
-      fmt::format("besides the version, this inventory changes: {}", fmt::join(*changes, "; "));
-  if (!c.wanted.options.version_only) return c.warn(c.wanted.service.str(), text);
-  c.refuse(
-      Code::kStalePlan,
-      fmt::format(
-          "{}: nothing was changed: {}; update your checkout, or deploy without --version-only",
-          c.wanted.service, text));
-}
-
-void releaseIsNewer(Check& c) {
-  if (c.seen.plan->is_older_release)
-    c.warn(c.application().str(),
-           fmt::format("{} is older than the running {}", c.wanted.version, c.plan.deployed));
-}
-
-// Docker users expect `latest` to follow the registry. A master runs this too, and fetches nothing.
-void latestIsStored(Check& c) {
-  const std::string& repository = c.manifest().repository;
-  const std::string& version = c.wanted.version.str();
-  if (!c.wanted.names_version || repository.empty() || version != "latest" ||
-      std::ranges::count(c.planned().snapshot.desired.good, version, &GoodSpec::version) == 0)
-    return;
-  std::string stamp = formatTime(c.cluster.now).substr(0, 16);  // up to the minute
-  std::erase_if(stamp, [](char one) { return one < '0' || one > '9'; });
-  c.warn(c.application().str(),
-         "a version never changes, so `latest` is the image that was stored first",
-         commandStep("fetches today's", fmt::format("deploy {} latest-{} --image {}:latest",
-                                                    c.application(), stamp, repository)));
 }
 
 void networkIsChosen(Check& c) {
@@ -262,13 +198,18 @@ void storageIsNotInherited(Check& c) {
 
 void dataKeepsItsService(Check& c) {
   if (c.plan.isGone()) c.warnIfAny(removedDataWarning(c.planned().snapshot));
-  for (const ServiceName& former : c.seen.plan->possible_former_names)
-    c.warn(
-        c.wanted.service.str(),
-        fmt::format("starts without the data of {0}, which has left the inventory; if that is its "
-                    "old name, "
-                    "first run 'clusterctl data export {0}/0', and 'clusterctl data import {1}/0'",
-                    former, c.wanted.service));
+  for (const auto& [former, is_same] : c.seen.plan->possible_former_names) {
+    const std::string text = fmt::format(
+        "without the data of {0}, which has left the inventory; if that is its old name, first run "
+        "'clusterctl data export {0}/0', and 'clusterctl data import {1}/0'",
+        former, c.wanted.service);
+    if (!is_same || c.wanted.options.without_data)
+      c.warnIfAny("starts " + text);
+    else
+      c.refuse(Code::kRefused,
+               fmt::format("nothing was changed: {} would start {}; --without-data starts it empty",
+                           c.wanted.service, text));
+  }
 }
 
 void majorityRuns(Check& c) { c.warnIfAny(majorityWarning(c.planned())); }
@@ -302,7 +243,12 @@ void taskRunsWithItsSettings(Check& c) {
 void backupsAreUnderstood(Check& c) {
   const std::optional<BackupSettings>& backup = c.manifest().backup;
   if (!backup || !c.wanted.from_checkout) return;
-  if (backup->stopsInstance())
+  const auto has_backups = [&](const Placed& one) {
+    const protocol::InstanceStatus* status =
+        c.planned().snapshot.current(one.host, one.instance.index);
+    return status != nullptr && status->backup;
+  };
+  if (backup->stopsInstance() && std::ranges::none_of(c.intent().instances, has_backups))
     c.warn(c.wanted.service.str(),
            fmt::format("each backup stops its instance, for up to {} besides the restart; `dump` "
                        "and `live` need no stop",
@@ -530,11 +476,13 @@ constexpr CheckRow kChecks[] = {
     {Known::kReadiness,  Applies::kToSpec,  Severity::kRefusal,  [](Check& c) { c.require(c.seen.readiness->digest_agrees); }},
     {Known::kReadiness,  Applies::kToSpec,  Severity::kRefusal,  [](Check& c) { c.require(c.seen.readiness->hosts_fit); }},
     {Known::kReadiness,  Applies::kAlways,  Severity::kRefusal,  lockIsFree},
+    {Known::kPlacement,  Applies::kToSpec,  Severity::kRefusal,  keptSettingsAddNoPrivilege},
+    {Known::kPlan,       Applies::kToSpec,  Severity::kRefusal,  colleaguesChangesStay},
     {Known::kPlan,       Applies::kToSpec,  Severity::kRefusal,  onlyVersionChanges},
     {Known::kPlan,       Applies::kToSpec,  Severity::kWarning,  hostsAreSetUp},
     {Known::kPlan,       Applies::kToSpec,  Severity::kWarning,  dataIsKept},
     {Known::kPlan,       Applies::kToSpec,  Severity::kWarning,  releaseIsNewer},
-    {Known::kPlan,       Applies::kToSpec,  Severity::kWarning,  latestIsStored},
+    {Known::kPlan,       Applies::kToSpec,  Severity::kWarning,  imageIsCurrent},
     {Known::kPlan,       Applies::kToWork,  Severity::kWarning,  networkIsChosen},
     {Known::kPlan,       Applies::kToWork,  Severity::kWarning,  publicPortsStay},
     {Known::kPlan,       Applies::kToSpec,  Severity::kWarning,  hooksHaveRun},
@@ -556,7 +504,7 @@ constexpr CheckRow kChecks[] = {
     {Known::kPreview,    Applies::kToSpec,  Severity::kRefusal,  [](Check& c) { c.require(c.seen.preview->views_follow); }},
     {Known::kPlan,       Applies::kToWork,  Severity::kRefusal,  hooksCanRun},
     {Known::kNone,       Applies::kToSpec,  Severity::kWarning,  storageIsNotInherited},
-    {Known::kPlan,       Applies::kAlways,  Severity::kWarning,  dataKeepsItsService},
+    {Known::kPlan,       Applies::kAlways,  Severity::kRefusal,  dataKeepsItsService},
     {Known::kPlan,       Applies::kToSpec,  Severity::kWarning,  majorityRuns},
     {Known::kPlan,       Applies::kToSpec,  Severity::kRefusal,  [](Check& c) { c.require(checkMembersAllow(c.planned())); }},
     {Known::kPlan,       Applies::kToSpec,  Severity::kRefusal,  linksFitPrimary},

@@ -1,6 +1,7 @@
 #include "ops/change/observe.h"
 
 #include <algorithm>
+
 #include "model/config/master_service.h"
 #include "model/render/links.h"
 #include "ops/artifacts/stage.h"
@@ -93,27 +94,32 @@ Result<void> observeOrigin(Operation& operation, const Wanted& all, const Wanted
                            SeenPlan& seen) {
   const Intent& intent = seen.planned.intent;
   CCTL_TRY(seen.hooks, readHookRecord(operation.registers, wanted.service));
+  const Desired& desired = seen.planned.snapshot.desired;
+  seen.former_repository = findFormerRepository(operation, wanted, desired);
+  if (wanted.names_version) {
+    seen.other_changes = changesBesideVersion(operation, wanted, intent);
+    CCTL_TRY(seen.is_older_release, isOlderThanDeployed(operation, wanted, desired));
+  }
+  if (wanted.yields_to_colleagues && (!seen.other_changes || !seen.other_changes->empty()))
+    seen.undone = findReplacedFiles(operation, wanted.manifest()).value_or(ChangesOfOthers());
+  if (!seen.undone.empty()) return {};
   if (const auto warned =
           warnOfUndoing(operation, wanted.service, intent.setting.context->secrets, all.settings);
       !warned)
     operation.warnOnce("",
                        "cannot tell whether this checkout is outdated: " + warned.error().message);
-  if (!wanted.names_version) return {};
-  seen.other_changes = changesBesideVersion(operation, wanted, intent);
-  CCTL_TRY(seen.is_older_release,
-           isOlderThanDeployed(operation, wanted, seen.planned.snapshot.desired));
   return {};
 }
 
-Result<std::vector<ServiceName>> findFormerNames(Operation& operation, const ServiceName& fresh) {
-  std::vector<ServiceName> names;
-  CCTL_TRY(const DataOwners imported, readDataOwners(operation.registers, fresh));
+Result<std::map<ServiceName, bool>> findFormerNames(Operation& operation, const Manifest& fresh) {
+  std::map<ServiceName, bool> names;
+  CCTL_TRY(const DataOwners imported, readDataOwners(operation.registers, fresh.service));
   if (!imported.empty()) return names;
   CCTL_TRY(const auto all, readAllDesired(operation.registers));
   for (const auto& [service, desired] : all) {
     if (desired.placement.empty() || operation.inventory().hasService(service)) continue;
     CCTL_TRY(const DataOwners owners, readDataOwners(operation.registers, service));
-    if (!owners.empty()) names.push_back(service);
+    if (!owners.empty()) names[service] = runsSameProgram(operation, fresh, service, desired);
   }
   return names;
 }
@@ -132,7 +138,7 @@ Result<SeenPlan> observeRollout(Operation& operation, const Wanted& all,
     seen.planned.plan = planChange(seen.planned.snapshot, seen.planned.intent);
   if (wanted.from_checkout) CCTL_CHECK(observeOrigin(operation, all, wanted, seen));
   if (wanted.stateful && seen.planned.snapshot.desired.version.empty()) {
-    CCTL_TRY(seen.possible_former_names, findFormerNames(operation, wanted.service));
+    CCTL_TRY(seen.possible_former_names, findFormerNames(operation, wanted.manifest()));
   }
   const Plan& plan = seen.planned.plan;
   for (const Move& move : itemsOf<CopyDataStep>(plan)) {

@@ -2,8 +2,10 @@
 
 #include <algorithm>
 #include <nlohmann/json.hpp>
+
 #include "model/render/variables.h"
 #include "ops/change/observe_placement.h"
+#include "ops/change/rotated_secrets.h"
 #include "ops/core/contacts.h"
 #include "ops/core/observe.h"
 #include "ops/core/render_context.h"
@@ -11,6 +13,7 @@
 #include "ops/masters/inventory_commit.h"
 #include "ops/plan/desired_edits.h"
 #include "ops/plan/restore_plan.h"
+#include "ops/plan/settings_marks.h"
 #include "ops/plan/targets.h"
 
 namespace cctl::ops {
@@ -88,12 +91,24 @@ Result<void> addContext(Operation& operation, const WantedService& wanted, const
     return {};
   }
   const auto context = std::make_shared<RenderContext>();
-  CCTL_TRY(context->secrets, secretsOfDeploy(operation, wanted, desired, intent.setting));
+  CCTL_TRY(SecretValues secrets, secretsOfDeploy(operation, wanted, desired, intent.setting));
+  CCTL_TRY(context->secrets,
+           keepRotatedSecrets(operation, wanted, desired, intent.setting, std::move(secrets)));
   CCTL_TRY(context->peers,
            peersFor(operation, *wanted.inventory, wanted.manifest(), intent.instances));
   CCTL_TRY(context->variables, keptVariables(operation, wanted, desired, intent));
   intent.setting.context = context;
   return {};
+}
+
+Result<SettingsMark> settingsMarkOf(Operation& operation, const WantedService& wanted,
+                                    const Desired& desired) {
+  if (wanted.isMove()) return desired.settings;
+  if (wanted.overruled) return wanted.overruled->mark;
+  CCTL_TRY(const std::string sending,
+           sendingMark(operation, wanted.inventory->applicationOf(wanted.service)));
+  return markAfterRollout(*wanted.inventory, wanted.manifest(), desired, sending,
+                          wanted.is_known_good);
 }
 
 // The desired state as it will be once interrupted moves are recorded.
@@ -206,9 +221,15 @@ Limits limitsOf(const WantedService& wanted, const Desired& desired) {
 }  // namespace
 
 Result<SecretValues> loadSecrets(Operation& operation, const WantedService& wanted) {
-  return secretsFor(operation, *wanted.inventory, wanted.manifest(),
-                    wanted.from_checkout ? SecretsFrom::kSources : SecretsFrom::kHosts,
-                    wanted.hasHooks() ? DeployHooks::kInclude : DeployHooks::kSkip);
+  const auto load = [&](DeployHooks hooks) {
+    return secretsFor(operation, *wanted.inventory, wanted.manifest(),
+                      wanted.from_checkout ? SecretsFrom::kSources : SecretsFrom::kHosts, hooks);
+  };
+  CCTL_TRY(SecretValues needed,
+           load(wanted.hasHooks() ? DeployHooks::kInclude : DeployHooks::kSkip));
+  if (wanted.hasHooks() || !wanted.from_checkout || !operation.secrets.runs_sources) return needed;
+  // A pipeline's hooks get the stored values. Not every operator can read those sources.
+  return load(DeployHooks::kInclude).value_or(std::move(needed));
 }
 
 Result<SeenPlacement> observeIntent(Operation& operation, const WantedService& wanted,
@@ -232,6 +253,7 @@ Result<SeenPlacement> observeIntent(Operation& operation, const WantedService& w
   CCTL_CHECK(addMoves(operation, wanted, desired, movesBetween(placement.before, placement.after),
                       intent));
   CCTL_CHECK(addHosts(operation, wanted, desired, placement.before, intent));
+  CCTL_TRY(intent.settings, settingsMarkOf(operation, wanted, desired));
   CCTL_CHECK(addContext(operation, wanted, desired, intent));
   const std::vector<HostConnection*> targets = targetHosts(operation, intent);
   const std::vector<HostConnection*> hosts = connectedOf(operation.fleet, intent.hosts);

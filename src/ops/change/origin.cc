@@ -1,6 +1,7 @@
 #include "ops/change/origin.h"
 
 #include <nlohmann/json.hpp>
+
 #include "model/config/rollback_spec.h"
 #include "model/config/spec_difference.h"
 #include "ops/artifacts/source_commit.h"
@@ -121,6 +122,28 @@ Result<bool> isOlderThanDeployed(Operation& operation, const WantedService& want
   if (!commits && commits.error().code != Code::kCorrupt) return fail(commits.error());
   return isOlderRelease(wanted.version.str(), sourceCommitOf(wanted), desired,
                         commits.value_or(CommitLog()));
+}
+
+std::string findFormerRepository(Operation& operation, const WantedService& wanted,
+                                 const Desired& desired) {
+  const std::string& now = wanted.manifest().repository;
+  if (now.empty() || wanted.version.str() != desired.version || desired.spec_digest.empty())
+    return "";
+  const auto edited =
+      fetchSpecIfEdited(operation, wanted.service, wanted.version, desired.spec_digest)
+          .value_or(std::nullopt);
+  return edited && edited->manifest.repository != now ? edited->manifest.repository : "";
+}
+
+bool runsSameProgram(Operation& operation, const Manifest& manifest, const ServiceName& other,
+                     const Desired& desired) {
+  const auto spec =
+      fetchSpec(operation, other, desired.spec_digest, hostsToAsk(operation.inventory(), desired));
+  const auto program = [](const Manifest& of) {
+    Json keys = Json::parse(of.source.canonical());
+    return Json::array({keys["run"], keys["image"], keys["volumes"]});
+  };
+  return spec && program(spec->manifest) == program(manifest);
 }
 
 }  // namespace cctl::ops

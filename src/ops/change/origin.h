@@ -26,4 +26,12 @@ void recordDeployCommits(Operation& operation, const WantedService& wanted,
 void recordDeployedSecrets(Operation& operation, const WantedService& wanted,
                            const Planned& planned);
 
+// Empty unless the version stays, and the manifest's `image` differs from the deployed one.
+std::string findFormerRepository(Operation& operation, const WantedService& wanted,
+                                 const Desired& desired);
+
+// Whether the deployed service `other` has this manifest's command, image and volumes.
+bool runsSameProgram(Operation& operation, const Manifest& manifest, const ServiceName& other,
+                     const Desired& desired);
+
 }  // namespace cctl::ops

@@ -1,10 +1,12 @@
 #include "ops/change/resolve.h"
 
 #include <algorithm>
+
 #include "base/file.h"
 #include "model/config/dependency_graph.h"
 #include "model/config/master_service.h"
 #include "model/config/pinned_inputs.h"
+#include "ops/change/resolve_in_master.h"
 #include "ops/masters/inventory_commit.h"
 #include "ops/plan/remedies.h"
 #include "ops/plan/siblings.h"
@@ -24,7 +26,14 @@ Result<std::vector<WantedService>> wantedProcesses(Operation& operation,
     WantedService& one =
         all.emplace_back(wantedFromInventory(operation, process, "deploy", request));
     one.version = request.version;
-    one.from_checkout = one.names_version = true;
+    one.from_checkout = one.names_version = one.yields_to_colleagues = true;
+    one.names_source = request.sources.given != nullptr;
+  }
+  if (!operation.secrets.runs_sources) {
+    CCTL_CHECK(heedOperators(operation, all));
+    CCTL_CHECK(checkJobManifest(operation, request.service, request.job_manifest, all));
+  }
+  for (WantedService& one : all) {
     one.has_canary = one.manifest().upgrade.canary.has_value();
     CCTL_CHECK(setRelease(release, one));
   }
@@ -158,8 +167,8 @@ Result<Wanted> resolve(Operation& operation, const DeployRequest& request) {
   wanted.renew = [request, first = &operation.inventory()](
                      Operation& locked,
                      std::vector<WantedService> before) -> Result<std::vector<WantedService>> {
-    if (&locked.inventory() == first) return before;
-    locked.checkout->commit.reset();
+    if (locked.secrets.runs_sources) return before;
+    if (&locked.inventory() != first) locked.checkout->commit.reset();
     CCTL_TRY(auto now, wantedProcesses(locked, request, *before.front().release));
     if (std::ranges::is_permutation(now, before, {}, &WantedService::service,
                                     &WantedService::service))

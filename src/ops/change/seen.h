@@ -2,6 +2,7 @@
 #pragma once
 
 #include "ops/change/wanted.h"
+#include "ops/core/checkout.h"
 #include "ops/core/value_keepers.h"
 #include "ops/engine/port_holders.h"
 #include "ops/engine/view_checks.h"
@@ -37,9 +38,12 @@ struct SeenPlan {
   Result<void> dependents_render{};  // without the ports that the plan drops
   Result<void> proxies_fit{};
   Result<std::vector<std::string>> other_changes{};  // besides a named version
+  ChangesOfOthers undone{};                          // by those changes
+  std::string former_repository{};  // of the deployed image, if the manifest now names another
   bool is_older_release = false;
-  // At the first deploy of a stateful service: those with data that have left the inventory.
-  std::vector<ServiceName> possible_former_names{};
+  // At the first deploy of a stateful service: those with data that have left the inventory, and
+  // whether each ran the same program.
+  std::map<ServiceName, bool> possible_former_names{};
   std::string advice{};  // on dependencies that are not deployed
   GroupLinks group_links{};
 };

@@ -41,12 +41,21 @@ struct WantedService {
   bool names_version = false;    // the operator has asked for this version, so its hooks are due
   bool is_known_good = false;    // a spec that has run before
   bool keeps_variables = false;  // as they are deployed
+  bool yields_to_colleagues = false;  // it must not undo a change that somebody else has made
+
+  // Set if a master deploys the cluster's settings in place of its own.
+  struct Overruled {
+    std::shared_ptr<const Inventory> inventory;
+    SettingsMark mark;
+  };
+  std::optional<Overruled> overruled{};
 
   // The release. Planning needs only its digest.
   std::string release_digest{};
   std::shared_ptr<const ReleaseInfo> files{};  // as the store has them, if it does
   std::optional<ReleaseSource> release{};      // verified, and ready to be pushed
   std::string needs_setuid{};                  // see programNeedingSetuid()
+  bool names_source = false;                   // with --from or --image
   ServiceName sibling{};  // of a new process: the one whose version and release it takes
 
   // The placement. With `moves`, only those instances change, and only their host.

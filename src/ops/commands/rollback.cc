@@ -172,11 +172,16 @@ void warnOfChoice(Operation& operation, const std::vector<Earlier>& processes,
                       version, processes[i].service));
   }
   if (std::ranges::any_of(processes, [](const Earlier& one) { return one.failed.empty(); })) return;
+  const Remedies further = forBadChange({.service = processes.front().service,
+                                         .desired = processes.front().desired,
+                                         .inventory = &operation.inventory()});
   operation.events.warning(
       name.str(),
       fmt::format("the last change, to {}, failed, so this returns to {}, the last known good "
-                  "version; 'clusterctl rollback {} VERSION' goes back further",
-                  processes.front().failed, processes.front().desired.last_good, name));
+                  "version; '{}' goes back further",
+                  processes.front().failed, processes.front().desired.last_good,
+                  further.empty() ? fmt::format("clusterctl rollback {} VERSION", name)
+                                  : further.front().command));
 }
 
 void addSettings(const Earlier& earlier, const WantedService& wanted, RollbackOutcome& outcome) {

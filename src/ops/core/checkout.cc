@@ -2,7 +2,9 @@
 
 #include <algorithm>
 
+#include "base/digest.h"
 #include "model/config/pinned_inputs.h"
+#include "model/config/spec.h"
 #include "model/parse/flatten.h"
 #include "model/parse/merge.h"
 #include "model/render/render.h"
@@ -130,9 +132,47 @@ std::vector<std::string> addSettingDigests(const Inventory& inventory, const Dig
   return changed;
 }
 
+// And one for each manifest with its templates, which a job can name without sending them.
+std::string specEntryOf(const ServiceName& name) { return "spec/" + name.str(); }
+
+void addSpecDigests(const Inventory& inventory, const DigestKey& key, ContentDigests& digests) {
+  std::set<ServiceName> sent;
+  for (const auto& [service, manifest] : inventory.services)
+    if (digests.contains(manifestFileOf(inventory.applicationOf(service))))
+      sent.insert({service, inventory.applicationOf(service)});
+  for (const ServiceName& name : sent)
+    digests[specEntryOf(name)] =
+        keyedDigest(key.secret, name.str(), manifestDigest(inventory, name));
+}
+
+// Whether cluster.yaml differs from the recorded one in a key that this service takes values from.
+Result<bool> differsInSharedInputs(Operation& operation, const Manifest& manifest) {
+  const Inventory& inventory = operation.inventory();
+  std::set<std::string> inputs;
+  if (!usedVariables(inventory, manifest).empty()) inputs = {"vars", "groups", "hosts"};
+  if (!manifest.place.group.empty()) inputs.insert({"groups", "hosts"});
+  if (manifest.backup) inputs.insert("backups");
+  if (inventory.isIngress(manifest.service)) inputs.insert("ingress");
+  CCTL_TRY(const ContentMemory memory, readContentMemory(operation.registers, {}));
+  CCTL_TRY(const DigestKey key, findDigestKey(operation, memory.key_id));
+  ContentDigests unused;
+  return std::ranges::any_of(addSettingDigests(inventory, key, memory, unused),
+                             [&](const std::string& name) { return inputs.contains(name); });
+}
+
 std::string changeText(const std::string& name, const ContentHistory& known) {
   return fmt::format("the change of {} by {} at {}", name.substr(name.find('/') + 1), known.by,
                      formatTime(known.at));
+}
+
+// The jobs of one CI runner count as one person.
+ChangesOfOthers changesOfOthers(const Operation& operation, const ContentHistories& all) {
+  const auto person = [](const std::string& text) { return text.substr(0, text.find(" (")); };
+  ChangesOfOthers changes;
+  for (const auto& [name, known] : all)
+    if (person(known.by) != person(operation.identity.text()))
+      changes[name] = changeText(name, known);
+  return changes;
 }
 
 void warnOfUndone(const Operation& operation, const std::string& name,
@@ -251,6 +291,7 @@ Result<std::set<std::string>> recordCheckout(Operation& operation, const Sent& s
     kept = outdated = findUnseenChanges(operation, memory, digests);
     std::erase_if(kept, std::not_fn(stays));
     std::erase_if(digests, stays);
+    addSpecDigests(operation.inventory(), key, digests);
     changed = digests.contains(kClusterFile)
                   ? addSettingDigests(operation.inventory(), key, memory, digests)
                   : std::vector<std::string>();
@@ -284,6 +325,53 @@ Result<void> checkSecretsCurrent(Operation& operation, const ServiceName& servic
               "{0}: no reachable host keeps its secrets, and this checkout lacks {1}; update your "
               "checkout, or undo that with 'clusterctl apply {0}'",
               service, changeText("secret " + name, known));
+}
+
+Result<std::string> sendingMark(Operation& operation, const ServiceName& application) {
+  Result<ContentMemory> read = readContentMemory(operation.registers, {});
+  if (!read && read.error().code != Code::kCorrupt) return fail(read.error());
+  ContentHistories entries = std::move(read).value_or(ContentMemory()).entries;
+  const ContentHistory& file = entries[manifestFileOf(application)];
+  const ContentHistory& spec = entries[specEntryOf(application)];
+  // Older builds record only the file, so the first record of the spec is no edit.
+  return sha256Hex(fmt::format("{} {} {}", file.digest, formatTime(file.at),
+                               spec.earlier.size() > 1 ? formatTime(spec.at) : ""))
+      .substr(0, 16);
+}
+
+Result<bool> wasManifestSent(Operation& operation, const ServiceName& name,
+                             const std::string& digest) {
+  CCTL_TRY(ContentMemory memory, readContentMemory(operation.registers, {}));
+  CCTL_TRY(const DigestKey key, findDigestKey(operation, memory.key_id));
+  const ContentHistory& known = memory.entries[specEntryOf(name)];
+  const std::string keyed = keyedDigest(key.secret, name.str(), digest);
+  return known.digest == keyed || std::ranges::count(known.earlier, keyed) > 0;
+}
+
+Result<bool> hasMissedManifest(Operation& operation, const ServiceName& application) {
+  if (operation.inventory().bundle.empty()) return false;
+  CCTL_TRY(const ContentMemory memory, readContentMemory(operation.registers, {}));
+  CCTL_TRY(const DigestKey key, findDigestKey(operation, memory.key_id));
+  return findSuperseded(memory, digestsOf(filesOfCheckout(operation.inventory()), key, memory))
+      .contains(manifestFileOf(application));
+}
+
+Result<ChangesOfOthers> findReplacedFiles(Operation& operation, const Manifest& manifest) {
+  const Inventory& inventory = operation.inventory();
+  std::set<std::string> used = filesOfServices(inventory, {manifest.service});
+  CCTL_TRY(ContentHistories outdated, findOutdated(operation, {}, filesOfCheckout(inventory)));
+  if (outdated.contains(kClusterFile)) {
+    CCTL_TRY(const bool matters, differsInSharedInputs(operation, manifest));
+    if (matters) used.insert(kClusterFile);
+  }
+  std::erase_if(outdated, [&](const auto& one) { return !used.contains(one.first); });
+  return changesOfOthers(operation, outdated);
+}
+
+Result<ChangesOfOthers> findReplacedSecrets(Operation& operation, const ServiceName& service,
+                                            const SecretValues& secrets) {
+  CCTL_TRY(const ContentHistories outdated, findOutdated(operation, service, secrets));
+  return changesOfOthers(operation, outdated);
 }
 
 }  // namespace cctl::ops

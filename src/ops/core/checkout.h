@@ -67,4 +67,22 @@ bool checkoutApplies(Operation& operation, CheckoutUse use);
 [[nodiscard]] Result<void> checkSecretsCurrent(Operation& operation, const ServiceName& service,
                                                const SecretValues& secrets);
 
+// Changes whenever a command sends another manifest or template of this application.
+[[nodiscard]] Result<std::string> sendingMark(Operation& operation, const ServiceName& application);
+// Whether a command has ever sent files with this manifestDigest(), as far as the cluster
+// remembers.
+[[nodiscard]] Result<bool> wasManifestSent(Operation& operation, const ServiceName& name,
+                                           const std::string& digest);
+// For an installed master: whether a newer manifest was recorded, and has not reached it.
+[[nodiscard]] Result<bool> hasMissedManifest(Operation& operation, const ServiceName& application);
+
+// What other people have changed, and this checkout or these values lack. Each text reads "the
+// change of NAME by PERSON at TIME".
+using ChangesOfOthers = std::map<std::string, std::string>;  // by the name of the file or secret
+[[nodiscard]] Result<ChangesOfOthers> findReplacedFiles(Operation& operation,
+                                                        const Manifest& manifest);
+[[nodiscard]] Result<ChangesOfOthers> findReplacedSecrets(Operation& operation,
+                                                          const ServiceName& service,
+                                                          const SecretValues& secrets);
+
 }  // namespace cctl::ops

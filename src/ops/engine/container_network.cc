@@ -33,7 +33,8 @@ Result<void> prepareOutbound(const Operation& operation, const HostConnection& h
            host.shim->call<protocol::NatReply>(protocol::NatRequest{},
                                                Deadline::in(kRequestTimeout), operation.cancel));
   const std::string& name = host.name.str();
-  if (!reply.changes.empty()) operation.warnOnce(name, "its firewall was set up: " + reply.changes);
+  if (!reply.changes.empty())
+    operation.events.phase(fmt::format("{}: its firewall was set up: {}", name, reply.changes));
   for (const std::string& warning : reply.warnings) operation.warnOnce(name, warning);
   if (reply.problem.empty()) return {};
   if (spec.container->outbound == Outbound::kNat)

@@ -5,6 +5,7 @@
 
 #include "base/append.h"
 #include "model/core/primary.h"
+#include "ops/core/checkout.h"
 #include "ops/core/difference.h"
 #include "ops/core/observe.h"
 #include "ops/core/value_keepers.h"
@@ -152,7 +153,11 @@ Result<void> markBegun(const Execution& run, const Planned& part) {
   CCTL_CHECK(markAwaitedRestore(operation, part));
   if (part.intent.action == Action::kRemove) {
     operation.reached("mark retired");
-    return markRetired(operation.registers, service, !operation.inventory().hasService(service));
+    const std::string application = part.snapshot.desired.application.value_or("");
+    CCTL_TRY(const std::string sending,
+             sendingMark(operation, application.empty() ? service : ServiceName(application)));
+    return markRetired(operation.registers, service, !operation.inventory().hasService(service),
+                       sending);
   }
   if (!part.intent.isRollout()) return {};
   if (const std::string unfinished = part.snapshot.desired.unfinished();

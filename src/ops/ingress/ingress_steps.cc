@@ -167,7 +167,8 @@ void syncIngress(Operation& operation, Propagation& propagation) {
   for (const std::string& host : dueCertificates(push->record, operation.runtime().wall())) {
     if (has_leader)
       operation.events.step(host, "the leader orders its certificate; see 'clusterctl status'");
-    else if (servedCertificate(push->record, host).secret.empty())
+    else if (servedCertificate(push->record, host).secret.empty() &&
+             !operation.inventory().serve.route)
       operation.warnOnce("", kRenewFromCron);
   }
   if (Result<IngressPush> ordered = has_leader ? push : orderDueCertificates(operation, *push))

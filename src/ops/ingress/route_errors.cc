@@ -6,6 +6,7 @@
 #include "ops/ingress/outliers.h"
 #include "ops/plan/answer_verdict.h"
 #include "ops/state/history.h"
+#include "ops/state/open_change.h"
 
 namespace cctl::ops {
 namespace {
@@ -43,6 +44,21 @@ std::optional<size_t> hangingWindow(const protocol::RecentAnswers& recent) {
   return std::nullopt;
 }
 
+bool wasInVain(const HistoryEntry& entry) {
+  return entry.end.ending == Ending::kFailed || entry.end.ending == Ending::kRolledBack;
+}
+
+bool tookEffect(const Desired& desired, const HistoryEntry& entry) {
+  const ChangeRecord& change = entry.change;
+  if (!change.bringsSpec()) return !change.isOneOffCommand() && !wasInVain(entry);
+  const ChangeMark mark = changeInEffect(desired);
+  if (change.id.starts_with(mark.id)) return true;
+  if (wasInVain(entry) || entry.end.ending == Ending::kInterrupted) return false;
+  // A repeated deploy, and a rollback after a failed one, find nothing to do.
+  return mark.order == 0 || desired.changes.has_newer_values || change.from != change.to ||
+         change.action == ChangeRecord::kApplies;
+}
+
 // A restore undoes the migrations that the service's hook has made since the snapshot.
 void addRestores(Operation& operation, const ServiceName& service, const History& own,
                  RouteErrors& errors) {
@@ -57,7 +73,7 @@ void addRestores(Operation& operation, const ServiceName& service, const History
     const History history =
         readHistory(operation.registers, needed, kHistoryToSearch).value_or(History());
     const auto is_restore = [&](const HistoryEntry& one) {
-      return one.change.action == kRestoreAction && one.ended > since;
+      return one.change.action == kRestoreAction && one.ended > since && !wasInVain(one);
     };
     if (std::ranges::none_of(history.entries, is_restore)) continue;
     errors.text += fmt::format("; {} has been restored from a backup", needed);
@@ -66,12 +82,14 @@ void addRestores(Operation& operation, const ServiceName& service, const History
 }
 
 void addLastChange(Operation& operation, const ServiceName& service, RouteErrors& errors) {
-  const History history =
-      readHistory(operation.registers, service, kHistoryToSearch).value_or(History());
+  constexpr uint64_t kMostAttempts = 50;
+  const auto took_effect =
+      std::bind_front(tookEffect, readDesired(operation.registers, service).value_or(Desired()));
+  History history = readHistory(operation.registers, service, kHistoryToSearch).value_or(History());
+  if (std::ranges::none_of(history.entries, took_effect))
+    history = readHistory(operation.registers, service, kMostAttempts).value_or(History());
   addRestores(operation, service, history, errors);
-  const auto last =
-      std::find_if(history.entries.rbegin(), history.entries.rend(),
-                   [](const HistoryEntry& one) { return !one.change.isOneOffCommand(); });
+  const auto last = std::find_if(history.entries.rbegin(), history.entries.rend(), took_effect);
   if (last == history.entries.rend()) return;
   const ChangeRecord& change = last->change;
   const Millis age = std::max(Millis(0), operation.runtime().wall() - last->ended);
@@ -83,8 +101,7 @@ void addLastChange(Operation& operation, const ServiceName& service, RouteErrors
   errors.precedes_change = !change.to.empty() && errors.failing_for > Millis(0) &&
                            operation.runtime().wall() - errors.failing_for < change.began;
   if (errors.precedes_change) errors.text += ", after the errors had begun";
-  errors.follows_deploy = change.isDeploy() && ending != Ending::kRolledBack &&
-                          ending != Ending::kFailed && age < kRecentDeploy;
+  errors.follows_deploy = change.isDeploy() && age < kRecentDeploy;
 }
 
 }  // namespace

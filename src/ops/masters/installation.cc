@@ -319,4 +319,23 @@ HostErrors revokeMastersOn(Operation& operation, const std::vector<HostConnectio
   return errors;
 }
 
+Result<bool> needsNewInstall(Operation& operation) {
+  const Inventory& inventory = operation.inventory();
+  const ServiceName service(kMasterService);
+  CCTL_TRY(const Desired desired, readDesired(operation.registers, service));
+  if (desired.spec_digest.empty() || !isMasterService(inventory, service)) return false;
+  CCTL_TRY(const Spec deployed, fetchSpec(operation, service, desired.spec_digest,
+                                          hostsOf(placementOf(service, desired))));
+  CCTL_TRY(const Bundle bundle, makeBundle(inventory, {}, operation.cancel));
+  CCTL_TRY(const Spec wanted, masterSpec(inventory.serve, inventory.serve.hosts, deployed.version,
+                                         false, certificateDigest(bundle)));
+  CCTL_TRY(const std::set<HostName> drained, readDrained(operation.registers));
+  const auto inputs = [&](const Manifest& of) {
+    std::set<HostName> hosts = drained;
+    hosts.insert(of.place.hosts.begin(), of.place.hosts.end());
+    return std::pair(hosts, of.source.find("run")->canonical());
+  };
+  return inputs(deployed.manifest) != inputs(wanted.manifest);
+}
+
 }  // namespace cctl::ops

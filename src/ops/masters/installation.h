@@ -35,4 +35,7 @@ struct MastersOutcome {
 // there. Returns the hosts that failed.
 HostErrors revokeMastersOn(Operation& operation, const std::vector<HostConnection*>& hosts);
 
+// Whether the installed masters run with other hosts, options or a certificate than `serve` has.
+[[nodiscard]] Result<bool> needsNewInstall(Operation& operation);
+
 }  // namespace cctl::ops

@@ -37,6 +37,7 @@ ChangeMark changeMarkOf(const Planned& planned) {
 
 void commitMarks(const Planned& planned, Desired& desired) {
   if (planned.intent.isMove()) return;
+  desired.settings = planned.intent.settings;
   const ChangeMark mark = changeMarkOf(planned);
   if (planned.intent.is_undoable)
     desired.changes = {.last = mark};

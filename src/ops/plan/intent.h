@@ -47,6 +47,7 @@ struct Intent {
   std::optional<size_t> canary_only{};
   ChangeMark change{};      // known under the lock; without its digests
   bool is_undoable = true;  // it changes something that a rollback does not keep
+  SettingsMark settings{};  // for the commit of a deploy
 
   std::optional<Members> members{};  // of a group, as planIntent() has found them
   bool allows_degraded = false;

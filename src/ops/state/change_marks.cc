@@ -46,4 +46,14 @@ ChangeMarks decodeMarks(const Json& json, const TargetSeals& seals) {
   return marks;
 }
 
+Json encodeSettingsMark(const SettingsMark& mark) {
+  if (mark.sending.empty()) return {};
+  return {{"sending", mark.sending}, {"rolled_back", mark.rolled_back}};
+}
+
+SettingsMark decodeSettingsMark(const Json& json) {
+  if (json.is_null()) return {};
+  return {json.at("sending"), json.at("rolled_back").get<std::map<std::string, std::string>>()};
+}
+
 }  // namespace cctl::ops

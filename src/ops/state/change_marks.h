@@ -1,6 +1,7 @@
 // The part of desired/S that names its latest changes, so that a rollback knows what to undo.
 #pragma once
 
+#include <map>
 #include <optional>
 #include <string>
 
@@ -33,6 +34,16 @@ struct ChangeMarks {
   bool restores = false;          // the open move is a restore
   bool has_newer_values = false;  // variables or secrets have changed since `last`
 };
+
+// Left by the last rollout that changed settings. It tells a master whether its manifest is older
+// than that decision.
+struct SettingsMark {
+  std::string sending{};  // sendingMark() at that time; empty: there is no mark
+  std::map<std::string, std::string> rolled_back{};  // the version of each such spec, by its digest
+};
+Json encodeSettingsMark(const SettingsMark& mark);
+// Throws what nlohmann::json throws.
+SettingsMark decodeSettingsMark(const Json& json);
 
 // Like the targets, the marks are void once an older build has deployed.
 Json encodeMarks(const ChangeMarks& marks, const TargetSeals& seals);

@@ -90,6 +90,7 @@ Desired desiredFrom(const Json& json) {
     desired.application = name.get<std::string>();
   desired.awaits_restore = json.value("awaits_restore", false);
   desired.prefers_nat = json.value("prefers_nat", false);
+  desired.settings = decodeSettingsMark(json.value("settings", Json()));
   desired.task_run = decodeTaskRun(json.value("task_run", Json()));
   desired.rolling_to = json.at("rolling_to");
   desired.rolling_by = json.at("rolling_by");
@@ -207,6 +208,7 @@ JsonText encodeDesired(const Desired& desired) {
                         {"application", desired.application ? Json(*desired.application) : Json()},
                         {"prefers_nat", desired.prefers_nat},
                         {"awaits_restore", desired.awaits_restore},
+                        {"settings", encodeSettingsMark(desired.settings)},
                         {"task_run", encodeTaskRun(desired.task_run)},
                         {"targets", encodeTargets(desired.targets, sealsOf(desired))},
                         {"changes", encodeMarks(desired.changes, sealsOf(desired))},
@@ -343,12 +345,14 @@ Result<std::map<ServiceName, ServiceEndpoints>> readEndpointsOf(
 }
 
 Result<void> markRetired(registry::Registers& registers, const ServiceName& service,
-                         bool left_inventory) {
+                         bool left_inventory, const std::string& sending) {
   const auto next = [&](const protocol::RegisterValue& value) -> Result<JsonText> {
     Json json{{"format", kRecordFormat}};
     if (!value.value.isNull()) {
       CCTL_TRY(json, parseRecord(value, retiredKey(service)));
     }
+    json.erase("sending");
+    if (!sending.empty()) json["sending"] = sending;
     json.erase("left_inventory");
     if (left_inventory) json["left_inventory"] = true;
     return JsonText{dumpJson(json)};
@@ -362,6 +366,14 @@ Result<bool> staysRetired(registry::Registers& registers, const ServiceName& ser
   if (value.value.isNull()) return false;
   CCTL_TRY(const Json json, parseRecord(value, retiredKey(service)));
   return !json.contains("left_inventory");
+}
+
+Result<bool> wasRetiredAfter(registry::Registers& registers, const ServiceName& service,
+                             const std::string& sending) {
+  CCTL_TRY(const protocol::RegisterValue value, registers.read(retiredKey(service)));
+  if (value.value.isNull()) return false;
+  CCTL_TRY(const Json json, parseRecord(value, retiredKey(service)));
+  return json.value("sending", Json()) == sending;
 }
 
 Result<bool> isRetired(registry::Registers& registers, const ServiceName& service) {

@@ -67,6 +67,7 @@ struct Desired {
   std::string canary;
   TargetRecord targets;
   ChangeMarks changes;
+  SettingsMark settings;
   // That it was last deployed as a process of; "": none. Builds before 0.5.0 do not record it.
   std::optional<std::string> application;
   // It was first deployed by 0.5.0 or later, so its containers use NAT unless the manifest chooses.
@@ -149,7 +150,11 @@ JsonText encodeHostMark(const HostMark& mark);
 // that hosts that missed it learn of it. Stays for good; a service that is deployed anew does not
 // mind.
 [[nodiscard]] Result<void> markRetired(registry::Registers& registers, const ServiceName& service,
-                                       bool left_inventory = false);
+                                       bool left_inventory = false,
+                                       const std::string& sending = "");
+// Whether the masters have got no manifest since it was retired; see sendingMark().
+[[nodiscard]] Result<bool> wasRetiredAfter(registry::Registers& registers,
+                                           const ServiceName& service, const std::string& sending);
 // Whether it was last retired although it had a manifest, so that `apply` must not bring it back.
 [[nodiscard]] Result<bool> staysRetired(registry::Registers& registers, const ServiceName& service);
 [[nodiscard]] Result<bool> isRetired(registry::Registers& registers, const ServiceName& service);

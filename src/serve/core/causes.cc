@@ -70,8 +70,8 @@ std::optional<ServiceName> findReturnedDependency(const ClusterSummary& summary,
 
 bool takesDown(const ClusterProblem& problem, const ServiceName& service) {
   return problem.concerns(service.str()) &&
-         (problem.kind == ProblemKind::kHost || problem.kind == ProblemKind::kData ||
-          problem.isAboutServing());
+         (problem.kind == ProblemKind::kHost ||
+          (problem.kind == ProblemKind::kData && problem.index) || problem.isAboutServing());
 }
 
 void blameDependency(const ClusterSummary& summary, const ClusterProblems& all,

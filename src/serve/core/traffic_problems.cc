@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "base/append.h"
+#include "model/config/master_service.h"
 #include "ops/core/proxy_counts.h"
 
 namespace cctl::serve {
@@ -48,6 +49,10 @@ class TrafficProblems {
 
   // The proxy's last reading may be older than an instance that has just started.
   void addDeadRoutes(const ops::DeadRoutes& dead) {
+    // `serve.route` leads nowhere until there are masters.
+    if (name_.str() == kIngressService && cluster_.master.leader.empty() &&
+        !cluster_.services.contains(ServiceName(kMasterService)))
+      return;
     if (std::ranges::none_of(service_.view->endpoints.endpoints, [&](const Endpoint& one) {
           const InstanceRow* row = servingAt(one);
           return row != nullptr && summary_.now - row->status->since >= ops::kRouteDeadAfter;

@@ -29,6 +29,9 @@ class Tags(ImageTest):
         playbook.write_text('play: release\nsteps:\n  - deploy: {service: web, version: "1"}\n')
         c.run("play", playbook)
         self.assertEqual(c.versions("web"), ["1"])
+        self.assertIn(f"--image {registry}/web:1", c.run("deploy", "web", "1").stderr)
+        c.edit("web", "/web", "/fork")
+        self.assertIn(f"--image {registry}/fork:1", c.run("plan").stderr)
 
 
 class Logins(ImageTest):

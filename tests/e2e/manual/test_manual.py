@@ -35,6 +35,7 @@ class ManualTest(SharedCluster):
         done = subprocess.run(["bash", "-e", "-o", "pipefail", "-c", script], cwd=self.work, env=self.environment,
                               capture_output=True, text=True, timeout=180, stdin=subprocess.DEVNULL)
         self.assertEqual(done.returncode, 0, f"{script}\n{done.stdout}\n{done.stderr}")
+        self.assertNotIn("warning:", done.stderr, script)
         return done.stdout
 
     def query(self, arguments):

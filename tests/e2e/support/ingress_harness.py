@@ -53,12 +53,12 @@ Server(("", int(os.environ["PORT"])), Handler).serve_forever()
 """
 
 
-def self_signed(directory, name):
+def self_signed(directory, name, days=30):
     """Writes cert.pem and key.pem for a subject alternative name, and returns their paths."""
     cert, key = Path(directory, "cert.pem"), Path(directory, "key.pem")
     subprocess.run(["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes",
-                    "-subj", "/CN=test", "-addext", f"subjectAltName={name}", "-out", cert, "-keyout", key],
-                   check=True, capture_output=True)
+                    "-subj", "/CN=test", "-addext", f"subjectAltName={name}", "-out", cert, "-keyout", key,
+                    "-days", str(days)], check=True, capture_output=True)
     return cert, key
 
 

@@ -38,8 +38,8 @@ Job::Job(World& world, JobOptions options)
       identity_(ops::currentIdentity()),
       wakes_at_(world.now),
       stack_(new char[kStackSize]) {
-  identity_.login = nextIdentity(world).login;  // tells the jobs of this process apart
-  identity_.ci_job = options_.ci_job;
+  // This tells the jobs of this process apart.
+  identity_.ci_job = options_.ci_job.empty() ? nextIdentity(world).ci_job : options_.ci_job;
   ::getcontext(&own_);
   own_.uc_stack.ss_sp = stack_.get();
   own_.uc_stack.ss_size = kStackSize;

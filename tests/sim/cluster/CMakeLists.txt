@@ -2,7 +2,7 @@
 add_executable(cluster_sim advice.cc checkout.cc cluster.cc command_line.cc contact_checks.cc data_checks.cc events.cc
                            fibers.cc installed_bundle.cc main.cc master_link.cc mutants.cc oracle.cc regressions.cc
                            requests.cc schedule.cc sending_checks.cc sim_master.cc team_checks.cc twin_runs.cc
-                           change_list.cc old_world.cc remedy_table.cc)
+                           change_list.cc decision_checks.cc old_world.cc remedy_table.cc)
 target_link_libraries(cluster_sim PRIVATE layer_serve ops_world)
 clusterctl_tune(cluster_sim 1)
 clusterctl_unity(cluster_sim)

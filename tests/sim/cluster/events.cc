@@ -217,6 +217,7 @@ void Stage::startCommand(CommandLine line) {
   if (!command) throw std::invalid_argument("unknown command " + line.word(0));
   Checkout checkout = line.has("--colleague") ? Checkout() : cluster_.checkout;
   if (line.has("--branch")) checkout.setting = checkout.variable = 7;
+  if (line.has("--stale-secrets")) checkout.secret = 0;
   checkout.is_uncommitted = line.has("--uncommitted");
   // Installed masters would follow that inventory.
   checkout.lacks_host5 = line.has("--outdated") && cluster_.setup.masters != Masters::kInstalled;
@@ -225,6 +226,7 @@ void Stage::startCommand(CommandLine line) {
   const auto request = requests_.begin(line, checkout);
   RunOptions options;
   options.inventory = cluster_.inventoryWith(checkout);
+  options.by_colleague = line.has("--stale-secrets");
   options.wait_until = [this](Millis time) { cluster_.fibers.waitUntil(time); };
   const auto check_sent = sending_.begin(line, checkout, *command, options);
   const auto member = team_.begin(line, *command, options);
@@ -250,6 +252,7 @@ void Stage::startCommand(CommandLine line) {
         cluster_.log(fmt::format("ended: {}\n{}", command->text, last_outcome_.text()));
         cluster_.report(command->text, last_outcome_.violations);
         changes_.end(*request, last_outcome_);
+decisions_.end(*request, last_outcome_);
         requests_.end(request, last_outcome_);
         team_.end(member, last_outcome_);
         check_sent(last_outcome_);

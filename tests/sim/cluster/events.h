@@ -26,6 +26,7 @@
 #include "sim/cluster/sim_master.h"
 #include "sim/ops/process.h"
 #include "team_checks.h"
+#include "decision_checks.h"
 
 namespace cctl::opsim {
 
@@ -72,6 +73,7 @@ class Stage {
   DataChecks data_checks_{cluster_};
   Requests requests_{cluster_};
   ChangeList changes_{cluster_};
+  DecisionChecks decisions_{cluster_};
   TeamChecks team_{cluster_};
   SendingChecks sending_{cluster_};
   Outcome last_outcome_;

@@ -14,7 +14,7 @@ Allowed valuesOf(const CommandLine& line, const Checkout& checkout) {
   if (line.has("--pipeline")) return {{kVersionVariable, {line.word(2)}}};
   Allowed values{{"COLOR", {fmt::format("color{}", checkout.variable)}}};
   if (line.word(0) == "rollback") return values;
-  values["TOKEN"] = {fmt::format("secret{}", checkout.secret)};
+  if (!line.has("--stale-secrets")) values["TOKEN"] = {fmt::format("secret{}", checkout.secret)};
   values["SETTING"] = {fmt::format("value{}", checkout.setting)};
   if (line.word(0) == "deploy") values[kVersionVariable] = {line.word(2)};
   return values;
@@ -78,6 +78,7 @@ Requests::Handle Requests::begin(const CommandLine& line, const Checkout& checko
       allowToo(values, asked.values);
     if (line.word(0) == "rollback")
       for (const char* variable : {kVersionVariable, "SETTING"}) asked.values.erase(variable);
+    if (line.has("--stale-secrets")) asked.values.erase("TOKEN");  // see DecisionChecks
     if (line.has("--pipeline"))  // SendingChecks knows what the masters have
       for (const char* variable : {"COLOR", "SETTING"}) asked.values.erase(variable);
   }

@@ -85,7 +85,7 @@ std::function<void(const Outcome&)> SendingChecks::begin(const CommandLine& line
     makePipeline(command, options);
   else
     placeInHistory(is_on_main, checkout.is_uncommitted, command);
-  const bool sends_web = maySendWeb(line);
+  const bool sends_web = maySendWeb(line) || (line.word(0) == "rollback" && line.word(1) == "web");
   const bool was_alone = senders_ == 0;
   senders_ += sends_web ? 1 : 0;
   sends_ += sends_web ? 1 : 0;

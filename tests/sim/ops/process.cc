@@ -272,7 +272,7 @@ class SimProcess final : public OpenProcess, public ops::EventSink {
   bool holds(const std::string& service) const {
     const auto lock = world_.registers.find("lock/" + service);
     return lock != world_.registers.end() && !lock->second.value.isNull() &&
-           ops::decodeLock(lock->second.value).value().holder.identity.login == identity_.login;
+           ops::decodeLock(lock->second.value).value().holder.identity.text() == identity_.text();
   }
 
   Result<HostConnection*> connect(const HostName& host, Need need) {
@@ -449,7 +449,9 @@ Outcome run(World& world, const Command& command, const RunOptions& options) {
   // A hook may replace that of the world.
   const std::shared_ptr<const Inventory> inventory =
       options.inventory ? options.inventory : world.inventory();
-  return SimProcess(world, {*inventory, nextIdentity(world), options, command.unfenced, nullptr,
+  ops::Identity identity = nextIdentity(world);
+  if (options.by_colleague) identity.login = "colleague";
+  return SimProcess(world, {*inventory, identity, options, command.unfenced, nullptr,
                             nullptr, options.wait_until})
       .execute(command);
 }
@@ -469,7 +471,7 @@ Violations checkEnded(const World& world, const std::string& host, const std::st
 }
 
 ops::Identity nextIdentity(World& world) {
-  return {fmt::format("operator{}", ++world.commands), "workstation", "boot", ::getpid(), ""};
+  return {"operator", "workstation", "boot", ::getpid(), fmt::format("command {}", ++world.commands)};
 }
 
 RunOptions atStep(const std::string& name, const std::function<void(Process&)>& act, int nth) {

@@ -31,6 +31,7 @@ struct RunOptions {
   std::shared_ptr<const Inventory> inventory = {};  // null: that of the world
   // For a command in a master: its newest inventory, which must outlive the run. May return null.
   std::function<const Inventory*()> newest_inventory = {};
+  bool by_colleague = false;  // all other commands are by one person
 };
 
 struct Outcome : Report {

@@ -13,6 +13,7 @@
 #include "sim/ops/scenarios.h"
 #include "sim/ops/sim_runtime.h"
 #include "unit/ops/memory_registers.h"
+#include "protocol/runs.h"
 
 namespace cctl::opsim {
 namespace {
@@ -41,10 +42,10 @@ TEST_CASE("team: an old checkout restores alerts only with a command that is abo
   for (const Command& command : {restart("web"), deploy("web", "2")}) {
     const Outcome outcome = run(world, command, old);
     CHECK(outcome.done());
-    CHECK(outcome.warned("lacks the change of cluster.yaml by operator2"));
+    CHECK(outcome.warned("lacks the change of cluster.yaml by operator@"));
     CHECK(world.host(1).settings.hooks.size() == 1);
   }
-  CHECK(run(world, sync(), old).warned("undoes the change of cluster.yaml by operator2"));
+  CHECK(run(world, sync(), old).warned("undoes the change of cluster.yaml by operator@"));
   CHECK(world.host(1).settings.hooks.empty());
   CHECK_FALSE(run(world, restart("web"), old).warned("checkout"));
 }
@@ -81,9 +82,52 @@ TEST_CASE("team: a deploy says whose manifest and secret it undoes") {
   CHECK_FALSE(run(world, deploy("web", "2")).warned("undoes"));
   ::setenv("TEAM_TOKEN", "first-token", 1);
   const Outcome outcome = run(world, deploy("web", "3"), old);
-  CHECK(outcome.warned("undoes the change of services/web.yaml by operator2"));
-  CHECK(outcome.warned("undoes the change of secret token of web by operator2"));
+  CHECK(outcome.warned("undoes the change of services/web.yaml by operator@"));
+  CHECK(outcome.warned("undoes the change of secret token of web by operator@"));
   CHECK_FALSE(run(world, deploy("web", "4"), old).warned("undoes"));
+}
+
+std::string runningValue(World& world, const char* name, const std::string& service = "web") {
+  return world.answering(world.endpoints(service).front())->spec->env.at(name);
+}
+
+TEST_CASE("team: a deploy keeps a secret that somebody else has rotated, and apply goes back") {
+  World world = teamWorld();
+  const RunOptions other{.by_colleague = true};
+  ::setenv("TEAM_TOKEN", "second-token", 1);
+  mustRun(world, deploy("web", "1"));
+  ::setenv("TEAM_TOKEN", "first-token", 1);
+  world.putService("api", "{group: all, count: 1}", "env: {TOKEN: \"{{secret.token}}\"}\n");
+  for (const char* service : {"web", "api", "web", "api"}) {
+    const Outcome outcome = run(world, deploy(service, "2"), other);
+    CHECK(outcome.done());
+    CHECK(outcome.warned("keeps the rotated secret token"));
+    CHECK(runningValue(world, "TOKEN", service) == "second-token");
+  }
+  REQUIRE(run(world, applyWith([](auto&) {}), other).done());
+  CHECK(runningValue(world, "TOKEN") == "first-token");
+}
+
+TEST_CASE("team: a deploy does not undo the settings of somebody else") {
+  World world = teamWorld();
+  const RunOptions old{.inventory = world.inventory(), .by_colleague = true};
+  SUBCASE("in the manifest") { world.editFile("services/web.yaml", "MODE: old", "MODE: new"); }
+  SUBCASE("in a variable") { world.editFile("cluster.yaml", "red", "blue"); }
+  mustRun(world, deploy("web", "1"));
+  CHECK(run(world, deploy("web", "2"), old).error.value().code == Code::kStalePlan);
+  CHECK(world.desired("web").version == "1");
+  const auto set = [](ops::ApplyRequest& request) { request.versions[ServiceName("web")] = Version("2"); };
+  CHECK(run(world, applyWith(set), old).done());
+}
+
+TEST_CASE("team: apply stores a secret that only a hook uses") {
+  World world = teamWorld();
+  for (auto& [name, host] : world.hosts) host.features.emplace_back(protocol::kRunFeature);
+  world.putService("api", "{hosts: [host1]}", "hooks: {pre_deploy: [bin/server, \"{{secret.token}}\"]}\n");
+  mustRun(world, deploy("api", "1"));
+  ::setenv("TEAM_TOKEN", "second-token", 1);
+  mustRun(world, applyWith([](auto&) {}));
+  CHECK(world.host(1).secrets.at({"api", ""}).values.at("token") == "second-token");
 }
 
 TEST_CASE("team: a rollback from an old checkout keeps the deployed variables") {

@@ -1,0 +1,39 @@
+// What one check of decide_checks.cc reads, and how it objects.
+#pragma once
+
+#include "ops/change/decide_checks.h"
+#include "ops/plan/remedies.h"
+
+namespace cctl::ops {
+
+struct Check : CheckInput {
+  Severity severity = Severity::kWarning;  // of the current row's refusals
+  std::vector<Objection> found{};
+
+  const Manifest& manifest() const { return wanted.manifest(); }
+  const Inventory& inventory() const { return *wanted.inventory; }
+  const Intent& intent() const { return seen.placement->intent; }
+  const Planned& planned() const { return seen.plan->planned; }
+  ServiceName application() const { return inventory().applicationOf(wanted.service); }
+
+  std::string withDueHooks(const std::string& cause) const {
+    return withRemedies(cause,
+                        forDueHooks(factsOf(planned().snapshot, &inventory()), wanted.version));
+  }
+
+  void warn(std::string subject, std::string text, std::optional<NextStep> next = {}) {
+    found.push_back(
+        {Severity::kWarning, std::move(subject), {Code::kError, std::move(text)}, std::move(next)});
+  }
+  void warnIfAny(std::string text) {
+    if (!text.empty()) warn(wanted.service.str(), std::move(text));
+  }
+  void refuse(Code code, std::string text, std::optional<NextStep> next = {}) {
+    found.push_back({severity, "", {code, std::move(text)}, std::move(next)});
+  }
+  void require(const Result<void>& holds) {
+    if (!holds) found.push_back({severity, "", holds.error()});
+  }
+};
+
+}  // namespace cctl::ops

@@ -1,0 +1,78 @@
+#include "ops/change/decide_origin.h"
+
+#include <fmt/ranges.h>
+
+#include <algorithm>
+
+#include "ops/artifacts/privilege.h"
+
+namespace cctl::ops {
+
+void colleaguesChangesStay(Check& c) {
+  for (const auto& [file, change] : c.seen.plan->undone)
+    c.refuse(Code::kStalePlan,
+             fmt::format("{}: nothing was changed: this checkout lacks {}; update your checkout",
+                         c.application(), change),
+             commandStep("undoes that change", fmt::format("apply {0} --set {0}={1}",
+                                                           c.application(), c.wanted.version)));
+}
+
+// An upload was admitted for the masters' manifest, and a token can roll back to any earlier one.
+void keptSettingsAddNoPrivilege(Check& c) {
+  if (!c.wanted.overruled) return;
+  const std::set<std::string> users = shimUsersOf(c.seen.placement->targets);
+  const std::string privilege = privilegeOf(c.manifest(), users);
+  if (!privilege.empty() &&
+      privilegeOf(c.wanted.overruled->inventory->services.at(c.wanted.service), users).empty())
+    c.refuse(Code::kRefused,
+             fmt::format("nothing was changed: with its deployed settings, {} {}, which the "
+                         "masters' manifest does not allow",
+                         c.wanted.service, privilege),
+             commandStep("over SSH decides on its settings", "apply " + c.application().str()));
+}
+
+void onlyVersionChanges(Check& c) {
+  const auto& changes = c.seen.plan->other_changes;
+  if (!changes && c.wanted.options.version_only) c.require(fail(changes.error()));
+  if (!changes || changes->empty() || !c.seen.plan->undone.empty()) return;
+  const std::string text =
+      fmt::format("besides the version, this inventory changes: {}", fmt::join(*changes, "; "));
+  if (!c.wanted.options.version_only) return c.warn(c.wanted.service.str(), text);
+  c.refuse(Code::kStalePlan,
+           fmt::format("{}: nothing was changed: {}; {}, or deploy without --version-only",
+                       c.wanted.service, text,
+                       c.cluster.in_master
+                           ? fmt::format("run 'clusterctl apply {}' over SSH", c.application())
+                           : "update your checkout"));
+}
+
+void releaseIsNewer(Check& c) {
+  if (c.seen.plan->is_older_release)
+    c.warn(c.application().str(),
+           fmt::format("{} is older than the running {}", c.wanted.version, c.plan.deployed));
+}
+
+// A tag can move, but a version cannot. No registry is asked, so this cannot tell whether it has.
+void imageIsCurrent(Check& c) {
+  const std::string& repository = c.manifest().repository;
+  const std::string& former = c.seen.plan->former_repository;
+  const std::string& version = c.wanted.version.str();
+  const bool is_repeated =
+      c.wanted.names_version &&
+      std::ranges::count(c.planned().snapshot.desired.good, version, &GoodSpec::version) > 0;
+  if (repository.empty() || c.wanted.names_source || (former.empty() && !is_repeated)) return;
+  std::string stamp = formatTime(c.cluster.now).substr(0, 16);  // up to the minute
+  std::erase_if(stamp, [](char one) { return one < '0' || one > '9'; });
+  const size_t dash = version.rfind('-');
+  const bool has_stamp = dash != std::string::npos && version.size() - dash - 1 == stamp.size() &&
+                         version.find_first_not_of("0123456789", dash + 1) == std::string::npos;
+  c.warn(
+      c.application().str(),
+      fmt::format("a version never changes, so `{}` is the image that was stored first{}", version,
+                  former.empty() ? "" : ", from " + former),
+      commandStep("fetches today's",
+                  fmt::format("deploy {0} {1}-{2} --image {3}:{1}", c.application(),
+                              has_stamp ? version.substr(0, dash) : version, stamp, repository)));
+}
+
+}  // namespace cctl::ops

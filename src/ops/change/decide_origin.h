@@ -1,0 +1,14 @@
+// The checks on where the settings and the release of a rollout come from.
+#pragma once
+
+#include "ops/change/decide_check.h"
+
+namespace cctl::ops {
+
+void colleaguesChangesStay(Check& c);
+void onlyVersionChanges(Check& c);
+void keptSettingsAddNoPrivilege(Check& c);
+void releaseIsNewer(Check& c);
+void imageIsCurrent(Check& c);
+
+}  // namespace cctl::ops

@@ -1,0 +1,108 @@
+#include "ops/change/resolve_in_master.h"
+
+#include <algorithm>
+
+#include "model/config/spec.h"
+#include "ops/artifacts/specs.h"
+#include "ops/plan/settings_marks.h"
+#include "ops/state/open_change.h"
+
+namespace cctl::ops {
+namespace {
+
+Result<bool> remainsRetired(Operation& operation, const ServiceName& service,
+                            const Desired& desired, const std::string& sending) {
+  if (!desired.spec_digest.empty() || (isOpen(desired) && !desired.isRetired())) return false;
+  CCTL_TRY(const bool stays, staysRetired(operation.registers, service));
+  if (stays || operation.inventory().bundle.empty()) return stays;
+  return wasRetiredAfter(operation.registers, service, sending);
+}
+
+Result<void> keepNewerSettings(Operation& operation, const Desired& desired,
+                               const std::string& sending, WantedService& wanted) {
+  const RolloutTarget decided = decidedSpec(desired);
+  if (decided.spec.empty() || hasSettingsOf(*wanted.inventory, wanted.manifest(), decided))
+    return {};
+  const ServiceName application = wanted.inventory->applicationOf(wanted.service);
+  auto mark = findOverruling(*wanted.inventory, wanted.manifest(), desired, sending);
+  if (!mark) {
+    CCTL_TRY(const bool has_missed, hasMissedManifest(operation, application));
+    if (!has_missed) return {};
+    mark = desired.settings;
+  }
+  CCTL_TRY(Spec spec, fetchSpec(operation, wanted.service, decided.spec,
+                                hostsToAsk(operation.inventory(), desired)));
+  wanted.keeps_variables = mark->rolled_back.empty();
+  wanted.stateful |= spec.manifest.stateful;
+  wanted.overruled = WantedService::Overruled{wanted.inventory, *mark};
+  wanted.inventory =
+      std::make_shared<const Inventory>(withSpec(*wanted.inventory, std::move(spec)));
+  operation.warnOnce(
+      application.str(),
+      fmt::format("keeps its deployed settings, because the masters' manifest {}; 'clusterctl "
+                  "apply {}' over SSH puts a manifest into effect",
+                  mark->rolled_back.empty() ? "is older" : "was rolled back", application));
+  return {};
+}
+
+}  // namespace
+
+Result<void> heedOperators(Operation& operation, std::vector<WantedService>& processes) {
+  const ServiceName application = operation.inventory().applicationOf(processes.front().service);
+  const Version version = processes.front().version;
+  operation.fleet.begin(operation.inventory().registry_hosts, Need::kShim);
+  CCTL_TRY(const std::string sending, sendingMark(operation, application));
+  std::vector<WantedService> retired;
+  for (WantedService& one : std::exchange(processes, {})) {
+    CCTL_TRY(const Desired desired, readDesired(operation.registers, one.service));
+    CCTL_TRY(const bool is_retired, remainsRetired(operation, one.service, desired, sending));
+    if (!is_retired) CCTL_CHECK(keepNewerSettings(operation, desired, sending, one));
+    (is_retired ? retired : processes).push_back(std::move(one));
+  }
+  for (const WantedService& one : retired) {
+    if (processes.empty())
+      return fail(
+          Code::kRefused,
+          "nothing was changed: {} was retired; 'clusterctl deploy {} {}' over SSH brings it back",
+          one.service, application, version);
+    if (one.hasHooks())
+      return fail(Code::kRefused,
+                  "nothing was changed: {} was retired, and would run the hooks; remove it from "
+                  "the manifest, and run 'clusterctl apply {}' over SSH",
+                  one.service, application);
+    if (operation.reported->isNew("retired " + one.service.str()))
+      operation.events.phase(fmt::format("{} stays retired", one.service));
+  }
+  return {};
+}
+
+Result<void> checkJobManifest(Operation& operation, const ServiceName& name,
+                              const std::string& digest,
+                              const std::vector<WantedService>& processes) {
+  if (digest.empty()) return {};
+  const ServiceName application = operation.inventory().applicationOf(name);
+  const bool is_strict = processes.front().options.version_only;
+  const auto refuse = [&](const char* what, const char* or_else) {
+    return fail(Code::kStalePlan,
+                "{}: nothing was changed: this job's manifest has {}; run 'clusterctl apply {}' "
+                "over SSH in this commit's checkout and repeat the job{}",
+                name, what, application, or_else);
+  };
+  for (const WantedService& one : processes)
+    if (is_strict && one.overruled && !one.overruled->mark.rolled_back.empty() &&
+        digest == manifestDigest(*one.overruled->inventory, name))
+      return refuse("settings that were rolled back", ", or revert them");
+  if (digest == manifestDigest(*processes.front().inventory, name)) return {};
+  CCTL_TRY(const bool is_known, wasManifestSent(operation, name, digest));
+  if (is_strict && !is_known) return refuse("an edit that the masters have never had", "");
+  if (!is_known ||
+      std::ranges::none_of(processes, [](const auto& one) { return one.overruled.has_value(); }))
+    operation.warnOnce(
+        name.str(),
+        fmt::format("the manifest or a template in this job's inventory differs from the masters', "
+                    "and is not deployed; 'clusterctl apply {}' over SSH puts it into effect",
+                    application));
+  return {};
+}
+
+}  // namespace cctl::ops

@@ -1,0 +1,76 @@
+#include "ops/change/rotated_secrets.h"
+
+#include "model/render/secret_uses.h"
+#include "ops/core/secret_values.h"
+#include "ops/core/value_keepers.h"
+#include "ops/plan/targets.h"
+#include "ops/state/open_change.h"
+#include "ops/state/superseded.h"
+#include "ops/core/digest_keys.h"
+
+namespace cctl::ops {
+namespace {
+
+// By the service whose history of them counts. For a value that this service has never had, those
+// are the other services that read it from the same source.
+Result<std::map<ServiceName, SecretValues>> groupByHistory(Operation& operation,
+                                                           const WantedService& wanted,
+                                                           const SecretValues& local) {
+  std::map<ServiceName, SecretValues> groups{{wanted.service, local}};
+  CCTL_TRY(ContentMemory own, readContentMemory(operation.registers, wanted.service));
+ CCTL_TRY(const DigestKey key, findDigestKey(operation, own.key_id));
+  SecretSources fresh = neededSecrets(*wanted.inventory, wanted.manifest());
+  std::erase_if(fresh, [&](const auto& one) {
+    const std::string& name = one.first;
+if (!local.contains(name)) return true;
+const std::string digest = keyedDigest(key.secret, name, local.at(name));
+return own.entries[name].digest == digest || std::ranges::count(own.entries[name].earlier, digest) > 0;
+  });
+  if (fresh.empty()) return groups;
+  for (const auto& [service, manifest] : wanted.inventory->services)
+    for (const auto& [name, source] : neededSecrets(*wanted.inventory, manifest))
+      if (fresh.contains(name) && fresh.at(name).text() == source.text())
+        groups[service][name] = local.at(name);
+  return groups;
+}
+
+Result<SecretValues> valuesInEffect(Operation& operation, const ServiceName& owner,
+                                    const Desired& desired, RunSetting setting) {
+  if (owner != setting.manifest->service || openKindOf(desired) != OpenKind::kCanary)
+    return currentStoredValues(operation, owner,
+                               neededSecrets(*setting.inventory, *setting.manifest));
+  setting.values = stagedRevision(desired);
+  CCTL_TRY(RolloutValues staged, recordedValues(operation, setting, {}, DeployHooks::kInclude));
+  return std::move(staged.secrets);
+}
+
+}  // namespace
+
+Result<SecretValues> keepRotatedSecrets(Operation& operation, const WantedService& wanted,
+                                        const Desired& desired, const RunSetting& setting,
+                                        SecretValues local) {
+  if (local.empty() || !wanted.yields_to_colleagues || !operation.secrets.runs_sources)
+    return local;
+  const ServiceName application = wanted.inventory->applicationOf(wanted.service);
+  CCTL_TRY(const auto groups, groupByHistory(operation, wanted, local));
+  for (const auto& [owner, values] : groups) {
+    CCTL_TRY(const ChangesOfOthers replaced, findReplacedSecrets(operation, owner, values));
+    if (replaced.empty()) continue;
+    CCTL_TRY(const SecretValues current, valuesInEffect(operation, owner, desired, setting));
+    for (const auto& [name, change] : replaced) {
+      if (!current.contains(name))
+        return fail(Code::kRefused,
+                    "{0}: nothing was changed: your secrets lack {1}, and no host keeps that "
+                    "value; update them, or go back with 'clusterctl apply {0} --set {0}={2}'",
+                    application, change, wanted.version);
+      if (std::exchange(local[name], current.at(name)) != current.at(name))
+        operation.warnOnce(application.str(),
+                           fmt::format("keeps the rotated secret {}, because yours lacks {}; "
+                                       "update it, or go back with 'clusterctl apply {}'",
+                                       name, change, application));
+    }
+  }
+  return local;
+}
+
+}  // namespace cctl::ops

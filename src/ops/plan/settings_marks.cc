@@ -1,0 +1,65 @@
+#include "ops/plan/settings_marks.h"
+
+#include <algorithm>
+
+#include "model/config/spec.h"
+#include "ops/state/open_change.h"
+
+namespace cctl::ops {
+namespace {
+
+using SpecVersions = std::map<std::string, std::string>;
+
+// What a rollback has left without a mark, because it is still open, or an older build has made it.
+SpecVersions unmarkedRollback(const Desired& desired) {
+  if (openKindOf(desired) == OpenKind::kRollback) return {{desired.spec_digest, desired.version}};
+  const std::optional<ChangeMark>& last = desired.changes.last;
+  if (!last || !last->isRollback() || desired.settings.rolled_back.contains(last->replaced))
+    return {};
+  const auto left = std::ranges::find(desired.good, last->replaced, &GoodSpec::spec);
+  return {{last->replaced, left != desired.good.end() ? left->version : desired.version}};
+}
+
+}  // namespace
+
+bool hasSettingsOf(const Inventory& inventory, const Manifest& manifest,
+                   const RolloutTarget& spec) {
+  return specDigest(inventory, manifest, Version(spec.version)) == spec.spec;
+}
+
+RolloutTarget decidedSpec(const Desired& desired) {
+  const OpenChange open = openChangeOf(desired);
+  if (open.kind == OpenKind::kRollback) return {open.version.str(), open.spec};
+  return {desired.version, desired.spec_digest};
+}
+
+SettingsMark markAfterRollout(const Inventory& inventory, const Manifest& manifest,
+                              const Desired& desired, const std::string& sending,
+                              bool is_rollback) {
+  const OpenChange open = openChangeOf(desired);
+  SpecVersions left{{desired.spec_digest, desired.version}, {open.spec, open.version.str()}};
+  std::erase_if(left, [&](const auto& one) {
+    return one.first.empty() || hasSettingsOf(inventory, manifest, {one.second, one.first});
+  });
+  if (left.empty()) return desired.settings;
+  if (!is_rollback) return {sending};
+  for (const auto& one : desired.settings.rolled_back)
+    if (left.size() < kMostGood) left.insert(one);
+  return {sending, std::move(left)};
+}
+
+std::optional<SettingsMark> findOverruling(const Inventory& inventory, const Manifest& manifest,
+                                           const Desired& desired, const std::string& sending) {
+  const auto is_own = [&](const auto& one) {
+    return hasSettingsOf(inventory, manifest, {one.second, one.first});
+  };
+  if (SpecVersions left = unmarkedRollback(desired); std::ranges::any_of(left, is_own))
+    return SettingsMark{sending, std::move(left)};
+  // Nobody sends files to a master in the foreground, so only their content can tell.
+  const bool is_older = inventory.bundle.empty()
+                            ? std::ranges::any_of(desired.settings.rolled_back, is_own)
+                            : desired.settings.sending == sending;
+  return is_older ? std::optional(desired.settings) : std::nullopt;
+}
+
+}  // namespace cctl::ops
