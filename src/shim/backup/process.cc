@@ -5,8 +5,11 @@
 #include <sys/ioctl.h>
 #include <sys/mman.h>
 #include <unistd.h>
+
 #include <csignal>
+
 #include "base/split.h"
+#include "shim/backup/error_lines.h"
 #include "shim/decide/redaction.h"
 #include "shim/decide/reports.h"
 #include "shim/launch/child.h"
@@ -17,8 +20,6 @@ namespace {
 constexpr Millis kProcessTick{100};
 constexpr Millis kInterruptGrace{1'000};
 constexpr off_t kKeptErrorBytes = 1 << 20;
-constexpr size_t kShownErrorLines = 5;
-constexpr size_t kShownLineBytes = 400;
 constexpr int kRelayBytes = 1 << 20;
 
 bool awaitReady(int fd, short events, Millis time) {
@@ -106,11 +107,8 @@ std::string BlockingProcess::allErrors() const {
 std::string BlockingProcess::lastWords() const {
   std::string text = redact(keptErrors(), secrets_);
   if (translate_ != nullptr) text = redact(translate_(text), secrets_);
-  std::vector<std::string_view> lines;
-  for (const std::string_view line : splitAt(text, "\r\n"))
-    if (!line.empty()) lines.push_back(line.substr(0, kShownLineBytes));
-  if (lines.size() > kShownErrorLines) lines.erase(lines.begin(), lines.end() - kShownErrorLines);
-  return lines.empty() ? "" : fmt::format(": {}", fmt::join(lines, " | "));
+  const std::string lines = chooseErrorLines(text);
+  return lines.empty() ? "" : ": " + lines;
 }
 
 Result<void> BlockingProcess::outcome() const {

@@ -1,4 +1,5 @@
-// Data that an ordinary step could lose: in a writable layer, a shifted volume or an empty snapshot.
+// Data that an ordinary step could lose: in a writable layer, a shifted volume or an empty
+// snapshot.
 #include <doctest/doctest.h>
 #include <unistd.h>
 
@@ -19,9 +20,11 @@ TEST_CASE("layers: only databases and their journals are set aside, and no link"
   database.resize(4096);
   REQUIRE(makeDirs(app));
   REQUIRE(writeLayerNote(dir, encodeLayerNote({.owner = "blog/0", .spec = "abc"})));
-  for (const std::string& path : {app + "rows", root.path() + "/outside"}) REQUIRE(replaceFile(path, database));
+  for (const std::string& path : {app + "rows", root.path() + "/outside"})
+    REQUIRE(replaceFile(path, database));
   for (const char* name : {"rows-wal", "log.sqlite3"}) REQUIRE(replaceFile(app + name, "text"));
-  for (const char* name : {"link", "rows-journal"}) REQUIRE(::symlink((root.path() + "/outside").c_str(), (app + name).c_str()) == 0);
+  for (const char* name : {"link", "rows-journal"})
+    REQUIRE(::symlink((root.path() + "/outside").c_str(), (app + name).c_str()) == 0);
   REQUIRE(::symlink(root.path().c_str(), (app + "up").c_str()) == 0);
   for (int i = 0; i < 2; ++i) REQUIRE(setDatabasesAside(root.path(), dir));
   const std::string copy = newestLayerCopy(root.path(), "blog/0");
@@ -34,7 +37,8 @@ TEST_CASE("layers: a crash loop evicts neither the oldest, the largest nor a use
   std::vector<LayerCopy> copies{{"oldest", 10}, {"used", 10, Millis(60'000)}, {"largest", 20}};
   for (int i = 0; i < 30; ++i) {
     copies.push_back({std::to_string(i), 10, Millis(500)});
-    for (const std::string& name : layerCopiesToEvict(copies)) std::erase_if(copies, [&](const LayerCopy& one) { return one.name == name; });
+    for (const std::string& name : layerCopiesToEvict(copies))
+      std::erase_if(copies, [&](const LayerCopy& one) { return one.name == name; });
   }
   CHECK(copies.size() == kMostLayerCopies);
   CHECK(copies[2].name == "largest");
@@ -43,9 +47,12 @@ TEST_CASE("layers: a crash loop evicts neither the oldest, the largest nor a use
 }
 
 TEST_CASE("storage: a shifted volume counts unless its files or the settings have followed") {
-  const auto is_shifted = [](const char* from, const char* to, std::string file, const std::vector<std::string>& named = {}) {
-    return findShifted({{.path = "/v", .inside = from}}, {{.path = "/v", .inside = to, .has_files = true}}, named,
-        [&](const std::string& path) { return file.starts_with(path); }).has_value();
+  const auto is_shifted = [](const char* from, const char* to, std::string file,
+                             const std::vector<std::string>& named = {}) {
+    return findShifted({{.path = "/v", .inside = from}},
+                       {{.path = "/v", .inside = to, .has_files = true}}, named,
+                       [&](const std::string& path) { return file.starts_with(path); })
+        .has_value();
   };
   CHECK(is_shifted("/db/data", "/db", "/v/rows"));
   CHECK(is_shifted("/db/data", "/db", "/v/rows", {"/db/18"}));

@@ -1,5 +1,4 @@
 #include "shim/decide/lifecycle.h"
-#include "shim/decide/host_shutdown.h"
 
 #include <doctest/doctest.h>
 
@@ -8,6 +7,7 @@
 #include <deque>
 #include <set>
 
+#include "shim/decide/host_shutdown.h"
 #include "shim/decide/recovery.h"
 #include "shim/decide/status.h"
 #include "shim/os/oom_kill.h"
@@ -205,7 +205,8 @@ TEST_CASE("lifecycle: what follows the end of a ready process") {
     CHECK(one.phase() == Phase::kPreparing);
   }
   SUBCASE("by default, a slow recovery alerts once and may finish, but not a slow first start") {
-    spec.unset = {"health.start_timeout"};
+    SUBCASE("without the key") { spec.unset = {"health.start_timeout"}; }
+    SUBCASE("in a group") { spec.primary_probe = "api:/primary"; }
     one.sendAll(
         {on::MainEnded{}, on::Exited{exitWith(1)}, on::Prepared{}, on::Spawned{kSomeProcess}});
     for (const int alerts : {1, 0}) {
