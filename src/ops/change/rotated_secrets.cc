@@ -1,12 +1,12 @@
 #include "ops/change/rotated_secrets.h"
 
 #include "model/render/secret_uses.h"
+#include "ops/core/digest_keys.h"
 #include "ops/core/secret_values.h"
 #include "ops/core/value_keepers.h"
 #include "ops/plan/targets.h"
 #include "ops/state/open_change.h"
 #include "ops/state/superseded.h"
-#include "ops/core/digest_keys.h"
 
 namespace cctl::ops {
 namespace {
@@ -18,13 +18,14 @@ Result<std::map<ServiceName, SecretValues>> groupByHistory(Operation& operation,
                                                            const SecretValues& local) {
   std::map<ServiceName, SecretValues> groups{{wanted.service, local}};
   CCTL_TRY(ContentMemory own, readContentMemory(operation.registers, wanted.service));
- CCTL_TRY(const DigestKey key, findDigestKey(operation, own.key_id));
+  CCTL_TRY(const DigestKey key, findDigestKey(operation, own.key_id));
   SecretSources fresh = neededSecrets(*wanted.inventory, wanted.manifest());
   std::erase_if(fresh, [&](const auto& one) {
     const std::string& name = one.first;
-if (!local.contains(name)) return true;
-const std::string digest = keyedDigest(key.secret, name, local.at(name));
-return own.entries[name].digest == digest || std::ranges::count(own.entries[name].earlier, digest) > 0;
+    if (!local.contains(name)) return true;
+    const std::string digest = keyedDigest(key.secret, name, local.at(name));
+    return own.entries[name].digest == digest ||
+           std::ranges::count(own.entries[name].earlier, digest) > 0;
   });
   if (fresh.empty()) return groups;
   for (const auto& [service, manifest] : wanted.inventory->services)

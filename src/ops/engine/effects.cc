@@ -1,6 +1,7 @@
 #include "ops/engine/effects.h"
 
 #include <csignal>
+
 #include "ops/core/probe.h"
 #include "protocol/features.h"
 
@@ -10,10 +11,15 @@ namespace {
 // A request that takes as long as the instance's own timeouts allow.
 template <typename Reply, typename Request>
 Result<Reply> sendSlow(HostPool& hosts, const HostName& name, const Request& request,
-                       int generation, const CancelToken* cancel) {
+                       int generation, const CancelToken* cancel,
+                       const Effects::Guard& guard = {}) {
   return atHost<Reply>(hosts, name, [&](HostConnection& host) -> Result<Reply> {
     // A shim that lists features sends heartbeats meanwhile, and each one extends the deadline.
     constexpr Millis kUntilHeartbeat{75'000};
+    if (guard)
+      return host.shim->call<Reply>(
+          request, Deadline::in(kUntilHeartbeat), cancel,
+          [&](const auto&... /*heartbeat*/) { return guard(); }, kUntilHeartbeat);
     if (!host.hello.features.empty())
       return host.shim->call<Reply>(request, Deadline::in(kUntilHeartbeat), cancel);
     CCTL_TRY(const Deadline deadline, deadlineFor(host, request.instance, generation));
@@ -58,10 +64,12 @@ Result<void> Effects::prepare(const HostName& host, protocol::GenerationSpec spe
 }
 
 Result<protocol::StartReply> Effects::start(const Placed& where, int generation,
-                                            const CancelToken* cancel, bool in_handover) const {
+                                            const CancelToken* cancel, bool in_handover,
+                                            const Guard& guard) const {
   const protocol::StartRequest request{operation_.ref(where.instance), generation, caller(),
                                        in_handover};
-  return sendSlow<protocol::StartReply>(operation_.fleet, where.host, request, generation, cancel);
+  return sendSlow<protocol::StartReply>(operation_.fleet, where.host, request, generation, cancel,
+                                        guard);
 }
 
 Result<protocol::StartReply> Effects::restart(const Placed& where,

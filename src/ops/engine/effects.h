@@ -36,11 +36,14 @@ class Effects {
                                                          const Manifest& manifest,
                                                          const std::vector<int>& avoid) const;
   [[nodiscard]] Result<void> prepare(const HostName& host, protocol::GenerationSpec spec) const;
+  // Called every few seconds during a wait, which its error ends. The instance goes on starting.
+  using Guard = std::function<Result<void>()>;
   // Generation 0 is the current one. Blocks until it is ready or has failed. For `in_handover`, see
   // protocol::StopRequest.
   [[nodiscard]] Result<protocol::StartReply> start(const Placed& where, int generation,
                                                    const CancelToken* cancel = nullptr,
-                                                   bool in_handover = false) const;
+                                                   bool in_handover = false,
+                                                   const Guard& guard = {}) const;
   // With `files`, the instance is reconfigured in the same request.
   [[nodiscard]] Result<protocol::StartReply> restart(
       const Placed& where, const protocol::GenerationSpec* files = nullptr,

@@ -4,6 +4,7 @@
 #include "ops/engine/answer_watch.h"
 #include "ops/engine/group.h"
 #include "ops/engine/steps.h"
+#include "ops/plan/joint_turn.h"
 
 namespace cctl::ops {
 namespace {
@@ -135,7 +136,9 @@ Result<void> observeKept(const Execution& run, const Plan& plan, Progress& progr
 // An undo would stop further members, so the earlier waves stay if this fails.
 Result<void> awaitMembers(const Execution& run, Plan& plan, size_t next, Progress& progress) {
   beginWave(progress, {});
-  Result<void> turn = awaitTurn(run, plan.waves, next);
+  Result<void> turn = awaitTurn(run, plan.waves, next).map([&](std::set<InstanceId> ready) {
+    progress.standbys = std::move(ready);
+  });
   if (turn || turn.error().code == Code::kCancelled) return turn;
   progress.is_undoable = false;
   if (next > 0) turn.error().code = Code::kPartial;
@@ -161,6 +164,15 @@ Result<void> executeAll(const Execution& run, Plan plan, Progress& progress) {
   }
   advance(progress, findLostSince(run, progress));
   return {};
+}
+
+void undoInTurns(const Execution& run, const Plan& plan, Progress& progress) {
+  std::vector<Wave> waves = undoByMember(plan).waves;
+  for (size_t i = 0; i < waves.size(); ++i) {
+    chooseNextUndo(run, waves, i);
+    executeUndo(run, planOf(waves[i].steps, waves[i].title), progress);
+  }
+  executeUndo(run, planOf(plan.waves.back().steps), progress);
 }
 
 }  // namespace
@@ -206,7 +218,9 @@ void undo(const Execution& run, Progress& progress) {
                              : undoesEverything(progress, run.limits)
                                  ? "rolling back all changes"
                                  : "rolling back the step in progress");
-  executeUndo(run, planUndo(progress, undoFrom(progress, run.limits)), progress);
+  const Plan plan = planUndo(progress, undoFrom(progress, run.limits));
+  if (run.manifest().isGroup()) return undoInTurns(run, plan, progress);
+  executeUndo(run, plan, progress);
 }
 
 PlanOutcome carryOut(const Execution& run, const Plan& plan) {

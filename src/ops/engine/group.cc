@@ -4,6 +4,7 @@
 
 #include "base/append.h"
 #include "ops/core/observe.h"
+#include "ops/plan/joint_turn.h"
 #include "protocol/backups.h"
 
 namespace cctl::ops {
@@ -11,7 +12,8 @@ namespace {
 
 constexpr Millis kAskMembersEvery{250};
 constexpr Millis kRolesSettleWithin{6'000};
-constexpr Millis kRepairAwaitsMembers{10'000};  // it is tried again later
+constexpr Millis kRepairAwaitsMembers{10'000};   // it is tried again later
+constexpr Millis kStandbysFollowWithin{15'000};  // after a change of the primary
 
 // Each host probes its member on its own beat, so two can report a primary after a switchover.
 bool areRolesSettled(const Members& members) {
@@ -32,6 +34,21 @@ void shareLineageAmong(Operation& operation, const Members& members) {
           where.instance.text(),
           "cannot take over the backups until 'clusterctl sync': " + sent.error().message);
   }
+}
+
+Result<void> orderOrJoin(Operation& operation, const ServiceName& service, std::vector<Wave>& waves,
+                         size_t next) {
+  for (const Timer end(operation.runtime(), kStandbysFollowWithin); next + 1 < waves.size();) {
+    CCTL_TRY(const Members members, observeMembers(operation, service));
+    chooseNextWave(waves, next, members);
+    if (!readyStandbys(members).empty()) break;
+    if (end.passed()) {
+      joinWaves(waves, next, members);
+      break;
+    }
+    CCTL_CHECK(operation.runtime().sleep(kAskMembersEvery, operation.cancel));
+  }
+  return {};
 }
 
 }  // namespace
@@ -74,8 +91,10 @@ Result<GroupMember> awaitPrimary(Operation& operation, const ServiceName& servic
 }
 
 // A member that an earlier wave has added may be elected in this one, so it gets the lineage now.
-Result<void> awaitTurn(const Execution& run, std::vector<Wave>& waves, size_t next) {
+Result<std::set<InstanceId>> awaitTurn(const Execution& run, std::vector<Wave>& waves,
+                                       size_t next) {
   Operation& operation = run.operation;
+  if (operation.allows_degraded) CCTL_CHECK(orderOrJoin(operation, run.service(), waves, next));
   const Millis timeout = run.manifest().health.start_timeout;
   const Timer end(operation.runtime(),
                   run.limits.vetoable ? timeout : std::min(timeout, kRepairAwaitsMembers));
@@ -85,7 +104,7 @@ Result<void> awaitTurn(const Execution& run, std::vector<Wave>& waves, size_t ne
     const std::string why = whyDegrading(waves[next], members);
     if (why.empty() || operation.allows_degraded) {
       shareLineageAmong(operation, members);
-      return {};
+      return readyStandbys(members);
     }
     if (end.passed())
       return fail(run.limits.vetoable ? Code::kPartial : Code::kFailed,
@@ -94,6 +113,31 @@ Result<void> awaitTurn(const Execution& run, std::vector<Wave>& waves, size_t ne
     if (std::exchange(reported, why) != why) operation.events.phase("waiting: " + why);
     CCTL_CHECK(operation.runtime().sleep(kAskMembersEvery, operation.cancel));
   }
+}
+
+// If the members cannot be observed, the last change is undone first.
+void chooseNextUndo(const Execution& run, std::vector<Wave>& waves, size_t next) {
+  Operation uninterrupted = run.operation;
+  uninterrupted.cancel = nullptr;
+  const size_t before = waves.size();
+  if (orderOrJoin(uninterrupted, run.service(), waves, next) && waves.size() < before)
+    run.operation.events.phase(waves[next].title);
+}
+
+Effects::Guard guardOfStandbys(const Execution& run, const Progress& progress) {
+  if (progress.standbys.empty()) return {};
+  return [&, limit = std::optional<Timer>()]() mutable -> Result<void> {
+    Operation uninterrupted = run.operation;
+    uninterrupted.cancel = nullptr;
+    const auto members = observeMembers(uninterrupted, run.service());
+    if (!members || !haveStandbysLapsed(*members, progress.standbys))
+      limit.reset();
+    else if (!limit)
+      limit.emplace(run.operation.runtime(), kStandbysFollowWithin);
+    else if (limit->passed())
+      return fail(Code::kFailed, "not ready, and no other standby follows the primary any more");
+    return {};
+  };
 }
 
 void shareLineage(Operation& operation, const ServiceName& service) {

@@ -17,7 +17,16 @@ namespace cctl::ops {
                                                Millis patience = Millis(10'000));
 
 // Makes `waves[next]` the wave whose turn it is, and waits until the group can spare its member.
-[[nodiscard]] Result<void> awaitTurn(const Execution& run, std::vector<Wave>& waves, size_t next);
+// Returns the standbys that are ready then.
+[[nodiscard]] Result<std::set<InstanceId>> awaitTurn(const Execution& run, std::vector<Wave>& waves,
+                                                     size_t next);
+
+// The same for the waves of an undo, which never waits for long.
+void chooseNextUndo(const Execution& run, std::vector<Wave>& waves, size_t next);
+
+// Gives the start of a member up once the other standbys have stopped replicating, because
+// synchronous commits wait meanwhile. Empty for any other service.
+Effects::Guard guardOfStandbys(const Execution& run, const Progress& progress);
 
 // Lets each ready member continue the group's backups once it is elected. A failure is a warning.
 void shareLineage(Operation& operation, const ServiceName& service);

@@ -6,6 +6,7 @@
 #include "ops/core/render_context.h"
 #include "ops/engine/container_network.h"
 #include "ops/engine/data_presence.h"
+#include "ops/engine/group.h"
 #include "ops/engine/job_runs.h"
 #include "ops/engine/reachability.h"
 #include "ops/engine/steps.h"
@@ -42,14 +43,15 @@ int reloadSignalOf(const ObservedInstance& one) { return one.difference.backup_o
 Result<protocol::StartReply> startNew(const Execution& run, const Placed& where,
                                       const std::vector<int>& avoid,
                                       const EndpointsByService& endpoints, bool in_handover,
-                                      Attempt& attempt) {
+                                      const Progress& progress, Attempt& attempt) {
   CCTL_TRY(const auto allocated, run.effects.allocate(where, run.manifest(), avoid));
   CCTL_TRY(auto spec, renderFor(run, where, allocated.generation, allocated.ports, endpoints));
   CCTL_CHECK(run.effects.prepare(where.host, std::move(spec)));
   attempt.running = {where.host, allocated.generation, run.setting.version,   allocated.ports,
                      0,          allocated.current,    run.manifest().isJob()};
   attempt.running->primary_probe = run.manifest().primary_probe;
-  return run.effects.start(where, allocated.generation, run.operation.cancel, in_handover);
+  return run.effects.start(where, allocated.generation, run.operation.cancel, in_handover,
+                           guardOfStandbys(run, progress));
 }
 
 // A framework may redirect to HTTPS before any of the application's code runs.
@@ -68,14 +70,15 @@ void warnOfRedirect(const Execution& run, const protocol::StartReply& reply) {
 
 // Another process may take a port between its allocation and the start.
 Attempt startOnFreePorts(const Execution& run, const Placed& where,
-                         const EndpointsByService& endpoints, bool in_handover) {
+                         const EndpointsByService& endpoints, bool in_handover,
+                         const Progress& progress) {
   const auto is_fixed = [&](const std::string& name) {
     const Port* port = run.manifest().findPort(name);
     return port != nullptr && port->fixed;
   };
   Attempt attempt;
   std::vector<int> avoid;
-  auto reply = startNew(run, where, avoid, endpoints, in_handover, attempt);
+  auto reply = startNew(run, where, avoid, endpoints, in_handover, progress, attempt);
   for (int turn = 1;
        turn < kPortAttempts && reply && reply->state != protocol::InstanceState::kReady; ++turn) {
     const std::vector<std::string>& taken = reply->port_taken;
@@ -84,7 +87,7 @@ Attempt startOnFreePorts(const Execution& run, const Placed& where,
     run.operation.events.step(where.instance.text(), "port was taken meanwhile, trying another");
     reply = run.effects.stop(where, attempt.running->generation, attempt.running->before)
                 .and_then([&](const auto& /*stopped*/) {
-                  return startNew(run, where, avoid, endpoints, in_handover, attempt);
+                  return startNew(run, where, avoid, endpoints, in_handover, progress, attempt);
                 });
   }
   if (reply) attempt.not_limited = reply->not_limited;
@@ -145,8 +148,9 @@ Attempt attemptFrom(const Execution& run, const Placed& where,
                   spec->primary_probe}};
 }
 
-Result<void> startOld(const Execution& run, const OldGeneration& old) {
-  CCTL_TRY(const auto reply, run.effects.start(old.place(), old.generation));
+Result<void> startOld(const Execution& run, const OldGeneration& old, const Progress& progress) {
+  CCTL_TRY(const auto reply, run.effects.start(old.place(), old.generation, nullptr, false,
+                                               guardOfStandbys(run, progress)));
   const bool ready = reply.state == protocol::InstanceState::kReady;
   if (old.ready && !ready)
     return fail(Code::kPartial, "{} on {}: the old generation {} is not ready again: {}", old.id,
@@ -183,9 +187,10 @@ Result<void> observeBefore(const Execution& run, const Plan& plan, Progress& pro
 StepResult perform(const Execution& run, const StartStep& step, const Progress& progress) {
   const auto endpoints = endpointsFor(run.operation.registers, run.manifest());
   if (!endpoints) return {.error = endpoints.error()};
-  std::vector<Attempt> attempts = attemptEach(
-      run, step.items, run.operation.fleet.forks(),
-      [&](const Placed& one) { return startOnFreePorts(run, one, *endpoints, step.in_handover); });
+  std::vector<Attempt> attempts =
+      attemptEach(run, step.items, run.operation.fleet.forks(), [&](const Placed& one) {
+        return startOnFreePorts(run, one, *endpoints, step.in_handover, progress);
+      });
   StepResult result;
   std::map<std::string, std::set<HostName>> hosts_by_limit;
   std::vector<Endpoint> fresh;
@@ -240,7 +245,7 @@ StepResult perform(const Execution& run, const RestartStep& step, const Progress
                                        .value_or(Snapshot())
                                        .countServing(instancesOf(step.items)) > 0;
   std::vector<Attempt> attempts = attemptEach(
-      run, step.items, others_serve ? run.operation.fleet.forks() : 1,
+      run, step.items, others_serve || run.manifest().isGroup() ? run.operation.fleet.forks() : 1,
       [&](const OldGeneration& old) {
         return attemptFrom(run, old.place(),
                            run.effects.restart(old.place(), nullptr, cancelWithoutLock(run)));
@@ -317,11 +322,11 @@ StepResult perform(const Execution& run, const RevertStep& step, const Progress&
 StepResult perform(const Execution& run, const ResumeStep& step, const Progress& progress) {
   const auto started =
       doForEach(run.operation.fleet, step.items, [&](const OldGeneration& old) -> Result<void> {
-        if (step.were_stopped) return startOld(run, old);
+        if (step.were_stopped) return startOld(run, old, progress);
         if (progress.results.down.contains(old.id) ||
             readyFor(run.operation.fleet, old.place(), old.generation))
           return {};
-        const Result<void> again = startOld(run, old);
+        const Result<void> again = startOld(run, old, progress);
         // On a lost host it still runs, as far as anybody knows.
         return !again && again.error().code == Code::kUnreachable ? Result<void>() : again;
       });

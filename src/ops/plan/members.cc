@@ -23,12 +23,7 @@ bool stopsMember(const Wave& wave, const GroupMember& member) {
   for (const Step& step : wave.steps)
     for (const OldGeneration& one : endedBy(step))
       if (one.place() == member.where) return true;
-  return false;
-}
-
-template <typename... Kinds>
-bool isStepOf(const Step& step) {
-  return (std::holds_alternative<Kinds>(step) || ...);
+  return std::ranges::count(itemsOf<DiscardStep>(planOf(wave.steps)), member.where) > 0;
 }
 
 // A new generation may be elected at once, so it is published before it is observed.
@@ -50,9 +45,7 @@ std::pair<bool, StopTurn> turnOfWave(const Wave& wave, const Members& members) {
   StopTurn turn = StopTurn::kBroken;
   for (const GroupMember& one : members)
     if (stopsMember(wave, one)) turn = std::max(turn, one.turn());
-  return {std::ranges::none_of(
-              wave.steps, isStepOf<StopStep, StartStep, RestartStep, ReloadStep, CommitMoveStep>),
-          turn};
+  return {!renewsMember(wave), turn};
 }
 
 void assumeDone(const Wave& wave, Members& members) {
@@ -162,6 +155,12 @@ Members missingFromQuorum(const Members& electors) {
   for (const GroupMember& one : electors)
     if (!one.trouble.empty()) missing.push_back({one.where, std::nullopt, one.trouble});
   return electors.size() > 2 && missing.size() * 2 >= electors.size() ? missing : Members();
+}
+
+bool renewsMember(const Wave& wave) {
+  return std::ranges::any_of(wave.steps,
+                             isStepOf<StopStep, StartStep, RestartStep, ReloadStep, CommitMoveStep,
+                                      DiscardStep, ResumeStep, RevertStep>);
 }
 
 Plan forGroup(Plan plan, const Members& members) {

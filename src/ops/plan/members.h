@@ -36,6 +36,13 @@ std::optional<protocol::BackupLineage> lineageOfGroup(const Members& members);
 // ready.
 Members missingFromQuorum(const Members& electors);
 
+template <typename... Kinds>
+bool isStepOf(const Step& step) {
+  return (std::holds_alternative<Kinds>(step) || ...);
+}
+// It gives a member a new process or new settings, or undoes that.
+bool renewsMember(const Wave& wave);
+
 // Stopping a member makes its program hand over, so none is withdrawn or drained before that.
 Plan forGroup(Plan plan, const Members& members);
 // Moves the wave that should run next to `next`: broken members come first, and the primary last.

@@ -94,7 +94,8 @@ struct Progress {
   std::vector<Step> done;  // includes a step that failed half-way
   size_t wave_start = 0;   // the index in `done` of the current wave's first step
   std::map<size_t, std::vector<OldGeneration>> replaced;  // by wave_start
-  Placement discarded_alone;  // failed, and still known to a host that had no such instance
+  Placement discarded_alone;      // failed, and still known to a host that had no such instance
+  std::set<InstanceId> standbys;  // that were ready when the current wave began
   Results results;
 
   std::optional<Error> error;      // ended the plan early

@@ -9,6 +9,7 @@ namespace cctl::serve {
 namespace {
 
 constexpr Millis kLongestElection{45'000};
+constexpr Millis kLongestRejoin{20'000};
 
 ClusterProblem problemOfRoles(const ServiceName& name, const GroupSummary& group) {
   std::vector<InstanceId> claims;
@@ -22,6 +23,44 @@ ClusterProblem problemOfRoles(const ServiceName& name, const GroupSummary& group
           .service = name.str(),
           .since = group.wrong_since,
           .next = {commandStep("Read the logs", "logs " + name.str(), Aim::kInspect)}};
+}
+
+// Since when the one primary has had no ready standby. Stopped and unreachable ones alone are no
+// such state, because an operator or another problem accounts for them.
+std::optional<WallTime> aloneSince(const ServiceSummary& service) {
+  if (service.group->primaries.size() != 1) return std::nullopt;
+  WallTime since{};
+  bool has_broken = false;
+  for (const InstanceRow& row : service.instances) {
+    if (row.condition == Condition::kStopped || row.condition == Condition::kUnknown ||
+        row.status == nullptr)
+      continue;
+    const bool is_primary = row.index == service.group->primaries.front();
+    has_broken |= !is_primary;
+    if (is_primary)
+      since = std::max(since, row.status->member->since);
+    else if (row.status->hasLapsed())
+      since = std::max(since, row.status->member->lapsed_at);
+    else if (row.condition == Condition::kReady)
+      return std::nullopt;
+    else if (row.status->restarts == 0)
+      since = std::max(since, row.status->since);
+  }
+  return has_broken ? std::optional(since) : std::nullopt;
+}
+
+ClusterProblem problemOfStandbys(const std::string& service, WallTime since) {
+  return {
+      .kind = ProblemKind::kPrimary,
+      .critical = true,
+      .text = "no standby is ready, so nothing can take over, and synchronous commits wait",
+      .service = service,
+      .since = since,
+      .next = {commandStep("Read the logs", "logs " + service, Aim::kInspect),
+               commandStep("If a setting is wrong, correct it, and restart the members together",
+                           fmt::format("apply {} --allow-degraded", service)),
+               commandStep("Or undo the last change",
+                           fmt::format("rollback {} --allow-degraded", service), Aim::kUndo)}};
 }
 
 }  // namespace
@@ -64,6 +103,8 @@ ClusterProblems groupProblemsOf(const ClusterSummary& summary, const ServiceName
   ClusterProblems found;
   if (!service.group) return found;
   if (service.group->wrong_since) return {problemOfRoles(name, *service.group)};
+  if (const auto since = aloneSince(service); since && summary.now - *since >= kLongestRejoin)
+    found.push_back(problemOfStandbys(name.str(), *since));
   if (service.view->desired.awaits_restore && service.desired > 0)
     found.push_back({.kind = ProblemKind::kData,
                      .critical = true,

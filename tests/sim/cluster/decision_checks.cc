@@ -1,12 +1,12 @@
 #include "decision_checks.h"
 
-
 namespace cctl::opsim {
 
 std::string DecisionChecks::valueOf(const char* variable) const {
   std::set<std::string> values;
   for (const Endpoint& one : cluster_.world.endpoints("web"))
-    if (const FakeGeneration* now = cluster_.world.answering(one)) values.insert(now->spec->env.at(variable));
+    if (const FakeGeneration* now = cluster_.world.answering(one))
+      values.insert(now->spec->env.at(variable));
   return values.size() == 1 ? *values.begin() : "";
 }
 
@@ -14,21 +14,27 @@ void DecisionChecks::end(const OpenRequest& request, const Outcome& outcome) {
   const CommandLine& line = request.line;
   const std::string name = line.word(0);
   if (name != "sync" && !request.desired_before.contains("web")) return;
-  const bool is_clear = outcome.done() && !request.overlaps && !request.is_disturbed && !cluster_.registry_was_restored && !line.has("--canary-only");
+  const bool is_clear = outcome.done() && !request.overlaps && !request.is_disturbed &&
+                        !cluster_.registry_was_restored && !line.has("--canary-only");
   const std::string setting = is_clear ? valueOf("SETTING") : "";
   const std::string token = is_clear ? valueOf("TOKEN") : "";
   const auto expect = [&](const std::string& decided, const std::string& now, const char* text) {
     if (!decided.empty() && !now.empty() && now != decided) cluster_.reportOnce("decision", text);
   };
-  if (line.has("--pipeline") || line.has("--stale-secrets")) expect(token_, token, "a deploy has undone a rotation");
+  if (line.has("--pipeline") || line.has("--stale-secrets"))
+    expect(token_, token, "a deploy has undone a rotation");
   if (line.has("--pipeline")) {
     expect(setting_, setting, "a pipeline has undone a rollback");
     if (is_retired_ && is_clear) cluster_.reportOnce("decision", "a pipeline has undone a retire");
   } else {
-    setting_ = name == "rollback" && !last_setting_.empty() && setting != last_setting_ ? setting : "";
+    setting_ =
+        name == "rollback" && !last_setting_.empty() && setting != last_setting_ ? setting : "";
     is_retired_ = name == "retire" && is_clear;
     if (name == "deploy" || name == "apply" || name == "retire")
-      token_ = name == "deploy" && !line.has("--stale-secrets") && request.desired_before.at("web").rolling_to.empty() ? token : "";
+      token_ = name == "deploy" && !line.has("--stale-secrets") &&
+                       request.desired_before.at("web").rolling_to.empty()
+                   ? token
+                   : "";
   }
   last_setting_ = setting;
 }

@@ -18,6 +18,7 @@
 
 #include <list>
 
+#include "decision_checks.h"
 #include "serve/core/problems.h"
 #include "sim/cluster/change_list.h"
 #include "sim/cluster/data_checks.h"
@@ -26,7 +27,6 @@
 #include "sim/cluster/sim_master.h"
 #include "sim/ops/process.h"
 #include "team_checks.h"
-#include "decision_checks.h"
 
 namespace cctl::opsim {
 

@@ -72,12 +72,18 @@ std::vector<MutantTrial> commandMutants() {
        {.keeps_first_inventory = true},
        "with installed-masters; edit setting; edit variable; $ deploy web 1; wait 300; $ deploy "
        "web 2 --lock-wait --pipeline"},
-{"keep a rotated secret", {.sabotage = [](World& world) { world.registers.erase("superseded/web"); }},
-"edit secret; $ deploy web 1; wait 20000; $ deploy web 2 --stale-secrets"},
-{"keep a rollback", withoutField("desired/web", "settings"),
-"with installed-masters; edit setting; $ apply web; wait 20000; $ rollback web; wait 20000; $ deploy web 2 --pipeline; wait 20000; $ deploy web 1 --pipeline"},
-{"keep a retire", {.sabotage = [](World& world) { if (world.desired("web").version.empty()) world.registers.erase("retired/web"); }},
-"with installed-masters; $ retire web; wait 20000; $ deploy web 2 --pipeline"},
+      {"keep a rotated secret",
+       {.sabotage = [](World& world) { world.registers.erase("superseded/web"); }},
+       "edit secret; $ deploy web 1; wait 20000; $ deploy web 2 --stale-secrets"},
+      {"keep a rollback", withoutField("desired/web", "settings"),
+       "with installed-masters; edit setting; $ apply web; wait 20000; $ rollback web; wait 20000; "
+       "$ deploy web 2 --pipeline; wait 20000; $ deploy web 1 --pipeline"},
+      {"keep a retire",
+       {.sabotage =
+            [](World& world) {
+              if (world.desired("web").version.empty()) world.registers.erase("retired/web");
+            }},
+       "with installed-masters; $ retire web; wait 20000; $ deploy web 2 --pipeline"},
       {"pass a route on", withoutField("ingress", "passing"),
        "with shop; edit route; $ deploy shop 1; wait 9000; $ deploy web 1"},
   };

@@ -2,6 +2,7 @@
 
 #include <random>
 #include <sstream>
+
 #include "sim/cluster/advice.h"
 #include "sim/cluster/oracle.h"
 
@@ -47,7 +48,9 @@ constexpr Pattern kPatterns[] = {
     {2, "$ deploy web {v} --lock-wait --pipeline"},
     {1, "$ deploy web {v}; wait 300; $ deploy web 2 --lock-wait --pipeline"},
     {1, "edit secret; $ deploy web 2; wait 12000; $ deploy web {v} --stale-secrets"},
-    {1, "edit setting; $ apply web; wait 12000; $ rollback web; wait 12000; $ deploy web {v} --pipeline"},
+    {1,
+     "edit setting; $ apply web; wait 12000; $ rollback web; wait 12000; $ deploy web {v} "
+     "--pipeline"},
     {1, "$ restart {t} --branch"},
     {1, "$ deploy front {v} --branch"},
     {1, "$ restart {t} --uncommitted"},

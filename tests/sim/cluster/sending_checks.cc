@@ -1,6 +1,7 @@
 #include "sim/cluster/sending_checks.h"
 
 #include <algorithm>
+
 #include "model/config/pinned_inputs.h"
 #include "ops/masters/bundle_loading.h"
 #include "ops/masters/checkout_push.h"

@@ -22,15 +22,28 @@ Candidates findCandidates(World& world) {
   return groups;
 }
 
+void applySettingsOfPrimaries(World& world, const Candidates& groups) {
+  for (auto& [name, host] : world.hosts) host.refused_by_primary.clear();
+  for (const auto& [service, members] : groups) {
+    const FakeGeneration* primary = *std::ranges::find_if(members, &FakeGeneration::isPrimary);
+    if (!primary->spec->env.contains("REFUSE_STANDBYS")) continue;
+    const std::string own = hostOfPrimary(world, service);
+    for (auto& [name, host] : world.hosts)
+      if (name != own) host.refused_by_primary.insert(service);
+  }
+}
+
 }  // namespace
 
 // A former primary comes last, as it would while it restarts.
 void electPrimaries(World& world) {
-  for (auto& [service, members] : findCandidates(world)) {
+  const Candidates groups = findCandidates(world);
+  for (const auto& [service, members] : groups) {
     if (std::ranges::any_of(members, &FakeGeneration::isPrimary)) continue;
     FakeGeneration* winner = std::ranges::min(members, {}, &FakeGeneration::primary_pid);
     winner->primary_pid = winner->pid;
   }
+  applySettingsOfPrimaries(world, groups);
 }
 
 void switchOver(World& world) {

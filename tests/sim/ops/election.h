@@ -6,6 +6,7 @@
 namespace cctl::opsim {
 
 // Gives each group a primary among its ready members that replicate, unless it has one.
+// While a primary has REFUSE_STANDBYS in its `env`, no other member is or becomes ready.
 void electPrimaries(World& world);
 // Passes the role on to the next member.
 void switchOver(World& world);

@@ -624,12 +624,14 @@ std::vector<InstanceStatus> FakeHost::statuses(const std::string& service) const
       status.stateful = generation.spec->stateful;
       if (generation.spec->schedule) status.job.emplace();
       if (!generation.spec->primary_probe.empty())
-        status.member = {
-            .probe = generation.spec->primary_probe,
-            .is_known = generation.ready(),
-            .is_primary = generation.isPrimary(),
-            .since = generation.since,
-            .lapse = generation.ready() && generation.lagging_pid == generation.pid ? "503" : ""};
+        status.member = {.probe = generation.spec->primary_probe,
+                         .is_known = generation.ready(),
+                         .is_primary = generation.isPrimary(),
+                         .since = generation.since,
+                         .lapse = generation.ready() && (generation.lagging_pid == generation.pid ||
+                                                         refused_by_primary.contains(ref.service))
+                                      ? "503"
+                                      : ""};
       if (status.member && generation.spec->backup)
         status.backup = {.overdue_at = WallTime(std::chrono::years(200)),
                          .lineage = lineages.contains(ref) ? lineages.at(ref) : BackupLineage()};

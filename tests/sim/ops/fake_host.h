@@ -142,6 +142,7 @@ struct FakeHost {
   std::string name;
   std::string address;
   uint64_t memory = uint64_t{4} << 30;
+  std::set<std::string> refused_by_primary;  // services whose member here cannot replicate
   std::string boot_hook_problem;
   std::vector<std::string> features;
   bool watched = false;                   // by a master

@@ -79,6 +79,8 @@ on::Exited exitedWith(int status, const std::string& last_line = {}) {
 
 void launch(FakeHost& host, FakeGeneration& generation, WallTime now, const Programs& programs) {
   generation.program = programs(*generation.spec, host.name);
+  if (host.refused_by_primary.contains(generation.spec->service))
+    generation.program = Behavior::kNeverReady;
   generation.launched = generation.spec;
   sendEvents(host, generation, now,
              {on::Prepared{}, on::Spawned{{.pid = host.next_pid++, .started = now}}});

@@ -451,8 +451,8 @@ Outcome run(World& world, const Command& command, const RunOptions& options) {
       options.inventory ? options.inventory : world.inventory();
   ops::Identity identity = nextIdentity(world);
   if (options.by_colleague) identity.login = "colleague";
-  return SimProcess(world, {*inventory, identity, options, command.unfenced, nullptr,
-                            nullptr, options.wait_until})
+  return SimProcess(world, {*inventory, identity, options, command.unfenced, nullptr, nullptr,
+                            options.wait_until})
       .execute(command);
 }
 
@@ -471,7 +471,8 @@ Violations checkEnded(const World& world, const std::string& host, const std::st
 }
 
 ops::Identity nextIdentity(World& world) {
-  return {"operator", "workstation", "boot", ::getpid(), fmt::format("command {}", ++world.commands)};
+  return {"operator", "workstation", "boot", ::getpid(),
+          fmt::format("command {}", ++world.commands)};
 }
 
 RunOptions atStep(const std::string& name, const std::function<void(Process&)>& act, int nth) {

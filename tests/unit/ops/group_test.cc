@@ -133,6 +133,71 @@ TEST_CASE_FIXTURE(ThreeMembers, "group: a start publishes the members before it 
   CHECK(published == 3);
 }
 
+constexpr const char* kWrongOnPrimary = "env: {REFUSE_STANDBYS: '1'}\nrun:";
+constexpr Millis kLongStart{600'000};
+
+void writeWrongSetting(World& world) {
+  world.editFile("services/db.yaml", "start_timeout: 8s", "start_timeout: 10m");
+  mustRun(world, apply());
+  world.editFile("services/db.yaml", "run:", kWrongOnPrimary);
+}
+
+void checkReplicates(ThreeMembers& group) {
+  for (const int host : {1, 2, 3}) {
+    CHECK(group.member(host).ready());
+    CHECK_FALSE(group.member(host).spec->env.contains("REFUSE_STANDBYS"));
+  }
+  CHECK(group.world.endpoints("db").size() == 3);
+}
+
+TEST_CASE_FIXTURE(ThreeMembers, "group: an undo reaches a primary that refuses its standbys") {
+  writeWrongSetting(world);
+  const Millis began = world.now;
+  const Outcome outcome = run(world, apply());
+  CHECK_MESSAGE(outcome.error.value().code == Code::kRolledBack, outcome.text());
+  CHECK(world.now - began < 2 * kLongStart);
+  checkReplicates(*this);
+}
+
+TEST_CASE("group: --allow-degraded reaches such a primary, wherever its rollout was killed") {
+  ThreeMembers edited;
+  writeWrongSetting(edited.world);
+  for (int steps = 1; steps <= 13; ++steps)
+    for (const Command& repair : {apply(), rollback("db")}) {
+      CAPTURE(steps);
+      CAPTURE(repair.text);
+      ThreeMembers group = edited;
+      RunOptions options;
+      options.before_effect = [left = steps](Process& process, const Effect& effect) mutable {
+        if ((effect.op == "stop" || effect.op == "start" || effect.op == "prepare") && --left == 0)
+          process.kill();
+      };
+      run(group.world, apply(), options);
+      group.world.editFile("services/db.yaml", kWrongOnPrimary, "run:");
+      const Millis began = group.world.now;
+      mustRun(group.world, {repair.text, [&](ops::Operation& operation) {
+                              operation.allows_degraded = true;
+                              return repair.run(operation);
+                            }});
+      CHECK(group.world.now - began < kLongStart);
+      checkReplicates(group);
+    }
+}
+
+TEST_CASE_FIXTURE(ThreeMembers, "group: with a ready standby, an undo stops the primary last") {
+  switchOver(world);
+  REQUIRE(hostOfPrimary(world, "db") == "host2");
+  std::vector<std::string> stopped;
+  RunOptions options;
+  options.before_effect = [&](Process&, const Effect& effect) {
+    if (effect.op == "stop") stopped.push_back(effect.host);
+    if (effect.op == "stop" && stopped.size() == 4)
+      while (hostOfPrimary(world, "db") != "host3") switchOver(world);
+  };
+  CHECK(run(world, deploy("db", "2-crash1"), options).error.value().code == Code::kRolledBack);
+  CHECK(stopped == std::vector<std::string>{"host1", "host3", "host2", "host2", "host1", "host3"});
+}
+
 TEST_CASE_FIXTURE(ThreeMembers, "group: two members may restart, but not become one") {
   world.editFile("services/db.yaml", ", host3]", "]");
   mustRun(world, apply());

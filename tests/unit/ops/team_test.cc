@@ -9,11 +9,11 @@
 #include "ops/queries/status_snapshots.h"
 #include "ops/state/lock.h"
 #include "ops/state/lock_queue.h"
+#include "protocol/runs.h"
 #include "registry/refused_login.h"
 #include "sim/ops/scenarios.h"
 #include "sim/ops/sim_runtime.h"
 #include "unit/ops/memory_registers.h"
-#include "protocol/runs.h"
 
 namespace cctl::opsim {
 namespace {
@@ -116,14 +116,17 @@ TEST_CASE("team: a deploy does not undo the settings of somebody else") {
   mustRun(world, deploy("web", "1"));
   CHECK(run(world, deploy("web", "2"), old).error.value().code == Code::kStalePlan);
   CHECK(world.desired("web").version == "1");
-  const auto set = [](ops::ApplyRequest& request) { request.versions[ServiceName("web")] = Version("2"); };
+  const auto set = [](ops::ApplyRequest& request) {
+    request.versions[ServiceName("web")] = Version("2");
+  };
   CHECK(run(world, applyWith(set), old).done());
 }
 
 TEST_CASE("team: apply stores a secret that only a hook uses") {
   World world = teamWorld();
   for (auto& [name, host] : world.hosts) host.features.emplace_back(protocol::kRunFeature);
-  world.putService("api", "{hosts: [host1]}", "hooks: {pre_deploy: [bin/server, \"{{secret.token}}\"]}\n");
+  world.putService("api", "{hosts: [host1]}",
+                   "hooks: {pre_deploy: [bin/server, \"{{secret.token}}\"]}\n");
   mustRun(world, deploy("api", "1"));
   ::setenv("TEAM_TOKEN", "second-token", 1);
   mustRun(world, applyWith([](auto&) {}));

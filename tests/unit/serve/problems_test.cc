@@ -48,6 +48,11 @@ TEST_CASE_FIXTURE(ThreeInstances, "no primary, two, and a lapsed standby are pro
   CHECK(problems().empty());
   set("host2", {.lapse = "503"});
   CHECK(problems() == "instance/host2/web/1 ");
+  set("host3", {.lapse = "503"});
+  CHECK(problems().starts_with("!primary//web/ "));
+  set("host3", {.lapse = "503", .lapsed_at = SystemClock().wall()});
+  CHECK_FALSE(first().critical);
+  set("host3", {});
 
   Manifest manifest;
   manifest.stateful = true;
