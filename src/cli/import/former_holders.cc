@@ -20,7 +20,7 @@ bool isCopyOfVolume(const std::string& path, const std::string& volume) {
 Node nodeOfManifest(const std::string& text) {
   Node node;
   Problems ignored;
-  parseYaml(text, "", node, ignored);
+  std::ignore = parseYaml(text, "", node, ignored);
   return node;
 }
 

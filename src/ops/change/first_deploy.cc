@@ -1,6 +1,7 @@
 #include "ops/change/first_deploy.h"
 
 #include <algorithm>
+
 #include "model/config/dependency_graph.h"
 #include "ops/change/observe_intent.h"
 #include "ops/core/outside_check.h"
@@ -35,10 +36,11 @@ Result<void> warnIfExposed(Operation& operation, const Manifest& manifest) {
     CCTL_TRY(const auto reply,
              askHost<protocol::DoctorReply>(operation.fleet, endpoint.host,
                                             protocol::DoctorRequest{}, operation.cancel));
-    for (const std::string& text :
-         describeExposedPorts(manifest, {endpoint.ports.begin(), endpoint.ports.end()},
-                              {(*host)->hello.addresses, reply.listeners}))
-      operation.warnOnce(endpoint.host.str(), text);
+    for (const auto& [name, port] : endpoint.ports)
+      for (const std::string& text : describeExposedPorts(
+               manifest, {{name, port}}, {(*host)->hello.addresses, reply.listeners}))
+        if (!isBehindFirewall(operation.inventory(), **host, port, operation.cancel))
+          operation.warnOnce(endpoint.host.str(), text);
     break;
   }
   return {};

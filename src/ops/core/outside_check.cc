@@ -80,6 +80,15 @@ bool hasVisitorPorts(const Inventory& inventory, const Manifest& manifest) {
       manifest.ports, [&](const Port& port) { return isVisitorPort(inventory, manifest, port); });
 }
 
+bool isBehindFirewall(const Inventory& inventory, HostConnection& host, int port,
+                      const CancelToken* cancel) {
+  if (!host.link || !whyNoVisitor(inventory, host.linkInfo()).empty()) return false;
+  const Deadline silent = Deadline::in(kVisitPatience / 2);
+  return !ssh::connectTcp(host.linkInfo().address, port, AF_UNSPEC, Deadline::in(kVisitPatience),
+                          cancel) &&
+         silent.passed();
+}
+
 std::vector<std::string> checkFromOutside(HostPool& fleet, HostConnection& host,
                                           const std::vector<protocol::InstanceStatus>& instances,
                                           const CancelToken* cancel) {

@@ -4,6 +4,7 @@
 
 #include "model/core/host_paths.h"
 #include "ops/engine/data_copy.h"
+#include "ops/plan/downtime.h"
 #include "ops/plan/storage_warnings.h"
 
 namespace cctl::ops {

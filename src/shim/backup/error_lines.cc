@@ -6,7 +6,7 @@
 #include <array>
 #include <vector>
 
-#include "base/text.h"
+#include "base/split.h"
 
 namespace cctl::shim {
 namespace {

@@ -53,6 +53,15 @@ class AddressTest(NetworkCase):
         c.run("apply", "--yes")
         self.assertEqual(self.greeting(2, self.link_port()), f"host2 {c.bed.addr(2)}")
 
+    def test_a_public_address_behind_a_firewall_gets_no_warning(self):
+        c = self.cluster(1)
+        self.add_address(1, "203.0.113.7")
+        c.bed.exec(1, "nft", "add table inet t; add chain inet t c { type filter hook input priority 0; }; "
+                             "add rule inet t c iif != lo tcp dport 5432 drop")
+        self.server(1, "0.0.0.0")
+        self.client(1)
+        self.assertNotIn("public address", c.run("deploy", "db").stderr)
+
     def test_an_internal_service_on_a_public_address_gets_a_warning(self):
         c = self.cluster(1)
         self.add_address(1, "203.0.113.7")  # nothing connects to it
