@@ -1,4 +1,4 @@
-"""Sets the trial up: the hosts, the manual's production inventory with an application from an image, and the team."""
+"""Sets the trial up: the hosts, a production inventory with an application from an image, and the team."""
 
 import contextlib
 import itertools
@@ -72,8 +72,9 @@ class World(contextlib.ExitStack):
             self.bed.exec(host, "nft -f /etc/nftables.conf && sync -f /etc")
 
     def write_inventory(self, operator):
-        for block in re.findall(r"```(?:yaml|text)\n(.*?)```", read_recipe("production.md"), re.S):
-            path = operator.home / re.search(r"inventory/\S+", block)[0].replace("web.yaml", "shop.yaml")
+        shutil.copytree(Path(__file__).with_name("inventory"), operator.home / "inventory", dirs_exist_ok=True)
+        for block in re.findall(r"```(?:yaml|text)\n(.*?)```", read_recipe("postgresql.md"), re.S):
+            path = operator.home / re.search(r"inventory/\S+", block)[0]
             path.parent.mkdir(parents=True, exist_ok=True)
             path.write_text(block.replace('"@hourly"', '"*/2 * * * *"')
                             .replace("/usr/lib/postgresql/15", str(max(Path("/usr/lib/postgresql").iterdir()))))

@@ -9,7 +9,7 @@ import unittest
 import images
 import yaml
 from backups import PASSWORD, ROOT, VAULT, BackupCluster
-from recipe_steps import paste, read_recipe, sections_of
+from recipe_steps import manifest_of_the_guide, paste, read_recipe, sections_of
 
 PAGE = read_recipe("backup.md")
 SECTIONS = sections_of(PAGE)
@@ -39,10 +39,11 @@ def inside(c, service, *command):
 class RecipeTest(unittest.TestCase):
     def cluster_with_postgres(self):
         c = self.enterContext(BackupCluster(3, containers=True))
-        describe(c, "db", image=True, env={"POSTGRES_USER": "shop", "POSTGRES_DB": "shop"}, ports={"main": 5432},
+        describe(c, "db", image=True, ports={"main": 5432},
+                 env={"POSTGRES_USER": "shop", "POSTGRES_DB": "shop", "PGUSER": "shop"},
                  volumes={"data": "/var/lib/postgresql/data", "exports": "/exports"}, health={"ready": {"tcp": "main"}},
                  mounts=[{"host": "/usr", "inside": "/usr", "read_only": True}],
-                 backup={**lines_for("PostgreSQL"), "volume": "data"})
+                 backup={**manifest_of_the_guide()["backup"], "volume": "data"})
         image = images.postgres("create table orders (n int primary key); insert into orders values (0);"
                                 "create table drafts ()")
         c.run("release", "add", "db", "15", "--image", image.oci(tempfile.mkdtemp(dir=c.directory)))

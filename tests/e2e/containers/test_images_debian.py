@@ -1,15 +1,14 @@
-"""The recipe for PostgreSQL's image, with a whole Debian system from a registry that needs a password."""
+"""An image of PostgreSQL, with a whole Debian system from a registry that needs a password."""
 
 import hashlib
 import os
-import re
 import stat
 import unittest
 from pathlib import Path
 
 import debian_image
-from harness import TOP
 from image_case import ImageTest
+from recipe_steps import manifest_of_the_guide
 
 
 def describe_tree(top):
@@ -36,11 +35,9 @@ class Postgresql(ImageTest):
         registry, server = self.start_registry()
         source = debian_image.postgresql().oci(f"{home}/oci", compression=1)
         self.tool("skopeo", "copy", "--dest-creds", "ci:sesame", source, f"docker://{registry}/postgres:17.2")
-        manifest = re.search(r"```yaml\n(.*?)```", Path(TOP, "docs/recipes/images.md").read_text(), re.S)[1]
-        self.c.manifest("postgres", manifest.replace("image: postgres\n", f"image: {registry}/postgres\n"))
-        self.assertIn(registry, Path(self.c.inventory, "services/postgres.yaml").read_text())
-        os.mkdir(f"{self.c.inventory}/secrets")
-        self.c.write("secrets/db-password", "hunter22")
+        self.manifest("postgres", image=f"{registry}/postgres", stateful=True, volumes={"data": debian_image.DATA},
+                      ports={"main": {"inside": 5432}}, env={"POSTGRES_PASSWORD": "hunter22"},
+                      health=manifest_of_the_guide()["health"])
 
         self.assertIn("skopeo login", self.c.run("deploy", "postgres", "17.2", check=1).stderr)
         self.tool("skopeo", "login", "--authfile", f"{home}/.config/containers/auth.json", "-u", "ci", "-p", "sesame",

@@ -21,7 +21,6 @@ from ingress_harness import Authority
 from repositories import Repository
 
 PAGE = Path(TOP, "docs/production.md").read_text()
-OUTSIDE = 2  # the test host with the backups and the webhook
 
 WEBHOOK = """
 import http.server
@@ -67,13 +66,13 @@ process.on('SIGTERM', () => process.exit());
 
 
 class GuideCase(ImageTest):
-    HOSTS = 2
+    HOSTS = 2  # the last one has the backups and the webhook
 
     def setUp(self):
         self.home = Path(self.c.directory)
         self.authority = self.enterContext(Authority(self.home, [self.c.bed.addr(1)]))
         self.authority.start()
-        self.page = PAGE
+        self.page, self.warnings = PAGE, []
         self.replace_bucket()
         self.replace_webhook()
         self.replace_image()
@@ -91,23 +90,26 @@ class GuideCase(ImageTest):
         self.page = self.page.replace(old, new)
 
     def replace_bucket(self):
-        self.c.bed.exec(OUTSIDE, f"install -d -o deploy {VAULT}")
-        trust_vault(self.c.bed, 1, OUTSIDE)
+        self.c.bed.exec(self.HOSTS, f"install -d -o deploy {VAULT}")
+        trust_vault(self.c.bed, 1, self.HOSTS)
         self.replace("s3:https://s3.example.com/my-bucket", f"sftp:vault:{VAULT}")
 
     def replace_webhook(self):
         bed = self.c.bed
-        (bed.live_root(OUTSIDE) / "opt/webhook.py").write_text(WEBHOOK)
-        bed.exec(OUTSIDE, "setsid /usr/bin/python3 /opt/webhook.py </dev/null >/dev/null 2>&1 &")
-        wait_for(lambda: ":9000" in bed.exec(OUTSIDE, "ss -ltn").stdout, what="the webhook")
-        self.replace("https://chat.example.com", f"http://{bed.addr(OUTSIDE)}:9000")
+        (bed.live_root(self.HOSTS) / "opt/webhook.py").write_text(WEBHOOK)
+        bed.exec(self.HOSTS, "setsid /usr/bin/python3 /opt/webhook.py </dev/null >/dev/null 2>&1 &")
+        wait_for(lambda: ":9000" in bed.exec(self.HOSTS, "ss -ltn").stdout, what="the webhook")
+        self.replace("https://chat.example.com", f"http://{bed.addr(self.HOSTS)}:9000")
+
+    def publish_image(self, tag, binaries=None):
+        image = images.postgres(f"{REQUIRE_PASSWORD}-- {tag}", f"/var/lib/postgresql/{tag[:2]}/docker", binaries)
+        self.tool("skopeo", "copy", self.source(image), f"docker://{self.registry}/postgres:{tag}")
 
     def replace_image(self):
-        registry, _ = self.start_registry()
+        registry = self.registry = self.start_registry()[0]
         self.tool("skopeo", "login", "--authfile", self.home / ".config/containers/auth.json", "-uci", "-psesame",
                   registry)
-        self.tool("skopeo", "copy", images.postgres(REQUIRE_PASSWORD).oci(self.home / "oci"),
-                  f"docker://{registry}/postgres:17")
+        self.publish_image("18.6-trixie")
         self.replace("image: postgres\n",
                      f"image: {registry}/postgres\nmounts: [{{host: /usr, inside: /usr, read_only: true}}]\n")
 
@@ -117,6 +119,7 @@ class GuideCase(ImageTest):
                                self.home / "hosts"], cwd=directory or self.repo.path, input=typed, timeout=900,
                               env={**self.repo.environment, **variables}, capture_output=True, text=True)
         self.assertEqual(done.returncode, check, f"{script}\n{done.stdout}\n{done.stderr}")
+        self.warnings += re.findall(r".*warning:.*", done.stdout + done.stderr)
         return done.stdout.strip()
 
     def elsewhere(self, script, token, directory=None, **options):
@@ -174,7 +177,8 @@ class GuideCase(ImageTest):
         self.repo.commit({**files, "text": "one"})
         hour = time.gmtime().tm_hour
         token = self.follow_steps()
-        self.assertIn("[shop]", self.c.bed.exec(OUTSIDE, "cat /opt/alerts").stdout)
+        self.assertEqual(self.warnings, [])
+        self.assertIn("[shop]", self.c.bed.exec(self.HOSTS, "cat /opt/alerts").stdout)
 
         self.change_password()  # the restore below must not bring back the old one
         self.push({program: "not a program"}, token, check=3)

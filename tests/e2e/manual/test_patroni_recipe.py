@@ -31,13 +31,12 @@ class RecipeTest(unittest.TestCase):
         c.await_write()
         self.assertEqual(c.lost_rows(), set())
 
-    def test_from_a_single_server_to_the_replacement_of_a_host(self):
+    def test_from_a_proof_to_the_replacement_of_a_host(self):
         c = self.enterContext(PatroniCluster(4))
         c.set_up()
-        c.follow("The server", "postgresql.md", lambda text: text.replace("5432", "5433"))
-        c.query("CREATE ROLE report; SET ROLE web; CREATE TABLE orders AS SELECT generate_series(1, 1000)::bigint n; "
-                "GRANT SELECT ON orders TO report", "postgres")
-        c.follow("Come from a single server")
+        c.query("CREATE ROLE report; INSERT INTO orders SELECT generate_series(1, 1000); "
+                "GRANT SELECT ON orders TO report")
+        c.run("data", "backup", "db")
         c.follow("Prove a backup")
         c.run("start", "db-proof")
         self.assertEqual(c.query("SELECT count(*) FROM orders", "db-proof"), ["1000"])
@@ -56,7 +55,9 @@ class RecipeTest(unittest.TestCase):
                 "CREATE TABLE cannot_load (n int CHECK (f())); INSERT INTO cannot_load VALUES (1)")
         c.run("data", "backup", "db")
         replaced = c.lost_rows()
-        self.assertIn("has changed nothing", c.run("data", "restore", "db", "--yes", check=3).stdout)
+        failed = c.run("data", "restore", "db", "--yes", check=3)
+        self.assertIn("has changed nothing", failed.stdout)
+        self.assertIn('relation "orders" does not exist', failed.stdout + failed.stderr)
         self.assertEqual(c.lost_rows(), replaced)
 
         c.bed.kill(3)
@@ -68,6 +69,8 @@ class RecipeTest(unittest.TestCase):
         c.write("cluster.yaml", Path(c.inventory, "cluster.yaml").read_text().replace("'host[1-3]'", "'host[1-2,4]'"))
         c.edit("etcd", "STATE: new", "STATE: existing")
         c.run("apply", "etcd", "--skip-unreachable", "--without-data", "--yes", check=4, timeout=600)
+        c.edit("etcd", "STATE: existing", "STATE: new")
+        self.assertIn(c.run("apply", "etcd", "--skip-unreachable", "--yes", check=None, timeout=600).returncode, (0, 4))
         c.follow("Replace a dead host")
         c.await_members((1, 2, 4))
         c.await_write()

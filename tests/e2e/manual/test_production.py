@@ -1,25 +1,13 @@
-"""From a first try without root to the production inventory of the manual."""
+"""From a first try without root to a shim that runs as root."""
 
-import json
 import re
 import unittest
 from pathlib import Path
 
-from backups import VAULT, BackupCluster
 from harness import TOP, wait_for
-from ingress_harness import ECHO, Authority, TlsConnection, fetch, fetch_plain
+from ingress_harness import fetch_plain
 from network_harness import NetworkCase
-from recipe_steps import follow_steps, paste, read_recipe
-
-PAGER = """
-import http.server
-class Handler(http.server.BaseHTTPRequestHandler):
-    def do_POST(self):
-        self.rfile.read(int(self.headers["Content-Length"]))
-        self.send_response(204)
-        self.end_headers()
-http.server.ThreadingHTTPServer(("", 9000), Handler).serve_forever()
-"""
+from recipe_steps import paste
 
 
 class RootShimTest(NetworkCase):
@@ -101,38 +89,6 @@ class RootShimTest(NetworkCase):
         c.edit("../cluster", "become: none", "become: sudo")
         c.run("unbootstrap", "host1", "--yes")
         self.assertEqual(self.crontab(), "")
-
-
-class ProductionInventoryTest(unittest.TestCase):
-    def test_as_documented(self):
-        c = self.enterContext(BackupCluster(3))
-        authority = self.enterContext(Authority(c.directory, [c.bed.addr(1), c.bed.addr(2)]))
-        authority.start()
-        (c.bed.live_root(1) / "opt/pager.py").write_text(PAGER)
-        c.bed.exec(1, "setsid /usr/bin/python3 /opt/pager.py </dev/null >/dev/null 2>&1 &")
-        wait_for(lambda: ":9000" in c.bed.exec(1, "ss -ltn").stdout, what="the pager")
-        url = f"http://{c.bed.addr(1)}:9000/page"
-        environment = {**c.environment(), "S3_SECRET": "unused-secret", "PAGER_URL": url}
-        c.environment = lambda: environment
-        Path(c.directory, "build/web/bin").mkdir(parents=True)
-        for name, text in {"server": ECHO, "migrate": '#!/bin/sh\npsql "$DATABASE_URL" -c "create table t ()"'}.items():
-            c.write(f"../build/web/bin/{name}", text)
-            Path(c.directory, "build/web/bin", name).chmod(0o755)
-
-        page = re.sub(r"10\.0\.0\.1(\d)", lambda found: c.bed.addr(int(found[1])), read_recipe("production.md"))
-        for old, new in {"deploy,": f"deploy, identity_file: {c.bed.key}, known_hosts: {c.bed.known_hosts},",
-                         "{email: ops@example.com, accept_terms: true}": json.dumps(authority.settings()),
-                         "s3:https://s3.example.com/acme": f"sftp:vault:{VAULT}"}.items():
-            self.assertIn(old, page)
-            page = page.replace(old, new)
-        follow_steps(c, page)
-        follow_steps(c, page)
-
-        connection = TlsConnection(c.bed.addr(1), "shop.example.com")
-        self.addCleanup(connection.close)
-        self.assertEqual(json.loads(fetch(connection, "shop.example.com").body)["service"], "web")
-        self.assertTrue(c.snapshots("postgres"))
-        self.assertTrue(c.json("plan")["empty"])
 
 
 if __name__ == "__main__":

@@ -189,12 +189,13 @@ def nginx(version):
 
 POSTGRES_ENTRYPOINT = """#!/bin/sh -e
 if [ "$(id -u)" = 0 ]; then
-  chown postgres "$PGDATA" && chmod 700 "$PGDATA"
+  mkdir -p "$PGDATA" && chown postgres "$PGDATA" && chmod 700 "$PGDATA"
   exec setpriv --reuid postgres --regid postgres --clear-groups "$0" "$@"
 fi
 if [ ! -s "$PGDATA/PG_VERSION" ]; then
   initdb --no-sync --auth=trust --username="$POSTGRES_USER"
   echo "host all all all trust" >>"$PGDATA/pg_hba.conf"
+  echo "listen_addresses = '*'" >>"$PGDATA/postgresql.conf"
   pg_ctl --wait -o "-c listen_addresses=''" start
   createdb -U "$POSTGRES_USER" "$POSTGRES_DB"
   for script in /docker-entrypoint-initdb.d/*.sql; do psql -U "$POSTGRES_USER" -d "$POSTGRES_DB" -f "$script"; done
@@ -204,13 +205,14 @@ exec "$@"
 """
 
 
-def postgres(init_script):
+def postgres(init_script, data="/var/lib/postgresql/data", binaries=None):
     """Like the official image, it creates POSTGRES_DB and runs init scripts. It needs the host's /usr."""
-    binaries = max(Path("/usr/lib/postgresql").glob("*/bin"))
+    binaries = binaries or max(Path("/usr/lib/postgresql").glob("*/bin"))
     files = layer(*(link(name, f"usr/{name}") for name in ("bin", "lib", "lib64")), directory("usr"),
                   directory("tmp", 0o1777), directory("var/run/postgresql", owner=999),
+                  directory("var/lib/postgresql", 0o1777, 999),
                   file("etc/passwd", "root:x:0:0::/root:\npostgres:x:999:999::/tmp:\n"),
                   file("etc/group", "root:x:0:\npostgres:x:999:\n"), file("entrypoint", POSTGRES_ENTRYPOINT, 0o755),
                   file("docker-entrypoint-initdb.d/init.sql", init_script))
-    return Image([files], Entrypoint=["/entrypoint"], Cmd=["postgres", "-h", "*"], StopSignal="SIGINT",
-                 Env=[f"PATH={binaries}:/usr/bin", "PGDATA=/var/lib/postgresql/data"])
+    return Image([files], Entrypoint=["/entrypoint"], Cmd=["postgres"], StopSignal="SIGINT",
+                 Env=[f"PATH={binaries}:/usr/bin", f"PGDATA={data}"])

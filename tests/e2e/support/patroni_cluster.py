@@ -51,35 +51,44 @@ def patroni_modules():
     return path
 
 
+def install_patroni(bed, host):
+    root = bed.live_root(host)
+    shutil.copytree(patroni_modules(), root / "opt/patroni/lib")
+    for name, module, main in ("patroni", "__main__", "main"), ("patronictl", "ctl", "ctl"):
+        (root / "opt/patroni" / name).write_text(
+            "#!/usr/bin/python3\nimport sys\nsys.path.insert(0, '/opt/patroni/lib')\n"
+            f"from patroni.{module} import {main}\nif __name__ == '__main__':\n    {main}()\n")
+    bed.exec(host, "chmod -R a+rx /opt/patroni; python3 -m compileall -q /opt/patroni; sync -f /opt")
+
+
+def with_test_paths(text, postgresql=None):
+    text = text.replace("/usr/bin/patroni", "/opt/patroni/patroni").replace(":/usr/bin:", ":/opt/patroni:/usr/bin:")
+    return re.sub(r"/usr/lib/postgresql/\d+", str(postgresql or max(Path("/usr/lib/postgresql").iterdir())), text)
+
+
 class PatroniCluster(Cluster):
     def set_up(self):
         self.bed.exec(4, f"install -d -o deploy {VAULT}")
         for host in range(1, 5):
             trust_vault(self.bed, host, 4)
-            root = self.bed.live_root(host)
-            shutil.copytree(patroni_modules(), root / "opt/patroni/lib")
-            for name, module, main in ("patroni", "__main__", "main"), ("patronictl", "ctl", "ctl"):
-                (root / "opt/patroni" / name).write_text(
-                    "#!/usr/bin/python3\nimport sys\nsys.path.insert(0, '/opt/patroni/lib')\n"
-                    f"from patroni.{module} import {main}\nif __name__ == '__main__':\n    {main}()\n")
-            self.bed.exec(host, "chmod -R a+rx /opt/patroni; python3 -m compileall -q /opt/patroni; sync -f /opt")
+            install_patroni(self.bed, host)
         self.append("cluster.yaml", "groups: {database: 'host[1-3]', coordinators: 'host[1-3]'}\n"
-                    "secrets: {restic: {env: RESTIC_PASSWORD}, db_password: {env: DB_PASSWORD}}\n"
+                    "secrets: {restic: {env: RESTIC_PASSWORD}, db_password: {env: DB_PASSWORD}, "
+                    "DB_ADMIN_PASSWORD: {env: DB_ADMIN_PASSWORD}}\n"
                     f"backups: {{repository: 'sftp:vault:{VAULT}', "
                     "env: {RESTIC_PASSWORD: '{{secret.restic}}'}}\n")
         self.write("services/etcd.yaml", re.search(r"```yaml\n(.*?)```", read_recipe("etcd.md"), re.S)[1])
         self.run("deploy", "etcd")
         self.follow("The servers")
-        self.query("SET ROLE web; CREATE TABLE orders (n bigint)")
+        self.query("ALTER ROLE shop PASSWORD 'database''password'; SET ROLE shop; CREATE TABLE orders (n bigint)")
 
     def environment(self):
         return {**super().environment(), "RESTIC_PASSWORD": PASSWORD, "DB_PASSWORD": "database'password",
                 "DB_ADMIN_PASSWORD": "password-of-the-admin"}
 
-    def follow(self, heading, page="patroni.md", edit=lambda text: text):
-        text = sections_of(read_recipe(page))[heading].replace("/usr/bin/patroni", "/opt/patroni/patroni")
-        text = re.sub(r"postgresql/\d+/", f"postgresql/{max(os.listdir('/usr/lib/postgresql'))}/", text)
-        follow_steps(self, edit(text.replace(":/usr/bin:", ":/opt/patroni:/usr/bin:")))
+    def follow(self, heading):
+        text = sections_of(read_recipe("patroni.md"))[heading]
+        follow_steps(self, with_test_paths(text).replace("shop/db/", "demo/db/"))
 
     def query(self, sql, target="db"):
         return self.run("run", "--inside", target, "--", "psql", "-qAtc", sql, "shop").stdout.split()
@@ -108,7 +117,8 @@ class PatroniCluster(Cluster):
     def deploy_writer(self, name="writer", address=None):
         self.template("writer.py", WRITER)
         link = {} if address else {"connect": {"db": {"service": "db", "port": "main"}}}
-        url = "postgres://web:{{secret.db_password | urlencode}}@%s/shop" % (address or "127.0.0.1:{{connect.db.port}}")
+        url = "postgres://shop:{{secret.db_password | urlencode}}@%s/shop" % (
+            address or "127.0.0.1:{{connect.db.port}}")
         self.manifest(name, json.dumps({
             "service": name, "release": "none", "stateful": False, "place": {"hosts": ["host4"]}, "user": "nobody",
             "run": ["/usr/bin/python3", "{{conf_dir}}/writer.py"], "env": {"DATABASE_URL": url},

@@ -5,11 +5,16 @@ import shlex
 import subprocess
 from pathlib import Path
 
+import yaml
 from harness import CLUSTERCTL
 
 
 def read_recipe(name):
     return (Path(__file__).resolve().parents[3] / "docs/recipes" / name).read_text("utf-8")
+
+
+def manifest_of_the_guide():
+    return yaml.safe_load(re.search(r"^service: postgres\n.*?(?=```)", read_recipe("../production.md"), re.M | re.S)[0])
 
 
 def sections_of(page):
