@@ -115,6 +115,7 @@ Result<void> executeWave(const Execution& run, const Plan& plan, size_t index, A
   if (!wave.title.empty()) run.operation.events.phase((wave.canary ? "canary: " : "") + wave.title);
   beginWave(progress, wave);
   CCTL_CHECK(executeSteps(run, wave, answers, progress));
+  CCTL_CHECK(observeStandbys(run, wave, progress));
   const bool is_near_end = index + 2 >= plan.waves.size();
   return containCrashes(run, progress, is_near_end ? std::nullopt : std::optional(index));
 }

@@ -14,6 +14,8 @@ constexpr Millis kAskMembersEvery{250};
 constexpr Millis kRolesSettleWithin{6'000};
 constexpr Millis kRepairAwaitsMembers{10'000};   // it is tried again later
 constexpr Millis kStandbysFollowWithin{15'000};  // after a change of the primary
+// Until then, a standby may pass its check on the word of the former primary.
+constexpr Millis kLapseShowsWithin{10'000};
 
 // Each host probes its member on its own beat, so two can report a primary after a switchover.
 bool areRolesSettled(const Members& members) {
@@ -122,6 +124,23 @@ void chooseNextUndo(const Execution& run, std::vector<Wave>& waves, size_t next)
   const size_t before = waves.size();
   if (orderOrJoin(uninterrupted, run.service(), waves, next) && waves.size() < before)
     run.operation.events.phase(waves[next].title);
+}
+
+Result<void> observeStandbys(const Execution& run, const Wave& wave, const Progress& progress) {
+  Operation& operation = run.operation;
+  if (progress.standbys.empty() || !run.limits.vetoable || !changesSettings(wave)) return {};
+  std::set<InstanceId> were_ready = progress.standbys;
+  for (const auto& [id, running] : progress.results.started) were_ready.insert(id);
+  const Timer least(operation.runtime(), kLapseShowsWithin);
+  for (const Timer end(operation.runtime(), kLapseShowsWithin + kStandbysFollowWithin);;) {
+    CCTL_TRY(const Members members, observeMembers(operation, run.service()));
+    const auto primary = primaryOf(run.service(), members);
+    if (primary && !progress.results.started.contains((*primary)->where.instance)) return {};
+    if (least.passed() && !haveStandbysLapsed(members, were_ready)) return {};
+    if (end.passed())
+      return fail(Code::kFailed, "with this change, no standby follows the primary");
+    CCTL_CHECK(operation.runtime().sleep(kAskMembersEvery, operation.cancel));
+  }
 }
 
 Effects::Guard guardOfStandbys(const Execution& run, const Progress& progress) {

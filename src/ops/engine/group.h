@@ -24,6 +24,10 @@ namespace cctl::ops {
 // The same for the waves of an undo, which never waits for long.
 void chooseNextUndo(const Execution& run, std::vector<Wave>& waves, size_t next);
 
+// After a wave: if the primary has new settings, fails unless a standby goes on following it.
+[[nodiscard]] Result<void> observeStandbys(const Execution& run, const Wave& wave,
+                                           const Progress& progress);
+
 // Gives the start of a member up once the other standbys have stopped replicating, because
 // synchronous commits wait meanwhile. Empty for any other service.
 Effects::Guard guardOfStandbys(const Execution& run, const Progress& progress);

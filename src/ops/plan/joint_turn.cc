@@ -39,6 +39,13 @@ bool haveStandbysLapsed(const Members& members, const std::set<InstanceId>& were
          });
 }
 
+bool changesSettings(const Wave& wave) {
+  const Plan plan = planOf(wave.steps);
+  return !itemsOf<StartStep>(plan).empty() ||
+         std::ranges::any_of(itemsOf<ReloadStep>(plan),
+                             [](const auto& one) { return !one.difference.backup_only; });
+}
+
 void joinWaves(std::vector<Wave>& waves, size_t next, const Members& members) {
   for (size_t i = next; i < waves.size(); ++i) chooseNextWave(waves, i, members);
   const auto first = waves.begin() + static_cast<std::ptrdiff_t>(next);

@@ -13,6 +13,8 @@ std::set<InstanceId> readyStandbys(const Members& members);
 // No standby is ready, and one of `were_ready` has lapsed, although nothing was done to it.
 bool haveStandbysLapsed(const Members& members, const std::set<InstanceId>& were_ready);
 
+bool changesSettings(const Wave& wave);  // of a program, and not only of its backups
+
 // Replaces the waves from `next` on that renew a member in its place with one wave, which comes
 // next. It stops them in their usual order.
 void joinWaves(std::vector<Wave>& waves, size_t next, const Members& members);

@@ -50,17 +50,16 @@ std::optional<WallTime> aloneSince(const ServiceSummary& service) {
 }
 
 ClusterProblem problemOfStandbys(const std::string& service, WallTime since) {
-  return {
-      .kind = ProblemKind::kPrimary,
-      .critical = true,
-      .text = "no standby is ready, so nothing can take over, and synchronous commits wait",
-      .service = service,
-      .since = since,
-      .next = {commandStep("Read the logs", "logs " + service, Aim::kInspect),
-               commandStep("If a setting is wrong, correct it, and restart the members together",
-                           fmt::format("apply {} --allow-degraded", service)),
-               commandStep("Or undo the last change",
-                           fmt::format("rollback {} --allow-degraded", service), Aim::kUndo)}};
+  return {.kind = ProblemKind::kPrimary,
+          .critical = true,
+          .text = "no standby is ready, so nothing can take over, and synchronous commits wait",
+          .service = service,
+          .since = since,
+          .next = {commandStep("Read the logs", "logs " + service, Aim::kInspect),
+                   commandStep("Put a corrected setting into effect on all members at once",
+                               fmt::format("apply {} --allow-degraded", service)),
+                   commandStep("Undo the last change",
+                               fmt::format("rollback {} --allow-degraded", service), Aim::kUndo)}};
 }
 
 }  // namespace

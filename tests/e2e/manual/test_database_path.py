@@ -54,8 +54,8 @@ COMMENT ON DATABASE shop IS 'the shop'
 
 # Version 17 has added the privilege MAINTAIN.
 DESCRIPTION = """
-SELECT datdba::regrole, datacl, datcollate, encoding, shobj_description(oid, 'pg_database')
-  FROM pg_database WHERE datname = 'shop';
+SELECT datdba::regrole, ARRAY(SELECT unnest(datacl)::text ORDER BY 1), datcollate, encoding,
+  shobj_description(oid, 'pg_database') FROM pg_database WHERE datname = 'shop';
 SELECT setrole::regrole::text, setconfig FROM pg_db_role_setting
   WHERE setdatabase IN (0, (SELECT oid FROM pg_database WHERE datname = 'shop')) ORDER BY 1, 2;
 SELECT rolname, rolsuper, rolcanlogin, pg_has_role(oid, 'readers', 'member') FROM pg_roles
@@ -148,15 +148,16 @@ class PathTest(test_guide.GuideCase):
 
     def fill_the_disk_of_the_primary(self):
         primary, began = self.await_primary(), time.time()
-        self.c.bed.exec(int(primary[4:]), "! cat /dev/zero >/opt/filler")
+        host = int(primary[4:])
+        self.c.bed.exec(host, "! cat /dev/zero >/opt/filler")
         # It crashes once it needs another file for its log.
         use_up_log = "SELECT pg_logical_emit_message(false, '', ''), pg_switch_wal() FROM generate_series(1, 64)"
-        self.shell(f'. ~/shop.env; ssh {primary} PGPASSWORD="\'$DB_PASSWORD\'" '
-                   f"psql -h {self.c.bed.addr(int(primary[4:]))} -U shop", typed=use_up_log, check=2)
+        self.c.bed.exec(host, "! runuser -u postgres -- psql -h /opt/clusterctl/services/db/instances/*/data"
+                        f" -c {shlex.quote(use_up_log)}")
         wait_for(lambda: any(one.get("role") == "primary" and one["host"] != primary for one in self.members()),
                  120, "another primary")
         self.check("a full disk", began)
-        self.c.bed.exec(int(primary[4:]), "rm /opt/filler")
+        self.c.bed.exec(host, "rm /opt/filler")
         self.assertNotEqual(self.await_primary(), primary)
         return primary
 

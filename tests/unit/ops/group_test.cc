@@ -159,6 +159,18 @@ TEST_CASE_FIXTURE(ThreeMembers, "group: an undo reaches a primary that refuses i
   checkReplicates(*this);
 }
 
+TEST_CASE_FIXTURE(ThreeMembers,
+                  "group: a rollout fails if its standbys lapse after the last start") {
+  RunOptions options;
+  options.before_step = [&, left = 3](Process&, std::string_view step) mutable {
+    if (step != "publish" || --left != 0) return;
+    for (const int host : {1, 2, 3})
+      if (!member(host).isPrimary()) lag(host);
+  };
+  CHECK(run(world, deploy("db", "2"), options).error.value().code == Code::kRolledBack);
+  CHECK(world.serving("db") == std::vector<std::string>{"host1 1", "host2 1", "host3 1"});
+}
+
 TEST_CASE("group: --allow-degraded reaches such a primary, wherever its rollout was killed") {
   ThreeMembers edited;
   writeWrongSetting(edited.world);
