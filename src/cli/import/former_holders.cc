@@ -30,8 +30,10 @@ void addHolder(const compose::Conversion& conversion, const std::string& service
   const bool has_left = file == conversion.files.end();
   const Node now = has_left ? Node() : nodeOfManifest(file->second);
   const auto add = [&](const std::string& destination, bool passes_whole) {
-    if (!found.try_emplace(destination, FormerHolder{service, passes_whole}).second)
-      found.at(destination).passes_whole = false;
+    const auto [holder, is_new] =
+        found.try_emplace(destination, FormerHolder{service, passes_whole});
+    if (!is_new) holder->second.passes_whole &= passes_whole;
+    if (holder->second.service != service) holder->second.others.insert(service);
   };
   std::set<std::string> lost;
   for (const Node::Member& one : memberOf(old, "volumes").members())

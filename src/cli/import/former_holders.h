@@ -12,6 +12,7 @@ namespace cctl::cli {
 struct FormerHolder {
   std::string service{};
   bool passes_whole = false;  // it has left the project, and one service has exactly its volumes
+  std::set<std::string> others{};  // that have had it too, before or after
 };
 // By the present destination: a path on the host, or "SERVICE/VOLUME".
 using FormerHolders = std::map<std::string, FormerHolder>;

@@ -292,29 +292,52 @@ class CommandWriter {
                     find_starts, mark, stateFile(kMoveMark)));
   }
 
-  // `copy` takes Docker's data, which is outdated once the cluster has run with its own.
+  std::string passData(const std::string& former, const std::string& service) const {
+    return fmt::format(
+        "{{ ! {3} || {0} stop {1}; }} && {{ {0} data export {1}/0 || echo incomplete; }} | {0} "
+        "data import {2}/0 --if-new",
+        program_, former, service, isDeployed(former));
+  }
+
+  std::string isStopped(const std::string& service) const {
+    return fmt::format(
+        R"sh([ "$({} -o json status {} 2>/dev/null | grep '"state": *"stopped"')" ])sh", program_,
+        service);
+  }
+
+  // `copy` takes Docker's data, which is outdated once the cluster has run with its own. Each move
+  // stops its source, so a holder that is not stopped has today's data.
   std::string unlessMoved(const std::string& destination, const std::string& copy) const {
     const auto found = report_.former_holders.find(destination);
     if (found == report_.former_holders.end()) return copy;
-    const std::string& former = found->second.service;
+    const FormerHolder& holder = found->second;
     const std::string service = destination.substr(0, destination.find('/'));
-    const std::string has_arrived =
-        service.empty() ? onHost("sudo test -e " + shellQuote(destination)) : isDeployed(service);
-    const std::string pass =
-        found->second.passes_whole
-            ? fmt::format(
-                  "{{ ! {3} || {0} stop {1}; }} && {{ {0} data export {1}/0 || echo incomplete; }} "
-                  "| {0} data import {2}/0 --if-new",
-                  program_, former, service, isDeployed(former))
-            : fmt::format(
-                  "echo {}; false",
-                  shellQuote(fmt::format("error: Docker's data for {0} is outdated, because it has "
-                                         "moved to {1}; stop {1}, fill {0} from `clusterctl data "
-                                         "export {1}/0` or from its mount, and omit this line",
-                                         destination, former)));
+    std::set<std::string> formers = holder.others;
+    formers.insert(holder.service);
+    const std::string refuse = fmt::format(
+        "echo {}; false",
+        shellQuote(fmt::format(
+            "error: the data for {0} has moved to {1}; stop the service that has used it last, "
+            "fill {0} from its `clusterctl data export` or its mount, and omit this line",
+            destination, fmt::join(formers, " or "))));
+    std::string in_use = "false", deployed, passes;
+    for (const std::string& former : formers) {
+      const std::string runs =
+          fmt::format("{{ {} && ! {}; }}", isDeployed(former), isStopped(former));
+      in_use += " || " + runs;
+      deployed += isDeployed(former) + " || ";
+      if (holder.passes_whole && formers.size() > 1)
+        passes += fmt::format("elif {}; then {}; ", runs, passData(former, service));
+    }
+    const std::string arrived =
+        service.empty() ? onHost("sudo test -e " + shellQuote(destination)) + "; then true"
+                        : fmt::format("{}; then if {} && {{ {}; }}; then {}; fi",
+                                      isDeployed(service), isStopped(service), in_use, refuse);
     return fmt::format(
-        "if {}; then true; elif {} || {{ [ -e {} ] && [ ! -e {} ]; }}; then {}; else {}; fi",
-        has_arrived, isDeployed(former), stateFile(kStopMark), stateFile(kMoveMark), pass, copy);
+        "if {}; {}elif {}{{ [ -e {} ] && [ ! -e {} ]; }}; then {}; else {}; fi", arrived, passes,
+        deployed, stateFile(kStopMark), stateFile(kMoveMark),
+        holder.passes_whole && formers.size() == 1 ? passData(holder.service, service) : refuse,
+        copy);
   }
 
   // A project that has never run has no volumes. Docker that cannot be asked is a failure.

@@ -126,7 +126,7 @@ class Deployed(ComposeTest):
         self.assertEqual(self.c.run("run", "--inside", "web", "--", "sh", "-c", "echo $MODE").stdout, "two\n")
 
     def test_a_renamed_service_gets_the_data_of_today(self) -> None:
-        for name in "db", "postgres":
+        for name in "db", "pg", "postgres":
             service = {"build": "src", "command": "sleep 999", "init": True, "volumes": ["data:/data"]}
             write_files(self.c.directory, {"compose.yaml": json.dumps(
                 {"name": "shop", "volumes": {"data": {}}, "services": {name: service}})})
@@ -135,7 +135,7 @@ class Deployed(ComposeTest):
             self.paste(report, NO_DOCKER)
             self.shell(name, f"echo {name} >>/data/orders")
         self.paste(report, NO_DOCKER)
-        self.assertEqual(self.shell("postgres", "cat /data/orders"), "db\npostgres")
+        self.assertEqual(self.shell("postgres", "cat /data/orders"), "db\npg\npostgres")
         self.assertEqual(self.c.instances("db")["db/0"]["state"], "stopped")
 
 
