@@ -5,6 +5,7 @@
 #include <nlohmann/json.hpp>
 #include <set>
 #include <sstream>
+
 #include "cli/command.h"
 #include "cli/remote/dispatch.h"
 #include "transport/shell_quote.h"
@@ -32,7 +33,7 @@ void markCommandsForSsh(std::string& text) {
     std::string second;
     std::istringstream(quoted) >> first >> second;
     if (end != std::string::npos && beginsWithCommand(quoted) && !worksWithToken({first}) &&
-        !worksWithToken({first, second}))
+        !worksWithToken({first, second}) && text.compare(end + 1, 9, " over SSH") != 0)
       text.insert(end + 1, " (ask someone with SSH access)");
   }
 }

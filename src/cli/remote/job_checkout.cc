@@ -3,13 +3,17 @@
 #include <nlohmann/json.hpp>
 
 #include "base/digest.h"
+#include "ops/core/checkout.h"
 
 namespace cctl::cli {
 
 std::string describeJobCheckout(const Inventory& inventory, const ServiceName& name,
                                 const std::optional<ops::GitCommit>& source) {
   Json json{{"source", ops::commitJson(source)}};
-  if (inventory.hasService(name)) json["manifest"] = manifestDigest(inventory, name);
+  if (inventory.hasService(name)) {
+    json["manifest"] = manifestDigest(inventory, name);
+    json["variables"] = ops::variablesDigest(inventory, name);
+  }
   return dumpJson(json);
 }
 
@@ -18,6 +22,8 @@ void adoptJobCheckout(const std::string& text, ops::DeployRequest& request) {
   if (json.contains("source")) request.source_commit = ops::commitFromJson(json.at("source"));
   if (json.contains("manifest") && json.at("manifest").is_string())
     request.job_manifest = json.at("manifest");
+  if (json.contains("variables") && json.at("variables").is_string())
+    request.job_variables = json.at("variables");
 }
 
 }  // namespace cctl::cli

@@ -201,7 +201,8 @@ void dataKeepsItsService(Check& c) {
   for (const auto& [former, is_same] : c.seen.plan->possible_former_names) {
     const std::string text = fmt::format(
         "without the data of {0}, which has left the inventory; if that is its old name, first run "
-        "'clusterctl data export {0}/0', and 'clusterctl data import {1}/0'",
+        "'clusterctl stop {0}', and pipe 'clusterctl data export {0}/0' into 'clusterctl data "
+        "import {1}/0'",
         former, c.wanted.service);
     if (!is_same || c.wanted.options.without_data)
       c.warnIfAny("starts " + text);

@@ -31,7 +31,8 @@ Result<std::vector<WantedService>> wantedProcesses(Operation& operation,
   }
   if (!operation.secrets.runs_sources) {
     CCTL_CHECK(heedOperators(operation, all));
-    CCTL_CHECK(checkJobManifest(operation, request.service, request.job_manifest, all));
+    CCTL_CHECK(checkJobManifest(operation, request.service, request.job_manifest,
+                                request.job_variables, all));
   }
   for (WantedService& one : all) {
     one.has_canary = one.manifest().upgrade.canary.has_value();

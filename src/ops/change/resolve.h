@@ -11,7 +11,8 @@ struct DeployRequest : RolloutOptions {
   ServiceName service{};  // or application
   Version version{};
   ReleaseSources sources{};
-  std::string job_manifest{};  // in a master: the manifestDigest() of its client, if that has one
+  std::string job_manifest{};   // in a master: the manifestDigest() of its client, if that has one
+  std::string job_variables{};  // the same for variablesDigest()
 };
 // It contacts no host if the local store has the release.
 [[nodiscard]] Result<Wanted> resolve(Operation& operation, const DeployRequest& request);

@@ -45,6 +45,23 @@ Result<void> keepNewerSettings(Operation& operation, const Desired& desired,
   return {};
 }
 
+// The masters' manifest may have been reverted since.
+bool wasRolledBack(Operation& operation, const ServiceName& name, const std::string& digest) {
+  const Inventory& now = operation.inventory();
+  std::map<std::string, Inventory> by_version;
+  for (const ServiceName& process : now.processesOf(name)) {
+    const Desired desired = readDesired(operation.registers, process).value_or(Desired());
+    for (const auto& [left, version] : desired.settings.rolled_back) {
+      Result<Spec> spec = fetchSpec(operation, process, left, hostsToAsk(now, desired));
+      if (!spec) continue;
+      Inventory& then = by_version.try_emplace(version, now).first->second;
+      then = withSpec(then, std::move(*spec));
+      if (manifestDigest(then, name) == digest) return true;
+    }
+  }
+  return false;
+}
+
 }  // namespace
 
 Result<void> heedOperators(Operation& operation, std::vector<WantedService>& processes) {
@@ -77,7 +94,7 @@ Result<void> heedOperators(Operation& operation, std::vector<WantedService>& pro
 }
 
 Result<void> checkJobManifest(Operation& operation, const ServiceName& name,
-                              const std::string& digest,
+                              const std::string& digest, const std::string& variables,
                               const std::vector<WantedService>& processes) {
   if (digest.empty()) return {};
   const ServiceName application = operation.inventory().applicationOf(name);
@@ -92,7 +109,16 @@ Result<void> checkJobManifest(Operation& operation, const ServiceName& name,
     if (is_strict && one.overruled && !one.overruled->mark.rolled_back.empty() &&
         digest == manifestDigest(*one.overruled->inventory, name))
       return refuse("settings that were rolled back", ", or revert them");
-  if (digest == manifestDigest(*processes.front().inventory, name)) return {};
+  if (digest == manifestDigest(*processes.front().inventory, name)) {
+    if (!is_strict || variables.empty() ||
+        variables == variablesDigest(*processes.front().inventory, name))
+      return {};
+    CCTL_TRY(const bool are_known, wereVariablesSent(operation, name, variables));
+    if (are_known) return {};
+    return refuse("a value of `vars` that the masters have never had", "");
+  }
+  if (is_strict && wasRolledBack(operation, name, digest))
+    return refuse("settings that were rolled back", ", or revert them");
   CCTL_TRY(const bool is_known, wasManifestSent(operation, name, digest));
   if (is_strict && !is_known) return refuse("an edit that the masters have never had", "");
   if (!is_known ||

@@ -14,7 +14,7 @@ namespace cctl::ops {
 // `digest` is the job's manifestDigest() of `name`, or empty. With `--version-only`, kStalePlan if
 // the job's code may need a setting that it would not get.
 [[nodiscard]] Result<void> checkJobManifest(Operation& operation, const ServiceName& name,
-                                            const std::string& digest,
+                                            const std::string& digest, const std::string& variables,
                                             const std::vector<WantedService>& processes);
 
 }  // namespace cctl::ops

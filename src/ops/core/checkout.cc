@@ -134,15 +134,29 @@ std::vector<std::string> addSettingDigests(const Inventory& inventory, const Dig
 
 // And one for each manifest with its templates, which a job can name without sending them.
 std::string specEntryOf(const ServiceName& name) { return "spec/" + name.str(); }
+std::string variablesEntryOf(const ServiceName& name) { return "vars/" + name.str(); }
+
+Result<bool> wasRecorded(Operation& operation, const std::string& entry, const ServiceName& name,
+                         const std::string& digest) {
+  CCTL_TRY(ContentMemory memory, readContentMemory(operation.registers, {}));
+  CCTL_TRY(const DigestKey key, findDigestKey(operation, memory.key_id));
+  const ContentHistory& known = memory.entries[entry];
+  const std::string keyed = keyedDigest(key.secret, name.str(), digest);
+  return known.digest == keyed || std::ranges::count(known.earlier, keyed) > 0;
+}
 
 void addSpecDigests(const Inventory& inventory, const DigestKey& key, ContentDigests& digests) {
   std::set<ServiceName> sent;
   for (const auto& [service, manifest] : inventory.services)
     if (digests.contains(manifestFileOf(inventory.applicationOf(service))))
       sent.insert({service, inventory.applicationOf(service)});
-  for (const ServiceName& name : sent)
+  for (const ServiceName& name : sent) {
     digests[specEntryOf(name)] =
         keyedDigest(key.secret, name.str(), manifestDigest(inventory, name));
+    if (const std::string used = variablesDigest(inventory, name);
+        !used.empty() && digests.contains(kClusterFile))
+      digests[variablesEntryOf(name)] = keyedDigest(key.secret, name.str(), used);
+  }
 }
 
 // Whether cluster.yaml differs from the recorded one in a key that this service takes values from.
@@ -341,11 +355,21 @@ Result<std::string> sendingMark(Operation& operation, const ServiceName& applica
 
 Result<bool> wasManifestSent(Operation& operation, const ServiceName& name,
                              const std::string& digest) {
-  CCTL_TRY(ContentMemory memory, readContentMemory(operation.registers, {}));
-  CCTL_TRY(const DigestKey key, findDigestKey(operation, memory.key_id));
-  const ContentHistory& known = memory.entries[specEntryOf(name)];
-  const std::string keyed = keyedDigest(key.secret, name.str(), digest);
-  return known.digest == keyed || std::ranges::count(known.earlier, keyed) > 0;
+  return wasRecorded(operation, specEntryOf(name), name, digest);
+}
+
+std::string variablesDigest(const Inventory& inventory, const ServiceName& name) {
+  std::string all;
+  for (const ServiceName& process : inventory.processesOf(name))
+    for (const auto& [hosts, facts, hidden] :
+         usedVariables(inventory, inventory.services.at(process)))
+      if (hidden.empty()) all += facts;
+  return all.empty() ? "" : sha256Hex(all);
+}
+
+Result<bool> wereVariablesSent(Operation& operation, const ServiceName& name,
+                               const std::string& digest) {
+  return wasRecorded(operation, variablesEntryOf(name), name, digest);
 }
 
 Result<bool> hasMissedManifest(Operation& operation, const ServiceName& application) {

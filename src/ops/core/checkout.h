@@ -73,6 +73,10 @@ bool checkoutApplies(Operation& operation, CheckoutUse use);
 // remembers.
 [[nodiscard]] Result<bool> wasManifestSent(Operation& operation, const ServiceName& name,
                                            const std::string& digest);
+// The same for the values of cluster.yaml that its manifest uses, apart from hidden ones.
+std::string variablesDigest(const Inventory& inventory, const ServiceName& name);
+[[nodiscard]] Result<bool> wereVariablesSent(Operation& operation, const ServiceName& name,
+                                             const std::string& digest);
 // For an installed master: whether a newer manifest was recorded, and has not reached it.
 [[nodiscard]] Result<bool> hasMissedManifest(Operation& operation, const ServiceName& application);
 

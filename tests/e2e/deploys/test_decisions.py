@@ -13,7 +13,7 @@ place: {hosts: [host1]}
 user: nobody
 run: [bin/run]
 upgrade: {observe: 0s, drain: 0s}
-env: {MODE: good}
+env: {MODE: good, SIZE: "{{vars.size}}"}
 processes: {site: {}, worker: {}}
 """
 
@@ -28,6 +28,7 @@ class Decisions(SharedCluster):
         cls.cert, key = self_signed(c.directory, f"IP:{c.bed.addr(1)}")
         c.write("url", "http://127.0.0.1:9/first")
         c.append("cluster.yaml", f"serve: {{listen: '0.0.0.0:8470', tls: {{cert: {cls.cert}, key: {key}}}}}\n"
+                 "vars: {size: small}\n"
                  "secrets: {url: {file: url}}\nalerts: [{on: [brake], webhook: '{{secret.url}}'}]\n")
         c.manifest("shop", SHOP)
         c.run("deploy", "shop", "1", "--from", sleeper(f"{c.directory}/build", 1))
@@ -45,6 +46,9 @@ class Decisions(SharedCluster):
 
     def test_a_pipeline_keeps_a_rollback_and_a_retire(self):
         c = self.c
+        c.edit("../cluster", "small", "large")
+        self.assertIn("a value of `vars`", self.push("2", "--version-only", check=7))
+        c.edit("../cluster", "large", "small")
         c.edit("shop", "good", "bad")
         self.assertIn("'clusterctl apply shop' over SSH", self.push("2", "--version-only", check=7))
         c.run("apply", "shop")
@@ -55,7 +59,10 @@ class Decisions(SharedCluster):
         c.edit("shop", "bad", "good")
         self.push("3", "--version-only")
         self.assertEqual(self.running(), ["3", "good"])
-        c.edit("shop", "good", "better")
+        c.run("sync")
+        c.edit("shop", "good", "bad")
+        self.assertIn("rolled back", self.push("4", "--version-only", check=7))
+        c.edit("shop", "bad", "better")
         c.run("sync")
         self.push("4")
         self.assertEqual(self.running(), ["4", "better"])
