@@ -89,22 +89,48 @@ bool keepsVolumes(const Intent& intent) {
          (intent.action == Action::kDeploy && container && !container->volumes.empty());
 }
 
+// A dump fits any path, but files come back as they were.
+std::string stepsToShift(const Manifest& manifest, const InstanceId& id,
+                         const protocol::ShiftedPlace& place) {
+  if (manifest.backup && !manifest.backup->dump.empty())
+    return fmt::format(
+        "stop its clients, run 'clusterctl data backup {1}' and 'clusterctl stop {0}', deploy, and "
+        "then 'clusterctl data restore {0}'",
+        id, id.service);
+  const std::string move =
+      place.from.starts_with(place.to + "/")
+          ? fmt::format(
+                "run `cd {0} && mkdir .new && find . -mindepth 1 -maxdepth 1 ! -name .new -exec mv "
+                "-t .new {{}} + && chown --reference=. .new && chmod --reference=. .new && mkdir "
+                "-p .{1} && mv -T .new .{1}` there as root",
+                place.path, place.from.substr(place.to.size()))
+          : "move the files to where the program looks";
+  return fmt::format("run 'clusterctl stop {}', {}, deploy, and start it", id, move);
+}
+
 // A stopped instance may get the new path, because a restore or an operator can still fill it.
+// Another image may well look somewhere else entirely.
 Result<void> checkNotShifted(const Planned& planned, const Placed& where,
                              const protocol::ShiftedPlace& place) {
   const Intent& intent = planned.intent;
-  const bool is_stopped = planned.snapshot.desired.held.contains(where.instance.index);
-  if (intent.without_data ||
+  const Desired& desired = planned.snapshot.desired;
+  const bool is_stopped =
+      desired.held.contains(where.instance.index) && !intent.handovers.contains(where.instance);
+  const bool is_elsewhere =
+      !place.from.starts_with(place.to + "/") && !place.to.starts_with(place.from + "/");
+  const bool may_follow = intent.action != Action::kDeploy || intent.is_rollback ||
+                          intent.setting.version.str() != desired.version;
+  if (intent.without_data || (is_elsewhere && may_follow) ||
       (is_stopped && (place.may_be_rearranged || intent.action == Action::kDeploy)))
     return {};
-  return fail(Code::kRefused,
-              "{0} was not changed, because its files in {1} on {2} would move from {3} to {4}, "
-              "where the program would find no data\nto keep them, undo that change; or run "
-              "'clusterctl stop {0}', deploy, and then 'clusterctl data {5} {0}'\nif the program "
-              "does look there, {6} goes on, and deletes nothing",
-              where.instance, place.path, where.host, place.from, place.to,
-              intent.manifest().backup ? "restore" : "import",
-              withoutDataCommand(planned, where, intent.action != Action::kDeploy));
+  return fail(
+      Code::kRefused,
+      "{} was not changed, because its files in {} on {} would move from {} to {}, "
+      "where the program would find no data\nto keep them, undo that change; or {}\nif the program "
+      "does look there, {} goes on, and deletes nothing",
+      where.instance, place.path, where.host, place.from, place.to,
+      stepsToShift(intent.manifest(), where.instance, place),
+      withoutDataCommand(planned, where, intent.action != Action::kDeploy));
 }
 
 Result<void> checkVolumesKept(Operation& operation, const Planned& planned, const Placed& where,
@@ -117,6 +143,13 @@ Result<void> checkVolumesKept(Operation& operation, const Planned& planned, cons
   if (const auto& container = planned.intent.manifest().container)
     for (const HostMount& mount : container->mounts) left.erase(mount.host);
   if (!storage.displaced.empty()) left.insert(storage.displaced);
+  if (!left.empty() && planned.intent.is_rollback && planned.intent.stateful &&
+      planned.intent.setting.version.str() == planned.snapshot.desired.version &&
+      planned.snapshot.desired.rolling_to.empty())
+    return fail(Code::kRefused,
+                "{} was not changed, because it would run without its files in {} on {}; undo the "
+                "other settings in its manifest, and run 'clusterctl apply {}'",
+                where.instance, fmt::join(left, ", "), where.host, where.instance.service);
   if (!left.empty())
     operation.warnOnce(where.instance.text(),
                        fmt::format("no volume has these files any more, which stay on {}: {}",
@@ -163,12 +196,28 @@ Result<void> checkMountsFollow(Operation& operation, const Intent& intent, const
   return {};
 }
 
+Result<void> checkRestoredFilesFit(Operation& operation, const Planned& planned) {
+  const Intent& intent = planned.intent;
+  for (const Move& move : itemsOf<RestoreDataStep>(planned.plan)) {
+    if (!intent.manifest().container || intent.handovers.at(move.id).restore->snapshot.is_dump)
+      continue;
+    protocol::StorageUse use = protocol::storageUseOf(intent.manifest().container, true);
+    use.named_paths = storagePathsNamedBy(*intent.setting.inventory, intent.manifest());
+    if (const auto found = examine(operation, {move.id, move.to}, use);
+        found && found->storage.shifted &&
+        intent.setting.version.str() == planned.snapshot.desired.version)
+      CCTL_CHECK(checkNotShifted(planned, {move.id, move.to}, *found->storage.shifted));
+  }
+  return {};
+}
+
 }  // namespace
 
 Result<Placement> checkDataPresent(Operation& operation, const Planned& planned) {
   const Intent& intent = planned.intent;
   const bool stateful = intent.stateful || intent.manifest().stateful;
   CCTL_CHECK(checkLayerDatabases(operation, planned));
+  CCTL_CHECK(checkRestoredFilesFit(operation, planned));
   Placement accepted;
   const std::set<Placed> used = directoriesUsedBy(planned);
   if (used.empty() || !(stateful || keepsVolumes(intent) || intent.without_data)) return accepted;

@@ -115,6 +115,10 @@ std::string layerDatabasesText(const protocol::LayerDatabases& all) {
 std::string linesToKeep(const protocol::LayerDatabases& all, const Manifest* manifest) {
   const protocol::LayerDatabase& first = all.front();
   const std::string dir = first.path.substr(0, first.path.rfind('/'));
+  if (!first.fits_volume && manifest != nullptr && manifest->container &&
+      !manifest->container->volumes.empty())
+    return "point the program at a volume, and import the database there "
+           "(docs/containers.md#a-database-outside-the-volumes)";
   std::string name = "data";
   for (int i = 2;
        manifest != nullptr && manifest->container && manifest->container->volumes.contains(name);

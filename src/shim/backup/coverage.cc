@@ -32,18 +32,19 @@ std::vector<std::string> notesOnLinks(const protocol::GenerationSpec& spec,
 std::vector<std::string> notesOnUnloadedFiles(const std::string& original,
                                               const std::string& loaded) {
   constexpr size_t kMostNamed = 10;
-  const auto is_transient = [](const std::string& name) {
-    return std::ranges::any_of(std::array{".pid", ".lock", "-shm", "-wal", "-journal"},
-                               [&](const char* suffix) { return name.ends_with(suffix); });
-  };
   std::vector<std::string> names;
   for (const std::string& name : entriesAt(original))
-    if (names.size() < kMostNamed && !is_transient(name) &&
+    if (names.size() < kMostNamed && !isTransientFile(name) &&
         hasAnyFile(paths::join(original, name)) && !hasAnyFile(paths::join(loaded, name)))
       names.push_back(printable(name));
   if (names.empty()) return {};
   return {fmt::format("the dump does not bring back these files of {}: {}", original,
                       fmt::join(names, ", "))};
+}
+
+bool isTransientFile(const std::string& name) {
+  return std::ranges::any_of(std::array{".pid", ".lock", "-shm", "-wal", "-journal"},
+                             [&](const char* suffix) { return name.ends_with(suffix); });
 }
 
 }  // namespace cctl::shim

@@ -16,4 +16,7 @@ std::vector<std::string> notesOnLinks(const protocol::GenerationSpec& spec,
 std::vector<std::string> notesOnUnloadedFiles(const std::string& original,
                                               const std::string& loaded);
 
+// A running program creates it beside its data.
+bool isTransientFile(const std::string& name);
+
 }  // namespace cctl::shim

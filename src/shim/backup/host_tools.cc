@@ -11,7 +11,7 @@
 #include "shim/backup/mapped_files.h"
 #include "shim/backup/proof_steps.h"
 #include "shim/backup/secret_marks.h"
-#include "shim/container/layer_scan.h"
+#include "shim/container/layer_seed.h"
 #include "shim/data/archive.h"
 #include "shim/data/entries.h"
 #include "shim/data/workers.h"
@@ -85,7 +85,7 @@ Result<BackupFindings> describeData(const std::string& root, const GenerationSpe
   const auto data = inspectTree(dir, SIZE_MAX).value_or(protocol::DataInfo());
   BackupFindings found{.space = data.space, .notes = notesOnLinks(spec, data)};
   found.layer_databases = static_cast<int>(
-      liveDatabasesOf(root, fmt::format("{}/{}", spec.service, spec.index)).size());
+      layerDatabasesOf(root, fmt::format("{}/{}", spec.service, spec.index)).size());
   if (!spec.backup->dump.empty() && spec.primary_probe.empty())
     for (const std::string& name : entriesAt(dir, kMostNamed + 1))
       found.unsaved.push_back(found.unsaved.size() < kMostNamed ? printable(name) : "...");

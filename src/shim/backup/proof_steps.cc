@@ -10,6 +10,7 @@
 #include "shim/backup/restore_preparations.h"
 #include "shim/backup/sandbox.h"
 #include "shim/backup/scratch_instance.h"
+#include "shim/container/layer_scan.h"
 #include "shim/data/archive.h"
 #include "shim/decide/backup_rules.h"
 #include "shim/host.h"
@@ -51,7 +52,13 @@ Result<BackupFindings> restoreIntoScratch(const Host& host, const protocol::Gene
   CCTL_TRY(const Fd dir, scratch.open());
   if (!snapshot.is_dump) {
     CCTL_CHECK(failureAsDamage(restic.restoreFiles(snapshot.id, "", pathBelow(dir, "files"))));
-    return BackupFindings{.is_empty = size == 0};
+    constexpr uint64_t kMostTransientBytes = 4096;
+    const auto has_no_data = [](const auto& file) {
+      return file.second == 0 || isTransientFile(file.first);
+    };
+    return BackupFindings{
+        .is_empty = size <= kMostTransientBytes &&
+                    std::ranges::all_of(filesOfLayer(pathBelow(dir, "files")), has_no_data)};
   }
   CCTL_TRY(const Fd dump, openFile(pathBelow(dir, "dump"), O_WRONLY | O_CREAT, 0600));
   CCTL_CHECK(failureAsDamage(restic.writeDump(snapshot.id, dump)));
@@ -63,7 +70,10 @@ Result<BackupFindings> restoreIntoScratch(const Host& host, const protocol::Gene
   const std::string copy = pathBelow(dir, "data/" + spec.backup->volume);
   if (exists(pathBelow(dir, "loaded-nothing"))) {
     CCTL_TRY(const protocol::DataInfo empty, inspectTree(copy, SIZE_MAX));
-    return BackupFindings{.is_empty = true, .space = empty.space};
+    uint64_t space = empty.space;  // SQLite does not shrink when its rows are deleted
+    for (const FoundDatabase& one : findDatabases(savedDirOf(host.root, spec)))
+      space += one.unused_bytes;
+    return BackupFindings{.is_empty = true, .space = space};
   }
   return BackupFindings{.notes = notesOnUnloadedFiles(savedDirOf(host.root, spec), copy)};
 }

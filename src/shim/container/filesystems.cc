@@ -14,7 +14,7 @@
 #include "model/core/host_paths.h"
 #include "shim/container/image_mount.h"
 #include "shim/container/image_user.h"
-#include "shim/container/layer_copies.h"
+#include "shim/container/layer_seed.h"
 #include "shim/container/layout.h"
 #include "shim/data/archive.h"
 #include "shim/data/disk_swap.h"
@@ -140,8 +140,7 @@ Result<void> fillEmptyVolume(const HostMount& volume, const User& user, bool use
   return removeTree(staging);
 }
 
-Result<void> createVolume(const ContainerOrder& order, const HostMount& volume, const User& user,
-                          bool user_owns_it) {
+Result<void> createVolume(const HostMount& volume, const User& user, bool user_owns_it) {
   const std::string data_dir = volume.host.substr(0, std::max<size_t>(volume.host.rfind('/'), 1));
   if (volume.create) CCTL_CHECK(makeDirs(data_dir, 0700));
   CCTL_TRY(const Fd lock, openFile(data_dir, O_RDONLY | O_DIRECTORY));
@@ -155,7 +154,6 @@ Result<void> createVolume(const ContainerOrder& order, const HostMount& volume, 
   const std::string fresh = paths::join(data_dir, ".new-volume");
   CCTL_CHECK(removeTree(fresh));
   CCTL_CHECK(copyFromImage(volume.inside, fresh, user, user_owns_it));
-  CCTL_CHECK(seedVolume(order, volume.inside, fresh, user.uid, user.gid));
   if (::syncfs(lock.get()) != 0 || ::rename(fresh.c_str(), volume.host.c_str()) != 0)
     return failErrno(errno, volume.host);
   return syncDir(data_dir);
@@ -194,11 +192,15 @@ Result<User> findContainerUser(const ContainerOrder& order) {
 
 Result<void> createVolumes(const ContainerOrder& order, const User& user) {
   const bool user_owns_it = order.user_owns_volumes && user.uid != 0;
-  for (const HostMount& volume : order.volumes)
-    CCTL_CHECK(createVolume(order, volume, user, user_owns_it));
+  std::set<std::string> created;
+  const auto create = [&](const HostMount& one) {
+    if (entriesAt(one.host, 1).empty()) created.insert(one.host);
+    return createVolume(one, user, user_owns_it);
+  };
+  for (const HostMount& volume : order.volumes) CCTL_CHECK(create(volume));
   for (const HostMount& mount : order.mounts)
-    if (mount.create) CCTL_CHECK(createVolume(order, mount, user, user_owns_it));
-  return endSeeding(order);
+    if (mount.create) CCTL_CHECK(create(mount));
+  return seedVolumes(order, created, user.uid, user.gid);
 }
 
 }  // namespace cctl::shim

@@ -2,7 +2,6 @@
 
 #include <fcntl.h>
 #include <sys/file.h>
-#include <sys/sendfile.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -20,8 +19,6 @@
 
 namespace cctl::shim {
 namespace {
-
-constexpr char kSeededSuffix[] = "_in-volume";
 
 // Removes all but the regular files of `kept`. That needs no room, so it also frees a full disk.
 Result<void> keepOnlyFiles(const Fd& dir, const std::string& path,
@@ -48,50 +45,20 @@ Result<void> keepOnlyFiles(const Fd& dir, const std::string& path,
   return {};
 }
 
-Result<void> boundLayerCopies(const std::string& dir) {
-  std::vector<LayerCopy> copies;
-  for (const std::string& name : entriesAt(dir)) {
-    const Result<WallTime> started = parseTime(name.substr(0, name.find('_')));
-    if (!started) continue;  // an operator's own
-    LayerCopy& copy = copies.emplace_back(LayerCopy{name});
-    for (const FoundDatabase& one : findDatabases(paths::join(dir, name))) {
-      copy.bytes += one.bytes;
-      copy.written_for = std::max(copy.written_for, one.written - *started);
-    }
+// An application keeps its uploads beside its database, if that has a directory of its own.
+std::set<std::string> filesToSetAside(const std::string& dir) {
+  std::set<std::string> kept, homes;
+  const FoundDatabases found = databasesOfContainer(dir);
+  for (const FoundDatabase& one : found) {
+    for (const char* suffix : kDatabaseSuffixes) kept.insert(one.path + suffix);
+    const std::string home = one.path.substr(0, one.path.rfind('/'));
+    if (!home.ends_with("/tmp") && hasOwnDirectory(one, found, dir + "/image")) homes.insert(home);
   }
-  for (const std::string& name : layerCopiesToEvict(std::move(copies)))
-    CCTL_CHECK(removeTree(paths::join(dir, name)));
-  return {};
-}
-
-// `dir` has the image's files, so no link in it is followed.
-Result<void> copyBelow(const Fd& dir, const std::string& path, const std::string& source,
-                       uint32_t uid, uint32_t gid) {
-  const std::string name = path.substr(0, path.find('/'));
-  if (name != path) {
-    const bool is_new = ::mkdirat(dir.get(), name.c_str(), 0755) == 0;
-    const Fd below(::openat(dir.get(), name.c_str(), kOpenEntry | O_DIRECTORY));
-    if (!below || (is_new && ::fchown(below.get(), uid, gid) != 0)) return failErrno(errno, name);
-    return copyBelow(below, path.substr(name.size() + 1), source, uid, gid);
-  }
-  ::unlinkat(dir.get(), name.c_str(), 0);
-  if (!exists(source)) return {};
-  CCTL_TRY(const Fd from, openFile(source, kOpenEntry));
-  const Fd to(::openat(dir.get(), name.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0644));
-  if (!to || ::fchown(to.get(), uid, gid) != 0) return failErrno(errno, name);
-  for (;;) {
-    const ssize_t sent = ::sendfile(to.get(), from.get(), nullptr, size_t{1} << 30);
-    if (sent < 0) return failErrno(errno, name);
-    if (sent == 0) return {};
-  }
-}
-
-// Empty if the order is of no instance, or there is nothing to seed its volumes with.
-std::string seedOf(const ContainerOrder& order) {
-  const auto note = decodeLayerNote(order.layer_note);
-  const std::string copy =
-      note && !note->isOfCommand() ? newestLayerCopy(order.root, note->owner) : "";
-  return copy.ends_with(kSeededSuffix) ? "" : copy;
+  for (const std::string& home : homes)
+    for (const auto& [path, size] : filesOfLayer(fmt::format("{}/upper{}", dir, home)))
+      kept.insert(home + path);
+  for (const FoundDatabase& one : found) kept.erase(one.path + "-shm");
+  return kept;
 }
 
 }  // namespace
@@ -101,9 +68,7 @@ Result<void> setDatabasesAside(const std::string& root, const std::string& dir) 
   if (lock && ::flock(lock->get(), LOCK_EX) != 0) return failErrno(errno, dir);
   const std::optional<LayerNote> note = readLayerNote(dir);
   if (!note) return {};
-  std::set<std::string> kept;
-  for (const FoundDatabase& one : databasesOfContainer(dir))
-    for (const char* suffix : kDatabaseSuffixes) kept.insert(one.path + suffix);
+  const std::set<std::string> kept = filesToSetAside(dir);
   if (kept.empty()) return {};
   const std::string layer = dir + "/upper";
   CCTL_TRY(const Fd top, openFile(layer, kOpenEntry | O_DIRECTORY));
@@ -114,7 +79,9 @@ Result<void> setDatabasesAside(const std::string& root, const std::string& dir) 
   CCTL_CHECK(makeDirs(copies, 0700));
   if (::rename(layer.c_str(), copy.c_str()) != 0) return failErrno(errno, copy);
   CCTL_CHECK(syncDir(copies));
-  return boundLayerCopies(copies);
+  for (const std::string& path : layerCopiesToEvict(layerCopiesOf(root, note->owner)))
+    CCTL_CHECK(removeTree(path));
+  return {};
 }
 
 std::string newestLayerCopy(const std::string& root, const std::string& owner) {
@@ -130,33 +97,21 @@ std::string specOfLayerCopy(const std::string& copy) {
   return copy.substr(begin, copy.find('_', begin) - begin);
 }
 
-Result<void> seedVolume(const ContainerOrder& order, const std::string& inside,
-                        const std::string& volume, uint32_t uid, uint32_t gid) {
-  for (const std::string& dir : order.ended_layers) CCTL_CHECK(setDatabasesAside(order.root, dir));
-  const std::string copy = seedOf(order);
-  CCTL_TRY(const Fd top, openFile(volume, kOpenEntry | O_DIRECTORY));
-  for (const FoundDatabase& one : findDatabases(copy)) {
-    struct stat info {};
-    if (!isBelow(one.path, inside) || ::lstat((copy + one.path).c_str(), &info) != 0) continue;
-    // An entry point that starts as root may run the program as another user.
-    for (const char* suffix : kDatabaseSuffixes)
-      CCTL_CHECK(copyBelow(top, one.path.substr(inside.size() + 1) + suffix,
-                           copy + one.path + suffix, uid != 0 ? uid : info.st_uid,
-                           uid != 0 ? gid : info.st_gid));
+std::vector<LayerCopy> layerCopiesOf(const std::string& root, const std::string& owner) {
+  const std::string dir = paths::setAsideLayersDir(root, owner);
+  std::vector<LayerCopy> copies;
+  for (const std::string& name : entriesAt(dir)) {
+    const Result<WallTime> started = parseTime(name.substr(0, name.find('_')));
+    if (!started) continue;  // an operator's own
+    LayerCopy& copy = copies.emplace_back(LayerCopy{paths::join(dir, name)});
+    for (const FoundDatabase& one : findDatabases(copy.name)) {
+      copy.bytes += one.bytes;
+      copy.written_for = std::max(copy.written_for, one.written - *started);
+    }
+    for (const auto& [path, size] : filesOfLayer(copy.name)) copy.other_bytes += size;
+    copy.other_bytes -= std::min(copy.bytes, copy.other_bytes);
   }
-  return {};
-}
-
-Result<void> endSeeding(const ContainerOrder& order) {
-  const std::string copy = seedOf(order);
-  const auto is_mounted = [&](const FoundDatabase& one) {
-    const auto has_it = [&](const HostMount& mount) { return isBelow(one.path, mount.inside); };
-    return std::ranges::any_of(order.volumes, has_it) || std::ranges::any_of(order.mounts, has_it);
-  };
-  if (std::ranges::any_of(findDatabases(copy), is_mounted) &&
-      ::rename(copy.c_str(), (copy + kSeededSuffix).c_str()) != 0)
-    return failErrno(errno, copy);
-  return {};
+  return copies;
 }
 
 }  // namespace cctl::shim

@@ -7,6 +7,7 @@
 #include "base/result.h"
 #include "shim/container/layer_note.h"
 #include "shim/container/order.h"
+#include "shim/decide/layer_bounds.h"
 
 namespace cctl::shim {
 
@@ -18,10 +19,7 @@ std::string newestLayerCopy(const std::string& root, const std::string& owner);
 // LayerNote::spec of that copy.
 std::string specOfLayerCopy(const std::string& copy);
 
-// Gives a new volume the databases that the instance's last container had at `inside`.
-[[nodiscard]] Result<void> seedVolume(const ContainerOrder& order, const std::string& inside,
-                                      const std::string& volume, uint32_t uid, uint32_t gid);
-// Call it once all volumes exist. One that is emptied later, as by a restore, must stay empty.
-[[nodiscard]] Result<void> endSeeding(const ContainerOrder& order);
+// With the oldest first. Their names are paths.
+std::vector<LayerCopy> layerCopiesOf(const std::string& root, const std::string& owner);
 
 }  // namespace cctl::shim

@@ -6,11 +6,9 @@
 
 #include <algorithm>
 
-#include "base/append.h"
 #include "base/file.h"
 #include "model/core/host_paths.h"
 #include "model/core/utf8.h"
-#include "shim/container/layer_note.h"
 #include "shim/container/processes.h"
 #include "shim/data/entries.h"
 
@@ -18,17 +16,24 @@ namespace cctl::shim {
 namespace {
 
 constexpr int kDeepestDatabase = 64;
-constexpr off_t kSmallestPage = 512;
+constexpr uint64_t kSmallestPage = 512;
 
 WallTime writtenAt(const struct stat& info) {
   return WallTime(Millis(info.st_mtim.tv_sec * 1'000 + info.st_mtim.tv_nsec / 1'000'000));
 }
 
-bool hasSqliteHeader(const Fd& dir, const std::string& name) {
-  constexpr auto kHeader = std::to_array("SQLite format 3");
-  std::array<char, kHeader.size()> start{};
+// nullopt unless the file has SQLite's header.
+std::optional<uint64_t> freeBytesOfDatabase(const Fd& dir, const std::string& name) {
+  constexpr auto kMagic = std::to_array("SQLite format 3");
+  std::array<unsigned char, 40> header{};
   const Fd file(::openat(dir.get(), name.c_str(), kOpenEntry | O_NOCTTY));
-  return ::pread(file.get(), start.data(), start.size(), 0) > 0 && start == kHeader;
+  if (::pread(file.get(), header.data(), header.size(), 0) <= 0 ||
+      !std::equal(kMagic.begin(), kMagic.end(), header.begin()))
+    return std::nullopt;
+  uint64_t free_pages = 0;
+  for (size_t i = 36; i < header.size(); ++i) free_pages = free_pages << 8 | header[i];
+  const uint64_t page_size = uint64_t{header[16]} << 8 | uint64_t{header[17]} << 16;  // 1 is 64 KiB
+  return free_pages * page_size;
 }
 
 FoundDatabase measureDatabase(const Fd& dir, const std::string& name, std::string path) {
@@ -43,17 +48,17 @@ FoundDatabase measureDatabase(const Fd& dir, const std::string& name, std::strin
   return found;
 }
 
-void addDatabases(const Fd& dir, const std::string& path, int depth, FoundDatabases& found) {
+// Calls `visit` with the directory, the name, the path and the size of each regular file.
+template <typename Visit>
+void walkLayer(const Fd& dir, const std::string& path, int depth, const Visit& visit) {
   for (const std::string& name : entriesOf(dir, path).value_or(std::vector<std::string>())) {
     struct stat info {};
     if (::fstatat(dir.get(), name.c_str(), &info, AT_SYMLINK_NOFOLLOW) != 0) continue;
     const std::string inside = fmt::format("{}/{}", path, name);
-    if (S_ISREG(info.st_mode) && info.st_size >= kSmallestPage &&
-        info.st_size % kSmallestPage == 0 && hasSqliteHeader(dir, name))
-      found.push_back(measureDatabase(dir, name, inside));
+    if (S_ISREG(info.st_mode)) visit(dir, name, inside, static_cast<uint64_t>(info.st_size));
     if (!S_ISDIR(info.st_mode) || depth == kDeepestDatabase) continue;
     if (const Fd below(::openat(dir.get(), name.c_str(), kOpenEntry | O_DIRECTORY)); below)
-      addDatabases(below, inside, depth + 1, found);
+      walkLayer(below, inside, depth + 1, visit);
   }
 }
 
@@ -61,7 +66,15 @@ void addDatabases(const Fd& dir, const std::string& path, int depth, FoundDataba
 
 FoundDatabases findDatabases(const std::string& layer, const std::string& image) {
   FoundDatabases found;
-  if (const auto top = openFile(layer, kOpenEntry | O_DIRECTORY)) addDatabases(*top, "", 0, found);
+  const auto add = [&](const Fd& dir, const std::string& name, const std::string& path,
+                       uint64_t size) {
+    if (size == 0 || size % kSmallestPage != 0) return;
+    const std::optional<uint64_t> free_bytes = freeBytesOfDatabase(dir, name);
+    if (!free_bytes) return;
+    FoundDatabase& one = found.emplace_back(measureDatabase(dir, name, path));
+    one.unused_bytes = *free_bytes + one.bytes - std::min(size, one.bytes);
+  };
+  if (const auto top = openFile(layer, kOpenEntry | O_DIRECTORY)) walkLayer(*top, "", 0, add);
   // Opening a file of the image for writing copies it up, with its time.
   std::erase_if(found, [&](const FoundDatabase& one) {
     struct stat info {};
@@ -75,18 +88,30 @@ FoundDatabases databasesOfContainer(const std::string& dir) {
   return findDatabases(dir + "/upper", dir + "/image");
 }
 
+std::map<std::string, uint64_t> filesOfLayer(const std::string& top) {
+  std::map<std::string, uint64_t> files;
+  if (const auto dir = openFile(top, kOpenEntry | O_DIRECTORY))
+    walkLayer(*dir, "", 0,
+              [&](const Fd& /*dir*/, const std::string& /*name*/, const std::string& path,
+                  uint64_t size) { files[path] = size; });
+  return files;
+}
+
+bool hasOwnDirectory(const FoundDatabase& one, const FoundDatabases& all,
+                     const std::string& image) {
+  const std::string dir = one.path.substr(0, one.path.rfind('/') + 1);
+  const auto is_data = [&](const std::string& name) {
+    return name.starts_with('.') || std::ranges::count(all, dir + name, &FoundDatabase::path) > 0;
+  };
+  return !image.empty() && dir != "/" && std::ranges::all_of(entriesAt(image + dir), is_data);
+}
+
 protocol::LayerDatabases describeDatabases(const FoundDatabases& found, const std::string& image) {
   constexpr size_t kMostNamed = 8;
   protocol::LayerDatabases all;
   for (const FoundDatabase& one : found) {
     if (all.size() == kMostNamed) break;
-    const std::string dir = one.path.substr(0, one.path.rfind('/') + 1);
-    const auto is_data = [&](const std::string& name) {
-      return name.starts_with('.') ||
-             std::ranges::count(found, dir + name, &FoundDatabase::path) > 0;
-    };
-    all.push_back({printable(one.path), !image.empty() && dir != "/" &&
-                                            std::ranges::all_of(entriesAt(image + dir), is_data)});
+    all.push_back({printable(one.path), hasOwnDirectory(one, found, image)});
   }
   return all;
 }
@@ -99,14 +124,5 @@ std::vector<std::string> containerDirs(const std::string& root) {
 }
 
 bool containerLives(const std::string& dir) { return holderLives(dir.substr(dir.rfind('/') + 1)); }
-
-protocol::LayerDatabases liveDatabasesOf(const std::string& root, const std::string& instance) {
-  protocol::LayerDatabases all;
-  for (const std::string& dir : containerDirs(root))
-    if (const auto note = readLayerNote(dir);
-        note && note->owner == instance && containerLives(dir))
-      appendTo(all, describeDatabases(databasesOfContainer(dir), dir + "/image"));
-  return all;
-}
 
 }  // namespace cctl::shim

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <array>
+#include <map>
 #include <string>
 #include <vector>
 
@@ -17,6 +18,7 @@ struct FoundDatabase {
   std::string path{};  // in the container
   uint64_t bytes = 0;  // with its journal
   WallTime written{};
+  uint64_t unused_bytes = 0;  // of free pages and the journal
 };
 using FoundDatabases = std::vector<FoundDatabase>;
 
@@ -25,13 +27,15 @@ FoundDatabases findDatabases(const std::string& layer, const std::string& image 
 // The same by a container's directory.
 FoundDatabases databasesOfContainer(const std::string& dir);
 
+// The sizes of the regular files, by their paths below `top`, which begin with a slash.
+std::map<std::string, uint64_t> filesOfLayer(const std::string& top);
+// Whether the image has no program files in the directory of `one`.
+bool hasOwnDirectory(const FoundDatabase& one, const FoundDatabases& all, const std::string& image);
 // The first few.
 protocol::LayerDatabases describeDatabases(const FoundDatabases& found, const std::string& image);
 
 // The directories of this host's containers, also of those that have ended.
 std::vector<std::string> containerDirs(const std::string& root);
 bool containerLives(const std::string& dir);
-// Of the running containers of an instance such as "blog/0".
-protocol::LayerDatabases liveDatabasesOf(const std::string& root, const std::string& instance);
 
 }  // namespace cctl::shim

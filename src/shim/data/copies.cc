@@ -3,7 +3,7 @@
 #include "base/file.h"
 #include "model/core/host_paths.h"
 #include "shim/backup/replacement.h"
-#include "shim/container/layer_scan.h"
+#include "shim/container/layer_seed.h"
 #include "shim/data/archive.h"
 #include "shim/data/staging.h"
 #include "shim/data/volumes_mark.h"
@@ -55,7 +55,7 @@ Result<protocol::DataInfo> inspectDataCopy(const std::string& root,
   info.is_noted = record.stateful;
   info.is_unknown = record.backup.epoch == 0 && record.imported.empty();
   if (request.set_aside.empty()) info.storage = examineStorage(root, request.instance, request.use);
-  info.layer_databases = liveDatabasesOf(root, fmt::format("{}/{}", service, index));
+  info.layer_databases = layerDatabasesOf(root, fmt::format("{}/{}", service, index));
   if (isRestoreIncomplete(root, request.instance))
     info.storage.absent = "a restore is in progress, or is being undone";
   return info;

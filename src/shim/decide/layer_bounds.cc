@@ -5,22 +5,37 @@
 
 namespace cctl::shim {
 
+namespace {
+
+constexpr Millis kSchemaIsCreatedWithin{60'000};
+
+auto fullnessOf(const LayerCopy& one) { return std::pair(one.bytes, one.written_for); }
+
+}  // namespace
+
 std::vector<std::string> layerCopiesToEvict(std::vector<LayerCopy> copies) {
   std::vector<std::string> evicted;
   if (copies.empty()) return evicted;
-  const auto size = [](const LayerCopy& one) { return std::pair(one.bytes, one.written_for); };
+
   const std::set<std::string> kept{copies.front().name, copies.back().name,
-                                   std::ranges::max_element(copies, {}, size)->name};
+                                   std::ranges::max_element(copies, {}, fullnessOf)->name};
   uint64_t bytes = 0;
-  for (const LayerCopy& one : copies) bytes += one.bytes;
+  for (const LayerCopy& one : copies) bytes += one.bytes + one.other_bytes;
   std::ranges::sort(copies, {}, &LayerCopy::written_for);
   for (const LayerCopy& one : copies) {
     if (copies.size() - evicted.size() <= kMostLayerCopies && bytes <= kMostLayerCopyBytes) break;
     if (kept.contains(one.name)) continue;
     evicted.push_back(one.name);
-    bytes -= one.bytes;
+    bytes -= one.bytes + one.other_bytes;
   }
   return evicted;
+}
+
+std::string layerCopyToUse(std::vector<LayerCopy> copies) {
+  std::ranges::reverse(copies);
+  for (const LayerCopy& one : copies)
+    if (one.written_for > kSchemaIsCreatedWithin) return one.name;
+  return copies.empty() ? "" : std::ranges::max_element(copies, {}, fullnessOf)->name;
 }
 
 }  // namespace cctl::shim

@@ -14,11 +14,16 @@ inline constexpr uint64_t kMostLayerCopyBytes = uint64_t{1} << 30;
 struct LayerCopy {
   std::string name{};
   uint64_t bytes = 0;
-  Millis written_for{0};  // from its container's start to its last write
+  Millis written_for{0};     // from its container's start to its last write
+  uint64_t other_bytes = 0;  // of the files beside its databases
 };
 
 // `copies` has the oldest first. A program recreates its schema at each start, so those go first
 // that were written only then. The oldest, the largest and the newest always stay.
 std::vector<std::string> layerCopiesToEvict(std::vector<LayerCopy> copies);
+
+// The copy that a new volume starts with: the newest one that was written well after its start, or
+// else the fullest. Empty without copies.
+std::string layerCopyToUse(std::vector<LayerCopy> copies);
 
 }  // namespace cctl::shim

@@ -147,7 +147,11 @@ std::optional<protocol::ShiftedPlace> findShifted(
     const std::string& from = old->inside;
     const std::string& to = place.inside;
     const bool goes_up = isBelow(from, to);
-    if (!goes_up && !isBelow(to, from)) continue;
+    if (!goes_up && !isBelow(to, from)) {
+      const auto follows = [&](const std::string& path) { return is_within(path, to); };
+      if (from == to || std::ranges::any_of(named_paths, follows)) continue;
+      return protocol::ShiftedPlace{place.path, from, to, true};
+    }
     const std::string step = goes_up ? from.substr(to.size()) : to.substr(from.size());
     const bool is_nested = has_files(place.path + step);
     if (goes_up && is_nested) continue;

@@ -26,7 +26,7 @@ class EmptyTest(WithRepository):
     HOSTS = 2
 
     def test_no_files_are_no_proof(self):
-        notes = Notes(self.c, "astray", dumps=False, run=["sleep", "100000"])
+        notes = Notes(self.c, "astray", dumps=False, run=["sh", "-c", "echo $$ >app.pid; exec sleep 100000"])
         self.c.text("deploy", "astray")
         self.assertIn("is empty", notes.verify())
         listed = notes.listed()

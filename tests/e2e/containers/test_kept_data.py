@@ -41,13 +41,26 @@ class KeptData(ImageTest):
         self.assertIn("`volumes: {data: /storage}`", problem["next"][0]["do_first"])
         self.assertIn(DATABASE, self.c.run("deploy", "blog", "1", "--force").stderr)
         self.assertEqual(wait_for(lambda: self.copies("blog")), [database("first")])
-        self.inside("blog", f"cat >{DATABASE}", database("second"))
+        self.inside("blog", f"cat >{DATABASE}", database("second" * 999))
         self.manifest("blog", upgrade=QUICK, stateful=True, volumes={"data": "/storage"},
                       hooks={"pre_deploy": ["sh", "-c", ":"]})
         self.assertIn("clusterctl apply blog", self.deploy("blog", images.shell(), "2", check=77))
         self.c.run("apply", "blog")
-        self.assertEqual(self.inside("blog", f"cat {DATABASE}"), database("second"))
+        self.assertEqual(self.inside("blog", f"cat {DATABASE}"), database("second" * 999))
         self.assertEqual(self.problems("blog"), [])
+        self.assertIn("would run without its files", self.c.run("rollback", "blog", check=77).stderr)
+
+    def test_a_corrected_volume_gets_the_database_and_the_uploads_from_before_a_stop(self):
+        self.start("wiki", stateful=True, volumes={"data": "/wrong"})
+        self.inside("wiki", "echo picture >/storage/upload")
+        self.c.run("stop", "wiki", "-y")
+        wait_for(lambda: self.copies("wiki"))
+        self.manifest("wiki", upgrade=QUICK, stateful=True, volumes={"data": "/storage"},
+                      hooks={"pre_deploy": ["sh", "-c", ":"]})
+        self.deploy("wiki", images.shell(), "2", check=77)
+        self.c.run("apply", "wiki")
+        self.c.run("start", "wiki")
+        self.assertEqual(self.inside("wiki", f"cat /storage/upload {DATABASE}"), b"picture\n" + database("first"))
 
     def test_a_power_cut_sets_it_aside_unless_the_service_is_not_stateful(self):
         self.start("notes")
@@ -64,12 +77,14 @@ class KeptData(ImageTest):
         self.manifest("db", upgrade=QUICK, stateful=True, volumes={"data": "/db/data"})
         self.deploy("db", images.shell())
         self.inside("db", "echo 1000 >/db/data/orders")
-        self.c.edit("db", "/db/data", "/db")
-        self.assertIn("would find no data", self.c.run("apply", "db", check=77).stderr)
+        self.c.edit("db", "/db/data", "/typo")
+        self.c.run("apply", "db", check=77)
+        self.c.edit("db", "/typo", "/db")
+        advice = self.c.run("apply", "db", check=77).stderr
         self.c.run("stop", "db", "-y")
         self.c.run("apply", "db")
         self.assertIn("would find no data", self.c.run("start", "db", check=77).stderr)
-        self.c.bed.exec(1, "cd /opt/clusterctl/services/db/instances/0/data/data; mkdir data; mv orders data")
+        self.c.bed.exec(1, advice.split("`")[1])
         self.c.run("start", "db")
         self.assertEqual(self.inside("db", "cat /db/data/orders"), b"1000\n")
 

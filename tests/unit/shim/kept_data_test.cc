@@ -6,6 +6,7 @@
 #include "base/file.h"
 #include "base/temp_dir.h"
 #include "shim/container/layer_copies.h"
+#include "shim/container/layer_scan.h"
 #include "shim/decide/layer_bounds.h"
 #include "shim/decide/proof_rules.h"
 #include "shim/storage/compare.h"
@@ -13,22 +14,27 @@
 namespace cctl::shim {
 namespace {
 
-TEST_CASE("layers: only databases and their journals are set aside, and no link") {
-  const TempDir root = TempDir::create("layers").value();
+TEST_CASE("layers: databases, their journals and uploads are set aside, and no link") {
+  const auto root = cctl::TempDir::create("layers").value();
   const std::string dir = root.path() + "/containers/ended", app = dir + "/upper/app/";
   std::string database = "SQLite format 3";
   database.resize(4096);
+  database[16] = 4;  // pages of 1 KiB
+  database[39] = 3;  // are free
   REQUIRE(makeDirs(app));
   REQUIRE(writeLayerNote(dir, encodeLayerNote({.owner = "blog/0", .spec = "abc"})));
   for (const std::string& path : {app + "rows", root.path() + "/outside"})
     REQUIRE(replaceFile(path, database));
-  for (const char* name : {"rows-wal", "log.sqlite3"}) REQUIRE(replaceFile(app + name, "text"));
+  for (const char* name : {"rows-wal", "upload", "../log.sqlite3"})
+    REQUIRE(replaceFile(app + name, "text"));
   for (const char* name : {"link", "rows-journal"})
     REQUIRE(::symlink((root.path() + "/outside").c_str(), (app + name).c_str()) == 0);
   REQUIRE(::symlink(root.path().c_str(), (app + "up").c_str()) == 0);
   for (int i = 0; i < 2; ++i) REQUIRE(setDatabasesAside(root.path(), dir));
   const std::string copy = newestLayerCopy(root.path(), "blog/0");
-  CHECK(listDir(copy + "/app") == std::vector<std::string>{"rows", "rows-wal"});
+  CHECK(listDir(copy + "/app") == std::vector<std::string>{"rows", "rows-wal", "upload"});
+  CHECK(listDir(copy) == std::vector<std::string>{"app"});
+  CHECK(findDatabases(copy).at(0).unused_bytes == 3 * 1024 + 4);
   CHECK(specOfLayerCopy(copy) == "abc");
   CHECK(readFile(root.path() + "/outside") == database);
 }
@@ -46,6 +52,13 @@ TEST_CASE("layers: a crash loop evicts neither the oldest, the largest nor a use
   CHECK(layerCopiesToEvict(copies).size() == kMostLayerCopies - 3);
 }
 
+TEST_CASE("layers: a volume gets the copy that was in use, and not a recreated schema") {
+  std::vector<LayerCopy> copies{{"full", 20}, {"schema", 10, Millis(500)}};
+  CHECK(layerCopyToUse(copies) == "full");
+  copies.push_back({"used since", 10, Millis(600'000)});
+  CHECK(layerCopyToUse(copies) == "used since");
+}
+
 TEST_CASE("storage: a shifted volume counts unless its files or the settings have followed") {
   const auto is_shifted = [](const char* from, const char* to, std::string file,
                              const std::vector<std::string>& named = {}) {
@@ -60,7 +73,8 @@ TEST_CASE("storage: a shifted volume counts unless its files or the settings hav
   CHECK(is_shifted("/db", "/db/data", "/v/data/rows", {"/db/data"}));
   CHECK_FALSE(is_shifted("/db/data", "/db", "/v/data/rows"));
   CHECK_FALSE(is_shifted("/db/data", "/db", "/v/rows", {"/db/rows"}));
-  CHECK_FALSE(is_shifted("/db", "/db2", "/v/rows"));
+  CHECK(is_shifted("/db", "/db2", "/v/rows"));
+  CHECK_FALSE(is_shifted("/db", "/db2", "/v/rows", {"/db2"}));
 }
 
 TEST_CASE("proofs: an empty snapshot fails only if it is new, and the data was not empty") {

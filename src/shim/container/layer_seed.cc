@@ -1,0 +1,132 @@
+#include "shim/container/layer_seed.h"
+
+#include <fcntl.h>
+#include <sys/sendfile.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <cstdio>
+#include <set>
+
+#include "base/append.h"
+#include "base/digest.h"
+#include "base/file.h"
+#include "model/core/host_paths.h"
+#include "shim/container/layer_copies.h"
+#include "shim/container/layer_scan.h"
+#include "shim/data/entries.h"
+#include "shim/decide/layer_bounds.h"
+#include "shim/storage/mount_table.h"
+
+namespace cctl::shim {
+namespace {
+
+constexpr char kSeededSuffix[] = "_in-volume";
+constexpr char kUnfinishedSeed[] = ".clusterctl-seed";
+
+// Empty if no copy is newer than the last seeding.
+std::string seedOf(const std::string& root, const std::string& owner) {
+  if (newestLayerCopy(root, owner).ends_with(kSeededSuffix)) return "";
+  std::vector<LayerCopy> waiting;
+  for (const LayerCopy& one : layerCopiesOf(root, owner)) {
+    waiting.push_back(one);
+    if (one.name.ends_with(kSeededSuffix)) waiting.clear();
+  }
+  return layerCopyToUse(std::move(waiting));
+}
+
+// A container has written `dir`, so no link in it is followed. Without a source, the file goes.
+Result<void> copyBelow(const Fd& dir, const std::string& path, const std::string& source,
+                       uint32_t uid, uint32_t gid) {
+  const std::string name = path.substr(0, path.find('/'));
+  if (name != path) {
+    const bool is_new = ::mkdirat(dir.get(), name.c_str(), 0755) == 0;
+    const Fd below(::openat(dir.get(), name.c_str(), kOpenEntry | O_DIRECTORY));
+    if (!below || (is_new && ::fchown(below.get(), uid, gid) != 0)) return failErrno(errno, name);
+    return copyBelow(below, path.substr(name.size() + 1), source, uid, gid);
+  }
+  for (const char* old : {name.c_str(), kUnfinishedSeed}) ::unlinkat(dir.get(), old, 0);
+  if (!exists(source)) return {};
+  CCTL_TRY(const Fd from, openFile(source, kOpenEntry));
+  const Fd to(::openat(dir.get(), kUnfinishedSeed, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0644));
+  if (!to || ::fchown(to.get(), uid, gid) != 0) return failErrno(errno, name);
+  ssize_t sent = 1;
+  while (sent > 0) sent = ::sendfile(to.get(), from.get(), nullptr, size_t{1} << 30);
+  if (sent < 0 || ::fsync(to.get()) != 0 ||
+      ::renameat(dir.get(), kUnfinishedSeed, dir.get(), name.c_str()) != 0)
+    return failErrno(errno, name);
+  return {};
+}
+
+// A database follows its journal, so the next start completes an interrupted seeding.
+Result<void> seedVolume(const std::string& copy, const HostMount& volume, bool is_new, uint32_t uid,
+                        uint32_t gid) {
+  const std::string source = copy + volume.inside;
+  const auto is_wanted = [&](const std::string& path) {
+    return is_new || !exists(volume.host + path);
+  };
+  std::map<std::string, uint64_t> others = filesOfLayer(source);
+  std::vector<std::string> files;
+  for (const FoundDatabase& one : findDatabases(source))
+    for (const char* suffix : kDatabaseSuffixes) {
+      others.erase(one.path + suffix);
+      if (is_wanted(one.path)) files.push_back(one.path + suffix);
+    }
+  if (files.empty()) return {};
+  struct stat info {};
+  ::lstat((source + files.front()).c_str(), &info);
+  for (const auto& [path, size] : others)
+    if (is_wanted(path)) files.push_back(path);
+  std::ranges::reverse(files);
+  CCTL_TRY(const Fd top, openFile(volume.host, O_RDONLY | O_DIRECTORY));
+  // An entry point that starts as root may run the program as another user.
+  for (const std::string& path : files)
+    CCTL_CHECK(copyBelow(top, path.substr(1), source + path, uid != 0 ? uid : info.st_uid,
+                         uid != 0 ? gid : info.st_gid));
+  if (::syncfs(top.get()) != 0) return failErrno(errno, volume.host);
+  return {};
+}
+
+}  // namespace
+
+Result<void> seedVolumes(const ContainerOrder& order, const std::set<std::string>& created,
+                         uint32_t uid, uint32_t gid) {
+  const std::optional<LayerNote> own = decodeLayerNote(order.layer_note);
+  std::vector<HostMount> volumes = order.volumes;
+  appendTo(volumes, order.mounts);
+  std::erase_if(volumes, std::mem_fn(&HostMount::read_only));
+  if (!own || own->isOfCommand() || volumes.empty()) return {};
+  // A restart has the same volumes, and so does not wait for this.
+  for (const std::string& dir : order.ended_layers)
+    if (const auto note = readLayerNote(dir);
+        note && note->owner == own->owner && note->spec != own->spec)
+      CCTL_CHECK(setDatabasesAside(order.root, dir));
+  const std::string newest = newestLayerCopy(order.root, own->owner);
+  if (newest.empty() || newest.ends_with(kSeededSuffix)) return {};
+  std::erase_if(volumes,
+                [&](const HostMount& one) { return findDatabases(newest + one.inside).empty(); });
+  if (volumes.empty()) return {};
+  const std::string copy = seedOf(order.root, own->owner);
+  for (const HostMount& one : volumes) {
+    const bool has_it = !findDatabases(copy + one.inside).empty();
+    CCTL_CHECK(seedVolume(has_it ? copy : newest, one, created.contains(one.host), uid, gid));
+  }
+  if (::rename(newest.c_str(), (newest + kSeededSuffix).c_str()) != 0)
+    return failErrno(errno, newest);
+  return {};
+}
+
+protocol::LayerDatabases layerDatabasesOf(const std::string& root, const std::string& instance) {
+  protocol::LayerDatabases all;
+  bool runs = false;
+  for (const std::string& dir : containerDirs(root))
+    if (const auto note = readLayerNote(dir);
+        note && note->owner == instance && containerLives(dir)) {
+      runs = true;
+      appendTo(all, describeDatabases(databasesOfContainer(dir), dir + "/image"));
+    }
+  return runs ? all : describeDatabases(findDatabases(seedOf(root, instance)), "");
+}
+
+}  // namespace cctl::shim
