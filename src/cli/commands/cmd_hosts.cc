@@ -7,6 +7,7 @@
 #include "base/typed_time.h"
 #include "base/version.h"
 #include "cli/command.h"
+#include "cli/commands/host_contents.h"
 #include "cli/commands/host_packages.h"
 #include "cli/exit_codes.h"
 #include "cli/format/report.h"
@@ -16,6 +17,7 @@
 #include "ops/commands/withdraw.h"
 #include "ops/core/probe.h"
 #include "ops/engine/change.h"
+#include "ops/fleet/other_cluster.h"
 #include "ops/masters/installation.h"
 #include "transport/bootstrap.h"
 #include "transport/fan_out.h"
@@ -295,14 +297,10 @@ Result<Leaving> lookAtLeaving(Context& context, ops::Fleet& fleet, const HostNam
            ssh::probeHost(*leaving.connection->link, leaving.connection->root,
                           leaving.connection->linkInfo().sessionDeadline(ops::kRequestTimeout),
                           &context.cancel()));
-  leaving.root = probe.root;
-  const auto info = parseJson(probe.shim_info.value_or("{}"));
-  const auto text = [&](const char* key) {
-    const bool known = info && info->is_object() && info->contains(key) && (*info)[key].is_string();
-    return known ? (*info)[key].get<std::string>() : std::string();
-  };
-  leaving.cluster = text("cluster");
-  leaving.host = text("host");
+  leaving.root = leaving.connection->root = probe.root;
+  const ops::RootOwner owner = ops::ownerOfRoot(probe);
+  leaving.cluster = owner.cluster;
+  leaving.host = owner.host;
   return leaving;
 }
 
@@ -402,6 +400,26 @@ int reportUnbootstrap(Context& context,
   return exitCodeOfAll(results);
 }
 
+Result<void> confirmUnbootstrap(Context& context, ops::Fleet& fleet,
+                                const std::vector<HostName>& hosts,
+                                const std::vector<Leaving>& leaving, bool purge) {
+  if (context.globals().yes) return {};
+  const auto describe = [&](const Leaving& one) -> Result<std::string> {
+    if (one.cluster.empty()) return "";
+    return fmt::format("{}, of cluster \"{}\":\n{}", one.connection->name, one.cluster,
+                       describeHostContents(fleet, *one.connection, purge));
+  };
+  std::string text;
+  for (const auto& lines : ops::forEachOf<std::string>(fleet, leaving, describe))
+    text += lines.value_or("");
+  text +=
+      purge ? fmt::format(
+                  "Delete {} on {}: the shim and all services, with their releases, logs and data?",
+                  fleet.inventory().root, foldHosts(hosts))
+            : fmt::format("Remove the shim and all services from {}?", foldHosts(hosts));
+  return context.confirm(text);
+}
+
 Result<int> runUnbootstrap(Context& context, const UnbootstrapOptions& options) {
   CCTL_TRY(const std::vector<HostName> hosts, hostsNamed(context, {options.hosts}));
   if (context.globals().dry_run) return describeUnbootstrap(context, hosts, options.purge);
@@ -421,13 +439,7 @@ Result<int> runUnbootstrap(Context& context, const UnbootstrapOptions& options) 
   }
   tellRegistryGoes(context, *inventory, hosts, options.purge);
   for (const Leaving& one : leaving) tellWhatGoes(context, *inventory, hosts, one, options.purge);
-  CCTL_CHECK(context.confirm(
-      options.purge
-          ? fmt::format("Delete {} on {}: the shim and all services, with their releases, logs and "
-                        "data?",
-                        inventory->root, foldHosts(hosts))
-          : fmt::format("Take the shim and all services of cluster \"{}\" off {}?",
-                        inventory->cluster, foldHosts(hosts))));
+  CCTL_CHECK(confirmUnbootstrap(context, *fleet, hosts, leaving, options.purge));
   const auto take_off = [&] {
     const auto taken = ops::forEachOf<protocol::Empty>(
         *fleet, leaving, [&](const Leaving& one) { return takeOff(context, one, options.purge); });

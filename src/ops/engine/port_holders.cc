@@ -4,6 +4,7 @@
 
 #include "model/config/master_service.h"
 #include "ops/core/probe.h"
+#include "ops/fleet/other_cluster.h"
 #include "ops/plan/snapshot.h"
 #include "protocol/diagnostics.h"
 
@@ -56,7 +57,7 @@ std::string wayOut(Operation& operation, const HostName& host, int port,
 }
 
 // Who is none of ours. A shim that cannot say is not in the way: the start will tell.
-Result<void> checkNoStranger(HostConnection& host, const InstanceId& id,
+Result<void> checkNoStranger(const HostPool& hosts, HostConnection& host, const InstanceId& id,
                              const protocol::PortsRequest& request) {
   if (request.ports.empty() && request.udp.empty()) return {};
   const auto reply = host.shim->call<protocol::PortsReply>(request, Deadline::in(kRequestTimeout));
@@ -67,12 +68,10 @@ Result<void> checkNoStranger(HostConnection& host, const InstanceId& id,
                 "{} is to have port {} on {}, and only root can listen below 1024: choose another "
                 "port, or have the shim run as root (become: sudo)",
                 id, port, host.name);
-  return fail(
-      Code::kBadInput,
-      "{} is to have port {} on {}, and another process there, which is no service, listens "
-      "on it ('ss -l{}np sport = :{}' there shows which): end that, or choose another port",
-      id, port, host.name,
-      std::count(request.udp.begin(), request.udp.end(), port) != 0 ? "tu" : "t", port);
+  const bool is_udp = std::ranges::count(request.udp, port) != 0;
+  const auto listener = is_udp ? std::nullopt : findListener(hosts, host, port);
+  return fail(Code::kBadInput, "{} is to have port {} on {}, and {}", id, port, host.name,
+              describeListener(hosts.inventory(), listener.value_or(PortListener()), port, is_udp));
 }
 
 }  // namespace
@@ -105,7 +104,7 @@ Result<TakenPorts> findTakenPorts(Operation& operation, const Manifest& manifest
       }
     }
     // No service can give such a port up, so its number does not matter.
-    if (const Result<void> free = checkNoStranger(*host, id, ours_have_not); !free)
+    if (const Result<void> free = checkNoStranger(operation.fleet, *host, id, ours_have_not); !free)
       taken[{name, 0}] = free.error();
   }
   return taken;

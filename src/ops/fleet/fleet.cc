@@ -9,6 +9,7 @@
 #include "model/core/host_paths.h"
 #include "ops/fleet/absent_shim.h"
 #include "ops/fleet/connect_errors.h"
+#include "ops/fleet/other_cluster.h"
 #include "ops/fleet/published_address.h"
 #include "protocol/watch.h"
 #include "transport/bootstrap.h"
@@ -246,6 +247,8 @@ Result<void> Fleet::connectShim(const Host& host, Slot& slot, const CancelToken*
   }
   Result<void> opened = fail(Code::kNotFound, "not asked");
   if (!options_.force_bootstrap || options_.dry_run) opened = openShim(connection, cancel);
+  if (!opened && opened.error().code == Code::kRefused && !connection.hello.cluster.empty())
+    return opened;
   const bool rests =
       !opened && opened.error().code == Code::kNotFound && !hasNoShim(opened.error());
   const bool may_place =
@@ -285,6 +288,7 @@ Result<void> Fleet::standIn(const Host& host, HostConnection& connection, const 
   CCTL_TRY(const ssh::HostProbe probe,
            ssh::probeHost(*connection.link, inventory_.root,
                           connection.linkInfo().sessionDeadline(kHelloTimeout), cancel_));
+  CCTL_CHECK(checkRootOwner(inventory_, host.name, probe.root, ownerOfRoot(probe)));
   connection.asleep = probe.asleep;
   if (probe.shim_info && !connection.asleep) return fail(none);
   const bool root = probe.uid == 0 || targetOf(host).become == ssh::Become::kSudo;
@@ -349,19 +353,8 @@ Result<void> Fleet::openShim(HostConnection& connection, const CancelToken* canc
   }
   if (!shim) return fail(shim.error());
   connection.ahead = connection.hello.now - SystemClock().wall();
-  if (connection.hello.cluster != inventory_.cluster)
-    return fail(Code::kRefused,
-                "{0}: {1} belongs to cluster \"{2}\", this inventory is \"{3}\"; give this cluster "
-                "another root, or, if that one was renamed or no longer exists, delete its files: "
-                "clusterctl unbootstrap --purge {0}",
-                connection.name, connection.root, connection.hello.cluster, inventory_.cluster);
-  if (connection.hello.host != connection.name.str())
-    return fail(
-        Code::kRefused,
-        "{0}: the shim there is that of host \"{1}\": a wrong address, or two names for one "
-        "machine; correct the address, or, if {1} was renamed, call it {1} again or delete what is "
-        "there: clusterctl unbootstrap --purge {0}",
-        connection.name, connection.hello.host);
+  CCTL_CHECK(checkRootOwner(inventory_, connection.name, connection.root,
+                            {connection.hello.cluster, connection.hello.host}));
   connection.shim = std::move(*shim);
   return {};
 }

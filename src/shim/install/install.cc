@@ -53,16 +53,16 @@ Result<void> checkBelongs(const InstallRequest& request) {
   if (!there && (is(Code::kNotFound) || is(Code::kCorrupt))) return {};  // it is written anew
   if (!there) return fail(there.error());
   if (there->cluster != request.cluster)
-    return fail(Code::kRefused,
-                "{} on this host belongs to cluster \"{}\", not \"{}\": use another `root`; or, if "
-                "that cluster was renamed or no longer exists, delete its files: clusterctl "
-                "unbootstrap --purge {}",
-                request.root, there->cluster, request.cluster, request.host);
+    return fail(
+        Code::kRefused,
+        "{} on this host belongs to cluster \"{}\", not \"{}\"; to share the host, add your "
+        "application to that cluster's inventory: clusterctl -i INVENTORY init --domain NAME",
+        request.root, there->cluster, request.cluster);
   if (there->host != request.host)
     return fail(
         Code::kRefused,
         "{0} was bootstrapped as host \"{1}\" of this cluster, not \"{2}\": two names for one "
-        "machine? If it was renamed, delete what is there: clusterctl unbootstrap --purge {2}",
+        "machine? Correct the address, or call the host {1} again",
         request.root, there->host, request.host);
   return {};
 }

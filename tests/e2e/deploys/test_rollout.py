@@ -407,7 +407,7 @@ class PortsTest(Scenarios):
         self.c.bed.exec(1, self.c.listen(8181))
         self.c.edit("moves", "main: 8180", "main: 8181")
         for command in ["deploy", "moves", "1"], ["apply", "moves"], ["--dry-run", "apply", "moves"]:
-            self.assertIn("moves/0 is to have port 8181 on host1, and another process there, which is no service, ",
+            self.assertIn("moves/0 is to have port 8181 on host1, and another process there, which is no service ",
                           self.c.run(*command, check=65).stderr)
         self.assertEqual(self.pids("moves"), pids)
         self.c.edit("moves", "main: 8181", "main: 8180")
