@@ -1,5 +1,8 @@
 #include "shim/container/children.h"
 
+#include <fcntl.h>
+#include <sched.h>
+#include <sys/syscall.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -46,6 +49,23 @@ bool succeedsInChild(const std::function<bool()>& test) {
   while (child > 0 && ::waitpid(child, &status, 0) < 0 && errno == EINTR) {
   }
   return status == 0;
+}
+
+Result<Fd> createUserNamespace(const std::string& uids, const std::string& gids) {
+  const auto child = static_cast<pid_t>(::syscall(SYS_clone, CLONE_NEWUSER | SIGCHLD, 0, 0, 0, 0));
+  if (child < 0) return failErrno(errno, "cannot create a user namespace");
+  if (child == 0)
+    for (;;) ::pause();
+  Result<Fd> created = [&]() -> Result<Fd> {
+    for (const auto& [name, text] : {std::pair("uid_map", uids), std::pair("gid_map", gids)}) {
+      CCTL_TRY(const Fd map, openFile(fmt::format("/proc/{}/{}", child, name), O_WRONLY));
+      CCTL_CHECK(writeAll(map.get(), text));
+    }
+    return openFile(fmt::format("/proc/{}/ns/user", child), O_RDONLY);
+  }();
+  ::kill(child, SIGKILL);
+  ::waitpid(child, nullptr, 0);
+  return created;
 }
 
 Result<int> becomeProgram(std::vector<std::string> argv) {

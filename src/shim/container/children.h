@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "base/cancel.h"
+#include "base/file.h"
 #include "base/result.h"
 #include "model/core/container.h"
 
@@ -21,6 +22,9 @@ void reportToLog(const std::string& text);
 
 // Runs a short `test` in a copy of this process, and waits for its result.
 bool succeedsInChild(const std::function<bool()>& test);
+
+// A user namespace without processes. The arguments are the texts of /proc/PID/uid_map and gid_map.
+[[nodiscard]] Result<Fd> createUserNamespace(const std::string& uids, const std::string& gids);
 
 // Executes a program of the host, with none of the service's environment.
 [[nodiscard]] Result<int> becomeProgram(std::vector<std::string> argv);

@@ -7,12 +7,14 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <cstdio>
 #include <tuple>
 
 #include "base/file.h"
 #include "model/core/host_paths.h"
 #include "shim/container/image_mount.h"
+#include "shim/container/image_owner.h"
 #include "shim/container/image_user.h"
 #include "shim/container/layout.h"
 #include "shim/data/archive.h"
@@ -80,6 +82,45 @@ Result<void> mountOverlay(const std::string& image_root, const std::string& dir)
   for (const std::string& options : {layers + ",volatile", layers})
     if (::mount("overlay", layout::kRootfs, "overlay", MS_NODEV, options.c_str()) == 0) return {};
   return failErrno(errno, "cannot mount an overlay file system on " + dir);
+}
+
+// Call it inside the image. nullopt if the image names root, no user, or one that it lacks.
+std::optional<OwnerChange> findOwnerChange(const ContainerOrder& order) {
+  if (order.image_user.empty()) return std::nullopt;
+  const std::string users = readAccounts("/etc/passwd");
+  const std::string groups = readAccounts("/etc/group");
+  const Result<User> from = resolveImageUser(order.image_user, users, groups);
+  const Result<User> to = resolveImageUser(order.user, users, groups);
+  if (!from || !to || from->uid == 0) return std::nullopt;
+  return OwnerChange{.from = *from, .to = *to};
+}
+
+Result<void> mountOverlayAgain(const std::string& image_root, const std::string& dir) {
+  ::umount2(layout::kRootfs, 0);
+  for (const char* name : {"image", "work", "upper"})
+    CCTL_CHECK(removeTree(paths::join(dir, name)));
+  return mountOverlay(image_root, dir);
+}
+
+// Only a mounted image shows its accounts, so this mounts it a second time.
+Result<void> takeOverFilesOfImageUser(const ContainerOrder& order, const std::string& dir) {
+  using Found = Result<std::optional<OwnerChange>>;
+  CCTL_TRY(const auto change, insideImage([&] { return Found(findOwnerChange(order)); }));
+  if (!change) return {};
+  if (mountWithOwner(order.image_root, *change)) {
+    const bool is_mapped = mountOverlayAgain(order.image_root, dir).has_value();
+    ::umount2(order.image_root.c_str(), MNT_DETACH);  // the overlay has its own copy
+    if (is_mapped) return {};
+    CCTL_CHECK(mountOverlayAgain(order.image_root, dir));
+  }
+  return insideImage([&] { return changeOwnerBelow("/", *change); });
+}
+
+// A volume such as /.config is found only while the home directory stays "/".
+bool storesInTopDirectory(const ContainerOrder& order) {
+  const auto is_hidden = [](const HostMount& one) { return one.inside.starts_with("/."); };
+  return std::ranges::any_of(order.volumes, is_hidden) ||
+         std::ranges::any_of(order.mounts, is_hidden);
 }
 
 Result<void> copyFromImage(const std::string& inside, const std::string& to, const User& user,
@@ -170,6 +211,7 @@ Result<void> mountContainerRoot(const ContainerOrder& order, const std::string& 
     return failErrno(errno, "cannot create a mount namespace");
   CCTL_CHECK(makeDirs(layout::kRootfs));
   CCTL_CHECK(mountOverlay(order.image_root, dir));
+  CCTL_CHECK(takeOverFilesOfImageUser(order, dir));
   const std::vector<std::string> long_paths = filesWithLongPaths(order.image_root);
   return insideImage([&] {
     for (const std::string& path : long_paths) copyUp(path);
@@ -179,9 +221,11 @@ Result<void> mountContainerRoot(const ContainerOrder& order, const std::string& 
 
 Result<User> findContainerUser(const ContainerOrder& order) {
   return insideImage([&]() -> Result<User> {
-    CCTL_TRY(const User user,
+    CCTL_TRY(User user,
              resolveImageUser(order.user, readAccounts("/etc/passwd"), readAccounts("/etc/group")));
     if (order.account_name.empty()) return user;
+    if (const auto change = findOwnerChange(order); change && !storesInTopDirectory(order))
+      user.home = change->from.home;
     CCTL_CHECK(addAccount("/etc/passwd", order.account_name, user.uid,
                           fmt::format("{}::{}:/bin/sh", user.gid, user.home)));
     CCTL_CHECK(addAccount("/etc/group", order.account_name, user.gid, ""));

@@ -20,7 +20,7 @@ CCTL_DESCRIBE(ContainerOrder) {
   v("conf_dir", m.conf_dir), v("mounts", m.mounts), v("volumes", m.volumes), v("pasta", m.pasta);
   v("ports", m.ports), v("links", m.links), v("service", m.service);
   v("read_only", m.read_only), v("tmpfs", m.tmpfs), v("host_address", m.host_address);
-  v("account_name", m.account_name), v("setuid", m.setuid);
+  v("account_name", m.account_name), v("image_user", m.image_user), v("setuid", m.setuid);
   v("private_network", m.private_network), v("wants_nat", m.wants_nat);
 }
 

@@ -43,6 +43,7 @@ struct ContainerOrder {
   std::string user;
   bool user_owns_volumes = false;  // of new ones; otherwise they keep the image's owners
   std::string account_name;        // if set, the user gets entries in /etc/passwd and /etc/group
+  std::string image_user;          // if set, the user gets its files and its home directory
   bool setuid = false;
   std::string workdir = "/";
   std::vector<std::string> capabilities;  // besides the default ones

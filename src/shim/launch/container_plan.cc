@@ -198,7 +198,10 @@ Result<Launch> planContainer(const Host& host, const protocol::GenerationSpec& s
   const std::string& account = spec.application.empty() ? spec.service : spec.application;
   order.user = spec.user.empty() ? image.user : containerUser(spec.user, account);
   order.user_owns_volumes = !spec.user.empty();
-  if (spec.user == kAutoUser) order.account_name = account;
+  if (spec.user == kAutoUser) {
+    order.account_name = account;
+    order.image_user = image.user;
+  }
   order.setuid = settings.setuid;
   order.workdir = spec.workdir.empty() ? image.workdir : spec.workdir;
   order.capabilities = spec.capabilities;
