@@ -112,6 +112,7 @@ class Page {
 // session_routes.cc
 Answer getHealth(const Call& call);
 Answer getOpenApi(const Call& call);
+Answer getExecutable(const Call& call);
 Answer getSession(const Call& call);
 Answer postSession(const Call& call);
 Answer deleteSession(const Call& call);

@@ -31,6 +31,13 @@ paths:
       responses:
         "200": {description: The document, content: {application/json: {schema: {type: object}}}}
         default: {$ref: "#/components/responses/Error"}
+  /api/v1/executable:
+    get:
+      summary: Download the master's own clusterctl
+      description: Every token may. The program is for Linux on the master's CPU architecture.
+      responses:
+        "200": {description: The executable, content: {application/octet-stream: {schema: {type: string}}}}
+        default: {$ref: "#/components/responses/Error"}
   /api/v1/session:
     get:
       summary: Describe the caller's token
@@ -536,6 +543,7 @@ components:
         name: {type: string}
         role: {enum: [read, operate, deploy]}
         cluster: {type: string}
+        services: {type: array, items: {type: string}, description: Those of a token with the role deploy}
         token: {type: string, description: Only in the answer to POST}
     State: {enum: [stopped, starting, ready, unhealthy, stopping, backoff, failed]}
     Condition:

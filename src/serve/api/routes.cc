@@ -10,6 +10,7 @@ std::span<const Route> allRoutes() {
       {"OPTIONS", "/healthz", kOpen, getHealth, "*"},  // the default method of HAProxy's checks
       {"GET", "/metrics", kRead, getMetrics, "", true},
       {"GET", "/api/v1/openapi.json", kAnyToken, getOpenApi},
+      {"GET", "/api/v1/executable", kAnyToken, getExecutable},
       {"GET", "/api/v1/session", kAnyToken, getSession},
       {"POST", "/api/v1/session", kLoginCode, postSession},
       {"DELETE", "/api/v1/session", kAnyToken, deleteSession},

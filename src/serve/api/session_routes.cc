@@ -1,6 +1,10 @@
 // The routes about the master and the caller, and the event stream.
+#include <fcntl.h>
+#include <unistd.h>
+
 #include <nlohmann/json.hpp>
 
+#include "base/file.h"
 #include "serve/api/handlers.h"
 #include "serve/api/settings.h"
 
@@ -11,11 +15,13 @@ const char* openApiYaml();  // openapi_text.cc.in
 namespace {
 
 constexpr Millis kStreamGap{15};  // changes within it are sent together
+constexpr size_t kExecutablePart = 64U << 10U;
 
 Json sessionJson(const Call& call, const Principal& principal) {
   return {{"format", 1},
           {"name", principal.name},
           {"role", ops::tokenRoleName(principal.role)},
+          {"services", principal.limits.services},
           {"cluster", call.api.cluster.model().inventory()->cluster}};
 }
 
@@ -60,6 +66,19 @@ Answer getOpenApi(const Call& /*call*/) {
     return jsonResponse(jsonOfYaml(root));
   }();
   return kDocument;
+}
+
+// This path leads to the running program even after an upgrade has replaced its file.
+Answer getExecutable(const Call& /*call*/) {
+  CCTL_TRY(Fd opened, openFile("/proc/self/exe", O_RDONLY));
+  http::Response response{200, {{"Content-Type", "application/octet-stream"}}};
+  response.stream = [file =
+                         std::make_shared<Fd>(std::move(opened))](const http::BodyWriter& write) {
+    std::string part(kExecutablePart, '\0');
+    for (ssize_t size = 0; (size = ::read(file->get(), part.data(), part.size())) > 0;)
+      if (!write({part.data(), static_cast<size_t>(size)})) return;
+  };
+  return response;
 }
 
 Answer getSession(const Call& call) { return jsonResponse(sessionJson(call, call.principal)); }

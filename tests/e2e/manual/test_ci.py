@@ -1,11 +1,14 @@
-"""Runs every `sh` block of docs/ci.md, exactly as it is printed."""
+"""Runs every `sh` block of docs/ci.md and its GitHub workflow, exactly as they are printed."""
 
+import hashlib
 import os
 import re
 import shutil
 import subprocess
 import unittest
+from pathlib import Path
 
+import yaml
 from harness import CLUSTERCTL, SERVER, TOP, Cluster, wait_for
 from serve_harness import Master
 
@@ -22,6 +25,27 @@ class Pipeline(unittest.TestCase):
         self.assertEqual(done.returncode, 0, f"{block}\n{done.stdout}\n{done.stderr}")
         return done.stdout
 
+    def run_workflow(self, top, version, variables, secrets):
+        """Each job starts in an empty directory, without clusterctl."""
+        workflow = yaml.safe_load(re.search(r"```yaml\n(on:.*?)```", Path(TOP, "docs/ci.md").read_text(), re.S)[1])
+        artifacts = {}
+        for name, job in workflow["jobs"].items():
+            (home := top / name).mkdir(parents=True)
+            for step in job["steps"]:
+                if "run" in step:
+                    given = {key: secrets[re.search(r"secrets\.(\w+)", value)[1]]
+                             for key, value in step.get("env", {}).items()}
+                    self.shell("set -e\n" + step["run"], home, {
+                        **workflow["env"], **variables, **given, "PATH": "/usr/bin", "HOME": home,
+                        "RUNNER_TEMP": home, "GITHUB_REF_NAME": version})
+                elif "upload" in step["uses"]:
+                    artifacts[step["with"]["name"]] = home / step["with"]["path"]
+                elif "download" in step["uses"]:
+                    shutil.copy(artifacts[step["with"]["name"]], home)
+                else:
+                    (home / "server").write_text(SERVER.format(version=version, mode="good"))
+                    (home / "Makefile").write_text("all:; install -D server build/web/bin/server\n")
+
     def test_as_documented(self):
         with Cluster(2) as cluster:
             cluster.web(start_timeout="2m", more="user: nobody\n")
@@ -36,7 +60,7 @@ class Pipeline(unittest.TestCase):
             os.makedirs(os.path.join(work, "bin"))
             os.symlink(CLUSTERCTL, os.path.join(work, "bin", "clusterctl"))
             operator = dict(cluster.environment(), QA_KEY=key, PATH=f"{work}/bin:{os.environ['PATH']}")
-            setup, *jobs, playbook = commands()
+            download, check_sum, setup, *jobs, playbook = commands()
 
             def pipeline(version, blocks, directory, environment):
                 server = os.path.join(directory, "build", "web", "bin", "server")
@@ -54,8 +78,14 @@ class Pipeline(unittest.TestCase):
             with Master(cluster) as master:
                 wait_for(lambda: master.get("overview")["hosts"]["up"] == 2, what="the master's sessions")
                 runner = os.path.join(work, "runner")
-                pipeline("1.1.0", jobs, runner,
-                         dict(operator, HOME=runner, CLUSTERCTL_SERVER=master.url, CLUSTERCTL_TOKEN=token))
+                pinned = {"CLUSTERCTL_SERVER": master.url,
+                          "PINNED_SHA256": hashlib.sha256(Path(CLUSTERCTL).read_bytes()).hexdigest()}
+                pipeline("1.1.0", [download, check_sum, *jobs], runner,
+                         dict(operator, HOME=runner, PATH=f"{runner}:/usr/bin", CLUSTERCTL_TOKEN=token, **pinned))
+                self.run_workflow(Path(work, "github"), "1.2.0", pinned, {
+                    "CLUSTERCTL_TOKEN": token, "QA_KEY": Path(key).read_text(),
+                    "READ_TOKEN": cluster.run("token", "add", "build", "--role=read").stdout.strip()})
+                self.assertEqual(cluster.versions("web"), ["1.2.0", "1.2.0"])
 
 
 if __name__ == "__main__":

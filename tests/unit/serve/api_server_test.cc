@@ -272,7 +272,7 @@ struct ApiWithDeployToken : RunningApi {
 TEST_CASE_FIXTURE(ApiWithDeployToken,
                   "no route shows or changes another service for a deploy token") {
   const std::set<std::string_view> about_no_service = {"/healthz", "/api/v1/openapi.json",
-                                                       "/api/v1/session"};
+                                                       "/api/v1/executable", "/api/v1/session"};
   std::vector<std::string_view> allowed;
   for (const Route& route : allRoutes()) {
     if (about_no_service.contains(route.pattern)) continue;
