@@ -11,6 +11,8 @@
 #include "cli/format/report.h"
 #include "cli/remote/job_checkout.h"
 #include "cli/remote/remote_deploy.h"
+#include "cli/repository/build_preflight.h"
+#include "cli/repository/built_service.h"
 #include "cli/repository/commit_deploy.h"
 #include "ops/artifacts/release_source.h"
 #include "ops/commands/rollback.h"
@@ -119,7 +121,7 @@ Result<int> runDeploy(Context& context, DeployOptions options) {
   if (options.service.empty()) {
     if (options.from.isGiven())
       return fail(Code::kUsage, "SERVICE is required with --from or --image");
-    CCTL_TRY(options.service, onlyBuiltService(context));
+    CCTL_TRY(options.service, chooseBuiltService(context));
   }
   CCTL_TRY(const std::optional<CommitBuild> build, buildToDeploy(context, options));
   CCTL_CHECK(checkSourceIsNamed(context, options));
@@ -133,6 +135,7 @@ Result<int> runDeploy(Context& context, DeployOptions options) {
   CCTL_TRY(request.version,
            versionToDeploy(request.service, first, build ? build->version.str() : options.version));
   if (!context.inMaster()) context.foundAnew();  // a master never initializes the registry
+  if (build) CCTL_CHECK(checkHostsBeforeBuild(context, *build, request));
   if (build || options.install_packages)
     CCTL_CHECK(providePackagesFor(context, request.service, options.install_packages));
   const DeployVersion deploy = std::bind_front(deployVersion, std::ref(context), options);

@@ -7,6 +7,7 @@
 #include "cli/format/failure_summary.h"
 #include "cli/format/plan_text.h"
 #include "cli/format/report.h"
+#include "cli/repository/commit_build.h"
 #include "cli/terminal/escape.h"
 
 namespace cctl::cli {
@@ -173,6 +174,9 @@ std::string nextStepText(const ops::DeployRequest& request, const ops::DeployOut
   const bool has_log = std::ranges::any_of(
       outcome.planned.observed,
       [&](const ObservedInstance& one) { return one.id == first.id && one.host == first.host; });
+  if ((outcome.not_begun || !has_log) && isVersionOfCommit(request.version))
+    return fmt::format("next: fix the cause, commit, and run 'clusterctl deploy {}'\n",
+                       request.service);
   if (outcome.not_begun || !has_log)
     return fmt::format("next: fix the cause, and run 'clusterctl deploy {} {}' again\n",
                        request.service, request.version);

@@ -4,6 +4,7 @@
 #include <nlohmann/json.hpp>
 
 #include "base/typed_time.h"
+#include "cli/format/report.h"
 #include "cli/remote/remote_deploy.h"
 #include "cli/remote/remote_run.h"
 #include "ops/state/api_tokens.h"
@@ -90,7 +91,33 @@ Result<int> runThroughMaster(Context& context, const ParsedLine& line, Remote& r
   return line.run(context);
 }
 
+// With -i, the user means that inventory's cluster, and the master may serve another.
+Result<void> checkServerOfInventory(Context& context) {
+  CCTL_TRY(const Inventory* inventory, asUsage(context.inventory()));
+  CCTL_TRY(const TokenSession session, askTokenSession(context));
+  if (session.cluster == inventory->cluster) return {};
+  return fail(Code::kUsage,
+              "CLUSTERCTL_SERVER chooses the cluster \"{}\", but --inventory "
+              "(CLUSTERCTL_INVENTORY) chooses \"{}\"; use only one",
+              session.cluster, inventory->cluster);
+}
+
 }  // namespace
+
+Result<TokenSession> askTokenSession(Context& context) {
+  CCTL_TRY(const auto urls, parseServerUrls(variableOrEmpty("CLUSTERCTL_SERVER")));
+  CCTL_TRY(const std::string token, tokenOfEnvironment());
+  MasterClient masters(urls, token, context.progress());
+  const auto make = [](bool /*again*/) { return http::ClientRequest{"GET", "session"}; };
+  const Result<Json> answer = masters.send({.make = make, .cancel = &context.cancel()});
+  if (!answer) return fail(answer.error());
+  try {
+    return TokenSession{.cluster = answer->at("cluster").get<std::string>(),
+                        .services = answer->value("services", std::set<std::string>())};
+  } catch (const Json::exception& error) {
+    return fail(Code::kError, "the master's answer is invalid: {}", jsonProblem(error));
+  }
+}
 
 bool isServerSet() { return !variableOrEmpty("CLUSTERCTL_SERVER").empty(); }
 
@@ -109,11 +136,7 @@ Result<int> runWithServer(Context& context, const ParsedLine& line) {
                 "deploy, rollback, restart, migrate, drain, data backup, release push, status, "
                 "logs and history",
                 command);
-  // The user means that inventory's cluster, and the master may serve another.
-  if (line.globals.inventory != Globals().inventory)
-    return fail(Code::kUsage,
-                "CLUSTERCTL_SERVER and --inventory (CLUSTERCTL_INVENTORY) both choose a cluster; "
-                "use only one");
+  if (line.globals.inventory != Globals().inventory) CCTL_CHECK(checkServerOfInventory(context));
   CCTL_TRY(const auto urls, parseServerUrls(variableOrEmpty("CLUSTERCTL_SERVER")));
   CCTL_TRY(const std::string token, tokenOfEnvironment());
   context.setRemote(std::shared_ptr<Remote>(

@@ -1,135 +1,148 @@
 #include "cli/repository/application_files.h"
 
 #include <algorithm>
-#include <nlohmann/json.hpp>
-#include <set>
 
-#include "base/json.h"
-#include "base/split.h"
-#include "cli/repository/procfile.h"
-#include "model/compose/read_service.h"
+#include "base/file.h"
+#include "cli/repository/work_tree.h"
+#include "cli/terminal/escape.h"
+#include "model/parse/disk_files.h"
 #include "model/parse/load.h"
-#include "model/parse/schema.h"
 
 namespace cctl::cli {
 namespace {
 
-std::string shellCommandYaml(const std::string& command) {
-  return fmt::format("[/bin/sh, -c, {}]", dumpJson(Json(shellLineOf(command))));
-}
+constexpr char kInvalidInventory[] = "nothing was written, because the inventory would be invalid";
 
-std::string webKeys(const std::string& port, const std::string& domain, std::string_view indent) {
-  std::string text =
-      fmt::format("{0}ports: {{http: {1}}}\n{0}health: {{ready: {{tcp: http}}}}\n", indent, port);
-  // Servers such as gunicorn open their port before they load the application.
-  text += fmt::format("{}upgrade: {{observe: 10s}}\n", indent);
-  if (!domain.empty()) text += fmt::format("{}route: {{host: {}}}\n", indent, domain);
-  return text;
-}
+// The disk as it would be with one more file.
+class DiskWithFile final : public FileSource {
+ public:
+  DiskWithFile(const std::string& path, std::string content)
+      : path_(realPathOf(path)), content_(std::move(content)) {}
 
-Result<std::string> processKeys(Procfile processes, const ApplicationOptions& options) {
-  std::string text =
-      fmt::format("build: {{{}}}\nuser: auto\nworkdir: release\n",
-                  options.build.empty() ? "" : "run: " + dumpJson(Json(options.build)));
-  if (const auto release = processes.extract("release"))
-    text += fmt::format("hooks:\n  pre_deploy: {}\n", shellCommandYaml(release.mapped()));
-  if (!processes.contains("web") &&
-      (processes.empty() || !options.domain.empty() || options.port != 0))
-    return fail(Code::kBadInput,
-                "the Procfile has no process `web`; add one, or pass --run COMMAND");
-  const bool is_single = processes.size() == 1;
-  const char* indent = is_single ? "" : "    ";
-  const auto add = [&](const std::string& name, const std::string& command) {
-    if (!is_single) text += fmt::format("  {}:\n", name);
-    text += fmt::format("{}run: {}\n", indent, shellCommandYaml(command));
-  };
-  if (!is_single) text += "processes:\n";
-  if (const auto web = processes.extract("web")) {
-    add("web", web.mapped());
-    text +=
-        webKeys(options.port == 0 ? "auto" : std::to_string(options.port), options.domain, indent);
+  Result<std::string> read(const std::string& path) const override {
+    return realPathOf(path) == path_ ? content_ : disk_.read(path);
   }
-  for (const auto& [name, command] : processes) add(name, command);
-  return text;
+  Result<std::vector<std::string>> list(const std::string& dir) const override {
+    if (realPathOf(dir) / path_.filename() != path_) return disk_.list(dir);
+    auto names = disk_.list(dir).value_or(std::vector<std::string>());
+    names.push_back(path_.filename());
+    std::ranges::sort(names);
+    return names;
+  }
+  std::vector<std::string> listFolders(const std::string& dir) const override {
+    return disk_.listFolders(dir);
+  }
+  std::string simplify(const std::string& dir) const override { return disk_.simplify(dir); }
+
+ private:
+  DiskFiles disk_;
+  std::filesystem::path path_;
+  std::string content_;
+};
+
+Result<Inventory> loadInitFiles(const std::vector<InitFile>& files) {
+  MemoryFiles trial;
+  for (const InitFile& file : files) trial.put(file.path, file.content);
+  return loadInventoryOrError(trial, "inventory");
 }
 
-Result<std::string> imageKeys(const compose::Dockerfile& dockerfile,
-                              const ApplicationOptions& options, std::vector<std::string>& notes) {
-  std::set<std::string> ports;
-  for (const std::string& port : dockerfile.ports)
-    if (!toLowerAscii(port).ends_with("/udp")) ports.insert(port.substr(0, port.find('/')));
-  if (options.port != 0) ports = {std::to_string(options.port)};
-  if (ports.size() != 1 || !parseInteger(*ports.begin()))
-    return fail(Code::kUsage,
-                "the Dockerfile does not EXPOSE exactly one port number; pass the application's "
-                "with --port");
-  std::string text = "image: true\nbuild: {dockerfile: Dockerfile}\n";
-  if (std::ranges::all_of(splitAt(dockerfile.user, ":"),
-                          [](std::string_view id) { return parseInteger(id) > 0; }))
-    text += fmt::format("user: \"{}\"\n", dockerfile.user);
-  else
+void addDomainNotes(const Inventory& inventory, const std::string& domain,
+                    std::vector<std::string>& notes) {
+  if (domain.empty()) return;
+  notes.push_back(fmt::format("In DNS, {} must lead to {}.", domain,
+                              inventory.hosts.at(inventory.ingress->hosts.front()).address));
+  if (!inventory.ingress->acme)
     notes.emplace_back(
-        "To deploy with a token, set `user` in the manifest to `auto` or to a numeric ID.");
-  if (!dockerfile.volumes.empty())
-    notes.emplace_back(
-        "The Dockerfile has a VOLUME. To keep its data, add `volumes` to the manifest.");
-  return text + webKeys(fmt::format("{{inside: {}}}", *ports.begin()), options.domain, "");
+        "The site uses plain HTTP. For HTTPS, accept the terms of Let's Encrypt: set "
+        "`acme: {accept_terms: true}` under `ingress` in cluster.yaml, and run 'clusterctl "
+        "apply'.");
 }
 
-Result<std::string> programKeys(const FileSource& source, const std::string& dir,
-                                const ApplicationOptions& options,
-                                std::vector<std::string>& notes) {
-  if (!options.run.empty()) return processKeys({{"web", options.run}}, options);
-  const auto is_present = [](const Result<std::string>& text) {
-    return text || text.error().code != Code::kNotFound;
-  };
-  if (const auto text = source.read(dir + "/Dockerfile");
-      is_present(text) && options.build.empty()) {
-    CCTL_CHECK(text);
-    return imageKeys(compose::readDockerfile(*text), options, notes);
-  }
-  if (const auto text = source.read(dir + "/Procfile"); is_present(text)) {
-    CCTL_TRY(Procfile processes, text.and_then(parseProcfile));
-    return processKeys(std::move(processes), options);
-  }
-  if (!options.build.empty())
-    return fail(Code::kUsage, "--build needs a Procfile, or --run COMMAND");
-  return fail(Code::kUsage,
-              "{}/ has neither a Dockerfile nor a Procfile; pass --run COMMAND, or convert a "
-              "Compose file with 'clusterctl import'",
-              dir);
+Result<HostName> hostToJoin(const Inventory& inventory, const std::optional<InitHost>& given) {
+  if (!given)
+    return inventory.ingress ? inventory.ingress->hosts.front() : inventory.host_order.front();
+  for (const auto& [name, host] : inventory.hosts)
+    if (name.str() == given->address || host.address == given->address) return name;
+  return fail(Code::kUsage, "{} has no host {}; add it to cluster.yaml, or omit --host",
+              inventory.directory, given->address);
 }
 
 }  // namespace
 
-Result<ApplicationFiles> applicationFiles(const FileSource& source, const std::string& dir,
-                                          const std::string& host,
-                                          const ApplicationOptions& options) {
-  ApplicationFiles made;
-  CCTL_TRY(const std::string keys, programKeys(source, dir, options, made.notes));
-  if (const auto files = source.list(dir + "/inventory");
-      files && !(files->empty() && source.listFolders(dir + "/inventory").empty()))
+Result<InitHost> parseInitHost(const std::string& text) {
+  const size_t at = text.rfind('@');
+  const std::string user = at == std::string::npos ? "" : text.substr(0, at);
+  InitHost host{.address = text.substr(at + 1)};
+  if (host.address.starts_with('[') && host.address.ends_with(']'))
+    host.address = host.address.substr(1, host.address.size() - 2);
+  const bool is_ipv6 = isIpAddress(host.address) && host.address.find(':') != std::string::npos;
+  host.name = is_ipv6 ? "host1" : host.address;
+  std::vector<std::string> keys;
+  if (is_ipv6) keys.push_back(fmt::format("address: \"{}\"", host.address));
+  // A host on which root logs in may have no sudo.
+  if (!user.empty())
+    keys.push_back(
+        fmt::format("ssh: {{user: \"{}\"{}}}", user, user == "root" ? ", become: none" : ""));
+  host.settings = fmt::format("{{{}}}", fmt::join(keys, ", "));
+  if (at != 0 && (user.empty() || isAlphanumericOr("_-.@", user)) &&
+      loadInitFiles(initFiles(host.name, host.settings)))
+    return host;
+  return fail(Code::kUsage,
+              "--host {}: expected a host name or an IP address, with an optional USER@ before it; "
+              "set a port as `ssh.port` in cluster.yaml",
+              printableLine(text));
+}
+
+Result<ApplicationFiles> filesOfNewInventory(const std::string& dir, const ApplicationDraft& draft,
+                                             const InitHost& host) {
+  const ApplicationOptions& options = draft.options;
+  std::string cluster =
+      oneHostCluster(options.name, host.name, "../.clusterctl/releases", host.settings);
+  if (!options.domain.empty())
+    cluster += fmt::format("ingress:\n  hosts: [{}]\n  {}acme: {{accept_terms: true}}\n", host.name,
+                           options.accept_terms ? "" : "# ");
+  ApplicationFiles made{.files = {{"inventory/cluster.yaml", cluster},
+                                  {fmt::format("inventory/services/{}.yaml", options.name),
+                                   manifestOfDraft(draft, host.name, ".")}}};
+  const Result<Inventory> loaded = loadInitFiles(made.files);
+  if (!loaded) return fail(loaded.error().context(kInvalidInventory));
+  if (const auto files = DiskFiles().list(dir + "/inventory");
+      files && !(files->empty() && DiskFiles().listFolders(dir + "/inventory").empty()))
     made.notes.emplace_back(
         "inventory/ has other files, and no release will have them. If the application needs them, "
         "move cluster.yaml and the manifest to another directory, and pass that with -i.");
-  std::string cluster = oneHostCluster(options.name, host, "../.clusterctl/releases");
-  if (!options.domain.empty()) {
-    cluster += fmt::format("ingress:\n  hosts: [{}]\n  {}acme: {{accept_terms: true}}\n", host,
-                           options.accept_terms ? "" : "# ");
-    made.notes.push_back(fmt::format("In DNS, {} must lead to {}.", options.domain, host));
-    if (!options.accept_terms)
-      made.notes.emplace_back(
-          "The site uses plain HTTP. For HTTPS, accept the terms of Let's Encrypt: uncomment "
-          "`acme` in cluster.yaml, and run 'clusterctl apply'.");
-  }
-  made.files = {{"inventory/cluster.yaml", cluster},
-                {fmt::format("inventory/services/{}.yaml", options.name),
-                 fmt::format("service: {}\nplace: {{hosts: [{}]}}\n{}", options.name, host, keys)}};
-  MemoryFiles trial;
-  for (const InitFile& file : made.files) trial.put(file.path, file.content);
-  if (const auto loaded = loadInventoryOrError(trial, "inventory"); !loaded)
-    return fail(
-        loaded.error().context("nothing was written, because the inventory would be invalid"));
+  addDomainNotes(*loaded, options.domain, made.notes);
+  return made;
+}
+
+Result<ApplicationFiles> filesToJoin(const Inventory& inventory, const std::string& dir,
+                                     const ApplicationDraft& draft,
+                                     const std::optional<InitHost>& host) {
+  const ApplicationOptions& options = draft.options;
+  const std::string name = fmt::format("services/{}.yaml", options.name);
+  const std::string path = inventory.directory + "/" + name;
+  if (inventory.hasService(ServiceName(options.name)) || cctl::exists(path))
+    return fail(Code::kUsage,
+                "{} has {} already; init never overwrites: choose another name with --app",
+                inventory.directory, options.name);
+  CCTL_TRY(const HostName place, hostToJoin(inventory, host));
+  if (!options.domain.empty() && !inventory.ingress)
+    return fail(Code::kUsage,
+                "--domain needs an ingress; add `ingress: {{hosts: [{}]}}` to {}/cluster.yaml",
+                place, inventory.directory);
+  const std::string context =
+      realPathOf(dir).lexically_relative(realPathOf(inventory.directory + "/.."));
+  const std::string manifest = manifestOfDraft(draft, place.str(), context);
+  if (const auto loaded = loadInventoryOrError(DiskWithFile(path, manifest), inventory.directory);
+      !loaded)
+    return fail(loaded.error().context(kInvalidInventory));
+  ApplicationFiles made{.files = {{name, manifest}}};
+  if (cctl::exists(dir + "/inventory/cluster.yaml") && !liesIn(inventory.directory, dir))
+    made.notes.push_back(fmt::format(
+        "Commands without -i still use {}/inventory. If nothing was deployed from it, copy your "
+        "edits to the new manifest, and delete it.",
+        dir));
+  addDomainNotes(inventory, options.domain, made.notes);
   return made;
 }
 

@@ -1,34 +1,36 @@
-// The inventory that `init` writes for an application. It guesses no language, secret or database.
+// The files that `init` writes for an application: a new inventory, or one more manifest.
 #pragma once
 
 #include <string>
 #include <vector>
 
-#include "model/parse/file_source.h"
+#include "cli/repository/application_draft.h"
 #include "model/parse/init_files.h"
 
 namespace cctl::cli {
 
-struct ApplicationOptions {
+// The value of --host, which is [USER@]ADDRESS.
+struct InitHost {
+  std::string address{};
   std::string name{};
-  std::string domain{};
-  std::string build{};
-  std::string run{};
-  int port = 0;
-  bool accept_terms = false;
-
-  bool operator==(const ApplicationOptions&) const = default;
+  std::string settings{};  // its entry in `hosts`, in YAML
 };
+[[nodiscard]] Result<InitHost> parseInitHost(const std::string& text);
 
 struct ApplicationFiles {
   std::vector<InitFile> files{};
   std::vector<std::string> notes{};
 };
 
-// Reads the Dockerfile or the Procfile in `dir`. The result is a valid inventory.
-[[nodiscard]] Result<ApplicationFiles> applicationFiles(const FileSource& source,
-                                                        const std::string& dir,
-                                                        const std::string& host,
-                                                        const ApplicationOptions& options);
+// For both, `dir` is the application's directory, and the result is a valid inventory.
+// The paths are relative to `dir`.
+[[nodiscard]] Result<ApplicationFiles> filesOfNewInventory(const std::string& dir,
+                                                           const ApplicationDraft& draft,
+                                                           const InitHost& host);
+// The path is relative to the inventory. The default host is the first one of the ingress.
+[[nodiscard]] Result<ApplicationFiles> filesToJoin(const Inventory& inventory,
+                                                   const std::string& dir,
+                                                   const ApplicationDraft& draft,
+                                                   const std::optional<InitHost>& host);
 
 }  // namespace cctl::cli

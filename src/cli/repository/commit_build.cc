@@ -11,6 +11,7 @@
 #include "cli/exit_codes.h"
 #include "cli/format/report.h"
 #include "cli/repository/builders.h"
+#include "cli/repository/built_service.h"
 #include "cli/repository/procfile.h"
 #include "model/parse/disk_files.h"
 #include "model/parse/load.h"
@@ -113,7 +114,7 @@ Result<void> checkStoredCommit(const CommitBuild& build) {
 
 Result<int> runReleaseBuild(Context& context, std::string service, const std::string& version) {
   if (service.empty()) {
-    CCTL_TRY(service, onlyBuiltService(context));
+    CCTL_TRY(service, chooseBuiltService(context));
   }
   CCTL_TRY(CommitBuild build, planBuild(context, ServiceName(service)));
   if (!version.empty()) {
@@ -147,20 +148,11 @@ const BuildSettings* buildSettingsOf(const Inventory& inventory, const ServiceNa
   return manifest != nullptr && manifest->build ? &*manifest->build : nullptr;
 }
 
-Result<std::string> onlyBuiltService(Context& context) {
-  if (context.inMaster() || !isDirectory(context.globals().inventory))
-    return fail(Code::kUsage,
-                "SERVICE is required without an inventory; 'clusterctl init --domain NAME' writes "
-                "one for the application in this directory");
-  CCTL_TRY(const Inventory* inventory, context.inventory());
-  std::set<std::string> names;
-  for (const auto& [name, manifest] : inventory->services)
-    if (manifest.build) names.insert(inventory->applicationOf(name).str());
-  if (names.size() == 1) return *names.begin();
-  if (names.empty())
-    return fail(Code::kUsage, "SERVICE is required, because no manifest has `build`");
-  return fail(Code::kUsage, "SERVICE is required, because several manifests have `build`: {}",
-              fmt::join(names, ", "));
+bool isVersionOfCommit(const Version& version) {
+  std::string shape = version.str();
+  std::ranges::replace_if(
+      shape, [](unsigned char c) { return std::isxdigit(c) != 0; }, '0');
+  return shape == "g000000000000-000000";
 }
 
 Result<CommitBuild> planBuild(Context& context, const ServiceName& name) {
@@ -188,8 +180,7 @@ Result<CommitBuild> planBuild(Context& context, const ServiceName& name) {
   if (!tree.untracked.empty())
     context.progress().warning(name.str(), "untracked files are not part of the release: " +
                                                release::firstFew(tree.untracked, kMostNamedFiles));
-  if (settings->dockerfile.empty())
-    warnOfEditedProcfile(context, *inventory, inventory->applicationOf(name), tree);
+  warnOfEditedProcfile(context, *inventory, inventory->applicationOf(name), tree);
   return CommitBuild{inventory->applicationOf(name), versionOfBuild(tree, *settings), *settings,
                      tree, release::ReleaseStore(inventory->releases)};
 }

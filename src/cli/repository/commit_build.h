@@ -19,8 +19,8 @@ struct CommitBuild {
 
 // Null unless the inventory has the service or application, with `build`.
 const BuildSettings* buildSettingsOf(const Inventory& inventory, const ServiceName& name);
-// For a command without SERVICE. kUsage unless exactly one manifest has `build`.
-[[nodiscard]] Result<std::string> onlyBuiltService(Context& context);
+// Whether a bare `deploy` has named the version, so that the next commit gets another.
+bool isVersionOfCommit(const Version& version);
 
 // Changes nothing. kRefused if a tracked file has changed.
 [[nodiscard]] Result<CommitBuild> planBuild(Context& context, const ServiceName& name);

@@ -8,8 +8,9 @@
 #include "cli/exit_codes.h"
 #include "cli/format/report.h"
 #include "cli/repository/application_files.h"
+#include "cli/repository/application_rules.h"
+#include "cli/repository/work_tree.h"
 #include "model/parse/disk_files.h"
-#include "model/parse/load.h"
 #include "model/parse/schema.h"
 #include "transport/shell_quote.h"
 
@@ -18,7 +19,8 @@ namespace {
 
 struct InitOptions {
   std::string dir = ".";
-  std::string host = "localhost";
+  std::optional<std::string> host;
+  bool names_inventory = false;  // with -i or its variable
   ApplicationOptions application;
 
   std::string cdLine() const {
@@ -27,12 +29,14 @@ struct InitOptions {
 };
 
 Result<int> writeInitFiles(Context& context, const std::string& dir,
-                           const std::vector<InitFile>& files, const std::string& next_steps) {
+                           const std::vector<InitFile>& files, const std::string& decisions,
+                           const std::string& next_steps) {
   for (const InitFile& file : files)
     if (cctl::exists(dir + "/" + file.path))
       return fail(Code::kUsage,
-                  "{}/{} exists already; init never overwrites: name another directory", dir,
-                  file.path);
+                  "{}/{} exists already; init never overwrites: name another directory, or add an "
+                  "application to an inventory with -i",
+                  dir, file.path);
   const bool dry_run = context.globals().dry_run;
   std::string text;
   Json written = Json::array();
@@ -45,7 +49,7 @@ Result<int> writeInitFiles(Context& context, const std::string& dir,
     CCTL_CHECK(replaceFile(path, file.content, file.executable ? 0755 : 0644));
   }
   context.printEither({{"format", 1}, {"dry_run", dry_run}, {"written", written}},
-                      dry_run ? text : text + next_steps);
+                      text + decisions + (dry_run ? "" : next_steps));
   return kExitOk;
 }
 
@@ -67,47 +71,69 @@ bool asksForTerms(Context& context) {
              "(https://letsencrypt.org/repository/)?");
 }
 
-Result<int> initApplication(Context& context, const InitOptions& options) {
+// Null if `init` is to write a new one. A mistyped -i must not give a cluster on localhost.
+Result<const Inventory*> inventoryToJoin(Context& context, const InitOptions& options) {
+  if (!options.names_inventory) return nullptr;
+  const std::string& named = context.globals().inventory;
+  for (const char* file : {"/cluster.yaml", "/cluster.yml", "/cluster.json"})
+    if (cctl::exists(named + file)) return context.inventory();
+  if (options.host || liesIn(named, options.dir + "/inventory")) return nullptr;
+  return fail(Code::kUsage,
+              "{} has no cluster.yaml; pass -i the inventory that the application is to join",
+              named);
+}
+
+std::string decisionsText(const ApplicationDraft& draft, const ApplicationFiles& made) {
+  std::string text = "\n";
+  for (const auto& [subject, decision] : draft.decisions)
+    text += fmt::format("{:<11}{}\n", subject, decision);
+  for (const auto* notes : {&draft.notes, &made.notes})
+    for (const std::string& note : *notes) text += fmt::format("\n{}\n", note);
+  return printable(text);
+}
+
+Result<int> initApplication(Context& context, const InitOptions& options, const InitHost& host) {
   ApplicationOptions application = options.application;
   if (application.name.empty()) application.name = nameOfDirectory(options.dir);
   if (const auto name = parseServiceName(application.name); !name)
     return fail(Code::kUsage, "{}; name the application with --app", name.error().message);
+  CCTL_TRY(const Inventory* joined, inventoryToJoin(context, options));
   if (!application.domain.empty()) {
     CCTL_TRY(application.domain, asUsage(parseDnsName(application.domain)));
-    application.accept_terms = application.accept_terms || asksForTerms(context);
+    if (joined == nullptr && !application.accept_terms)
+      application.accept_terms = asksForTerms(context);
   }
   if (context.cancel().cancelled()) return fail(Code::kCancelled, "interrupted");
+  CCTL_TRY(const ApplicationDraft draft, draftApplication(DiskFiles(), options.dir, application));
   CCTL_TRY(const ApplicationFiles made,
-           applicationFiles(DiskFiles(), options.dir, options.host, application));
-  std::string text = "\n";
-  for (const std::string& note : made.notes) text += note + "\n";
-  text += fmt::format("To build the current git commit and roll it out:\n{}  clusterctl deploy\n",
-                      options.cdLine());
-  return writeInitFiles(context, options.dir, made.files, text);
+           joined == nullptr ? filesOfNewInventory(options.dir, draft, host)
+                             : filesToJoin(*joined, options.dir, draft,
+                                           options.host ? std::optional(host) : std::nullopt));
+  const std::string text = decisionsText(draft, made);
+  const std::string next = "\nTo build the current git commit and roll it out:\n";
+  if (joined == nullptr)
+    return writeInitFiles(context, options.dir, made.files, text,
+                          next + options.cdLine() + "  clusterctl deploy\n");
+  return writeInitFiles(
+      context, joined->directory, made.files, context.advice().in(text),
+      context.advice().in(fmt::format("{}  clusterctl deploy {}\n", next, application.name)));
 }
 
 Result<int> runInit(Context& context, const InitOptions& options) {
-  const std::vector<InitFile> sample = initFiles(options.host);
-  MemoryFiles trial;
-  for (const InitFile& file : sample) trial.put(file.path, file.content);
-  if (!loadInventoryOrError(trial, "inventory"))
-    return fail(Code::kUsage,
-                "--host {}: neither a host name nor an IPv4 address; for others give a name here, "
-                "and its address (and ssh user) in cluster.yaml",
-                printable(options.host));
-  if (options.application != ApplicationOptions()) return initApplication(context, options);
+  CCTL_TRY(const InitHost host, parseInitHost(options.host.value_or("localhost")));
+  if (options.application != ApplicationOptions()) return initApplication(context, options, host);
   std::string text = fmt::format(
       "\nWrite your hosts into inventory/cluster.yaml (now: {}), then:\n{}"
       "  clusterctl ping\n"
       "  clusterctl release add hello 1.0.0 releases-src/hello\n"
       "  clusterctl deploy hello 1.0.0\n",
-      options.host, options.cdLine());
+      host.name, options.cdLine());
   if (std::ranges::any_of(std::array{"/Dockerfile", "/Procfile", "/.git"},
                           [&](const char* name) { return cctl::exists(options.dir + name); }))
     text +=
         "\nThis is a sample. For the application in this directory, delete these files, and run "
         "init with --domain or --app.\n";
-  return writeInitFiles(context, options.dir, sample, text);
+  return writeInitFiles(context, options.dir, initFiles(host.name, host.settings), "", text);
 }
 
 }  // namespace
@@ -116,13 +142,16 @@ Run defineInit(CLI::App& app) {
   auto options = std::make_shared<InitOptions>();
   ApplicationOptions& application = options->application;
   app.add_option("DIR", options->dir);
-  app.add_option("--host", options->host);
+  app.add_option_function<std::string>(
+      "--host", [options](const std::string& host) { options->host = host; });
   app.add_option("--app", application.name);
   CLI::Option* const domain = app.add_option("--domain", application.domain);
   app.add_flag("--accept-terms", application.accept_terms)->needs(domain);
   app.add_option("--build", application.build);
   app.add_option("--run", application.run);
   app.add_option("--port", application.port)->check(CLI::Range(1, 65535));
+  app.callback(
+      [options, &app] { options->names_inventory = app.get_parent()->count("--inventory") > 0; });
   return [options](Context& context) { return runInit(context, *options); };
 }
 

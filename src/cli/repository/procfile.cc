@@ -11,19 +11,23 @@
 namespace cctl::cli {
 namespace {
 
-std::string_view withoutBlanks(std::string_view text) {
-  text.remove_prefix(std::min(text.find_first_not_of(" \t\r"), text.size()));
-  return text.substr(0, text.find_last_not_of(" \t\r") + 1);
-}
-
 std::string shellLineOfRun(const std::vector<TemplateText>& run) {
-  if (run.size() == 3 && run[1].text == "-c") return shellLineOf(run[2].text);
+  if (run.size() == 3 && run[1].text == "-c") {
+    const std::string& script = run[2].text;
+    const size_t after_path = script.starts_with("PATH=$PWD/") ? script.find(';') + 1 : 0;
+    return shellLineOf(std::string(withoutBlanks(script.substr(after_path))));
+  }
   std::string line;
   for (const TemplateText& word : run) line += (line.empty() ? "" : " ") + word.text;
   return shellLineOf(line);
 }
 
 }  // namespace
+
+std::string_view withoutBlanks(std::string_view text) {
+  text.remove_prefix(std::min(text.find_first_not_of(" \t\r"), text.size()));
+  return text.substr(0, text.find_last_not_of(" \t\r") + 1);
+}
 
 Result<Procfile> parseProcfile(std::string_view text) {
   if (text.starts_with("\xEF\xBB\xBF")) text.remove_prefix(3);
@@ -54,12 +58,19 @@ std::string shellLineOf(const std::string& command) {
   return is_simple ? prefix + command : command;
 }
 
+std::string searchPathLine(const std::vector<std::string>& dirs) {
+  return dirs.empty() ? "" : fmt::format("PATH=$PWD/{}:$PATH; ", fmt::join(dirs, ":$PWD/"));
+}
+
 std::vector<std::string> unusedProcfileLines(const Procfile& procfile, const Inventory& inventory,
                                              const ServiceName& application) {
   std::set<std::string> used;
   for (const ServiceName& process : inventory.processesOf(application)) {
     const Manifest& manifest = inventory.services.at(process);
     used.insert(shellLineOfRun(manifest.run));
+    // An image's own command takes the place of `web`.
+    if (manifest.run.empty() && procfile.contains("web"))
+      used.insert(shellLineOf(procfile.at("web")));
     if (manifest.hooks.pre_deploy) used.insert(shellLineOfRun(manifest.hooks.pre_deploy->run));
   }
   std::vector<std::string> names;

@@ -13,10 +13,16 @@ namespace cctl::cli {
 
 using Procfile = std::map<std::string, std::string>;  // commands by process
 
+// Without the blanks and carriage returns at both ends.
+std::string_view withoutBlanks(std::string_view text);
+
 [[nodiscard]] Result<Procfile> parseProcfile(std::string_view text);
 
 // The argument of `sh -c` for one of its commands.
 std::string shellLineOf(const std::string& command);
+
+// What precedes that, so that the shell finds programs in these directories of the release.
+std::string searchPathLine(const std::vector<std::string>& dirs);
 
 // The names of the lines whose command is neither a `run` of the application nor its `pre_deploy`.
 std::vector<std::string> unusedProcfileLines(const Procfile& procfile, const Inventory& inventory,

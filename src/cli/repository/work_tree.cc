@@ -55,11 +55,6 @@ struct Repository {
   }
 };
 
-fs::path realPathOf(const fs::path& path) {
-  std::error_code ignored;
-  return fs::weakly_canonical(fs::absolute(path, ignored), ignored);
-}
-
 // Without its filter, git silently writes the pointer in place of the content.
 Result<void> checkLfsContent(const Repository& repository, const fs::path& target) {
   CCTL_TRY(const GitWords paths,
@@ -84,6 +79,11 @@ WorkTree submoduleOf(const WorkTree& tree, const std::string& path, const std::s
 
 }  // namespace
 
+fs::path realPathOf(const fs::path& path) {
+  std::error_code ignored;
+  return fs::weakly_canonical(fs::absolute(path, ignored), ignored);
+}
+
 bool liesIn(const fs::path& inner, const fs::path& outer) {
   return (realPathOf(inner) / "").string().starts_with((realPathOf(outer) / "").string());
 }
@@ -92,7 +92,10 @@ Result<WorkTree> readWorkTree(const fs::path& context, const std::vector<std::st
                               const CancelToken& cancel) {
   const fs::path directory = realPathOf(context);
   if (!isDirectory(directory))
-    return fail(Code::kBadInput, "build.context: {} is not a directory", directory.string());
+    return fail(
+        Code::kBadInput,
+        "build.context: {} is not a directory; check the application's repository out there",
+        directory.string());
   const Repository around{directory, cancel};
   const auto head = around.git({"log", "-1", "--no-show-signature", "--format=%H %ct"});
   if (!head)

@@ -21,6 +21,9 @@ struct WorkTree {
   std::vector<std::string> untracked{};
 };
 
+// Absolute, and without links. It need not exist.
+std::filesystem::path realPathOf(const std::filesystem::path& path);
+
 // Whether `inner` is `outer`, or lies below it. It follows links.
 bool liesIn(const std::filesystem::path& inner, const std::filesystem::path& outer);
 

@@ -35,7 +35,7 @@ keep_releases: 10
 hosts:
   )";
 
-constexpr std::string_view kClusterTail = R"(: {}
+constexpr std::string_view kClusterTail = R"(
 
 groups:
   hello-hosts: [")";
@@ -116,9 +116,9 @@ while :; do
 done
 )";
 
-std::string clusterFile(const std::string& host) {
+std::string clusterFile(const std::string& host, const std::string& settings) {
   std::string text(kClusterHead);
-  text += host;
+  text += host + ": " + settings;
   text += kClusterTail;
   text += host;
   text += kClusterEnd;
@@ -127,9 +127,9 @@ std::string clusterFile(const std::string& host) {
 
 }  // namespace
 
-std::vector<InitFile> initFiles(const std::string& host) {
+std::vector<InitFile> initFiles(const std::string& host, const std::string& settings) {
   std::vector<InitFile> files = {
-      {"inventory/cluster.yaml", clusterFile(host)},
+      {"inventory/cluster.yaml", clusterFile(host, settings)},
       {"inventory/services/hello.yaml", std::string(kService)},
       {"inventory/templates/hello.conf.mustache", std::string(kTemplate)},
       {"releases-src/hello/bin/hello", std::string(kProgram), true},
@@ -141,11 +141,11 @@ std::vector<InitFile> initFiles(const std::string& host) {
 }
 
 std::string oneHostCluster(const std::string& name, const std::string& host,
-                           const std::string& releases) {
+                           const std::string& releases, const std::string& settings) {
   return fmt::format(
       "cluster: {}\nroot: /opt/clusterctl\nreleases: {}\nkeep_releases: 10\n"
-      "ssh: {{become: sudo}}\nhosts:\n  {}: {{}}\n",
-      name, releases, host);
+      "ssh: {{become: sudo}}\nhosts:\n  {}: {}\n",
+      name, releases, host, settings);
 }
 
 }  // namespace cctl

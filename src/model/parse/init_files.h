@@ -14,11 +14,13 @@ struct InitFile {
 
 // inventory/{cluster.yaml,services/hello.yaml,templates/hello.conf.mustache} and
 // releases-src/hello/bin/hello, a release that needs /bin/sh only. As they stand they pass
-// `validate`, and deploy to `host` (an address that ssh reaches).
-std::vector<InitFile> initFiles(const std::string& host = "localhost");
+// `validate`, and deploy to `host` (an address that ssh reaches). `settings` are those of that
+// host, in YAML.
+std::vector<InitFile> initFiles(const std::string& host = "localhost",
+                                const std::string& settings = "{}");
 
 // A short cluster.yaml for one host with sudo.
 std::string oneHostCluster(const std::string& name, const std::string& host,
-                           const std::string& releases);
+                           const std::string& releases, const std::string& settings = "{}");
 
 }  // namespace cctl

@@ -54,7 +54,7 @@ class InitTest(BuildCase):
         self.repo.write({"Dockerfile": "FROM scratch\nEXPOSE 1\nFROM scratch\nUSER 7:8\nEXPOSE 3000/tcp 53/udp\n"})
         self.repo.run("init", "--app=api")
         api = self.manifest("api")
-        self.assertEqual((api["ports"], api["user"]), ({"http": {"inside": "3000"}}, "7:8"))
+        self.assertEqual((api["ports"], api["user"]), ({"http": {"inside": "3000"}}, "auto"))
 
     def test_it_guesses_nothing(self):
         for files, code, text in (({"compose.yaml": ""}, 64, "clusterctl import"),

@@ -1,0 +1,123 @@
+#include "cli/repository/application_draft.h"
+
+#include <nlohmann/json.hpp>
+#include <set>
+
+#include "base/append.h"
+#include "base/json.h"
+#include "model/compose/words.h"
+#include "model/core/route.h"
+
+namespace cctl::cli {
+namespace {
+
+using ManifestLines = std::vector<std::string>;
+
+std::string yamlWord(const std::string& text) {
+  const bool is_plain =
+      isAlphanumericOr("_-./", text) && !compose::isOneOf(text, "- null Null NULL");
+  return is_plain ? text : dumpJson(Json(text));
+}
+
+std::string yamlWords(std::vector<std::string> words) {
+  for (std::string& word : words) word = yamlWord(word);
+  return fmt::format("[{}]", fmt::join(words, ", "));
+}
+
+// An image may have no shell, so it gets one only for a command that needs it.
+std::string commandYaml(const ApplicationDraft& draft, const std::string& command) {
+  if (draft.image && isAlphanumericOr(" _-./:,=@", command) &&
+      shellLineOf(command) == fmt::format("exec {}", fmt::join(looseWordsOf(command), " ")))
+    return yamlWords(looseWordsOf(command));
+  return yamlWords({"/bin/sh", "-c", searchPathLine(draft.program_dirs) + shellLineOf(command)});
+}
+
+std::string buildLine(const ApplicationDraft& draft, const std::string& context) {
+  ManifestLines keys;
+  if (draft.image) keys.emplace_back("dockerfile: Dockerfile");
+  if (!draft.build.empty()) keys.push_back("run: " + dumpJson(Json(draft.build)));
+  if (context != ".") keys.push_back("context: " + yamlWord(context));
+  return fmt::format("build: {{{}}}", fmt::join(keys, ", "));
+}
+
+// Whether ENTRYPOINT is the application itself, and not a wrapper that runs its arguments.
+bool startsApplication(const FinalStage& image) {
+  return !image.entrypoint.empty() &&
+         (image.command.empty() ||
+          !compose::containsAny(image.entrypoint, "entrypoint .sh tini dumb-init exec"));
+}
+
+ManifestLines webLines(const ApplicationDraft& draft) {
+  const std::string& domain = draft.options.domain;
+  const std::string port = draft.port == 0 ? "auto" : std::to_string(draft.port);
+  const std::string check = draft.health_path.empty()
+                                ? "tcp: http"
+                                : fmt::format("http: \"http:{}\"{}", draft.health_path,
+                                              domain.empty() ? "" : ", host: " + domain);
+  ManifestLines lines{
+      fmt::format("ports: {{http: {}}}", draft.image ? "{inside: " + port + "}" : port),
+      fmt::format("health: {{ready: {{{}}}}}", check),
+      // Servers such as gunicorn open their port before they load the application.
+      "upgrade: {observe: 10s}"};
+  if (!domain.empty()) lines.push_back(fmt::format("route: {{host: {}}}", domain));
+  return lines;
+}
+
+ManifestLines storageLines(const ApplicationDraft& draft) {
+  if (draft.kept_dirs.empty()) return {};
+  if (!draft.image) return {"stateful: true", "shared: " + yamlWords(draft.kept_dirs)};
+  std::set<std::string> names;
+  ManifestLines volumes;
+  for (const std::string& dir : draft.kept_dirs) {
+    const std::string name = compose::unusedName(compose::plainName(compose::baseName(dir)), names);
+    names.insert(name);
+    volumes.push_back(fmt::format("{}: {}", name, yamlWord(dir)));
+  }
+  return {"stateful: true", fmt::format("volumes: {{{}}}", fmt::join(volumes, ", "))};
+}
+
+ManifestLines processLines(const ApplicationDraft& draft, const std::string& name) {
+  ManifestLines lines;
+  if (const std::string& command = draft.processes.at(name); !command.empty()) {
+    if (draft.image && startsApplication(*draft.image)) lines.emplace_back("entrypoint: []");
+    lines.push_back("run: " + commandYaml(draft, command));
+  }
+  if (name == "web")
+    appendTo(lines, webLines(draft));
+  else if (draft.image && draft.image->has_health_check)
+    lines.emplace_back(
+        R"(health: {ready: {exec: ["true"]}}   # HEALTHCHECK is for the web server)");
+  appendTo(lines, storageLines(draft));
+  return lines;
+}
+
+// `web` comes first, because hooks and `run` use the first process.
+ManifestLines allProcessLines(const ApplicationDraft& draft) {
+  if (draft.processes.size() == 1) return processLines(draft, draft.processes.begin()->first);
+  ManifestLines lines{"processes:"};
+  for (const bool is_web : {true, false})
+    for (const auto& [name, command] : draft.processes)
+      if (is_web == (name == "web"))
+        lines.push_back(
+            fmt::format("  {}:\n    {}", name, fmt::join(processLines(draft, name), "\n    ")));
+  return lines;
+}
+
+}  // namespace
+
+std::string manifestOfDraft(const ApplicationDraft& draft, const std::string& host,
+                            const std::string& context) {
+  ManifestLines lines{"service: " + draft.options.name, fmt::format("place: {{hosts: [{}]}}", host),
+                      draft.image ? "image: true" : "workdir: release", buildLine(draft, context)};
+  if (draft.has_auto_user) lines.emplace_back("user: auto");
+  if (!draft.memory_dirs.empty()) lines.push_back("tmpfs: " + yamlWords(draft.memory_dirs));
+  if (!draft.migration.empty())
+    lines.push_back("hooks:\n  pre_deploy: " + commandYaml(draft, draft.migration));
+  appendTo(lines, allProcessLines(draft));
+  if (!draft.env.empty()) lines.emplace_back("env:");
+  for (const auto& [name, value] : draft.env)
+    lines.push_back(fmt::format("  {}: {}", name, yamlWord(value)));
+  return fmt::format("{}\n", fmt::join(lines, "\n"));
+}
+
+}  // namespace cctl::cli

@@ -1,0 +1,48 @@
+// What `init` has decided for an application, and the manifest that says so. Pure.
+#pragma once
+
+#include <map>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "cli/repository/final_stage.h"
+#include "cli/repository/procfile.h"
+
+namespace cctl::cli {
+
+struct ApplicationOptions {
+  std::string name{};
+  std::string domain{};
+  std::string build{};
+  std::string run{};
+  int port = 0;
+  bool accept_terms = false;
+
+  bool operator==(const ApplicationOptions&) const = default;
+};
+
+struct ApplicationDraft {
+  ApplicationOptions options{};
+  std::optional<FinalStage> image{};
+  std::string build{};
+  std::vector<std::string> program_dirs{};  // in the release; they come first in PATH
+  Procfile processes{};                     // an empty command stands for the image's
+  std::string migration{};
+  int port = 0;  // 0: any
+  std::string health_path{};
+  bool has_auto_user = false;
+  std::vector<std::string> kept_dirs{};
+  std::vector<std::string> memory_dirs{};
+  std::map<std::string, std::string> env{};
+
+  // For the user: what was decided on each subject, and what is left to do.
+  std::vector<std::pair<std::string, std::string>> decisions{};
+  std::vector<std::string> notes{};
+};
+
+// `context` is the value of `build.context`.
+std::string manifestOfDraft(const ApplicationDraft& draft, const std::string& host,
+                            const std::string& context);
+
+}  // namespace cctl::cli

@@ -1,0 +1,98 @@
+#include "cli/repository/build_preflight.h"
+
+#include <algorithm>
+
+#include "model/core/host_paths.h"
+#include "model/core/image_layout.h"
+#include "model/plan/placement.h"
+#include "ops/fleet/other_cluster.h"
+
+namespace cctl::cli {
+namespace {
+
+Result<void> checkPortsOfNewIngress(ops::HostPool& pool, ops::HostConnection& host,
+                                    const std::string& root, const Manifest& ingress) {
+  const auto is_installed = [&] {
+    return ops::inspectHost(pool, host, R"([ -d "$1" ])",
+                            {paths::instancesDir(root, kIngressService)})
+        .has_value();
+  };
+  if (is_installed()) return {};
+  for (const Port& port : ingress.ports) {
+    const auto listener = port.fixed ? ops::findListener(pool, host, *port.fixed) : std::nullopt;
+    // Another command may have installed the ingress meanwhile.
+    if (listener && listener->root != root && !is_installed())
+      return fail(Code::kBadInput, "{}: the ingress needs port {}, and {}", host.name, *port.fixed,
+                  ops::describeListener(pool.inventory(), *listener, *port.fixed, false));
+  }
+  return {};
+}
+
+Result<void> checkArchitectureOfBuild(const HostName& host, const ssh::HostProbe& probe,
+                                      const Manifest& manifest) {
+  if (!manifest.container || !manifest.build) return {};
+  for (const ImageArchitecture& one : kImageArchitectures)
+    if (one.machine == probe.machine && one.name != manifest.build->arch)
+      return fail(Code::kBadInput, "{}: it cannot run an image for {}; set `build.arch` to {}",
+                  host, manifest.build->arch, one.name);
+  return {};
+}
+
+Result<void> checkHostAccepts(ops::HostPool& pool, const HostName& name, const Manifest& manifest) {
+  const Inventory& inventory = pool.inventory();
+  CCTL_TRY(ops::HostConnection * host, pool.await(name));
+  if (!host->link) return {};
+  CCTL_TRY(const ssh::HostProbe probe,
+           ssh::probeHost(*host->link, inventory.root,
+                          host->linkInfo().sessionDeadline(ops::kRequestTimeout), pool.cancel()));
+  CCTL_CHECK(ops::checkRootOwner(inventory, name, probe.root, ops::ownerOfRoot(probe)));
+  if (inventory.isIngress(manifest.service))
+    return checkPortsOfNewIngress(pool, *host, probe.root, manifest);
+  CCTL_CHECK(checkArchitectureOfBuild(name, probe, manifest));
+  if (probe.shim_info) return {};
+  if (probe.uid != 0 && inventory.hosts.at(name).ssh.become != Become::kSudo &&
+      (manifest.container || manifest.hasAutoAccount()))
+    return fail(Code::kBadInput, "{}: {} needs root; set `ssh: {{become: sudo}}` in cluster.yaml",
+                name, manifest.container ? "an image" : "`user: auto`");
+  // If sudo refuses, the installer fails too, and its error has the cure.
+  if (!ops::inspectHost(pool, *host, "true", {}))
+    CCTL_CHECK(pool.connectAgain(name, pool.cancel(), ops::Need::kPlaced));
+  return {};
+}
+
+// Where the rollout may be able to do without a host, the decision is left to it.
+Result<void> checkHostsOfService(ops::HostPool& pool, const Manifest& manifest, bool may_skip) {
+  const std::vector<HostName> hosts = eligibleHosts(pool.inventory(), manifest);
+  pool.begin(hosts, ops::Need::kSession);
+  const auto results = ops::doForEach(
+      pool, hosts, [&](const HostName& host) { return checkHostAccepts(pool, host, manifest); });
+  const bool needs_all = !manifest.place.count && !may_skip;
+  const bool has_none = !pool.inventory().isIngress(manifest.service) &&
+                        std::ranges::none_of(results, [](const auto& one) { return !!one; });
+  for (const Result<void>& one : results)
+    if (!one && (has_none || (needs_all && one.error().code != Code::kUnreachable)))
+      return fail(one.error().context("nothing was built"));
+  return {};
+}
+
+}  // namespace
+
+Result<void> checkHostsBeforeBuild(Context& context, const CommitBuild& build,
+                                   const ops::DeployRequest& request) {
+  if (build.isStored()) return {};
+  CCTL_TRY(ops::HostPool * pool, context.hosts());
+  const Inventory& inventory = pool->inventory();
+  std::set<std::vector<HostName>> checked;
+  bool has_route = false;
+  for (const ServiceName& process : inventory.processesOf(request.service)) {
+    const Manifest& manifest = inventory.services.at(process);
+    has_route |= !manifest.routes.empty();
+    if (checked.insert(eligibleHosts(inventory, manifest)).second)
+      CCTL_CHECK(checkHostsOfService(*pool, manifest, request.skip_unreachable));
+  }
+  if (!has_route || !inventory.ingress) return {};
+  return checkHostsOfService(*pool, inventory.services.at(ServiceName(kIngressService)),
+                             request.skip_unreachable);
+}
+
+}  // namespace cctl::cli

@@ -1,0 +1,67 @@
+#include "cli/repository/built_service.h"
+
+#include <algorithm>
+#include <map>
+
+#include "base/file.h"
+#include "cli/remote/dispatch.h"
+#include "cli/repository/work_tree.h"
+
+namespace cctl::cli {
+namespace {
+
+using BuildContexts = std::map<std::string, std::filesystem::path>;  // by application
+
+// Keeps those that match, unless none does.
+template <typename Matches>
+void preferBuilds(BuildContexts& builds, const Matches& matches) {
+  if (std::ranges::any_of(builds, matches)) std::erase_if(builds, std::not_fn(matches));
+}
+
+// Empty if the directory is missing, or in no repository.
+std::filesystem::path repositoryAround(std::filesystem::path dir) {
+  for (; isDirectory(dir) && dir.has_relative_path(); dir = dir.parent_path())
+    if (cctl::exists((dir / ".git").string())) return dir;
+  return {};
+}
+
+void preferCurrentRepository(BuildContexts& builds) {
+  const std::filesystem::path here = realPathOf(".");
+  const std::filesystem::path top = repositoryAround(here);
+  if (top.empty()) return;
+  preferBuilds(builds, [&](const auto& one) { return repositoryAround(one.second) == top; });
+  for (auto dir = here; liesIn(dir, top); dir = dir.parent_path())
+    preferBuilds(builds, [&](const auto& one) { return one.second / "" == dir / ""; });
+}
+
+}  // namespace
+
+Result<std::string> chooseBuiltService(Context& context) {
+  if (context.inMaster() || !isDirectory(context.globals().inventory))
+    return fail(Code::kUsage,
+                "SERVICE is required without an inventory; name an existing one with -i, or write "
+                "one for the application in this directory with 'clusterctl init --domain NAME'");
+  CCTL_TRY(const Inventory* inventory, context.inventory());
+  BuildContexts builds;
+  for (const auto& [name, manifest] : inventory->services)
+    if (manifest.build)
+      builds.emplace(inventory->applicationOf(name).str(),
+                     realPathOf(inventory->directory + "/../" + manifest.build->context));
+  if (builds.empty())
+    return fail(Code::kUsage, "SERVICE is required, because no manifest has `build`");
+  if (builds.size() > 1 && isServerSet()) {
+    const Result<TokenSession> session = askTokenSession(context);
+    if (session)
+      preferBuilds(builds, [&](const auto& one) { return session->services.contains(one.first); });
+    else if (context.remote() != nullptr)  // `release build` needs neither a token nor a master
+      return fail(session.error());
+  }
+  preferCurrentRepository(builds);
+  if (builds.size() == 1) return builds.begin()->first;
+  std::vector<std::string> names;
+  for (const auto& [name, dir] : builds) names.push_back(name);
+  return fail(Code::kUsage, "SERVICE is required, because several manifests have `build`: {}",
+              fmt::join(names, ", "));
+}
+
+}  // namespace cctl::cli

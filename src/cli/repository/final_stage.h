@@ -1,0 +1,38 @@
+// What a Dockerfile says of the image that it builds. Pure.
+#pragma once
+
+#include <map>
+#include <set>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "base/result.h"
+
+namespace cctl::cli {
+
+// The last stage, with what it inherits from earlier ones. Variables are expanded. One that only
+// the base image or the builder knows stays as it is written.
+struct FinalStage {
+  std::string base{};
+  std::string user{};
+  std::string workdir = "/";
+  std::map<std::string, std::string> env{};
+  std::set<std::string> exposed{};  // without UDP ports
+  std::set<std::string> volumes{};
+  std::string entrypoint{};  // as a shell line
+  std::string command{};     // the same
+  bool has_health_check = false;
+  std::set<std::string> open_arguments{};  // each ARG without a default, of any stage
+};
+
+[[nodiscard]] Result<FinalStage> readFinalStage(std::string_view dockerfile);
+
+// Replaces $NAME, ${NAME} and ${NAME:-DEFAULT}.
+std::string expandVariables(std::string_view text,
+                            const std::map<std::string, std::string>& values);
+
+// Splits at blanks and quotes, for a search in a command.
+std::vector<std::string> looseWordsOf(std::string_view text);
+
+}  // namespace cctl::cli
