@@ -69,12 +69,11 @@ void copyUp(const std::string& path) {
 }
 
 // The paths are relative, because a comma or a colon would end them.
-Result<void> mountOverlay(const std::string& image_root, const std::string& dir) {
+Result<void> mountLayers(const std::string& image_root, const std::string& dir) {
   struct stat top {};
-  if (::chdir(dir.c_str()) != 0 ||
-      (image_root.empty() ? ::mkdir("image", 0755) : ::symlink(image_root.c_str(), "image")) != 0 ||
-      ::stat("image", &top) != 0 || ::mkdir("work", 0700) != 0 || ::mkdir("upper", 0700) != 0 ||
-      ::chown("upper", top.st_uid, top.st_gid) != 0 || ::chmod("upper", top.st_mode & 07777) != 0)
+  if (::chdir(dir.c_str()) != 0 || ::stat("image", &top) != 0 || ::mkdir("work", 0700) != 0 ||
+      ::mkdir("upper", 0700) != 0 || ::chown("upper", top.st_uid, top.st_gid) != 0 ||
+      ::chmod("upper", top.st_mode & 07777) != 0)
     return failErrno(errno, dir);
   CCTL_TRY(const std::string lower, lowerLayersOf(image_root));
   // Without "volatile" (Linux 5.10), each exit syncs the host's whole file system.
@@ -82,6 +81,13 @@ Result<void> mountOverlay(const std::string& image_root, const std::string& dir)
   for (const std::string& options : {layers + ",volatile", layers})
     if (::mount("overlay", layout::kRootfs, "overlay", MS_NODEV, options.c_str()) == 0) return {};
   return failErrno(errno, "cannot mount an overlay file system on " + dir);
+}
+
+Result<void> mountOverlay(const std::string& image_root, const std::string& dir) {
+  if (::chdir(dir.c_str()) != 0 ||
+      (image_root.empty() ? ::mkdir("image", 0755) : ::symlink(image_root.c_str(), "image")) != 0)
+    return failErrno(errno, dir);
+  return mountLayers(image_root, dir);
 }
 
 // Call it inside the image. nullopt if the image names root, no user, or one that it lacks.
@@ -97,9 +103,8 @@ std::optional<OwnerChange> findOwnerChange(const ContainerOrder& order) {
 
 Result<void> mountOverlayAgain(const std::string& image_root, const std::string& dir) {
   ::umount2(layout::kRootfs, 0);
-  for (const char* name : {"image", "work", "upper"})
-    CCTL_CHECK(removeTree(paths::join(dir, name)));
-  return mountOverlay(image_root, dir);
+  for (const char* name : {"work", "upper"}) CCTL_CHECK(removeTree(paths::join(dir, name)));
+  return mountLayers(image_root, dir);
 }
 
 // Only a mounted image shows its accounts, so this mounts it a second time.

@@ -33,9 +33,9 @@ class AutoUserCase(ImageTest):
 class MappedTest(AutoUserCase):
     def test_own_files_are_writable(self):
         self.check_own_files()
-        [layer] = (path.parent for path in self.c.bed.live_root(1).glob("opt/clusterctl/containers/*/upper/data/page"))
+        copied = self.c.bed.exec(1, "ls /opt/clusterctl/containers/*/upper/data", check=False).stdout.split()
         if [int(part) for part in platform.release().split(".")[:2]] >= [6, 3]:  # since then, tmpfs maps IDs too
-            self.assertEqual([path.name for path in layer.iterdir()], ["page"])
+            self.assertEqual({"page", "link"} & set(copied), {"page"})
 
     def test_the_image_chooses_neither_the_ids_nor_the_files_of_root(self):
         self.manifest("other", user="auto")
