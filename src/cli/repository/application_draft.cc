@@ -40,11 +40,11 @@ std::string buildLine(const ApplicationDraft& draft, const std::string& context)
   return fmt::format("build: {{{}}}", fmt::join(keys, ", "));
 }
 
-// Whether ENTRYPOINT is the application itself, and not a wrapper that runs its arguments.
-bool startsApplication(const FinalStage& image) {
-  return !image.entrypoint.empty() &&
-         (image.command.empty() ||
-          !compose::containsAny(image.entrypoint, "entrypoint .sh tini dumb-init exec"));
+// An ENTRYPOINT that starts the web server without any command would do so for a worker too.
+bool needsToSkipEntrypoint(const ApplicationDraft& draft) {
+  if (!draft.image || draft.image->entrypoint.empty()) return false;
+  return !draft.image->hasWrapper() ||
+         (draft.image->command.empty() && draft.processes.at("web").empty());
 }
 
 ManifestLines webLines(const ApplicationDraft& draft) {
@@ -79,7 +79,7 @@ ManifestLines storageLines(const ApplicationDraft& draft) {
 ManifestLines processLines(const ApplicationDraft& draft, const std::string& name) {
   ManifestLines lines;
   if (const std::string& command = draft.processes.at(name); !command.empty()) {
-    if (draft.image && startsApplication(*draft.image)) lines.emplace_back("entrypoint: []");
+    if (needsToSkipEntrypoint(draft)) lines.emplace_back("entrypoint: []");
     lines.push_back("run: " + commandYaml(draft, command));
   }
   if (name == "web")

@@ -125,9 +125,12 @@ Decision decideProgram(const RepositoryFiles& files, ApplicationDraft& draft) {
   if (files.has("Dockerfile") && options.build.empty()) {
     CCTL_TRY(draft.image, files.read("Dockerfile").and_then(readFinalStage));
     std::string& web = draft.processes["web"];
-    if (!draft.image->command.empty() || !draft.image->entrypoint.empty()) web.clear();
-    return fmt::format("the Dockerfile's image, with {} command",
-                       web.empty() ? "its own" : "the Procfile's");
+    if (web.empty()) return "the Dockerfile's image, with its own command";
+    if (draft.image->command.empty() &&
+        (draft.image->entrypoint.empty() || draft.image->hasWrapper()))
+      return "the Dockerfile's image, with the Procfile's `web`";
+    web.clear();
+    return "the Dockerfile's image, whose own command replaces the Procfile's `web`";
   }
   if (!files.has("Procfile") && !options.build.empty())
     return fail(Code::kUsage, "--build needs a Procfile, or --run COMMAND");
@@ -235,8 +238,8 @@ Decision decideUser(const RepositoryFiles& /*files*/, ApplicationDraft& draft) {
     return "auto, which gets the files of USER " + user;
   draft.has_auto_user = false;
   draft.notes.push_back(fmt::format(
-      "A pipeline's token may not deploy a service that runs as root. {} this to the manifest:\n  "
-      "user: auto",
+      "A pipeline's token may not deploy a service that runs as root. {} this to the "
+      "manifest:\nuser: auto",
       base.name == "nginx"
           ? "Build on nginxinc/nginx-unprivileged, whose port is 8080, and add"
           : "Give the files that the application writes to a USER in the Dockerfile, and add"));
@@ -249,11 +252,11 @@ void skipWorkersOfSqlite(ApplicationDraft& draft) {
   if (!draft.processes.contains("web")) return;
   std::erase_if(draft.processes, [&](const auto& one) {
     if (one.first == "web") return false;
-    draft.notes.push_back(fmt::format(
-        "The Procfile's `{}` will not run, because processes cannot share a SQLite database. Run "
-        "the "
-        "jobs in the web server, as with SOLID_QUEUE_IN_PUMA in `env`, or use a database server.",
-        one.first));
+    draft.notes.push_back(
+        fmt::format("The Procfile's `{}` will not run, because processes cannot share a SQLite "
+                    "database. Run the jobs in the web server, as with SOLID_QUEUE_IN_PUMA in "
+                    "`env`, or use a database server.",
+                    one.first));
     return true;
   });
 }
@@ -298,7 +301,7 @@ Decision decideFiles(const RepositoryFiles& /*files*/, ApplicationDraft& draft) 
                        draft.processes.size() > 1 ? ", separately for each process" : "");
   draft.notes.push_back(fmt::format(
       "To keep a directory with uploads or a SQLite database, add lines like these to the "
-      "manifest:\n  stateful: true\n  {}",
+      "manifest:\nstateful: true\n{}",
       draft.image
           ? fmt::format("volumes: {{data: {}}}", compose::joinPath(draft.image->workdir, "data"))
           : "shared: [data]"));
@@ -328,9 +331,9 @@ Decision decideSecrets(const RepositoryFiles& files, ApplicationDraft& draft) {
   const char* name =
       files.has("config/credentials.yml.enc") ? "RAILS_MASTER_KEY" : "SECRET_KEY_BASE";
   draft.notes.push_back(
-      fmt::format("Write {0}=... into ~/{1}.env, and add this to the end of the manifest:\n{2}"
-                  "    {0}: \"{{{{secret.{0}}}}}\"\n  secrets_from: {{file: ~/{1}.env}}",
-                  name, draft.options.name, draft.env.empty() ? "  env:\n" : ""));
+      fmt::format("Write {0}=... into ~/{1}.env, and add this to the end of the manifest:\n{2}  "
+                  "{0}: \"{{{{secret.{0}}}}}\"\nsecrets_from: {{file: ~/{1}.env}}",
+                  name, draft.options.name, draft.env.empty() ? "env:\n" : ""));
   return fmt::format("Rails needs {}", name);
 }
 

@@ -6,6 +6,7 @@
 #include "model/core/image_layout.h"
 #include "model/plan/placement.h"
 #include "ops/fleet/other_cluster.h"
+#include "ops/state/records.h"
 
 namespace cctl::cli {
 namespace {
@@ -75,6 +76,16 @@ Result<void> checkHostsOfService(ops::HostPool& pool, const Manifest& manifest, 
   return {};
 }
 
+// If the unreachable hosts have the registry, every command reports that, with its own exit code.
+Error preferLostQuorum(Context& context, const ServiceName& service, const Error& error) {
+  if (error.code != Code::kUnreachable) return error;
+  const auto desired = context.operation().and_then([&](ops::Operation* operation) {
+    operation->fleet.begin(operation->inventory().registry_hosts, ops::Need::kShim);
+    return ops::readDesired(operation->registers, service);
+  });
+  return !desired && desired.error().code == Code::kNoQuorum ? desired.error() : error;
+}
+
 }  // namespace
 
 Result<void> checkHostsBeforeBuild(Context& context, const CommitBuild& build,
@@ -88,7 +99,8 @@ Result<void> checkHostsBeforeBuild(Context& context, const CommitBuild& build,
     const Manifest& manifest = inventory.services.at(process);
     has_route |= !manifest.routes.empty();
     if (checked.insert(eligibleHosts(inventory, manifest)).second)
-      CCTL_CHECK(checkHostsOfService(*pool, manifest, request.skip_unreachable));
+      CCTL_CHECK(checkHostsOfService(*pool, manifest, request.skip_unreachable)
+                     .map_error(std::bind_front(preferLostQuorum, std::ref(context), process)));
   }
   if (!has_route || !inventory.ingress) return {};
   return checkHostsOfService(*pool, inventory.services.at(ServiceName(kIngressService)),

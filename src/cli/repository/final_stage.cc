@@ -143,6 +143,10 @@ class StageReader {
 
 }  // namespace
 
+bool FinalStage::hasWrapper() const {
+  return compose::containsAny(entrypoint, "entrypoint .sh tini dumb-init exec");
+}
+
 std::vector<std::string> looseWordsOf(std::string_view text) {
   std::vector<std::string> words;
   for (const std::string_view word : splitAt(text, " \t\r\"'"))

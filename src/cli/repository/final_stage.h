@@ -24,6 +24,9 @@ struct FinalStage {
   std::string command{};     // the same
   bool has_health_check = false;
   std::set<std::string> open_arguments{};  // each ARG without a default, of any stage
+
+  // Whether ENTRYPOINT looks like a wrapper that runs its arguments, and not like the application.
+  bool hasWrapper() const;
 };
 
 [[nodiscard]] Result<FinalStage> readFinalStage(std::string_view dockerfile);

@@ -12,13 +12,13 @@ std::optional<std::vector<std::string>> sqliteFilesOfRails(std::string_view text
   std::vector<std::string> files;
   std::string section;
   std::string alias;
-  for (const std::string_view line : splitAt(text, "\n")) {
+  for (const std::string_view line : splitAt(text, "\r\n")) {
     std::vector<std::string> words = looseWordsOf(line.substr(0, line.find('#')));
     if (words.empty() || !words[0].ends_with(':')) continue;
     words.resize(2);
     const std::string& key = words[0];
     const std::string& value = words[1];
-    if (!line.starts_with(' ')) {
+    if (line.starts_with(key)) {
       section = key;
       alias = value.starts_with('&') ? "*" + value.substr(1) : "";
     }

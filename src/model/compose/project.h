@@ -75,7 +75,6 @@ struct ImageBuild {
 // What is known of an image before it is built.
 struct Dockerfile {
   std::string base;
-  std::string user;
   Words ports;
   Words volumes;
   bool has_entrypoint = false;

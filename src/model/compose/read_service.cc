@@ -251,12 +251,10 @@ Dockerfile readDockerfile(std::string_view text) {
     words.erase(words.begin());
     found.has_entrypoint |= instruction == "entrypoint";
     if (instruction == "healthcheck") found.has_health_check = words[0] != "NONE";
-    if (instruction == "user") found.user = words[0];
     if (instruction == "from") {
       is_new_stage = true;
       found.base = words[0].substr(0, words[0].rfind(':'));
       found.volumes.clear();
-      found.user.clear();
     } else if (instruction == "expose") {
       if (std::exchange(is_new_stage, false)) found.ports.clear();
       found.ports.insert(found.ports.end(), words.begin(), words.end());

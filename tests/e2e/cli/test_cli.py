@@ -32,7 +32,7 @@ class CliTest(unittest.TestCase):
         self.assertIn("valid", self.run_in("validate").stdout)
         self.run_in("release", "add", "hello", "1.0.0", "releases-src/hello")
         self.assertIn("exists already", self.run_in("init", check=64).stderr)
-        for host in ("::1", "me@host", '"', ""):
+        for host in ("host:22", "me@", '"', ""):
             self.assertIn("--host", self.run_in("init", "new", "--host", host, check=64).stderr)
         self.assertFalse(os.path.exists(f"{self.directory}/new"))
 

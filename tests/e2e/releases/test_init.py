@@ -51,9 +51,9 @@ class RulesTest(InitCase):
                 manifest, is_root = self.init(dockerfile(name)), name in ("fastapi", "vite")
                 self.assertEqual(manifest["ports"], {"http": {"inside": port}})
                 self.assertEqual(manifest.get("user"), None if is_root else "auto")
-                self.assertEqual("  user: auto\n" in self.said, is_root)
+                self.assertEqual("\nuser: auto\n" in self.said, is_root)
                 self.assertEqual("--build-arg" in self.said, name == "nextjs")
-                self.assertRegex(self.said, f"(?s)port +{port}, .*files vanish.*  stateful: true\n  volumes: ")
+                self.assertRegex(self.said, f"(?s)port +{port}, .*files vanish.*\nstateful: true\nvolumes: ")
 
     def test_the_other_two_ask_for_their_port(self):
         for name, tmpfs in ("spring", ["/tmp"]), ("phoenix", None):
@@ -69,12 +69,17 @@ class RulesTest(InitCase):
             self.assertEqual(self.init({"Dockerfile": f"FROM x\n{lines}"})["ports"]["http"]["inside"], 81, lines)
 
     def test_a_procfile_beside_a_dockerfile(self):
-        for name, more in dict(rails={}, go={"entrypoint": []}, django={"health": {"ready": {"exec": ["true"]}}}).items():
+        own_check = {"health": {"ready": {"exec": ["true"]}}}
+        for name, more in dict(rails={}, go={"entrypoint": []}, django=own_check).items():
             manifest = self.init({**dockerfile(name), "Procfile": PROCFILE})
             self.assertNotIn("run", manifest["processes"]["web"])
             self.assertEqual(manifest["processes"]["worker"], {"run": ["bin/jobs", "--all"], **more})
             self.assertEqual(manifest["hooks"]["pre_deploy"], ["/bin/sh", "-c", 'exec bin/migrate "$DATABASE_URL"'])
             self.assertNotIn("Procfile", self.shop.run("release", "build", "--dry-run").stderr)
+
+    def test_the_procfile_gives_a_wrapper_its_command(self):
+        manifest = self.init({"Dockerfile": 'FROM x\nENTRYPOINT ["/entrypoint.sh"]', "Procfile": "web: serve -p 81"})
+        self.assertEqual((manifest["run"], manifest.get("entrypoint")), (["serve", "-p", 81], None))
 
     def test_rails_keeps_its_sqlite_database(self):
         moved = {"DATABASE_URL": "sqlite3:storage/production.sqlite3"}

@@ -80,6 +80,8 @@ class UnfitHostTest(ApplicationCase):
         self.assertIn("`build.arch`", self.refused(repo, 65))
         repo.edit("cluster.yaml", "user: plain", "user: absent")
         self.refused(repo, 4)
+        repo.edit("cluster.yaml", "user: absent", "port: 1")
+        self.refused(repo, 8)
 
 
 class FailureTest(ApplicationCase):
