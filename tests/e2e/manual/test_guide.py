@@ -20,7 +20,8 @@ from image_case import ImageTest
 from ingress_harness import Authority
 from repositories import Repository
 
-PAGE = Path(TOP, "docs/production.md").read_text()
+PAGE, SECOND_APPLICATION, STAGING = re.split("## A second application|## Staging",
+                                             Path(TOP, "docs/production.md").read_text())
 OUTSIDE = 2  # the test host with the backups and the webhook
 
 WEBHOOK = """
@@ -81,8 +82,9 @@ class GuideCase(ImageTest):
             (self.home / name).mkdir(exist_ok=True)
         shutil.copy(self.c.bed.ssh_config, self.home / ".ssh/config")
         (self.home / "bin/clusterctl").symlink_to(CLUSTERCTL)
-        (self.home / "hosts").write_text(f"127.0.0.1 localhost\n{self.c.bed.addr(1)} shop.example.com ops.example.com")
-        self.repo = Repository(self.home / "checkout", {
+        (self.home / "hosts").write_text(f"127.0.0.1 localhost\n{self.c.bed.addr(1)} shop.example.com ops.example.com "
+                                         "blog.example.com staging.example.com")
+        self.repo = Repository(self.home / "shop", {
             **self.c.environment(), "PATH": f"{self.home}/bin:{os.environ['PATH']}",
             "SSL_CERT_FILE": str(self.authority.root)})
 
@@ -112,7 +114,7 @@ class GuideCase(ImageTest):
                      f"image: {registry}/postgres\nmounts: [{{host: /usr, inside: /usr, read_only: true}}]\n")
 
     def shell(self, script, directory=None, check=0, typed="", **variables):
-        """In this shell, the two DNS names lead to the host."""
+        """In this shell, the DNS names lead to the host."""
         done = subprocess.run(["unshare", "--mount", "sh", "-ec", f'mount --bind "$0" /etc/hosts\n{script}',
                                self.home / "hosts"], cwd=directory or self.repo.path, input=typed, timeout=900,
                               env={**self.repo.environment, **variables}, capture_output=True, text=True)
@@ -124,8 +126,8 @@ class GuideCase(ImageTest):
         home = self.home / "runner"
         return self.shell(script, directory or home, **{**options, "HOME": home, "CLUSTERCTL_TOKEN": token})
 
-    def visit(self):
-        return self.shell('curl -fsS --cacert "$SSL_CERT_FILE" https://shop.example.com/')
+    def visit(self, site="shop"):
+        return self.shell(f'curl -fsS --cacert "$SSL_CERT_FILE" https://{site}.example.com/')
 
     def write(self, block):
         verb, name, needed = re.match(r"# (Create|Add to) ([^\s,]+)(?:, for a (\w+))?\n", block).groups()
@@ -157,7 +159,7 @@ class GuideCase(ImageTest):
     def push(self, files, token, check=0):
         job = self.repo.clone(self.repo.commit(files))
         step = yaml.safe_load((job.path / ".github/workflows/deploy.yml").read_text())["jobs"]["deploy"]["steps"][-1]
-        self.elsewhere(step["run"], token, job.path, check=check, **step["env"])
+        self.elsewhere(step["run"], token, job.path, check=check, RUNNER_TEMP=self.home / "runner", **step["env"])
 
     def change_password(self):
         self.shell("script -qec 'clusterctl run --inside --tty postgres -- psql' /dev/null",
@@ -193,6 +195,50 @@ class GuideCase(ImageTest):
 class ProcfileTest(GuideCase):
     def test_python(self):
         self.follow_guide(PYTHON_FILES, "wsgi.py")
+
+
+class SharedHostTest(GuideCase):
+    def setUp(self):
+        """The master orders the certificates of later sites, so its host gets a tunnel to the authority."""
+        super().setUp()
+        port = self.authority.port
+        tunnel = self.enterContext(subprocess.Popen(
+            ["ssh", "-F", self.c.bed.ssh_config, "-NR", f"{port}:127.0.0.1:{port}", "host1"], stdin=subprocess.DEVNULL))
+        self.addCleanup(tunnel.kill)
+        wait_for(lambda: f":{port}" in self.c.bed.exec(1, "ss -ltn").stdout, what="the tunnel")
+
+    def visit(self, site="shop"):
+        hello = f"openssl s_client -connect {site}.example.com:443 || true"
+        wait_for(lambda: "BEGIN CERTIFICATE" in self.shell(hello), what="the certificate")
+        return super().visit(site)
+
+    def push_with_inventory(self, shop, files, token):
+        job = self.home / self.repo.commit(files)
+        *checkouts, step = yaml.safe_load(self.shell("cat .github/workflows/deploy.yml"))["jobs"]["deploy"]["steps"]
+        for one in (checkout["with"] for checkout in checkouts):
+            (shop if "repository" in one else self.repo).git("clone", ".", job / one["path"])
+        self.elsewhere(step["run"], token, job, RUNNER_TEMP=self.home / "runner", **step["env"])
+
+    def test_a_second_application_and_staging(self):
+        shop = self.repo
+        shop.commit({**PYTHON_FILES, "text": "one"})
+        shop_token = self.follow_steps()
+        image = re.search("image: .*\nmounts: .*\n", self.page)[0]
+
+        self.repo, self.page = Repository(self.home / "blog", shop.environment), SECOND_APPLICATION
+        self.repo.commit({"Procfile": "web: /usr/bin/python3 -m http.server $PORT", "index.html": "first"})
+        blog_token = self.follow_steps()
+        shop.commit()
+        self.assertEqual(self.visit("blog"), "first")
+        self.push_with_inventory(shop, {"index.html": "second"}, blog_token)
+        shutil.rmtree(self.repo.path)
+
+        self.repo, self.page = shop, STAGING.replace("image: postgres\n", image)
+        self.push({"text": "next"}, self.follow_steps())
+        self.assertEqual((self.visit(), self.visit("staging")), ("one 2", "next 1"))
+        self.push({"text": "two"}, shop_token)
+        self.shell("clusterctl apply --yes")
+        self.assertEqual([self.visit(site) for site in ("shop", "staging", "blog")], ["two 3", "next 2", "second"])
 
 
 class DockerfileTest(GuideCase):
