@@ -206,8 +206,7 @@ Result<void> runBuild(Context& context, const CommitBuild& build) {
 bool hasOtherBuildSettings(const Inventory& inventory, const ServiceName& name,
                            const Version& version, const CancelToken& cancel) {
   const BuildSettings* settings = buildSettingsOf(inventory, name);
-  if (settings == nullptr || !version.str().starts_with('g') || version.str().size() != 20)
-    return false;
+  if (settings == nullptr || !isVersionOfCommit(version)) return false;
   auto tree =
       readWorkTree(fmt::format("{}/../{}", inventory.directory, settings->context), {}, cancel);
   if (!tree) return false;

@@ -12,8 +12,8 @@ import time
 import unittest
 from pathlib import Path
 
-import test_guide
 from backups import trust_vault
+from guide_case import PYTHON_FILES, GuideCase
 from harness import wait_for
 from patroni_cluster import install_patroni, with_test_paths
 from recipe_steps import read_recipe, sections_of
@@ -76,7 +76,7 @@ def with_keys(text, block):
 
 
 @unittest.skipUnless(shutil.which("micromamba"), "Debian has one major version, so another comes from conda-forge")
-class PathTest(test_guide.GuideCase):
+class PathTest(GuideCase):
     HOSTS = 4
     OPTIONS = {"containers": True, "disk_size": dict.fromkeys((1, 2, 3), "2G")}
 
@@ -138,7 +138,7 @@ class PathTest(test_guide.GuideCase):
         return wait_for(primary, 300, "a primary and its standbys")
 
     def start_with_the_guide(self):
-        files = test_guide.PYTHON_FILES
+        files = PYTHON_FILES
         self.repo.commit({**files, "wsgi.py": files["wsgi.py"] + WRITER, "text": "one"})
         self.token = self.follow_steps()
         self.service, self.dropped = "postgres", set()
