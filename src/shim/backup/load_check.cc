@@ -16,8 +16,13 @@ constexpr uint64_t kDumpNoise = 64;  // dumps of the same data differ, as by the
 constexpr uint64_t kDumpJitter = 2;  // less than any row
 constexpr uint64_t kConvincingGrowth = 4 << 10;
 
+struct TrialDump {
+  uint64_t size = 0;
+  std::string text{};  // only if it is too short to have a date
+};
+
 // nullopt unless it succeeds with fewer bytes than `limit`.
-std::optional<uint64_t> dumpSizeBelow(const InsideCommand& dump, uint64_t limit) {
+std::optional<TrialDump> dumpIfBelow(const InsideCommand& dump, uint64_t limit) {
   Result<PipeEnds> pipe = makePipe();
   if (!pipe) return std::nullopt;
   const auto process =
@@ -26,11 +31,15 @@ std::optional<uint64_t> dumpSizeBelow(const InsideCommand& dump, uint64_t limit)
   const Fd output = std::move(pipe->read);  // is closed first, which ends the writer
   const Deadline deadline = Deadline::in(kTrialDumpTime);
   std::array<char, 16 << 10> buffer{};
-  for (uint64_t size = 0; process && size < limit && !deadline.passed();) {
+  for (TrialDump seen; process && seen.size < limit && !deadline.passed();) {
     if (pollfd entry{output.get(), POLLIN, 0}; ::poll(&entry, 1, 100) <= 0) continue;
     const ssize_t got = ::read(output.get(), buffer.data(), buffer.size());
-    if (got == 0) return (*process)->wait(deadline) ? std::optional(size) : std::nullopt;
-    if (got > 0) size += static_cast<uint64_t>(got);
+    if (got == 0) return (*process)->wait(deadline) ? std::optional(seen) : std::nullopt;
+    if (got < 0) continue;
+    seen.size += static_cast<uint64_t>(got);
+    seen.text = seen.size < kDumpNoise
+                    ? seen.text + std::string(buffer.data(), static_cast<size_t>(got))
+                    : "";
   }
   return std::nullopt;
 }
@@ -39,20 +48,22 @@ std::optional<uint64_t> dumpSizeBelow(const InsideCommand& dump, uint64_t limit)
 
 Result<Loaded> loadAndCheck(const InsideCommand& dump,
                             const std::function<Result<uint64_t>()>& load) {
-  const std::optional<uint64_t> before = dumpSizeBelow(dump, kLargestEmptyDump);
+  const std::optional<TrialDump> before = dumpIfBelow(dump, kLargestEmptyDump);
   CCTL_TRY(const uint64_t loaded, load());
   if (!before) return Loaded::kData;
-  if (loaded < *before + kDumpNoise) {
-    const auto after = dumpSizeBelow(dump, *before + kDumpJitter);
-    return after && *after + kDumpJitter > *before ? Loaded::kNothing : Loaded::kData;
+  if (loaded < before->size + kDumpNoise) {
+    const auto after = dumpIfBelow(dump, before->size + kDumpJitter);
+    return after && after->size + kDumpJitter > before->size && after->text == before->text
+               ? Loaded::kNothing
+               : Loaded::kData;
   }
   const auto after =
-      dumpSizeBelow(dump, *before + std::min((loaded - *before) / 4, kConvincingGrowth));
+      dumpIfBelow(dump, before->size + std::min((loaded - before->size) / 4, kConvincingGrowth));
   if (!after) return Loaded::kData;
   return fail(Code::kFailed,
               "load has read {}, but the instance is still empty: its dump has only {}; `load` "
               "must pass the data to the running program",
-              humanSize(loaded), humanSize(*after));
+              humanSize(loaded), humanSize(after->size));
 }
 
 }  // namespace cctl::shim
