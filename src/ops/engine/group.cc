@@ -133,7 +133,7 @@ Result<void> observeStandbys(const Execution& run, const Wave& wave, const Progr
   for (const auto& [id, running] : progress.results.started) were_ready.insert(id);
   const Timer least(operation.runtime(), kLapseShowsWithin);
   for (const Timer end(operation.runtime(), kLapseShowsWithin + kStandbysFollowWithin);;) {
-    CCTL_TRY(const Members members, observeMembers(operation, run.service()));
+    const Members members = observeMembers(operation, run.service()).value_or(Members());
     const auto primary = primaryOf(run.service(), members);
     if (primary && !progress.results.started.contains((*primary)->where.instance)) return {};
     if (least.passed() && !haveStandbysLapsed(members, were_ready)) return {};

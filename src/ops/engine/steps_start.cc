@@ -245,7 +245,7 @@ StepResult perform(const Execution& run, const RestartStep& step, const Progress
                                        .value_or(Snapshot())
                                        .countServing(instancesOf(step.items)) > 0;
   std::vector<Attempt> attempts = attemptEach(
-      run, step.items, others_serve || run.manifest().isGroup() ? run.operation.fleet.forks() : 1,
+      run, step.items, others_serve ? run.operation.fleet.forks() : 1,
       [&](const OldGeneration& old) {
         return attemptFrom(run, old.place(),
                            run.effects.restart(old.place(), nullptr, cancelWithoutLock(run)));

@@ -17,8 +17,8 @@ bool mergeInto(std::vector<Step>& steps, const Step& step) {
 }
 
 bool renewsInPlace(const Wave& wave) {
-  return std::ranges::none_of(wave.steps,
-                              isStepOf<CommitMoveStep, ForgetStep, MarkStep, HoldStep>) &&
+  return std::ranges::none_of(
+             wave.steps, isStepOf<CommitMoveStep, ForgetStep, MarkStep, HoldStep, RestartStep>) &&
          renewsMember(wave);
 }
 
@@ -56,12 +56,11 @@ void joinWaves(std::vector<Wave>& waves, size_t next, const Members& members) {
   for (auto wave = first; wave != last; ++wave) {
     bool has_started = false;
     for (const Step& step : wave->steps) {
-      has_started |= isStepOf<StartStep, RestartStep, ResumeStep>(step);
+      has_started |= isStepOf<StartStep, ResumeStep>(step);
       if (!has_started)
         joint.steps.push_back(step);
-      else if (!mergeInto<StartStep>(waiting, step) && !mergeInto<RestartStep>(waiting, step) &&
-               !mergeInto<ResumeStep>(waiting, step) && !mergeInto<PublishStep>(waiting, step) &&
-               !mergeInto<ObserveStep>(waiting, step))
+      else if (!mergeInto<StartStep>(waiting, step) && !mergeInto<ResumeStep>(waiting, step) &&
+               !mergeInto<PublishStep>(waiting, step) && !mergeInto<ObserveStep>(waiting, step))
         waiting.push_back(step);
     }
   }

@@ -25,18 +25,20 @@ ClusterProblem problemOfRoles(const ServiceName& name, const GroupSummary& group
           .next = {commandStep("Read the logs", "logs " + name.str(), Aim::kInspect)}};
 }
 
-// Since when the one primary has had no ready standby. Stopped and unreachable ones alone are no
-// such state, because an operator or another problem accounts for them.
-std::optional<WallTime> aloneSince(const ServiceSummary& service) {
+// Since when the one primary has had no ready standby, unless an operator has stopped all of them.
+std::optional<WallTime> aloneSince(const ClusterSnapshot& cluster, const ServiceSummary& service) {
   if (service.group->primaries.size() != 1) return std::nullopt;
   WallTime since{};
   bool has_broken = false;
   for (const InstanceRow& row : service.instances) {
-    if (row.condition == Condition::kStopped || row.condition == Condition::kUnknown ||
-        row.status == nullptr)
-      continue;
+    if (row.condition == Condition::kStopped) continue;
     const bool is_primary = row.index == service.group->primaries.front();
     has_broken |= !is_primary;
+    if (const auto host = cluster.hosts.find(HostName(std::string(row.host)));
+        row.condition == Condition::kUnknown && host != cluster.hosts.end()) {
+      if (host->second->state != HostState::kDown) return std::nullopt;  // it may well be ready
+    }
+    if (row.condition == Condition::kUnknown || row.status == nullptr) continue;
     if (is_primary)
       since = std::max(since, row.status->member->since);
     else if (row.status->hasLapsed())
@@ -49,17 +51,29 @@ std::optional<WallTime> aloneSince(const ServiceSummary& service) {
   return has_broken ? std::optional(since) : std::nullopt;
 }
 
-ClusterProblem problemOfStandbys(const std::string& service, WallTime since) {
+ClusterProblem problemOfStandbys(const std::string& name, const ServiceSummary& service,
+                                 WallTime since) {
+  std::vector<NextStep> next;
+  bool may_be_setting = false;
+  for (const InstanceRow& row : service.instances)
+    if (row.condition == Condition::kStopped)
+      next.push_back(
+          commandStep("Start a stopped standby", fmt::format("start {}/{}", name, row.index)));
+    else if (row.index != service.group->primaries.front())
+      may_be_setting |= row.condition != Condition::kUnknown;
+  next.push_back(commandStep("Read the logs", "logs " + name, Aim::kInspect));
+  if (may_be_setting) {
+    next.push_back(commandStep("Put a corrected setting into effect on all members at once",
+                               fmt::format("apply {} --allow-degraded", name)));
+    next.push_back(commandStep("Undo the last change, if it is the cause",
+                               fmt::format("rollback {} --allow-degraded", name), Aim::kUndo));
+  }
   return {.kind = ProblemKind::kPrimary,
           .critical = true,
           .text = "no standby is ready, so nothing can take over, and synchronous commits wait",
-          .service = service,
+          .service = name,
           .since = since,
-          .next = {commandStep("Read the logs", "logs " + service, Aim::kInspect),
-                   commandStep("Put a corrected setting into effect on all members at once",
-                               fmt::format("apply {} --allow-degraded", service)),
-                   commandStep("Undo the last change",
-                               fmt::format("rollback {} --allow-degraded", service), Aim::kUndo)}};
+          .next = std::move(next)};
 }
 
 }  // namespace
@@ -102,8 +116,9 @@ ClusterProblems groupProblemsOf(const ClusterSummary& summary, const ServiceName
   ClusterProblems found;
   if (!service.group) return found;
   if (service.group->wrong_since) return {problemOfRoles(name, *service.group)};
-  if (const auto since = aloneSince(service); since && summary.now - *since >= kLongestRejoin)
-    found.push_back(problemOfStandbys(name.str(), *since));
+  if (const auto since = aloneSince(*summary.snapshot, service);
+      since && summary.now - *since >= kLongestRejoin)
+    found.push_back(problemOfStandbys(name.str(), service, *since));
   if (service.view->desired.awaits_restore && service.desired > 0)
     found.push_back({.kind = ProblemKind::kData,
                      .critical = true,

@@ -34,7 +34,7 @@ class RecipeTest(unittest.TestCase):
     def test_from_a_proof_to_the_replacement_of_a_host(self):
         c = self.enterContext(PatroniCluster(4))
         c.set_up()
-        c.query("CREATE ROLE report; INSERT INTO orders SELECT generate_series(1, 1000); "
+        c.query("CREATE ROLE report LOGIN; INSERT INTO orders SELECT generate_series(1, 1000); "
                 "GRANT SELECT ON orders TO report")
         c.run("data", "backup", "db")
         c.follow("Prove a backup")
@@ -42,11 +42,16 @@ class RecipeTest(unittest.TestCase):
         self.assertEqual(c.query("SELECT count(*) FROM orders", "db-proof"), ["1000"])
 
         c.deploy_writer()
+        for limit in "150", "300":
+            c.follow("Change a setting", {"=300": f"={limit}"})
+            c.await_members()
+            self.assertEqual(c.query("SHOW max_connections"), [limit])
         before = c.await_members()
         c.follow("Change the primary")
         self.assertNotEqual(c.await_members(), before)
-        c.query("DELETE FROM orders")
+        c.query("DELETE FROM orders; ALTER ROLE report NOLOGIN")
         c.follow("Restore")
+        self.assertEqual(c.query("SELECT rolcanlogin FROM pg_roles WHERE rolname = 'report'"), ["f"])
         for index in range(3):
             wait_for(lambda: c.query("SELECT count(*) FROM orders WHERE n <= 1000", f"db/{index}") == ["1000"])
         c.await_write()

@@ -86,9 +86,11 @@ class PatroniCluster(Cluster):
         return {**super().environment(), "RESTIC_PASSWORD": PASSWORD, "DB_PASSWORD": "database'password",
                 "DB_ADMIN_PASSWORD": "password-of-the-admin"}
 
-    def follow(self, heading):
+    def follow(self, heading, edits=None):
         text = sections_of(read_recipe("patroni.md"))[heading]
-        follow_steps(self, with_test_paths(text).replace("shop/db/", "demo/db/"))
+        for old, new in {"shop/db/": "demo/db/", "shop-db": "demo-db", **(edits or {})}.items():
+            text = text.replace(old, new)
+        follow_steps(self, with_test_paths(text))
 
     def query(self, sql, target="db"):
         return self.run("run", "--inside", target, "--", "psql", "-qAtc", sql, "shop").stdout.split()

@@ -63,6 +63,8 @@ TEST_CASE_FIXTURE(ThreeInstances, "no primary, two, and a lapsed standby are pro
   CHECK(problems() == "host/host2// ");
   CHECK(first().alert.has_value());
   CHECK(first().notes.at(0).ends_with("'clusterctl apply web --skip-unreachable --without-data'"));
+  cluster.setHostState("host3", HostState::kDown);
+  CHECK(problems().find("!primary//web/") != std::string::npos);
 }
 
 TEST_CASE_FIXTURE(ThreeInstances, "a problem lasts only as long as its cause") {
