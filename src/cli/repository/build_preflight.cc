@@ -6,6 +6,7 @@
 #include "model/core/image_layout.h"
 #include "model/plan/placement.h"
 #include "ops/fleet/other_cluster.h"
+#include "ops/ingress/ingress_record.h"
 #include "ops/state/records.h"
 
 namespace cctl::cli {
@@ -105,6 +106,35 @@ Result<void> checkHostsBeforeBuild(Context& context, const CommitBuild& build,
   if (!has_route || !inventory.ingress) return {};
   return checkHostsOfService(*pool, inventory.services.at(ServiceName(kIngressService)),
                              request.skip_unreachable);
+}
+
+Result<void> checkSameApplication(Context& context, const CommitBuild& build) {
+  CCTL_TRY(ops::Operation * operation, context.operation());
+  const Inventory& inventory = operation->inventory();
+  std::set<std::string> domains;
+  for (const auto& [name, manifest] : inventory.services)
+    for (const HttpRoute& route : manifest.routes) domains.insert(route.host);
+  operation->fleet.begin(inventory.registry_hosts, ops::Need::kShim);
+  const auto ingress = ops::readIngressRecord(operation->registers);  // a new cluster has none
+  const auto is_known = [&](const HttpRoute& one) { return domains.contains(one.host); };
+  if (!ingress || std::ranges::any_of(ingress->routes, is_known)) return {};
+  const std::string& application = build.application.str();
+  for (const HttpRoute& route : ingress->routes) {
+    const auto desired = ops::readDesired(operation->registers, ServiceName(route.service));
+    if (!desired || (route.service != application && desired->application != application) ||
+        !isVersionOfCommit(Version(desired->version)))
+      continue;
+    const std::string commit = desired->version.substr(1, desired->version.find('-') - 1);
+    if (lacksCommit(build.tree, commit, context.cancel()))
+      return fail(
+          Code::kRefused,
+          "this deploy would replace another application called {0}: it serves {1} from commit "
+          "{2}, and this repository has neither. If it is the same one, fetch that commit, or keep "
+          "{1} in `route` for this deploy. To share the host, pass that application's inventory "
+          "and a new name:\n  clusterctl -i INVENTORY init --app {0}-2{3}",
+          application, route.host, commit, domains.empty() ? "" : " --domain " + *domains.begin());
+  }
+  return {};
 }
 
 }  // namespace cctl::cli

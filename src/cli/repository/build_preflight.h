@@ -11,4 +11,9 @@ namespace cctl::cli {
 [[nodiscard]] Result<void> checkHostsBeforeBuild(Context& context, const CommitBuild& build,
                                                  const ops::DeployRequest& request);
 
+// `init` names the cluster and the application after the directory, so two repositories can get the
+// same names. kRefused if the deployed application shares neither a domain nor its commit with this
+// one.
+[[nodiscard]] Result<void> checkSameApplication(Context& context, const CommitBuild& build);
+
 }  // namespace cctl::cli

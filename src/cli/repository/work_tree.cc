@@ -122,6 +122,21 @@ Result<WorkTree> readWorkTree(const fs::path& context, const std::vector<std::st
   return tree;
 }
 
+bool isSameProject(const fs::path& one, const fs::path& other, const CancelToken& cancel) {
+  const auto agree = [&](const GitWords& words) {
+    const std::string answer = Repository{one, cancel}.git(words).value_or("");
+    return !answer.empty() && answer == Repository{other, cancel}.git(words).value_or("");
+  };
+  return agree({"worktree", "list", "--porcelain"}) ||
+         agree({"config", "--local", "remote.origin.url"});
+}
+
+bool lacksCommit(const WorkTree& tree, const std::string& commit, const CancelToken& cancel) {
+  const Repository repository{tree.top, cancel};
+  return !repository.git({"cat-file", "-e", commit}) &&
+         repository.git({"rev-parse", "--is-shallow-repository"}).value_or("") == "false\n";
+}
+
 // `git archive` would drop submodules, and files with the attribute export-ignore.
 Result<void> exportCommit(const WorkTree& tree, const fs::path& target, const CancelToken& cancel) {
   if (!cctl::exists((tree.top / ".git").string()))

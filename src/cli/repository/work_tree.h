@@ -32,6 +32,13 @@ bool liesIn(const std::filesystem::path& inner, const std::filesystem::path& out
                                             const std::vector<std::string>& skipped,
                                             const CancelToken& cancel);
 
+// Whether both are work trees of one repository, or clones of one origin.
+bool isSameProject(const std::filesystem::path& one, const std::filesystem::path& other,
+                   const CancelToken& cancel);
+
+// False for a shallow clone, which cannot know.
+bool lacksCommit(const WorkTree& tree, const std::string& commit, const CancelToken& cancel);
+
 // Writes the committed files, with those of submodules and of Git LFS.
 [[nodiscard]] Result<void> exportCommit(const WorkTree& tree, const std::filesystem::path& target,
                                         const CancelToken& cancel);

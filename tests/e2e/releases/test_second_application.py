@@ -66,6 +66,20 @@ class SecondApplicationTest(ApplicationCase):
         self.assertEqual((self.page("shop"), self.page("blog")), ("shop", "second"))
 
 
+class SameNameTest(ApplicationCase):
+    def test_another_repository_does_not_replace_the_site(self):
+        first = self.application("shop")
+        first.run("deploy")
+        first.path = first.path.rename(first.path.with_name("first"))
+        second = self.application("shop", {"index.html": "other"})
+        second.edit("services/shop.yaml", "shop.test", "other.test")
+        self.assertIn("init --app shop-2 --domain other.test", self.refused(second, 77))
+        self.assertEqual(self.page("shop"), "shop")
+        first.edit("services/shop.yaml", "shop.test", "moved.test")
+        first.run("deploy")
+        self.assertEqual(self.page("moved"), "shop")
+
+
 class UnfitHostTest(ApplicationCase):
     def test_nothing_is_built(self):
         repo = self.application("shop", {"Dockerfile": "FROM scratch\nEXPOSE 80\n"})
