@@ -112,6 +112,17 @@ int portInEnvironment(const FinalStage& image) {
   return 0;
 }
 
+// Empty unless ENTRYPOINT names a shell script of the repository.
+std::string readEntrypointScript(const RepositoryFiles& files, const FinalStage& image) {
+  for (const std::string& word : looseWordsOf(image.entrypoint))
+    for (const std::string& source : image.sourcesOf(word)) {
+      std::string text = files.read(source).value_or("");
+      const bool names_shell = text.starts_with("#!") && text.find("sh") < text.find('\n');
+      if (names_shell || (!text.empty() && source.ends_with(".sh"))) return text;
+    }
+  return "";
+}
+
 Decision decideProgram(const RepositoryFiles& files, ApplicationDraft& draft) {
   const ApplicationOptions& options = draft.options;
   if (!options.run.empty()) {
@@ -124,6 +135,7 @@ Decision decideProgram(const RepositoryFiles& files, ApplicationDraft& draft) {
   }
   if (files.has("Dockerfile") && options.build.empty()) {
     CCTL_TRY(draft.image, files.read("Dockerfile").and_then(readFinalStage));
+    draft.image->entrypoint_script = readEntrypointScript(files, *draft.image);
     std::string& web = draft.processes["web"];
     if (web.empty()) return "the Dockerfile's image, with its own command";
     if (draft.image->command.empty() &&
@@ -262,23 +274,32 @@ void skipWorkersOfSqlite(ApplicationDraft& draft) {
 }
 
 Decision decideDatabase(const RepositoryFiles& files, ApplicationDraft& draft) {
-  const auto databases = sqliteFilesOfRails(files.read("config/database.yml").value_or(""));
-  if (!databases) return "";
+  auto databases = productionDatabasesOfRails(files.read("config/database.yml").value_or(""));
+  if (databases.empty()) return "";
+  RailsDatabase& primary = databases.front();
+  if (!primary.has_url && draft.image && draft.image->env.contains("DATABASE_URL") &&
+      draft.image->env.at("DATABASE_URL").starts_with("sqlite3:"))
+    primary = railsDatabaseAt(draft.image->env.at("DATABASE_URL"));
+  if (primary.adapter != "sqlite3") return "";
   const std::string top = draft.image ? draft.image->workdir : ".";
   std::set<std::string> dirs{compose::joinPath(top, "storage")};
-  bool needs_other_file = databases->empty();
-  for (const std::string& file : *databases) {
-    const std::string dir = compose::parentPath(compose::joinPath(top, file));
+  bool needs_other_file = false;
+  for (const RailsDatabase& one : databases) {
+    if (one.adapter != "sqlite3") continue;
+    const std::string dir = compose::parentPath(compose::joinPath(top, one.file));
     // A volume at db/ would hide the migrations of later versions.
-    if (dir == top || dir == compose::joinPath(top, "db"))
+    if (!one.file.empty() && dir != top && dir != compose::joinPath(top, "db")) {
+      if (draft.image || !dir.starts_with('/')) dirs.insert(dir);
+    } else if (&one == &primary && !one.has_url) {
       needs_other_file = true;
-    else if (draft.image || !dir.starts_with('/'))
-      dirs.insert(dir);
+    } else {
+      return fail(Code::kBadInput,
+                  "config/database.yml: a deploy could erase {}; give each SQLite database of "
+                  "production a plain path in storage/, and run init again",
+                  one.file.empty() ? "a database" : one.file);
+    }
   }
   if (needs_other_file) draft.env["DATABASE_URL"] = "sqlite3:storage/production.sqlite3";
-  if (needs_other_file && databases->size() > 1)
-    draft.notes.emplace_back(
-        "Only the primary database is kept. Move the others to storage/ in config/database.yml.");
   if (!draft.image) {
     dirs.insert({"log", "tmp"});
     draft.env["RAILS_ENV"] = "production";
@@ -290,7 +311,14 @@ Decision decideDatabase(const RepositoryFiles& files, ApplicationDraft& draft) {
 }
 
 Decision decideFiles(const RepositoryFiles& /*files*/, ApplicationDraft& draft) {
-  for (const std::string& dir : draft.image.value_or(FinalStage()).volumes) {
+  const FinalStage image = draft.image.value_or(FinalStage());
+  for (const std::string& dir : image.volumes) {
+    if (dir != "/tmp" && image.hasCodeIn(dir))
+      return fail(Code::kBadInput,
+                  "the Dockerfile's VOLUME {} has files of the build, and a volume there would "
+                  "hide those of every later commit; remove that VOLUME, or name only a directory "
+                  "with data, and run init again",
+                  dir);
     if (dir.find('$') != std::string::npos)
       draft.notes.push_back(fmt::format("Add the real path of VOLUME {} to `volumes`.", dir));
     else if (std::ranges::count(draft.kept_dirs, dir) == 0)
@@ -321,7 +349,11 @@ Decision decideMigration(const RepositoryFiles& files, ApplicationDraft& draft) 
     return fmt::format("`{}`, from the Procfile's `release`", draft.migration);
   if (!files.isRails() || !files.has("config/database.yml"))
     return "none; `hooks.pre_deploy` sets one";
-  if (draft.image && !draft.image->entrypoint.empty()) return "left to the image's ENTRYPOINT";
+  if (draft.image && !draft.image->entrypoint.empty()) {
+    const std::string& script = draft.image->entrypoint_script;
+    if (script.empty() || compose::containsAny(script, "db: migrat"))
+      return "left to the image's ENTRYPOINT";
+  }
   draft.migration = "bin/rails db:prepare";
   return fmt::format("`{}`, as usual for Rails", draft.migration);
 }

@@ -36,6 +36,22 @@ void preferCurrentRepository(BuildContexts& builds) {
 
 }  // namespace
 
+std::filesystem::path directoryToBuild(const Inventory& inventory, const BuildSettings& settings,
+                                       const CancelToken& cancel) {
+  const auto resolve = [&](const BuildSettings& one) {
+    return realPathOf(inventory.directory + "/../" + one.context);
+  };
+  std::filesystem::path named = resolve(settings);
+  const std::filesystem::path top = repositoryAround(named);
+  const std::filesystem::path here = repositoryAround(realPathOf("."));
+  const std::filesystem::path home = repositoryAround(realPathOf(inventory.directory));
+  if (top.empty() || here.empty() || top == home || here == home) return named;
+  for (const auto& [name, manifest] : inventory.services)
+    if (manifest.build && repositoryAround(resolve(*manifest.build)) == here) return named;
+  return isSameProject(top, here, cancel) ? realPathOf(here / named.lexically_relative(top))
+                                          : named;
+}
+
 Result<std::string> chooseBuiltService(Context& context) {
   if (context.inMaster() || !isDirectory(context.globals().inventory))
     return fail(Code::kUsage,
@@ -46,7 +62,7 @@ Result<std::string> chooseBuiltService(Context& context) {
   for (const auto& [name, manifest] : inventory->services)
     if (manifest.build)
       builds.emplace(inventory->applicationOf(name).str(),
-                     realPathOf(inventory->directory + "/../" + manifest.build->context));
+                     directoryToBuild(*inventory, *manifest.build, context.cancel()));
   if (builds.empty())
     return fail(Code::kUsage, "SERVICE is required, because no manifest has `build`");
   if (builds.size() > 1 && isServerSet()) {

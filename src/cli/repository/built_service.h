@@ -1,6 +1,7 @@
 // Chooses the application for `deploy` or `release build` without SERVICE.
 #pragma once
 
+#include <filesystem>
 #include <string>
 
 #include "cli/context.h"
@@ -10,5 +11,10 @@ namespace cctl::cli {
 // Among the manifests with `build`, it prefers those of the token, then those of the current
 // repository, then that of the nearest directory. kUsage unless that leaves exactly one.
 [[nodiscard]] Result<std::string> chooseBuiltService(Context& context);
+
+// Where `build.context` leads. If that is another repository than the inventory's, and the command
+// runs in a further checkout of it that no manifest names, that checkout counts.
+std::filesystem::path directoryToBuild(const Inventory& inventory, const BuildSettings& settings,
+                                       const CancelToken& cancel);
 
 }  // namespace cctl::cli

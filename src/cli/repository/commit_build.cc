@@ -170,7 +170,7 @@ Result<CommitBuild> planBuild(Context& context, const ServiceName& name) {
         "the manifest of {} has no `build`; add one like `build: {{run: make, output: dist}}`",
         name);
   CCTL_TRY(const WorkTree tree,
-           readWorkTree(fmt::format("{}/../{}", inventory->directory, settings->context),
+           readWorkTree(directoryToBuild(*inventory, *settings, context.cancel()),
                         directoriesToSkip(*inventory), context.cancel()));
   if (!tree.changed.empty())
     return fail(Code::kRefused,

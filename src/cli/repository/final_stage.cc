@@ -79,8 +79,11 @@ class StageReader {
     compose::Words words = operandsOf(one.text);
     // The shell expands a command when the container starts.
     if (one.name == "cmd") stage_.command = fmt::to_string(fmt::join(words, " "));
-    if (one.name == "entrypoint") stage_.entrypoint = fmt::to_string(fmt::join(words, " "));
-    if (one.name == "from")
+    if (one.name == "entrypoint") {
+      stage_.entrypoint = fmt::to_string(fmt::join(words, " "));
+      stage_.has_shell_entrypoint = !withoutBlanks(one.text).starts_with('[');
+    }
+    if (compose::isOneOf(one.name, "from copy add"))
       std::erase_if(words, [](const auto& word) { return word.starts_with("--"); });
     if (words.empty()) return;
     for (std::string& word : words)
@@ -91,6 +94,9 @@ class StageReader {
     if (one.name == "workdir") stage_.workdir = compose::joinPath(stage_.workdir, words[0]);
     if (one.name == "healthcheck") stage_.has_health_check = toLowerAscii(words[0]) != "none";
     for (const std::string& word : words) {
+      if (compose::isOneOf(one.name, "copy add") && &word != &words.back())
+        stage_.copies.push_back({.source = compose::joinPath(".", word),
+                                 .target = compose::joinPath(stage_.workdir, words.back())});
       if (one.name == "arg") readArgument(word);
       if (one.name == "volume") stage_.volumes.insert(compose::joinPath("/", word));
       if (one.name == "expose" && !toLowerAscii(word).ends_with("/udp"))
@@ -144,7 +150,41 @@ class StageReader {
 }  // namespace
 
 bool FinalStage::hasWrapper() const {
+  if (has_shell_entrypoint) return false;
+  // `exec "$@"` runs the arguments, but `exec gunicorn "$@"` does not.
+  for (const std::string_view line : splitAt(entrypoint_script, "\n")) {
+    const auto words = looseWordsOf(line);
+    if (words.size() == 2 && words[0] == "exec" && compose::isOneOf(words[1], "$@ ${@}"))
+      return true;
+  }
+  if (!entrypoint_script.empty() &&
+      !compose::containsAny(entrypoint_script, "$@ ${@ $* ${* $1 ${1"))
+    return false;
   return compose::containsAny(entrypoint, "entrypoint .sh tini dumb-init exec");
+}
+
+std::vector<std::string> FinalStage::sourcesOf(const std::string& file) const {
+  const std::string path = compose::joinPath(workdir, file);
+  std::vector<std::string> sources;
+  for (const auto& [source, target] : copies) {
+    if (target == path || compose::baseName(source) == compose::baseName(path))
+      sources.push_back(source);
+    else if (target == "/" || compose::isAtOrBelow(path, target))
+      sources.push_back(fmt::format("{}/{}", source, path.substr(target.size())));
+  }
+  std::ranges::reverse(sources);  // a later copy overwrites an earlier one
+  if (compose::isAtOrBelow(path, workdir)) sources.push_back("." + path.substr(workdir.size()));
+  return sources;
+}
+
+bool FinalStage::hasCodeIn(const std::string& dir) const {
+  const std::string name = compose::baseName(dir);
+  if (compose::isOneOf(name, "node_modules vendor .venv .next staticfiles")) return true;
+  const bool is_for_code = compose::isAtOrBelow(workdir, dir) ||
+                           compose::isOneOf(name, "app src dist www html htdocs public static");
+  return std::ranges::any_of(copies, [&](const StageCopy& one) {
+    return compose::isAtOrBelow(one.target, dir) && (is_for_code || one.source == ".");
+  });
 }
 
 std::vector<std::string> looseWordsOf(std::string_view text) {

@@ -99,6 +99,45 @@ class RulesTest(InitCase):
         manifest = self.init({"Dockerfile": 'FROM x\nENV D=/a\nVOLUME ["$D/data", "/b c/data/"]\nEXPOSE 1'})
         self.assertEqual(manifest["volumes"], {"data": "/a/data", "data-2": "/b c/data"})
 
+    def refusal(self, files):
+        repo = self.repository("shop", files)
+        said = repo.run("init", "--app=shop", check=65).stderr
+        self.assertEqual(repo.git("status", "--porcelain"), "")
+        return said
+
+    def test_no_volume_hides_later_commits(self):
+        start = "FROM x\nEXPOSE 1\nWORKDIR /code\nCOPY --chown=1 main.js ./\n"
+        for lines in "VOLUME /code", "VOLUME /code/node_modules", "COPY dist /srv/html\nVOLUME /srv/html":
+            self.assertIn("later commit", self.refusal({"Dockerfile": start + lines}))
+        for lines in "VOLUME /code/data", "WORKDIR /data\nVOLUME /data", "COPY seed.db /data/\nVOLUME /data":
+            self.assertIn("data", self.init({"Dockerfile": start + lines})["volumes"])
+
+    def test_a_worker_skips_an_entry_point_that_ignores_its_command(self):
+        for lines, last, entrypoint in (('COPY . .\nENTRYPOINT ["sh", "ops/go.sh"]', "exec serve", []),
+                                        ('COPY ops/go.sh /bin/\nENTRYPOINT ["go.sh"]', "exec serve", []),
+                                        ("COPY ops /\nENTRYPOINT /go.sh", 'exec "$@"', []),
+                                        ('COPY ops/go.sh /start\nENTRYPOINT ["/start"]', 'exec "$@"', None)):
+            manifest = self.init({"Dockerfile": f"FROM x\nEXPOSE 1\n{lines}", "Procfile": PROCFILE,
+                                  "ops/go.sh": f"#!/bin/sh\n{last}\n"})
+            self.assertEqual(manifest["processes"]["worker"].get("entrypoint"), entrypoint, lines)
+
+    def test_rails_migrates_unless_its_entry_point_does(self):
+        for line, has_hook in ("rm -f tmp/pids/server.pid", True), ("bin/rails db:prepare", False):
+            files = {**rails("<<: *default"), "bin/docker-entrypoint": f'#!/bin/bash -e\n{line}\nexec "${{@}}"'}
+            self.assertEqual("hooks" in self.init(files), has_hook)
+
+    def test_each_database_of_rails_has_its_own_adapter_and_path(self):
+        sqlite, server = "\n    <<: *default\n    database: storage/a", "\n    adapter: postgresql\n    database: b"
+        for primary, cache in (sqlite, server), (server, sqlite), (sqlite, sqlite):
+            manifest = self.init(rails(f"primary:{primary}\n  cache:{cache}"))
+            self.assertEqual(("volumes" in manifest, manifest.get("env")), (primary == sqlite, None))
+        by_variable = rails(f"primary:{sqlite}")
+        by_variable["Dockerfile"] += "ENV DATABASE_URL=sqlite3:///data/a\n"
+        for files in by_variable, rails("url: sqlite3:///data/a?timeout=5"):
+            self.assertEqual(self.init(files)["volumes"]["data"], "/data")
+        for production in "url: sqlite3:db/a", f"primary:{sqlite}\n  queue:{sqlite.replace('storage', 'db')}":
+            self.assertIn("erase db/a", self.refusal(rails(production)))
+
     def test_a_lock_file_gives_the_build(self):
         files = {"Procfile": PROCFILE, "package-lock.json": "{}"}
         self.assertEqual(self.init(files)["build"], {"run": "npm ci"})
@@ -144,6 +183,16 @@ class JoinTest(InitCase):
             self.assertIn(text, self.join("--run=a", option, check=code).stderr)
         self.assertIn("would write", self.join("--run=a", "--dry-run").stdout)
         self.assertEqual([repo.git("status", "--porcelain") for repo in (self.shop, self.blog)], ["", ""])
+
+    def test_another_checkout_builds_its_own_commit(self):
+        self.join("--app=blog")
+        first = self.blog.commit()
+        self.blog.git("worktree", "add", "../fix")
+        self.blog.path = self.top / "fix"
+        build = "-i", "../shop/inventory", "release", "build"
+        self.assertIn(self.blog.commit(), self.blog.run(*build).stdout)
+        self.join("--app=staging")
+        self.assertIn(first, self.blog.run(*build, "blog").stdout)
 
     def test_each_repository_builds_its_own_application(self):
         self.assertEqual(self.chosen(self.blog), "shop")
