@@ -18,6 +18,7 @@ include(GNUInstallDirs)
 include(CTest)
 include(cmake/dependencies.cmake)
 include(cmake/warnings.cmake)
+include(cmake/hardening.cmake)
 include(cmake/speed.cmake)
 include(cmake/layer.cmake)
 

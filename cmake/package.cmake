@@ -18,7 +18,7 @@ configure_file(${PROJECT_SOURCE_DIR}/packaging/other_shim.S.in ${PACKAGE_DIR}/ot
 set_source_files_properties(${PACKAGE_DIR}/other_shim.S PROPERTIES OBJECT_DEPENDS ${OTHER_SHIM})
 add_executable(clusterctl_package EXCLUDE_FROM_ALL src/cli/main.cc ${PACKAGE_DIR}/other_shim.S)
 target_link_libraries(clusterctl_package PRIVATE layer_cli shim_embedded $<TARGET_NAME_IF_EXISTS:glibc_compat>)
-target_link_options(clusterctl_package PRIVATE -static-libstdc++ -static-libgcc
+target_link_options(clusterctl_package PRIVATE -pie -static-libstdc++ -static-libgcc
                     LINKER:--require-defined=clusterctl_other_shim_begin)
 set_target_properties(clusterctl_package PROPERTIES OUTPUT_NAME clusterctl RUNTIME_OUTPUT_DIRECTORY ${PACKAGE_DIR})
 

@@ -24,5 +24,5 @@ endif()
 
 if(NOT CLUSTERCTL_UNIT_ONLY)
   add_test(NAME check_binaries COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/check_binaries.py
-           $<TARGET_FILE:clusterctl> ${PROJECT_BINARY_DIR}/clusterctl-shim)
+           $<TARGET_FILE:clusterctl> ${PROJECT_BINARY_DIR}/clusterctl-shim $<TARGET_FILE:layer_shim>)
 endif()

@@ -1,10 +1,10 @@
 #!/usr/bin/env python3
 """Holds the built executables to what they promise.
 
-    check_binaries.py CLUSTERCTL SHIM
+    check_binaries.py CLUSTERCTL SHIM [ARCHIVE...]
 
 clusterctl needs no library but libc's family; the shim is fully static, small, contains no SSH, and
-its bytes are those inside clusterctl. Prints what is wrong; exits 1 when anything is.
+its bytes are those inside clusterctl. Both are hardened. Prints what is wrong; exits 1 when anything is.
 """
 import re
 import struct
@@ -18,6 +18,7 @@ SSH_MARKS = [b"libssh", b"SSH-2.0", b"ssh-ed25519", b"ssh_channel"]
 PT_LOAD, PT_DYNAMIC, PT_INTERP, PT_GNU_STACK = 1, 2, 3, 0x6474E551
 DT_NEEDED, DT_STRTAB, DT_RPATH, DT_RUNPATH = 1, 5, 15, 29
 EXECUTABLE = 1
+ET_DYN, PT_GNU_RELRO, DT_FLAGS_1, DF_1_NOW = 3, 0x6474E552, 0x6FFFFFFB, 1
 
 
 class Elf:
@@ -66,7 +67,25 @@ class Elf:
                 for tag, value in entries if tag in tags]
 
 
+def check_hardening(elf):
+    if elf.number(16, "H") != ET_DYN:
+        yield f"{elf.path}: not position-independent"
+    if not elf.segment(PT_GNU_RELRO) or not dict(elf.dynamic()).get(DT_FLAGS_1, 0) & DF_1_NOW:
+        yield f"{elf.path}: lacks full RELRO"
+
+
+def check_compiler_hardening(archive):
+    """The static libraries bring these symbols into the executables, so only our own code shows our flags."""
+    with open(archive, "rb") as file:
+        data = file.read()
+    if b"__stack_chk_fail" not in data:
+        yield f"{archive}: built without the stack protector"
+    if not re.search(rb"\0__[a-z]+_chk\0", data):
+        yield f"{archive}: built without _FORTIFY_SOURCE"
+
+
 def check_clusterctl(elf, shim):
+    yield from check_hardening(elf)
     needed = elf.strings(DT_NEEDED)
     strangers = [name for name in needed if not LIBC_FAMILY.fullmatch(name)]
     if not needed and not elf.interpreter():
@@ -82,6 +101,7 @@ def check_clusterctl(elf, shim):
 
 
 def check_shim(elf):
+    yield from check_hardening(elf)
     if elf.interpreter():
         yield f"{elf.path}: not static: needs the interpreter {elf.interpreter()}"
     if elf.strings(DT_NEEDED):
@@ -96,11 +116,13 @@ def check_shim(elf):
 
 
 def main():
-    if len(sys.argv) != 3:
+    if len(sys.argv) < 3:
         print(__doc__.strip(), file=sys.stderr)
         return 64
     clusterctl, shim = Elf(sys.argv[1]), Elf(sys.argv[2])
     problems = [*check_clusterctl(clusterctl, shim), *check_shim(shim)]
+    for archive in sys.argv[3:]:
+        problems += check_compiler_hardening(archive)
     for problem in problems:
         print(problem)
     print(f"clusterctl: {len(clusterctl.data)} bytes, needs {' '.join(clusterctl.strings(DT_NEEDED))}")

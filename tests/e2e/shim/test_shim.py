@@ -2565,13 +2565,5 @@ class Hostile(ShimTest):
         n.close()
 
 
-@unittest.skipUnless(os.path.exists(SHIM), "clusterctl-shim is not built")
-class Binary(unittest.TestCase):
-    def test_is_static_and_small(self):
-        said = subprocess.run(["ldd", SHIM], capture_output=True, text=True)
-        self.assertIn("not a dynamic", said.stdout + said.stderr)
-        self.assertLess(os.path.getsize(SHIM), 18 << 18)
-
-
 if __name__ == "__main__":
     unittest.main()
