@@ -49,7 +49,7 @@ class Testbed:
     __test__ = False  # not a test class, whatever its name says to collectors
 
     def __init__(self, count=0, *, name=None, directory=None, disk_size=None, no_forward=(), sshd=None,
-                 force_plain=False, fast=False, containers=False, real_disks=False):
+                 force_plain=False, fast=False, containers=False, real_disks=False, systemd=()):
         """count, disk_size {index: "64M"}, no_forward [index…], sshd {index: ["Key value"…]}: for `up`.
 
         Without name and directory a name of its own is made: parallel tests never meet.
@@ -57,6 +57,7 @@ class Testbed:
         a cheap key exchange and does not re-execute itself for each connection.
         `containers` gives each host a tree of control groups and /dev/net/tun.
         With `real_disks`, `kill` loses all that was not synced.
+        `systemd` lists the hosts that run Debian 13's own programs under systemd.
         """
         if count and not name and not directory:
             name = f"t{os.getpid()}-{uuid.uuid4().hex[:6]}"
@@ -64,7 +65,8 @@ class Testbed:
         self.options = {"disk_size": disk_size or {}, "no_forward": list(no_forward), "sshd": sshd or {}}
         self.force_plain = force_plain
         self.fast = fast
-        self.containers = containers
+        self.containers = containers or bool(systemd)
+        self.systemd = list(systemd)
         self.real_disks = real_disks
         self.state = State(directory_for(name, directory))
 
@@ -81,7 +83,7 @@ class Testbed:
         count = count or self.count
         if not 1 <= count <= MAX_HOSTS:
             raise TestbedError(f"between 1 and {MAX_HOSTS} hosts, not {count}")
-        for index in (*self.options["disk_size"], *self.options["no_forward"], *self.options["sshd"]):
+        for index in (*self.options["disk_size"], *self.options["no_forward"], *self.options["sshd"], *self.systemd):
             _check_index(index, count)
         self.state.create()
         atexit.register(self._down_at_exit, os.getpid())
@@ -96,9 +98,12 @@ class Testbed:
     def _up(self, count, quiet):
         hosts = {str(i): {"disk_size": self.options["disk_size"].get(i),
                           "forward": i not in self.options["no_forward"],
+                          "systemd": i in self.systemd,
                           "sshd": [*self.options["sshd"].get(i, []), *(FAST_SSHD if self.fast else [])]}
                  for i in range(1, count + 1)}
         mode = "namespaces" if not self.force_plain and namespaced.permitted() else "plain"
+        if self.systemd and mode == "plain":
+            raise Unsupported("a host with systemd needs root and namespaces")
         config = {"mode": mode, "hosts": hosts, "subnet": None, "fast": self.fast, "containers": self.containers,
                   "real_disks": self.real_disks, "owner": [os.getpid(), proc.start_time(os.getpid())]}
         self.state.hosts_dir.mkdir()

@@ -191,11 +191,16 @@ def make_template(root, client_key, subnet, count):
 def fill(disk, template, subnet, index, forward, sshd_lines):
     """Lays a new host's disk; returns its public host key line ("ssh-ed25519 AAAA…")."""
     subprocess.run(["cp", "-a", f"{template}/.", str(disk)], check=True)
+    _write(disk / "etc/ssh/sshd_config", sshd_config(forward, sshd_lines))
+    return write_identity(disk, subnet, index)
+
+
+def write_identity(disk, subnet, index):
+    """Gives a host its name, address and key; returns the public key."""
     etc = disk / "etc"
     _write(etc / "hostname", f"host{index}\n")
     _write(etc / "machine-id", uuid.uuid4().hex + "\n", 0o444)
     _write(etc / "network/testbed.batch", network_batch(subnet, index))
-    _write(etc / "ssh/sshd_config", sshd_config(forward, sshd_lines))
     make_key(etc / "ssh/ssh_host_ed25519_key", f"root@host{index}")
     return public_host_key(disk)
 

@@ -3,15 +3,17 @@
 import functools
 import os
 import shutil
+import signal
 import subprocess
 import time
 import uuid
 from concurrent.futures import ThreadPoolExecutor
 
-from . import cgroups, disk, net, proc, real_disk
+from . import cgroups, debian, disk, net, proc, real_disk
 from .errors import TestbedError
 
 SSHD_TIMEOUT = 30  # seconds from the start of a host until its sshd listens
+SYSTEMD_POWER_OFF = signal.SIGRTMIN + 4
 
 
 @functools.cache
@@ -78,12 +80,17 @@ class Backend:
     def _make_disk(self, template, index, host):
         root = self.state.disk(index)
         root.mkdir(parents=True)
-        if self.config.get("real_disks"):
+        if host["systemd"]:
+            real_disk.create(root, host["disk_size"] or "8G")
+        elif self.config.get("real_disks"):
             real_disk.create(root, host["disk_size"] or "1G")
         elif host["disk_size"]:
             net.run(["mount", "-t", "tmpfs", "-o", f"size={host['disk_size']},mode=755",
                      f"testbed-disk{index}", root])
-        key = disk.fill(root, template, self.config["subnet"], index, host["forward"], host["sshd"])
+        if host["systemd"]:
+            key = debian.fill(root, template, self.config["subnet"], index, host["sshd"])
+        else:
+            key = disk.fill(root, template, self.config["subnet"], index, host["forward"], host["sshd"])
         if self.config.get("containers"):
             (root / "etc/testbed.containers").touch()  # read by tbinit
         if self.config["fast"]:
@@ -139,7 +146,7 @@ class Backend:
             if not identity:
                 raise TestbedError(f"host{index} died at boot:\n{self._console_tail(index)}")
             run = f"/proc/{identity[0]}/root/run"
-            if os.path.exists(f"{run}/sshd.pid"):
+            if os.path.exists(f"{run}/sshd.pid") and not os.path.exists(f"{run}/nologin"):
                 return
             if os.path.exists(f"{run}/testbed.ended"):
                 raise TestbedError(f"host{index}: sshd or cron ended:\n{self._console_tail(index)}")
@@ -161,7 +168,8 @@ class Backend:
         if identity:
             fd = os.pidfd_open(identity[0])
             try:
-                os.kill(identity[0], 15)
+                has_systemd = self.config["hosts"][str(index)]["systemd"]
+                os.kill(identity[0], SYSTEMD_POWER_OFF if has_systemd else signal.SIGTERM)
                 proc.wait_gone(fd, identity[0])
             finally:
                 os.close(fd)

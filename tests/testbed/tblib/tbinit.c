@@ -15,6 +15,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <ftw.h>
+#include <linux/capability.h>
 #include <poll.h>
 #include <sched.h>
 #include <signal.h>
@@ -36,6 +37,7 @@
 #define CLONE_NEWTIME 0x00000080
 #endif
 
+#define SYSTEMD_MARK "/etc/testbed.systemd" /* the disk has a whole system */
 #define PATH_ROOT "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 
 static int report_fd = STDERR_FILENO; /* where failures of this process are told */
@@ -276,7 +278,12 @@ static void mountHost(const char* boot_id) {
   bindAt(new_root, "", 0);
   /* The state directory may be on a file system mounted noexec or nosuid: a host's disk is not. */
   mountAt("none", "", NULL, MS_REMOUNT | MS_BIND, NULL);
-  mountPrograms();
+  if (access(inRoot(SYSTEMD_MARK), F_OK) == 0) {
+    makeDir("/mnt/machine-usr", 0755);
+    bindAt("/usr", "/mnt/machine-usr", 1);
+  } else {
+    mountPrograms();
+  }
   mountRun();
   mountDev();
   mountAt("sysfs", "/sys", "sysfs", MS_NOSUID | MS_NODEV | MS_NOEXEC | MS_RDONLY, NULL);
@@ -392,6 +399,23 @@ static void setLimits(void) {
   setrlimit(RLIMIT_CORE, &core);
 }
 
+/* Without the capabilities that act on the whole machine. Mounts are shared, as on a real host, but
+   have no peer outside. */
+static void becomeSystemd(int ok_fd) {
+  static const int kDropped[] = {CAP_SYS_TIME,  CAP_SYS_MODULE,    CAP_SYS_RAWIO,
+                                 CAP_SYSLOG,    CAP_AUDIT_CONTROL, CAP_AUDIT_READ,
+                                 CAP_MAC_ADMIN, CAP_MAC_OVERRIDE,  CAP_WAKE_ALARM};
+  for (size_t i = 0; i < sizeof kDropped / sizeof *kDropped; ++i) {
+    if (prctl(PR_CAPBSET_DROP, kDropped[i]) != 0) die("drop capability %d", kDropped[i]);
+  }
+  if (mount(NULL, "/", NULL, MS_REC | MS_SHARED, NULL) != 0) die("make mounts shared");
+  if (mount(NULL, "/run", NULL, MS_REMOUNT | MS_NOSUID | MS_NODEV, "size=256m") != 0) die("/run");
+  setenv("container", "other", 1);
+  if (write(ok_fd, "ok\n", 3) != 3) _exit(125);
+  execl("/sbin/init", "/sbin/init", (char*)NULL);
+  _exit(125);
+}
+
 static void bootBody(char** args, int ok_fd) { /* HOSTNAME BOOTID CONSOLE */
   static const char* const kNetwork[] = {"/usr/sbin/ip", "-batch", "/etc/network/testbed.batch",
                                          NULL};
@@ -407,6 +431,7 @@ static void bootBody(char** args, int ok_fd) { /* HOSTNAME BOOTID CONSOLE */
     errno = EIO;
     die("ip -batch %s failed; see the console log", kNetwork[2]);
   }
+  if (access(SYSTEMD_MARK, F_OK) == 0) becomeSystemd(ok_fd);
   if (access("/etc/ssh/testbed.no-reexec", F_OK) == 0) services[0].argv[3] = "-r";
   for (int i = 0; i < kServices; ++i) startService(&services[i]);
   if (write(ok_fd, "ok\n", 3) != 3) _exit(125);
