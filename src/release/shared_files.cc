@@ -34,6 +34,13 @@ bool areBothCopiesOf(const FileEntry& file, int one, int other, const CancelToke
   return sha.hex() == file.sha256;
 }
 
+int64_t inNanoseconds(const timespec& time) { return time.tv_sec * 1'000'000'000 + time.tv_nsec; }
+
+int64_t modifiedAt(const std::string& path) {
+  struct stat info {};
+  return ::stat(path.c_str(), &info) == 0 ? inNanoseconds(info.st_mtim) : 0;
+}
+
 }  // namespace
 
 // It goes by the directories' times, because a store may have hundreds of long file lists.
@@ -53,6 +60,8 @@ PreviousVersion::PreviousVersion(const ReleaseStore& store, const ServiceName& s
   }
   if (!latest) return;
   directory_ = store.filesDirectory(service, *latest);
+  completed_ = modifiedAt(paths::join(directory_ + "/..", paths::kSumsFile));
+  last_linked_ = modifiedAt(paths::join(store.directory(), service.str()));
   if (Result<ReleaseInfo> info = store.load(service, *latest)) files_ = std::move(info->files);
 }
 
@@ -100,11 +109,15 @@ bool PreviousVersion::reuse(const FileEntry& file, const std::string& destinatio
   const std::string path = paths::join(directory_, file.path);
   struct stat info {};
   if (::lstat(path.c_str(), &info) != 0 || !S_ISREG(info.st_mode)) return false;
+  const bool is_linked =
+      info.st_mode == (S_IFREG | file.mode) && ::link(path.c_str(), destination.c_str()) == 0;
+  // Making or removing a link changes the ctime too.
+  if (is_linked && static_cast<uint64_t>(info.st_size) == file.size &&
+      inNanoseconds(info.st_mtim) < completed_ && inNanoseconds(info.st_ctim) <= last_linked_)
+    return true;
   std::error_code error;
-  const bool is_made =
-      (info.st_mode == (S_IFREG | file.mode) && ::link(path.c_str(), destination.c_str()) == 0) ||
-      (std::filesystem::copy_file(path, destination, error) &&
-       ::chmod(destination.c_str(), file.mode) == 0);
+  const bool is_made = is_linked || (std::filesystem::copy_file(path, destination, error) &&
+                                     ::chmod(destination.c_str(), file.mode) == 0);
   if (is_made && sha256HexOfFile(destination).value_or("") == file.sha256) return true;
   if (error != std::errc::file_exists) ::unlink(destination.c_str());
   return false;

@@ -18,7 +18,7 @@ class ParentMaker {
 };
 
 // The version of a service that a store got last. Without a readable one, it has no files. Its
-// files may be damaged or pruned at any time, so each is hashed when it is used.
+// files may be damaged or pruned at any time, so each is checked when it is used.
 class PreviousVersion {
  public:
   PreviousVersion() = default;
@@ -30,7 +30,8 @@ class PreviousVersion {
 
   bool has(const FileEntry& file) const;
   // Makes the free path `destination` a hard link to this version's equal file, or else a copy.
-  // False, and the path stays free, unless that has the file's checksum.
+  // It hashes the file only if its times show a change. False, and the path stays free, if the file
+  // is missing or damaged.
   [[nodiscard]] bool reuse(const FileEntry& file, const std::string& destination) const;
 
  private:
@@ -39,6 +40,9 @@ class PreviousVersion {
 
   std::string directory_;
   std::vector<FileEntry> files_;
+  // In nanoseconds: when the version was complete, and when the store last added or removed one.
+  int64_t completed_ = 0;
+  int64_t last_linked_ = 0;
 };
 
 }  // namespace cctl::release

@@ -36,7 +36,11 @@ Result<std::string> problemOf(const std::string& path, const FileEntry& entry) {
   if (static_cast<uint64_t>(info.st_size) != entry.size)
     return fmt::format("{} bytes, not {}", info.st_size, entry.size);
   CCTL_TRY(const std::string digest, sha256HexOfFile(path));
-  if (digest != entry.sha256) return "content differs";
+  if (digest != entry.sha256) {
+    // The next version links a file without hashing it, unless its time shows a change.
+    ::utimensat(AT_FDCWD, path.c_str(), nullptr, AT_SYMLINK_NOFOLLOW);
+    return "content differs";
+  }
   // git and CI artifacts keep no more than the executable bit. Hosts get the recorded mode.
   if ((info.st_mode & 07100) != (entry.mode & 07100))
     return fmt::format("mode {:04o}, not {:04o}", info.st_mode & 07777, entry.mode);

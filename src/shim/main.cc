@@ -19,6 +19,7 @@
 #include "shim/daemon.h"
 #include "shim/forward/forwarder.h"
 #include "shim/handover/anchor.h"
+#include "shim/install/host_address.h"
 #include "shim/install/identity.h"
 #include "shim/install/install.h"
 #include "shim/launch/keeper.h"
@@ -119,6 +120,8 @@ Result<int> runInstall(Arguments& arguments) {
   request.cluster = arguments.take("--cluster");
   request.host = arguments.take("--host");
   request.advertise = arguments.take("--advertise");
+  if (arguments.takeFlag("--prefer-ipv4"))
+    request.advertise = chooseHostAddress(request.root, request.advertise);
   request.boot_hook = !arguments.takeFlag("--no-boot-hook");
   for (const std::string& text : arguments.takeAll("--operator")) {
     CCTL_TRY(const unsigned uid, parseUid(text));

@@ -31,7 +31,7 @@ Result<ops::ReleaseSource> releaseFromSource(Context& context, const SourceOptio
                                        : dry_run     ? "would be added"
                                                      : "is added",
                                        counted(added.release.files.size(), "file")));
-  // Adding has just hashed every file.
+  // Adding has just checked every file.
   if (!dry_run && !added.already)
     return ops::offeredRelease(inventory, added.release, {}, SystemClock().wall());
   if (!temporary) return obtainRelease(context, name, version);

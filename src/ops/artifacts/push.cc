@@ -4,9 +4,11 @@
 
 #include <algorithm>
 
+#include "model/core/image_layout.h"
 #include "ops/artifacts/pack_cache.h"
 #include "ops/artifacts/upload.h"
 #include "protocol/file_list.h"
+#include "protocol/host_room.h"
 #include "protocol/staging.h"
 #include "release/release_json.h"
 
@@ -49,6 +51,18 @@ Result<uint64_t> sizeOfNeeded(const ReleaseInfo& info, const std::vector<uint32_
     total += info.files[index].size;
   }
   return total;
+}
+
+// False if the host needs the files.
+Result<bool> shareInstalledImage(const Operation& operation, HostConnection& host,
+                                 const ReleaseInfo& info) {
+  const auto shared = host.shim->call<protocol::Empty>(
+      protocol::ImageShareRequest{info.service.str(), info.version.str(), info.digest,
+                                  operation.identity.text()},
+      Deadline::in(kRequestTimeout), operation.cancel);
+  if (shared || shared.error().code == Code::kNotFound || isUnknownRequest(host, shared.error()))
+    return shared.has_value();
+  return fail(shared.error());
 }
 
 }  // namespace
@@ -166,6 +180,10 @@ Pusher::~Pusher() = default;
 
 // A patch that fails is followed by compressed files, and those by raw ones.
 Result<PushOutcome> Pusher::push(HostConnection& host, const protocol::OfferReply* offer) const {
+  if (share_ && imageArchitectureOf(release_.info.files) != nullptr) {
+    CCTL_TRY(const bool is_shared, shareInstalledImage(operation_, host, release_.info));
+    if (is_shared) return PushOutcome{.installed = true};
+  }
   CCTL_TRY(HostConnection * bulk, operation_.fleet.bulk(host));
   Encoding best = offer != nullptr && packs_ ? Encoding::kPatch : Encoding::kRaw;
   for (uint64_t wasted = 0;;) {

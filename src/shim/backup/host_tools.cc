@@ -194,7 +194,7 @@ class WorkerTask final : public BackupTask {
   uint64_t bytesSoFar() const override { return *counter_; }
 
  private:
-  const ByteCounter counter_ = makeByteCounter();
+  const ByteCounter counter_ = makeSharedNumber();
   const ScratchDir scratch_;
   Worker worker_;
 };

@@ -3,7 +3,6 @@
 #include <fcntl.h>
 #include <poll.h>
 #include <sys/ioctl.h>
-#include <sys/mman.h>
 #include <unistd.h>
 #include <csignal>
 #include "base/split.h"
@@ -36,14 +35,6 @@ bool hasUnreadBytes(int pipe) {
 }
 
 }  // namespace
-
-ByteCounter makeByteCounter() {
-  using Counter = ByteCounter::element_type;
-  void* const memory =
-      ::mmap(nullptr, sizeof(Counter), PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
-  if (memory == MAP_FAILED) return std::make_shared<Counter>(0);  // the progress then stays at 0
-  return {new (memory) Counter(0), [](Counter* counter) { ::munmap(counter, sizeof(Counter)); }};
-}
 
 Result<std::unique_ptr<BlockingProcess>> BlockingProcess::start(std::string name,
                                                                 const Launcher& launcher,

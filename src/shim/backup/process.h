@@ -5,12 +5,11 @@
 #include "base/cancel.h"
 #include "protocol/instances.h"
 #include "shim/launch/launcher.h"
+#include "shim/os/shared_number.h"
 
 namespace cctl::shim {
 
-// In memory that a worker shares with the supervisor.
-using ByteCounter = std::shared_ptr<std::atomic<uint64_t>>;
-ByteCounter makeByteCounter();
+using ByteCounter = SharedNumber;
 
 class BlockingProcess {
  public:

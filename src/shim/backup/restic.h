@@ -26,7 +26,7 @@ class Restic {
   static constexpr Millis kAnswerTimeout{60'000};
 
   Restic(const std::string& root, Repository repository, Deadline deadline,
-         ByteCounter counter = makeByteCounter());
+         ByteCounter counter = makeSharedNumber());
 
   // From now on, a call ends with kRefused before it fills the disk of `dir`.
   void keepRoomIn(std::string dir) { guarded_dir_ = std::move(dir); }

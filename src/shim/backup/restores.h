@@ -41,7 +41,7 @@ class Restores {
     std::weak_ptr<void> client;
     Supervisor::Done<protocol::RestoreReply> done;
     std::string stage{};
-    ByteCounter counter = makeByteCounter();
+    ByteCounter counter = makeSharedNumber();
     std::shared_ptr<ScratchDir> fetched{};
     std::unique_ptr<Worker> worker{};
     Timer client_check{};

@@ -62,6 +62,23 @@ Result<void> ensureStandIn(const std::string& dir, const protocol::ReleaseFile& 
   return {};
 }
 
+// chown(2) clears set-ID bits.
+Result<void> createStandIn(TreeCursor& tree, const ImageEntry& entry, uint64_t size) {
+  const auto [dir, name] = tree.at(entry.path);
+  const Fd file(::openat(dir, name, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, entry.mode & 0777));
+  const int fd = file.get();
+  const std::array<timespec, 2> times{{{entry.modified, 0}, {entry.modified, 0}}};
+  struct stat info {};
+  if (!file || ::fsetxattr(fd, kMetacopyAttribute, "", 0, 0) != 0 ||
+      ::ftruncate(fd, static_cast<off_t>(size)) != 0 || ::fstat(fd, &info) != 0 ||
+      ((info.st_uid != entry.uid || info.st_gid != entry.gid) &&
+       ::fchown(fd, entry.uid, entry.gid) != 0) ||
+      ((info.st_mode & 07777) != entry.mode && ::fchmod(fd, entry.mode) != 0) ||
+      ::futimens(fd, times.data()) != 0)
+    return failErrno(errno, "cannot create the image's /" + entry.path);
+  return {};
+}
+
 Result<void> removeExtraContent(const ReleaseManifest& release, const std::string& dir,
                                 const ImageEntry& directory) {
   const std::string prefix =

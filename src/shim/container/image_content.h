@@ -4,6 +4,7 @@
 #include <string>
 
 #include "base/result.h"
+#include "base/tree_cursor.h"
 #include "model/core/image_layout.h"
 #include "shim/releases/release_manifest.h"
 
@@ -15,6 +16,10 @@ namespace cctl::shim {
 [[nodiscard]] Result<void> ensureStandIn(const std::string& dir,
                                          const protocol::ReleaseFile& content,
                                          const std::string& path);
+
+// The same for a free path and a file below `content/`. It also gives the file the owner, mode and
+// time of `entry`, at a fraction of the system calls.
+[[nodiscard]] Result<void> createStandIn(TreeCursor& tree, const ImageEntry& entry, uint64_t size);
 
 // Whether a container reads `content`, a file below `content/`, through `path`.
 bool isStandInFor(const protocol::ReleaseFile& content, const std::string& path);

@@ -16,6 +16,8 @@
 #include "model/core/image_layout.h"
 #include "shim/container/image_content.h"
 #include "shim/container/image_mount.h"
+#include "shim/data/entries.h"
+#include "shim/releases/inode_room.h"
 
 namespace cctl::shim {
 namespace {
@@ -82,10 +84,20 @@ class RootBuilder {
 
   // Parents come first, so each is a real directory before anything is done below it.
   Result<void> run() const {
-    for (const ImageEntry& entry : entries_)
+    const bool is_new = is_separate_ && entriesAt(root_, 1).empty();
+    if (is_new) CCTL_CHECK(checkInodeRoom(dir_, release_, entries_.size(), InodeUse::kStart));
+    TreeCursor cursor(root_);
+    std::vector<const ImageEntry*> without_attributes;
+    for (const ImageEntry& entry : entries_) {
+      if (const protocol::ReleaseFile* content = is_new ? contentOfPlainFile(entry) : nullptr) {
+        CCTL_CHECK(createStandIn(cursor, entry, content->size));
+        continue;
+      }
       CCTL_CHECK(entry.kind == EntryKind::kFile ? ensureFile(entry) : ensureOther(entry));
-    for (const ImageEntry& entry : entries_)
-      if (!applyAttributes(entry, pathOf(entry).c_str())) return failErrno(errno, pathOf(entry));
+      without_attributes.push_back(&entry);
+    }
+    for (const ImageEntry* entry : without_attributes)
+      if (!applyAttributes(*entry, pathOf(*entry).c_str())) return failErrno(errno, pathOf(*entry));
     if (!is_separate_) return removeOriginals();
     for (const ImageEntry& entry : entries_)
       if (entry.kind == EntryKind::kDirectory)
@@ -114,6 +126,14 @@ class RootBuilder {
 
   std::string pathOf(const ImageEntry& entry) const {
     return entry.path.empty() ? root_ : paths::join(root_, entry.path);
+  }
+
+  // Null unless createStandIn() does all that the entry needs.
+  const protocol::ReleaseFile* contentOfPlainFile(const ImageEntry& entry) const {
+    if (entry.kind != EntryKind::kFile || !entry.target.empty() || !entry.capabilities.empty())
+      return nullptr;
+    const protocol::ReleaseFile* content = release_.find(std::string(kImageContent) + entry.path);
+    return content != nullptr && content->link.empty() ? content : nullptr;
   }
 
   Result<void> ensureFile(const ImageEntry& entry) const {

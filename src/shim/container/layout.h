@@ -26,6 +26,7 @@ inline constexpr char kContainerId[] = "clusterctl";
 
 // In the container's directory below paths::containersDir().
 inline constexpr char kCgroupNote[] = "cgroup";
+inline constexpr char kImageLink[] = "image";  // leads to the tree of its image
 
 // One half of 10.213.251.0/24 joins the two networks, and the other leads out.
 inline constexpr char kVeth[] = "eth0";

@@ -8,6 +8,7 @@
 #include "model/core/host_paths.h"
 #include "shim/container/layout.h"
 #include "shim/container/processes.h"
+#include "shim/container/unused_trees.h"
 
 namespace cctl::shim {
 namespace {
@@ -35,6 +36,7 @@ void ContainerSweeper::sweepSoon() {
   if (timer_.pending()) return;
   timer_ = host_.loop.after(kContainerSweepInterval, [this] {
     sweepSoon();
+    removeUnusedImageTrees(host_);
     const std::vector<std::string> ended = releaseEnded();
     if (ended.empty()) return;
     remover_.begin([ended, shim = ::getpid()] {

@@ -89,7 +89,7 @@ KeptRequest onPrepareRestore(const Parts& parts, Restores& restores,
   if (!parseInstanceId(instanceName(request.instance)) ||
       ((request.fetches || !id.empty()) && !isSha256Hex(id)))
     return reject(responder, {Code::kBadInput, "the instance or the snapshot is invalid"});
-  const ByteCounter counter = makeByteCounter();
+  const ByteCounter counter = makeSharedNumber();
   auto stream = std::make_shared<ProgressStream>(
       parts.host.loop, responder, [counter, fetches = request.fetches] {
         return protocol::BackupProgress{fetches ? "fetching the files" : "", *counter};

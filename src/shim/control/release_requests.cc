@@ -1,8 +1,8 @@
 #include "shim/control/release_requests.h"
 
-#include <sys/stat.h>
 #include "model/core/names.h"
 #include "protocol/file_list.h"
+#include "shim/control/room_requests.h"
 #include "shim/control/staging_requests.h"
 #include "shim/control/streams.h"
 #include "shim/data/secret_store.h"
@@ -32,11 +32,8 @@ KeptRequest onPushList(const Parts& parts, const PushListRequest& request,
 KeptRequest onReleases(const Parts& parts, const ReleasesRequest& request,
                        const Responder& responder) {
   for (const ReleaseManifest* release : parts.host.store.releases(request.service)) {
-    InstalledRelease item{release->service, release->version, release->digest};
-    // The installation ends with a rename, and nothing changes the directory afterwards.
-    if (struct stat dir{}; ::stat(parts.host.store.dirOf(*release).c_str(), &dir) == 0)
-      item.installed =
-          WallTime(Millis(dir.st_ctim.tv_sec * 1'000 + dir.st_ctim.tv_nsec / 1'000'000));
+    const InstalledRelease item{release->service, release->version, release->digest,
+                                parts.host.store.installedAt(*release)};
     responder.item(encodeReply(item));
   }
   responder.reply(encodeReply(Empty{}));
@@ -152,6 +149,7 @@ void addReleaseRequests(Router& router, const Parts& parts) {
   router.add(parts, onSpareSpecs);
   router.add(parts, onSpecRemove);
   addStagingRequests(router, parts);
+  addRoomRequests(router, parts);
 }
 
 }  // namespace cctl::shim

@@ -208,6 +208,7 @@ void ProxyKeeper::endRound(const ProxyUpdate::Outcome& outcome, const std::strin
   }
   const bool has_answered = !outcome.observed.worker.empty();
   if (has_answered) recordTraffic(outcome.observed);
+  if (has_answered && !outcome.needs_reload) renewal_.reloadIfReplaced();
   const bool must_steer = has_answered && watch_.record(outcome.observed, now);
   for (const auto& done : std::exchange(await_this_round_, {})) done();
   const bool is_due = workers_.observe(outcome.observed.node) || has_changed_ || must_steer ||

@@ -6,6 +6,7 @@
 
 #include "shim/discovery/names.h"
 #include "shim/host.h"
+#include "shim/ingress/proxy_renewal.h"
 #include "shim/ingress/proxy_update.h"
 #include "shim/ingress/proxy_workers.h"
 #include "shim/ingress/server_watch.h"
@@ -61,6 +62,7 @@ class ProxyKeeper {
   ProxyTexts texts_;
   LoadedCertificates loaded_;
   ProxyWorkers workers_;
+  ProxyRenewal renewal_{host_, main_pid_};
   TrafficHistory traffic_;
   ServerWatch watch_;
   std::vector<std::function<void()>> await_next_round_;

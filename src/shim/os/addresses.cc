@@ -5,6 +5,7 @@
 #include <net/if.h>
 
 #include <array>
+#include <map>
 
 #include "base/file.h"
 
@@ -47,6 +48,23 @@ std::vector<std::string> localAddresses() {
   std::vector<std::string> all;
   for (const auto& rank : by_rank) all.insert(all.end(), rank.begin(), rank.end());
   return all;
+}
+
+// A host with only IPv6 may have a link-local address, or one of 192.0.0.0/24 for 464XLAT.
+std::optional<std::string> ipv4Beside(const std::string& address) {
+  ifaddrs* list = nullptr;
+  if (::getifaddrs(&list) != 0) return std::nullopt;
+  std::string interface;
+  std::map<std::string, std::string> first_ipv4;
+  for (const ifaddrs* one = list; one != nullptr; one = one->ifa_next) {
+    const std::string text = one->ifa_addr == nullptr ? "" : routableText(*one->ifa_addr);
+    if (text.empty() || text.starts_with("169.254.") || text.starts_with("192.0.0.")) continue;
+    if (text == address) interface = one->ifa_name;
+    if (one->ifa_addr->sa_family == AF_INET) first_ipv4.emplace(one->ifa_name, text);
+  }
+  ::freeifaddrs(list);
+  if (!first_ipv4.contains(interface)) return std::nullopt;
+  return first_ipv4.at(interface);
 }
 
 }  // namespace cctl::shim

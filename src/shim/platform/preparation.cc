@@ -63,6 +63,7 @@ class HostPreparation final : public Preparation {
     StartCause cause = StartCause::kRequestOrBoot;
     size_t step = 0;
     std::shared_ptr<const ReleaseManifest> release;
+    bool is_checked = false;  // by another process of the application
     StorageCheck storage;
     OwnerPass owners;
     std::optional<ReleaseLinker> linker;
@@ -121,7 +122,21 @@ class HostPreparation final : public Preparation {
             !hasImageRoot(host_.store.dirOf(*run_->release)));
   }
 
+  // The first starts of a deploy's processes share one check of their image.
+  bool adoptCheckOfImage() {
+    static constexpr Millis kCheckLasts{60'000};
+    InstalledCopy& copy = *run_->release->copy;
+    return copy.unstarted.erase(spec_.service) > 0 && copy.checked &&
+           copy.intact_fingerprint != 0 && host_.loop.now() < *copy.checked + kCheckLasts &&
+           hasImageRoot(host_.store.dirOf(*run_->release));
+  }
+
   void linkRelease() {
+    if (spec_.container && run_->release && adoptCheckOfImage()) {
+      run_->is_checked = true;
+      linked_ = run_->release;
+      return next();
+    }
     if (spec_.no_release || (spec_.shared.empty() && !mustBuildImage())) return next();
     linked_.reset();
     run_->linker.emplace(host_).begin(spec_, {}, [this](const Result<void>& linked) {
@@ -133,7 +148,7 @@ class HostPreparation final : public Preparation {
   // After a crash, a release with many files starts as soon as its executable is verified. Once a
   // difference is known, every start waits for the full check again.
   void verifyRelease() {
-    if (spec_.no_release) return next();
+    if (spec_.no_release || run_->is_checked) return next();
     std::shared_ptr<const ReleaseManifest> files = run_->release;
     const std::string dir = host_.store.dirOf(*files);
     const bool only_program =
@@ -157,6 +172,10 @@ class HostPreparation final : public Preparation {
   void onVerified(const std::vector<Difference>& differences) {
     if (reportAltered(differences)) return;
     altered_.clear();
+    if (run_->linker && !late_check_) {
+      run_->release->copy->checked = host_.loop.now();
+      run_->release->copy->tree_built.reset();
+    }
     std::vector<std::string> extra;
     for (const Difference& one : differences) extra.push_back(one.path);
     // Programs write beside themselves, and must still start again.

@@ -1,7 +1,6 @@
 #include "shim/releases/linked_release.h"
 
 #include <fcntl.h>
-#include <sys/mman.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -12,6 +11,7 @@
 #include "base/file.h"
 #include "model/core/host_paths.h"
 #include "shim/container/image_root.h"
+#include "shim/os/shared_number.h"
 #include "shim/releases/fingerprint.h"
 #include "shim/releases/generation_files.h"
 
@@ -146,33 +146,34 @@ void ReleaseLinker::begin(const protocol::GenerationSpec& spec, const std::strin
   if (!plan) return done(fail(plan.error()));
   const ReleaseManifest& release = *plan->release;
   if (!plan->is_image) {
-    if (!release.hasManyFiles()) return done(linkTree(*plan, release.intact_fingerprint));
+    if (!release.hasManyFiles()) return done(linkTree(*plan, release.copy->intact_fingerprint));
     static constexpr Millis kPollTurnEvery{10};
-    if (!release.linking.expired() || !release.verifying.expired()) {
+    if (!release.copy->linking.expired() || !release.copy->verifying.expired()) {
       wait_ = host_.loop.after(kPollTurnEvery,
                                [this, spec, files_dir, done] { begin(spec, files_dir, done); });
       return;
     }
-    release.linking = linking_ = std::make_shared<bool>(true);
+    release.copy->linking = linking_ = std::make_shared<bool>(true);
   }
-  drift_.reset(::memfd_create("drift", MFD_CLOEXEC));
-  const auto work = [this, plan, shim = ::getpid()] {
+  tree_pin_ = release.copy->tree_pin;
+  const SharedNumber total_drift = makeSharedNumber();
+  const auto work = [plan, total_drift, shim = ::getpid()] {
     uint64_t drift = 0;
-    return becomeWorkerOf(shim) && linkTree(*plan, drift) &&
-           ::write(drift_.get(), &drift, sizeof drift) > 0;
+    if (!becomeWorkerOf(shim) || !linkTree(*plan, drift)) return false;
+    *total_drift = drift;
+    return true;
   };
   // The child does not report its error. A second attempt here yields it.
-  const auto end = [this, plan, on_done = std::move(done),
+  const auto end = [this, plan, total_drift, on_done = std::move(done),
                     alive = std::weak_ptr<bool>(alive_)](bool succeeded) {
     if (alive.expired()) return;
-    uint64_t& fingerprint = plan->release->intact_fingerprint;
-    if (uint64_t drift = 0; ::pread(drift_.get(), &drift, sizeof drift, 0) > 0)
-      fingerprint += drift;
+    uint64_t& fingerprint = plan->release->copy->intact_fingerprint;
+    fingerprint += *total_drift;
     linking_.reset();
-    drift_.reset();
+    if (succeeded) plan->release->copy->tree_built = host_.loop.now();
     on_done(succeeded ? Result<void>() : linkTree(*plan, fingerprint));
   };
-  child_.begin(work, end, drift_.get());
+  child_.begin(work, end);
 }
 
 }  // namespace cctl::shim

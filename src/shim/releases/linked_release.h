@@ -10,7 +10,6 @@
 #include <memory>
 #include <string>
 
-#include "base/fd.h"
 #include "shim/host.h"
 #include "shim/os/background.h"
 
@@ -38,7 +37,7 @@ class ReleaseLinker {
   const Host& host_;
   Timer wait_;
   std::shared_ptr<bool> linking_;
-  Fd drift_;  // a memfd that the child writes
+  std::shared_ptr<bool> tree_pin_;
   Background child_;
   std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
 };

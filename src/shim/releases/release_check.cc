@@ -8,6 +8,7 @@
 #include <ctime>
 
 #include "base/file.h"
+#include "base/tree_cursor.h"
 #include "model/core/host_paths.h"
 #include "model/core/image_layout.h"
 #include "shim/container/image_content.h"
@@ -134,10 +135,12 @@ ReleaseCheck::ReleaseCheck(std::string dir, std::shared_ptr<const ReleaseManifes
 uint64_t ReleaseCheck::compareFingerprint() {
   uint64_t fingerprint = 0;
   int64_t newest = 0;
+  TreeCursor cursor(dir_);
   for (const protocol::ReleaseFile& file : manifest_->files) {
     if (!file.link.empty()) continue;
     struct stat info {};
-    if (::lstat(paths::join(dir_, file.path).c_str(), &info) != 0 &&
+    if (const auto [dir, name] = cursor.at(file.path);
+        ::fstatat(dir, name, &info, AT_SYMLINK_NOFOLLOW) != 0 &&
         ::lstat(manifest_->locate(dir_, file.path).c_str(), &info) != 0)
       info = {};
     fingerprint += fingerprintOf(file.path, info);
@@ -145,7 +148,7 @@ uint64_t ReleaseCheck::compareFingerprint() {
     newest =
         std::max(newest, nanos(info.st_ctim) + (info.st_ctim.tv_nsec == 0 ? 1'000'000'000 : 0));
   }
-  is_unchanged_ = !hashes_everything_ && fingerprint == manifest_->intact_fingerprint;
+  is_unchanged_ = !hashes_everything_ && fingerprint == manifest_->copy->intact_fingerprint;
   if (is_unchanged_) return fingerprint;
   // The kernel stamps files with this clock. A second write within one tick gets the same ctime.
   timespec now{};

@@ -119,6 +119,7 @@ class ReleaseCheck {
 
   std::string dir_;
   std::shared_ptr<const ReleaseManifest> manifest_;
+  std::shared_ptr<bool> tree_pin_ = manifest_->copy->tree_pin;
   InodeCache* cache_;
   bool hashes_everything_;
   bool checks_stand_ins_;

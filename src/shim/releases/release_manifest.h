@@ -3,14 +3,29 @@
 
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
 #include <string_view>
 #include <vector>
 
+#include "base/clock.h"
 #include "base/json.h"
 #include "protocol/releases.h"
 
 namespace cctl::shim {
+
+// What the shim knows about one directory of installed files. It is kept only in memory.
+struct InstalledCopy {
+  uint64_t intact_fingerprint = 0;  // of the files when they were last found intact
+  std::weak_ptr<bool> verifying{};  // expires when the leading verification ends
+  std::weak_ptr<bool> linking{};    // expires when a tree for `shared` is linked
+
+  // The rest is for images. Whoever builds or checks the tree holds a copy of `tree_pin`.
+  std::shared_ptr<bool> tree_pin = std::make_shared<bool>();
+  std::optional<SteadyTime> tree_built{};  // for a hook or a check, and no instance has followed
+  std::optional<SteadyTime> checked{};     // by a start, since the last service came to share it
+  std::set<std::string> unstarted{};       // the services that have installed it, and not run it
+};
 
 struct ReleaseManifest {
   std::string service;
@@ -19,10 +34,8 @@ struct ReleaseManifest {
   std::vector<protocol::ReleaseFile> files;  // sorted by path
   bool share = false;                        // as in its PushRequest
   std::string programs{};                    // likewise
-  // What the verifications of a release with many files share. It is kept only in memory.
-  mutable uint64_t intact_fingerprint = 0;  // of the files when they were last found intact
-  mutable std::weak_ptr<bool> verifying{};  // expires when the leading verification ends
-  mutable std::weak_ptr<bool> linking{};    // expires when a tree for `shared` is linked
+  // Services that share an image have the same object.
+  std::shared_ptr<InstalledCopy> copy = std::make_shared<InstalledCopy>();
 
   // Too many to handle in one turn of the loop.
   bool hasManyFiles() const { return files.size() > 256; }

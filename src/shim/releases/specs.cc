@@ -14,6 +14,7 @@
 #include "model/core/host_paths.h"
 #include "model/core/names.h"
 #include "shim/releases/generation_files.h"
+#include "shim/releases/inode_room.h"
 #include "shim/runs/in_progress.h"
 #include "shim/supervise/cores.h"
 
@@ -80,7 +81,12 @@ bool contains(const std::vector<std::string>& list, const std::string& one) {
 
 bool releasesExceedFreeSpace(const Host& host) {
   uint64_t size = 0;
-  for (const ReleaseManifest* release : host.store.releases("")) size += sizeOf(*release);
+  uint64_t inodes = 0;
+  for (const ReleaseManifest* release : host.store.releases("")) {
+    size += sizeOf(*release);
+    inodes += release->files.size() + countDirectories(*release);
+    if (!checkInodeRoom(host.root, *release, inodes, InodeUse::kInstallation)) return true;
+  }
   struct statvfs disk {};
   return ::statvfs(host.root.c_str(), &disk) == 0 && size > uint64_t{disk.f_bavail} * disk.f_frsize;
 }
@@ -226,6 +232,18 @@ Result<protocol::PruneReply> prune(Host& host, const protocol::PruneRequest& req
     if (release.kept_by.empty()) text += " " + release.version;
   journalRemoval(host, request.service, request.caller, std::move(text));
   return reply;
+}
+
+Result<void> pruneOldSpecs(Host& host, protocol::PruneRequest request, size_t newest) {
+  const std::string dir = paths::specsDir(host.root, request.service);
+  std::multimap<std::pair<int64_t, int64_t>, std::string> by_age;
+  for (const std::string& digest : listDir(dir).value_or(std::vector<std::string>()))
+    if (struct stat info{}; ::stat(paths::join(dir, digest).c_str(), &info) == 0)
+      by_age.emplace(std::pair(info.st_mtim.tv_sec, info.st_mtim.tv_nsec), digest);
+  for (auto one = by_age.rbegin(); one != by_age.rend() && newest > 0; ++one, --newest)
+    request.keep_specs.push_back(one->second);
+  protocol::PruneReply unused;
+  return pruneSpecs(host, request, whatIsNeeded(host, request.service), unused);
 }
 
 Result<void> removeRelease(Host& host, const protocol::ReleaseRemoveRequest& request) {

@@ -24,6 +24,8 @@ protocol::SpareSpecsReply listSpareSpecs(Host& host);
 // What must stay is looked up here and now, whatever the request says. Its token is the caller's
 // matter.
 [[nodiscard]] Result<protocol::PruneReply> prune(Host& host, const protocol::PruneRequest& request);
+// Prunes only specs, and also keeps the `newest` that have arrived.
+[[nodiscard]] Result<void> pruneOldSpecs(Host& host, protocol::PruneRequest request, size_t newest);
 [[nodiscard]] Result<void> removeRelease(Host& host, const protocol::ReleaseRemoveRequest& request);
 
 // If space is short, the ended generations that hold a release which is to go. Remove them before

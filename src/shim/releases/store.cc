@@ -17,7 +17,9 @@
 #include "shim/os/sealed_file.h"
 #include "shim/persist/leftovers.h"
 #include "shim/releases/fingerprint.h"
+#include "shim/releases/inode_room.h"
 #include "shim/releases/packs.h"
+#include "shim/releases/shared_images.h"
 
 namespace cctl::shim {
 namespace {
@@ -106,6 +108,9 @@ Result<void> Incoming::begin() {
       (std::ranges::count(others_, other) > 0 ? sharing_ : foreign_).push_back(other);
   }
   CCTL_CHECK(checkSpace());
+  if (const auto base = store_.findIntactImage(manifest_.service);
+      std::ranges::count(sharing_, base) > 0)
+    base_.emplace(base, store_.dirOf(*base));
   CCTL_CHECK(makeDirs(parentOf(dir_)));
   if (::mkdir(dir_.c_str(), 0700) != 0) return failErrno(errno, dir_);
   return {};
@@ -115,10 +120,17 @@ Result<void> Incoming::checkSpace() const {
   struct statvfs disk {};
   if (::statvfs(store_.root_.c_str(), &disk) != 0) return failErrno(errno, store_.root_);
   uint64_t need = kSpareBytes;
-  for (const ReleaseFile& file : manifest_.files)
-    need += releaseHaving(sharing_, file) != nullptr ? kBytesOfLink : file.size + disk.f_frsize;
+  uint64_t inodes = countDirectories(manifest_);
+  // The tree of an image has its directories again, and a stand-in for each file.
+  if (manifest_.isImage() && !installed_) inodes += inodes + manifest_.files.size();
+  for (const ReleaseFile& file : manifest_.files) {
+    const bool is_linked = releaseHaving(sharing_, file) != nullptr;
+    need += is_linked ? kBytesOfLink : file.size + disk.f_frsize;
+    inodes += is_linked ? 0 : 1;
+  }
   const uint64_t available = uint64_t{disk.f_bavail} * disk.f_frsize;
-  if (need <= available) return {};
+  if (need <= available)
+    return checkInodeRoom(store_.root_, manifest_, inodes, InodeUse::kInstallation);
   return fail(
       Code::kNoSpace, "{} {} needs {} on the disk of {}, which has {} free{}", manifest_.service,
       manifest_.version, humanSize(need), store_.root_, humanSize(available),
@@ -136,6 +148,12 @@ bool Incoming::linkFrom(const ReleaseManifest* other, const ReleaseFile& file,
          ::link(source.c_str(), path.c_str()) == 0;
 }
 
+bool Incoming::linkUnread(const ReleaseFile& file) {
+  const std::optional<uint64_t> fingerprint = base_ ? base_->link(file, cursor_) : std::nullopt;
+  manifest_.copy->intact_fingerprint += fingerprint.value_or(0);
+  return fingerprint.has_value();
+}
+
 // These files were received all the same. Otherwise, the number of bytes sent would show a token
 // which files another application has.
 Result<void> Incoming::shareWithOtherServices() const {
@@ -144,8 +162,15 @@ Result<void> Incoming::shareWithOtherServices() const {
     const ReleaseFile& file = order_[index];
     if (!linkFrom(releaseHaving(foreign_, file), file, fresh)) continue;
     const std::string path = paths::join(dir_, file.path);
-    if (openChecked(fresh, file, nullptr) && ::rename(fresh.c_str(), path.c_str()) != 0)
-      return failErrno(errno, path);
+    if (openChecked(fresh, file, nullptr)) {
+      struct stat received {};
+      struct stat shared {};
+      if (::lstat(path.c_str(), &received) != 0 || ::rename(fresh.c_str(), path.c_str()) != 0 ||
+          ::lstat(path.c_str(), &shared) != 0)
+        return failErrno(errno, path);
+      manifest_.copy->intact_fingerprint +=
+          fingerprintOf(file.path, shared) - fingerprintOf(file.path, received);
+    }
     ::unlink(fresh.c_str());
   }
   return {};
@@ -164,7 +189,7 @@ Result<void> Incoming::repairInPlace() const {
     if (::rename(paths::join(dir_, one.path).c_str(), path.c_str()) != 0)
       return failErrno(errno, path);
   }
-  CCTL_CHECK(ensureImageRoot(*installed_, installed));
+  if (hasImageRoot(installed)) CCTL_CHECK(ensureImageRoot(*installed_, installed));
   if (::syncfs(top.get()) != 0) return failErrno(errno, installed);
   return {};
 }
@@ -199,6 +224,9 @@ Result<bool> Incoming::reuse(size_t budget) {
     const Difference* altered = check_->altered();
     if (!altered) return true;
     damage_ = altered->text();
+    // Damage need not show in a fingerprint, and other versions may share the file.
+    for (const ReleaseManifest* other : store_.releases(manifest_.service))
+      other->copy->intact_fingerprint = 0;
     damaged_ = check_->differences();
     check_.reset();
     CCTL_CHECK(begin());
@@ -208,12 +236,17 @@ Result<bool> Incoming::reuse(size_t budget) {
     for (const ReleaseFile& file : other.files) contents_.try_emplace(file.sha256, &other, &file);
     return false;
   }
+  if (base_ && !base_->survey(budget)) return false;
   while (reuse_next_ < order_.size()) {
     if (budget == 0) return false;
     const ReleaseFile& file = order_[reuse_next_];
     if (!source_ && !linked_) {
       budget -= std::min(budget, ReleaseCheck::kFileCost);
       CCTL_CHECK(makeDirectoryOrLink(file));
+      if (linkUnread(file)) {
+        ++reuse_next_;
+        continue;
+      }
       if (std::string path = paths::join(dir_, file.path);
           linkFrom(releaseHaving(sharing_, file), file, path))
         linked_.emplace(std::move(path), file, nullptr);
@@ -223,7 +256,8 @@ Result<bool> Incoming::reuse(size_t budget) {
     if (linked_) {
       if (!linked_->step(budget)) return false;
       const bool is_intact = linked_->problem().empty();
-      if (is_intact) manifest_.intact_fingerprint += fingerprintOf(file.path, linked_->info());
+      if (is_intact)
+        manifest_.copy->intact_fingerprint += fingerprintOf(file.path, linked_->info());
       linked_.reset();
       if (is_intact) {
         ++reuse_next_;
@@ -306,7 +340,7 @@ Result<void> Incoming::closeFile(const ReleaseFile& file) {
                 file.path);
   if (::fchmod(file_.get(), file.executable ? 0555 : 0444) != 0) return failErrno(errno, file.path);
   if (struct stat info{}; ::fstat(file_.get(), &info) == 0)
-    manifest_.intact_fingerprint += fingerprintOf(file.path, info);
+    manifest_.copy->intact_fingerprint += fingerprintOf(file.path, info);
   // seal() syncs many files at once.
   if (!manifest_.hasManyFiles() && ::fsync(file_.get()) != 0) return failErrno(errno, file.path);
   file_.reset();
@@ -352,18 +386,18 @@ Result<void> Incoming::unpack(const std::string& pack) {
 
 void Incoming::markUnpacked() {
   file_.reset();
-  constexpr size_t kMostInOneTurn = 4096;  // with more, the first start hashes the release
-  for (size_t i = need_next_; i < std::min(needed_.size(), kMostInOneTurn); ++i) {
-    const std::string& path = order_[needed_[i]].path;
-    if (struct stat info{}; ::lstat(paths::join(dir_, path).c_str(), &info) == 0)
-      manifest_.intact_fingerprint += fingerprintOf(path, info);
-  }
   need_next_ = needed_.size();
+  markSealed();
+}
+
+void Incoming::markSealed() {
+  manifest_.copy->intact_fingerprint = *sealed_fingerprint_;
   sealed_ = true;
 }
 
 Result<void> Incoming::seal() {
   CCTL_CHECK(shareWithOtherServices());
+  *sealed_fingerprint_ = manifest_.copy->intact_fingerprint;
   std::set<std::string> dirs = {dir_};
   for (const ReleaseFile& file : manifest_.files)
     for (std::string dir = parentOf(dir_ + "/" + file.path); dirs.insert(dir).second;)
@@ -383,8 +417,10 @@ Result<bool> Incoming::finish() {
   if (need_next_ < needed_.size())
     return fail(Code::kCorrupt, "the release ended before {}", order_[needed_[need_next_]].path);
   if (!sealed_) CCTL_CHECK(seal());
+  const std::string dir = store_.dirOf(manifest_);
+  const bool is_shared = !sharedImageAt(dir).empty() && isDirectory(dir);
   if (installed_ && installed_.get() == store_.find(manifest_.service, manifest_.version) &&
-      manifest_.isImage() && hasBuiltAttribute(imageTreeOf(store_.dirOf(manifest_)))) {
+      manifest_.isImage() && (is_shared || hasBuiltAttribute(imageTreeOf(dir)))) {
     CCTL_CHECK(repairInPlace());
     return true;
   }
@@ -401,7 +437,72 @@ Store::Store(std::string root, const Clock& clock, Background* remover)
 // If the child process fails, the next start of the shim removes the rest.
 Result<void> Store::removeFiles(const ReleaseManifest& release, const std::string& dir) {
   if (remover_ == nullptr || !release.hasManyFiles()) return removeTree(dir);
-  remover_->begin([dir] { return removeTree(dir).has_value(); });
+  const auto heir = release.isImage() ? findIntactImage(release.service) : nullptr;
+  if (!heir) {
+    remover_->begin([dir] { return removeTree(dir).has_value(); });
+    return {};
+  }
+  // The removal changes the ctime of shared files, so the next deploy would hash them all.
+  const SharedNumber renewed = makeSharedNumber();
+  remover_->begin(
+      [this, dir, heir, renewed] {
+        IntactImage image(heir, dirOf(*heir));
+        image.survey(SIZE_MAX);
+        if (!removeTree(dir)) return false;
+        *renewed = image.renewedFingerprint();
+        return true;
+      },
+      [copy = heir->copy, renewed](bool /*removed*/) {
+        if (*renewed != 0 && copy->intact_fingerprint != 0) copy->intact_fingerprint = *renewed;
+      });
+  return {};
+}
+
+std::shared_ptr<const ReleaseManifest> Store::findIntactImage(const std::string& service) const {
+  std::shared_ptr<const ReleaseManifest> newest;
+  for (const auto& [key, one] : releases_)
+    if (key.first == service && one->isImage() && one->copy->intact_fingerprint != 0 &&
+        (!newest || installedAt(*one) >= installedAt(*newest)))
+      newest = one;
+  return newest;
+}
+
+std::optional<WallTime> Store::installedAt(const ReleaseManifest& release) const {
+  struct stat record {};
+  if (::stat(recordPath(release.service, release.version).c_str(), &record) != 0)
+    return std::nullopt;
+  return WallTime(Millis(record.st_mtim.tv_sec * 1'000 + record.st_mtim.tv_nsec / 1'000'000));
+}
+
+std::shared_ptr<const ReleaseManifest> Store::findTwin(const std::string& service,
+                                                       const std::string& version,
+                                                       const std::string& digest) const {
+  if (find(service, version) || exists(paths::releaseDir(root_, service, version))) return nullptr;
+  for (const auto& [key, other] : releases_)
+    if (other->version == version && other->digest == digest && other->share && other->isImage())
+      return other;
+  return nullptr;
+}
+
+Result<void> Store::installTwin(const ReleaseManifest& twin, const std::string& service) {
+  if (findTwin(service, twin.version, twin.digest).get() != &twin)
+    return fail(Code::kNotFound, "the releases have changed meanwhile");
+  ReleaseManifest own = twin;
+  own.service = service;
+  const std::string link = paths::incomingReleaseDir(root_, service, randomHex(8));
+  CCTL_CHECK(linkSharedImage(root_, dirOf(twin), link));
+  const Result<bool> installed = install(own, link, nullptr);
+  ::unlink(link.c_str());
+  return installed.map([](bool) {});
+}
+
+Result<void> Store::removeStandIns(const ReleaseManifest& image) {
+  const std::string tree = paths::join(dirOf(image), paths::kImageAttributes);
+  const std::string aside =
+      paths::incomingReleaseDir(root_, image.service, "removed-" + randomHex(8));
+  if (::rename(tree.c_str(), aside.c_str()) != 0) return failErrno(errno, tree);
+  if (remover_ == nullptr) return removeTree(aside);
+  remover_->begin([aside] { return removeTree(aside).has_value(); });
   return {};
 }
 
@@ -416,6 +517,8 @@ std::string Store::dirOf(const ReleaseManifest& manifest) const {
 void Store::load() {
   problems_ = removeLeftovers(root_);
   removeStalePacks(root_, clock_.wall());
+  for (const std::string& image : orphanImages(root_))
+    if (auto removed = removeTree(image); !removed) problems_.push_back(removed.error().message);
   if (auto loaded = loadRecords(); !loaded) problems_.push_back(loaded.error().message);
 }
 
@@ -436,6 +539,10 @@ Result<void> Store::loadRecord(const std::string& name) {
            json.contains("list_sha256") ? readListedRecord(root_, json) : decodeManifest(json));
   // Recorded first, moved into place second: without the directory the push never ended.
   if (!isDirectory(dirOf(manifest))) return {};
+  if (const std::string image = sharedImageAt(dirOf(manifest)); !image.empty())
+    for (const auto& [other_key, other] : releases_)
+      if (other->digest == manifest.digest && sharedImageAt(dirOf(*other)) == image)
+        manifest.copy = other->copy;
   const Key key{manifest.service, manifest.version};
   releases_[key] = std::make_shared<ReleaseManifest>(std::move(manifest));
   return {};
@@ -477,6 +584,12 @@ Result<std::string> Store::setAside(const ReleaseManifest& release) {
 }
 
 Result<void> Store::discard(const ReleaseManifest& release, const std::string& aside) {
+  if (const std::string name = sharedImageAt(aside); !name.empty()) {
+    CCTL_CHECK(removeTree(aside));
+    const std::string image = paths::join(paths::sharedImagesDir(root_), name);
+    if (std::ranges::count(orphanImages(root_), image) == 0) return {};
+    return discard(release, image);
+  }
   if (release.hasManyFiles()) {  // only executables were opened through the cache
     for (const ReleaseFile& file : release.files)
       if (file.executable) cache_.forget(aside + "/" + file.path);
@@ -608,6 +721,8 @@ Result<bool> Store::install(const ReleaseManifest& manifest, const std::string& 
   if (replaces) {
     CCTL_TRY(aside, setAside(manifest));
   }
+  // A link is left if somebody has removed a shared image.
+  if (!sharedImageAt(dirOf(manifest)).empty()) ::unlink(dirOf(manifest).c_str());
   if (::rename(from.c_str(), dirOf(manifest).c_str()) != 0)
     return failErrno(errno, dirOf(manifest));
   // Running containers have mounted the image's tree. The next start links it to the new files.
@@ -616,6 +731,8 @@ Result<bool> Store::install(const ReleaseManifest& manifest, const std::string& 
              paths::join(dirOf(manifest), paths::kImageRoot).c_str());
   CCTL_CHECK(syncDir(paths::serviceDir(root_, manifest.service)));
   releases_[{manifest.service, manifest.version}] = std::make_shared<ReleaseManifest>(manifest);
+  manifest.copy->unstarted.insert(manifest.service);
+  manifest.copy->checked.reset();
   // What stays of it goes at the next start of the shim.
   if (replaces) {
     [[maybe_unused]] const auto discarded = discard(manifest, aside);

@@ -14,6 +14,8 @@
 #include "base/digest.h"
 #include "base/fd.h"
 #include "shim/os/background.h"
+#include "shim/os/shared_number.h"
+#include "shim/releases/intact_image.h"
 #include "shim/releases/release_check.h"
 #include "shim/releases/release_manifest.h"
 
@@ -52,7 +54,7 @@ class Incoming {
            (manifest_.hasManyFiles() || !foreign_.empty());
   }
   [[nodiscard]] Result<void> seal();
-  void markSealed() { sealed_ = true; }
+  void markSealed();
   // Checks that all came, makes it durable and visible. False: the same release was installed
   // already, or meanwhile by another push.
   [[nodiscard]] Result<bool> finish();
@@ -74,6 +76,7 @@ class Incoming {
   // Links the equal file of `other` to `path`. The caller must check its content.
   bool linkFrom(const ReleaseManifest* other, const protocol::ReleaseFile& file,
                 const std::string& path) const;
+  bool linkUnread(const protocol::ReleaseFile& file);
   [[nodiscard]] Result<void> shareWithOtherServices() const;
   [[nodiscard]] Result<void> repairInPlace() const;
   [[nodiscard]] Result<void> checkSpace() const;
@@ -89,6 +92,9 @@ class Incoming {
   ReleaseManifest manifest_;
   std::vector<protocol::ReleaseFile> order_;  // as in the request
   std::string dir_;
+  TreeCursor cursor_{dir_};
+  std::optional<IntactImage> base_;
+  SharedNumber sealed_fingerprint_ = makeSharedNumber();
   std::string last_parent_;  // the directory that was made last
   uint32_t reuse_next_ = 0;
   Fd source_;                        // of the file being copied
@@ -131,6 +137,15 @@ class Store {
   // kNoSpace: it would not fit.
   [[nodiscard]] Result<std::unique_ptr<Incoming>> push(const protocol::PushRequest& request);
 
+  // Another service's release of this image, if the service could share it; else null.
+  std::shared_ptr<const ReleaseManifest> findTwin(const std::string& service,
+                                                  const std::string& version,
+                                                  const std::string& digest) const;
+  // Installs `twin` for `service` too, in the same directory.
+  [[nodiscard]] Result<void> installTwin(const ReleaseManifest& twin, const std::string& service);
+  // Removes an image's tree of stand-ins. The next start builds it again.
+  [[nodiscard]] Result<void> removeStandIns(const ReleaseManifest& image);
+
   // Keeps the texts of signatures beside an installed release; those that are there stay, of more
   // than kMostSignatures the newest. kNotFound without the release; kRefused for one that is too
   // long.
@@ -150,12 +165,15 @@ class Store {
   std::string dirOf(const ReleaseManifest& manifest) const;
   // The file that says that it is installed.
   std::string recordPath(const std::string& service, const std::string& version) const;
+  std::optional<WallTime> installedAt(const ReleaseManifest& release) const;
   InodeCache& cache() { return cache_; }
 
  private:
   friend class Incoming;
   using Key = std::pair<std::string, std::string>;
 
+  // The service's newest image that has a fingerprint; else null.
+  std::shared_ptr<const ReleaseManifest> findIntactImage(const std::string& service) const;
   [[nodiscard]] Result<void> loadRecords();
   [[nodiscard]] Result<void> loadRecord(const std::string& name);
   [[nodiscard]] Result<void> writeRecord(const ReleaseManifest& manifest) const;

@@ -20,15 +20,16 @@ Verification::Verification(EventLoop& loop, ReleaseCheck check, Purpose purpose,
 void Verification::begin() {
   if (!check_.hasManyFiles()) return step();
   if (!check_.hashesEverything()) {
-    leader_ = check_.release().verifying;
-    if (leader_.expired()) check_.release().verifying = leading_ = std::make_shared<bool>(true);
+    leader_ = check_.release().copy->verifying;
+    if (leader_.expired())
+      check_.release().copy->verifying = leading_ = std::make_shared<bool>(true);
   }
   beginAfterLeader();
 }
 
 void Verification::beginAfterLeader() {
   static constexpr Millis kPollLeaderEvery{10};
-  if (!leader_.expired() || !check_.release().linking.expired()) {
+  if (!leader_.expired() || !check_.release().copy->linking.expired()) {
     next_ = loop_.after(kPollLeaderEvery, [this] { beginAfterLeader(); });
     return;
   }
@@ -48,7 +49,7 @@ void Verification::step() {
     return;
   }
   if (purpose_ == Purpose::kStart) check_.removeCompiled();
-  if (check_.altered() != nullptr) check_.release().intact_fingerprint = 0;
+  if (check_.altered() != nullptr) check_.release().copy->intact_fingerprint = 0;
   finish(check_.differences());
 }
 
@@ -71,7 +72,7 @@ void Verification::readResult(bool succeeded) {
   const auto text = readAll(result_.get());
   if (!succeeded || !text) return step();
   const size_t end = text->find('\0');
-  check_.release().intact_fingerprint = std::strtoull(text->c_str(), nullptr, 10);
+  check_.release().copy->intact_fingerprint = std::strtoull(text->c_str(), nullptr, 10);
   std::vector<Difference> found;
   for (const char* at = text->c_str() + end + 1; *at != '\0';) {
     Difference one{at + 1, {}, *at == '+'};

@@ -10,6 +10,7 @@
 #include "base/file.h"
 #include "model/core/host_paths.h"
 #include "shim/data/entries.h"
+#include "shim/releases/shared_images.h"
 #include "shim/storage/mount_table.h"
 #include "shim/storage/record.h"
 
@@ -122,6 +123,7 @@ protocol::DiskRoom measureRoom(const std::string& root, const std::string& path)
     addInstanceTrees(real, ref, counter);
   for (const std::string& service : entriesAt(paths::servicesDir(real)))
     counter.add("releases of " + service, paths::serviceDir(real, service));
+  counter.add("images of several services", paths::sharedImagesDir(real));
   counter.add("writable layers of containers", paths::containersDir(real));
   counter.add("clusterctl's own files", real);
 

@@ -1,0 +1,18 @@
+#include "protocol/host_room.h"
+
+#include "protocol/define.h"
+
+namespace cctl::protocol {
+
+CCTL_DESCRIBE(ImageShareRequest) {
+  v("service", m.service), v("version", m.version), v("digest", m.digest), v.maybe("by", m.by);
+}
+CCTL_DESCRIBE(SpecsTrimRequest) {
+  v("service", m.service), v("keep", m.keep), v("keep_newest", m.keep_newest);
+  v("caller", m.caller);
+}
+
+CCTL_DEFINE_REQUEST(ImageShareRequest, "image-share")
+CCTL_DEFINE_REQUEST(SpecsTrimRequest, "specs-trim")
+
+}  // namespace cctl::protocol

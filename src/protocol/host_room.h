@@ -1,0 +1,34 @@
+// The requests that keep deploys from filling a host. A shim before 0.7.0 answers kBadInput.
+#pragma once
+
+#include <cstdint>
+#include <string>
+#include <vector>
+
+#include "protocol/declare.h"
+
+namespace cctl::protocol {
+
+// Installs an image as a link to the copy that another service has. kNotFound if the host has no
+// intact copy, or cannot share it; the client then pushes. Empty items are heartbeats, and the
+// reply is Empty.
+struct ImageShareRequest {
+  std::string service{};
+  std::string version{};
+  std::string digest{};
+  std::string by{};  // who, for the journal
+};
+
+// Removes a service's old specs with their secrets. The specs of the host's generations stay. The
+// reply is Empty.
+struct SpecsTrimRequest {
+  std::string service{};
+  std::vector<std::string> keep{};  // digests
+  uint64_t keep_newest = 0;         // a deploy that waits for the lock has sent its spec already
+  Caller caller{};
+};
+
+CCTL_DECLARE_REQUEST(ImageShareRequest);
+CCTL_DECLARE_REQUEST(SpecsTrimRequest);
+
+}  // namespace cctl::protocol

@@ -1,0 +1,12 @@
+// Removes the trees of stand-ins that no container uses, because each takes an inode for every file
+// of its image.
+#pragma once
+
+#include "shim/host.h"
+
+namespace cctl::shim {
+
+// It reads no generation while every tree is mounted, so it may be called often.
+void removeUnusedImageTrees(Host& host);
+
+}  // namespace cctl::shim

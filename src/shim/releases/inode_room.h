@@ -1,0 +1,23 @@
+// Keeps releases from taking a file system's last inodes.
+#pragma once
+
+#include <cstdint>
+#include <string>
+
+#include "base/result.h"
+#include "shim/releases/release_manifest.h"
+
+namespace cctl::shim {
+
+uint64_t countDirectories(const ReleaseManifest& release);
+
+enum class InodeUse {
+  kInstallation,
+  kStart,  // may take half of the reserve, so that a rollback works where a deploy no longer does
+};
+
+// kNoSpace unless the file system of `dir` has `needed` inodes and a reserve for other programs.
+[[nodiscard]] Result<void> checkInodeRoom(const std::string& dir, const ReleaseManifest& release,
+                                          uint64_t needed, InodeUse use);
+
+}  // namespace cctl::shim
