@@ -12,6 +12,8 @@
 #include "cli/remote/upload_source.h"
 #include "ops/artifacts/release_source.h"
 #include "ops/artifacts/throttle.h"
+#include "release/automatic_builds.h"
+#include "release/store_users.h"
 #include "release/upload_format.h"
 #include "serve/api/broadcast.h"
 
@@ -72,13 +74,43 @@ Result<void> uploadRelease(Context& context, MasterClient& masters, UploadSource
   return fail(Code::kError, "the master did not store {} {}", info.service, info.version);
 }
 
+Result<Json> releasesInCluster(Context& context, MasterClient& masters, const ServiceName& name) {
+  http::ClientRequest request{"GET", fmt::format("services/{}/releases", name)};
+  return masters.send({[&](bool /*again*/) { return request; }, &context.cancel()});
+}
+
+// The master has pruned the hosts, so the cluster uses what they still have.
+Result<void> trimOwnStore(Context& context, MasterClient& masters, const Inventory& inventory,
+                          const ServiceName& application) {
+  std::set<std::string> used;
+  for (const ServiceName& process : inventory.processesOf(application)) {
+    CCTL_TRY(const Json known, releasesInCluster(context, masters, process));
+    for (const Json& one : known.at("releases"))
+      if (one.value("hosts", 0) > 0 || one.value("good", false) || one.value("current", false))
+        used.insert(one.value("version", ""));
+  }
+  return release::trimStore(release::ReleaseStore(inventory.releases), inventory.cluster,
+                            application, used, inventory.keep_releases);
+}
+
+// Deploys a version of the local store, and does for that store what a deploy over SSH does.
+Result<int> deployStored(Context& context, Remote& remote, const Inventory& inventory,
+                         const ReleaseInfo& info) {
+  std::ignore = release::recordStoreUses(inventory.releases, inventory.cluster, info.service,
+                                         {info.version.str()}, release::EarlierUses::kKeep);
+  Result<int> code = changeThroughMaster(context, remote);
+  if (code != kExitOk || inventory.keep_releases == 0) return code;
+  if (const auto trimmed = trimOwnStore(context, remote.masters, inventory, info.service); !trimmed)
+    context.progress().warning(info.service.str(),
+                               "its old builds were not pruned: " + trimmed.error().message);
+  return code;
+}
+
 }  // namespace
 
 Result<std::string> digestInCluster(Context& context, MasterClient& masters,
                                     const ServiceName& name, const Version& version) {
-  http::ClientRequest request{"GET", fmt::format("services/{}/releases", name)};
-  const Result<Json> known =
-      masters.send({[&](bool /*again*/) { return request; }, &context.cancel()});
+  const Result<Json> known = releasesInCluster(context, masters, name);
   if (!known) return fail(known.error());
   for (const Json& one : known->at("releases"))
     if (one.at("version") == version.str() && one.at("digest").is_string())
@@ -131,6 +163,8 @@ Result<int> deployThroughMaster(Context& context, Remote& remote, SourceOptions 
       *has_lost_upload = header.files_follow && uploaded.error().code != Code::kNoSpace;
     return fail(uploaded.error());
   }
+  if (is_stored && !remote.call.dry_run && !inventory->cluster.empty())
+    return deployStored(context, remote, *inventory, header.release);
   return changeThroughMaster(context, remote);
 }
 

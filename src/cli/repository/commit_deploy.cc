@@ -9,6 +9,7 @@
 #include "cli/remote/remote_deploy.h"
 #include "cli/remote/remote_run.h"
 #include "ops/state/records.h"
+#include "release/automatic_builds.h"
 #include "serve/api/broadcast.h"
 
 namespace cctl::cli {
@@ -59,7 +60,10 @@ Result<void> buildForDeploy(Context& context, const CommitBuild& build) {
                 "{0} {1} needs sign-off, so deploy does not build it; run 'clusterctl release "
                 "build {0}', and have it signed with 'clusterctl release sign {0} {1}'",
                 build.application, build.version);
-  if (!context.globals().dry_run) return runBuild(context, build);
+  if (!context.globals().dry_run) {
+    CCTL_CHECK(runBuild(context, build));
+    return release::markAutomatic(build.store, build.application, build.version);
+  }
   context.printDryRun(fmt::format("build {} {}, and deploy it", build.application, build.version));
   return {};
 }
@@ -67,6 +71,7 @@ Result<void> buildForDeploy(Context& context, const CommitBuild& build) {
 // Fetches it into the store. It replaces another build there, unless somebody has signed that.
 Result<void> takeClusterBuild(Context& context, const CommitBuild& build, Millis patience) {
   CCTL_TRY(ops::Operation * operation, context.operation());
+  const bool is_automatic = !build.isStored();
   if (const auto own = build.store.load(build.application, build.version)) {
     CCTL_TRY(const auto signatures, build.store.signatures(*own));
     if (!signatures.empty()) return {};
@@ -77,6 +82,8 @@ Result<void> takeClusterBuild(Context& context, const CommitBuild& build, Millis
   const Deadline deadline = Deadline::in(patience);
   for (int attempt = 0;; ++attempt) {
     const auto found = ops::resolveRelease(*operation, build.application, build.version, {}, false);
+    if (found && is_automatic && build.isStored())
+      return release::markAutomatic(build.store, build.application, build.version);
     if (found) return {};
     if (found.error().code != Code::kNotFound) return fail(found.error());
     if (deadline.passed()) return fail(lostBuild(build));

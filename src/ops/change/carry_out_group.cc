@@ -242,8 +242,9 @@ void runCommandsAfter(GroupRun& run, const Change& change, const std::vector<Pla
     outcome.post_deploy = result ? *result : failureOf(where.instance, where.host, result.error());
   }
   for (size_t i = 0; i < plans.size(); ++i)
-    if (services[i].names_version && !run.outcomes[i].post_deploy)
-      pruneAfterDeploy(Effects(run.operation, change.lease(services[i].service)));
+    if ((services[i].names_version || services[i].from_checkout) && !run.outcomes[i].post_deploy)
+      pruneAfterDeploy(Effects(run.operation, change.lease(services[i].service)),
+                       services[i].names_version);
 }
 
 void warnAfterRollout(Operation& operation, const WantedService& wanted, const Planned& planned) {

@@ -82,9 +82,7 @@ Result<void> pruneAll(Operation& operation, const PruneRequest& request,
   protocol::PruneRequest on_hosts;
   on_hosts.service = request.service.str();
   on_hosts.keep.assign(keep.begin(), keep.end());
-  on_hosts.keep_specs.push_back(desired.spec_digest);
-  if (desired.targets.open) on_hosts.keep_specs.push_back(desired.targets.open->target.spec);
-  for (const GoodSpec& good : desired.good) on_hosts.keep_specs.push_back(good.spec);
+  on_hosts.keep_specs = specsToKeep(desired);
   on_hosts.dry_run = request.dry_run;
   on_hosts.caller = caller;
   std::map<std::string, std::string> needed = pruneHosts(operation, on_hosts, outcome);
@@ -119,6 +117,13 @@ std::set<std::string> versionsToKeep(const Desired& desired, const std::vector<s
     if (desired.changes.last && desired.changes.last->replaced == one.spec) add(one.version);
   for (size_t i = local.size() - std::min(keep, local.size()); i < local.size(); ++i) add(local[i]);
   return kept;
+}
+
+std::vector<std::string> specsToKeep(const Desired& desired) {
+  std::vector<std::string> specs = {desired.spec_digest};
+  if (desired.targets.open) specs.push_back(desired.targets.open->target.spec);
+  for (const GoodSpec& good : desired.good) specs.push_back(good.spec);
+  return specs;
 }
 
 Result<PruneOutcome> prune(Operation& operation, const PruneRequest& request) {

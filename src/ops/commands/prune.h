@@ -34,6 +34,9 @@ struct PruneOutcome {
 std::set<std::string> versionsToKeep(const Desired& desired, const std::vector<std::string>& local,
                                      size_t keep);
 
+// Pure. The digests of the specs that run, that are rolling out, or that a rollback may need.
+std::vector<std::string> specsToKeep(const Desired& desired);
+
 // Never what runs anywhere, is good to go back to, or has cores: hosts look themselves, at the
 // moment they remove.
 [[nodiscard]] Result<PruneOutcome> prune(Operation& operation, const PruneRequest& request);

@@ -4,7 +4,9 @@
 
 #include "ops/commands/prune.h"
 #include "ops/core/probe.h"
+#include "protocol/host_room.h"
 #include "protocol/staging.h"
+#include "release/automatic_builds.h"
 
 namespace cctl::ops {
 namespace {
@@ -29,12 +31,24 @@ Result<void> removeFromHosts(const Effects& effects, const HostedRelease& releas
   return {};
 }
 
-Result<void> pruneToRetained(const Effects& effects) {
+// A later deploy trims a host that fails, or whose shim is too old.
+Result<void> trimSpecs(const Effects& effects, const std::vector<HostName>& hosts) {
+  Operation& operation = effects.operation();
+  CCTL_TRY(const Desired desired, readDesired(operation.registers, effects.service()));
+  const protocol::SpecsTrimRequest request{.service = effects.service().str(),
+                                           .keep = specsToKeep(desired),
+                                           .keep_newest = operation.inventory().keep_releases,
+                                           .caller = effects.caller()};
+  std::ignore = forEachOf<protocol::Empty>(operation.fleet, hosts, [&](const HostName& host) {
+    return askHost(operation.fleet, host, request, operation.cancel);
+  });
+  return {};
+}
+
+Result<void> pruneToRetained(const Effects& effects, const std::vector<HostName>& hosts) {
   Operation& operation = effects.operation();
   const Inventory& inventory = operation.inventory();
   HostErrors missed;  // a later deploy prunes them
-  std::vector<HostName> hosts = operation.fleet.inUse();
-  std::erase_if(hosts, [&](const HostName& host) { return operation.deaf.contains(host); });
   const std::vector<HostedRelease> hosted =
       surveyReleases(operation, effects.service(), hosts, missed);
   if (hosted.size() <= inventory.keep_releases) return {};
@@ -53,7 +67,12 @@ Result<void> pruneToRetained(const Effects& effects) {
     if (!kept.contains(one.version) && !operation.isCancelled())
       if (Result<void> removed = removeFromHosts(effects, one); !removed)
         pruned = std::move(removed);
-  return pruned;
+  CCTL_CHECK(pruned);
+  // A host that has not answered may need any version.
+  if (!missed.empty()) return {};
+  return release::trimStore(release::ReleaseStore(inventory.releases), inventory.cluster,
+                            inventory.applicationOf(effects.service()), kept,
+                            inventory.keep_releases);
 }
 
 }  // namespace
@@ -70,10 +89,14 @@ std::set<std::string> versionsToRetain(const Desired& desired,
   return kept;
 }
 
-void pruneAfterDeploy(const Effects& effects) {
+void pruneAfterDeploy(const Effects& effects, bool names_version) {
   const Operation& operation = effects.operation();
   if (operation.inventory().keep_releases == 0) return;
-  if (const Result<void> pruned = pruneToRetained(effects); !pruned && !operation.isCancelled())
+  std::vector<HostName> hosts = operation.fleet.inUse();
+  std::erase_if(hosts, [&](const HostName& host) { return operation.deaf.contains(host); });
+  Result<void> pruned = names_version ? pruneToRetained(effects, hosts) : Result<void>();
+  if (pruned) pruned = trimSpecs(effects, hosts);
+  if (!pruned && !operation.isCancelled())
     operation.events.warning(effects.service().str(),
                              "its old releases were not pruned: " + pruned.error().message);
 }

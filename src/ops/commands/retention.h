@@ -1,4 +1,4 @@
-// `keep_releases`: removes a service's old releases from the hosts after a deploy.
+// `keep_releases`: removes a service's old releases, specs and automatic builds after a deploy.
 #pragma once
 
 #include <set>
@@ -15,7 +15,8 @@ namespace cctl::ops {
 std::set<std::string> versionsToRetain(const Desired& desired,
                                        const std::vector<HostedRelease>& hosted, size_t keep);
 
-// Prunes the hosts that the command has contacted. It only warns of a failure.
-void pruneAfterDeploy(const Effects& effects);
+// Prunes the hosts that the command has contacted. It only warns of a failure. A change that names
+// no version adds only a spec, and removes only specs.
+void pruneAfterDeploy(const Effects& effects, bool names_version);
 
 }  // namespace cctl::ops

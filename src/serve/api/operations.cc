@@ -93,6 +93,21 @@ ApiOperation::ApiOperation(std::string id, std::string owner, ActionRequest requ
 
 ApiOperation::~ApiOperation() { thread_.join(); }
 
+bool ApiOperation::hasEnded() const {
+  const std::lock_guard lock(mutex_);
+  return !cancel_;
+}
+
+std::shared_ptr<const CancelToken> ApiOperation::next() {
+  const std::lock_guard lock(mutex_);
+  return cancel_ ? changed_.next() : nullptr;
+}
+
+void ApiOperation::cancel() {
+  const std::lock_guard lock(mutex_);
+  if (cancel_) cancel_->cancel();
+}
+
 Json ApiOperation::describe(const std::optional<Ending>& ending) const {
   Json json = runningJson(id_, request_, began_);
   if (ending)
@@ -155,7 +170,7 @@ ApiOperation::Ending ApiOperation::runCommand(CommandRunner& runner) {
   Json result = Json::object();
   std::string output;
   const Result<int> code =
-      runner.run(request_.command, request_.token, *this, cancel_, [&](const std::string& text) {
+      runner.run(request_.command, request_.token, *this, *cancel_, [&](const std::string& text) {
         if (request_.command.terminal) output += text;
         result = parseJson(text).value_or(Json::object());
       });
@@ -184,15 +199,13 @@ void ApiOperation::run(ClusterAccess& cluster, CommandRunner& runner) {
     cluster.refresh();
     cluster.log(fmt::format("api: operation {} ended with exit code {}", id_, ending.exit));
   }
-  {
-    const std::lock_guard lock(mutex_);
-    ending_ = ending;
-  }
-  Json json = summaryJson();
+  const std::lock_guard lock(mutex_);
+  ending_ = ending;
+  Json json = describe(ending_);
   json["progress"] = Json::array();
   json["result"] = Json::parse(ending.result.text);
   feed_.publish("operation", json);
-  ended_.cancel();
+  cancel_.reset();
   changed_.notify();
 }
 
@@ -203,7 +216,7 @@ Operations::~Operations() {
 Result<std::optional<std::string>> Operations::start(ActionRequest request) {
   const std::lock_guard one_start(starting_);
   const std::string id = idOfRequest(request, owner_);
-  const auto has_ended = [](const auto& operation) { return operation->ended().cancelled(); };
+  const auto has_ended = [](const auto& operation) { return operation->hasEnded(); };
   const auto ended = static_cast<size_t>(std::ranges::count_if(all_, has_ended));
   std::optional<std::string> earlier;
   if (const auto own = findOwn(id)) {
@@ -237,7 +250,7 @@ Result<std::vector<std::string>> Operations::servicesOf(const std::string& id) c
 
 Result<void> Operations::cancel(const std::string& id, const std::string& token) {
   const auto own = findOwn(id);
-  if (own && own->ended().cancelled()) return {};
+  if (own && own->hasEnded()) return {};
   if (!own) CCTL_CHECK(cancelRecordedOperation(cluster_.registers(), id));
   cluster_.log(fmt::format("api: operation {} was interrupted by token {}", id, token));
   if (own) own->cancel();
@@ -247,14 +260,14 @@ Result<void> Operations::cancel(const std::string& id, const std::string& token)
 Result<Json> Operations::await(const std::string& id, std::optional<uint64_t> after,
                                Deadline deadline, const CancelToken& gone) const {
   const auto own = findOwn(id);
-  if (own && !after) awaitToken(own->ended(), deadline, gone);
   for (;;) {
     const auto changed = own ? own->next() : nullptr;
+    if (changed && !after && awaitToken(*changed, deadline, gone)) continue;
     CCTL_TRY(Json json, own ? Result<Json>(own->fullJson(after.value_or(0)))
                             : recordedJson(cluster_.registers(), id, after.value_or(0)));
     const bool has_news = json.at("state") != "running" || (after && !json.at("progress").empty());
     if (has_news || deadline.passed() || gone.cancelled()) return json;
-    if (own)
+    if (changed)
       awaitToken(*changed, deadline, gone);
     else
       pauseFor(kRecordPollInterval, gone);

@@ -44,10 +44,10 @@ class ApiOperation final : private ops::EventSink {
 
   const std::string& id() const { return id_; }
   const ActionRequest& request() const { return request_; }
-  const CancelToken& ended() const { return ended_; }
-  // Is set at the next progress entry, and at the end. Take it before reading.
-  std::shared_ptr<const CancelToken> next() { return changed_.next(); }
-  void cancel() { cancel_.cancel(); }
+  bool hasEnded() const;
+  // Is set at the next progress entry, and at the end; null after that. Take it before reading.
+  std::shared_ptr<const CancelToken> next();
+  void cancel();
 
   Json summaryJson() const;                 // without progress and result
   Json fullJson(uint64_t after = 0) const;  // with the progress entries after that number
@@ -74,11 +74,11 @@ class ApiOperation final : private ops::EventSink {
   const ActionRequest request_;
   const WallTime began_;
   ChangeFeed& feed_;
-  CancelToken cancel_;
-  CancelToken ended_;
   Broadcast changed_;
 
-  mutable std::mutex mutex_;  // guards these three
+  mutable std::mutex mutex_;  // guards these four
+  // Empty after the end, so that a finished operation keeps no descriptor.
+  std::optional<CancelToken> cancel_{std::in_place};
   std::deque<JsonText> progress_;
   uint64_t progress_count_ = 0;
   std::optional<Ending> ending_;

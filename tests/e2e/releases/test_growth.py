@@ -1,0 +1,90 @@
+"""With `keep_releases`, deploys leave behind only what a rollback or another cluster needs."""
+
+import json
+import os
+import subprocess
+import unittest
+from pathlib import Path
+
+from harness import SharedCluster, wait_for
+from repositories import Repository
+from serve_harness import Master
+
+KEPT_GENERATIONS = 5
+
+
+class GrowthCase(SharedCluster):
+    """Each test needs its own cluster."""
+
+    HOSTS = 1
+
+    def setUp(self):
+        self.repo = Repository(Path(self.c.directory, "app"), {**self.c.environment(), "KEY": "first-key"})
+        settings = Path(self.c.inventory, "cluster.yaml").read_text()
+        self.repo.commit({"page": "", "inventory/cluster.yaml": settings})
+        self.repo.add_settings(keep_releases=2, secrets={"key": {"env": "KEY"}})
+        self.write_manifest()
+        self.store = self.repo.path / "releases"
+
+    def write_manifest(self, **env):
+        self.repo.commit({"inventory/services/app.yaml": json.dumps({
+            "service": "app", "place": {"hosts": ["host1"]}, "run": ["sleep", "1d"], "user": "nobody",
+            "build": {"run": "true"}, "env": {"KEY": "{{secret.key}}", **env}, "upgrade": {"observe": "0s"}})})
+
+    def deploy(self, **variables):
+        self.repo.commit()
+        return json.loads(self.repo.run("-o", "json", "deploy", **variables).stdout)["version"]
+
+    def count_on_host(self, path):
+        return len(os.listdir(self.c.live_path(1, path)))
+
+
+class OverSsh(GrowthCase):
+    def test_specs_secrets_and_automatic_builds(self):
+        by_hand = self.repo.run("release", "build").stdout.strip()
+        signed, of_staging = self.deploy(), self.deploy()
+        self.repo.run("release", "sign", "app", signed, "--key", self.c.bed.key)
+        self.repo.write({f"releases/.used-by/staging/app/{of_staging}": ""})
+        newest = [self.deploy(KEY=f"key-number-{number}") for number in range(KEPT_GENERATIONS + 1)][-2:]
+
+        self.assertCountEqual(os.listdir(self.store / "app"), [by_hand, signed, of_staging, *newest])
+        self.assertCountEqual(os.listdir(self.store / ".used-by/demo/app"), newest)
+        self.assertEqual(self.count_on_host("services/app/specs"), KEPT_GENERATIONS)
+        self.assertEqual(subprocess.run(["grep", "-rl", "first-key", self.c.live_path(1)]).returncode, 1)
+        self.repo.run("rollback", "app", "--yes")
+        self.assertIn(newest[0], self.repo.run("status", "app").stdout)
+
+
+class Settings(GrowthCase):
+    def test_specs_without_a_new_version(self):
+        self.deploy()
+        counts = []
+        for number in range(13):
+            self.write_manifest(NUMBER=str(number))
+            self.repo.run("apply", "--yes")
+            counts.append((self.count_on_host("services/app/specs"), self.count_on_host("shim/secrets/app")))
+        self.assertEqual(counts[-1], counts[-3])
+        self.repo.run("rollback", "app", "--yes")
+        self.assertEqual(self.repo.run("run", "app", "--", "/usr/bin/printenv", "NUMBER").stdout, "22\n")
+
+
+class WithToken(GrowthCase):
+    def test_the_runners_store_and_the_masters_descriptors(self):
+        first = self.deploy()
+        token = self.repo.run("token", "add", "ci", "--role", "deploy", "--service", "app").stdout.strip()
+        for name in "cluster.yaml", "services/app.yaml":
+            self.c.write(name, (self.repo.path / "inventory" / name).read_text())
+        master = self.enterContext(Master(self.c))
+        wait_for(lambda: master.get("overview")["hosts"]["up"] == 1)
+        job = {"CLUSTERCTL_SERVER": master.url, "CLUSTERCTL_TOKEN": token}
+        self.deploy(**job)
+        descriptors = f"/proc/{master.process.pid}/fd"
+        before = len(os.listdir(descriptors))
+        newest = [self.deploy(**job) for _ in range(KEPT_GENERATIONS)]
+        self.assertCountEqual(os.listdir(self.store / "app"), newest)
+        self.assertNotIn(first, os.listdir(self.store / ".used-by/demo/app"))
+        wait_for(lambda: len(os.listdir(descriptors)) < before + len(newest), what="the closing of descriptors")
+
+
+if __name__ == "__main__":
+    unittest.main()
