@@ -14,7 +14,9 @@
 #include "cli/format/registry_text.h"
 #include "cli/format/report.h"
 #include "cli/terminal/wrap.h"
+#include "model/config/master_service.h"
 #include "ops/core/host_settings.h"
+#include "ops/masters/master_logins.h"
 #include "ops/queries/status_snapshots.h"
 #include "serve/core/member_monitor.h"
 #include "transport/shell_quote.h"
@@ -262,6 +264,23 @@ void addProblems(ops::Operation& operation, Examination& examination) {
            {Target{ServiceName(one.service), one.index}.text(), one.next.front().command}});
 }
 
+void addMasterLogins(ops::Operation& operation, Examination& examination) {
+  if (std::ranges::count(examination.findings, ops::Trouble::kNoQuorum, &ops::Finding::trouble) >
+          0 ||
+      std::ranges::count(examination.problems, serve::ProblemKind::kLockedOut,
+                         &serve::ClusterProblem::kind) > 0)
+    return;
+  std::vector<HostName> reachable;
+  for (const ops::HostExam& exam : examination.exams)
+    if (!exam.error) reachable.push_back(exam.host);
+  for (const auto& [host, text] : ops::findFailingMasterLogins(operation, reachable))
+    examination.findings.push_back({host,
+                                    ops::Trouble::kProblem,
+                                    ops::Level::kBad,
+                                    text,
+                                    {kMasterService, "clusterctl serve --install"}});
+}
+
 // Both return whether the registry is initialized.
 Result<bool> addBuiltinFindings(Context& context, const std::vector<HostName>& hosts,
                                 Examination& examination) {
@@ -313,6 +332,7 @@ Result<int> runDoctor(Context& context) {
     std::move(others.begin(), others.end(), std::back_inserter(examination.findings));
     CCTL_TRY(ops::Operation * operation, context.operation());
     addProblems(*operation, examination);
+    addMasterLogins(*operation, examination);
   }
   if (isUntouched(examination, *inventory))
     std::erase_if(examination.findings, [&](const ops::Finding& finding) {

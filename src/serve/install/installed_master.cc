@@ -22,6 +22,7 @@ namespace {
 
 constexpr Millis kPollBundleFile{200};
 constexpr Millis kFeedWatchdogEvery{2'000};
+constexpr Millis kRetryRefusedAfter{60'000};  // sshd penalizes failed logins
 constexpr int kPollsPerRegisterRead = 10;
 constexpr size_t kLoginsAtOnce = 16;
 constexpr char kLastValidBundle[] = "bundle";
@@ -151,6 +152,25 @@ Result<std::shared_ptr<const Inventory>> InstalledMaster::load() {
   return last_valid ? last_valid : newest;
 }
 
+Result<void> InstalledMaster::checkLogins(const ops::Bundle& bundle, const CancelToken& cancel) {
+  const std::string digest = ops::bundleDigest(bundle);
+  if (digest != refused_ || retry_refused_.passed()) {
+    CCTL_TRY(const Inventory inventory, ops::inventoryOfBundle(bundle));
+    CCTL_TRY(ops::MasterRoutes routes, ops::routesOf(bundle));
+    if (readBundleFile(storedBundlePath(root_, current_)).and_then(ops::routesOf) == routes)
+      return {};
+    CCTL_TRY(const auto logins, tryBundle(digest, &cancel));
+    for (const auto& [host, login] : logins)
+      if (!login) routes.erase(host);
+    if (ops::checkReachesRegistry(inventory, routes)) return {};
+    refused_ = digest;
+    retry_refused_ = Deadline::in(kRetryRefusedAfter);
+  }
+  return fail(Code::kRefused,
+              "the logins of the inventory bundle {:.12} fail; run 'clusterctl serve --install'",
+              digest);
+}
+
 Result<std::optional<ops::Bundle>> InstalledMaster::findNext(Master& master, const HostName& host,
                                                              const CancelToken& cancel) {
   const auto record = ops::readMasterRecord(master.registers());
@@ -161,8 +181,13 @@ Result<std::optional<ops::Bundle>> InstalledMaster::findNext(Master& master, con
     if (std::exchange(newest_, stamp) == stamp) return std::nullopt;
     return readBundleFile(newest_path);
   }
+  if (record->bundle == current_) named_ = current_;
   if (record->keys.empty() || record->bundle == current_) return std::nullopt;
-  if (auto stored = readBundleFile(storedBundlePath(root_, record->bundle))) return stored;
+  if (auto stored = readBundleFile(storedBundlePath(root_, record->bundle))) {
+    // A master that was locked out has taken its new bundle before the register names that.
+    if (current_ != named_) CCTL_CHECK(checkLogins(*stored, cancel));
+    return stored;
+  }
   IgnoredEvents events;
   const std::unique_ptr<ops::HostPool> hosts = master.borrowHosts(events, &cancel);
   CCTL_TRY(ops::Bundle bundle, ops::fetchBundle(*hosts, *record));

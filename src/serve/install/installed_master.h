@@ -44,6 +44,8 @@ class InstalledMaster {
   // nullopt if there is no reason to change the bundle.
   [[nodiscard]] Result<std::optional<ops::Bundle>> findNext(Master& master, const HostName& host,
                                                             const CancelToken& cancel);
+  // Fails if the logins of a stored bundle no longer reach the registry.
+  [[nodiscard]] Result<void> checkLogins(const ops::Bundle& bundle, const CancelToken& cancel);
   [[nodiscard]] Result<std::shared_ptr<const Inventory>> use(const ops::Bundle& bundle);
   [[nodiscard]] Result<void> update(Master& master, const HostName& host,
                                     const CancelToken& cancel);
@@ -51,6 +53,9 @@ class InstalledMaster {
   std::string root_;
   std::string current_;  // digest of the bundle in use
   std::string newest_;   // stamp of the newest bundle's file when it was last read
+  std::string named_;    // digest of the last bundle that was in use while the register named it
+  std::string refused_;  // digest of the bundle that last failed checkLogins()
+  Deadline retry_refused_ = Deadline::never();
 };
 
 }  // namespace cctl::serve
