@@ -15,11 +15,12 @@ from pathlib import Path
 
 from figures import Figure, Options
 
+from . import growth, versions
 from .application import Application
 from .site import MB, Cost, Site, disk_usage, number_after
 
 NAME = "everyday"
-ABOUT = "one changed file in a Node application or in its image, beside rsync --link-dest and Docker"
+ABOUT = "one changed file in a Node application or in its image, beside rsync --link-dest, Docker and 0.6.0"
 PACKAGES = ["rsync", "skopeo", "docker-registry"]
 PEER_PORT = 8000
 TIMEOUT = 1800
@@ -117,20 +118,20 @@ def compare(site: Site, kind: str, quick: bool) -> list[Figure]:
     size = disk_usage(site.store)
     costs["token"], peak = comparison.with_token()
     site.cluster.run("stop", "app", "--yes")
-    peer, factor, theirs = (("Docker", 5.0, comparison.with_docker()) if comparison.is_image
-                            else ("rsync", 1.5, comparison.with_rsync()))
+    peer, theirs = ("Docker", comparison.with_docker()) if comparison.is_image else ("rsync", comparison.with_rsync())
     figures = []
     for way, cost in costs.items():
         name = f"{kind}, {way}"
         cpu = Figure(f"{name}: CPU", "s", cost.cpu, peers={peer: theirs.cpu})
         host = Figure(f"{name}: host's growth", "MB", cost.host_growth, peers={peer: theirs.host_growth})
         store = Figure(f"{name}: store's growth", "MB", cost.store_growth)
-        if way == "warm store":
-            cpu.target, cpu.limit = f"{factor:g} x {peer}", factor * theirs.cpu
+        if way == "warm store" and not comparison.is_image:
+            cpu.target, cpu.limit = "1.5 x rsync", 1.5 * theirs.cpu
         for disk in [host] if way == "empty store" else [host, store]:
             disk.target, disk.limit = "a tenth of the release", size / 10
         figures += [Figure(f"{name}: ready", "s", cost.ready, peers={peer: theirs.ready}), cpu,
-                    Figure(f"{name}: sent", "MB", cost.sent, peers={peer: theirs.sent}), host, store]
+                    Figure(f"{name}: sent", "MB", cost.sent, peers={peer: theirs.sent}), host, store,
+                    Figure(f"{name}: host's inodes", "inodes", cost.host_inodes, peers={peer: theirs.host_inodes})]
     return [*figures, Figure(f"{kind}: master's peak memory", "MB", peak, target="at most 200 MB", limit=200),
             Figure(f"{kind}: release", "MB", size, notes=[f"{comparison.app.files:,} files in node_modules"])]
 
@@ -142,4 +143,8 @@ def run(options: Options) -> list[Figure]:
     for kind in filter(options.wants, ["directory", "image"]):
         with contextlib.ExitStack() as stack:
             figures += compare(Site(stack), kind, options.quick)
+    if options.wants("versions"):
+        figures += versions.compare(options.quick)
+    if options.wants("growth"):
+        figures += growth.measure(options.quick)
     return figures

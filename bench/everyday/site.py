@@ -22,22 +22,32 @@ class Cost(NamedTuple):
     sent: float
     host_growth: float
     store_growth: float
+    host_inodes: float
 
 
 def number_after(name: str, path: Path) -> int:
     return int(re.findall(rf"{name}\s+(\d+)", path.read_text())[0])
 
 
+def du(unit: str, *paths: Path) -> int:
+    """Hard links count once."""
+    lines = subprocess.run(["du", "-sx", unit, *paths], capture_output=True, text=True).stdout.splitlines()
+    return sum(int(line.split()[0]) for line in lines)
+
+
 def disk_usage(*paths: Path) -> float:
-    """In MB. Hard links count once."""
-    lines = subprocess.run(["du", "-sxB1", *paths], capture_output=True, text=True).stdout.splitlines()
-    return sum(int(line.split()[0]) for line in lines) / MB
+    """In MB."""
+    return du("-B1", *paths) / MB
 
 
 class Site:
-    def __init__(self, stack: contextlib.ExitStack) -> None:
+    def __init__(self, stack: contextlib.ExitStack, other_build: Path | None = None) -> None:
         self.stack = stack
         self.cluster = stack.enter_context(importlib.import_module("harness").Cluster(1, fast=False, containers=True))
+        self.is_this_build = other_build is None
+        if other_build:
+            own = self.cluster.command
+            self.cluster.command = lambda *words, **keys: [str(other_build / "clusterctl"), *own(*words, **keys)[1:]]
         self.bed = self.cluster.bed
         self.home = Path(self.cluster.directory)
         self.store = self.home / "releases"
@@ -91,12 +101,25 @@ class Site:
         counters = host / "rx_bytes", host / "tx_bytes", Path("/sys/class/net/lo/statistics/tx_bytes")
         return sum(int(counter.read_text()) for counter in counters) / MB
 
-    def disks(self) -> tuple[float, float]:
-        return disk_usage(self.root / "opt", self.root / "var/lib/docker"), disk_usage(self.store)
+    def disks(self) -> tuple[float, float, float]:
+        host = self.root / "opt", self.root / "var/lib/docker"
+        return disk_usage(*host), disk_usage(self.store), du("--inodes", *host)
+
+    def await_cleanup(self) -> None:
+        """Removing the previous version's tree is part of a deploy's cost."""
+        services = self.root / "opt/clusterctl/services"
+
+        def is_clean() -> bool:
+            versions = {tree.parent.name for tree in services.glob("*/*/.attributes")}
+            return (len(versions) <= 1 or not self.is_this_build) and not any(services.glob("*/.incoming-*"))
+
+        self.cluster.wait_for(is_clean, 600)
 
     def measure(self, deploy: Callable[[str], None], version: str) -> Cost:
         disks = self.disks()
         before = (time.monotonic(), self.cpu_seconds(), self.traffic(), *disks)
         deploy(version)
-        after = (time.monotonic(), self.cpu_seconds(), self.traffic(), *self.disks())
+        ready = time.monotonic()
+        self.await_cleanup()
+        after = (ready, self.cpu_seconds(), self.traffic(), *self.disks())
         return Cost(*(new - old for new, old in zip(after, before)))
