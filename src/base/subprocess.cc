@@ -107,8 +107,17 @@ class Exchange {
     if (ready < 0) return errno == EINTR ? Result<bool>(true) : failErrno(errno, "poll");
     if (fds[0].revents) CCTL_CHECK(drain(out_, out_text));
     if (fds[1].revents) CCTL_CHECK(drain(err_, err_text));
+    if (request_.on_error_line) CCTL_CHECK(reportErrorLines());
     if (fds[2].revents) feed();
     return ready > 0;
+  }
+
+  Result<void> reportErrorLines() {
+    for (size_t end = 0; (end = err_text.find('\n', reported_)) != std::string::npos;) {
+      const size_t begin = std::exchange(reported_, end + 1);
+      CCTL_CHECK(request_.on_error_line(std::string_view(err_text).substr(begin, end - begin)));
+    }
+    return {};
   }
 
   Result<void> drain(Fd& fd, std::string& text) {
@@ -134,6 +143,7 @@ class Exchange {
   Fd in_, out_, err_;
   const SubprocessRequest& request_;
   size_t sent_ = 0;
+  size_t reported_ = 0;  // of err_text
 };
 
 }  // namespace

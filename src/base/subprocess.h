@@ -1,6 +1,7 @@
 // A child process run to its end, with captured output.
 #pragma once
 
+#include <functional>
 #include <string>
 #include <vector>
 
@@ -14,6 +15,8 @@ struct SubprocessRequest {
   std::string input;              // to its standard input
   size_t output_limit = 16u << 20;
   int terminal = -1;  // if set, it is the child's standard input and standard error
+  // Gets each whole line of its standard error. An error kills the child, and is the result.
+  std::function<Result<void>(std::string_view)> on_error_line{};
 };
 
 struct SubprocessResult {

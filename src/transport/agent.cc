@@ -8,6 +8,7 @@
 #include <cstring>
 
 #include "base/ssh_wire.h"
+#include "transport/login_advice.h"
 #include "transport/wait.h"
 
 namespace cctl::ssh {
@@ -132,12 +133,9 @@ Result<std::string> signWithAgent(const std::string& socket, std::string_view bl
   return std::string(signature);
 }
 
-AgentRelay::AgentRelay(std::string socket, std::vector<AgentIdentity> offered, Deadline deadline,
+AgentRelay::AgentRelay(std::string socket, std::vector<AgentIdentity> offered,
                        const CancelToken* cancel)
-    : socket_(std::move(socket)),
-      offered_(std::move(offered)),
-      deadline_(deadline),
-      cancel_(cancel) {
+    : socket_(std::move(socket)), offered_(std::move(offered)), cancel_(cancel) {
   int ends[2];
   if (::socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, ends) != 0) return;
   client_ = Fd(ends[0]);
@@ -153,14 +151,14 @@ AgentRelay::~AgentRelay() {
 
 void AgentRelay::serve() {
   while (true) {
-    const auto request = receiveMessage(server_.get(), deadline_, cancel_);
+    const auto request = receiveMessage(server_.get(), Deadline::never(), cancel_);
     if (!request) break;
-    if (!sendMessage(server_.get(), answer(*request), deadline_, cancel_)) break;
+    if (!sendMessage(server_.get(), answer(*request), Deadline::never(), cancel_)) break;
   }
   ::shutdown(server_.get(), SHUT_RDWR);
 }
 
-std::string AgentRelay::answer(const std::string& request) const {
+std::string AgentRelay::answer(const std::string& request) {
   if (request[0] == kRequestIdentities) {
     std::string message(1, kIdentitiesAnswer);
     putNumber(message, offered_.size());
@@ -171,8 +169,12 @@ std::string AgentRelay::answer(const std::string& request) const {
     return message;
   }
   if (request[0] != kSignRequest) return std::string(1, kFailure);
-  return askAgent(socket_, forAgent(request), deadline_, cancel_)
-      .value_or(std::string(1, kFailure));
+  const SteadyTime asked = std::chrono::steady_clock::now();
+  const auto signature = askAgent(socket_, forAgent(request), Deadline::in(kApprovalTime), cancel_);
+  if (signature)
+    signing_time_ =
+        signing_time_.load() + std::chrono::ceil<Millis>(std::chrono::steady_clock::now() - asked);
+  return signature.value_or(std::string(1, kFailure));
 }
 
 // A request to sign, by the key of a certificate where the agent holds no more than that.

@@ -3,6 +3,7 @@
 // reading from the agent without one, would not.
 #pragma once
 
+#include <atomic>
 #include <map>
 #include <mutex>
 #include <string>
@@ -47,24 +48,26 @@ class AgentDirectory {
                                                 const CancelToken* cancel);
 
 // Serves the agent protocol on one end of a socket pair from a thread of its own: lists `offered`,
-// passes requests to sign to the agent at `socket`, for the key that it holds. Ends at the deadline
-// or when cancelled: the other end then sees the end of its stream.
+// passes requests to sign to the agent at `socket`, for the key that it holds. Ends when it is
+// destroyed or cancelled: the other end then sees the end of its stream.
 class AgentRelay {
  public:
-  AgentRelay(std::string socket, std::vector<AgentIdentity> offered, Deadline deadline,
-             const CancelToken* cancel);
+  AgentRelay(std::string socket, std::vector<AgentIdentity> offered, const CancelToken* cancel);
   ~AgentRelay();
   // The other end, for ssh_set_agent_socket, which takes it over; -1 when there is none.
   int takeClientEnd() { return client_.release(); }
+  // The time that the agent has taken to sign since the last call. It may have asked a person, so
+  // that time does not count against the deadline.
+  Millis takeSigningTime() { return signing_time_.exchange(Millis(0)); }
 
  private:
   void serve();
-  std::string answer(const std::string& request) const;
+  std::string answer(const std::string& request);
   std::string forAgent(const std::string& request) const;
 
   const std::string socket_;
   const std::vector<AgentIdentity> offered_;
-  const Deadline deadline_;
+  std::atomic<Millis> signing_time_{Millis(0)};
   const CancelToken* const cancel_;
   Fd client_, server_;
   std::thread thread_;

@@ -31,13 +31,14 @@ KeyPtr publicKey(const std::string& blob) {
 class Authentication {
  public:
   Authentication(Session& session, const ResolvedHost& host, KeyStore& keys, AgentDirectory& agents,
-                 Deadline* deadline, const CancelToken* cancel)
+                 Deadline* deadline, const CancelToken* cancel, const OnApprovalLink& on_link)
       : session_(session),
         host_(host),
         keys_(keys),
         agents_(agents),
         deadline_(deadline),
-        cancel_(cancel) {}
+        cancel_(cancel),
+        on_link_(on_link) {}
 
   Result<void> run() {
     findKeys();
@@ -46,8 +47,7 @@ class Authentication {
     if (ssh_userauth_list(session_.get(), nullptr) == 0) {
       // Nothing was sent yet: ask what the server would take (it may even want nothing).
       CCTL_TRY(const bool open,
-               settle(session_.drive([&] { return ssh_userauth_none(session_.get(), nullptr); },
-                                     SSH_AUTH_AGAIN, *deadline_, cancel_)));
+               settle(drive([&] { return ssh_userauth_none(session_.get(), nullptr); })));
       if (open) return {};
     }
     return fail(Code::kUnreachable, "{}", refusal());
@@ -117,6 +117,30 @@ class Authentication {
     return false;
   }
 
+  // A server that has sent a link, and then gives no answer, waits for a person to open it.
+  bool reportApprovalLink() {
+    char* const banner = ssh_get_issue_banner(session_.get());
+    const std::string link = linkInBanner(banner == nullptr ? "" : banner);
+    ssh_string_free_char(banner);
+    if (link.empty() || !on_link_) return false;
+    std::exchange(on_link_, nullptr)(link);
+    return true;
+  }
+
+  Result<int> drive(const std::function<int()>& call, AgentRelay* relay = nullptr) {
+    for (;;) {
+      Result<int> rc = session_.drive(call, SSH_AUTH_AGAIN, *deadline_, cancel_);
+      const Millis signing = relay == nullptr ? Millis(0) : relay->takeSigningTime();
+      if (signing > Millis(0))
+        *deadline_ = Deadline::in(std::chrono::ceil<Millis>(deadline_->time() + signing -
+                                                            std::chrono::steady_clock::now()));
+      if (rc || rc.error().code != Code::kTimeout) return rc;
+      if (signing > Millis(0)) continue;
+      if (!reportApprovalLink()) return rc;
+      *deadline_ = Deadline::in(kApprovalTime);
+    }
+  }
+
   Result<bool> settle(Result<int> rc) {
     if (!rc) return fail(rc.error());
     if (*rc == SSH_AUTH_SUCCESS) return true;
@@ -134,9 +158,7 @@ class Authentication {
   }
 
   Step tryKey(ssh_key key) {
-    return settle(
-        session_.drive([&] { return ssh_userauth_publickey(session_.get(), nullptr, key); },
-                       SSH_AUTH_AGAIN, *deadline_, cancel_));
+    return settle(drive([&] { return ssh_userauth_publickey(session_.get(), nullptr, key); }));
   }
 
   Step tryFile(const KeyFile& file, ssh_key key) {
@@ -177,11 +199,10 @@ class Authentication {
     const auto keys = std::count_if(offered.begin(), offered.end(),
                                     [](const auto& identity) { return identity.signer.empty(); });
     tried_.push_back(fmt::format("agent ({} key{})", keys, keys == 1 ? "" : "s"));
-    AgentRelay relay(socket_, offered, *deadline_, cancel_);
+    AgentRelay relay(socket_, offered, cancel_);
     // libssh closes the descriptor with the session.
     ssh_set_agent_socket(session_.get(), relay.takeClientEnd());
-    return settle(session_.drive([&] { return ssh_userauth_agent(session_.get(), nullptr); },
-                                 SSH_AUTH_AGAIN, *deadline_, cancel_));
+    return settle(drive([&] { return ssh_userauth_agent(session_.get(), nullptr); }, &relay));
   }
 
   // Whether the server would take it or one of its certificates; also when we cannot ask.
@@ -192,10 +213,9 @@ class Authentication {
     for (const auto& blob : blobs) {
       const auto key = publicKey(blob);
       if (!key) return true;
-      CCTL_TRY(const bool wanted,
-               settle(session_.drive(
-                   [&] { return ssh_userauth_try_publickey(session_.get(), nullptr, key.get()); },
-                   SSH_AUTH_AGAIN, *deadline_, cancel_)));
+      CCTL_TRY(const bool wanted, settle(drive([&] {
+                 return ssh_userauth_try_publickey(session_.get(), nullptr, key.get());
+               })));
       if (wanted) return true;
     }
     return false;
@@ -242,6 +262,7 @@ class Authentication {
   AgentDirectory& agents_;
   Deadline* const deadline_;
   const CancelToken* const cancel_;
+  OnApprovalLink on_link_;                             // empty once it was called
   std::vector<KeyFilePtr> named_files_, usual_files_;  // with a private key
   std::set<std::string> named_;            // public keys of all files, also of those without
   std::vector<std::string> certificates_;  // files that may hold some
@@ -254,8 +275,9 @@ class Authentication {
 }  // namespace
 
 Result<void> authenticate(Session& session, const ResolvedHost& host, KeyStore& keys,
-                          AgentDirectory& agents, Deadline* deadline, const CancelToken* cancel) {
-  return Authentication(session, host, keys, agents, deadline, cancel).run();
+                          AgentDirectory& agents, Deadline* deadline, const CancelToken* cancel,
+                          const OnApprovalLink& on_link) {
+  return Authentication(session, host, keys, agents, deadline, cancel, on_link).run();
 }
 
 }  // namespace cctl::ssh

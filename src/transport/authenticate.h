@@ -7,6 +7,7 @@
 #include "base/result.h"
 #include "transport/agent.h"
 #include "transport/keys.h"
+#include "transport/login_advice.h"
 #include "transport/session.h"
 #include "transport/ssh_config.h"
 
@@ -19,6 +20,6 @@ namespace cctl::ssh {
 // takes is added to `*deadline`.
 [[nodiscard]] Result<void> authenticate(Session& session, const ResolvedHost& host, KeyStore& keys,
                                         AgentDirectory& agents, Deadline* deadline,
-                                        const CancelToken* cancel);
+                                        const CancelToken* cancel, const OnApprovalLink& on_link);
 
 }  // namespace cctl::ssh

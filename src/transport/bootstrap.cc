@@ -234,12 +234,19 @@ Error sudoError(const HostLink& link, const ExecResult& result) {
                         "/etc/sudoers.d/clusterctl on the host: `Defaults:{} !requiretty`",
                         hostName(link), lastLines(result.err, 200), user)};
   }
-  if (!says(result, "password")) {
+  if (says(result, "requiretty")) {
+    return {
+        Code::kFailed,
+        fmt::format("{}: this sudo, such as sudo-rs, rejects the setting requiretty ({}). Remove "
+                    "it from the host's sudoers files, which need only `{} ALL=(root) "
+                    "NOPASSWD: ALL`",
+                    hostName(link), lastLines(result.err, 200), user)};
+  }
+  if (!says(result, "password") && !says(result, "authentication is required")) {
     return {Code::kFailed,
-            fmt::format("{0}: sudo refused to run the installer ({1}). It needs these lines in "
-                        "/etc/sudoers.d/clusterctl on the host: `{2} ALL=(root) NOPASSWD: ALL` and "
-                        "`Defaults:{2} !requiretty`; or set `become: none` under `ssh:` in the "
-                        "inventory",
+            fmt::format("{}: sudo refused to run the installer ({}). It needs this line in "
+                        "/etc/sudoers.d/clusterctl on the host: `{} ALL=(root) NOPASSWD: ALL`; or "
+                        "set `become: none` under `ssh:` in the inventory",
                         hostName(link), lastLines(result.err, 200), user)};
   }
   return {Code::kFailed,
@@ -304,6 +311,7 @@ std::vector<std::string> installArguments(const HostProbe& probe, const Bootstra
   const auto advertise = request.advertise.value_or(probe.server_address);
   if (!advertise.empty()) arguments.insert(arguments.end(), {"--advertise", advertise});
   arguments.insert(arguments.end(), {"--operator", std::to_string(probe.uid)});
+  if (!request.advertise) arguments.emplace_back("--prefer-ipv4");
   return arguments;
 }
 
@@ -355,8 +363,8 @@ Result<HostProbe> probeHost(HostLink& link, const std::string& root, Deadline de
   return parseProbe(link, *text);
 }
 
-Result<BootstrapResult> bootstrap(HostLink& link, const BootstrapRequest& given,
-                                  Deadline deadline, const CancelToken* cancel) {
+Result<BootstrapResult> bootstrap(HostLink& link, const BootstrapRequest& given, Deadline deadline,
+                                  const CancelToken* cancel) {
   BootstrapResult result;
   // It sends next to nothing: a host that hangs is not given the time that the shim may take.
   const Deadline probing = link.info().sessionDeadline(kProbeTime);

@@ -1,5 +1,6 @@
 #include "transport/connect.h"
 
+#include <poll.h>
 #include <sys/socket.h>
 
 #include <algorithm>
@@ -13,6 +14,7 @@
 #include "transport/openssh/arguments.h"
 #include "transport/openssh/login.h"
 #include "transport/tcp_connect.h"
+#include "transport/wait.h"
 
 namespace cctl::ssh {
 namespace {
@@ -151,7 +153,8 @@ class Connector {
     }
     CCTL_CHECK(judge(check, key));
     phase_ = kAuthenticating;
-    auto in = authenticate(session, host_, shared_.keys, shared_.agents, &deadline_, cancel_);
+    auto in = authenticate(session, host_, shared_.keys, shared_.agents, &deadline_, cancel_,
+                           onApprovalLink());
     if (!in && in.error().code == Code::kUnreachable && mayUseGssapi(session)) {
       openssh_reason_ = "the server accepts GSSAPI";
     }
@@ -165,6 +168,14 @@ class Connector {
     info.cipher = text(ssh_get_cipher_out(session.get()));
     info.server_banner = text(ssh_get_serverbanner(session.get()));
     return finish(makeLibsshWire(std::move(session), host_.keep_alive), std::move(info), nullptr);
+  }
+
+  // Nobody approves the logins of an installed master.
+  OnApprovalLink onApprovalLink() {
+    if (shared_.policy.forced_relay) return {};
+    return [this](const std::string& link) {
+      shared_.notice(fmt::format("{}: the login may need approval at {}", target_.name, link));
+    };
   }
 
   bool mayUseGssapi(const Session& session) const {
@@ -181,6 +192,7 @@ class Connector {
     OpensshLogin login{target_, host_, shared_.keys, strictness(), shared_.accepted(known_as),
                        nullptr};
     if (isTunnelled()) login.open_tunnel = [this] { return openSocket(); };
+    login.on_link = onApprovalLink();
     ClientLog log;
     auto session = logInWithOpenssh(login, &log, &deadline_, cancel_);
     for (int tries = 1; !session && log.turned_away && tries < kAttempts; ++tries) {
@@ -221,16 +233,28 @@ class Connector {
     for (int tries = 1;; ++tries) {
       CCTL_TRY(Fd socket, openSocket());
       phase_ = kGreeting;
+      if (tries == kAttempts && greetsWithPenalty(socket))
+        return fail(Code::kUnreachable, "{}", kPenaltyAdvice);
       bool greeted = false;
       auto session =
           Session::handshake(std::move(socket), host_, types, deadline_, cancel_, &greeted);
       if (session) return session;
       const auto code = session.error().code;
       if (code == Code::kTimeout || code == Code::kCancelled) return session;
+      if (std::string& text = session.error().message; text.find("kex algos") != std::string::npos)
+        text = fmt::format("{} ({})", kKeyExchangeAdvice, text.substr(0, text.find(", client [")));
       if (greeted) openssh_reason_ = "it supports more algorithms";
       if (greeted || tries == kAttempts) return session;
       CCTL_CHECK(pause(tries));
     }
+  }
+
+  // libssh discards what comes before the server's version.
+  bool greetsWithPenalty(const Fd& socket) const {
+    std::string text(kPenaltyBanner.size(), '\0');
+    return waitFor(socket.get(), POLLIN, sooner(Deadline::in(Millis(2'000)), deadline_), cancel_) &&
+           ::recv(socket.get(), text.data(), text.size(), MSG_PEEK | MSG_DONTWAIT) > 0 &&
+           text == kPenaltyBanner;
   }
 
   Result<void> pause(int tries) {

@@ -16,7 +16,7 @@ std::string packageLines(const PackagesByHost& missing) {
   for (const auto& [host, one] : missing)
     by_line[one.manager.empty()
                 ? fmt::format("(neither apt-get nor dnf) {}", fmt::join(one.names, " "))
-                : one.installCommand()]
+                : one.installCommand() + one.sourceAdvice()]
         .push_back(host);
   std::string text;
   for (const auto& [line, hosts] : by_line)

@@ -49,6 +49,7 @@ Result<ListedImage> listImage(Context& context, const release::ReleaseStore& sto
                               const SourceOptions& options) {
   CCTL_TRY(release::ImageOptions image, imageOptionsOf(options, context.cancel()));
   image.version = version.str();
+  image.on_warning = [&context](const std::string& text) { context.progress().warning("", text); };
   const std::string name = shownImageName(options);
   context.progress().phase("reading the image from " + name);
   const auto flat =

@@ -55,7 +55,7 @@ R"json({
    ]
   },
   "keep_releases": {
-   "description": "After each successful deploy, hosts keep this many releases of the service, and all that are still needed. `init` sets it to 10. Default: all are kept.",
+   "description": "After each successful deploy, hosts keep this many releases of the service, and all that are still needed. It also limits old specs and secrets, and the builds of a bare `deploy` in the local store. `init` sets it to 10. Default: all are kept.",
    "type": [
     "integer",
     "string"
@@ -168,7 +168,7 @@ R"json({
         ]
        },
        "advertise": {
-        "description": "The IP address that is published in the endpoints of this host. It is not allowed on an entry for several hosts. Default: `address` if it is an IP address, else the IP address at which the host was reached.",
+        "description": "The IP address that is published in the endpoints of this host. It is not allowed on an entry for several hosts. Default: `address` if it is an IPv4 address, else the IP address at which the host was reached, or on a new host the IPv4 address of that interface.",
         "type": [
          "string",
          "number",

@@ -13,6 +13,38 @@ namespace {
 constexpr std::chrono::minutes kLongestPackageInstall{30};
 constexpr size_t kShownInstallOutput = 1'000;
 
+// Repeats apt-get for ten minutes while another holds a lock, as at a cloud host's first boot. Its
+// own timeout covers only dpkg's lock, and not those of the lists and the downloads.
+constexpr char kPatientApt[] = R"sh(
+export LC_ALL=C
+end=$(($(date +%s) + 600))
+patient_apt() {
+  until said=$(apt-get -o Acquire::http::Timeout=20 -o Acquire::Retries=1 "$@" 2>&1); do
+    case $said in *"Could not get lock"*) [ "$(date +%s)" -lt $end ] && sleep 2 && continue ;; esac
+    printf '%s\n' "$said"
+    return 1
+  done
+  printf '%s\n' "$said"
+}
+)sh";
+
+// `update` fails if any one source does, which need not be the source of these packages.
+std::string aptCommand(const std::set<std::string>& names, std::string_view apt) {
+  return fmt::format(
+      "{0} update; {0} -o DPkg::Lock::Timeout=300 --no-install-recommends install -y {1}", apt,
+      fmt::join(names, " "));
+}
+
+// Red Hat 10 has crun, but no runc.
+std::string dnfCommand(std::set<std::string> names) {
+  constexpr char kInstall[] =
+      "dnf --setopt=install_weak_deps=0 '--setopt=*.skip_if_unavailable=1' install -y";
+  std::vector<std::string> commands;
+  if (names.erase("runc") > 0) commands.push_back(fmt::format("{0} runc || {0} crun", kInstall));
+  if (!names.empty()) commands.push_back(fmt::format("{} {}", kInstall, fmt::join(names, " ")));
+  return fmt::format("{}", fmt::join(commands, " && "));
+}
+
 release::Requirement packagedProgram(const char* name, const char* package) {
   return {.kind = release::Requirement::Kind::kProgram,
           .paths = release::inDefaultPath(name),
@@ -32,12 +64,14 @@ std::vector<release::Requirement> packagesOf(const Inventory& inventory, const M
 
 }  // namespace
 
-// A new cloud host may still run its first upgrade, which holds dpkg's lock.
 std::string MissingPackages::installCommand() const {
-  return fmt::format(
-      "{} install -y {}",
-      manager == "dnf" ? "dnf" : "apt-get update && apt-get -o DPkg::Lock::Timeout=300",
-      fmt::join(names, " "));
+  return manager == "dnf" ? dnfCommand(names) : aptCommand(names, "apt-get");
+}
+
+std::string MissingPackages::sourceAdvice() const {
+  if (manager != "dnf" || !names.contains("restic")) return "";
+  return "\n  Except on Fedora, restic comes from EPEL. Enable that first, as with 'dnf install -y "
+         "epel-release' on AlmaLinux and Rocky Linux.";
 }
 
 Result<MissingPackages> findMissingPackages(HostPool& hosts, const HostName& host) {
@@ -88,14 +122,16 @@ Result<void> installPackages(HostPool& hosts, const HostName& host,
   request.command = ssh::shScript(
       fmt::format(R"({}env DEBIAN_FRONTEND=noninteractive sh -c "$1" </dev/null 2>&1)",
                   is_root ? "" : "sudo -n "),
-      {missing.installCommand()});
+      {missing.manager == "dnf" ? dnfCommand(missing.names)
+                                : kPatientApt + aptCommand(missing.names, "patient_apt")});
   CCTL_TRY(const ssh::ExecResult result,
            connection->exec(request, Deadline::in(kLongestPackageInstall), hosts.cancel()));
   CCTL_TRY(const MissingPackages left, findMissingPackages(hosts, host));
   if (result.exit_status == 0 && left.names.empty()) return {};
   return fail(
-      Code::kFailed, "{}: {} did not install {}:\n{}", host, missing.manager, names,
-      result.out.substr(result.out.size() - std::min(result.out.size(), kShownInstallOutput)));
+      Code::kFailed, "{}: {} did not install {}:\n{}{}", host, missing.manager, names,
+      result.out.substr(result.out.size() - std::min(result.out.size(), kShownInstallOutput)),
+      left.sourceAdvice());
 }
 
 }  // namespace cctl::ops

@@ -17,6 +17,7 @@ struct MissingPackages {
   std::string manager{};  // "apt-get", "dnf", or empty if the host has neither
 
   std::string installCommand() const;  // for root's shell; needs a `manager`
+  std::string sourceAdvice() const;    // a further line if a package needs another source, or ""
 };
 
 // Contacts only a host on which the inventory needs a package.

@@ -27,6 +27,20 @@ Result<std::set<std::string>> silentPorts(Operation& operation, const Endpoint& 
   return silent;
 }
 
+// False only if the proxy's host has tried, and failed twice.
+bool mayReach(Operation& operation, const HostName& proxy, const Endpoint& endpoint,
+              const std::string& port) {
+  if (proxy == endpoint.host || !endpoint.ports.contains(port)) return true;
+  operation.fleet.begin({proxy}, Need::kShim);
+  for (int attempt = 0; attempt < 2; ++attempt) {
+    const auto reply = askHost<protocol::ReachReply>(
+        operation.fleet, proxy, protocol::ReachRequest{endpoint.address, {endpoint.ports.at(port)}},
+        operation.cancel);
+    if (!reply || !reply->answering.empty()) return true;
+  }
+  return false;
+}
+
 }  // namespace
 
 std::set<std::string> answeringPorts(Operation& operation, const std::vector<Endpoint>& published) {
@@ -72,6 +86,34 @@ std::map<Placed, std::string> checkReachable(Operation& operation, const Manifes
       else if (operation.reported->isNew(fmt::format("{} port {}", manifest.service, name)))
         operation.events.warning(fresh[i].instance.text(), text);
     }
+  }
+  return problems;
+}
+
+std::set<std::string> routedPorts(const Manifest& manifest) {
+  std::set<std::string> names;
+  for (const HttpRoute& route : manifest.routes)
+    if (route.redirect_to.empty()) names.insert(route.port);
+  return names;
+}
+
+std::map<Placed, std::string> checkReachableFromProxies(Operation& operation,
+                                                        const Manifest& manifest,
+                                                        const std::vector<Endpoint>& fresh) {
+  std::map<Placed, std::string> problems;
+  if (!operation.inventory().ingress) return problems;
+  const std::vector<HostName> proxies = operation.inventory().ingress->hosts;
+  for (const std::string& port : routedPorts(manifest)) {
+    const auto is_reached = [&](const Endpoint& one) {
+      return std::ranges::any_of(
+          proxies, [&](const HostName& proxy) { return mayReach(operation, proxy, one, port); });
+    };
+    if (proxies.empty() || std::ranges::any_of(fresh, is_reached)) continue;
+    for (const Endpoint& one : fresh)
+      problems[{one.instance, one.host}] = fmt::format(
+          "the ingress on {} cannot reach port {} at {}:{}; open the services' ports between these "
+          "hosts, or give {} another `advertise` in cluster.yaml",
+          fmt::join(proxies, ", "), port, one.address, one.ports.at(port), one.host);
   }
   return problems;
 }

@@ -20,4 +20,13 @@ std::map<Placed, std::string> checkReachable(Operation& operation, const Manifes
                                              const std::vector<Endpoint>& fresh,
                                              const std::set<std::string>& answering);
 
+// The names of the ports that the manifest's routes lead to.
+std::set<std::string> routedPorts(const Manifest& manifest);
+
+// For a first deploy. Returns a problem for each instance if no proxy reaches a routed port of any
+// of them, as behind a firewall.
+std::map<Placed, std::string> checkReachableFromProxies(Operation& operation,
+                                                        const Manifest& manifest,
+                                                        const std::vector<Endpoint>& fresh);
+
 }  // namespace cctl::ops

@@ -175,8 +175,10 @@ Result<void> observeBefore(const Execution& run, const Plan& plan, Progress& pro
   CCTL_TRY(ServiceEndpoints before, readEndpoints(run.operation.registers, run.service()));
   progress.published = std::move(before.endpoints);
   // A repair has no previous version to compare with.
-  if (run.limits.vetoable && !renewedBy(plan).empty())
-    progress.answering_ports = answeringPorts(run.operation, progress.published);
+  if (!run.limits.vetoable || renewedBy(plan).empty()) return {};
+  progress.answering_ports = answeringPorts(run.operation, progress.published);
+  // Neither has a first deploy, but its routes need their ports.
+  if (progress.published.empty()) progress.answering_ports = routedPorts(run.manifest());
   return {};
 }
 
@@ -207,8 +209,10 @@ StepResult perform(const Execution& run, const StartStep& step, const Progress& 
     result.error = errorOf(recordDataUse(run.operation.registers, ready));
   }
   if (result.error || run.operation.isCancelled()) return result;
-  for (const auto& [where, problem] :
-       checkReachable(run.operation, run.manifest(), fresh, progress.answering_ports))
+  auto problems = checkReachable(run.operation, run.manifest(), fresh, progress.answering_ports);
+  if (problems.empty() && run.limits.vetoable && progress.published.empty())
+    problems = checkReachableFromProxies(run.operation, run.manifest(), fresh);
+  for (const auto& [where, problem] : problems)
     result.results.failures.push_back({where.instance, where.host, problem});
   return result;
 }

@@ -22,6 +22,7 @@
 #include "ops/state/supervision.h"
 #include "protocol/features.h"
 #include "protocol/stored_secrets.h"
+#include "transport/login_advice.h"
 #include "transport/shell_quote.h"
 
 namespace cctl::ops {
@@ -123,6 +124,12 @@ Result<std::string> supplyMasters(Operation& operation, const Connections& hosts
   return bundleDigest(bundle);
 }
 
+// The master's binary, which is this build, answers in text. Such a login has not tried its key.
+bool hasOwnAdvice(const std::string& problem) {
+  return problem.find(ssh::kKeyExchangeAdvice) != std::string::npos ||
+         problem.find(ssh::kPenaltyAdvice) != std::string::npos;
+}
+
 Result<void> checkReach(Operation& operation, const Connections& hosts, const Connections& masters,
                         const Version& version, const std::string& bundle, const MasterKeys& keys) {
   const auto answers =
@@ -138,20 +145,23 @@ Result<void> checkReach(Operation& operation, const Connections& hosts, const Co
       const std::string problem =
           problemInAnswers(*answers[i], host->name.str()).value_or("it did not try");
       if (problem.empty()) continue;
-      if (example == nullptr) example = host;
+      if (example == nullptr && !hasOwnAdvice(problem)) example = host;
       problems.push_back(fmt::format("{} cannot reach {}: {}", masters[i]->name, host->name,
                                      withoutHost(host->name, problem)));
     }
   }
-  if (example == nullptr) return {};
+  if (problems.empty()) return {};
   const size_t count = problems.size();
   problems.resize(std::min(count, kMostShown));
+  const std::string text = fmt::format("no master was deployed, because {} failed:\n  {}",
+                                       counted(count, "login"), fmt::join(problems, "\n  "));
+  if (example == nullptr) return fail(Code::kFailed, "{}", text);
   return fail(
       Code::kFailed,
-      "no master was deployed, because {} failed:\n  {}\nMasters connect directly to each "
+      "{}\nMasters connect directly to each "
       "host's sshd. If the keys of {} are managed elsewhere, authorize these lines for user "
       "{}, and run this command again:\n{}",
-      counted(count, "login"), fmt::join(problems, "\n  "), example->name, example->linkInfo().user,
+      text, example->name, example->linkInfo().user,
       fmt::join(authorizedLines(operation.inventory().cluster, example->root, keys), "\n"));
 }
 

@@ -104,6 +104,10 @@ std::vector<std::string> describeMovingPorts(const Manifest& manifest, const Sna
 }
 
 std::string adviseOnSilentPort(const std::string& published, const std::vector<std::string>& own) {
+  if (published.find(':') != std::string::npos && std::ranges::count(own, published) > 0 &&
+      own.front().find(':') == std::string::npos)
+    return fmt::format("listen on that address, or give the host `advertise: {}` in cluster.yaml",
+                       own.front());
   if (own.empty() || published.starts_with("127.") || published == "::1" ||
       std::ranges::count(own, published) > 0)
     return "listen on that address, or declare the port with `local: true`";

@@ -4,6 +4,7 @@
 #include <poll.h>
 #include <unistd.h>
 
+#include <charconv>
 #include <cstdio>
 #include <filesystem>
 #include <nlohmann/json.hpp>
@@ -100,6 +101,30 @@ std::string skopeoProblem(std::string text) {
   return printable(text, 600);
 }
 
+std::string rateLimitAdvice(const std::string& registry) {
+  return fmt::format(
+      "the rate limit of {0} is reached; try again later, or log in with 'skopeo login {0}', which "
+      "raises most limits",
+      registry);
+}
+
+// After the status 429, skopeo pauses for longer each time, and says so only in its debug log.
+// Short pauses are enough for a limit for each second, and no pause for one of hours.
+auto watchRateLimit(const std::string& registry, const ImageOptions& options) {
+  return [&registry, &options, has_warned = false](std::string_view line) mutable -> Result<void> {
+    constexpr std::string_view kPause = ": sleeping for ";
+    constexpr int kLongestPauseSeconds = 10;
+    const size_t at = line.find(kPause, line.find("Too many requests to "));
+    if (at == std::string_view::npos) return {};
+    int seconds = 0;
+    std::from_chars(line.begin() + at + kPause.size(), line.end(), seconds);
+    if (seconds > kLongestPauseSeconds) return fail(Code::kError, "{}", rateLimitAdvice(registry));
+    if (!std::exchange(has_warned, true) && options.on_warning)
+      options.on_warning(fmt::format("the rate limit of {} is reached; trying again", registry));
+    return {};
+  };
+}
+
 // `registry` is empty for a local source.
 std::string skopeoAdvice(const std::string& problem, const std::string& registry) {
   const auto mentions = [&](const char* text) { return problem.find(text) != std::string::npos; };
@@ -109,12 +134,15 @@ std::string skopeoAdvice(const std::string& problem, const std::string& registry
         "; to use this registry without TLS, add these lines to "
         "~/.config/containers/registries.conf:\n[[registry]]\nlocation = \"{}\"\ninsecure = true",
         registry);
+  if (mentions("toomanyrequests") || mentions("too many requests") || mentions("Too Many Requests"))
+    return "; " + rateLimitAdvice(registry);
   return mentions("unauthorized") ? fmt::format("; log in with 'skopeo login {}'", registry) : "";
 }
 
 // Returns its output. `argv` ends with options, `from` follows, and then `to` unless it is empty.
 Result<std::string> runSkopeo(std::vector<std::string> argv, const std::string& from,
-                              const std::string& to, Millis longest, const CancelToken* cancel) {
+                              const std::string& to, Millis longest, const ImageOptions& options) {
+  const CancelToken* const cancel = options.cancel;
   const std::string registry = from.starts_with(kRegistryTransport)
                                    ? registryOfImage(from.substr(kRegistryTransport.size()))
                                    : "";
@@ -130,7 +158,10 @@ Result<std::string> runSkopeo(std::vector<std::string> argv, const std::string& 
   }
   argv.push_back(from);
   if (!to.empty()) argv.push_back(to);
-  auto ran = runSubprocess({std::move(argv), ""}, Deadline::in(longest), cancel);
+  if (!registry.empty()) argv.insert(argv.begin() + 1, "--debug");
+  auto ran = runSubprocess(
+      {.argv = std::move(argv), .input = "", .on_error_line = watchRateLimit(registry, options)},
+      Deadline::in(longest), cancel);
   if (cancel != nullptr && cancel->cancelled()) return fail(Code::kCancelled, "interrupted");
   if (!ran && ran.error().code == Code::kNotFound)
     return fail(Code::kError, "this machine has no skopeo: install the package skopeo");
@@ -165,12 +196,12 @@ Result<std::string> copyIntoCache(const std::string& from, const LayerCache& cac
   sharing.insert(sharing.end(),
                  {"--preserve-digests", "--remove-signatures", "--digestfile=" + dir + ".digest",
                   "--dest-shared-blob-dir=" + cache.directory()});
-  const auto shared = runSkopeo(sharing, from, "oci:" + dir, kLongestFetch, options.cancel);
+  const auto shared = runSkopeo(sharing, from, "oci:" + dir, kLongestFetch, options);
   if (shared) return readFile(dir + ".digest").and_then(hexDigestOf);
   if (shared.error().message.find("unknown flag") == std::string::npos) return fail(shared.error());
 
   // Before version 1.6, skopeo must copy every layer.
-  CCTL_CHECK(runSkopeo(copy, from, "dir:" + dir, kLongestFetch, options.cancel));
+  CCTL_CHECK(runSkopeo(copy, from, "dir:" + dir, kLongestFetch, options));
   CCTL_TRY(std::string manifest, sha256HexOfFile(dir + "/manifest.json"));
   CCTL_TRY(const std::vector<std::string> names, listDir(dir));
   for (const std::string& name : names) {
@@ -217,7 +248,7 @@ Result<void> checkArchiveProgress(uint64_t size, const ImageOptions& options) {
 Result<ImageConfig> fetchImageConfig(const std::string& name, const CancelToken& cancel) {
   CCTL_TRY(const Json json,
            runSkopeo({"skopeo", "--override-os=linux", "inspect", "--config", "--raw"},
-                     registrySource(name), "", kLongestInspection, &cancel)
+                     registrySource(name), "", kLongestInspection, {.cancel = &cancel})
                .and_then(parseJson));
   return parseImageConfig(json.contains("config") ? dumpJson(json.at("config")) : "{}");
 }

@@ -2,6 +2,7 @@
 // the archive formats.
 #pragma once
 
+#include <functional>
 #include <string>
 #include <vector>
 
@@ -18,6 +19,7 @@ struct ImageOptions {
   uint64_t max_size = 0;  // of the files of all layers, in bytes
   const CancelToken* cancel = nullptr;
   std::string version{};  // chooses among the tags of an archive
+  std::function<void(const std::string&)> on_warning{};
 };
 
 // Fails once the command is interrupted, or an archive has grown to more than the limit.

@@ -2,6 +2,7 @@
 
 #include <deque>
 
+#include "transport/login_advice.h"
 #include "transport/text.h"
 
 namespace cctl::ssh {
@@ -36,6 +37,11 @@ void noteDebugLine(std::string_view line, ClientLog& log) {
     log.host_key_fingerprint = takeWord(line);
   } else if (consume(line, "Server accepts key: ")) {
     log.accepted_keys.emplace_back(line);
+    log.is_signing = true;
+  } else if (line.starts_with("Authentications that can continue")) {
+    log.is_signing = false;
+  } else if (line.find(kPenaltyBanner) != std::string_view::npos) {
+    log.penalized = true;
   }
 }
 
@@ -47,6 +53,10 @@ void noteComplaint(std::string_view line, ClientLog& log) {
   if (has_ended && log.server_version.empty()) log.turned_away = true;
   if (has(" host key is known for ")) log.unknown_host = true;
   if (has("Permission denied (")) log.denied = true;
+  if (has("no matching key exchange method")) log.lacks_kex = true;
+  // "**" begins ssh's own warnings.
+  if (!log.host_key_type.empty() && log.banner_link.empty() && !line.starts_with("**"))
+    log.banner_link = linkInBanner(line);
 }
 
 }  // namespace

@@ -13,6 +13,10 @@ struct ClientLog {
   bool turned_away = false;    // the connection ended before the server's banner
   bool unknown_host = false;   // no host key is known for the server
   bool denied = false;         // the server accepted none of the credentials
+  bool penalized = false;      // see kPenaltyBanner
+  bool lacks_kex = false;      // the two have no key exchange in common
+  bool is_signing = false;     // the server has accepted a key, and not answered its signature
+  std::string banner_link;     // in what the server has shown during the authentication
   std::string server_version;  // "OpenSSH_9.2p1 Debian-2"
   std::string kex, cipher;
   std::string host_key_type, host_key_fingerprint;

@@ -112,6 +112,8 @@ Error loginError(const OpensshLogin& login, const ClientLog& log, int exit_statu
         "`identity_file` under `ssh:` in the inventory",
         host.user);
   }
+  if (log.penalized) text += fmt::format("\n  {}", kPenaltyAdvice);
+  if (log.lacks_kex) text += fmt::format("\n  {}", kKeyExchangeAdvice);
   return {Code::kUnreachable, text};
 }
 
@@ -160,6 +162,13 @@ Result<OpensshSession> attemptLogin(const OpensshLogin& login, const LockedKeys&
   tunnel.reset();
   auto socket = awaitControlSocket(*session.master, settings.control_path, deadline, cancel);
   *log = parseClientLog(errors->tail(kLogTail));
+  const bool has_link = login.on_link && !log->banner_link.empty();
+  if (!socket && socket.error().code == Code::kTimeout && (log->is_signing || has_link)) {
+    if (has_link) login.on_link(log->banner_link);
+    socket = awaitControlSocket(*session.master, settings.control_path, Deadline::in(kApprovalTime),
+                                cancel);
+    *log = parseClientLog(errors->tail(kLogTail));
+  }
   if (!socket) return fail(socket.error());
   if (!*socket) return fail(loginError(login, *log, *session.master->exitStatus()));
   CCTL_TRY(session.new_key, addedKey(login, settings.new_keys_file));

@@ -8,6 +8,7 @@
 #include "transport/guarded_process.h"
 #include "transport/keys.h"
 #include "transport/known_hosts.h"
+#include "transport/login_advice.h"
 #include "transport/openssh/client_log.h"
 #include "transport/ssh_config.h"
 #include "transport/wire.h"
@@ -22,6 +23,7 @@ struct OpensshLogin {
   std::optional<HostKey> accepted_key;  // accepted for this host earlier in this run
   // Opens the connection through a jump host. Empty if ssh connects by itself.
   std::function<Result<Fd>()> open_tunnel;
+  OnApprovalLink on_link{};
 };
 
 struct OpensshSession {

@@ -983,6 +983,7 @@ class Bootstrap(Case):
         sshd = self.sudo('echo "deploy is not in the sudoers file." >&2; exit 1')
         message = self.bootstrap(port=sshd.port, become="sudo")["message"]
         self.assertIn("sudo refused to run the installer (deploy is not in the sudoers file.)", message)
+        self.assertNotIn("requiretty", message)  # sudo-rs rejects that line
 
     def test_sudo_that_warns_does_not_hide_why_the_installer_failed(self):
         sshd = self.sudo('echo "sudo: unable to resolve host web1" >&2; exec "$@"')

@@ -1,0 +1,65 @@
+"""Follows docs/production.md on a bare Debian 13 with systemd, and then updates and reboots that host."""
+
+import fcntl
+import unittest
+from concurrent.futures import ThreadPoolExecutor
+
+import test_guide
+from harness import wait_for
+
+
+class BareDebian(test_guide.DockerfileTest):
+    OPTIONS = {"systemd": [1], "fast": False}
+
+    def as_root(self, script):
+        return self.c.bed.ssh(1, script, user="root", timeout=600).stdout
+
+    def replace_image(self):
+        """The stand-in for PostgreSQL's image needs this machine's programs, and not those of the host."""
+        super().replace_image()
+        self.replace("host: /usr,", "host: /mnt/machine-usr,")
+
+    def shell(self, script, *arguments, **options):
+        if "--install-packages" not in script:
+            return super().shell(script, *arguments, **options)
+        # The lock is held until the second apt-get has started, so the first one has met it.
+        bed = self.c.bed
+        self.as_root("mkdir -p /var/lib/apt/lists && echo 'deb file:/gone ./' >/etc/apt/sources.list.d/dead.list")
+        calls, apt = bed.root(1) / "srv/calls", bed.root(1) / "usr/local/bin/apt-get"
+        calls.touch()
+        apt.write_text('#!/bin/sh\necho >>/srv/calls\nexec /usr/bin/apt-get "$@"\n')
+        apt.chmod(0o755)
+        with ThreadPoolExecutor() as pool, open(bed.root(1) / "var/lib/apt/lists/lock", "w") as lock:
+            fcntl.lockf(lock, fcntl.LOCK_EX)
+            command = pool.submit(super().shell, script, *arguments, **options)
+            wait_for(lambda: command.done() or calls.stat().st_size > 1, 300, "a second attempt")
+        return command.result()
+
+    def update_a_library(self):
+        programs = "pgrep -ox postgres; pgrep -ox node; pgrep -ox haproxy"
+        before = self.as_root(programs)
+        self.as_root("NEEDRESTART_SUSPEND=1 apt-get install -y --reinstall libssl3t64 && needrestart -r a -l")
+        wait_for(lambda: "clusterctl" not in self.as_root("needrestart -b -l"), 120, "the proxy's reload")
+        self.assertIn("HAProxy was updated, and is reloaded", self.shell("clusterctl events"))
+        self.assertEqual(self.as_root(programs), before)
+
+    def follow_guide(self, files, program):
+        self.assertEqual(self.as_root("command -v haproxy runc restic nft python3 || true"), "")
+        self.repo.commit({**files, "text": "one"})
+        token = self.follow_steps()
+        self.assertEqual(self.as_root("command -v criu python3 || true"), "")  # runc recommends them
+
+        self.update_a_library()
+        self.assertEqual(self.visit(), "one 2")
+
+        self.c.bed.shutdown(1)
+        self.c.bed.boot(1)
+        wait_for(lambda: self.shell("clusterctl status --fail-on warning >&2 && echo well || true"), 180, "the boot")
+        self.assertEqual(self.visit(), "one 3")
+        self.push({"text": "two"}, token)
+        self.assertEqual(self.visit(), "two 4")
+        self.assertEqual(self.as_root("systemctl --failed --no-legend 'clusterctl*'"), "")
+
+
+if __name__ == "__main__":
+    unittest.main()
