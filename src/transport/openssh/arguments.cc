@@ -1,6 +1,7 @@
 #include "transport/openssh/arguments.h"
 
 #include "base/file.h"
+#include "transport/login_advice.h"
 
 namespace cctl::ssh {
 namespace {
@@ -60,6 +61,11 @@ std::vector<std::string> masterArguments(const SshTarget& target, const Resolved
   known_hosts.insert(known_hosts.begin(), settings.new_keys_file);
   // The caller's deadline applies. This only overrides a shorter time in ssh_config.
   const seconds timeout = std::chrono::ceil<seconds>(host.connect_timeout) + seconds(1);
+  // ssh applies its limit for a silent server to the login too.
+  const int64_t unanswered =
+      host.keep_alive.count + (settings.awaits_approval
+                                   ? kApprovalTime / std::max(host.keep_alive.interval, seconds(1))
+                                   : 0);
 
   Arguments argv = unattended(host);
   argv.insert(argv.end(),
@@ -68,7 +74,7 @@ std::vector<std::string> masterArguments(const SshTarget& target, const Resolved
                fmt::format("-oStrictHostKeyChecking={}", strictValue(settings.strict)),
                fmt::format("-oConnectTimeout={}", timeout.count()),
                fmt::format("-oServerAliveInterval={}", host.keep_alive.interval.count()),
-               fmt::format("-oServerAliveCountMax={}", host.keep_alive.count)});
+               fmt::format("-oServerAliveCountMax={}", unanswered)});
   std::vector<std::string> keys = settings.unlocked_keys;
   // ssh finds the other key files itself, but only under the home directory of the account.
   if (target.identity_file || host.home_is_relocated) {

@@ -17,6 +17,7 @@ struct MasterSettings {
   StrictChecking strict = StrictChecking::kRefuseNew;
   std::vector<std::string> unlocked_keys;  // tried before the configured ones
   bool tunnelled = false;                  // standard input and output are the connection
+  bool awaits_approval = false;            // the server may be silent for kApprovalTime
 };
 
 // An ssh that logs in to `host` and then serves its control socket, without running a command.

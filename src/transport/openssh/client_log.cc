@@ -53,6 +53,7 @@ void noteComplaint(std::string_view line, ClientLog& log) {
   if (has_ended && log.server_version.empty()) log.turned_away = true;
   if (has(" host key is known for ")) log.unknown_host = true;
   if (has("Permission denied (")) log.denied = true;
+  if (line.ends_with(" timed out")) log.timed_out = true;
   if (has("no matching key exchange method")) log.lacks_kex = true;
   // "**" begins ssh's own warnings.
   if (!log.host_key_type.empty() && log.banner_link.empty() && !line.starts_with("**"))

@@ -14,6 +14,7 @@ struct ClientLog {
   bool unknown_host = false;   // no host key is known for the server
   bool denied = false;         // the server accepted none of the credentials
   bool penalized = false;      // see kPenaltyBanner
+  bool timed_out = false;      // ssh has given up on a silent server
   bool lacks_kex = false;      // the two have no key exchange in common
   bool is_signing = false;     // the server has accepted a key, and not answered its signature
   std::string banner_link;     // in what the server has shown during the authentication

@@ -130,7 +130,8 @@ Result<std::optional<HostKey>> addedKey(const OpensshLogin& login, const std::st
 
 // Runs ssh once.
 Result<OpensshSession> attemptLogin(const OpensshLogin& login, const LockedKeys& unlocked,
-                                    ClientLog* log, Deadline deadline, const CancelToken* cancel) {
+                                    ClientLog* log, Deadline deadline, const CancelToken* cancel,
+                                    bool awaits_approval = false) {
   *log = {};
   ScratchDir dir;
   CCTL_CHECK(dir.create());
@@ -138,6 +139,7 @@ Result<OpensshSession> attemptLogin(const OpensshLogin& login, const LockedKeys&
   settings.control_path = dir.path() + "/control";
   settings.new_keys_file = dir.path() + "/known_hosts";
   settings.strict = login.strict;
+  settings.awaits_approval = awaits_approval;
   settings.tunnelled = login.open_tunnel != nullptr;
   CCTL_CHECK(replaceFile(settings.new_keys_file, acceptedKeyLine(login), 0600, Sync::kNo));
   std::vector<MemoryFile> shared_keys;
@@ -162,7 +164,7 @@ Result<OpensshSession> attemptLogin(const OpensshLogin& login, const LockedKeys&
   tunnel.reset();
   auto socket = awaitControlSocket(*session.master, settings.control_path, deadline, cancel);
   *log = parseClientLog(errors->tail(kLogTail));
-  const bool has_link = login.on_link && !log->banner_link.empty();
+  const bool has_link = awaits_approval && !log->banner_link.empty();
   if (!socket && socket.error().code == Code::kTimeout && (log->is_signing || has_link)) {
     if (has_link) login.on_link(log->banner_link);
     socket = awaitControlSocket(*session.master, settings.control_path, Deadline::in(kApprovalTime),
@@ -210,6 +212,12 @@ Result<OpensshSession> logInWithOpenssh(const OpensshLogin& login, ClientLog* lo
     *deadline = Deadline::in(login.host.connect_timeout);
     session = attemptLogin(login, unlocked, log, *deadline, cancel);
   }
+  // A server that has sent a link, and then gives no answer, waits for a person to open it. That
+  // needs an ssh with more patience, which gets a new link.
+  if (!session && login.on_link && !log->banner_link.empty() &&
+      (session.error().code == Code::kTimeout || log->timed_out))
+    return attemptLogin(login, unlocked, log, Deadline::in(login.host.connect_timeout), cancel,
+                        true);
   return session;
 }
 

@@ -12,9 +12,10 @@ from pathlib import Path
 from harness import BUILD_DIR, TOP, Cluster, namespaces_permitted
 from package_checks import glibc_versions_after_2_34, output_of
 
-sys.path.insert(0, f"{TOP}/packaging")
+sys.path[:0] = f"{TOP}/packaging", f"{TOP}/tests"
 import cross  # noqa: E402
 from build import link_with_both_shims  # noqa: E402
+from check_binaries import Elf, check_hardening  # noqa: E402
 
 
 def files_below(directory):
@@ -112,6 +113,7 @@ class Aarch64Test(unittest.TestCase):
         cross_build = cross.configure()
         program, shim = link_with_both_shims(Path(BUILD_DIR), cross_build), cross_build / "clusterctl-shim"
         self.assertTrue(shim.read_bytes() in program.read_bytes(), "the package lacks the aarch64 shim")
+        self.assertEqual(list(check_hardening(Elf(shim))), [])
         version = output_of(program, "--version").split()[1]
         self.assertEqual(output_of("qemu-aarch64", shim, "version").split()[:2], ["clusterctl-shim", version])
 

@@ -63,6 +63,9 @@ class DualStack(NewServer):
             + "ingress: {hosts: all}\n")
 
     def recorded(self):
+        """After the installer has run, as it does at an upgrade."""
+        if self.c.shim_pids(1):
+            self.c.kill_shim(1)
         return self.c.json("--accept-new", "bootstrap")["hosts"][0]["advertise"]
 
     def test_a_new_host_takes_ipv4_and_a_known_one_keeps_its_address(self):

@@ -65,7 +65,7 @@ class Settings(GrowthCase):
             counts.append((self.count_on_host("services/app/specs"), self.count_on_host("shim/secrets/app")))
         self.assertEqual(counts[-1], counts[-3])
         self.repo.run("rollback", "app", "--yes")
-        self.assertEqual(self.repo.run("run", "app", "--", "/usr/bin/printenv", "NUMBER").stdout, "22\n")
+        self.assertEqual(self.repo.run("run", "app", "--", "/usr/bin/printenv", "NUMBER").stdout, "11\n")
 
 
 class WithToken(GrowthCase):

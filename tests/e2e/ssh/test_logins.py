@@ -1,11 +1,12 @@
 """Logins that wait for a person, and servers that turn a client away. Both engines are tested."""
 
+import contextlib
 import socketserver
 import subprocess
 import threading
 import unittest
 
-from transport_case import LOGIN, Case, wait_for
+from transport_case import LOGIN, Case, keygen, wait_for
 
 TIMEOUT = 5  # seconds to connect, which the person exceeds
 
@@ -13,7 +14,8 @@ TIMEOUT = 5  # seconds to connect, which the person exceeds
 class PenalizingServer(socketserver.BaseRequestHandler):
     def handle(self):
         self.request.sendall(b"Not allowed at this time\r\n")
-        self.request.recv(1000)
+        with contextlib.suppress(ConnectionResetError):
+            self.request.recv(1000)
 
 
 class Logins(Case):
@@ -30,12 +32,18 @@ class Logins(Case):
 
     def test_a_server_that_waits_for_a_visit_to_its_link(self):
         link, banner = "https://login.example.test/a/1", self.dir / "banner"
+        # sshd sends its banner with its first answer, so a wrong key comes first. The person takes longer than a
+        # session may be silent, once for each connection.
+        (self.home / ".ssh/config").write_text(f"IdentityFile {keygen(self.dir / 'wrong')}\nIdentityFile {self.key}\n")
+        person = self.dir / "person"
+        person.write_text(f'grep -F "$1" {self.key}.pub && mkdir {self.dir}/$PPID && sleep 12\nexit 0\n')
         sshd = self.another_sshd(config=(
             f"Banner {banner}\nAuthorizedKeysFile none\nAuthorizedKeysCommandUser {LOGIN}\n"
-            f'AuthorizedKeysCommand /bin/sh -c "sleep {TIMEOUT + 1}; cat {self.key}.pub"'))
+            f'AuthorizedKeysCommand /bin/sh -c ". {person}" sh %k'))
         self.known.write_text(sshd.known_line())
         banner.write_text(f"To authenticate, visit: {link}\n")
-        self.assertIn(link, self.ok("connect", port=sshd.port, connect_timeout=TIMEOUT * 1000)["notices"][0])
+        result = self.ok("connect", port=sshd.port, identity=None, connect_timeout=TIMEOUT * 1000)
+        self.assertIn(link, result["notices"][0])
         banner.write_text("Welcome\n")
         self.assertIn("in time", self.refused("connect", port=sshd.port, connect_timeout=1000)["message"])
 
