@@ -38,8 +38,8 @@ class Debian13(SharedCluster):
         self.configure_sshd("KexAlgorithms sntrup761x25519-sha512@openssh.com,curve25519-sha256")
         self.c.run("serve", "--install")
 
-        self.configure_sshd("PerSourcePenalties authfail:10m")
-        subprocess.run(bed.ssh_command(1, "true", user="nobody"), capture_output=True)
+        self.configure_sshd("PerSourcePenalties authfail:5m noauth:5m")
+        subprocess.run(bed.ssh_command(1, "true", user="unknown"), capture_output=True)
         wait_for(lambda: self.c.run("ping", check=(0, 4)).returncode == 4, what="the penalty")
         self.assertIn("PerSourcePenalties", self.refusal("ping"))
 

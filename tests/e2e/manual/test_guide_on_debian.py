@@ -36,12 +36,12 @@ class BareDebian(test_guide.DockerfileTest):
         return command.result()
 
     def update_a_library(self):
-        programs = "pgrep -ox postgres; pgrep -ox node; pgrep -ox haproxy"
-        before = self.as_root(programs)
+        pids = "clusterctl -o json status | jq -c '[.instances[].pid]'"
+        before = self.shell(pids)
         self.as_root("NEEDRESTART_SUSPEND=1 apt-get install -y --reinstall libssl3t64 && needrestart -r a -l")
         wait_for(lambda: "clusterctl" not in self.as_root("needrestart -b -l"), 120, "the proxy's reload")
         self.assertIn("HAProxy was updated, and is reloaded", self.shell("clusterctl events"))
-        self.assertEqual(self.as_root(programs), before)
+        self.assertEqual(self.shell(pids), before)
 
     def follow_guide(self, files, program):
         self.assertEqual(self.as_root("command -v haproxy runc restic nft python3 || true"), "")
@@ -58,7 +58,7 @@ class BareDebian(test_guide.DockerfileTest):
         self.assertEqual(self.visit(), "one 3")
         self.push({"text": "two"}, token)
         self.assertEqual(self.visit(), "two 4")
-        self.assertEqual(self.as_root("systemctl --failed --no-legend 'clusterctl*'"), "")
+        self.assertEqual(self.as_root("systemctl list-units --failed --no-legend 'clusterctl*'"), "")
 
 
 if __name__ == "__main__":
