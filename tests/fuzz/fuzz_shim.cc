@@ -457,7 +457,8 @@ Target state() {
             Fd memory(::memfd_create("state", MFD_CLOEXEC));
             if (mutator.oneIn(3)) (void)StateMemory(Fd(::dup(memory.get()))).write(text);
             if (mutator.oneIn(3))
-              (void)::pwrite(memory.get(), input.data(), std::min<size_t>(input.size(), 64), 0);
+              std::ignore =
+                  ::pwrite(memory.get(), input.data(), std::min<size_t>(input.size(), 64), 0);
             SystemClock clock;
             EventLoop loop(clock);
             State loaded(paths::stateFile(dir->path()), loop, StateMemory(std::move(memory)));

@@ -10,6 +10,7 @@
 #include <functional>
 #include <map>
 #include <string>
+#include <tuple>
 #include <vector>
 
 #include "base/file.h"
@@ -51,8 +52,8 @@ inline int runTarget(const std::string& name, const Target& target, double secon
   size_t most = 0;
   for (; std::chrono::steady_clock::now() < end; ++count) {
     const std::string input = mutator.input(target.corpus);
-    (void)::ftruncate(current.get(), 0);
-    (void)::pwrite(current.get(), input.data(), input.size(), 0);
+    std::ignore = ::ftruncate(current.get(), 0);
+    std::ignore = ::pwrite(current.get(), input.data(), input.size(), 0);
     ::alarm(kMostSeconds);
     target.run(input, mutator);
     if (count % 64 == 0) most = std::max(most, residentBytes());
