@@ -14,7 +14,7 @@ class Options:
     only: tuple = ()  # parts of a bench by name; empty: all
     keep: bool = False  # leave the temporary directory
 
-    def wants(self, part):
+    def wants(self, part: str) -> bool:
         return not self.only or part in self.only
 
 

@@ -26,7 +26,7 @@ def start_pipeline(site: Site) -> Any:
     repo.commit({"inventory/services/app.yaml": json.dumps({
         "service": "app", "place": {"hosts": ["host1"]}, "run": ["sleep", "1d"], "user": "nobody",
         "build": {"run": "true"}, "env": {"KEY": "{{secret.key}}"}, "upgrade": {"observe": "0s", "drain": "0s"},
-        "hooks": {"pre_deploy": ["/bin/true"]}})})
+        "health": {"ready": {"exec": ["/bin/true"]}}, "hooks": {"pre_deploy": ["/bin/true"]}})})
     repo.run("deploy", KEY="a-secret-key")
     repo.run("serve", "--install", KEY="a-secret-key")
     token = repo.run("token", "add", "ci", "--role", "deploy", "--service", "app").stdout.strip()

@@ -47,7 +47,7 @@ def deploy_series(build: Path | None, processes: int, count: int, quick: bool) -
             version = app.edit()
             site.publish(app.image(), version)
             costs.append(site.measure(deploy, version))
-        return Series(statistics.median(cost.cpu for cost in costs[1:]), sum(cost.host_inodes for cost in costs))
+    return Series(statistics.median(cost.cpu for cost in costs[1:]), sum(cost.host_inodes for cost in costs))
 
 
 def compare(quick: bool) -> list[Figure]:
