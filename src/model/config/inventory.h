@@ -60,7 +60,7 @@ struct Host {
   std::set<std::string> groups;  // those it is in
   Location where;
 
-  // `advertise`, else `address` when that is an IP, else what bootstrap saw (nullopt here).
+  // `advertise`, else `address` when that is IPv4, else what bootstrap saw (nullopt here).
   std::optional<std::string> publishedAddress() const;
 };
 

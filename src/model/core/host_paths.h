@@ -6,6 +6,7 @@
 //   ROOT/services/S/instances/I/generations/N/{conf,run}/    one rendering
 //   ROOT/services/S/instances/I/current    symbolic link to generations/N, the newest
 //   ROOT/services/S/instances/I/{log,core,data}/             shared by generations
+//   ROOT/images/TAG/                       an image that the releases of several services link to
 //   ROOT/commands/S/ID/                    a hook or one-off command
 //   ROOT/containers/NAME/                  the writable layer of a running container
 //   ROOT/ingress/                          the config and certificates of the ingress proxy
@@ -56,6 +57,8 @@ inline constexpr std::string_view kSumsFile = "SHA256SUMS";
 inline constexpr std::string_view kImageRoot = ".root";
 // In its place, if the image shares its files: the same tree, but its files have no content.
 inline constexpr std::string_view kImageAttributes = ".attributes";
+inline std::string sharedImagesDir(std::string_view root) { return join(root, "images"); }
+inline constexpr std::string_view kSharedImagesFromService = "../../images/";
 
 inline std::string specsDir(std::string_view root, std::string_view service) {
   return join(serviceDir(root, service), "specs");
@@ -191,6 +194,7 @@ inline std::string ingressDir(std::string_view root) { return join(root, "ingres
 // Relative to ingressDir(), because HAProxy accepts only short paths for sockets.
 inline constexpr char kIngressConfig[] = "haproxy.cfg";
 inline constexpr char kIngressCandidate[] = "candidate.cfg";
+inline constexpr char kIngressRenewal[] = "renewal.cfg";
 inline constexpr char kIngressCertificates[] = "certs";
 inline constexpr char kIngressCertificateList[] = "certs.list";
 inline constexpr char kIngressSocket[] = "api.sock";

@@ -25,8 +25,8 @@ inline constexpr char kNetworkProblem[] = "/run/user/0/container/network-problem
 inline constexpr char kContainerId[] = "clusterctl";
 
 // In the container's directory below paths::containersDir().
-inline constexpr char kCgroupNote[] = "cgroup";
 inline constexpr char kImageLink[] = "image";  // leads to the tree of its image
+inline constexpr char kCgroupNote[] = "cgroup";
 
 // One half of 10.213.251.0/24 joins the two networks, and the other leads out.
 inline constexpr char kVeth[] = "eth0";

@@ -35,8 +35,8 @@ void ContainerSweeper::sweepSoon() {
   nat_.begin();
   if (timer_.pending()) return;
   timer_ = host_.loop.after(kContainerSweepInterval, [this] {
-    sweepSoon();
     removeUnusedImageTrees(host_);
+    sweepSoon();
     const std::vector<std::string> ended = releaseEnded();
     if (ended.empty()) return;
     remover_.begin([ended, shim = ::getpid()] {

@@ -7,7 +7,6 @@
 #include "model/core/host_paths.h"
 #include "model/core/route.h"
 #include "shim/ingress/proxy_config.h"
-#include "shim/releases/shared_images.h"
 
 namespace cctl::shim {
 namespace {

@@ -6,13 +6,6 @@
 #include <vector>
 
 #include "base/result.h"
-#include "model/core/host_paths.h"
-
-namespace cctl::paths {
-inline std::string sharedImagesDir(std::string_view root) { return join(root, "images"); }
-inline constexpr char kIngressRenewal[] = "renewal.cfg";
-inline constexpr std::string_view kSharedImagesFromService = "../../images/";
-}  // namespace cctl::paths
 
 namespace cctl::shim {
 

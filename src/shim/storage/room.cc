@@ -10,7 +10,6 @@
 #include "base/file.h"
 #include "model/core/host_paths.h"
 #include "shim/data/entries.h"
-#include "shim/releases/shared_images.h"
 #include "shim/storage/mount_table.h"
 #include "shim/storage/record.h"
 
