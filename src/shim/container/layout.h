@@ -25,6 +25,7 @@ inline constexpr char kNetworkProblem[] = "/run/user/0/container/network-problem
 inline constexpr char kContainerId[] = "clusterctl";
 
 // In the container's directory below paths::containersDir().
+inline constexpr char kImageLink[] = "image";  // leads to the tree of its image
 inline constexpr char kCgroupNote[] = "cgroup";
 inline constexpr char kLayerNote[] = "layer.json";
 

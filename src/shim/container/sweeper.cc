@@ -10,6 +10,7 @@
 #include "shim/container/layer_scan.h"
 #include "shim/container/layout.h"
 #include "shim/container/processes.h"
+#include "shim/container/unused_trees.h"
 
 namespace cctl::shim {
 namespace {
@@ -36,6 +37,7 @@ void ContainerSweeper::sweepSoon() {
   nat_.begin();
   if (timer_.pending()) return;
   timer_ = host_.loop.after(kContainerSweepInterval, [this] {
+    removeUnusedImageTrees(host_);
     sweepSoon();
     layers_.poll();
     const std::vector<std::string> ended = releaseEnded();

@@ -122,6 +122,7 @@ protocol::DiskRoom measureRoom(const std::string& root, const std::string& path)
     addInstanceTrees(real, ref, counter);
   for (const std::string& service : entriesAt(paths::servicesDir(real)))
     counter.add("releases of " + service, paths::serviceDir(real, service));
+  counter.add("images of several services", paths::sharedImagesDir(real));
   counter.add("writable layers of containers", paths::containersDir(real));
   counter.add("clusterctl's own files", real);
 
