@@ -7,6 +7,7 @@
 #include "model/config/master_service.h"
 #include "model/config/pinned_inputs.h"
 #include "ops/change/resolve_in_master.h"
+#include "ops/core/checkout.h"
 #include "ops/masters/inventory_commit.h"
 #include "ops/plan/remedies.h"
 #include "ops/plan/siblings.h"
@@ -216,10 +217,12 @@ Result<Wanted> resolve(Operation& operation, const ApplyRequest& request,
     if (!isAppliedBy(request, inventory, service)) continue;
     WantedService one = wantedFromInventory(operation, service, "apply", {request});
     one.from_checkout = one.requires_dependencies = true;
-    if (inventory.findService(service) == nullptr)
+    if (inventory.findService(service) == nullptr) {
       one.goal = Goal::kRemove;
-    else
+      CCTL_CHECK(checkRemovalIsMeant(operation, service));
+    } else {
       CCTL_CHECK(chooseVersion(operation, request, named, one));
+    }
     wanted.add(std::move(one));
   }
   if (wanted.services.empty() && request.service)

@@ -1,6 +1,7 @@
 #include "ops/core/checkout.h"
 
 #include <algorithm>
+#include <filesystem>
 
 #include "base/digest.h"
 #include "model/config/pinned_inputs.h"
@@ -396,6 +397,24 @@ Result<ChangesOfOthers> findReplacedSecrets(Operation& operation, const ServiceN
                                             const SecretValues& secrets) {
   CCTL_TRY(const ContentHistories outdated, findOutdated(operation, service, secrets));
   return changesOfOthers(operation, outdated);
+}
+
+Result<void> checkRemovalIsMeant(Operation& operation, const ServiceName& service) {
+  if (!hasCheckout(operation) || !inventoryCommit(operation)) return {};
+  CCTL_TRY(const ContentMemory memory, readContentMemory(operation.registers, {}));
+  for (const auto& [file, change] : changesOfOthers(operation, memory.entries)) {
+    const ServiceName owner(std::filesystem::path(file).stem().string());
+    if (file != manifestFileOf(owner) || memory.entries.at(file).digest.empty() ||
+        operation.inventory().hasService(owner) ||
+        !(service.str() + "-").starts_with(owner.str() + "-"))
+      continue;
+    if (gitHasNeverHad(operation.inventory(), file.substr(file.find('/') + 1), operation.cancel))
+      return fail(Code::kRefused,
+                  "nothing was changed: this would remove {0}, because this checkout lacks {1}; "
+                  "update your checkout, or run 'clusterctl retire {0}'",
+                  service, change);
+  }
+  return {};
 }
 
 }  // namespace cctl::ops

@@ -89,4 +89,7 @@ using ChangesOfOthers = std::map<std::string, std::string>;  // by the name of t
                                                           const ServiceName& service,
                                                           const SecretValues& secrets);
 
+// kRefused if the service lacks a manifest only because a colleague has not shared it yet.
+[[nodiscard]] Result<void> checkRemovalIsMeant(Operation& operation, const ServiceName& service);
+
 }  // namespace cctl::ops

@@ -95,4 +95,11 @@ bool gitContains(const Inventory& inventory, const std::string& commit, const Ca
              {"merge-base", "--is-ancestor", commit, "HEAD"});
 }
 
+bool gitHasNeverHad(const Inventory& inventory, const std::string& path,
+                    const CancelToken* cancel) {
+  const Git git{resolvedPath(inventory.directory), cancel};
+  return git.run({"rev-parse", "--is-shallow-repository"}).value_or("") == "false\n" &&
+         git.run({"rev-list", "-1", "--full-history", "HEAD", "--", path}).value_or("?").empty();
+}
+
 }  // namespace cctl::ops

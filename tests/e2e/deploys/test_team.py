@@ -39,6 +39,21 @@ class TeamCase(SharedCluster):
         return Path(self.c.directory, "source", name)
 
 
+class UnsharedManifest(TeamCase):
+    def test_apply_removes_a_colleagues_service_only_after_it_had_the_manifest(self):
+        c, other = self.c, self.checkout()
+        commit(other)
+        c.run("release", "add", "wiki", "1", sleeper(self.service("wiki"), 1))
+        subprocess.run(["unshare", "--uts", "sh", "-c", 'hostname laptop; "$@"', "-",
+                        *c.command("deploy", "wiki", "1")], env=c.environment(), check=True, capture_output=True)
+        self.assertIn("would remove wiki", c.run("apply", "--yes", inventory=other, check=77).stderr)
+        manifest = Path(shutil.copy(f"{c.inventory}/services/wiki.yaml", other / "services"))
+        commit(other)
+        manifest.unlink()
+        c.run("apply", "--yes", inventory=other)
+        self.assertEqual(c.endpoints("wiki"), [])
+
+
 class Operators(TeamCase):
     def test_a_colleague_finishes_a_canary_and_sees_its_commits(self):
         c, source = self.c, self.service("shop")

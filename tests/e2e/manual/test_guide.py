@@ -4,27 +4,11 @@ import re
 import shutil
 import subprocess
 import unittest
-from pathlib import Path
 
-import images
 import yaml
-from guide_case import MIGRATE, PYTHON_FILES, SECOND_APPLICATION, STAGING, VISIT, GuideCase
+from guide_case import PYTHON_FILES, SECOND_APPLICATION, STAGING, GuideCase
 from harness import wait_for
 from repositories import Repository
-
-NODE_FILES = {"bin/migrate": f"#!/bin/sh\n{MIGRATE}\n", "Dockerfile": """FROM scratch
-ADD base/*.tar /
-WORKDIR /app
-COPY --chmod=755 bin bin
-COPY server.js text ./
-EXPOSE 3000
-CMD ["node", "server.js"]
-""", "server.js": f"""
-const text = require('fs').readFileSync('text', 'utf8');
-const visit = () => require('child_process').execFileSync('psql', [process.env.DATABASE_URL, '-qAtc', '{VISIT}']);
-require('http').createServer((_, reply) => reply.end(text + ' ' + visit())).listen(3000);
-process.on('SIGTERM', () => process.exit());
-"""}
 
 
 class ProcfileTest(GuideCase):
@@ -78,20 +62,7 @@ class SharedHostTest(GuideCase):
 
 class DockerfileTest(GuideCase):
     def test_node(self):
-        psql = max(Path("/usr/lib/postgresql").glob("*/bin/psql"))
-        # Debian's Node loads these at its start.
-        modules = [images.file(str(path), path.read_bytes())
-                   for name in ("acorn", "acorn-walk", "cjs-module-lexer", "minimatch", "undici")
-                   for path in Path("/usr/share/nodejs", name).rglob("*js") if path.is_file()]
-        layers = [images.programs("sh", "id", "node", str(psql)),
-                  images.layer(*modules, images.link("bin", "usr/bin"), images.link("usr/bin/psql", f".{psql}"))]
-        (self.repo.path / "base").mkdir()
-        for number, layer in enumerate(layers):
-            (self.repo.path / f"base/{number}.tar").write_bytes(layer)
-        storage = self.home / "storage.conf"
-        storage.write_text(f'[storage]\ndriver="vfs"\ngraphroot="{self.home}/graph"\nrunroot="{self.home}/run"\n')
-        self.repo.environment.update(CLUSTERCTL_BUILDER="buildah", CONTAINERS_STORAGE_CONF=str(storage))
-        self.follow_guide(NODE_FILES, "server.js")
+        self.follow_with_dockerfile()
 
 
 if __name__ == "__main__":

@@ -4,12 +4,15 @@ import fcntl
 import unittest
 from concurrent.futures import ThreadPoolExecutor
 
-import test_guide
+from guide_case import GuideCase
 from harness import wait_for
 
 
-class BareDebian(test_guide.DockerfileTest):
+class BareDebian(GuideCase):
     OPTIONS = {"systemd": [1], "fast": False}
+
+    def test_node(self):
+        self.follow_with_dockerfile()
 
     def as_root(self, script):
         return self.c.bed.ssh(1, script, user="root", timeout=600).stdout

@@ -74,11 +74,13 @@ void follow(Stage& stage, std::string command, bool is_second_try = false) {
 }
 
 // A crashing version becomes the deployed one if every instance was skipped or stopped.
+// On a wiped host, it can neither start nor load a snapshot.
 void replaceCrashingVersions(Stage& stage) {
   const World& world = stage.cluster().world;
   for (const std::string& service : world.keysBelow("desired/"))
-    for (int i = 0; i < 2 && world.desired(service).version.ends_with("-crash"); ++i)
-      follow(stage, fmt::format("deploy {} 1", service.starts_with("shop-") ? "shop" : service));
+    for (int i = 0; i < 3 && world.desired(service).version.ends_with("-crash"); ++i)
+      follow(stage, fmt::format("deploy {} 1{}", service.starts_with("shop-") ? "shop" : service,
+                                i == 2 ? " --without-data" : ""));
 }
 
 }  // namespace
