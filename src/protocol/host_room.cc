@@ -6,6 +6,7 @@ namespace cctl::protocol {
 
 CCTL_DESCRIBE(ImageShareRequest) {
   v("service", m.service), v("version", m.version), v("digest", m.digest), v.maybe("by", m.by);
+  v("processes", m.processes);
 }
 CCTL_DESCRIBE(SpecsTrimRequest) {
   v("service", m.service), v("keep", m.keep), v("keep_newest", m.keep_newest);

@@ -16,7 +16,8 @@ struct ImageShareRequest {
   std::string service{};
   std::string version{};
   std::string digest{};
-  std::string by{};  // who, for the journal
+  std::string by{};                      // who, for the journal
+  std::vector<std::string> processes{};  // of its application; no other service is a source
 };
 
 // Removes a service's old specs with their secrets. The specs of the host's generations stay. The

@@ -39,6 +39,11 @@ Result<void> markAutomatic(const ReleaseStore& store, const ServiceName& service
   return replaceFile(automaticMark(store, service, version), "", 0644, Sync::kNo);
 }
 
+Result<void> unmarkAutomatic(const ReleaseStore& store, const ServiceName& service,
+                             const Version& version) {
+  return removeTree(automaticMark(store, service, version));
+}
+
 Result<void> trimStore(const ReleaseStore& store, const std::string& cluster,
                        const ServiceName& service, const std::set<std::string>& used, size_t keep) {
   // A store may be read-only.

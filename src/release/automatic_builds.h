@@ -12,6 +12,9 @@ namespace cctl::release {
 [[nodiscard]] Result<void> markAutomatic(const ReleaseStore& store, const ServiceName& service,
                                          const Version& version);
 
+[[nodiscard]] Result<void> unmarkAutomatic(const ReleaseStore& store, const ServiceName& service,
+                                           const Version& version);
+
 // Records that `cluster` now uses only the `used` versions. Then it removes the automatic builds
 // that no cluster uses and nobody has signed, except the `keep` newest.
 [[nodiscard]] Result<void> trimStore(const ReleaseStore& store, const std::string& cluster,

@@ -1,4 +1,4 @@
-// Logs in and rolls back through the ingress. tests/e2e/releases/test_repository.py passes the details on standard input.
+// Logs in and rolls back through the ingress. test_repository.py passes the details on standard input.
 import process from "node:process";
 import { json } from "node:stream/consumers";
 

@@ -1,4 +1,4 @@
-// What the person on call does. tests/e2e/masters/test_dashboard.py causes the faults, and passes the names of the stories
+// What the person on call does. test_dashboard.py causes the faults, and passes the names of the stories
 // as JSON on standard input. Each story starts at the overview.
 import assert from "node:assert/strict";
 import { join } from "node:path";

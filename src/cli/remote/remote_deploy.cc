@@ -7,6 +7,7 @@
 #include "cli/commands/release_image.h"
 #include "cli/exit_codes.h"
 #include "cli/format/report.h"
+#include "cli/remote/dispatch.h"
 #include "cli/remote/job_checkout.h"
 #include "cli/remote/remote_run.h"
 #include "cli/remote/upload_source.h"
@@ -96,10 +97,14 @@ Result<void> trimOwnStore(Context& context, MasterClient& masters, const Invento
 // Deploys a version of the local store, and does for that store what a deploy over SSH does.
 Result<int> deployStored(Context& context, Remote& remote, const Inventory& inventory,
                          const ReleaseInfo& info) {
-  std::ignore = release::recordStoreUses(inventory.releases, inventory.cluster, info.service,
+  // The master may serve another cluster than the inventory's.
+  const Result<TokenSession> session = askTokenSession(context);
+  if (!session) return changeThroughMaster(context, remote);
+  std::ignore = release::recordStoreUses(inventory.releases, session->cluster, info.service,
                                          {info.version.str()}, release::EarlierUses::kKeep);
   Result<int> code = changeThroughMaster(context, remote);
-  if (code != kExitOk || inventory.keep_releases == 0) return code;
+  if (code != kExitOk || inventory.keep_releases == 0 || session->cluster != inventory.cluster)
+    return code;
   if (const auto trimmed = trimOwnStore(context, remote.masters, inventory, info.service); !trimmed)
     context.progress().warning(info.service.str(),
                                "its old builds were not pruned: " + trimmed.error().message);

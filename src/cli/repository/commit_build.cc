@@ -16,6 +16,7 @@
 #include "model/parse/disk_files.h"
 #include "model/parse/load.h"
 #include "ops/artifacts/source_commit.h"
+#include "release/automatic_builds.h"
 #include "release/tree_check.h"
 
 namespace cctl::cli {
@@ -123,6 +124,8 @@ Result<int> runReleaseBuild(Context& context, std::string service, const std::st
   }
   const bool already = build.isStored();
   const bool dry_run = context.globals().dry_run;
+  if (already && !dry_run)
+    CCTL_CHECK(release::unmarkAutomatic(build.store, build.application, build.version));
   if (already || dry_run)
     context.progress().phase(fmt::format("{} {} {}", build.application, build.version,
                                          already ? "is in the store already" : "would be built"));

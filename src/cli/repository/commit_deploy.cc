@@ -4,16 +4,28 @@
 #include <random>
 
 #include "cli/commands/ingress_deploy.h"
+#include "cli/environments.h"
 #include "cli/exit_codes.h"
 #include "cli/remote/job_checkout.h"
 #include "cli/remote/remote_deploy.h"
 #include "cli/remote/remote_run.h"
 #include "ops/state/records.h"
 #include "release/automatic_builds.h"
+#include "release/store_users.h"
 #include "serve/api/broadcast.h"
 
 namespace cctl::cli {
 namespace {
+
+// An environment that shares the store, and has no record there, may use any build.
+Result<void> markForTrimming(Context& context, const CommitBuild& build) {
+  CCTL_TRY(const Inventory* inventory, context.inventory());
+  CCTL_TRY(const auto uses, release::readStoreUses(inventory->releases, build.application));
+  auto neighbors = clustersSharingStore(*inventory);
+  for (const std::string& cluster : neighbors[build.application])
+    if (!uses.contains(cluster)) return {};
+  return release::markAutomatic(build.store, build.application, build.version);
+}
 
 // For the upload and the rollout of another job.
 constexpr Millis kOtherJobTime = std::chrono::minutes(10);
@@ -62,7 +74,7 @@ Result<void> buildForDeploy(Context& context, const CommitBuild& build) {
                 build.application, build.version);
   if (!context.globals().dry_run) {
     CCTL_CHECK(runBuild(context, build));
-    return release::markAutomatic(build.store, build.application, build.version);
+    return markForTrimming(context, build);
   }
   context.printDryRun(fmt::format("build {} {}, and deploy it", build.application, build.version));
   return {};
@@ -82,8 +94,7 @@ Result<void> takeClusterBuild(Context& context, const CommitBuild& build, Millis
   const Deadline deadline = Deadline::in(patience);
   for (int attempt = 0;; ++attempt) {
     const auto found = ops::resolveRelease(*operation, build.application, build.version, {}, false);
-    if (found && is_automatic && build.isStored())
-      return release::markAutomatic(build.store, build.application, build.version);
+    if (found && is_automatic && build.isStored()) return markForTrimming(context, build);
     if (found) return {};
     if (found.error().code != Code::kNotFound) return fail(found.error());
     if (deadline.passed()) return fail(lostBuild(build));

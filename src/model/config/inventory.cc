@@ -60,8 +60,6 @@ SshSettings SshSettings::mergedWith(const SshSettings& over) const {
 }
 
 std::optional<std::string> Host::publishedAddress() const {
-  // Only the host knows whether it has IPv4 too.
-  if (!advertise && address.find(':') != std::string::npos) return std::nullopt;
   return readIpAddress(advertise.value_or(address));
 }
 

@@ -168,7 +168,7 @@ R"json({
         ]
        },
        "advertise": {
-        "description": "The IP address that is published in the endpoints of this host. It is not allowed on an entry for several hosts. Default: `address` if it is an IPv4 address, else the IP address at which the host was reached, or on a new host the IPv4 address of that interface.",
+        "description": "The IP address that is published in the endpoints of this host. It is not allowed on an entry for several hosts. Default: `address` if it is an IP address, else the IP address at which the host was reached, or on a new host the IPv4 address of that interface.",
         "type": [
          "string",
          "number",

@@ -56,9 +56,13 @@ Result<uint64_t> sizeOfNeeded(const ReleaseInfo& info, const std::vector<uint32_
 // False if the host needs the files.
 Result<bool> shareInstalledImage(const Operation& operation, HostConnection& host,
                                  const ReleaseInfo& info) {
+  const Inventory& inventory = operation.inventory();
+  std::vector<std::string> processes;
+  for (const ServiceName& one : inventory.processesOf(inventory.applicationOf(info.service)))
+    processes.push_back(one.str());
   const auto shared = host.shim->call<protocol::Empty>(
       protocol::ImageShareRequest{info.service.str(), info.version.str(), info.digest,
-                                  operation.identity.text()},
+                                  operation.identity.text(), processes},
       Deadline::in(kRequestTimeout), operation.cancel);
   if (shared || shared.error().code == Code::kNotFound || isUnknownRequest(host, shared.error()))
     return shared.has_value();

@@ -110,7 +110,7 @@ std::string adviseOnSilentPort(const std::string& published, const std::vector<s
                        own.front());
   if (own.empty() || published.starts_with("127.") || published == "::1" ||
       std::ranges::count(own, published) > 0)
-    return "listen on that address, or declare the port with `local: true`";
+    return "listen on that address, or declare the port with `local: true` if it has no route";
   return fmt::format(
       "none of the host's interfaces has that address, so give the host `advertise: {}` in "
       "cluster.yaml",

@@ -70,9 +70,9 @@ void removeUnusedImageTrees(Host& host) {
   const std::string containers = paths::containersDir(host.root);
   const auto names = listDir(containers);
   if (!names && names.error().code != Code::kNotFound) return;
+  // The databases of an ended container are still compared with its image.
   for (const std::string& name : names.value_or(std::vector<std::string>()))
-    if (const auto id = treeIdOf(paths::join(paths::join(containers, name), layout::kImageLink));
-        id && holderLives(name))
+    if (const auto id = treeIdOf(paths::join(paths::join(containers, name), layout::kImageLink)))
       unmounted.erase(*id);
   for (const auto& [id, images] : unmounted)
     if (std::ranges::none_of(images, [&](const auto* one) { return needsTree(host, *one); }))

@@ -1,5 +1,7 @@
 #include "shim/control/room_requests.h"
 
+#include <algorithm>
+
 #include "model/core/names.h"
 #include "protocol/host_room.h"
 #include "shim/control/heartbeat.h"
@@ -54,7 +56,8 @@ KeptRequest onImageShare(const Parts& parts, const protocol::ImageShareRequest& 
   if (const auto name = parseServiceName(request.service); !name)
     return reject(responder, name.error());
   const auto twin = parts.host.store.findTwin(request.service, request.version, request.digest);
-  if (!twin) return reject(responder, {Code::kNotFound, "the host has no such image to share"});
+  if (!twin || std::ranges::count(request.processes, twin->service) == 0)
+    return reject(responder, {Code::kNotFound, "the host has no such image to share"});
   return std::make_shared<ImageShare>(parts.host, twin, request, responder);
 }
 

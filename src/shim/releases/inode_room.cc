@@ -31,8 +31,9 @@ Result<void> checkInodeRoom(const std::string& dir, const ReleaseManifest& relea
   if (::statvfs(dir.c_str(), &disk) != 0) return failErrno(errno, dir);
   if (disk.f_files == 0) return {};  // Btrfs has no limit
   const uint64_t reserve =
-      std::min<uint64_t>(disk.f_files / 100 * kReservedInodePercent, kMostReservedInodes) /
-      (use == InodeUse::kStart ? 2 : 1);
+      use == InodeUse::kStart
+          ? 0
+          : std::min<uint64_t>(disk.f_files / 100 * kReservedInodePercent, kMostReservedInodes);
   if (needed + reserve <= disk.f_favail) return {};
   return fail(Code::kNoSpace,
               "{} {} needs {} inodes on the disk of {}, which has {} free and must keep {} for "

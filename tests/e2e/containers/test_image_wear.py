@@ -56,6 +56,9 @@ class OneImage(WearCase):
         self.c.run("rollback", "shop", "--yes")
         self.await_trees("shop", "1")
         self.assert_run("shop", "1")
+        self.application("blog", ["web"])
+        self.ship("blog", 1)
+        self.assertFalse(self.installed("blog-web", 1).samefile(self.installed("shop-web", 1)))
 
 
 class SharedLife(WearCase):

@@ -2,6 +2,7 @@
 
 import json
 import unittest
+from pathlib import Path
 
 from harness import wait_for
 from ingress_case import SHOP, IngressCase
@@ -55,11 +56,13 @@ class Dnf(NewServer):
 
 
 class DualStack(NewServer):
-    def reach_by_ipv6(self, more=""):
+    def reach_by_ipv6(self, address="dual"):
         """This machine has no IPv6 route to the host, so the last hop starts there."""
+        Path(self.c.directory, ".ssh").mkdir(exist_ok=True)
+        self.c.write("../.ssh/config", f"Host dual\n HostName {IPV6}\n")
         self.c.write("cluster.yaml", self.cluster_file.replace(
             f"address: {self.addresses[0]}",
-            f"address: '{IPV6}', ssh: {{port: 2222, proxy_jump: deploy@{self.addresses[0]}}}{more}")
+            f"address: '{address}', ssh: {{port: 2222, proxy_jump: deploy@{self.addresses[0]}}}")
             + "ingress: {hosts: all}\n")
 
     def recorded(self):
@@ -77,7 +80,7 @@ class DualStack(NewServer):
         self.c.run("apply", "--set", "web=1")
         self.assert_serves()
 
-        self.reach_by_ipv6(f", advertise: '{IPV6}'")
+        self.reach_by_ipv6(IPV6)
         self.assertEqual(self.recorded(), IPV6)
         self.reach_by_ipv6()
         self.assertEqual(self.recorded(), IPV6)

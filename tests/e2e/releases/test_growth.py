@@ -41,13 +41,18 @@ class GrowthCase(SharedCluster):
 
 class OverSsh(GrowthCase):
     def test_specs_secrets_and_automatic_builds(self):
+        self.repo.write({"prod/cluster.yaml": "cluster: prod\nhosts: {host1: {}}\n",
+                         "prod/services/app.yaml": "service: app\nplace: {hosts: [host1]}\nrun: [bin/run]\n"})
+        unrecorded = self.deploy()
+        self.repo.git("rm", "-r", "prod")
+        self.deploy()
         by_hand = self.repo.run("release", "build").stdout.strip()
         signed, of_staging = self.deploy(), self.deploy()
         self.repo.run("release", "sign", "app", signed, "--key", self.c.bed.key)
         self.repo.write({f"releases/.used-by/staging/app/{of_staging}": ""})
         newest = [self.deploy(KEY=f"key-number-{number}") for number in range(KEPT_GENERATIONS + 1)][-2:]
 
-        self.assertCountEqual(os.listdir(self.store / "app"), [by_hand, signed, of_staging, *newest])
+        self.assertCountEqual(os.listdir(self.store / "app"), [unrecorded, by_hand, signed, of_staging, *newest])
         self.assertCountEqual(os.listdir(self.store / ".used-by/demo/app"), newest)
         self.assertEqual(self.count_on_host("services/app/specs"), KEPT_GENERATIONS)
         self.assertEqual(subprocess.run(["grep", "-rl", "first-key", self.c.live_path(1)]).returncode, 1)
@@ -84,6 +89,9 @@ class WithToken(GrowthCase):
         self.assertCountEqual(os.listdir(self.store / "app"), newest)
         self.assertNotIn(first, os.listdir(self.store / ".used-by/demo/app"))
         wait_for(lambda: len(os.listdir(descriptors)) < before + len(newest), what="the closing of descriptors")
+        self.repo.edit("cluster.yaml", "cluster: .*", "cluster: prod")
+        self.deploy(**job)
+        self.assertEqual(os.listdir(self.store / ".used-by"), ["demo"])
 
 
 if __name__ == "__main__":
