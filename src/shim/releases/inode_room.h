@@ -13,7 +13,7 @@ uint64_t countDirectories(const ReleaseManifest& release);
 
 enum class InodeUse {
   kInstallation,
-  kStart,  // may take half of the reserve, so that a rollback works where a deploy no longer does
+  kStart,  // may take the reserve, so that a rollback works where a deploy no longer does
 };
 
 // kNoSpace unless the file system of `dir` has `needed` inodes and a reserve for other programs.

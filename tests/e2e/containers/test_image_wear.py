@@ -132,7 +132,7 @@ class FewInodes(WearCase):
         self.await_trees("shop", "2")
         root = self.c.bed.root(1)
         disk = os.statvfs(root)
-        for number in range(disk.f_favail - disk.f_files // 20 - 250):
+        for number in range(disk.f_favail - disk.f_files // 40 - 250):
             (root / f"srv/{number}").touch()
         self.assertRegex(self.ship("shop", 3, check=(1, 2)), r"needs \d+ inodes .*release prune")
         self.c.run("rollback", "shop", "--yes")
