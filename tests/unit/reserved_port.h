@@ -1,4 +1,4 @@
-// Ports for tests that must know a port before something binds it. tests/e2e/support/reserved_port.py
+// Ports for tests that must know a port before something binds it. reserved_port.py
 // explains the method, and uses the same ports and names.
 #pragma once
 

@@ -1,6 +1,6 @@
 // clusterctl_sim HOSTS: a simulated cluster that runs clusterctl command lines.
 //
-// tests/e2e/support/simulated.py sends one JSON request a line and reads one answer a line. "do" selects
+// simulated.py sends one JSON request a line and reads one answer a line. "do" selects
 // the request; see Driver::serve(). Before it answers, the driver asks {"launch": ...} for each
 // process that a host starts, and the test says what that process does.
 #include <fcntl.h>
