@@ -101,7 +101,8 @@ class RecipeTest(unittest.TestCase):
         c.text("deploy", "db")
         inside(c, "db", "mariadb", "-uroot", "shop", "-e", "create table orders as select * from seq_1_to_1000;"
                "create user report@localhost identified by 'sesame'; grant select on orders to report@localhost")
-        follow(c, "Try a restore")
+        c.text("data", "backup", "db")
+        follow(c, "Restore")
         follow(c, "Prove it")
         self.assertEqual(inside(c, "db", "mariadb", "-ureport", "-psesame", "shop", "-Ne",
                                 "select max(seq) from orders"), "1000")
@@ -115,7 +116,8 @@ class RecipeTest(unittest.TestCase):
                 "done; } | sqlite3 db")
         describe(c, "db", release="none", user="auto", run=["sh", "-c", busy], backup=lines_for("SQLite"))
         c.text("deploy", "db")
-        follow(c, "Try a restore")
+        c.text("data", "backup", "db")
+        follow(c, "Restore")
         self.assertEqual(inside(c, "db", "sqlite3", "-cmd", ".timeout 60000", "db",
                                 "pragma integrity_check; select count(*) from t"), "ok\n5000")
 
