@@ -1,10 +1,22 @@
 // What one check of decide_checks.cc reads, and how it objects.
 #pragma once
 
-#include "ops/change/decide_checks.h"
+#include "ops/change/proposal.h"
+#include "ops/change/seen.h"
 #include "ops/plan/remedies.h"
 
 namespace cctl::ops {
+
+// One service's part of a command.
+struct CheckInput {
+  const Wanted& command;
+  const Seen& cluster;
+  const WantedService& wanted;
+  const SeenService& seen;
+  const ServicePlan& plan;
+  const PortsOnHosts& freed_ports;  // by the services before it
+  bool has_work;
+};
 
 struct Check : CheckInput {
   Severity severity = Severity::kWarning;  // of the current row's refusals

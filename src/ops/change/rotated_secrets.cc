@@ -18,11 +18,14 @@ Result<std::map<ServiceName, SecretValues>> groupByHistory(Operation& operation,
                                                            const SecretValues& local) {
   std::map<ServiceName, SecretValues> groups{{wanted.service, local}};
   CCTL_TRY(ContentMemory own, readContentMemory(operation.registers, wanted.service));
-  CCTL_TRY(const DigestKey key, findDigestKey(operation, own.key_id));
+  // A new key here would be used instead of the cluster's.
+  CCTL_TRY(const DigestKey key,
+           own.key_id.empty() ? DigestKey() : findDigestKey(operation, own.key_id));
   SecretSources fresh = neededSecrets(*wanted.inventory, wanted.manifest());
   std::erase_if(fresh, [&](const auto& one) {
     const std::string& name = one.first;
     if (!local.contains(name)) return true;
+    if (own.key_id.empty()) return false;
     const std::string digest = keyedDigest(key.secret, name, local.at(name));
     return own.entries[name].digest == digest ||
            std::ranges::count(own.entries[name].earlier, digest) > 0;

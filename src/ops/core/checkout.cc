@@ -89,6 +89,7 @@ Result<ContentHistories> findOutdated(Operation& operation, const ServiceName& o
                                       const CheckoutFiles& contents) {
   if (!hasCheckout(operation) || contents.empty()) return ContentHistories();
   CCTL_TRY(const ContentMemory memory, readContentMemory(operation.registers, owner));
+  if (memory.key_id.empty()) return ContentHistories();
   CCTL_TRY(const DigestKey key, findDigestKey(operation, memory.key_id));
   if (key.id != memory.key_id) return ContentHistories();
   return findUnseenChanges(operation, memory, digestsOf(contents, key, memory));

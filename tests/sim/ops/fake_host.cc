@@ -564,7 +564,8 @@ class Handler {
   Result<ReachReply> serve(const ReachRequest& request) const {
     // A fake host does not know its neighbors' ports, and no firewall lies between them.
     const std::string network = host_.address.substr(0, host_.address.rfind('.') + 1);
-    if (request.address != host_.address && request.address.starts_with(network))
+    if (request.address != host_.address && request.address != "127.0.0.1" &&
+        request.address.starts_with(network))
       return ReachReply{request.ports};
     return ReachReply{bound(request.ports, request.address.starts_with("127."))};
   }
