@@ -80,7 +80,7 @@ class ManualTest(SharedCluster):
 
     def test_tutorial(self):
         self.sections = read_sections("docs/tutorial.md")
-        for heading in ("Describe the cluster", "Add a release", "Describe the service", "Deploy", "Send requests"):
+        for heading in ("Describe the cluster", "Write a program", "Describe the service", "Deploy", "Send requests"):
             self.follow(heading)
         self.assertEqual(self.instances("host", "state", "restarts"), [(host, "ready", 0) for host in HOSTS])
 

@@ -91,7 +91,7 @@ class VisitorsTest(VisitorCase):
 
             self.service("shop", {"host": SHOP}, upgrade={"errors": "off"})
             self.c.run("deploy", "shop", "500")
-            self.c.release("shop", "crash", mode="crash")
+            self.c.release("shop", "crash", {"bin/echo": "#!/bin/sh\nexit 3\n"})
             self.c.run("deploy", "shop", "crash", check=3)  # the advice looks past this attempt
             (problem,) = wait_for(lambda: self.problems("errors"), what="the problem")
             self.assertRegex(problem["text"], rf"requests to {SHOP}/ failed .* the last change was deploy 500 by")

@@ -13,7 +13,7 @@ std::string DecisionChecks::valueOf(const char* variable) const {
 void DecisionChecks::end(const OpenRequest& request, const Outcome& outcome) {
   const CommandLine& line = request.line;
   const std::string name = line.word(0);
-  if (name != "sync" && !request.desired_before.contains("web")) return;
+  if (name != "sync" && line.word(1) != "web" && !request.desired_before.contains("web")) return;
   const bool is_clear = outcome.done() && !request.overlaps && !request.is_disturbed &&
                         !cluster_.registry_was_restored && !line.has("--canary-only");
   const std::string setting = is_clear ? valueOf("SETTING") : "";
@@ -25,13 +25,19 @@ void DecisionChecks::end(const OpenRequest& request, const Outcome& outcome) {
     expect(token_, token, "a deploy has undone a rotation");
   if (line.has("--pipeline")) {
     expect(setting_, setting, "a pipeline has undone a rollback");
-    if (is_retired_ && is_clear) cluster_.reportOnce("decision", "a pipeline has undone a retire");
+    // A retire also removes the stored secrets, which would stop only this service by chance.
+    const bool lacks_secrets = !request.overlaps && !cluster_.registry_was_restored &&
+                               outcome.error &&
+                               outcome.error->message.find("secret") != std::string::npos;
+    if (is_retired_ && (is_clear || lacks_secrets))
+      cluster_.reportOnce("decision", "a pipeline has undone a retire");
   } else {
     setting_ =
         name == "rollback" && !last_setting_.empty() && setting != last_setting_ ? setting : "";
     is_retired_ = name == "retire" && is_clear;
     if (name == "deploy" || name == "apply" || name == "retire")
       token_ = name == "deploy" && !line.has("--stale-secrets") &&
+                       request.desired_before.contains("web") &&
                        request.desired_before.at("web").rolling_to.empty()
                    ? token
                    : "";

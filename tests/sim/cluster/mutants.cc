@@ -70,7 +70,7 @@ std::vector<MutantTrial> commandMutants() {
        "with installed-masters; $ restart db --branch; wait 9000; $ deploy web 2 --pipeline"},
       {"resolve again under the lock",
        {.keeps_first_inventory = true},
-       "with installed-masters; edit setting; edit variable; $ deploy web 1; wait 300; $ deploy "
+       "with installed-masters; edit variable; $ deploy web 1; wait 300; $ deploy "
        "web 2 --lock-wait --pipeline"},
       {"keep a rotated secret",
        {.sabotage = [](World& world) { world.registers.erase("superseded/web"); }},

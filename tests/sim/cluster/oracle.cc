@@ -206,6 +206,15 @@ class ServiceCheck {
            });
   }
 
+  // An installed master has no operator's store, and fetches a release from the hosts.
+  bool hasRelease() const {
+    return see_.cluster.setup.masters != Masters::kInstalled ||
+           std::ranges::any_of(world_.hosts, [&](const auto& one) {
+             return see_.isUsable(one.first) &&
+                    one.second.releases.contains({service_, desired_.version});
+           });
+  }
+
   bool hasSpareHost(const std::string& but) const {
     const auto is_spare = [&](const std::string& host) {
       return host != but && see_.canRun(host, service_) && !see_.isDrained(host);
@@ -275,7 +284,8 @@ class ServiceCheck {
     if (now == nullptr || !now->ready())
       return differs("missing", index, host, "it does not run",
                      can_run &&
-                         (now == nullptr ? hasSecrets() && hasSpec() && !is_stateful : !now->up) &&
+                         (now == nullptr ? hasSecrets() && hasSpec() && hasRelease() && !is_stateful
+                                         : !now->up) &&
                          !desired_.version.ends_with("-crash") &&
                          (!is_stateful || there.data.contains({service_, index})));
     const std::string unasked = see_.requests.findUnasked(*now->spec);

@@ -54,7 +54,11 @@ bool Progress::mayRest(const GenerationId& id) const {
   const protocol::GenerationSpec& spec = machine_.disk.specs.at(id);
   const auto record =
       std::ranges::find(instance->generations, id.generation, &GenerationRecord::generation);
-  if (spec.schedule || record == instance->generations.end() || record->up) return false;
+  if (spec.schedule || record == instance->generations.end()) return false;
+  // A member that has been ready may take any time to recover.
+  if (record->up)
+    return !spec.primary_probe.empty() && record->was_ready && record->process &&
+           !record->process->ready;
   if (record->failure.empty())
     return spec.restart.when != RestartWhen::kAlways && ended_cleanly_.contains(id);
   // An altered release needs an operator, so the default of endless retries does not cover it.
