@@ -172,7 +172,7 @@ class StoredData(unittest.TestCase):
             self.assertEqual([one["role"] for one in self.c.instances("pair").values()], ["standby", "primary"])
             visit = "curl -sfk --noproxy '*' --connect-to ::127.0.0.1: https://a.tenants.example.com"
             answer = wait_for(lambda: self.c.bed.exec(1, visit, check=False).stdout, what="the wildcard route")
-            self.assertRegex(json.loads(answer)["env"]["CLUSTERCTL_VERSION"], "^[0-9a-f]{12}")
+            self.assertRegex(json.loads(answer)["env"]["CLUSTERCTL_VERSION"], "^g[0-9a-f]{12}")
             self.assertEqual(self.c.run("run", "--inside", "box", "--", "cat", "/added").stdout, "in version 2\n")
             self.c.run("rollback", "box")
             self.c.run("run", "--inside", "box", "--", "sh", "-c", "test -s /start && test ! -e /added")
