@@ -40,6 +40,22 @@ class SmokeTest(IngressCase):
         self.assertTrue(self.c.json("plan")["empty"])
 
 
+class RenewalTest(IngressCase):
+    HOSTS = 1
+
+    def test_the_leader_renews_a_certificate(self):
+        authority = self.authority(lifetime=6)
+        self.ingress(acme=authority.settings())
+        self.service("web", {"host": SHOP})
+        self.c.run("apply", "--set", "web=1")
+        first = self.expiry()
+        authority.start()
+        self.await_expiry()
+        with Master(self.c):
+            wait_for(lambda: self.all_serve(authority.root), 180, "the renewal")
+        self.assertGreater(self.expiry(), first)
+
+
 class RoutingTest(IngressCase):
     def answer(self, path="/", host=SHOP, **options):
         response = fetch_plain(self.addresses[0], host, path, **options)
