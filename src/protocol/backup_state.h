@@ -79,7 +79,7 @@ struct BackupRecord {
   bool operator==(const BackupRecord&) const = default;
 };
 
-// The part of a BackupRecord that the members of a group have in common.
+// The part of a BackupRecord that the members of a replica set have in common.
 struct BackupLineage {
   int epoch = 0;
   std::string repository{};

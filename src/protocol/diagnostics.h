@@ -73,6 +73,8 @@ struct DoctorReply {
   bool lacks_restic = false;
   std::vector<TcpListener> listeners{};
   std::vector<DiskUse> disks{};
+  // Each of `problems` in two parts: the damage, and its repair. Empty before 0.7.0.
+  std::map<std::string, std::string> repairs{};
 };
 
 // ---- connections -------------------------------------------------------------------------------

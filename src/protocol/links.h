@@ -65,7 +65,7 @@ struct LinksStoppedRequest {
   uint64_t revision = 0;
 };
 
-// Where this host's links to a group would lead. The shim then watches it for some seconds.
+// Where this host's links to a replica set would lead. The shim then watches it for some seconds.
 struct PrimaryRequest {
   std::string service;
 };

@@ -333,7 +333,7 @@ CCTL_FIELDS(CoreReadRequest) { v("instance", m.instance), v("name", m.name); }
 CCTL_FIELDS(DoctorRequest) {}
 CCTL_FIELDS(TcpListener) { v("address", m.address), v("port", m.port); }
 CCTL_FIELDS(DoctorReply) {
-  v.maybe("lacks_restic", m.lacks_restic);
+  v.maybe("lacks_restic", m.lacks_restic), v.maybe("repairs", m.repairs);
   v("now", m.now), v.maybe("listeners", m.listeners), v.maybe("boot_hook", m.boot_hook);
   v.maybe("boot_hook_problem", m.boot_hook_problem), v.maybe("core_pattern", m.core_pattern);
   v.maybe("core_uses_pid", m.core_uses_pid), v.maybe("local_port_low", m.local_port_low);

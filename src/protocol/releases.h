@@ -89,7 +89,8 @@ struct ReleaseReadRequest {
 };
 
 // Removes releases and specs of a service that nothing here needs: none that runs, that a
-// generation of an instance was made of, or that has cores, whatever the lists say.
+// generation of an instance was made of, or that has cores, whatever the lists say. On a nearly
+// full disk, it first removes the stopped earlier generations whose versions are not in `keep`.
 struct PruneRequest {
   std::string service;
   std::vector<std::string> keep;        // versions

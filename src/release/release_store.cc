@@ -316,6 +316,13 @@ std::string ReleaseStore::releaseDirectory(const ServiceName& service,
   return paths::join(serviceDirectory(service), version.str());
 }
 
+std::optional<std::chrono::nanoseconds> ReleaseStore::writtenAt(const ServiceName& service,
+                                                                const Version& version) const {
+  struct stat info {};
+  if (::stat(filesDirectory(service, version).c_str(), &info) != 0) return std::nullopt;
+  return std::chrono::seconds(info.st_mtim.tv_sec) + std::chrono::nanoseconds(info.st_mtim.tv_nsec);
+}
+
 std::string ReleaseStore::filesDirectory(const ServiceName& service, const Version& version) const {
   return paths::join(releaseDirectory(service, version), kFiles);
 }

@@ -117,6 +117,10 @@ class ReleaseStore {
   // STORE/SERVICE/VERSION/files
   std::string filesDirectory(const ServiceName& service, const Version& version) const;
 
+  // The time of that directory. It orders versions without reading their long file lists.
+  std::optional<std::chrono::nanoseconds> writtenAt(const ServiceName& service,
+                                                    const Version& version) const;
+
  private:
   // Writes, then publishes by a rename; compares when another process was quicker.
   Result<AddOutcome> bringIn(

@@ -43,20 +43,17 @@ int64_t modifiedAt(const std::string& path) {
 
 }  // namespace
 
-// It goes by the directories' times, because a store may have hundreds of long file lists.
 PreviousVersion::PreviousVersion(const ReleaseStore& store, const ServiceName& service) {
   std::optional<Version> latest;
-  auto latest_time = std::filesystem::file_time_type::min();
+  auto latest_time = std::chrono::nanoseconds::min();
   for (const std::string& name : listDir(paths::join(store.directory(), service.str()))
                                      .value_or(std::vector<std::string>())) {
     const Result<Version> version = parseVersion(name);
     if (!version) continue;
-    std::error_code error;
-    const auto time =
-        std::filesystem::last_write_time(store.filesDirectory(service, *version), error);
-    if (error || time < latest_time) continue;
+    const auto time = store.writtenAt(service, *version);
+    if (!time || *time < latest_time) continue;
     latest = *version;
-    latest_time = time;
+    latest_time = *time;
   }
   if (!latest) return;
   directory_ = store.filesDirectory(service, *latest);

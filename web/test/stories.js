@@ -138,6 +138,8 @@ const STORIES = {
     await appears("cannot open the invoice journal", card("Last output"));
     await appears("cannot open the invoice journal", card("Logs"));
     await screenshot("instance", "dark");
+    const remedies = card("current problem").locator(".next > :not(a)");
+    assert.match(await remedies.first().innerText(), /clusterctl logs billing/, "the first remedy of `status`");
     await button("Roll back billing", card("current problem")).click();
     await appears("2.8.0 → 2.7.0", dialog);
     await button("Roll back billing", dialog).click();

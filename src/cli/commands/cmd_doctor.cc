@@ -17,6 +17,8 @@
 #include "model/config/master_service.h"
 #include "ops/core/host_settings.h"
 #include "ops/masters/master_logins.h"
+#include "ops/plan/remedies_host.h"
+#include "ops/queries/doctor.h"
 #include "ops/queries/status_snapshots.h"
 #include "serve/core/member_monitor.h"
 #include "transport/shell_quote.h"
@@ -46,25 +48,17 @@ struct Group {
   std::vector<HostName> hosts;
 };
 
-// For etcd, the advice about built-in members does not apply.
-FindingText wordsFor(const Inventory& inventory, const ops::Finding& finding) {
-  if (inventory.registry_engine == RegistryEngine::kEtcd && finding.host.empty() &&
-      finding.trouble != ops::Trouble::kProblem)
-    return {"etcd", finding.detail, "see `clusterctl registry status`"};
-  return findingText(inventory, finding);
-}
-
 // What to do, as if it were about `host`.
-std::string mendFor(const Inventory& inventory, ops::Finding finding, const std::string& host) {
+ops::Remedies remediesOn(const Inventory& inventory, ops::Finding finding,
+                         const std::string& host) {
   finding.host = HostName(host);
-  return findingText(inventory, finding).mend;
+  return ops::forFinding(inventory, finding);
 }
 
 bool alike(const Inventory& inventory, const ops::Finding& a, const ops::Finding& b) {
-  const FindingText words = findingText(inventory, a);
-  const FindingText others = findingText(inventory, b);
-  return a.level == b.level && !a.host.empty() && !b.host.empty() && words.check == others.check &&
-         words.problem == others.problem && words.mend == mendFor(inventory, b, a.host.str());
+  return a.level == b.level && !a.host.empty() && !b.host.empty() &&
+         findingText(inventory, a) == findingText(inventory, b) &&
+         ops::forFinding(inventory, a) == remediesOn(inventory, b, a.host.str());
 }
 
 // What is bad first.
@@ -98,18 +92,17 @@ std::string examinationText(Context& context, const Examination& examination) {
   const Inventory& inventory = **context.inventory();
   std::string text;
   for (const Group& group : grouped(inventory, examination.findings)) {
-    FindingText words = wordsFor(inventory, group.finding);
+    const FindingText words = findingText(inventory, group.finding);
     const bool is_problem = group.finding.trouble == ops::Trouble::kProblem;
     const std::string whose =
         group.finding.host.empty() ? (is_problem ? "cluster" : "registry") : foldHosts(group.hosts);
-    if (group.hosts.size() > 1)
-      words.mend = mendFor(inventory, group.finding, ssh::shellQuote(whose));
     const bool bad = group.finding.level == ops::Level::kBad;
-    text += context.painter().paint(
-                bad ? Style::kBad : Style::kWarn,
-                fmt::format("{}: {}{}: {}", whose, bad ? "" : "warning: ", words.check,
-                            printable(belowEachOther(words.problem)))) +
-            fmt::format("\n    do: {}\n", printable(words.mend));
+    text +=
+        printedText({.headline = fmt::format("{}: {}{}: {}", whose,
+                                             bad ? "" : "warning: ", words.check, words.problem),
+                     .is_bad = bad,
+                     .next = remediesOn(inventory, group.finding, ssh::shellQuote(whose))},
+                    context.painter());
   }
   serve::ClusterProblems outages = examination.problems;
   std::erase_if(outages, [](const auto& one) { return !isAboutOutage(one); });
@@ -150,14 +143,8 @@ Json examinationJson(const Inventory& inventory, const Examination& examination)
     }
     hosts.push_back(json);
   }
-  for (const ops::Finding& finding : examination.findings) {
-    const FindingText words = wordsFor(inventory, finding);
-    findings.push_back({{"host", finding.host.empty() ? Json() : Json(finding.host.str())},
-                        {"check", words.check},
-                        {"level", finding.level == ops::Level::kBad ? "bad" : "warning"},
-                        {"problem", words.problem},
-                        {"do", words.mend}});
-  }
+  for (const ops::Finding& finding : examination.findings)
+    findings.push_back(findingJson(inventory, finding));
   const Result<ops::RegistryReport>& registry = examination.registry;
   Json json = {
       {"format", 1},
@@ -204,31 +191,25 @@ Result<std::vector<ops::Finding>> findOtherSettings(Context& context,
   std::vector<ops::Finding> findings;
   for (const auto& [host, names] : ops::settingsBehind(*operation, connections))
     findings.push_back(
-        {host,
-         ops::Trouble::kDamaged,
-         ops::Level::kWarning,
-         fmt::format("its {} are not those of the inventory; clusterctl sync brings them",
-                     fmt::join(names, " and ")),
-         {}});
+        {.host = host,
+         .trouble = ops::Trouble::kDamaged,
+         .detail = fmt::format("its {} are not those of the inventory", fmt::join(names, " and ")),
+         .names = {},
+         .next = {stepOf(ops::Remedy::kSync)}});
   return findings;
 }
 
 // The examination of the hosts and of the registry goes deeper than the common list does.
-bool isFoundAlready(const serve::ClusterProblem& problem,
-                    const std::vector<ops::Finding>& findings) {
-  if (problem.service.empty())
-    return problem.kind != serve::ProblemKind::kAlert &&
-           problem.kind != serve::ProblemKind::kUndelivered;
-  const std::string instance = Target{ServiceName(problem.service), problem.index}.text();
-  return std::ranges::any_of(findings, [&](const ops::Finding& one) {
-    return (one.trouble == ops::Trouble::kGivenUp || one.trouble == ops::Trouble::kKeepsEnding) &&
-           one.host.str() == problem.host && one.names.front() == instance;
-  });
+bool isFoundAlready(const serve::ClusterProblem& problem) {
+  return problem.service.empty() && problem.kind != serve::ProblemKind::kAlert &&
+         problem.kind != serve::ProblemKind::kUndelivered;
 }
 
-void addProblems(ops::Operation& operation, Examination& examination) {
-  const bool has_quorum = std::ranges::count(examination.findings, ops::Trouble::kNoQuorum,
-                                             &ops::Finding::trouble) == 0;
+// Without a registry, these are the problems that the hosts alone show.
+void addProblems(ops::Operation& operation, bool has_registry, Examination& examination) {
+  const bool has_quorum =
+      has_registry && std::ranges::count(examination.findings, ops::Trouble::kNoQuorum,
+                                         &ops::Finding::trouble) == 0;
   ops::WantedView wanted;
   if (has_quorum)
     wanted = ops::readWanted(operation);
@@ -247,21 +228,20 @@ void addProblems(ops::Operation& operation, Examination& examination) {
     if (exam.error && exam.error->code == Code::kUnreachable) unreachable.insert(exam.host);
   }
   const Inventory& inventory = operation.inventory();
-  examination.outages = outageReport(inventory, wanted.supervision, wanted.desired, unreachable);
-  ops::addDetails(operation, reports, nullptr, wanted);
-  examination.problems =
-      serve::problemsOf({inventory, reports, wanted, nullptr,
-                         examination.etcd ? serve::faultsOf(*examination.etcd)
-                                          : serve::faultsOf(*examination.registry),
-                         readOpenAlerts(operation, wanted)});
+  if (has_registry) {
+    examination.outages = outageReport(inventory, wanted.supervision, wanted.desired, unreachable);
+    ops::addDetails(operation, reports, nullptr, wanted);
+    examination.problems =
+        serve::problemsOf({inventory, reports, wanted, nullptr,
+                           examination.etcd ? serve::faultsOf(*examination.etcd)
+                                            : serve::faultsOf(*examination.registry),
+                           readOpenAlerts(operation, wanted)});
+  } else {
+    examination.problems = serve::problemsOf({inventory, reports, wanted});
+    std::erase_if(examination.problems, isFoundAlready);
+  }
   for (const serve::ClusterProblem& one : examination.problems)
-    if (!isFoundAlready(one, examination.findings))
-      examination.findings.push_back(
-          {HostName(one.host),
-           ops::Trouble::kProblem,
-           ops::Level::kWarning,
-           ops::withRemedies(one.text, {one.next.begin() + 1, one.next.end()}),
-           {Target{ServiceName(one.service), one.index}.text(), one.next.front().command}});
+    if (!isFoundAlready(one)) examination.findings.push_back(findingOf(one));
 }
 
 void addMasterLogins(ops::Operation& operation, Examination& examination) {
@@ -274,11 +254,12 @@ void addMasterLogins(ops::Operation& operation, Examination& examination) {
   for (const ops::HostExam& exam : examination.exams)
     if (!exam.error) reachable.push_back(exam.host);
   for (const auto& [host, text] : ops::findFailingMasterLogins(operation, reachable))
-    examination.findings.push_back({host,
-                                    ops::Trouble::kProblem,
-                                    ops::Level::kBad,
-                                    text,
-                                    {kMasterService, "clusterctl serve --install"}});
+    examination.findings.push_back({.host = host,
+                                    .trouble = ops::Trouble::kProblem,
+                                    .level = ops::Level::kBad,
+                                    .detail = text,
+                                    .names = {kMasterService},
+                                    .next = {stepOf(ops::Remedy::kAuthorizeMasters)}});
 }
 
 // Both return whether the registry is initialized.
@@ -300,7 +281,7 @@ Result<bool> addEtcdFindings(Context& context, Examination& examination) {
     return finding.trouble == ops::Trouble::kNoRegistry;  // no host is a member
   });
   const auto add = [&](ops::Level level, const std::string& detail) {
-    findings.push_back({HostName(), ops::Trouble::kRegistryLost, level, detail, {}});
+    findings.push_back({HostName(), ops::Trouble::kEtcd, level, detail, {}});
   };
   if (etcd.problem) {
     add(ops::Level::kBad, etcd.problem->message);
@@ -330,10 +311,10 @@ Result<int> runDoctor(Context& context) {
   if (is_initialized) {
     CCTL_TRY(std::vector<ops::Finding> others, findOtherSettings(context, hosts));
     std::move(others.begin(), others.end(), std::back_inserter(examination.findings));
-    CCTL_TRY(ops::Operation * operation, context.operation());
-    addProblems(*operation, examination);
-    addMasterLogins(*operation, examination);
   }
+  CCTL_TRY(ops::Operation * operation, context.operation());
+  addProblems(*operation, is_initialized, examination);
+  if (is_initialized) addMasterLogins(*operation, examination);
   if (isUntouched(examination, *inventory))
     std::erase_if(examination.findings, [&](const ops::Finding& finding) {
       const bool is_about_etcd = examination.etcd && finding.host.empty();

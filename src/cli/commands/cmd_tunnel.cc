@@ -39,7 +39,7 @@ Result<ops::ServicePort> tunnelTarget(const Inventory& inventory, const Target& 
     return ops::ServicePort{target.service, target.index, port_name.empty() ? "api" : port_name,
                             inventory.serve.listen.isLoopback()};
   CCTL_TRY(const Manifest* manifest, tunnelManifest(inventory, target));
-  if (manifest->stateful && !manifest->isGroup() && !target.index &&
+  if (manifest->stateful && !manifest->isReplicaSet() && !target.index &&
       instanceCount(inventory, *manifest) > 1)
     return fail(Code::kUsage, "each instance of {0} has its own data; name one, such as {0}/0",
                 manifest->service);
@@ -50,7 +50,7 @@ Result<ops::ServicePort> tunnelTarget(const Inventory& inventory, const Target& 
     return fail(Code::kUsage, "name a TCP port of {} with --port: {}", manifest->service,
                 fmt::join(names, ", "));
   return ops::ServicePort{manifest->service, target.index, port->name, port->local,
-                          manifest->isGroup() && !target.index};
+                          manifest->isReplicaSet() && !target.index};
 }
 
 void printTunnel(Context& context, const Inventory& inventory, const Endpoint& endpoint,

@@ -174,7 +174,7 @@ std::string chosenSnapshotText(const ops::RestoreChoice& choice) {
 
 std::string restoreQuestion(const ops::RestoreChoice& choice) {
   const Move& move = choice.move;
-  if (move.id.index == kWholeGroup)
+  if (move.id.index == kWholeReplicaSet)
     return fmt::format("Replace the live data of all members of {} with {}?", move.id.service,
                        chosenSnapshotText(choice));
   return fmt::format("Restore {} on {} from {}, and {}?", move.id, move.to,
@@ -193,7 +193,7 @@ int restoreExitCode(ops::RestoreOutcome outcome) {
   return withPropagation(outcome.propagation, kExitOk);
 }
 
-std::string groupRestoreText(const ops::RestoreOutcome& outcome, bool dry_run) {
+std::string replicaSetRestoreText(const ops::RestoreOutcome& outcome, bool dry_run) {
   const ServiceName& service = outcome.choice.move.id.service;
   if (outcome.error)
     return fmt::format(
@@ -209,7 +209,8 @@ std::string groupRestoreText(const ops::RestoreOutcome& outcome, bool dry_run) {
 }
 
 std::string restoreText(const ops::RestoreOutcome& outcome, bool dry_run, const Painter& painter) {
-  if (outcome.choice.move.id.index == kWholeGroup) return groupRestoreText(outcome, dry_run);
+  if (outcome.choice.move.id.index == kWholeReplicaSet)
+    return replicaSetRestoreText(outcome, dry_run);
   const ops::DeployOutcome& rollout = *outcome.services.front().outcome;
   const Move& move = outcome.choice.move;
   const std::string what =
@@ -234,7 +235,7 @@ std::string restoreText(const ops::RestoreOutcome& outcome, bool dry_run, const 
 Result<InstanceId> parseRepositoryPath(const std::string& text) {
   if (!text.ends_with("/primary")) return parseInstanceId(text);
   CCTL_TRY(const ServiceName service, parseServiceName(text.substr(0, text.rfind('/'))));
-  return InstanceId{service, kWholeGroup};
+  return InstanceId{service, kWholeReplicaSet};
 }
 
 Result<ops::RepositoryName> parseRepositoryName(const std::string& text) {

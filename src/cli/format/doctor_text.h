@@ -1,18 +1,24 @@
-// The words of `doctor`: what is wrong, and what to do about it.
+// The words of `doctor` for what is wrong. Its advice comes from ops/plan/remedies_host.h.
 #pragma once
 
 #include <string>
 
-#include "ops/queries/doctor.h"
+#include "base/json.h"
+#include "ops/plan/finding.h"
+#include "serve/core/problems.h"
 
 namespace cctl::cli {
 
 struct FindingText {
   std::string check;    // one stable word, for scripts: "disk"
   std::string problem;  // of several lines where the error is
-  std::string mend;     // one line: a command where there is one
+  bool operator==(const FindingText&) const = default;
 };
 
 FindingText findingText(const Inventory& inventory, const ops::Finding& finding);
+Json findingJson(const Inventory& inventory, const ops::Finding& finding);
+
+// A problem of the common list, with its own words and remedies.
+ops::Finding findingOf(const serve::ClusterProblem& problem);
 
 }  // namespace cctl::cli

@@ -29,6 +29,16 @@ std::vector<serve::AlertView> readOpenAlerts(ops::Operation& operation,
   return state ? serve::openAlertsOf(*state) : std::vector<serve::AlertView>();
 }
 
+std::string printedText(const PrintedProblem& problem, const Painter& painter) {
+  std::string text = painter.paint(problem.is_bad ? Style::kBad : Style::kWarn,
+                                   belowEachOther(printable(problem.headline))) +
+                     "\n";
+  std::vector<std::string> lines = ops::remedyLines(problem.next);
+  lines.insert(lines.end(), problem.notes.begin(), problem.notes.end());
+  for (const std::string& line : lines) text += "  " + printableLine(line) + "\n";
+  return text;
+}
+
 std::string problemsText(const serve::ClusterProblems& problems, const Painter& painter) {
   std::string text;
   for (const serve::ClusterProblem& problem : problems) {
@@ -36,15 +46,14 @@ std::string problemsText(const serve::ClusterProblems& problems, const Painter& 
     const bool is_effect =
         !problem.caused_by.empty() &&
         std::ranges::count(problems, problem.caused_by, &serve::ClusterProblem::id) > 0;
-    text += (is_effect ? "  " : "") +
-            painter.paint(is_bad ? Style::kBad : Style::kWarn,
-                          belowEachOther(printable(headlineOf(problem)))) +
-            "\n";
-    if (is_effect) continue;
-    std::vector<std::string> lines = ops::remedyLines(problem.next);
-    if (problem.kind == serve::ProblemKind::kHost) lines.resize(1);  // its notes have the others
-    lines.insert(lines.end(), problem.notes.begin(), problem.notes.end());
-    for (const std::string& line : lines) text += "  " + printableLine(line) + "\n";
+    PrintedProblem printed{.headline = headlineOf(problem), .is_bad = is_bad};
+    if (!is_effect) {
+      printed.next = problem.next;
+      printed.notes = problem.notes;
+      // The notes of a host have its other remedies.
+      if (problem.kind == serve::ProblemKind::kHost) printed.next.resize(1);
+    }
+    text += (is_effect ? "  " : "") + printedText(printed, painter);
   }
   return text;
 }

@@ -20,22 +20,6 @@ bool Manifest::allPortsShareable() const {
                      [](const Port& port) { return port.isShareable(); });
 }
 
-std::string_view restartPolicyName(RestartPolicy policy) {
-  switch (policy) {
-    case RestartPolicy::kAlways:
-      return "always";
-    case RestartPolicy::kOnFailure:
-      return "on-failure";
-    case RestartPolicy::kNever:
-      return "never";
-  }
-  return "always";
-}
-
-std::string_view upgradeOrderName(UpgradeOrder order) {
-  return order == UpgradeOrder::kStartFirst ? "start-first" : "stop-first";
-}
-
 std::string_view onChangeName(OnChange action) {
   switch (action) {
     case OnChange::kNone:

@@ -291,7 +291,7 @@ struct Manifest {
   Location where;  // of the file
   Node source;     // the file with its overrides merged: what the spec digest is made of
 
-  bool isGroup() const { return !primary_probe.empty(); }
+  bool isReplicaSet() const { return !primary_probe.empty(); }
   bool isJob() const { return schedule.has_value(); }
   // A job whose program is its pre_deploy hook.
   bool isTask() const;
@@ -303,8 +303,6 @@ struct Manifest {
   bool allPortsShareable() const;
 };
 
-std::string_view restartPolicyName(RestartPolicy policy);
-std::string_view upgradeOrderName(UpgradeOrder order);
 std::string_view onChangeName(OnChange action);
 
 }  // namespace cctl

@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "model/config/deploy_flags.h"
+#include "model/config/remote_options.h"
 #include "model/core/signals.h"
 #include "model/parse/reader.h"
 #include "model/parse/schema.h"

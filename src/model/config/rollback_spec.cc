@@ -30,9 +30,9 @@ void keepPlacement(const Manifest& then, const Manifest& now, Json& keys) {
   if ((!then.isJob() || now.isJob()) && (!creates_mount || now.place.hosts.size() == 1))
     copyKey(today, "place", keys);
   const bool keeps_own_data =
-      then.isGroup() ||
+      then.isReplicaSet() ||
       (then.container && !then.container->volumes.empty() && !today.contains("stateful"));
-  if (then.isGroup() && !now.isGroup()) copyKey(keysOfManifest(then), "upgrade", keys);
+  if (then.isReplicaSet() && !now.isReplicaSet()) copyKey(keysOfManifest(then), "upgrade", keys);
   if (!keeps_own_data) copyKey(today, "stateful", keys);
 
   const bool runs_alone = then.isJob() || (keeps_own_data ? then.stateful : now.stateful);

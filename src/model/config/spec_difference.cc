@@ -26,13 +26,37 @@ std::map<std::string, Json> settingsByName(const Spec& spec) {
   return settings;
 }
 
-}  // namespace
-
-std::vector<std::string> differingSettings(const Spec& a, const Spec& b) {
+std::map<std::string, Json> findDifferingSettings(const Spec& a, const Spec& b) {
   std::map<std::string, Json> differing = settingsByName(a);
   for (const auto& [name, value] : settingsByName(b))
     if (const auto [old, is_new] = differing.emplace(name, value); !is_new && old->second == value)
       differing.erase(old);
+  return differing;
+}
+
+std::string describeSettingChange(const std::string& name, const Spec& before, const Spec& after) {
+  if (name.starts_with("template ")) return name + " differs";
+  const std::string key = name.substr(0, name.find('.'));
+  const auto* old = before.manifest.source.find(key);
+  if ((old == nullptr) != (after.manifest.source.find(key) == nullptr))
+    return fmt::format("`{}` is {}", key, old == nullptr ? "added" : "removed");
+  return key == "place" && old != nullptr ? "`place` was " + old->canonical()
+                                          : fmt::format("`{}` differs", key);
+}
+
+}  // namespace
+
+std::vector<std::string> describeSettingChanges(const Spec& before, const Spec& after) {
+  std::vector<std::string> changes;
+  for (const auto& [name, value] : findDifferingSettings(before, after))
+    if (std::string text = describeSettingChange(name, before, after);
+        changes.empty() || changes.back() != text)
+      changes.push_back(std::move(text));
+  return changes;
+}
+
+std::vector<std::string> differingSettings(const Spec& a, const Spec& b) {
+  const std::map<std::string, Json> differing = findDifferingSettings(a, b);
   std::vector<std::string> names;
   for (const auto& [name, value] : differing)
     if (names.size() < kMostSettingNames) names.push_back(fmt::format("{:.80}", name));

@@ -8,4 +8,7 @@ namespace cctl {
 // Such as "run", "env.MODE" and "template app.conf". The last of many is "N more".
 std::vector<std::string> differingSettings(const Spec& a, const Spec& b);
 
+// The same by top-level key, such as "`env` is removed". Only `place` shows its old value.
+std::vector<std::string> describeSettingChanges(const Spec& before, const Spec& after);
+
 }  // namespace cctl

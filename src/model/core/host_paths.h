@@ -270,7 +270,7 @@ inline std::string hooksFile(std::string_view root) {
 inline std::string viewsFile(std::string_view root) {
   return join(shimStateDir(root), "views.json");
 }
-// The member of a group to which this host's clients were last sent.
+// The member of a replica set to which this host's clients were last sent.
 inline std::string primaryNote(std::string_view root, const std::string& service) {
   return join(shimStateDir(root), "primary-" + service);
 }
@@ -332,7 +332,6 @@ inline std::string resticCacheDir(std::string_view root) {
 }
 inline std::string acceptorDir(std::string_view root) { return join(shimDir(root), "acceptor"); }
 // The shim's own messages, for when it cannot write its journal.
-inline std::string shimLog(std::string_view root) { return join(shimDir(root), "shim.log"); }
 
 // ---- boot ----
 // The systemd unit (with ".service") and the tag of the crontab lines.

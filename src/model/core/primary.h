@@ -1,4 +1,4 @@
-// A group is a service with `primary`, and its instances are its members.
+// A replica set is a service with `primary`, and its instances are its members.
 #pragma once
 
 #include <span>
@@ -8,10 +8,11 @@
 
 namespace cctl {
 
-// In place of an index: the group as a whole.
-inline constexpr int kWholeGroup = -1;
+// In place of an index: the replica set as a whole.
+inline constexpr int kWholeReplicaSet = -1;
 
-// Empty unless the endpoints are those of a group. While the key is rolled out, only some have it.
+// Empty unless the endpoints are those of a replica set. While the key is rolled out, only some
+// have it.
 inline std::string primaryProbeOf(std::span<const Endpoint> endpoints) {
   for (const Endpoint& one : endpoints)
     if (!one.primary_probe.empty()) return one.primary_probe;

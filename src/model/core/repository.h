@@ -37,7 +37,7 @@ struct BackupSnapshot {
   std::map<std::string, std::string> secret_marks{};  // by the secret's name
   uint64_t space = 0;                                 // that the data took on its disk; 0: unknown
   std::string seal{};              // the ID of a snapshot that stands in for the tag `complete`
-  bool is_before_restore = false;  // the data that a group's restore has replaced
+  bool is_before_restore = false;  // the data that a replica set's restore has replaced
   // The number of databases outside its volumes. nullopt: an older build has made it.
   std::optional<int> layer_databases{};
   bool operator==(const BackupSnapshot&) const = default;

@@ -117,10 +117,10 @@ void checkLinkTargets(const Inventory& inventory, const Manifest& manifest, Prob
     checkTargetPort(link, *target, problems);
     if (leadsToLocalPort(inventory, link)) checkSharesHosts(inventory, manifest, link, problems);
     const int count = instanceCount(inventory, *target);
-    if (!link.instance && target->isGroup() && leadsToLocalPort(inventory, link))
+    if (!link.instance && target->isReplicaSet() && leadsToLocalPort(inventory, link))
       reportLink(link, fmt::format("the primary of {} may be on another host", link.target),
                  "link to a port that is not `local`", problems);
-    if (!link.instance && target->stateful && !target->isGroup() && count > 1)
+    if (!link.instance && target->stateful && !target->isReplicaSet() && count > 1)
       reportLink(link,
                  fmt::format("{} is stateful, and balancing over its {} instances would fork its "
                              "data",

@@ -3,7 +3,7 @@
 #include <set>
 
 #include "model/core/signals.h"
-#include "model/parse/check_group.h"
+#include "model/parse/check_replica_set.h"
 #include "model/parse/merge.h"
 #include "model/parse/read_backup.h"
 #include "model/parse/read_build.h"
@@ -551,7 +551,7 @@ class ManifestReader {
       if (const auto probe = readParsed(*http, "primary.http", parseHttpProbe, problems_)) {
         checkProbePort(*http, probe->port, "primary");
         manifest_.primary_probe = probe->port + ":" + probe->path;
-        checkGroupKeys(manifest_, primary->where(), problems_);
+        checkReplicaSetKeys(manifest_, primary->where(), problems_);
       }
     primary->finish();
   }

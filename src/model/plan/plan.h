@@ -214,7 +214,7 @@ struct Plan {
   // Of what is started: those that nothing was known of where they are started.
   std::set<InstanceId> first_there;
   bool watches_answers = false;  // the answers to visitors can end it
-  bool guards_members = false;   // the members of its group are asked again before each wave
+  bool guards_members = false;   // the members of its replica set are asked again before each wave
 
   bool empty() const { return waves.empty() && strays.empty(); }
 };

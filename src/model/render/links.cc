@@ -25,7 +25,7 @@ bool followsPrimary(const Inventory& inventory, const ServiceLink& link,
                     std::span<const Endpoint> endpoints) {
   const Manifest* target = inventory.findService(link.target);
   return !link.instance &&
-         ((target != nullptr && target->isGroup()) || !primaryProbeOf(endpoints).empty());
+         ((target != nullptr && target->isReplicaSet()) || !primaryProbeOf(endpoints).empty());
 }
 
 int wellKnownPort(const Inventory& inventory, const ServiceLink& resolved) {

@@ -15,11 +15,11 @@ std::vector<TemplateText> repositoryTexts(const RepositorySettings& settings) {
 }
 
 InstanceId repositoryOwner(const Manifest& manifest, const InstanceId& id) {
-  return manifest.isGroup() ? InstanceId{id.service, kWholeGroup} : id;
+  return manifest.isReplicaSet() ? InstanceId{id.service, kWholeReplicaSet} : id;
 }
 
 std::string repositoryPath(const InstanceId& owner) {
-  return owner.index == kWholeGroup ? owner.service.str() + "/primary" : owner.text();
+  return owner.index == kWholeReplicaSet ? owner.service.str() + "/primary" : owner.text();
 }
 
 Result<Repository> renderRepository(const RepositorySettings& settings, const std::string& cluster,

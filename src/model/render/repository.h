@@ -8,7 +8,7 @@ namespace cctl {
 
 std::vector<TemplateText> repositoryTexts(const RepositorySettings& settings);
 
-// The instance, or kWholeGroup.
+// The instance, or kWholeReplicaSet.
 InstanceId repositoryOwner(const Manifest& manifest, const InstanceId& id);
 std::string repositoryPath(const InstanceId& owner);  // "db/0", "db/primary"
 

@@ -34,21 +34,16 @@ void evictOldestPacks(const std::string& directory) {
   for (size_t i = kPacksPerRelease - 1; i < packs.size(); ++i) ::unlink(packs[i].second.c_str());
 }
 
-// It goes by the directories' times, because a store may have hundreds of long file lists.
 auto sortByTimeFrom(const ReleaseInfo& release, const release::ReleaseStore& store,
                     const std::vector<protocol::OtherVersion>& versions) {
-  std::error_code error;
-  const auto time_of = [&](const Version& version) {
-    return std::filesystem::last_write_time(store.filesDirectory(release.service, version), error);
-  };
-  std::multimap<std::filesystem::file_time_type::duration, const protocol::OtherVersion*> sorted;
-  const auto own = time_of(release.version);
-  if (error) return sorted;
+  std::multimap<std::chrono::nanoseconds, const protocol::OtherVersion*> sorted;
+  const auto own = store.writtenAt(release.service, release.version);
+  if (!own) return sorted;
   for (const protocol::OtherVersion& other : versions) {
     const Result<Version> version = parseVersion(other.version);
     if (!version) continue;
-    if (const auto time = time_of(*version); !error)
-      sorted.emplace(std::chrono::abs(own - time), &other);
+    if (const auto time = store.writtenAt(release.service, *version))
+      sorted.emplace(std::chrono::abs(*own - *time), &other);
   }
   return sorted;
 }

@@ -164,14 +164,11 @@ std::vector<std::vector<size_t>> groupsOf(const std::vector<ServicePlan>& plans)
 }
 
 Error blockedByCanary(const ServicePlan& plan) {
-  Remedies steps = plan.remedies;
-  for (NextStep& step : steps)
-    if (!std::exchange(step.do_first, "").empty()) step.label += " with those changes";
   return {Code::kPartial,
           withRemedies(fmt::format("{} differs from the inventory, and was not changed because its "
                                    "canary is waiting",
                                    plan.service),
-                       steps)};
+                       forBlockedEdit(plan.remedies))};
 }
 
 // Under the lock: the plan stays within the one that was approved.

@@ -259,9 +259,9 @@ void backupsAreUnderstood(Check& c) {
            fmt::format("its backups do not cover {}", fmt::join(uncovered, ", ")));
   for (const Placed& one : c.planned().intent.awaiting_restore)
     c.warn(one.instance.text(),
-           fmt::format(
-               "has no data, and its repository has snapshots, so it is {}",
-               c.manifest().isGroup() ? "started but not published" : "placed but not started"));
+           fmt::format("has no data, and its repository has snapshots, so it is {}",
+                       c.manifest().isReplicaSet() ? "started but not published"
+                                                   : "placed but not started"));
   const ServiceHooks& hooks = c.manifest().hooks;
   if (const Intent& intent = c.planned().intent; !intent.awaiting_restore.empty() &&
                                                  !intent.canRunHooks() &&
@@ -345,7 +345,7 @@ void localLinksHold(Check& c) {
 }
 
 void linksFitPrimary(Check& c) {
-  const auto& [following, pinned, unprepared] = c.seen.plan->group_links;
+  const auto& [following, pinned, unprepared] = c.seen.plan->replica_set_links;
   for (const ServiceName& target : unprepared)
     if (!c.command.scope.contains(target))
       c.refuse(Code::kRefused,
@@ -354,11 +354,11 @@ void linksFitPrimary(Check& c) {
                            c.wanted.service, target),
                commandStep("must come first", "apply " + target.str()));
   for (const ServiceName& client : pinned)
-    if (c.manifest().isGroup())
+    if (c.manifest().isReplicaSet())
       c.warn(client.str(),
              fmt::format("its link is still pinned to one instance of {}", c.wanted.service),
              commandStep("lets it follow the primary", "apply " + client.str()));
-  if (!c.manifest().isGroup() && !following.empty() && c.intent().instances.size() > 1)
+  if (!c.manifest().isReplicaSet() && !following.empty() && c.intent().instances.size() > 1)
     c.refuse(
         Code::kRefused,
         fmt::format("nothing was changed: {} would lose `primary`, which the links of {} follow; "

@@ -6,8 +6,8 @@
 #include "model/render/links.h"
 #include "ops/artifacts/stage.h"
 #include "ops/change/first_deploy.h"
-#include "ops/change/observe_group.h"
 #include "ops/change/observe_intent.h"
+#include "ops/change/observe_replica_set.h"
 #include "ops/change/origin.h"
 #include "ops/commands/retire.h"
 #include "ops/core/contacts.h"
@@ -148,7 +148,7 @@ Result<SeenPlan> observeRollout(Operation& operation, const Wanted& all,
   }
   CCTL_TRY(seen.taken_ports, findTakenPorts(operation, wanted.manifest(), plan));
   if (wanted.isMove()) return seen;
-  CCTL_TRY(seen.group_links, observeGroupLinks(operation, seen.planned));
+  CCTL_TRY(seen.replica_set_links, observeReplicaSetLinks(operation, seen.planned));
   seen.proxies_fit = checkProxiesFit(operation, wanted.manifest(), targetHosts(operation, intent));
   if (!plan.waves.empty()) seen.dependents_render = checkPortsKept(operation, seen.planned);
   return seen;
@@ -203,16 +203,21 @@ Result<void> checkTargetsFit(Operation& operation, const WantedService& wanted,
                              const SeenPlacement& placement,
                              const std::vector<HostConnection*>& targets) {
   const std::string spec = placement.intent.setting.spec();
-  const Staging staging{.release = *wanted.release,
-                        .manifest = wanted.manifest(),
-                        .spec = spec,
-                        .has_new_hosts = placement.before != placement.intent.instances};
+  const Staging staging = stagingOf(wanted, placement, spec);
   CCTL_TRY(const auto whole, downloadIfNeeded(operation, staging, targets, true));
   return checkHostsFit(operation, (whole ? *whole : staging.release).info, wanted.manifest(),
                        targets);
 }
 
 }  // namespace
+
+Staging stagingOf(const WantedService& wanted, const SeenPlacement& placement,
+                  const std::string& spec) {
+  return {.release = *wanted.release,
+          .manifest = wanted.manifest(),
+          .spec = spec,
+          .has_new_hosts = placement.before != placement.intent.instances};
+}
 
 Result<std::unique_ptr<CommandSnapshot>> connectFor(Operation& operation, const Wanted& wanted) {
   const Inventory& inventory = operation.inventory();

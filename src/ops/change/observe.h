@@ -1,6 +1,7 @@
 // The second stage: reads the registry and asks the hosts. It changes nothing.
 #pragma once
 
+#include "ops/artifacts/stage.h"
 #include "ops/change/seen.h"
 #include "ops/core/command_snapshot.h"
 
@@ -22,5 +23,9 @@ enum class Depth {
 // The further questions about a service that is about to change. It needs its release.
 SeenReadiness observeReadiness(Operation& operation, const WantedService& wanted,
                                const SeenService& seen);
+
+// What its target hosts need. The result refers to `wanted` and `spec`.
+Staging stagingOf(const WantedService& wanted, const SeenPlacement& placement,
+                  const std::string& spec);
 
 }  // namespace cctl::ops

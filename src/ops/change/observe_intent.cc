@@ -176,7 +176,7 @@ Result<void> addMoves(Operation& operation, const WantedService& wanted, const D
   CCTL_TRY(intent.handovers,
            findHandovers(moves,
                          {intent.stateful, wanted.manifest().isJob(), gives_up,
-                          wanted.manifest().backup && !wanted.manifest().isGroup()},
+                          wanted.manifest().backup && !wanted.manifest().isReplicaSet()},
                          lost));
   return wanted.restore ? addRestore(operation, wanted, desired, intent) : Result<void>();
 }

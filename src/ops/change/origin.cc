@@ -15,24 +15,21 @@ namespace {
 
 using Texts = std::vector<std::string>;
 
-// It shows no value except `place`, because values can be secrets.
-Texts changedKeys(const Spec& before, const Inventory& inventory, const Manifest& after) {
-  const Json old_keys = Json::parse(before.manifest.source.canonical(), nullptr, false);
-  const Json new_keys = Json::parse(after.source.canonical(), nullptr, false);
-  Texts changes;
-  for (const auto& [key, value] : old_keys.items()) {
-    if (!new_keys.contains(key))
-      changes.push_back(fmt::format("`{}` is removed", key));
-    else if (new_keys[key] != value)
-      changes.push_back(key == "place" ? fmt::format("`place` was {}", dumpJson(value))
-                                       : fmt::format("`{}` differs", key));
-  }
-  for (const auto& [key, value] : new_keys.items())
-    if (!old_keys.contains(key)) changes.push_back(fmt::format("`{}` is added", key));
-  for (const auto& [name, old] : before.templates)
-    if (inventory.templates.contains(name) && inventory.templates.at(name).text != old.text)
-      changes.push_back(fmt::format("template {} differs", name));
-  return changes;
+struct SpecPair {
+  Spec deployed;
+  Spec desired;
+};
+
+// Nullopt if the two differ at most in their version. It asks the hosts only after an edit.
+Result<std::optional<SpecPair>> fetchEditedSpecs(Operation& operation, const Intent& intent,
+                                                 const Desired& desired,
+                                                 const std::vector<HostName>& hosts) {
+  if (specDigest(*intent.setting.inventory, intent.manifest(), Version(desired.version)) ==
+      desired.spec_digest)
+    return std::nullopt;
+  CCTL_TRY(Spec before, fetchSpec(operation, intent.service(), desired.spec_digest, hosts));
+  CCTL_TRY(Spec after, parseSpec(intent.setting.spec()));
+  return SpecPair{std::move(before), std::move(after)};
 }
 
 std::optional<GitCommit> sourceCommitOf(const WantedService& wanted) {
@@ -50,13 +47,11 @@ Result<Texts> changesBesideVersion(Operation& operation, const WantedService& wa
   const Inventory& inventory = *wanted.inventory;
   CCTL_TRY(const Desired desired, readDesired(operation.registers, service));
   if (desired.spec_digest.empty()) return Texts();
+  CCTL_TRY(const auto edited,
+           fetchEditedSpecs(operation, intent, desired, hostsToAsk(inventory, desired)));
+  if (edited) return describeSettingChanges(edited->deployed, edited->desired);
   RunSetting setting{&inventory, &wanted.manifest(), Version(desired.version), "",
                      intent.setting.context};
-  if (setting.digest() != desired.spec_digest)
-    return fetchSpec(operation, service, desired.spec_digest, hostsToAsk(inventory, desired))
-        .map([&](const Spec& deployed) {
-          return changedKeys(deployed, inventory, wanted.manifest());
-        });
   // The same spec can still render differently: variables and hosts are not part of it.
   CCTL_TRY(const auto digest, readReleaseDigest(operation.registers, service, setting.version));
   setting.release_digest = digest.value_or("");
@@ -79,15 +74,13 @@ Result<Texts> changesBesideVersion(Operation& operation, const WantedService& wa
 SpecEdit findSpecEdit(Operation& operation, const Intent& intent, const Desired& desired) {
   const RunSetting& setting = intent.setting;
   if (intent.isMove() || desired.spec_digest.empty()) return {.is_undoable = !desired.good.empty()};
-  if (specDigest(*setting.inventory, intent.manifest(), Version(desired.version)) ==
-      desired.spec_digest)
-    return {.is_undoable = setting.version.str() != desired.version};
   std::vector<HostName> hosts = intent.hosts;
   appendTo(hosts, operation.inventory().registry_hosts);
-  const Result<Spec> before = fetchSpec(operation, intent.service(), desired.spec_digest, hosts);
-  const Result<Spec> after = parseSpec(setting.spec());
-  if (!before || !after) return {};
-  return {differingSettings(*before, *after), !runsTheSame(*before, *after)};
+  const auto edited = fetchEditedSpecs(operation, intent, desired, hosts);
+  if (!edited) return {};
+  if (!*edited) return {.is_undoable = setting.version.str() != desired.version};
+  const auto& [before, after] = **edited;
+  return {differingSettings(before, after), !runsTheSame(before, after)};
 }
 
 void recordDeployCommits(Operation& operation, const WantedService& wanted,

@@ -21,8 +21,8 @@ struct SeenPlacement {
   std::vector<const HostConnection*> hosts{};    // and those that have one
 };
 
-struct GroupLinks {
-  // The clients of a group whose links name no instance.
+struct ReplicaSetLinks {
+  // The clients of a replica set whose links name no instance.
   std::set<ServiceName> following{};
   std::set<ServiceName> pinned{};      // they were deployed before it had `primary`
   std::set<ServiceName> unprepared{};  // its own targets that do not run with their `primary` yet
@@ -45,7 +45,7 @@ struct SeenPlan {
   // whether each ran the same program.
   std::map<ServiceName, bool> possible_former_names{};
   std::string advice{};  // on dependencies that are not deployed
-  GroupLinks group_links{};
+  ReplicaSetLinks replica_set_links{};
 };
 
 // Under the lock, `carry out` finds these out as it acts.

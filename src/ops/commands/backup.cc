@@ -5,7 +5,7 @@
 #include "model/render/repository.h"
 #include "ops/change/finish.h"
 #include "ops/commands/restore_checks.h"
-#include "ops/commands/restore_group.h"
+#include "ops/commands/restore_replica_set.h"
 #include "ops/commands/restore_source.h"
 #include "ops/commands/rollback.h"
 #include "ops/core/contacts.h"
@@ -13,7 +13,7 @@
 #include "ops/core/render_context.h"
 #include "ops/engine/backups.h"
 #include "ops/engine/deployed.h"
-#include "ops/engine/group.h"
+#include "ops/engine/replica_set.h"
 #include "ops/masters/inventory_commit.h"
 #include "ops/plan/recovery.h"
 #include "ops/plan/remedies.h"
@@ -174,16 +174,17 @@ Result<void> restoreAsMove(Operation& operation, const RestoreDataRequest& reque
 struct BackupTargets {
   Placement instances;
   bool stops = false;
-  bool is_group = false;
+  bool is_replica_set = false;
 };
 
 Result<BackupTargets> findBackupTargets(Operation& operation, const Target& target) {
   CCTL_CHECK(operation.inventory().service(target.service.str()));
   CCTL_TRY(const Desired desired, readDesired(operation.registers, target.service));
   CCTL_TRY(const RunSetting setting, settingWithBackup(operation, target, desired));
-  BackupTargets found{{}, setting.manifest->backup->stopsInstance(), setting.manifest->isGroup()};
-  if (found.is_group) {
-    CCTL_TRY(const GroupMember primary, awaitPrimary(operation, target.service));
+  BackupTargets found{
+      {}, setting.manifest->backup->stopsInstance(), setting.manifest->isReplicaSet()};
+  if (found.is_replica_set) {
+    CCTL_TRY(const ReplicaSetMember primary, awaitPrimary(operation, target.service));
     found.instances = {primary.where};
     return found;
   }
@@ -219,12 +220,12 @@ Result<std::vector<BackedUp>> backUp(Operation& operation, const BackUpRequest& 
   for (const Placed& where : targets.instances) {
     BackedUp& one = all.emplace_back(BackedUp{where, targets.stops});
     if (request.dry_run) continue;
-    if (targets.is_group) shareLineage(operation, request.target.service);
+    if (targets.is_replica_set) shareLineage(operation, request.target.service);
     one.reply = backUpOnHost(operation, where,
                              {operation.ref(where.instance), operation.caller(0), request.force});
     if (!one.reply && operation.isCancelled())
       return fail(Code::kCancelled, "interrupted; the backup of {} goes on", where.instance);
-    if (targets.is_group) shareLineage(operation, request.target.service);
+    if (targets.is_replica_set) shareLineage(operation, request.target.service);
   }
   return all;
 }
@@ -236,7 +237,7 @@ Result<std::vector<VerifiedData>> verifyData(Operation& operation,
   for (const Placed& where : targets.instances) {
     VerifiedData& one = all.emplace_back(VerifiedData{where});
     if (!request.dry_run) one.reply = verifyInstance(operation, where, request.repair);
-    if (targets.is_group && one.reply && !request.repair)
+    if (targets.is_replica_set && one.reply && !request.repair)
       one.reply = fail(Code::kRefused,
                        "{}a member cannot run alone as a scratch instance; to prove the dump, load "
                        "it into a single "
@@ -254,9 +255,9 @@ Result<RestoreOutcome> restoreData(Operation& operation, const RestoreDataReques
   CCTL_TRY(const Manifest* manifest, operation.inventory().service(id.service.str()));
   connectForChange(operation, {id.service}, Need::kPlaced);
   CCTL_TRY(const Desired desired, readDesired(operation.registers, id.service));
-  const auto index = id.index == kWholeGroup ? std::nullopt : std::optional(id.index);
+  const auto index = id.index == kWholeReplicaSet ? std::nullopt : std::optional(id.index);
   CCTL_TRY(RunSetting setting, settingWithBackup(operation, {id.service, index}, desired));
-  if (setting.manifest->isGroup()) return restoreGroup(operation, request, setting);
+  if (setting.manifest->isReplicaSet()) return restoreReplicaSet(operation, request, setting);
   if (!index) return fail(Code::kUsage, "name an instance of {0}, such as {0}/0", id.service);
   RestoreOutcome outcome;
   RestoreChoice& choice = outcome.choice;

@@ -99,7 +99,7 @@ Result<void> checkStuckMayStop(Operation& operation, const DrainRequest& request
   for (const Stuck& one : outcome.stuck)
     if (const Intent stop{
             Action::kStop, plainSetting(operation, one.id.service), {{one.id, request.host}}};
-        stop.manifest().isGroup())
+        stop.manifest().isReplicaSet())
       CCTL_CHECK(planIntent(operation, stop));
   return {};
 }

@@ -193,7 +193,7 @@ Result<LifecycleOutcome> lifecycle(Operation& operation, const LifecycleRequest&
   for (const Intent& intent : intents) wanted.services.insert(intent.service());
   if (request.dry_run) CCTL_CHECK(checkUnlocked(operation, wanted.services, request.lock_wait));
   for (const Intent& intent : intents)  // its refusal comes before any other service stops
-    if (intents.size() > 1 && intent.manifest().isGroup())
+    if (intents.size() > 1 && intent.manifest().isReplicaSet())
       CCTL_CHECK(planIntent(operation, intent));
   CCTL_CHECK(request.dry_run ? predictActions(operation, intents, outcome)
                              : actOnAll(operation, request, wanted, outcome));

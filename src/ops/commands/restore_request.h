@@ -17,7 +17,7 @@ struct RestoreChoice {
   bool rolls_back = false;     // to the version of the snapshot
 };
 struct RestoreDataRequest : ChangeOptions {
-  InstanceId id{};               // its index may be kWholeGroup, also in `from`
+  InstanceId id{};               // its index may be kWholeReplicaSet, also in `from`
   std::optional<HostName> to{};  // nullopt: its own host, unless that is unreachable
   std::string snapshot{};        // empty: the newest
   std::optional<RepositoryName> from{};
@@ -28,7 +28,7 @@ struct RestoreDataRequest : ChangeOptions {
 struct RestoreOutcome : MigrateOutcome {
   RestoreChoice choice{};
   bool is_needless = false;  // see ChangeOptions::only_if_lost
-  std::string previous{};    // of a group: the snapshot of the data that was replaced
+  std::string previous{};    // of a replica set: the snapshot of the data that was replaced
 };
 
 }  // namespace cctl::ops

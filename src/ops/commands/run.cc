@@ -12,7 +12,7 @@
 #include "ops/engine/change.h"
 #include "ops/engine/data_presence.h"
 #include "ops/engine/deployed.h"
-#include "ops/engine/group.h"
+#include "ops/engine/replica_set.h"
 #include "ops/plan/targets.h"
 
 namespace cctl::ops {
@@ -95,8 +95,9 @@ Result<RunPlace> findRunningInstance(Operation& operation, const RunCommandReque
 Result<RunPlace> chooseRunPlace(Operation& operation, const RunCommandRequest& request,
                                 const Manifest& manifest, const Desired& desired,
                                 const Placement& placement) {
-  if (request.inside && manifest.isGroup() && !request.index && !request.host) {
-    CCTL_TRY(const GroupMember primary, awaitPrimary(operation, request.service, Millis(2'000)));
+  if (request.inside && manifest.isReplicaSet() && !request.index && !request.host) {
+    CCTL_TRY(const ReplicaSetMember primary,
+             awaitPrimary(operation, request.service, Millis(2'000)));
     return findRunningInstance(operation, request, {primary.where});
   }
   if (request.inside) return findRunningInstance(operation, request, placement);

@@ -16,14 +16,15 @@ enum class Aim {
 };
 
 struct NextStep {
-  std::string label;  // an imperative
-  std::string command;
-  std::string path{};  // of the same action below /api/v1/; empty: the API has none
+  std::string label;    // an imperative
+  std::string command;  // empty: `do_first` is the whole remedy, which only `doctor` gives
+  std::string path{};   // of the same action below /api/v1/; empty: the API has none
   std::map<std::string, std::string> parameters{};
   Aim aim = Aim::kRepair;
   std::string do_first{};  // what the command needs, such as an edit of the inventory
   std::string loss{};      // what it gives up
   std::string needs{};     // that its reader lacks, such as "SSH access"
+  bool operator==(const NextStep&) const = default;
 };
 using Remedies = std::vector<NextStep>;  // the safest comes first
 

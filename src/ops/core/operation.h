@@ -83,7 +83,7 @@ struct Operation {
   const HostAnswers* answers = nullptr;  // set only in the operation of a CommandSnapshot
   // In a master: called once a transaction has its locks. An error ends it before any change.
   std::function<Result<void>()> on_locked = {};
-  bool allows_degraded = false;  // it may stop a member of a group while another is not ready
+  bool allows_degraded = false;  // it may stop a member of a replica set while another is not ready
 
   const Inventory& inventory() const { return fleet.inventory(); }
   Runtime& runtime() const { return fleet.runtime(); }
@@ -103,10 +103,25 @@ struct Operation {
     return with(listener, std::move(text), registers);
   }
   Operation with(EventSink& listener, std::string text, FencedRegisters& source) const {
-    return {fleet,          source,   listener,         cancel,   identity, command,
-            on_step,        deaf,     std::move(text),  deployed, starting, failed_dependents,
-            secrets,        reported, confirm_sign_off, checkout, answers,  on_locked,
-            allows_degraded};
+    return {.fleet = fleet,
+            .registers = source,
+            .events = listener,
+            .cancel = cancel,
+            .identity = identity,
+            .command = command,
+            .on_step = on_step,
+            .deaf = deaf,
+            .remark = std::move(text),
+            .deployed = deployed,
+            .starting = starting,
+            .failed_dependents = failed_dependents,
+            .secrets = secrets,
+            .reported = reported,
+            .confirm_sign_off = confirm_sign_off,
+            .checkout = checkout,
+            .answers = answers,
+            .on_locked = on_locked,
+            .allows_degraded = allows_degraded};
   }
 };
 

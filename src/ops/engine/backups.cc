@@ -5,7 +5,7 @@
 #include "ops/core/probe.h"
 #include "ops/engine/backup_origin.h"
 #include "ops/engine/data_copy.h"
-#include "ops/engine/group.h"
+#include "ops/engine/replica_set.h"
 #include "ops/plan/ownership.h"
 #include "protocol/features.h"
 
@@ -64,7 +64,8 @@ Result<bool> wouldStartWithoutData(Operation& operation, const Planned& planned,
   return whyDataIsAbsent(snapshot, owners, where, found).empty();
 }
 
-// Of a group, only the primary. A new standby must reach the repository too, before it is elected.
+// Of a replica set, only the primary. A new standby must reach the repository too, before it is
+// elected.
 Placement findFirstToBackUp(Operation& operation, const Planned& planned,
                             const PlanOutcome& outcome, std::vector<InstanceFailure>& open) {
   const Intent& intent = planned.intent;
@@ -73,7 +74,7 @@ Placement findFirstToBackUp(Operation& operation, const Planned& planned,
     return outcome.failedAt(one) || (!outcome.results.started.contains(one.instance) &&
                                      std::ranges::count(planned.plan.kept, one.instance) == 0);
   });
-  if (!intent.manifest().isGroup() || running.empty()) return running;
+  if (!intent.manifest().isReplicaSet() || running.empty()) return running;
   for (const Placed& one : running) {
     const protocol::InstanceStatus* before = planned.snapshot.current(one.host, one.instance.index);
     if (before != nullptr && before->backup &&
@@ -83,7 +84,7 @@ Placement findFirstToBackUp(Operation& operation, const Planned& planned,
       operation.events.warning(one.instance.text(),
                                "as the primary, it could make no backup: " + list.error().message);
   }
-  const Result<GroupMember> primary = awaitPrimary(operation, intent.service());
+  const Result<ReplicaSetMember> primary = awaitPrimary(operation, intent.service());
   if (primary) return {primary->where};
   open.push_back({running.front().instance, running.front().host,
                   "its backup was not tried: " + primary.error().message});
@@ -163,16 +164,17 @@ Result<Placement> findAwaitingRestore(Operation& operation, const Planned& plann
   const Intent& intent = planned.intent;
   Placement awaiting;
   if (!intent.manifest().backup || intent.without_data) return awaiting;
-  const bool is_group = intent.manifest().isGroup();
-  if (is_group && intent.isMove()) return awaiting;
-  if (is_group && planned.snapshot.desired.awaits_restore) return intent.instances;
+  const bool is_replica_set = intent.manifest().isReplicaSet();
+  if (is_replica_set && intent.isMove()) return awaiting;
+  if (is_replica_set && planned.snapshot.desired.awaits_restore) return intent.instances;
   Placement empty;
   for (const Placed& where : itemsOf<StartStep>(planned.plan)) {
     CCTL_TRY(const bool is_empty, wouldStartWithoutData(operation, planned, where));
     if (is_empty) empty.push_back(where);
   }
   // A new member copies the data from the others.
-  if (is_group && (empty.size() < intent.reachable().size() || !planned.snapshot.published.empty()))
+  if (is_replica_set &&
+      (empty.size() < intent.reachable().size() || !planned.snapshot.published.empty()))
     return awaiting;
   for (const Placed& where : empty) {
     const Result<protocol::SnapshotList> list = listSnapshots(operation, intent.setting, where);
@@ -200,8 +202,8 @@ std::vector<InstanceFailure> makeFirstBackups(Operation& operation, const Planne
              "waits for its data: 'clusterctl data restore {0} --if-lost' brings back its last "
              "backup, and 'clusterctl start {0} --without-data' starts it with the directory as it "
              "is",
-             intent.manifest().isGroup() ? id.service.str() : id.text())});
-  if (intent.manifest().isGroup() && !open.empty()) return {open.front()};
+             intent.manifest().isReplicaSet() ? id.service.str() : id.text())});
+  if (intent.manifest().isReplicaSet() && !open.empty()) return {open.front()};
   for (const Placed& where : findFirstToBackUp(operation, planned, outcome, open)) {
     const InstanceId& id = where.instance;
     const auto reply = backUpOnHost(

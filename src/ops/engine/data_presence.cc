@@ -40,7 +40,7 @@ std::string withoutDataCommand(const Planned& planned, const Placed& where, bool
 
 Error dataIsAbsent(const Manifest& manifest, const Placed& where, const std::string& why,
                    bool is_deployed, const std::string& without_data) {
-  if (manifest.isGroup())
+  if (manifest.isReplicaSet())
     return {Code::kRefused,
             fmt::format(
                 "{} was not changed, because its data on {} is absent: {}\n{} starts it empty, and "
@@ -256,7 +256,7 @@ Result<Placement> checkDataPresent(Operation& operation, const Planned& planned)
 Result<void> requireData(const Effects& effects, const Planned& planned) {
   Operation& operation = effects.operation();
   CCTL_TRY(Placement accepted, checkDataPresent(operation, planned));
-  // A group must run in order to be restored. It gets no clients before that.
+  // A replica set must run in order to be restored. It gets no clients before that.
   for (const Placed& one : itemsOf<StartStep>(planned.plan)) {
     if (std::ranges::count(planned.intent.awaiting_restore, one) == 0) continue;
     CCTL_TRY(

@@ -5,7 +5,7 @@
 #include "base/digest.h"
 #include "model/core/output_mask.h"
 #include "ops/core/secret_values.h"
-#include "ops/engine/group.h"
+#include "ops/engine/replica_set.h"
 #include "ops/plan/desired_edits.h"
 #include "ops/plan/remedies.h"
 
@@ -209,10 +209,10 @@ HookResult runPreDeploy(const Effects& effects, const Planned& planned, bool rep
 }
 
 Placed hookPlace(Operation& operation, const Planned& planned, const Placed& usual) {
-  if (!planned.intent.manifest().isGroup()) return usual;
+  if (!planned.intent.manifest().isReplicaSet()) return usual;
   const Members members = observeMembers(operation, planned.intent.service()).value_or(Members());
-  if (std::ranges::count(members, "", &GroupMember::trouble) == 0) return usual;
-  const Result<GroupMember> primary = awaitPrimary(operation, planned.intent.service());
+  if (std::ranges::count(members, "", &ReplicaSetMember::trouble) == 0) return usual;
+  const Result<ReplicaSetMember> primary = awaitPrimary(operation, planned.intent.service());
   // A host that the instance is leaving does not get the release.
   return primary && std::ranges::count(planned.intent.withData(), primary->where) > 0
              ? primary->where

@@ -2,7 +2,7 @@
 
 #include "base/append.h"
 #include "ops/engine/answer_watch.h"
-#include "ops/engine/group.h"
+#include "ops/engine/replica_set.h"
 #include "ops/engine/steps.h"
 #include "ops/plan/joint_turn.h"
 
@@ -220,7 +220,7 @@ void undo(const Execution& run, Progress& progress) {
                                  ? "rolling back all changes"
                                  : "rolling back the step in progress");
   const Plan plan = planUndo(progress, undoFrom(progress, run.limits));
-  if (run.manifest().isGroup()) return undoInTurns(run, plan, progress);
+  if (run.manifest().isReplicaSet()) return undoInTurns(run, plan, progress);
   executeUndo(run, plan, progress);
 }
 

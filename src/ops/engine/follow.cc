@@ -17,8 +17,8 @@ Result<void> runBatch(const Execution& run, const Snapshot& snapshot, OnChange a
                              snapshot.desired.refused_by,
                              snapshot.details.renderings.reaction.why == Why::kRestored};
   Plan plan = planReconfigure(snapshot, run.manifest().upgrade, step);
-  if (run.manifest().isGroup() && action == OnChange::kRestart)
-    plan = forGroup(std::move(plan), {});
+  if (run.manifest().isReplicaSet() && action == OnChange::kRestart)
+    plan = forReplicaSet(std::move(plan), {});
   Progress progress = execute(run, plan);
   if (progress.error) executeUndo(run, planUndo(progress, 0), progress);
   const Results& results = progress.results;
@@ -73,7 +73,7 @@ FollowProgress beginFollowing(const Execution& run, const Snapshot& snapshot) {
 
 void followBatch(const Execution& run, const Snapshot& snapshot, FollowProgress& progress) {
   const auto [action, why] = snapshot.details.renderings.reaction;
-  if (run.manifest().isGroup())
+  if (run.manifest().isReplicaSet())
     std::ranges::stable_sort(progress.pending, {}, [&](const StaleInstance& one) {
       const protocol::InstanceStatus* status = snapshot.current(one.host, one.id.index);
       return status != nullptr ? observedFrom(one.host, *status).turn() : StopTurn::kBroken;

@@ -11,7 +11,7 @@
 #include "ops/core/value_keepers.h"
 #include "ops/engine/deploy_hooks.h"
 #include "ops/engine/executor.h"
-#include "ops/engine/group.h"
+#include "ops/engine/replica_set.h"
 #include "ops/plan/ownership.h"
 #include "ops/plan/remedies.h"
 #include "ops/plan/storage_warnings.h"
@@ -65,15 +65,15 @@ Result<void> compareInstances(Operation& operation, const Intent& intent,
 }
 
 bool mayStopMembers(const Intent& intent, const Snapshot& snapshot) {
-  return (intent.manifest().isGroup() || !primaryProbeOf(snapshot.published).empty()) &&
+  return (intent.manifest().isReplicaSet() || !primaryProbeOf(snapshot.published).empty()) &&
          (intent.isRollout() || intent.action == Action::kStop ||
           intent.action == Action::kRestart || intent.action == Action::kPause);
 }
 
-// Before its members start, so that nobody publishes an empty group.
+// Before its members start, so that nobody publishes an empty replica set.
 Result<void> markAwaitedRestore(Operation& operation, const Planned& part) {
   const Intent& intent = part.intent;
-  const bool awaits = intent.manifest().isGroup() && !intent.awaiting_restore.empty();
+  const bool awaits = intent.manifest().isReplicaSet() && !intent.awaiting_restore.empty();
   const bool decides =
       intent.action == Action::kDeploy || (intent.action == Action::kStart && intent.without_data);
   if (decides && awaits != part.snapshot.desired.awaits_restore)

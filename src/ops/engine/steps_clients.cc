@@ -40,7 +40,7 @@ Result<void> announce(const Execution& run, Why why, const EndpointChange* chang
   return reconfigureDependents(rollback, run.service(), why);
 }
 
-// The members of a group that waits for a restore run, but get no clients.
+// The members of a replica set that waits for a restore run, but get no clients.
 Result<void> publishEntries(const Execution& run, std::vector<Endpoint> entries, Why why,
                             const std::vector<InstanceId>& withdrawn = {},
                             bool is_temporary = false) {
@@ -193,7 +193,7 @@ Result<void> restore(const Execution& run, const RestoreStep& step, const Progre
            step.withheld.contains(one.instance);
   });
   CCTL_CHECK(publishEntries(run, entries, Why::kRestored, step.items, !step.withheld.empty()));
-  if (!step.drains_new || run.manifest().isGroup()) return {};
+  if (!step.drains_new || run.manifest().isReplicaSet()) return {};
   // Unreachable hosts never got the new endpoints.
   CCTL_CHECK(awaitViewsOf(run, {}, progress, nullptr));
   std::vector<OldGeneration> fresh;

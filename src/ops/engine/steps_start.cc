@@ -6,9 +6,9 @@
 #include "ops/core/render_context.h"
 #include "ops/engine/container_network.h"
 #include "ops/engine/data_presence.h"
-#include "ops/engine/group.h"
 #include "ops/engine/job_runs.h"
 #include "ops/engine/reachability.h"
+#include "ops/engine/replica_set.h"
 #include "ops/engine/steps.h"
 #include "ops/state/data_owners.h"
 #include "protocol/rendered_address.h"
@@ -223,7 +223,7 @@ StepResult perform(const Execution& run, const StartStep& step, const Progress& 
 }
 
 StepResult perform(const Execution& run, const StartExistingStep& step, const Progress& progress) {
-  if (run.manifest().isGroup() && progress.results.is_marked)
+  if (run.manifest().isReplicaSet() && progress.results.is_marked)
     if (const auto error = errorOf(publishAhead(run, step.items, progress)))
       return {.error = error};
   std::vector<Attempt> attempts =
@@ -259,7 +259,7 @@ StepResult perform(const Execution& run, const RestartStep& step, const Progress
     const OldGeneration& old = step.items[i];
     if (busy.contains(old.id)) reportEndedRun(run, old.place(), result.results);
     std::optional<InstanceFailure>& failure = attempts[i].failure;
-    if (failure && run.lease != nullptr && !run.manifest().isGroup() &&
+    if (failure && run.lease != nullptr && !run.manifest().isReplicaSet() &&
         !readyFor(run.operation.fleet, old.place())) {
       result.results.down.insert(old.id);
       if (failure->unreachable)

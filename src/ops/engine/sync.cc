@@ -9,7 +9,7 @@
 #include "ops/core/name_push.h"
 #include "ops/core/observe.h"
 #include "ops/engine/deployed.h"
-#include "ops/engine/group.h"
+#include "ops/engine/replica_set.h"
 #include "ops/fleet/fleet_acceptors.h"
 #include "ops/ingress/ingress_steps.h"
 #include "ops/masters/checkout_push.h"
@@ -228,7 +228,7 @@ void syncDetails(SyncRun& run) {
 // Null: of all services.
 void syncLineages(Operation& operation, const Changed* changed) {
   for (const auto& [name, manifest] : operation.inventory().services)
-    if (manifest.isGroup() && manifest.backup &&
+    if (manifest.isReplicaSet() && manifest.backup &&
         (changed == nullptr || changed->services.contains(name)))
       shareLineage(operation, name);
 }

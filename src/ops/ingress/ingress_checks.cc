@@ -74,7 +74,7 @@ Result<void> checkProxiesFit(Operation& operation, const Manifest& manifest,
       if (const std::string version = findOutdatedProxy(*host, operation.cancel); !version.empty())
         return fail(Code::kBadInput, "{}: nothing was changed: HAProxy {} on {} is too old; {}",
                     manifest.service, version, host->name, kInstallIngressProgram);
-  if (manifest.isGroup() && !manifest.routes.empty()) {
+  if (manifest.isReplicaSet() && !manifest.routes.empty()) {
     operation.fleet.begin(inventory.ingress->hosts, Need::kShim);
     for (const HostConnection* host : connectedOf(operation.fleet, inventory.ingress->hosts))
       if (!host->bare) CCTL_CHECK(checkFeatures(*host, {protocol::kPrimaryFeature}));

@@ -5,6 +5,7 @@
 #include <set>
 
 #include "ops/ingress/ingress_rules.h"
+#include "ops/plan/remedies_fixed.h"
 
 namespace cctl::ops {
 namespace {
@@ -38,10 +39,10 @@ std::optional<IngressProblem> certificateProblem(const IngressRecord& record,
     text += fmt::format("; the order failed, and is retried after {}: {}",
                         secondOf(std::max(order.retry_at, order.since)), order.error);
   if (!is_ordered) text += fmt::format("; put a new one into the secret {}", route.cert_secret);
-  const std::string next =
+  const Remedies next = {
       is_ordered && order.failures == 0
-          ? "sync"
-          : fmt::format("apply {}", is_ordered ? kIngressService : route.service);
+          ? stepOf(Remedy::kUpdateIngress)
+          : stepOf(Remedy::kUpdateCertificate, is_ordered ? kIngressService : route.service)};
   IngressProblem problem{"certificate", route.service, text, next, now >= served.not_after};
   if (is_ordered || !is_missing) problem.since = order.failures > 0 ? order.since : late;
   return problem;
@@ -52,12 +53,14 @@ IngressProblem passingProblem(const IngressRecord& record, const HttpRoute& rout
   const bool is_claimed = std::ranges::any_of(record.routes, [&](const HttpRoute& one) {
     return &one != &route && one.service == successor && one.address() == route.address();
   });
-  return {"route", route.service,
+  return {"route",
+          route.service,
           fmt::format("keeps {} until {} is {}", route.address(), successor,
                       is_claimed ? "ready" : "deployed with that route"),
-          is_claimed                         ? "start " + successor
-          : record.specs.contains(successor) ? "apply"
-                                             : fmt::format("deploy {} VERSION", successor)};
+          {stepOf(is_claimed                         ? Remedy::kStartSuccessor
+                  : record.specs.contains(successor) ? Remedy::kPassRoute
+                                                     : Remedy::kDeploySuccessor,
+                  successor)}};
 }
 
 void mergeProblem(std::vector<IngressProblem>& problems, IngressProblem added) {
@@ -83,7 +86,7 @@ IngressReport reportIngress(const IngressRecord& record, bool has_leader, WallTi
   if (!record.specs.contains(kIngressService)) {
     if (!record.routes.empty())
       report.problems.push_back({"route", kIngressService, "is not deployed, so no route works",
-                                 fmt::format("deploy {}", kIngressService)});
+                                 Remedies{stepOf(Remedy::kDeployIngress, kIngressService)}});
     return report;
   }
   std::set<std::string> reported;
@@ -94,7 +97,7 @@ IngressReport reportIngress(const IngressRecord& record, bool has_leader, WallTi
         mergeProblem(report.problems,
                      {"route", route.service,
                       fmt::format("{} is still a route of {}", route.address(), owner->service),
-                      "apply", true});
+                      Remedies{stepOf(Remedy::kPassRoute)}, true});
       continue;
     }
     if (passing != record.passing.end())
@@ -111,11 +114,12 @@ IngressReport reportIngress(const IngressRecord& record, bool has_leader, WallTi
   }
   std::ranges::sort(report.routes, {}, &RouteStatus::url);
   for (const auto& [service, why] : record.unread)
-    mergeProblem(report.problems,
-                 {"route", service, "its routes were not updated: " + why, "sync"});
+    mergeProblem(report.problems, {"route", service, "its routes were not updated: " + why,
+                                   Remedies{stepOf(Remedy::kUpdateIngress)}});
   for (const auto& [host, why] : record.faults)
     mergeProblem(report.problems,
-                 {"route", kIngressService, why, "sync", false, std::nullopt, host});
+                 {"route", kIngressService, why, Remedies{stepOf(Remedy::kUpdateIngress)}, false,
+                  std::nullopt, host});
   return report;
 }
 

@@ -8,6 +8,7 @@
 
 #include "base/clock.h"
 #include "base/json.h"
+#include "ops/core/next_step.h"
 #include "protocol/traffic.h"
 
 namespace cctl::ops {
@@ -27,7 +28,7 @@ struct IngressProblem {
   std::string kind;  // "certificate" or "route"
   std::string service;
   std::string text;
-  std::string next;  // the arguments of a command
+  Remedies next;
   bool critical = false;
   std::optional<WallTime> since{};
   std::string host{};

@@ -10,6 +10,7 @@
 #include "ops/ingress/ingress_table.h"
 #include "ops/ingress/passing_routes.h"
 #include "ops/ingress/route_texts.h"
+#include "ops/plan/remedies.h"
 #include "ops/state/supervision.h"
 
 namespace cctl::ops {
@@ -57,7 +58,8 @@ void warnOfRoutes(Operation& operation, const IngressRecord& record, bool has_le
        reportIngress(record, has_leader, operation.runtime().wall()).problems)
     if (one.host.empty() && (only == nullptr || one.service == kIngressService ||
                              only->contains(ServiceName(one.service))))
-      operation.warnOnce(one.service, fmt::format("{}; next: clusterctl {}", one.text, one.next));
+      operation.warnOnce(one.service,
+                         fmt::format("{}; {}", one.text, remedyLines(one.next).front()));
 }
 
 }  // namespace

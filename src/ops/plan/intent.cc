@@ -151,7 +151,7 @@ PlanInput planInputOf(const Snapshot& snapshot, const Intent& intent) {
   for (const StateDifference& one : findDifferences(snapshot, nullptr))
     if (one.kind == Wrong::kUnrecordedStop) input.held.push_back(one.id.index);
   std::erase_if(input.held, [&](int index) { return intent.released.contains(index); });
-  if (!intent.manifest().isGroup())
+  if (!intent.manifest().isReplicaSet())
     for (const Placed& one : intent.awaiting_restore) std::erase(input.placement, one);
   if (!intent.isMove()) input.unseen = findUnseen(snapshot, intent);
   input.is_upgrade =
@@ -169,7 +169,7 @@ PlanInput planInputOf(const Snapshot& snapshot, const Intent& intent) {
 
 Plan planChange(const Snapshot& snapshot, const Intent& intent) {
   Plan plan = planSteps(snapshot, intent);
-  return intent.members ? forGroup(std::move(plan), *intent.members) : plan;
+  return intent.members ? forReplicaSet(std::move(plan), *intent.members) : plan;
 }
 
 Result<void> checkMembersAllow(const Planned& planned) {

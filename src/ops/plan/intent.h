@@ -42,14 +42,14 @@ struct Intent {
   bool stateful = false;
   std::set<int> released{};  // were stopped for a drained host, which they now leave
   std::map<InstanceId, Handover> handovers{};
-  Placement awaiting_restore{};  // are placed, but not started, or in a group not published
+  Placement awaiting_restore{};  // are placed, but not started, or in a replica set not published
   // If set, it ends once so many instances have the new spec, and leaves the rollout open.
   std::optional<size_t> canary_only{};
   ChangeMark change{};      // known under the lock; without its digests
   bool is_undoable = true;  // it changes something that a rollback does not keep
   SettingsMark settings{};  // for the commit of a deploy
 
-  std::optional<Members> members{};  // of a group, as planIntent() has found them
+  std::optional<Members> members{};  // of a replica set, as planIntent() has found them
   bool allows_degraded = false;
 
   const Manifest& manifest() const { return *setting.manifest; }
@@ -93,7 +93,7 @@ struct Planned {
   Placement wholePlacement() const;  // of a move: with the instances that stay
 };
 
-// kRefused if it stops a member that its group needs.
+// kRefused if it stops a member that its replica set needs.
 [[nodiscard]] Result<void> checkMembersAllow(const Planned& planned);
 
 // What would be published after each step. Ports that a host has yet to choose are 0.

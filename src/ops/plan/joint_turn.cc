@@ -26,14 +26,14 @@ bool renewsInPlace(const Wave& wave) {
 
 std::set<InstanceId> readyStandbys(const Members& members) {
   std::set<InstanceId> ready;
-  for (const GroupMember& one : members)
+  for (const ReplicaSetMember& one : members)
     if (one.turn() == StopTurn::kReady) ready.insert(one.where.instance);
   return ready;
 }
 
 bool haveStandbysLapsed(const Members& members, const std::set<InstanceId>& were_ready) {
   return readyStandbys(members).empty() &&
-         std::ranges::any_of(members, [&](const GroupMember& one) {
+         std::ranges::any_of(members, [&](const ReplicaSetMember& one) {
            return were_ready.contains(one.where.instance) && one.turn() == StopTurn::kBroken &&
                   one.status && one.status->hasLapsed();
          });

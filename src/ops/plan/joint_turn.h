@@ -1,4 +1,4 @@
-// What to do when a group has no ready standby. Pure.
+// What to do when a replica set has no ready standby. Pure.
 //
 // Some settings take effect only on the primary, such as who may replicate. If one is wrong, no
 // standby becomes ready before the primary is replaced. But a primary that goes first may hand over

@@ -10,7 +10,7 @@ namespace {
 
 constexpr const char* kStopped = "is stopped";
 
-std::string troubleOfMember(const Snapshot& snapshot, const GroupMember& member) {
+std::string troubleOfMember(const Snapshot& snapshot, const ReplicaSetMember& member) {
   if (snapshot.desired.held.contains(member.where.instance.index)) return kStopped;
   if (!snapshot.hosts.contains(member.where.host)) return "is unreachable";
   if (!member.status) return "does not run";
@@ -19,7 +19,7 @@ std::string troubleOfMember(const Snapshot& snapshot, const GroupMember& member)
   return is_ready && !member.isPending() ? "" : "is not ready";
 }
 
-bool stopsMember(const Wave& wave, const GroupMember& member) {
+bool stopsMember(const Wave& wave, const ReplicaSetMember& member) {
   for (const Step& step : wave.steps)
     for (const OldGeneration& one : endedBy(step))
       if (one.place() == member.where) return true;
@@ -43,7 +43,7 @@ void keepPublished(std::vector<Step>& steps) {
 // A removal cannot be undone, so it stays last.
 std::pair<bool, StopTurn> turnOfWave(const Wave& wave, const Members& members) {
   StopTurn turn = StopTurn::kBroken;
-  for (const GroupMember& one : members)
+  for (const ReplicaSetMember& one : members)
     if (stopsMember(wave, one)) turn = std::max(turn, one.turn());
   return {!renewsMember(wave), turn};
 }
@@ -54,14 +54,14 @@ void assumeDone(const Wave& wave, Members& members) {
   for (const OldGeneration& one : itemsOf<RestartStep>(part)) started.push_back(one.place());
   for (const Placed& one : started) {
     std::erase_if(members,
-                  [&](const GroupMember& old) { return old.where.instance == one.instance; });
+                  [&](const ReplicaSetMember& old) { return old.where.instance == one.instance; });
     members.insert(members.begin(), {one});
   }
 }
 
 // Nothing but an operator brings such a member back.
 std::string adviceForStopped(const Members& members) {
-  const auto stopped = std::ranges::find(members, kStopped, &GroupMember::trouble);
+  const auto stopped = std::ranges::find(members, kStopped, &ReplicaSetMember::trouble);
   if (stopped == members.end()) return "";
   const std::string instance = stopped->where.instance.text();
   return "; " + remediesText({commandStep("Start that member first", "start " + instance)});
@@ -69,12 +69,12 @@ std::string adviceForStopped(const Members& members) {
 
 }  // namespace
 
-StopTurn GroupMember::turn() const {
+StopTurn ReplicaSetMember::turn() const {
   if (status && status->isPrimary()) return StopTurn::kPrimary;
   return trouble.empty() ? StopTurn::kReady : StopTurn::kBroken;
 }
 
-bool GroupMember::isPending() const {
+bool ReplicaSetMember::isPending() const {
   return status && status->state == protocol::InstanceState::kReady && status->member &&
          !status->member->is_known;
 }
@@ -82,7 +82,7 @@ bool GroupMember::isPending() const {
 Members membersOf(const Snapshot& snapshot) {
   Members members;
   for (const Placed& where : placementOf(snapshot.service, snapshot.desired)) {
-    GroupMember& member = members.emplace_back(GroupMember{where});
+    ReplicaSetMember& member = members.emplace_back(ReplicaSetMember{where});
     if (const auto* status = snapshot.current(where.host, where.instance.index))
       member.status = *status;
     member.trouble = troubleOfMember(snapshot, member);
@@ -96,7 +96,8 @@ Members membersOf(const Snapshot& snapshot) {
 
 std::vector<const protocol::InstanceStatus*> reportsOf(const Members& members) {
   std::vector<const protocol::InstanceStatus*> reports;
-  for (const GroupMember& one : members) reports.push_back(one.status ? &*one.status : nullptr);
+  for (const ReplicaSetMember& one : members)
+    reports.push_back(one.status ? &*one.status : nullptr);
   return reports;
 }
 
@@ -108,7 +109,7 @@ std::vector<size_t> findPrimaries(const std::vector<const protocol::InstanceStat
   return answering.empty() ? silent : answering;
 }
 
-Result<const GroupMember*> primaryOf(const ServiceName& service, const Members& members) {
+Result<const ReplicaSetMember*> primaryOf(const ServiceName& service, const Members& members) {
   const std::vector<size_t> primaries = findPrimaries(reportsOf(members));
   if (primaries.size() == 1) return &members[primaries.front()];
   return fail(Code::kRefused, "{} has {} primary; {}", service,
@@ -116,7 +117,7 @@ Result<const GroupMember*> primaryOf(const ServiceName& service, const Members& 
               remediesText({commandStep("See its members", "status " + service.str())}));
 }
 
-std::optional<protocol::BackupStatus> backupOfGroup(
+std::optional<protocol::BackupStatus> backupOfReplicaSet(
     const std::vector<const protocol::InstanceStatus*>& reports) {
   const std::vector<size_t> primaries = findPrimaries(reports);
   if (primaries.empty() || !reports[primaries.front()]->backup) return std::nullopt;
@@ -137,12 +138,12 @@ std::optional<protocol::BackupStatus> backupOfGroup(
 }
 
 // A primary without an epoch may have started empty, so it gets none from a standby.
-std::optional<protocol::BackupLineage> lineageOfGroup(const Members& members) {
+std::optional<protocol::BackupLineage> lineageOfReplicaSet(const Members& members) {
   const auto primary = primaryOf({}, members);
   if (!primary || !(*primary)->status->backup) return std::nullopt;
   protocol::BackupLineage lineage = (*primary)->status->backup->lineage;
   if (lineage.epoch == 0) return std::nullopt;
-  for (const GroupMember& one : members)
+  for (const ReplicaSetMember& one : members)
     if (one.trouble.empty() && one.status->backup &&
         one.status->backup->lineage.repository == lineage.repository &&
         one.status->backup->lineage.epoch > lineage.epoch)
@@ -152,7 +153,7 @@ std::optional<protocol::BackupLineage> lineageOfGroup(const Members& members) {
 
 Members missingFromQuorum(const Members& electors) {
   Members missing;
-  for (const GroupMember& one : electors)
+  for (const ReplicaSetMember& one : electors)
     if (!one.trouble.empty()) missing.push_back({one.where, std::nullopt, one.trouble});
   return electors.size() > 2 && missing.size() * 2 >= electors.size() ? missing : Members();
 }
@@ -163,7 +164,7 @@ bool renewsMember(const Wave& wave) {
                                       DiscardStep, ResumeStep, RevertStep>);
 }
 
-Plan forGroup(Plan plan, const Members& members) {
+Plan forReplicaSet(Plan plan, const Members& members) {
   for (Wave& wave : plan.waves) keepPublished(wave.steps);
   for (size_t i = 0; i < plan.waves.size(); ++i) chooseNextWave(plan.waves, i, members);
   plan.watches_answers = false;  // a standby gets no requests
@@ -182,7 +183,7 @@ std::string whyDegrading(const Wave& wave, const Members& members) {
   std::vector<InstanceId> stopped;
   std::vector<std::string> troubles;
   size_t staying = 0;
-  for (const GroupMember& one : members) {
+  for (const ReplicaSetMember& one : members) {
     if (!stopsMember(wave, one)) {
       if (one.where.instance.service == members.front().where.instance.service) ++staying;
       if (!one.trouble.empty())

@@ -101,7 +101,8 @@ struct Progress {
   std::optional<Error> error;      // ended the plan early
   std::optional<Error> spent;      // a budget is spent, and the limits forbid a rollback
   std::optional<Error> lock_lost;  // so nothing could be undone
-  bool is_undoable = true;  // false: the error came before the first wave, or from a degraded group
+  bool is_undoable =
+      true;  // false: the error came before the first wave, or from a degraded replica set
 
   std::set<InstanceId> failed() const;
   std::set<HostName> lostHosts() const;

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <cctype>
+#include <utility>
 
 #include "base/append.h"
 #include "model/config/master_service.h"
@@ -55,8 +56,8 @@ NextStep withoutDataRemedy(const ServiceFacts& facts, int index, std::string lab
                      fmt::format("start {}/{} --without-data", facts.service, index));
 }
 
-bool isOfGroup(const ServiceFacts& facts) {
-  return facts.manifest != nullptr && facts.manifest->isGroup();
+bool isOfReplicaSet(const ServiceFacts& facts) {
+  return facts.manifest != nullptr && facts.manifest->isReplicaSet();
 }
 
 // Without a primary, the lost member may have had the only current data.
@@ -68,9 +69,9 @@ NextStep rejoinRemedy(const ServiceFacts& facts, int index) {
   return step;
 }
 
-// A member of a group is replaced, and never restored.
+// A member of a replica set is replaced, and never restored.
 bool isBackedUp(const ServiceFacts& facts) {
-  return facts.manifest != nullptr && facts.manifest->backup && !isOfGroup(facts);
+  return facts.manifest != nullptr && facts.manifest->backup && !isOfReplicaSet(facts);
 }
 
 const Desired& lastChangedOf(const ServiceFacts& facts) {
@@ -200,6 +201,12 @@ Remedies forOpenChange(const ServiceFacts& facts) {
   return steps;
 }
 
+Remedies forBlockedEdit(Remedies of_open_change) {
+  for (NextStep& step : of_open_change)
+    if (!std::exchange(step.do_first, "").empty()) step.label += " with those changes";
+  return of_open_change;
+}
+
 Remedies forBadChange(const ServiceFacts& facts) {
   const Desired& changed = lastChangedOf(facts);
   const OpenChange open = openChangeOf(changed);
@@ -231,9 +238,8 @@ Remedies forOutdatedInstance(const ServiceFacts& facts) {
 }
 
 Remedies forFailure(const ServiceFacts& facts, std::optional<int> index) {
-  Remedies steps = {
-      commandStep("Read the logs", "logs " + Target{facts.service, index}.text(), Aim::kInspect),
-      remedyByApi(facts, Aim::kRepair, "Restart", "restart", {}, index)};
+  Remedies steps = {stepOf(Remedy::kReadLogs, Target{facts.service, index}.text()),
+                    remedyByApi(facts, Aim::kRepair, "Restart", "restart", {}, index)};
   appendTo(steps, forBadChange(facts));
   return steps;
 }
@@ -243,8 +249,8 @@ Remedies forLostHost(const ServiceFacts& facts, const HostName& host) {
   const bool is_pinned = facts.manifest != nullptr && !facts.manifest->place.count;
   const bool has_data = facts.manifest != nullptr && facts.manifest->stateful;
   const std::string label =
-      isOfGroup(facts) ? fmt::format("Replace the member of {}", name)
-                       : fmt::format("Move {}{}", name, has_data ? " without its data" : "");
+      isOfReplicaSet(facts) ? fmt::format("Replace the member of {}", name)
+                            : fmt::format("Move {}{}", name, has_data ? " without its data" : "");
   Remedies steps;
   if (isOfMasters(facts)) {
     steps = {remedyBySsh(facts, Aim::kRepair, "Replace this master", "serve --install")};
@@ -264,12 +270,13 @@ Remedies forLostHost(const ServiceFacts& facts, const HostName& host) {
     steps = {remedyByApi(facts, Aim::kRepair, label, "migrate", std::move(parameters))};
   }
   for (NextStep& step : steps) {
-    if (has_data && step.loss.empty()) step = givingUp(step, isOfGroup(facts) ? "" : kWhatIsLost);
+    if (has_data && step.loss.empty())
+      step = givingUp(step, isOfReplicaSet(facts) ? "" : kWhatIsLost);
     if (is_pinned)
       step.do_first = fmt::format(
           "replace {} in {}", host,
           name.str() == kIngressService ? "`ingress.hosts`" : "the `place` of " + name.str());
-    if (isOfGroup(facts))
+    if (isOfReplicaSet(facts))
       step.do_first = kWhilePrimaryExists + (is_pinned ? ", " + step.do_first : "");
   }
   return steps;
@@ -286,12 +293,12 @@ Remedies forMissingInstance(const ServiceFacts& facts, int index) {
       remedyBySsh(facts, Aim::kRepair, "Start it",
                   isOfMasters(facts) ? "serve --install" : "apply " + facts.service.str())};
   if (isBackedUp(facts)) steps.push_back(restoreRemedy(facts, index, "Restore data that is gone"));
-  if (isOfGroup(facts)) steps.push_back(rejoinRemedy(facts, index));
+  if (isOfReplicaSet(facts)) steps.push_back(rejoinRemedy(facts, index));
   return steps;
 }
 
 Remedies forAbsentData(const ServiceFacts& facts, int index) {
-  if (isOfGroup(facts))
+  if (isOfReplicaSet(facts))
     return {commandStep("See its members", "status " + facts.service.str(), Aim::kInspect),
             rejoinRemedy(facts, index)};
   NextStep from_archive =
@@ -303,7 +310,7 @@ Remedies forAbsentData(const ServiceFacts& facts, int index) {
           withoutDataRemedy(facts, index, "Give that data up")};
 }
 
-Remedies forEmptyGroup(const ServiceFacts& facts) {
+Remedies forEmptyReplicaSet(const ServiceFacts& facts) {
   return {remedyBySsh(facts, Aim::kRepair, "Restore it",
                       fmt::format("data restore {} --if-lost", facts.service)),
           remedyBySsh(facts, Aim::kGiveUpData, "Publish it empty",
@@ -313,6 +320,16 @@ Remedies forEmptyGroup(const ServiceFacts& facts) {
 Remedies forAbsentDisk(const ServiceFacts& facts, int index) {
   return {remedyByApi(facts, Aim::kRepair, "Restart", "restart", {}, index),
           withoutDataRemedy(facts, index, "Give that disk up")};
+}
+
+Remedies forBrokenNetwork(const InstanceId& instance) {
+  return {stepOf(Remedy::kReadLogs, instance.text()),
+          serviceStep("Restart", "restart", {instance.service, instance.index})};
+}
+
+Remedies forCrowding(const InstanceId& instance, const HostName& free_host) {
+  return {serviceStep("Spread them", "migrate", {instance.service, instance.index},
+                      {{"to", free_host.str()}})};
 }
 
 Remedies forLayerDatabase(const ServiceFacts& facts, std::string lines) {
@@ -371,11 +388,16 @@ std::string withRemedies(const std::string& cause, const Remedies& remedies) {
   return remedies.empty() ? cause : fmt::format("{}; {}", cause, remediesText(remedies));
 }
 
+std::string instructionOf(const NextStep& step) {
+  if (step.command.empty()) return step.do_first;
+  const std::string conditions = conditionsOf(step);
+  return conditions.empty() ? step.command : conditions + "run " + step.command;
+}
+
 std::vector<std::string> remedyLines(const Remedies& remedies) {
   std::vector<std::string> lines;
   for (const NextStep& step : remedies) {
-    const std::string conditions = conditionsOf(step);
-    const std::string how = conditions.empty() ? step.command : conditions + "run " + step.command;
+    const std::string how = instructionOf(step);
     if (lines.empty())
       lines.push_back("next: " + how);
     else if (step.aim != Aim::kInspect)

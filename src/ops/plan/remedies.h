@@ -1,8 +1,10 @@
 // The one source of recovery advice, and its printer. Pure. Each remedy can be repeated: a second
-// operator who follows it after the first does no harm.
+// operator who follows it after the first does no harm. This file has the remedies that depend on
+// the state of a service; remedies_fixed.h and remedies_host.h have the others.
 #pragma once
 
 #include "ops/core/next_step.h"
+#include "ops/plan/remedies_fixed.h"
 #include "ops/plan/snapshot.h"
 
 namespace cctl::ops {
@@ -24,6 +26,8 @@ ServiceFacts factsOf(const Snapshot& snapshot, const Inventory* inventory = null
 std::string openChangeText(const Desired& desired);
 
 Remedies forOpenChange(const ServiceFacts& facts);
+// For a reader who wants to apply an edited manifest while a canary waits.
+Remedies forBlockedEdit(Remedies of_open_change);
 // Empty if there is nothing to return to, or the last change was itself a rollback, or was not one
 // of this service's spec.
 Remedies forBadChange(const ServiceFacts& facts);
@@ -35,8 +39,10 @@ Remedies forLostHost(const ServiceFacts& facts, const HostName& host);
 NextStep restoreOnto(const InstanceId& lost, const HostName& host);
 Remedies forMissingInstance(const ServiceFacts& facts, int index);
 Remedies forAbsentData(const ServiceFacts& facts, int index);
-Remedies forEmptyGroup(const ServiceFacts& facts);
+Remedies forEmptyReplicaSet(const ServiceFacts& facts);
 Remedies forAbsentDisk(const ServiceFacts& facts, int index);
+Remedies forBrokenNetwork(const InstanceId& instance);
+Remedies forCrowding(const InstanceId& instance, const HostName& free_host);
 // By default those of the running version. It leaves a waiting canary as it is.
 Remedies forDueHooks(const ServiceFacts& facts, const Version& version = {});
 
@@ -50,6 +56,8 @@ std::string retiredInPart(const ServiceName& service, const Desired& desired);
 // "to finish, run 'COMMAND'; to ...", alone or after the cause.
 std::string remediesText(const Remedies& remedies);
 std::string withRemedies(const std::string& cause, const Remedies& remedies);
+// The command, after all that its reader has to do first.
+std::string instructionOf(const NextStep& step);
 // "next: COMMAND", and a line for each other remedy that changes something.
 std::vector<std::string> remedyLines(const Remedies& remedies);
 

@@ -13,7 +13,8 @@ namespace {
 std::string whySnapshotDoesNotFit(const BackupSnapshot& snapshot, const Manifest& manifest) {
   if (snapshot.is_dump)
     return manifest.backup->load.empty() ? "it is a dump, and `backup` has no `load`" : "";
-  if (manifest.isGroup()) return "it has files, and a service with `primary` can load only a dump";
+  if (manifest.isReplicaSet())
+    return "it has files, and a service with `primary` can load only a dump";
   if (snapshot.volumes.empty() && manifest.container) return "it was made without an image";
   const auto is_unknown = [&](const std::string& name) {
     return !manifest.container || !manifest.container->volumes.contains(name);

@@ -45,9 +45,9 @@ Result<std::vector<InstanceBackups>> listBackups(Operation& operation, const std
     CCTL_TRY(const Snapshot seen, observeService(operation, name));
     if (seen.desired.spec_digest.empty()) continue;
     for (const Placed& where : placementOf(name, seen.desired)) {
-      if (manifest.isGroup()) {
+      if (manifest.isReplicaSet()) {
         all.push_back({{repositoryOwner(manifest, where.instance), where.host},
-                       backupOfGroup(reportsOf(membersOf(seen))),
+                       backupOfReplicaSet(reportsOf(membersOf(seen))),
                        snapshotsOf(operation, seen.desired, where),
                        origin});
         break;

@@ -15,6 +15,7 @@
 #include "ops/fleet/fleet_acceptors.h"
 #include "ops/ingress/ingress_checks.h"
 #include "ops/plan/exposure.h"
+#include "ops/plan/remedies_host.h"
 #include "ops/queries/container_trial.h"
 #include "registry/refused_login.h"
 #include "transport/fan_out.h"
@@ -135,7 +136,6 @@ class Judge {
       return std::move(findings_);
     }
     judgeShim();
-    judgeInstances();
     judgeDefaults();
     judgeBackups();
     judgeUser();
@@ -197,16 +197,6 @@ class Judge {
     if (!exam_.reply || theirs < build_) add(Trouble::kOldShim, Level::kWarning, buildText(theirs));
   }
 
-  // What failed beside a generation that is current is a roll-out's, and was told by it.
-  void judgeInstances() {
-    for (const protocol::InstanceStatus& one : exam_.instances) {
-      const bool is_given_up = one.state == protocol::InstanceState::kFailed;
-      if (one.current && (is_given_up || one.state == protocol::InstanceState::kBackoff))
-        add(is_given_up ? Trouble::kGivenUp : Trouble::kKeepsEnding, Level::kBad, one.note)
-            .names = {InstanceId{ServiceName(one.service), one.index}.text()};
-    }
-  }
-
   void judgeBackups() {
     for (const protocol::InstanceStatus& one : exam_.instances)
       if (one.backup && (!one.member || one.isPrimary()) &&
@@ -263,8 +253,16 @@ class Judge {
     judgePorts(reply);
     addExposedPorts({exam_.hello.addresses, reply.listeners});
     judgeLimits(reply);
-    for (const std::string& problem : reply.problems)
-      add(Trouble::kDamaged, Level::kWarning, problem);
+    for (const std::string& problem : reply.problems) addDamage(reply, problem);
+  }
+
+  void addDamage(const protocol::DoctorReply& reply, const std::string& problem) {
+    Finding& finding = add(Trouble::kDamaged, Level::kWarning, problem);
+    for (const auto& [damage, repair] : reply.repairs) {
+      if (problem != fmt::format("{}; {}", damage, repair)) continue;
+      finding.detail = damage;
+      finding.next = byHand(repair);
+    }
   }
 
   void judgeBootHook(const protocol::DoctorReply& reply) {

@@ -1,4 +1,4 @@
-// Follows the primary of a group for a tunnel.
+// Follows the primary of a replica set for a tunnel.
 #pragma once
 
 #include <thread>

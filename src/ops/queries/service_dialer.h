@@ -18,7 +18,7 @@ struct ServicePort {
   std::optional<int> index{};
   std::string port{};       // its name
   bool is_local = false;    // it listens only on loopback
-  bool is_primary = false;  // of a group, in place of `index`
+  bool is_primary = false;  // of a replica set, in place of `index`
 };
 
 // Thread-safe.

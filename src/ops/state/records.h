@@ -72,7 +72,7 @@ struct Desired {
   std::optional<std::string> application;
   // It was first deployed by 0.5.0 or later, so its containers use NAT unless the manifest chooses.
   bool prefers_nat = false;
-  bool awaits_restore = false;  // a group that has started empty stays unpublished until then
+  bool awaits_restore = false;  // a replica set that has started empty stays unpublished until then
   std::optional<TaskRun> task_run;
 
   bool isRetired() const { return spec_digest.empty() && !version.empty(); }  // in part

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <array>
 
-#include "model/config/deploy_flags.h"
+#include "model/config/remote_options.h"
 
 namespace cctl::serve {
 namespace {
@@ -11,22 +11,21 @@ namespace {
 struct ActionShape {
   ActionSubject subject;
   std::string_view name;
-  std::string_view parameters;  // beside those that all actions take, and deployFlagsOf()
+  std::string_view
+      operands;  // the parameters that are no options; remoteOptionsOf() has the others
 };
 constexpr std::array<ActionShape, 12> kActionShapes = {{
     {ActionSubject::kService, "deploy", "version "},
-    {ActionSubject::kService, "rollback", "version change "},
-    {ActionSubject::kService, "restart", "index host allow_degraded skip_unreachable "},
-    {ActionSubject::kService, "start", "index host skip_unreachable "},
-    {ActionSubject::kService, "stop", "index host allow_degraded skip_unreachable "},
-    {ActionSubject::kService, "migrate",
-     "index from to without_data accept_links allow_degraded skip_unreachable "},
-    {ActionSubject::kHost, "drain",
-     "stop leave without_data accept_links allow_degraded skip_unreachable "},
-    {ActionSubject::kHost, "undrain", "back without_data accept_links allow_degraded "},
+    {ActionSubject::kService, "rollback", "version "},
+    {ActionSubject::kService, "restart", "index "},
+    {ActionSubject::kService, "start", "index "},
+    {ActionSubject::kService, "stop", "index "},
+    {ActionSubject::kService, "migrate", "index "},
+    {ActionSubject::kHost, "drain", ""},
+    {ActionSubject::kHost, "undrain", ""},
     {ActionSubject::kFailover, "pause", "duration "},
     {ActionSubject::kFailover, "resume", ""},
-    {ActionSubject::kAlerts, "silence", "duration event host service reason "},
+    {ActionSubject::kAlerts, "silence", "duration "},
     {ActionSubject::kAlerts, "unsilence", "id "},
 }};
 
@@ -65,27 +64,21 @@ Result<std::vector<std::string>> operandsOfSwitch(ActionSubject subject, const s
   return {};
 }
 
-Result<std::vector<std::string>> optionsOfAction(const Parameters& parameters) {
+Result<std::vector<std::string>> optionsOfAction(const std::vector<RemoteOption>& accepted,
+                                                 const Parameters& parameters) {
   std::vector<std::string> options;
-  for (const char* name : {"event", "service", "reason"})
-    if (!parameters.text(name).empty())
-      options.push_back(fmt::format("--{}={}", name, parameters.text(name)));
-  if (parameters.has("change")) {
-    if (parameters.text("change").empty()) return fail(Code::kUsage, "change is empty");
-    options.push_back("--change=" + parameters.text("change"));
-  }
-  for (const char* name : {"host", "from", "to"}) {
-    if (!parameters.has(name)) continue;
-    CCTL_TRY(const HostName host, parseHostName(parameters.text(name)));
-    options.push_back(fmt::format("--{}={}", name, host));
-  }
-  std::vector<std::string_view> flags = deployFlagsOf("deploy");
-  flags.insert(flags.end(), {"stop", "leave", "back"});
-  for (const std::string_view flag : flags) {
-    std::string name(flag);
-    CCTL_TRY(const bool is_set, parameters.flag(name));
-    std::replace(name.begin(), name.end(), '_', '-');
-    if (is_set) options.push_back("--" + name);
+  for (const RemoteOption& option : accepted) {
+    const std::string key(option.key);
+    if (!parameters.has(key)) continue;
+    if (!option.has_value) {
+      CCTL_TRY(const bool is_set, parameters.flag(key));
+      if (is_set) options.push_back(option.spelling());
+      continue;
+    }
+    const std::string value = parameters.text(key);
+    if (key == "host" || key == "from" || key == "to") CCTL_CHECK(parseHostName(value));
+    if (key == "change" && value.empty()) return fail(Code::kUsage, "change is empty");
+    if (!value.empty()) options.push_back(fmt::format("{}={}", option.spelling(), value));
   }
   return options;
 }
@@ -95,18 +88,22 @@ Result<std::vector<std::string>> optionsOfAction(const Parameters& parameters) {
 Result<CommandCall> commandForAction(ActionSubject subject, const std::string& name,
                                      const std::string& action, const Parameters& parameters) {
   CCTL_TRY(const ActionShape shape, shapeOfAction(subject, action));
-  std::string known(shape.parameters);
-  for (const std::string_view flag : deployFlagsOf(action)) known += fmt::format("{} ", flag);
-  CCTL_CHECK(parameters.refuseOthers(known + "dry_run lock_wait idempotency_key wait"));
+  const bool is_switch = subject == ActionSubject::kFailover || subject == ActionSubject::kAlerts;
   CommandCall command{{action}};
-  if (subject == ActionSubject::kFailover || subject == ActionSubject::kAlerts) {
+  if (is_switch)
     command.words.insert(command.words.begin(),
                          subject == ActionSubject::kAlerts ? "alerts" : "failover");
+  const std::vector<RemoteOption> accepted =
+      remoteOptionsOf(fmt::format("{}", fmt::join(command.words, " ")), RemoteCaller::kApi);
+  std::string known(shape.operands);
+  for (const RemoteOption& option : accepted) known += fmt::format("{} ", option.key);
+  CCTL_CHECK(parameters.refuseOthers(known + "dry_run lock_wait idempotency_key wait"));
+  if (is_switch) {
     CCTL_TRY(command.operands, operandsOfSwitch(subject, action, parameters));
   } else {
     CCTL_TRY(command.operands, operandsOfAction(name, parameters));
   }
-  CCTL_TRY(command.options, optionsOfAction(parameters));
+  CCTL_TRY(command.options, optionsOfAction(accepted, parameters));
   CCTL_TRY(command.dry_run, parameters.flag("dry_run"));
   CCTL_CHECK(parameters.duration("lock_wait", kLongestLockWait));
   command.lock_wait = parameters.text("lock_wait");

@@ -107,9 +107,9 @@ void addServiceMetrics(const ServiceName& name, const ServiceSummary& service, E
     const std::string instance = instanceLabels(name.str(), row.index, row.host);
     out.add("instance_ready", "Whether the instance is ready.", instance,
             row.condition == Condition::kReady && !row.status->hasLapsed());
-    if (service.group)
+    if (service.replica_set)
       out.add("instance_primary", "Whether the instance is the primary of its service.", instance,
-              std::ranges::count(service.group->primaries, row.index) > 0);
+              std::ranges::count(service.replica_set->primaries, row.index) > 0);
     if (row.status == nullptr) continue;
     out.add("instance_restarts_total", "Automatic restarts since a command started the instance.",
             instance, row.status->restarts);

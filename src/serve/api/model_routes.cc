@@ -96,10 +96,10 @@ Json rowJson(const Call& call, const ClusterSnapshot& snapshot, const ServiceNam
       known != snapshot.hosts.end() ? known->second->address : "", service.view);
   json["condition"] = conditionName(row.condition);
   if (const protocol::BackupStatus* backup = service.backupOf(row);
-      service.group && backup != nullptr) {
-    protocol::InstanceStatus of_group;
-    of_group.backup.emplace(*backup).lineage = {};
-    json["backup"] = protocol::encode(of_group)["backup"];
+      service.replica_set && backup != nullptr) {
+    protocol::InstanceStatus of_replica_set;
+    of_replica_set.backup.emplace(*backup).lineage = {};
+    json["backup"] = protocol::encode(of_replica_set)["backup"];
   }
   if (row.condition == Condition::kUnknown && json.erase("role") > 0)
     json["note"] = "";  // it may have changed

@@ -7,7 +7,7 @@
 #include "base/split.h"
 #include "base/stored_format.h"
 #include "base/typed_time.h"
-#include "model/config/deploy_flags.h"
+#include "model/config/remote_options.h"
 #include "model/core/release_tree.h"
 
 namespace cctl::serve {
@@ -23,26 +23,20 @@ struct RemoteShape {
   std::string_view name;
   bool changes;
   OperandShape operands;
-  std::string_view options;  // beside deployFlagsOf(); those that take a value end with '='
   bool moves = false;
 };
 
-// Never add an option that names a file or a program, or that selects other services than the
-// operands do.
+// remoteOptionsOf() has their options.
 constexpr std::array<RemoteShape, 9> kRemoteShapes = {{
-    {"deploy", true, OperandShape::kServiceAndVersion, "--timings"},
-    {"rollback", true, OperandShape::kServiceAndVersion, "--change="},
-    {"restart", true, OperandShape::kTargets, "--host= --skip-unreachable --allow-degraded"},
-    {"migrate", true, OperandShape::kTarget,
-     "--from= --to= --skip-unreachable --without-data --accept-links --allow-degraded", true},
-    {"drain", true, OperandShape::kHost,
-     "--stop --leave --keep-data --skip-unreachable --without-data --accept-links --allow-degraded",
-     true},
-    {"data backup", true, OperandShape::kTarget, ""},
-    {"status", false, OperandShape::kTarget, "--strict --fail-on="},
-    {"logs", false, OperandShape::kTarget,
-     "--host= --lines= --since= --until= --grep= --context= --follow"},
-    {"history", false, OperandShape::kTarget, "--number="},
+    {"deploy", true, OperandShape::kServiceAndVersion},
+    {"rollback", true, OperandShape::kServiceAndVersion},
+    {"restart", true, OperandShape::kTargets},
+    {"migrate", true, OperandShape::kTarget, true},
+    {"drain", true, OperandShape::kHost, true},
+    {"data backup", true, OperandShape::kTarget},
+    {"status", false, OperandShape::kTarget},
+    {"logs", false, OperandShape::kTarget},
+    {"history", false, OperandShape::kTarget},
 }};
 
 const RemoteShape* findRemoteShape(const std::vector<std::string>& words) {
@@ -52,14 +46,11 @@ const RemoteShape* findRemoteShape(const std::vector<std::string>& words) {
 }
 
 Result<void> checkRemoteOption(const RemoteShape& shape, const std::string& option) {
-  for (const std::string_view key : deployFlagsOf(shape.name)) {
-    std::string flag = fmt::format("--{}", key);
-    std::ranges::replace(flag, '_', '-');
-    if (option == flag) return {};
-  }
   const std::string name = option.substr(0, option.find('='));
-  if (option.empty() ||
-      std::ranges::count(splitAt(shape.options, " "), option.substr(0, name.size() + 1)) == 0)
+  if (std::ranges::none_of(remoteOptionsOf(shape.name, RemoteCaller::kCommandLine),
+                           [&](const RemoteOption& one) {
+                             return one.spelling() == name && one.has_value == (name != option);
+                           }))
     return fail(Code::kUsage, "'{} {}' needs SSH, and does not work through a master", shape.name,
                 name);
   if (option.size() == name.size() + 1) return fail(Code::kUsage, "{} is empty", name);

@@ -80,8 +80,7 @@ void blameDependency(const ClusterSummary& summary, const ClusterProblems& all,
     problem.blames_dependency = true;
     problem.text += fmt::format("; it depends on {}, which is down", *down);
     std::erase_if(problem.next, [](const NextStep& step) { return step.aim != Aim::kInspect; });
-    problem.next.insert(problem.next.begin(),
-                        commandStep("See that service", "status " + down->str(), Aim::kInspect));
+    problem.next.insert(problem.next.begin(), stepOf(Remedy::kSeeDependency, down->str()));
     const auto cause =
         std::ranges::find_if(all, [&](const auto& one) { return takesDown(one, *down); });
     if (cause == all.end()) return;

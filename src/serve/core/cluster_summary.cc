@@ -5,7 +5,7 @@
 #include <tuple>
 
 #include "ops/queries/status_feed.h"
-#include "serve/core/groups.h"
+#include "serve/core/replica_sets.h"
 
 namespace cctl::serve {
 namespace {
@@ -84,8 +84,8 @@ void findPlacedInstances(const ClusterSnapshot& snapshot, ServiceSummary& servic
 ServiceHealth healthOf(const ServiceSummary& service, bool is_interrupted, WallTime now) {
   const bool is_down =
       service.desired > 0 &&
-      (service.ready == 0 ||
-       (service.group && (service.group->wrong_since || service.view->desired.awaits_restore)));
+      (service.ready == 0 || (service.replica_set && (service.replica_set->wrong_since ||
+                                                      service.view->desired.awaits_restore)));
   if (service.view != nullptr && ops::isOpen(service.view->desired))
     return is_down && !service.view->desired.version.empty() ? ServiceHealth::kDown
            : is_interrupted                                  ? ServiceHealth::kDegraded
@@ -111,8 +111,10 @@ bool isInterrupted(const ClusterSnapshot& snapshot, const ServiceName& name) {
 }
 
 const protocol::BackupStatus* ServiceSummary::backupOf(const InstanceRow& row) const {
-  if (group)
-    return group->backup && group->primaries.front() == row.index ? &*group->backup : nullptr;
+  if (replica_set)
+    return replica_set->backup && replica_set->primaries.front() == row.index
+               ? &*replica_set->backup
+               : nullptr;
   return row.status != nullptr && row.status->backup ? &*row.status->backup : nullptr;
 }
 
@@ -147,7 +149,7 @@ ClusterSummary summarize(std::shared_ptr<const ClusterSnapshot> snapshot, WallTi
       ++service.desired;
       if (row.condition == Condition::kReady) ++service.ready;
     }
-    service.group = summarizeGroup(*snapshot, service, now);
+    service.replica_set = summarizeReplicaSet(*snapshot, service, now);
     service.health = healthOf(service, isInterrupted(*snapshot, name), now);
     if (service.health == ServiceHealth::kHealthy && snapshot->ingress->errors.contains(name.str()))
       service.health = ServiceHealth::kDegraded;

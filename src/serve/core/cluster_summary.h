@@ -52,7 +52,7 @@ struct InstanceRow {
 };
 
 // Of a service with `primary`.
-struct GroupSummary {
+struct ReplicaSetSummary {
   std::vector<int> primaries{};  // by index
   // Set once there has been none, or more than one, for longer than an election takes.
   std::optional<WallTime> wrong_since{};
@@ -67,10 +67,10 @@ struct ServiceSummary {
   int desired = 0;  // placed, and not stopped by an operator
   int ready = 0;    // of the desired ones
   ServiceHealth health = ServiceHealth::kUndeployed;
-  std::optional<GroupSummary> group;
+  std::optional<ReplicaSetSummary> replica_set;
 
-  bool hasPrimary() const { return group && group->primaries.size() == 1; }
-  // May be null. That of a group stands at its primary.
+  bool hasPrimary() const { return replica_set && replica_set->primaries.size() == 1; }
+  // May be null. That of a replica set stands at its primary.
   const protocol::BackupStatus* backupOf(const InstanceRow& row) const;
   bool isStoppedByOperator(int index) const { return view->desired.held.contains(index); }
 };

@@ -49,8 +49,7 @@ ClusterProblems crowdingOf(const ClusterSummary& summary, const ServiceName& nam
            .text = fmt::format("its {} instances are on the same host, {}, and would fail together",
                                service.desired, last.host),
            .service = name.str(),
-           .next = {ops::serviceStep("Spread them", "migrate", {name, last.instance.index},
-                                     {{"to", moved.front().host.str()}})},
+           .next = ops::forCrowding(last.instance, moved.front().host),
            .alert = std::nullopt}};
 }
 

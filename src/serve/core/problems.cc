@@ -7,7 +7,7 @@
 #include "model/config/master_service.h"
 #include "ops/queries/outages.h"
 #include "serve/core/causes.h"
-#include "serve/core/groups.h"
+#include "serve/core/replica_sets.h"
 #include "serve/core/service_problems.h"
 
 namespace cctl::serve {
@@ -18,10 +18,9 @@ constexpr size_t kMostStepsOfHost = 10;
 // Installing them again also restores their keys.
 NextStep stepWithoutLeader(const ClusterSnapshot& cluster) {
   const auto installed = cluster.services.find(ServiceName(kMasterService));
-  if (installed == cluster.services.end()) return commandStep("Examine the hosts", "doctor");
-  return installed->second->desired.held.empty()
-             ? commandStep("Install the masters again", "serve --install")
-             : commandStep("Start the masters", fmt::format("start {}", kMasterService));
+  if (installed == cluster.services.end()) return stepOf(Remedy::kExamineHosts);
+  return installed->second->desired.held.empty() ? stepOf(Remedy::kInstallMasters)
+                                                 : stepOf(Remedy::kStartMasters, kMasterService);
 }
 
 void addMasterProblems(const ClusterSnapshot& cluster, ClusterProblems& problems) {
@@ -34,11 +33,11 @@ void addMasterProblems(const ClusterSnapshot& cluster, ClusterProblems& problems
                         since != master.since.end() ? std::optional(since->second) : std::nullopt,
                         std::vector{std::move(next)}, alert});
   };
-  const NextStep resume{"Resume", "clusterctl failover resume", "failover/resume"};
+  const NextStep resume = stepOf(Remedy::kResumeFailover);
   if (!master.has_quorum)
     add(ProblemKind::kNoQuorum, true,
         "the registry has no quorum; services keep running, but changes are refused",
-        commandStep("See the members", "registry status"), LeaderEvent::kQuorumAtRisk);
+        stepOf(Remedy::kSeeRegistry), LeaderEvent::kQuorumAtRisk);
   else if (master.lacksLeader())
     add(ProblemKind::kNoLeader, false, "no master leads, so failures are not handled",
         stepWithoutLeader(cluster));
@@ -55,7 +54,7 @@ void addMasterProblems(const ClusterSnapshot& cluster, ClusterProblems& problems
   if (!master.inventory_problem.empty())
     add(ProblemKind::kInventory, false,
         "the last valid inventory is still in use: " + master.inventory_problem,
-        commandStep("Check it", "validate"));
+        stepOf(Remedy::kValidate));
 }
 
 std::string outageText(const HostView& host) {
@@ -115,7 +114,7 @@ std::string fullDisksText(const HostFigures& figures) {
 void addHostProblems(const ClusterSummary& summary, const HostView& host,
                      ClusterProblems& problems) {
   if (host.state == HostState::kConnecting) return;
-  const NextStep examine = commandStep("Examine the host", "doctor --limit " + host.name.str());
+  const NextStep examine = stepOf(Remedy::kExamineHost, host.name.str());
   if (host.state == HostState::kUp) {
     if (host.figures.isDiskFull())
       problems.push_back({ProblemKind::kDisk, false, fullDisksText(host.figures), host.name.str(),
@@ -152,8 +151,7 @@ void addMemberProblems(const ClusterSnapshot& cluster, ClusterProblems& problems
     });
     problems.push_back({ProblemKind::kRegistry, false,
                         "cannot serve as a member of the registry: " + fault.why, member, "",
-                        std::nullopt, fault.since,
-                        std::vector{commandStep("See the members", "registry status")}});
+                        std::nullopt, fault.since, std::vector{stepOf(Remedy::kSeeRegistry)}});
     problems.back().loses_member = true;
   }
 }
@@ -180,7 +178,7 @@ void addUndelivered(const std::vector<AlertView>& alerts, ClusterProblems& probl
     problem.text += (problem.text.empty() ? "" : "; ") + alert.text;
     problem.since = std::min(problem.since.value_or(alert.at), alert.at);
   }
-  problem.next = {commandStep("Test the targets", "alerts test")};
+  problem.next = {stepOf(Remedy::kTestAlerts)};
   if (problem.since) problems.push_back(std::move(problem));
 }
 
@@ -197,8 +195,8 @@ void addOpenAlerts(const ClusterSnapshot& cluster, ClusterProblems& problems) {
            .host = alert.host,
            .service = alert.service,
            .since = alert.at,
-           .next = {alert.host.empty() ? commandStep("List the alerts", "alerts")
-                                       : commandStep("See the host", "top --limit " + alert.host)},
+           .next = {alert.host.empty() ? stepOf(Remedy::kListAlerts)
+                                       : stepOf(Remedy::kSeeHostLoad, alert.host)},
            .alert = leaderEventFromName(alert.event),
            .event = alert.event});
   for (ClusterProblem& one : unexplained)
@@ -254,7 +252,7 @@ ClusterProblems currentProblems(const ClusterSummary& summary) {
   for (const ops::IngressProblem& one : cluster.ingress->problems)
     problems.push_back({one.kind == "route" ? ProblemKind::kRoute : ProblemKind::kCertificate,
                         one.critical, one.text, one.host, one.service, std::nullopt, one.since,
-                        std::vector{commandStep("Update the ingress", one.next)}});
+                        one.next});
   addOpenAlerts(cluster, problems);
   std::stable_partition(problems.begin(), problems.end(),
                         [](const ClusterProblem& problem) { return problem.critical; });

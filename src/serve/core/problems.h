@@ -13,8 +13,8 @@
 namespace cctl::serve {
 
 using ops::Aim;
-using ops::commandStep;
 using ops::NextStep;
+using ops::Remedy;
 
 struct ClusterProblem {
   ProblemKind kind = ProblemKind::kDifference;
@@ -37,7 +37,8 @@ struct ClusterProblem {
 
   std::string event{};  // of the kind kAlert
   bool blames_dependency = false;
-  std::string caused_by{};  // the ID of the problem that has taken a dependency down
+  std::string caused_by{};           // the ID of the problem that has taken a dependency down
+  bool instance_has_failed = false;  // it waits for its next start, or gets none
 
   std::string kindName() const;
   std::string id() const;  // the same for as long as the problem lasts

@@ -11,7 +11,7 @@
 #include "ops/plan/storage_warnings.h"
 #include "ops/state/task_run.h"
 #include "serve/core/crowding.h"
-#include "serve/core/groups.h"
+#include "serve/core/replica_sets.h"
 #include "serve/core/task_problems.h"
 #include "serve/core/traffic_problems.h"
 
@@ -75,6 +75,12 @@ std::string differenceText(const ops::StateDifference& one) {
   }
 }
 
+// A generation that fails beside the current one belongs to a rollout, which reports it.
+bool isCurrentAndFailed(const InstanceRow& row) {
+  return (row.condition == Condition::kFailed || row.condition == Condition::kBackoff) &&
+         row.status->current;
+}
+
 class ServiceProblems {
  public:
   ServiceProblems(const ClusterSummary& summary, const ServiceName& name)
@@ -84,9 +90,13 @@ class ServiceProblems {
     for (const InstanceRow& row : service_.instances)
       if (row.condition != Condition::kUnknown && !service_.isStoppedByOperator(row.index))
         addInstance(row);
+    // Without the registry, only the hosts can say which instances should run.
+    if (service_.view == nullptr && !summary_.snapshot->master.has_quorum)
+      for (const InstanceRow& row : service_.rows)
+        if (isCurrentAndFailed(row)) addInstance(row);
     if (service_.health == ServiceHealth::kDown && service_.ready == 0 && !desired().isRetired())
       addOutage();
-    appendTo(found_, groupProblemsOf(summary_, name_));
+    appendTo(found_, replicaSetProblemsOf(summary_, name_));
     const auto& differences = summary_.snapshot->differences;
     if (const auto lasting = differences.find(name_); lasting != differences.end())
       for (const LastingDifference& one : *lasting->second) addDifference(one);
@@ -100,6 +110,10 @@ class ServiceProblems {
     if (isMasterService(*summary_.snapshot->inventory, name_)) addLockedOut();
     if (hasLeftInventory() && !desired().isRetired())
       for (ClusterProblem& one : found_) adviseRemoval(one);
+    for (ClusterProblem& one : found_)
+      one.instance_has_failed = std::ranges::any_of(service_.rows, [&](const InstanceRow& row) {
+        return row.index == one.index && row.host == one.host && isCurrentAndFailed(row);
+      });
     return std::move(found_);
   }
 
@@ -124,13 +138,13 @@ class ServiceProblems {
   // No other command acts on a service without a manifest.
   void adviseRemoval(ClusterProblem& problem) const {
     problem.text += "; its service is not in the inventory";
-    problem.next = {commandStep("Remove the service", "apply " + name_.str())};
+    problem.next = {stepOf(Remedy::kRemoveService, name_.str())};
   }
 
   ops::ServiceFacts facts() const { return factsOf(summary_, name_); }
 
   NextStep readLogs(std::optional<int> index) const {
-    return commandStep("Read the logs", "logs " + Target{name_, index}.text(), Aim::kInspect);
+    return stepOf(Remedy::kReadLogs, Target{name_, index}.text());
   }
 
   void addInstance(const InstanceRow& row) {
@@ -149,7 +163,7 @@ class ServiceProblems {
       found_.back().critical = true;
     } else if (!trouble.empty() && desired().isRetired()) {
       add(ProblemKind::kInstance, "its service is retired, and its removal was not finished",
-          std::nullopt, {commandStep("Finish", "retire " + name_.str())});
+          std::nullopt, {stepOf(Remedy::kFinishRetire, name_.str())});
     } else if (row.keepsCrashing(summary_.now)) {
       add(ProblemKind::kCrashing, crashText(*status), status->crashes->since,
           ops::forFailure(facts(), row.index));
@@ -160,7 +174,7 @@ class ServiceProblems {
           ops::forMissingInstance(facts(), row.index));
     } else if (!trouble.empty()) {
       add(ProblemKind::kInstance, trouble, status->since,
-          status->waits ? std::vector{commandStep("Confirm it", "sync")}
+          status->waits ? std::vector{stepOf(Remedy::kConfirmInstance)}
                         : ops::forFailure(facts(), row.index));
     } else if (status != nullptr && !status->missing_disk.empty()) {
       add(ProblemKind::kData,
@@ -169,7 +183,7 @@ class ServiceProblems {
           status->since, ops::forAbsentDisk(facts(), row.index));
     } else if (status != nullptr && !status->network_problem.empty()) {
       add(ProblemKind::kInstance, status->network_problem, std::nullopt,
-          {readLogs(row.index), ops::serviceStep("Restart", "restart", {name_, row.index})});
+          ops::forBrokenNetwork({name_, row.index}));
     } else if (status != nullptr && status->job) {
       const protocol::JobStatus& job = *status->job;
       if (job.last_run && !job.last_run->succeeded &&
@@ -178,7 +192,7 @@ class ServiceProblems {
             job.last_run->started, {readLogs(row.index)});
       else if (job.missed_run)
         add(ProblemKind::kMissedRun, "has missed its run of " + formatTime(*job.missed_run),
-            job.missed_run, {commandStep("See why", "events " + name_.str())});
+            job.missed_run, {stepOf(Remedy::kSeeEvents, name_.str())});
       return;
     } else {
       return;
@@ -200,14 +214,14 @@ class ServiceProblems {
   }
 
   void addFailedProof(const InstanceRow& row, const protocol::BackupProof& proof) {
-    const std::string verify = "data verify " + InstanceId{name_, row.index}.text();
+    const std::string instance = InstanceId{name_, row.index}.text();
     found_.push_back(
         {ProblemKind::kBackup, false,
          (proof.damaged ? "its repository is damaged: " : "its backup could not be verified: ") +
              proof.failure,
          std::string(row.host), name_.str(), row.index, proof.failing_since,
-         std::vector{proof.damaged ? commandStep("Repair it", verify + " --repair")
-                                   : commandStep("Try it again", verify)}});
+         std::vector{
+             stepOf(proof.damaged ? Remedy::kRepairRepository : Remedy::kVerifyBackup, instance)}});
   }
 
   // An instance that does not run has its own problem, or was stopped on purpose.
@@ -228,8 +242,7 @@ class ServiceProblems {
                                  : "its backup is overdue; " + last,
                       std::string(row.host), name_.str(), row.index,
                       has_failed ? backup.failing_since : backup.overdue_at,
-                      std::vector{commandStep(
-                          "Try it now", "data backup " + InstanceId{name_, row.index}.text())}});
+                      std::vector{stepOf(Remedy::kBackUp, InstanceId{name_, row.index}.text())}});
   }
 
   // A command stops and starts it, and nothing has failed so far.
@@ -293,12 +306,10 @@ class ServiceProblems {
       if (blocked.empty() || !hosts.insert(row.host).second) continue;
       std::string text;
       for (const protocol::BlockedEndpoint& one : blocked) text += one.text + "; ";
-      found_.push_back(
-          {ProblemKind::kBlocked, false,
-           text + "check the firewall, and the address that the program listens on",
-           std::string(row.host), name_.str(), std::nullopt, blocked.front().since,
-           std::vector{commandStep("List the open ports",
-                                   fmt::format("exec {} -- ss -ltn", blocked.front().host))}});
+      found_.push_back({ProblemKind::kBlocked, false,
+                        text + "check the firewall, and the address that the program listens on",
+                        std::string(row.host), name_.str(), std::nullopt, blocked.front().since,
+                        std::vector{stepOf(Remedy::kListPorts, blocked.front().host)}});
     }
   }
 
@@ -317,14 +328,12 @@ class ServiceProblems {
                           foldNodeSet(hosts), refusing);
     if (!text.empty())
       found_.push_back({ProblemKind::kLockedOut, false, text, "", name_.str(), std::nullopt,
-                        std::nullopt,
-                        std::vector{commandStep("Authorize their keys again", "serve --install")}});
+                        std::nullopt, std::vector{stepOf(Remedy::kAuthorizeMasters)}});
   }
 
   ops::Remedies remediesOf(const ops::StateDifference& one) const {
     const NextStep general =
-        one.is_repairable ? commandStep("Repair it", "sync")
-                          : commandStep("See what differs", "plan " + name_.str(), Aim::kInspect);
+        one.is_repairable ? stepOf(Remedy::kSync) : stepOf(Remedy::kSeeDifferences, name_.str());
     ops::Remedies steps = one.remedies;
     if (std::ranges::count(steps, general.command, &NextStep::command) == 0)
       steps.insert(steps.begin(), general);
@@ -337,8 +346,7 @@ class ServiceProblems {
     const auto index = one.id.index < 0 ? std::nullopt : std::optional(one.id.index);
     if (one.kind == Wrong::kStaleRoutes)
       return found_.push_back({ProblemKind::kRoute, false, one.problem, one.host.str(), name_.str(),
-                               index, lasting.since,
-                               std::vector{commandStep("Update the ingress", "sync")}});
+                               index, lasting.since, std::vector{stepOf(Remedy::kUpdateIngress)}});
     if (one.kind == Wrong::kInterrupted && ops::isOpen(desired())) {
       std::erase_if(found_, [](const auto& other) {
         return other.kind == ProblemKind::kDifference && !other.index;

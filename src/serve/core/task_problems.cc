@@ -23,7 +23,7 @@ ClusterProblems taskProblemsOf(const ClusterSummary& summary, const ServiceName&
   if (run == nullptr || run->failure.empty()) return {};
   ops::Remedies next = ops::forDueHooks(factsOf(summary, name), Version(run->version));
   next.front().label = "Run it again";
-  next.insert(next.begin(), commandStep("Read the logs", "logs " + name.str(), Aim::kInspect));
+  next.insert(next.begin(), stepOf(Remedy::kReadLogs, name.str()));
   return {{.kind = ProblemKind::kInstance,
            .text = fmt::format("the task of version {} failed: {}", run->version, run->failure),
            .host = run->host,

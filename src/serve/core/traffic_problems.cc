@@ -34,7 +34,7 @@ class TrafficProblems {
   const ops::Desired& desired() const { return service_.view->desired; }
   ops::ServiceFacts facts() const { return factsOf(summary_, name_); }
   NextStep readLogs(std::optional<int> index) const {
-    return commandStep("Read the logs", "logs " + Target{name_, index}.text(), Aim::kInspect);
+    return stepOf(Remedy::kReadLogs, Target{name_, index}.text());
   }
 
   // Null unless the instance is ready, and published as that.

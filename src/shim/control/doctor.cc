@@ -46,6 +46,7 @@ std::string kindName(BootHook::Kind kind) {
 // Where, what, and what to do.
 void note(protocol::DoctorReply& reply, const std::string& problem, const std::string& mend) {
   reply.problems.push_back(problem + "; " + mend);
+  reply.repairs[problem] = mend;
 }
 
 void noteDisk(const std::string& root, protocol::DoctorReply& reply) {

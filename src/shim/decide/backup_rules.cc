@@ -31,7 +31,7 @@ std::string whyNotSuccessor(const BackupQuestion& question, const BackupSnapshot
     return "its repository has changed, and the snapshots there may be of other data";
   if (record.epoch < newest.epoch && newest.is_before_restore)
     return "it may have half of an interrupted restore";
-  const int serial = question.is_of_group ? newest.serial : record.serial;
+  const int serial = question.is_of_replica_set ? newest.serial : record.serial;
   if (std::pair(record.epoch, serial) < std::pair(newest.epoch, newest.serial))
     return "its data is an outdated copy, because a newer one was backed up since";
   const std::vector<std::string> emptied = emptiedVolumes(record, question.empty_volumes);
@@ -76,7 +76,8 @@ void inheritOrigin(protocol::BackupRecord& record, const protocol::BackupRecord&
 
 Result<int> epochForBackup(const BackupQuestion& question) {
   const auto& [service, index] = question.request.instance;
-  const std::string name = question.is_of_group ? service : fmt::format("{}/{}", service, index);
+  const std::string name =
+      question.is_of_replica_set ? service : fmt::format("{}/{}", service, index);
   const bool force = question.request.force;
   if (!question.repository_exists && question.repository_was_used && !force)
     return fail(Code::kRefused,
@@ -101,7 +102,7 @@ Result<int> epochForBackup(const BackupQuestion& question) {
   const bool protects_nothing = question.record.epoch == 0 &&
                                 std::ranges::all_of(question.snapshots, &BackupSnapshot::is_empty);
   if (force || protects_nothing) return std::max(newest->epoch, question.record.epoch) + 1;
-  if (question.is_of_group && question.is_scheduled)
+  if (question.is_of_replica_set && question.is_scheduled)
     return fail(Code::kRefused,
                 "it cannot tell whether its data continues the snapshots; 'clusterctl data backup "
                 "{}' asks the other members",
@@ -127,7 +128,7 @@ protocol::BackupLineage lineageOf(const protocol::BackupRecord& record) {
 
 void adoptLineage(protocol::BackupRecord& record, const protocol::BackupLineage& lineage) {
   record.epoch = lineage.epoch;
-  record.serial = std::max(record.serial, 1);  // the group has snapshots under this origin
+  record.serial = std::max(record.serial, 1);  // the replica set has snapshots under this origin
   record.repository = lineage.repository;
   record.origin = lineage.origin;
   record.former_origin = lineage.former_origin;

@@ -36,7 +36,7 @@ struct BackupQuestion {
   const BackupSnapshots& snapshots;
   bool is_empty = false;
   std::vector<std::string> empty_volumes{};
-  bool is_of_group = false;  // other members have made some of its backups
+  bool is_of_replica_set = false;  // other members have made some of its backups
 };
 // The epoch of the new snapshot. kRefused if that could pass for better data than it has.
 [[nodiscard]] Result<int> epochForBackup(const BackupQuestion& question);

@@ -177,7 +177,7 @@ class LifecycleStep {
     const std::string problem =
         fmt::format("not ready within {}{}{}", formatDuration(spec_.start_timeout),
                     seen.answer.empty() ? "" : "; its probe last saw: ", seen.answer);
-    // A group sets the key for its new members, which copy the data.
+    // A replica set has the key for its new members, which copy the data.
     const bool may_recover = isUnset(spec_, kStartTimeoutKey) || !spec_.primary_probe.empty();
     if (!record_.was_ready || !may_recover || !seen.taken_ports.empty()) return timeOut(problem);
     // A recovery that is killed starts over, and would never finish.

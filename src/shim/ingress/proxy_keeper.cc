@@ -134,7 +134,7 @@ ProxyServers ProxyKeeper::selectServers() {
   ProxyServers servers;
   port_problems_.clear();
   std::vector<ReachWatch::Trials> trials;
-  const auto followed = std::exchange(groups_, {});  // they must not end in between
+  const auto followed = std::exchange(replica_sets_, {});  // they must not end in between
   for (const protocol::IngressRoute& route : table_.routes) {
     const auto [pool, is_new] = servers.try_emplace(proxyPoolName(route));
     pool->second.is_stopped = std::ranges::count(table_.stopped, route.service) > 0;
@@ -144,15 +144,15 @@ ProxyServers ProxyKeeper::selectServers() {
     }
     const std::string* shown = names_.shown(route.service);
     if (!is_new || shown == nullptr) continue;
-    const auto group = primaries_.follow(route.service);
-    if (group) {
-      groups_.push_back(group);
-      pool->second.ends_others = group->choice().is_confirmed;
+    const auto replica_set = primaries_.follow(route.service);
+    if (replica_set) {
+      replica_sets_.push_back(replica_set);
+      pool->second.ends_others = replica_set->choice().is_confirmed;
       trials.push_back(
-          reach_.watch(kIngressService, group->probed(), ReachWatch::When::kOnSuspicion));
+          reach_.watch(kIngressService, replica_set->probed(), ReachWatch::When::kOnSuspicion));
     }
     RouteTargets found =
-        targetsOfRoute(route, group ? group->chosen() : parseShownEndpoints(*shown));
+        targetsOfRoute(route, replica_set ? replica_set->chosen() : parseShownEndpoints(*shown));
     pool->second.targets = std::move(found.targets);
     if (!found.problem.empty()) port_problems_[route.service] = found.problem;
     trials.push_back(reach_.watch(kIngressService, found.ready, ReachWatch::When::kRegularly));

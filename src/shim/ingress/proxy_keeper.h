@@ -55,7 +55,7 @@ class ProxyKeeper {
   Primaries& primaries_;
   Records& records_;
   std::vector<ReachWatch::Trials> trials_;  // for each pool
-  std::vector<std::shared_ptr<const PrimaryWatch>> groups_;
+  std::vector<std::shared_ptr<const PrimaryWatch>> replica_sets_;
   const std::function<int()> main_pid_;
   protocol::IngressTable table_;
   ProxyCertificates certificates_;

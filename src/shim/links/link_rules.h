@@ -22,7 +22,7 @@ struct Destination {
   protocol::TcpAddress address;
 };
 
-// Where new connections of a link on `host` may go. For a group, `endpoints` is its primary.
+// Where new connections of a link on `host` may go. For a replica set, `endpoints` is its primary.
 std::vector<Destination> readyDestinations(const protocol::Link& link, std::string_view host,
                                            const std::vector<Endpoint>& endpoints);
 

@@ -181,12 +181,13 @@ void Links::refresh(Entry& entry) {
   if (std::exchange(entry.has_endpoints, true)) return;
   const std::string* endpoints = names_.shown(link.target);
   const std::vector<Endpoint> all = parseShownEndpoints(endpoints != nullptr ? *endpoints : "[]");
-  const auto& group = entry.group = link.instance ? nullptr : primaries_.follow(link.target);
+  const auto& replica_set = entry.replica_set =
+      link.instance ? nullptr : primaries_.follow(link.target);
   const std::vector<Destination> ready =
-      readyDestinations(link, host_.identity.host, group ? group->chosen() : all);
-  entry.served.route.resets_others = group && group->choice().is_confirmed;
+      readyDestinations(link, host_.identity.host, replica_set ? replica_set->chosen() : all);
+  entry.served.route.resets_others = replica_set && replica_set->choice().is_confirmed;
   entry.probe_trials =
-      reach_.watch(link.service, group ? group->probed() : std::vector<Destination>(),
+      reach_.watch(link.service, replica_set ? replica_set->probed() : std::vector<Destination>(),
                    ReachWatch::When::kOnSuspicion);
   entry.trials = reach_.watch(link.service, ready, ReachWatch::When::kOnSuspicion);
   entry.served.route.ready.clear();

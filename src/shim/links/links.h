@@ -54,7 +54,7 @@ class Links {
     SteadyTime reserved_until{};
     std::string problem{};  // why the port is not bound
     ReachWatch::Trials trials{};
-    std::shared_ptr<const PrimaryWatch> group{};
+    std::shared_ptr<const PrimaryWatch> replica_set{};
     ReachWatch::Trials probe_trials{};
   };
 

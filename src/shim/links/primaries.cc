@@ -18,9 +18,9 @@ constexpr Millis kRecallsPrimariesFor{5'000};
 std::shared_ptr<const PrimaryWatch> Primaries::follow(const std::string& service) {
   const std::string* shown = names_.shown(service);
   if (shown == nullptr || shown->find(R"("primary_probe":")") == std::string::npos) return nullptr;
-  std::shared_ptr<PrimaryWatch> watch = groups_[service].watch.lock();
+  std::shared_ptr<PrimaryWatch> watch = replica_sets_[service].watch.lock();
   if (!watch)
-    groups_[service].watch = watch = std::make_shared<PrimaryWatch>(
+    replica_sets_[service].watch = watch = std::make_shared<PrimaryWatch>(
         host_.loop, recall(service),
         PrimaryWatch::Callbacks{
             [this, service](const PrimaryChoice& choice) { onChoice(service, choice); },
@@ -32,9 +32,10 @@ std::shared_ptr<const PrimaryWatch> Primaries::follow(const std::string& service
 protocol::PrimaryReply Primaries::answer(const protocol::PrimaryRequest& request) {
   const auto watch = follow(request.service);
   if (!watch) return {};
-  Group& group = groups_[request.service];
-  group.lease = watch;
-  group.lease_end = host_.loop.after(kPrimaryLease, [&group] { group.lease.reset(); });
+  ReplicaSet& replica_set = replica_sets_[request.service];
+  replica_set.lease = watch;
+  replica_set.lease_end =
+      host_.loop.after(kPrimaryLease, [&replica_set] { replica_set.lease.reset(); });
   return {watch->choice().is_settled, watch->choice().index};
 }
 

@@ -1,4 +1,5 @@
-// The groups whose primaries this host's links and proxy follow. They share one watch for each.
+// The replica sets whose primaries this host's links and proxy follow. They share one watch for
+// each.
 #pragma once
 
 #include "shim/discovery/names.h"
@@ -17,13 +18,13 @@ class Primaries {
       : host_(host), names_(names), reach_(reach), began_(host.loop.now()) {}
 
   void onChange(OnChange callback) { callbacks_.push_back(std::move(callback)); }
-  // Call it after each change of the endpoints. Null unless they are those of a group. The watch
-  // ends with its last owner, which must not outlive this.
+  // Call it after each change of the endpoints. Null unless they are those of a replica set. The
+  // watch ends with its last owner, which must not outlive this.
   std::shared_ptr<const PrimaryWatch> follow(const std::string& service);
   protocol::PrimaryReply answer(const protocol::PrimaryRequest& request);
 
  private:
-  struct Group {
+  struct ReplicaSet {
     std::weak_ptr<PrimaryWatch> watch;
     std::shared_ptr<const PrimaryWatch> lease;  // after a request
     Timer lease_end;
@@ -36,7 +37,7 @@ class Primaries {
   ReachWatch& reach_;
   const SteadyTime began_;
   std::vector<OnChange> callbacks_;
-  std::map<std::string, Group> groups_;
+  std::map<std::string, ReplicaSet> replica_sets_;
 };
 
 }  // namespace cctl::shim

@@ -1,4 +1,4 @@
-// Chooses the member of a group that gets new connections. Pure.
+// Chooses the member of a replica set that gets new connections. Pure.
 #pragma once
 
 #include <map>

@@ -1,4 +1,4 @@
-// Probes every member of one group from this host, whatever its published state.
+// Probes every member of one replica set from this host, whatever its published state.
 #pragma once
 
 #include "model/core/endpoint.h"

@@ -13,6 +13,12 @@ constexpr uint64_t kMostReservedInodes = 20'000;
 
 }  // namespace
 
+Result<FreeSpace> freeSpaceOf(const std::string& dir) {
+  struct statvfs disk {};
+  if (::statvfs(dir.c_str(), &disk) != 0) return failErrno(errno, dir);
+  return FreeSpace{.bytes = uint64_t{disk.f_bavail} * disk.f_frsize, .block_size = disk.f_frsize};
+}
+
 // The files are sorted, so each directory's files follow each other.
 uint64_t countDirectories(const ReleaseManifest& release) {
   uint64_t count = 1;

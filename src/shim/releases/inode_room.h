@@ -1,4 +1,4 @@
-// Keeps releases from taking a file system's last inodes.
+// Keeps releases from taking a file system's last inodes and bytes.
 #pragma once
 
 #include <cstdint>
@@ -8,6 +8,12 @@
 #include "shim/releases/release_manifest.h"
 
 namespace cctl::shim {
+
+struct FreeSpace {
+  uint64_t bytes = 0;  // without the reserve for root
+  uint64_t block_size = 0;
+};
+[[nodiscard]] Result<FreeSpace> freeSpaceOf(const std::string& dir);
 
 uint64_t countDirectories(const ReleaseManifest& release);
 

@@ -2,7 +2,6 @@
 
 #include <fcntl.h>
 #include <sys/stat.h>
-#include <sys/statvfs.h>
 
 #include <algorithm>
 #include <map>
@@ -87,8 +86,8 @@ bool releasesExceedFreeSpace(const Host& host) {
     inodes += release->files.size() + countDirectories(*release);
     if (!checkInodeRoom(host.root, *release, inodes, InodeUse::kInstallation)) return true;
   }
-  struct statvfs disk {};
-  return ::statvfs(host.root.c_str(), &disk) == 0 && size > uint64_t{disk.f_bavail} * disk.f_frsize;
+  const Result<FreeSpace> space = freeSpaceOf(host.root);
+  return space && size > space->bytes;
 }
 
 Result<void> pruneReleases(Host& host, const protocol::PruneRequest& request, const Needed& needed,

@@ -2,7 +2,6 @@
 
 #include <fcntl.h>
 #include <sys/stat.h>
-#include <sys/statvfs.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -117,23 +116,21 @@ Result<void> Incoming::begin() {
 }
 
 Result<void> Incoming::checkSpace() const {
-  struct statvfs disk {};
-  if (::statvfs(store_.root_.c_str(), &disk) != 0) return failErrno(errno, store_.root_);
+  CCTL_TRY(const FreeSpace space, freeSpaceOf(store_.root_));
   uint64_t need = kSpareBytes;
   uint64_t inodes = countDirectories(manifest_);
   // The tree of an image has its directories again, and a stand-in for each file.
   if (manifest_.isImage() && !installed_) inodes += inodes + manifest_.files.size();
   for (const ReleaseFile& file : manifest_.files) {
     const bool is_linked = releaseHaving(sharing_, file) != nullptr;
-    need += is_linked ? kBytesOfLink : file.size + disk.f_frsize;
+    need += is_linked ? kBytesOfLink : file.size + space.block_size;
     inodes += is_linked ? 0 : 1;
   }
-  const uint64_t available = uint64_t{disk.f_bavail} * disk.f_frsize;
-  if (need <= available)
+  if (need <= space.bytes)
     return checkInodeRoom(store_.root_, manifest_, inodes, InodeUse::kInstallation);
   return fail(
       Code::kNoSpace, "{} {} needs {} on the disk of {}, which has {} free{}", manifest_.service,
-      manifest_.version, humanSize(need), store_.root_, humanSize(available),
+      manifest_.version, humanSize(need), store_.root_, humanSize(space.bytes),
       store_.releases_.size() > 2 ? "; 'clusterctl release prune --keep 2' removes old releases"
                                   : "");
 }

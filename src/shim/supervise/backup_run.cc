@@ -81,7 +81,7 @@ void BackupRun::onSurveyed(const BackupFindings& found) {
        .snapshots = snapshots_,
        .is_empty = fresh_.is_empty,
        .empty_volumes = found.empty_volumes,
-       .is_of_group = !spec_.primary_probe.empty()});
+       .is_of_replica_set = !spec_.primary_probe.empty()});
   if (!epoch) return failWith(epoch.error());
   fresh_.epoch = *epoch;
   filled_ = found.filled_volumes;

@@ -423,7 +423,7 @@ class PortsTest(Scenarios):
                 self.c.edit("crowded", "start_timeout: 15s", "start_timeout: 14s")
                 self.assertIn("'clusterctl deploy crowded 1.0.0' gives it another",
                               self.c.run("start", "crowded", check=2).stdout)
-                self.assertIn("crowded/0 does not run, and is tried again and again: port", self.c.run("doctor", check=None).stdout)
+                self.assertRegex(self.c.run("doctor", check=2).stdout, "service: crowded/0: .*port")
                 self.c.run("apply", "crowded")
             else:
                 self.assertIn("others have taken theirs", self.c.run("start", "crowded").stderr)

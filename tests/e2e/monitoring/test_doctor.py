@@ -106,7 +106,7 @@ class DoctorTest(ClusterTest):
         self.assertEqual({check for _, check in before}, {"shim"})  # there is no registry that anything could be wrong with
         self.assertRegex(c.run("status").stdout, r"^nothing runs yet: .*host\[1-4\]; .*deploy` places them\n$")
         self.assertRegex(c.run("doctor", check=2).stdout,
-                         r"host\[1-4\]: shim: there is no shim in /\S+\n    do: clusterctl bootstrap 'host\[1-4\]'\n")
+                         r"host\[1-4\]: shim: there is no shim in /\S+\n  next: clusterctl bootstrap 'host\[1-4\]'\n")
         c.run("bootstrap")
         healthy = self.findings(c, "-l", "host1,host3")
         self.assertEqual([one for one in healthy.values() if one["level"] == "bad"], [])
@@ -129,7 +129,7 @@ class DoctorTest(ClusterTest):
 
         text = c.run("doctor", check=2).stdout
         self.assertIn("host4: boot: ", text)
-        self.assertIn("\n    do: clusterctl bootstrap host4 --force\n", text)
+        self.assertIn("\n  next: clusterctl bootstrap host4 --force\n", text)
         self.assertRegex(text.splitlines()[-1], r"^doctor: \d+ findings, \d+ of them bad, on 4 of 4 hosts$")
         whole = text.splitlines()[:-1]
         warned = [i for i, line in enumerate(whole) if ": warning: " in line]
@@ -274,7 +274,7 @@ class DoctorTest(ClusterTest):
         self.assertNotIn(("host1", "registry"), self.findings(c))
         remove_in_use(os.path.join(root[1], "shim/acceptor"))
         self.kill_supervisor(c, 1)
-        self.assertIn("'clusterctl registry members replace host1'", self.findings(c, check=2)["host1", "registry"]["do"])
+        self.assertIn("'clusterctl registry members replace host1'", self.findings(c, check=2)["host1", "registry"]["problem"])
         c.run("registry", "members", "replace", "host1", "-y")
         self.assertNotIn(("host1", "registry"), self.findings(c))
         self.assertEqual(c.instances("sleeps")["sleeps/0"]["pid"], pid)
@@ -375,9 +375,9 @@ class DoctorTest(ClusterTest):
         wait_for(lambda: c.instances("dies", check=None)["dies/0"]["state"] == "failed", what="the end of the loop")
         found = self.findings(c, check=2)["host1", "service"]
         self.assertEqual(found["level"], "bad")
-        self.assertRegex(found["problem"], r"^dies/0 is not started any more: crash loop: more than 2 restarts in 1m; "
+        self.assertRegex(found["problem"], r"^dies/0: failed: crash loop: more than 2 restarts in 1m; "
                                            r"last: signal 11 \(SEGV\).* after ")
-        self.assertEqual(found["do"], "see `clusterctl logs dies/0`, fix the cause, then run: clusterctl start dies/0")
+        self.assertEqual(found["do"], "clusterctl logs dies/0")
         self.assertEqual(c.run("status", "dies").stdout.count("SEGV"), 2, "in the table, and as one problem")
         c.run("start", "dies/0")
         self.assertNotIn(("host1", "service"), self.findings(c))

@@ -43,7 +43,9 @@ class Problems(SharedCluster):
             self.assertEqual(expected, ["crashing/host2/crashy/0"])
             for command in ("status", "doctor"):
                 self.assertEqual(crashing(self.c.json(command, check=None)["problems"]), expected)
-            self.assertIn("next: clusterctl logs crashy/0", self.c.run("status").stdout)
+                self.assertIn("next: clusterctl logs crashy/0", self.c.run(command, check=(0, 2)).stdout)
+            [problem] = master.get("problems", service="crashy")["problems"]
+            self.assertEqual(problem["next"][0]["command"], "clusterctl logs crashy/0")
             rows = master.get("timeline", service="crashy", since="1h")["entries"]
             [folded] = [row for row in rows if row["kind"] == "crash"]
             self.assertGreaterEqual(folded["count"], 3)
@@ -89,6 +91,21 @@ class Problems(SharedCluster):
             for _ in range(3):
                 stream = streams.enter_context(master.stream("logs?service=talker&follow=true&lines=5"))
                 self.assertEqual(stream.until("line", lambda line: "token" in line["text"])["text"], found)
+
+
+class WithoutQuorum(SharedCluster):
+    def test_status_and_doctor_report_a_failed_instance(self):
+        manifest = SERVICE.format(name="lone", host="host1", script="until [ -e crash ]; do sleep 0.1; done; exit 3")
+        self.c.manifest("lone", manifest.replace("1000 in", "1 in"))
+        self.c.run("deploy", "lone")
+        self.c.run("run", "lone", "--", "touch", "crash")
+        wait_for(lambda: self.c.instances("lone", check=None)["lone/0"]["state"] == "failed", what="its last crash")
+        for host in 2, 3:
+            self.c.bed.kill(host)
+        self.assertIn("next: clusterctl logs lone/0", self.c.run("status", check=None).stdout)
+        found = {one["check"]: (one["level"], one["do"]) for one in self.c.json("doctor", check=2)["findings"]}
+        self.assertEqual(found["service"], ("bad", "clusterctl logs lone/0"))
+        self.assertEqual(found["quorum"], ("bad", "clusterctl registry status"))
 
 
 if __name__ == "__main__":

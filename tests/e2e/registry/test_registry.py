@@ -669,7 +669,7 @@ class FullDisk(RegistryTest):
             told = [line for line in c.run(*command).stderr.splitlines() if "host3" in line]
             self.assertEqual(len(told), 1, command)
             self.assertRegex(told[0], "warning: host3: takes no part in the registry.*No space left.*make room")
-        self.assertRegex(c.run("doctor", check=2).stdout, "host3: registry: .*No space left.*\n    do: make room")
+        self.assertRegex(c.run("doctor", check=2).stdout, "host3: registry: .*No space left.*; make room")
         c.bed.exec(3, "rm", f"{store}/filler")
         self.assertEqual(c.run("sync").stderr, "")
 

@@ -57,9 +57,9 @@ World makeBasicWorld() {
                    "run:", "backup: {dump: [bin/server], load: [bin/server]}\nrun:");
   }
   for (const char* service : {"web", "front", "db", "job"}) deployFirstVersion(world, service);
-  if (clusterHasGroup()) {
-    putGroup(world, "pg", "{group: back, per_host: 1}",
-             "backup: {dump: [bin/server], load: [bin/server]}\n");
+  if (clusterHasReplicaSet()) {
+    putReplicaSet(world, "pg", "{group: back, per_host: 1}",
+                  "backup: {dump: [bin/server], load: [bin/server]}\n");
     mustRun(world, deploy("pg", "1"));
   }
   world.hosts.at(world.desired("db").placement.at(0)).data[{"db", 0}] = "rows";
@@ -101,9 +101,9 @@ bool& databaseHasBackups() {
   return has_backups;
 }
 
-bool& clusterHasGroup() {
-  static bool has_group = false;
-  return has_group;
+bool& clusterHasReplicaSet() {
+  static bool has_replica_set = false;
+  return has_replica_set;
 }
 
 void Checkout::edit(const std::string& subject) {

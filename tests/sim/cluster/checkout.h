@@ -33,6 +33,6 @@ const std::shared_ptr<const Inventory>& inventoryOf(const Checkout& checkout, bo
 // Whether `db` has `backup`. Set it before the first schedule.
 bool& databaseHasBackups();
 // The same for `pg`, a further service with `primary` on hosts 3 to 5. It needs the backups.
-bool& clusterHasGroup();
+bool& clusterHasReplicaSet();
 
 }  // namespace cctl::opsim

@@ -71,7 +71,7 @@ Stage::~Stage() {
 void Stage::supervise() {
   for (auto& [name, host] : cluster_.world.hosts)
     if (host.powered) host.supervise(cluster_.world.wall(), cluster_.world.programs);
-  if (clusterHasGroup()) electPrimaries(cluster_.world);
+  if (clusterHasReplicaSet()) electPrimaries(cluster_.world);
   checkData();
   checkRoute();
   cluster_.fibers.at(cluster_.world.now + kSuperviseEvery, nullptr, [this] { supervise(); });

@@ -7,7 +7,7 @@
 //   cluster_sim regressions     the fixed schedules of regressions.cc, and the mutants of commands
 //   cluster_sim images ...      any of these, with every service as a container image
 //   cluster_sim backups ...     `run` or `play`, with backups of `db` and with restores
-//   cluster_sim group ...       the same, with a service whose primary changes
+//   cluster_sim replica-set ...       the same, with a service whose primary changes
 //   cluster_sim backups remedies   the table of remedy_table.cc
 #include <fmt/format.h>
 
@@ -41,7 +41,7 @@ int runSchedules(const Options& options) {
     if (failed++ < options.at("--shrink"))
       std::cout << fmt::format("  cluster_sim {}{}play '{}'\n",
                                releasesAreImages() ? "images " : "",
-                               clusterHasGroup()      ? "group "
+                               clusterHasReplicaSet() ? "replica-set "
                                : databaseHasBackups() ? "backups "
                                                       : "",
                                fmt::join(shrink(schedule, found.front()), "; "));
@@ -64,8 +64,8 @@ int simulateCluster(std::vector<std::string> words) {
     useImageReleases();
     words.erase(words.begin());
   }
-  clusterHasGroup() = !words.empty() && words.front() == "group";
-  databaseHasBackups() = clusterHasGroup() || (!words.empty() && words.front() == "backups");
+  clusterHasReplicaSet() = !words.empty() && words.front() == "replica-set";
+  databaseHasBackups() = clusterHasReplicaSet() || (!words.empty() && words.front() == "backups");
   if (databaseHasBackups()) words.erase(words.begin());
   const std::string mode = words.empty() ? "" : words.front();
   if (mode == "play" && words.size() == 2) return playEvents(words[1]);

@@ -435,7 +435,7 @@ Violations checkConvergedOrReported(Stage& stage, Expected expected) {
   for (const char* service :
        {"web", "front", "db", "job", "shop-site", "shop-worker", "shop-mailer"})
     is_converged &= ServiceCheck(observer, service, found).run();
-  if (clusterHasGroup()) is_converged &= ServiceCheck(observer, "pg", found).run();
+  if (clusterHasReplicaSet()) is_converged &= ServiceCheck(observer, "pg", found).run();
   if (is_converged) checkNoProblems(observer, found);
   if (expected == Expected::kReport) return found;
   checkRevisions(stage, cluster, found);

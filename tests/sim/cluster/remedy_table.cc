@@ -4,6 +4,7 @@
 
 #include "ops/state/supervision.h"
 #include "sim/cluster/events.h"
+#include "sim/cluster/first_remedy.h"
 #include "sim/cluster/twin_runs.h"
 
 namespace cctl::opsim {
@@ -108,7 +109,11 @@ class RemedyTrial {
   // Each process of an application has its own problem.
   void followAll(const World& world, const std::string& step, const std::string& lost) {
     std::map<ops::Aim, std::set<std::string>> commands;
-    for (const serve::ClusterProblem& problem : problemsWithoutMaster(world, inventory_))
+    const serve::ClusterProblems problems = problemsWithoutMaster(world, inventory_);
+    for (const serve::ClusterProblem& problem : problems)
+      if (const std::string other = findOtherFirstRemedy(*inventory_, problem); !other.empty())
+        failures_ += fmt::format("  killed at '{}' without [{}]: {}\n", step, lost, other);
+    for (const serve::ClusterProblem& problem : problems)
       for (const ops::NextStep& one : problem.next)
         if (one.aim != ops::Aim::kInspect &&
             (problem.kind == serve::ProblemKind::kRollout ||

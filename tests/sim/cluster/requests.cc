@@ -184,7 +184,7 @@ void Requests::checkInstance(const OpenRequest& request, const protocol::Instanc
     return;
   if (name == "stop") return expect(now == nullptr || now->pid == 0, "runs");
   if (name == "migrate") return expect(host == request.line.word(2), "is on " + host);
-  if (name == "restore" && ref.service == "pg") return;  // that of a group starts nothing
+  if (name == "restore" && ref.service == "pg") return;  // that of a replica set starts nothing
   if (name == "restore") return expect(now != nullptr && now->ready(), "is not ready");
   // Only its shim knows of a stop without a quorum.
   if (desired.held.contains(ref.index) ||

@@ -100,7 +100,7 @@ constexpr Pattern kRestorePatterns[] = {
     {1, "wipe {b}; boot {b}"},
 };
 
-constexpr Pattern kGroupPatterns[] = {
+constexpr Pattern kReplicaSetPatterns[] = {
     {1, "switchover"},
     {1, "crash {h} pg"},
     {1, "$ deploy pg {v}{o}; wait 300; switchover"},
@@ -127,9 +127,9 @@ class Dice {
     const Pattern* pattern = kPatterns;
     for (auto left = static_cast<int>(below(total)); left >= pattern->weight; ++pattern)
       left -= pattern->weight;
-    if (clusterHasGroup() && below(3) == 0)
-      pattern = &kGroupPatterns[below(std::size(kGroupPatterns))];
-    else if (databaseHasBackups() && !clusterHasGroup() && below(4) == 0)
+    if (clusterHasReplicaSet() && below(3) == 0)
+      pattern = &kReplicaSetPatterns[below(std::size(kReplicaSetPatterns))];
+    else if (databaseHasBackups() && !clusterHasReplicaSet() && below(4) == 0)
       pattern = &kRestorePatterns[below(std::size(kRestorePatterns))];
     const char* host = oneOf({"host1", "host2", "host3", "host4", "host4", "host5", "host5"});
     const char* master = oneOf({"master1", "master2"});

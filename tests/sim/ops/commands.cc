@@ -161,7 +161,8 @@ Command migrate(const std::string& instance, const std::string& to,
 Command restoreData(const std::string& instance, const std::string& to,
                     const Adjust<ops::ChangeOptions>& adjust) {
   ops::RestoreDataRequest request;
-  request.id = parseInstanceId(instance).value_or(InstanceId{ServiceName(instance), kWholeGroup});
+  request.id =
+      parseInstanceId(instance).value_or(InstanceId{ServiceName(instance), kWholeReplicaSet});
   if (!to.empty()) request.to = HostName(to);
   adjust(request);
   return {fmt::format("data restore {} {}", instance, to), [=](ops::Operation& operation) {

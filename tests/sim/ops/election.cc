@@ -9,22 +9,22 @@ using Candidates = std::map<std::string, std::vector<FakeGeneration*>>;  // by s
 
 // The others lose their role.
 Candidates findCandidates(World& world) {
-  Candidates groups;
+  Candidates replica_sets;
   for (auto& [name, host] : world.hosts)
     for (auto& [ref, instance] : host.instances)
       for (auto& [number, one] : instance.generations) {
         if (!one.spec || one.spec->primary_probe.empty()) continue;
         if (one.ready() && !host.cut && one.lagging_pid != one.pid)
-          groups[ref.service].push_back(&one);
+          replica_sets[ref.service].push_back(&one);
         else
           one.primary_pid = 0;
       }
-  return groups;
+  return replica_sets;
 }
 
-void applySettingsOfPrimaries(World& world, const Candidates& groups) {
+void applySettingsOfPrimaries(World& world, const Candidates& replica_sets) {
   for (auto& [name, host] : world.hosts) host.refused_by_primary.clear();
-  for (const auto& [service, members] : groups) {
+  for (const auto& [service, members] : replica_sets) {
     const FakeGeneration* primary = *std::ranges::find_if(members, &FakeGeneration::isPrimary);
     if (!primary->spec->env.contains("REFUSE_STANDBYS")) continue;
     const std::string own = hostOfPrimary(world, service);
@@ -37,13 +37,13 @@ void applySettingsOfPrimaries(World& world, const Candidates& groups) {
 
 // A former primary comes last, as it would while it restarts.
 void electPrimaries(World& world) {
-  const Candidates groups = findCandidates(world);
-  for (const auto& [service, members] : groups) {
+  const Candidates replica_sets = findCandidates(world);
+  for (const auto& [service, members] : replica_sets) {
     if (std::ranges::any_of(members, &FakeGeneration::isPrimary)) continue;
     FakeGeneration* winner = std::ranges::min(members, {}, &FakeGeneration::primary_pid);
     winner->primary_pid = winner->pid;
   }
-  applySettingsOfPrimaries(world, groups);
+  applySettingsOfPrimaries(world, replica_sets);
 }
 
 void switchOver(World& world) {
@@ -63,8 +63,8 @@ std::string hostOfPrimary(const World& world, const std::string& service) {
   return "";
 }
 
-void putGroup(World& world, const std::string& service, const std::string& place,
-              const std::string& more) {
+void putReplicaSet(World& world, const std::string& service, const std::string& place,
+                   const std::string& more) {
   for (auto& [name, host] : world.hosts) host.features = currentFeatures();
   world.putFile("services/" + service + ".yaml",
                 fmt::format("service: {}\nplace: {}\nrun: [bin/server]\nports: {{main: auto}}\n"

@@ -5,7 +5,7 @@
 
 namespace cctl::opsim {
 
-// Gives each group a primary among its ready members that replicate, unless it has one.
+// Gives each replica set a primary among its ready members that replicate, unless it has one.
 // While a primary has REFUSE_STANDBYS in its `env`, no other member is or becomes ready.
 void electPrimaries(World& world);
 // Passes the role on to the next member.
@@ -14,7 +14,7 @@ void switchOver(World& world);
 std::string hostOfPrimary(const World& world, const std::string& service);
 
 // Adds the manifest, and gives all hosts the current features.
-void putGroup(World& world, const std::string& service, const std::string& place,
-              const std::string& more = "");
+void putReplicaSet(World& world, const std::string& service, const std::string& place,
+                   const std::string& more = "");
 
 }  // namespace cctl::opsim

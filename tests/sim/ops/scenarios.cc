@@ -97,10 +97,10 @@ std::vector<Scenario> scenarios() {
   const World app = withApplication();
   const Goal app_at_1 = {{"app-web", {"host2 1"}}, {"app-worker", {"host1 1", "host2 1"}}};
   const Goal app_at_2 = {{"app-web", {"host2 2"}}, {"app-worker", {"host1 2", "host2 2"}}};
-  World group;
-  putGroup(group, "svc", "{group: everywhere, per_host: 1}");
-  mustRun(group, deploy("svc", "1"));
-  const Goal group_at_1 = {{"svc", {"host1 1", "host2 1", "host3 1"}}};
+  World replica_set;
+  putReplicaSet(replica_set, "svc", "{group: everywhere, per_host: 1}");
+  mustRun(replica_set, deploy("svc", "1"));
+  const Goal replica_set_at_1 = {{"svc", {"host1 1", "host2 1", "host3 1"}}};
   World removed = base;
   removed.removeFile("services/svc.yaml");
   return {
@@ -119,13 +119,13 @@ std::vector<Scenario> scenarios() {
       {"apply", edited(base, kFirstTwo, "env: {COLOR: red}\n"), apply(), at_1, one_down},
       {"apply-removal", removed, apply(), gone},
       {"restart", base, restart("svc"), at_1, one_down},
-      {"group-deploy",
-       group,
+      {"replica-set-deploy",
+       replica_set,
        deploy("svc", "2"),
        {{"svc", {"host1 2", "host2 2", "host3 2"}}},
        one_down},
-      {"group-restart", group, restart("svc"), group_at_1, one_down},
-      {"group-stop", group, stop("svc/0"), {{"svc", {"host2 1", "host3 1"}}}},
+      {"replica-set-restart", replica_set, restart("svc"), replica_set_at_1, one_down},
+      {"replica-set-stop", replica_set, stop("svc/0"), {{"svc", {"host2 1", "host3 1"}}}},
       {"reload", base, reload("svc"), at_1, one_down},
       {"stop", base, stop("svc"), gone},
       {"start", after(base, stop("svc")), start("svc"), at_1},

@@ -136,12 +136,12 @@ protocol::BackupSpec randomBackup(Machine& machine) {
       .cron = machine.mutant == Mutant::kIgnoresBackupSchedule ? "@yearly" : "*/3 * * * * *",
       .timeout = Millis(3'000),
       .keep_days = 2};
-  if (machine.has_group || machine.oneIn(3))
+  if (machine.has_replica_set || machine.oneIn(3))
     backup.dump = backup.load = {"command"};
   else if (machine.mutant != Mutant::kSavesRunningFiles)
     backup.max_stop = Millis(1'000);
   if (machine.oneIn(2)) backup.check_cron = "*/4 * * * * *";
-  if (!machine.has_group && machine.oneIn(2)) backup.verify_cron = "*/6 * * * * *";
+  if (!machine.has_replica_set && machine.oneIn(2)) backup.verify_cron = "*/6 * * * * *";
   return backup;
 }
 

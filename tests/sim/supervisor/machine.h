@@ -104,7 +104,7 @@ struct Disk {
 
 struct Machine {
   Machine(uint64_t seed, Mutant chosen, bool traces)
-      : mutant(chosen), tracing(traces), has_group(seed % 4 == 0), random(seed) {}
+      : mutant(chosen), tracing(traces), has_replica_set(seed % 4 == 0), random(seed) {}
 
   WallTime now() const { return clock.wall(); }
   int below(int limit) { return static_cast<int>(random() % static_cast<uint64_t>(limit)); }
@@ -126,7 +126,7 @@ struct Machine {
 
   const Mutant mutant;
   const bool tracing;
-  const bool has_group;  // `db` has `primary`
+  const bool has_replica_set;  // `db` has `primary`
   std::mt19937_64 random;
   ManualClock clock;
   Oracle oracle{*this};

@@ -52,7 +52,7 @@ protocol::GenerationSpec randomSpec(Machine& machine, const GenerationId& id) {
   if (machine.oneIn(2)) spec.ready.kind = ProbeKind::kNotify;
   if (machine.oneIn(3)) spec.ready = exec;
   if (machine.oneIn(3)) spec.live = {.probe = exec, .timeout = kCommandTimeout, .failures = 1};
-  if (spec.stateful && machine.has_group) {
+  if (spec.stateful && machine.has_replica_set) {
     spec.primary_probe = "api:/primary";
     spec.ready = exec;
   }
@@ -107,7 +107,8 @@ class Session {
             {.instance = ref, .signal = SIGHUP, .caller = caller_, .reload = true},
             expect<protocol::Empty>("reload", ref));
       case 10:
-        if (ref.service != "job" && machine_.has_group && machine_.oneIn(2)) return changeGroup();
+        if (ref.service != "job" && machine_.has_replica_set && machine_.oneIn(2))
+          return changeReplicaSet();
         if (ref.service == "db")
           return supervisor_.backups().request({ref, caller_},
                                                expect<protocol::BackupReply>("backup", ref));
@@ -166,7 +167,7 @@ class Session {
     });
   }
 
-  void changeGroup() {
+  void changeReplicaSet() {
     machine_.is_standby = machine_.oneIn(3);
     int epoch = 0;
     for (const BackupSnapshot& one : machine_.repository) epoch = std::max(epoch, one.epoch);

@@ -4,7 +4,7 @@
 #include "cli/app.h"
 #include "cli/exit_codes.h"
 #include "cli/format/report.h"
-#include "model/config/deploy_flags.h"
+#include "model/config/remote_options.h"
 #include "model/core/habits.h"
 #include "serve/api/actions.h"
 #include "serve/api/remote_command.h"

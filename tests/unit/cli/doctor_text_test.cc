@@ -2,6 +2,8 @@
 
 #include <doctest/doctest.h>
 
+#include <nlohmann/json.hpp>
+
 using namespace cctl;
 using namespace cctl::cli;
 using ops::Finding;
@@ -10,19 +12,24 @@ using ops::Trouble;
 
 namespace {
 
-FindingText textOf(Trouble trouble, const std::string& detail, std::vector<std::string> names = {},
-                   uint64_t amount = 0, uint64_t limit = 0) {
+struct ShownFinding {
+  std::string check, problem, mend;
+};
+
+ShownFinding textOf(Trouble trouble, const std::string& detail, std::vector<std::string> names = {},
+                    uint64_t amount = 0, uint64_t limit = 0) {
   Inventory inventory;
   inventory.root = "/opt/c";
-  return findingText(inventory, Finding{HostName("host2"), trouble, Level::kBad, detail,
-                                        std::move(names), amount, limit});
+  const Json json = findingJson(inventory, Finding{HostName("host2"), trouble, Level::kBad, detail,
+                                                   std::move(names), amount, limit});
+  return {json.at("check"), json.at("problem"), json.at("do")};
 }
 
 }  // namespace
 
 TEST_CASE("every trouble has a check, a problem on one line, and a mend") {
   for (int i = 0; i <= static_cast<int>(Trouble::kDamaged); ++i) {
-    const FindingText text = textOf(static_cast<Trouble>(i), "detail", {"a", "b"}, 5, 100);
+    const ShownFinding text = textOf(static_cast<Trouble>(i), "detail", {"a", "b"}, 5, 100);
     CHECK_FALSE(text.check.empty());
     CHECK_FALSE(text.problem.empty());
     CHECK_FALSE(text.mend.empty());
@@ -32,7 +39,7 @@ TEST_CASE("every trouble has a check, a problem on one line, and a mend") {
 }
 
 TEST_CASE("the words of a full disk") {
-  const FindingText text =
+  const ShownFinding text =
       textOf(Trouble::kDiskFull, "", {}, uint64_t{4} << 30, uint64_t{100} << 30);
   CHECK(text.check == "disk");
   CHECK(text.problem == "only 4.0 GiB free (4% of 100.0 GiB) on the file system of /opt/c");
@@ -40,33 +47,22 @@ TEST_CASE("the words of a full disk") {
   CHECK(textOf(Trouble::kDiskFull, "/mnt/data").mend.find("release prune") == std::string::npos);
 }
 
-TEST_CASE("an error of the connection ends with its own way out") {
-  FindingText text = textOf(Trouble::kUnreachable,
-                            "host2: host2: THE HOST KEY OF x HAS CHANGED: another machine may be "
-                            "answering in its place.\n  known: a\n  shown: b\n  If the host was "
-                            "reinstalled: ssh-keygen -R 'x'");
-  CHECK(text.problem.find("THE HOST KEY OF x HAS CHANGED") == 0);
-  CHECK(text.problem.ends_with("in its place.\n  known: a\n  shown: b"));
-  CHECK(text.mend == "If the host was reinstalled: ssh-keygen -R 'x'");
-  text =
-      textOf(Trouble::kUnreachable, "host2: looking up x: no such name; give the host's address");
-  CHECK(text.problem == "looking up x: no such name");
-  CHECK(text.mend == "give the host's address");
-  text = textOf(Trouble::kUnreachable, "host2: 10.0.0.2 port 22: no answer");
-  CHECK(text.problem == "10.0.0.2 port 22: no answer");
-  CHECK(text.mend.find("clusterctl -v ping -l host2") != std::string::npos);
+TEST_CASE("doctor cuts no advice out of a message") {
+  for (const Trouble trouble : {Trouble::kUnreachable, Trouble::kShimRefuses, Trouble::kNoRegistry,
+                                Trouble::kLogoutRisk, Trouble::kContainers, Trouble::kDamaged}) {
+    const ShownFinding text = textOf(trouble, "one cause; another cause");
+    CHECK(text.problem.ends_with("one cause; another cause"));
+    CHECK(text.mend.find("cause") == std::string::npos);
+  }
 }
 
-TEST_CASE("what a shim says of its files ends with the way out, or goes without") {
-  FindingText text = textOf(Trouble::kDamaged, "/r/a: torn; nothing is to be done");
-  CHECK(text.problem == "/r/a: torn");
-  CHECK(text.mend == "nothing is to be done");
-  text = textOf(Trouble::kDamaged, "/r/a: torn");
-  CHECK(text.problem == "/r/a: torn");
-  CHECK(text.mend == "see `clusterctl events -l host2`");
-  text = textOf(Trouble::kNoRegistry, "/r/b is gone; admit it anew");
-  CHECK(text.problem == "registry member: /r/b is gone");
-  CHECK(text.mend == "admit it anew");
+TEST_CASE("doctor keeps the precondition of a remedy") {
+  serve::ClusterProblem problem{.text = "is outdated",
+                                .service = "web",
+                                .next = {ops::commandStep("Update it", "apply web")}};
+  problem.next.front().do_first = "revert the manifest";
+  const std::string advice = findingJson(Inventory(), findingOf(problem)).at("do");
+  CHECK(advice == "revert the manifest, then run clusterctl apply web");
 }
 
 TEST_CASE("reserved ports are added to those that are reserved already") {

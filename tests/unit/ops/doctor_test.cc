@@ -60,25 +60,13 @@ TEST_CASE("doctor: nothing is found on a healthy host") {
   CHECK(judged(healthy(), kLimited).empty());
 }
 
-TEST_CASE("doctor: instances that were given up, but not the failures of a roll-out") {
+TEST_CASE("doctor: a repair comes from the shim, and is not cut out of its message") {
   HostExam exam = healthy();
-  protocol::InstanceStatus status;
-  status.service = "s";
-  status.index = 3;
-  status.state = protocol::InstanceState::kFailed;
-  status.note = "crash loop: more than 3 restarts in 1m; last: signal 11 (SEGV) after 2 s";
-  exam.instances = {status};
-  CHECK(judged(exam).empty());
-  exam.instances[0].current = true;
-  const Finding finding = only(exam);
-  CHECK(finding.trouble == Trouble::kGivenUp);
-  CHECK(finding.level == Level::kBad);
-  CHECK(finding.names == std::vector<std::string>{"s/3"});
-  CHECK(finding.detail == status.note);
-  exam.instances[0].state = protocol::InstanceState::kBackoff;
-  CHECK(only(exam).trouble == Trouble::kKeepsEnding);
-  exam.instances[0].state = protocol::InstanceState::kStarting;
-  CHECK(judged(exam).empty());
+  exam.reply->problems = {"a: torn; stop it; remove it"};
+  CHECK(only(exam).detail == exam.reply->problems.front());  // an older shim
+  exam.reply->repairs["a: torn"] = "stop it; remove it";
+  CHECK(only(exam).detail == "a: torn");
+  CHECK(only(exam).next.at(0).do_first == "stop it; remove it");
 }
 
 TEST_CASE("doctor: a shim that nothing could start again") {

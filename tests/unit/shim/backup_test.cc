@@ -27,7 +27,7 @@ TEST_CASE("backup: a member that may only have missed the epoch advises no resto
                       .repository_exists = true,
                       .repository_was_used = true,
                       .snapshots = {{.epoch = 2, .is_complete = true, .is_before_restore = true}},
-                      .is_of_group = true});
+                      .is_of_replica_set = true});
   REQUIRE_FALSE(epoch);
   CHECK(epoch.error().message.ends_with("'clusterctl data backup db' asks the other members"));
 }

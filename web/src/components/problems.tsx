@@ -49,18 +49,19 @@ function SilenceButton({ problem }: { problem: Problem }) {
   return <ActionButton action={silence(matchers)} look="small" name={`Silence ${matchersText(matchers)}`} />;
 }
 
+// In the order of `status`, so that the safest comes first.
 function NextSteps({ problem, linksOutput }: { problem: Problem; linksOutput: boolean }) {
   const { service, index, next } = problem;
   const mayOperate = useMayOperate();
-  const actions = mayOperate ? next.flatMap((step) => (step.path ? [actionOfStep(step, step.path)] : [])) : [];
   return (
     <div class="next">
       {linksOutput && index !== null && <LastOutputLink service={service} index={index} />}
-      {actions.map((action) => (
-        <ActionButton key={titleOf(action)} action={action} look="small" name={titleOf(action)} />
-      ))}
+      {next.map((step) => {
+        if (!step.path || !mayOperate) return <Command key={step.label + step.command} step={step} />;
+        const action = actionOfStep(step, step.path);
+        return <ActionButton key={titleOf(action)} action={action} look="small" name={titleOf(action)} />;
+      })}
       <SilenceButton problem={problem} />
-      {next.filter(({ path }) => !path || !mayOperate).map((step) => <Command key={step.command} step={step} />)}
     </div>
   );
 }

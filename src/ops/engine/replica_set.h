@@ -1,4 +1,4 @@
-// Asks the members of a group for their roles, and waits for them.
+// Asks the members of a replica set for their roles, and waits for them.
 #pragma once
 
 #include "ops/engine/execution.h"
@@ -13,11 +13,12 @@ namespace cctl::ops {
 [[nodiscard]] Result<Members> observeWithElectors(Operation& operation, const Manifest& manifest);
 
 // An election takes some seconds, so this waits that long. kRefused without exactly one.
-[[nodiscard]] Result<GroupMember> awaitPrimary(Operation& operation, const ServiceName& service,
-                                               Millis patience = Millis(10'000));
+[[nodiscard]] Result<ReplicaSetMember> awaitPrimary(Operation& operation,
+                                                    const ServiceName& service,
+                                                    Millis patience = Millis(10'000));
 
-// Makes `waves[next]` the wave whose turn it is, and waits until the group can spare its member.
-// Returns the standbys that are ready then.
+// Makes `waves[next]` the wave whose turn it is, and waits until the replica set can spare its
+// member. Returns the standbys that are ready then.
 [[nodiscard]] Result<std::set<InstanceId>> awaitTurn(const Execution& run, std::vector<Wave>& waves,
                                                      size_t next);
 
@@ -32,7 +33,8 @@ void chooseNextUndo(const Execution& run, std::vector<Wave>& waves, size_t next)
 // synchronous commits wait meanwhile. Empty for any other service.
 Effects::Guard guardOfStandbys(const Execution& run, const Progress& progress);
 
-// Lets each ready member continue the group's backups once it is elected. A failure is a warning.
+// Lets each ready member continue the replica set's backups once it is elected. A failure is a
+// warning.
 void shareLineage(Operation& operation, const ServiceName& service);
 
 }  // namespace cctl::ops

@@ -1,10 +1,10 @@
-#include "model/parse/check_group.h"
+#include "model/parse/check_replica_set.h"
 
 #include "model/core/primary.h"
 
 namespace cctl {
 
-void checkGroupKeys(const Manifest& manifest, const Location& where, Problems& problems) {
+void checkReplicaSetKeys(const Manifest& manifest, const Location& where, Problems& problems) {
   const auto require = [&](bool holds, const char* text, const char* hint) {
     if (!holds) problems.add(where, text, hint);
   };

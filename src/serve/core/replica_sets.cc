@@ -1,4 +1,4 @@
-#include "serve/core/groups.h"
+#include "serve/core/replica_sets.h"
 
 #include <algorithm>
 
@@ -11,9 +11,9 @@ namespace {
 constexpr Millis kLongestElection{45'000};
 constexpr Millis kLongestRejoin{20'000};
 
-ClusterProblem problemOfRoles(const ServiceName& name, const GroupSummary& group) {
+ClusterProblem problemOfRoles(const ServiceName& name, const ReplicaSetSummary& replica_set) {
   std::vector<InstanceId> claims;
-  for (const int index : group.primaries) claims.push_back({name, index});
+  for (const int index : replica_set.primaries) claims.push_back({name, index});
   return {.kind = ProblemKind::kPrimary,
           .critical = true,
           .text = claims.empty()
@@ -21,18 +21,18 @@ ClusterProblem problemOfRoles(const ServiceName& name, const GroupSummary& group
                       : fmt::format("{} each claim to be the primary, so new connections wait",
                                     fmt::join(claims, " and ")),
           .service = name.str(),
-          .since = group.wrong_since,
-          .next = {commandStep("Read the logs", "logs " + name.str(), Aim::kInspect)}};
+          .since = replica_set.wrong_since,
+          .next = {stepOf(Remedy::kReadLogs, name.str())}};
 }
 
 // Since when the one primary has had no ready standby, unless an operator has stopped all of them.
 std::optional<WallTime> aloneSince(const ClusterSnapshot& cluster, const ServiceSummary& service) {
-  if (service.group->primaries.size() != 1) return std::nullopt;
+  if (service.replica_set->primaries.size() != 1) return std::nullopt;
   WallTime since{};
   bool has_broken = false;
   for (const InstanceRow& row : service.instances) {
     if (row.condition == Condition::kStopped) continue;
-    const bool is_primary = row.index == service.group->primaries.front();
+    const bool is_primary = row.index == service.replica_set->primaries.front();
     has_broken |= !is_primary;
     if (const auto host = cluster.hosts.find(HostName(std::string(row.host)));
         row.condition == Condition::kUnknown && host != cluster.hosts.end()) {
@@ -57,16 +57,13 @@ ClusterProblem problemOfStandbys(const std::string& name, const ServiceSummary& 
   bool may_be_setting = false;
   for (const InstanceRow& row : service.instances)
     if (row.condition == Condition::kStopped)
-      next.push_back(
-          commandStep("Start a stopped standby", fmt::format("start {}/{}", name, row.index)));
-    else if (row.index != service.group->primaries.front())
+      next.push_back(stepOf(Remedy::kStartStandby, fmt::format("{}/{}", name, row.index)));
+    else if (row.index != service.replica_set->primaries.front())
       may_be_setting |= row.condition != Condition::kUnknown;
-  next.push_back(commandStep("Read the logs", "logs " + name, Aim::kInspect));
+  next.push_back(stepOf(Remedy::kReadLogs, name));
   if (may_be_setting) {
-    next.push_back(commandStep("Put a corrected setting into effect on all members at once",
-                               fmt::format("apply {} --allow-degraded", name)));
-    next.push_back(commandStep("Undo the last change, if it is the cause",
-                               fmt::format("rollback {} --allow-degraded", name), Aim::kUndo));
+    next.push_back(stepOf(Remedy::kApplyDegraded, name));
+    next.push_back(stepOf(Remedy::kRollBackDegraded, name));
   }
   return {.kind = ProblemKind::kPrimary,
           .critical = true,
@@ -78,8 +75,8 @@ ClusterProblem problemOfStandbys(const std::string& name, const ServiceSummary& 
 
 }  // namespace
 
-std::optional<GroupSummary> summarizeGroup(const ClusterSnapshot& cluster,
-                                           const ServiceSummary& service, WallTime now) {
+std::optional<ReplicaSetSummary> summarizeReplicaSet(const ClusterSnapshot& cluster,
+                                                     const ServiceSummary& service, WallTime now) {
   if (std::ranges::none_of(service.instances, [](const InstanceRow& row) {
         return row.status != nullptr && row.status->member;
       }))
@@ -102,20 +99,21 @@ std::optional<GroupSummary> summarizeGroup(const ClusterSnapshot& cluster,
                        host->second->state != HostState::kSuspect &&
                        (row.status == nullptr || row.status->isPrimary());
   }
-  GroupSummary group{.backup = ops::backupOfGroup(reports)};
+  ReplicaSetSummary replica_set{.backup = ops::backupOfReplicaSet(reports)};
   for (const size_t at : ops::findPrimaries(reports))
-    group.primaries.push_back(service.instances[at].index);
-  const bool is_wrong = group.primaries.empty() ? !may_have_unseen : group.primaries.size() > 1;
+    replica_set.primaries.push_back(service.instances[at].index);
+  const bool is_wrong =
+      replica_set.primaries.empty() ? !may_have_unseen : replica_set.primaries.size() > 1;
   if (is_wrong && service.ready > 0 && now - changed >= kLongestElection)
-    group.wrong_since = changed;
-  return group;
+    replica_set.wrong_since = changed;
+  return replica_set;
 }
 
-ClusterProblems groupProblemsOf(const ClusterSummary& summary, const ServiceName& name) {
+ClusterProblems replicaSetProblemsOf(const ClusterSummary& summary, const ServiceName& name) {
   const ServiceSummary& service = summary.services.at(name);
   ClusterProblems found;
-  if (!service.group) return found;
-  if (service.group->wrong_since) return {problemOfRoles(name, *service.group)};
+  if (!service.replica_set) return found;
+  if (service.replica_set->wrong_since) return {problemOfRoles(name, *service.replica_set)};
   if (const auto since = aloneSince(*summary.snapshot, service);
       since && summary.now - *since >= kLongestRejoin)
     found.push_back(problemOfStandbys(name.str(), service, *since));
@@ -124,7 +122,7 @@ ClusterProblems groupProblemsOf(const ClusterSummary& summary, const ServiceName
                      .critical = true,
                      .text = "has started empty, and gets no clients until it is restored",
                      .service = name.str(),
-                     .next = ops::forEmptyGroup(factsOf(summary, name))});
+                     .next = ops::forEmptyReplicaSet(factsOf(summary, name))});
   for (const InstanceRow& row : service.instances) {
     if (row.condition != Condition::kReady || !row.status->hasLapsed()) continue;
     const protocol::MemberStatus& member = *row.status->member;
@@ -137,8 +135,7 @@ ClusterProblems groupProblemsOf(const ClusterSummary& summary, const ServiceName
          .service = name.str(),
          .index = row.index,
          .since = member.lapsed_at,
-         .next = {commandStep("Read the logs", fmt::format("logs {}/{}", name, row.index),
-                              Aim::kInspect)}});
+         .next = {stepOf(Remedy::kReadLogs, fmt::format("{}/{}", name, row.index))}});
     if (summary.now - member.lapsed_at < kLongestElection) found.back().alert.reset();
   }
   return found;

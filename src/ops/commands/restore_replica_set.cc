@@ -1,4 +1,4 @@
-#include "ops/commands/restore_group.h"
+#include "ops/commands/restore_replica_set.h"
 
 #include "model/core/primary.h"
 #include "ops/change/finish.h"
@@ -7,14 +7,14 @@
 #include "ops/core/render_context.h"
 #include "ops/engine/backup_origin.h"
 #include "ops/engine/backups.h"
-#include "ops/engine/group.h"
+#include "ops/engine/replica_set.h"
 #include "ops/plan/desired_edits.h"
 
 namespace cctl::ops {
 namespace {
 
-Result<void> checkGroupRequest(const RestoreDataRequest& request) {
-  if (request.id.index != kWholeGroup || request.to)
+Result<void> checkReplicaSetRequest(const RestoreDataRequest& request) {
+  if (request.id.index != kWholeReplicaSet || request.to)
     return fail(Code::kUsage,
                 "a lost member of {0} needs no restore: its replacement copies the data of the "
                 "primary; 'clusterctl data restore {0}' takes all members back to a snapshot",
@@ -78,7 +78,7 @@ Result<ChangeEnd> loadUnderLock(Operation& operation, Lease& lease,
                                 const RestoreDataRequest& request, const RunSetting& setting,
                                 RestoreOutcome& outcome) {
   const ServiceName& service = request.id.service;
-  CCTL_TRY(const GroupMember primary, awaitPrimary(operation, service));
+  CCTL_TRY(const ReplicaSetMember primary, awaitPrimary(operation, service));
   outcome.choice.move = {request.id, primary.where.host, primary.where.host};
   CCTL_TRY(auto load,
            prepareLoad(operation, request, setting, primary.where, outcome.choice.snapshot));
@@ -99,12 +99,12 @@ Result<ChangeEnd> loadUnderLock(Operation& operation, Lease& lease,
 
 }  // namespace
 
-Result<RestoreOutcome> restoreGroup(Operation& operation, const RestoreDataRequest& request,
-                                    const RunSetting& deployed) {
+Result<RestoreOutcome> restoreReplicaSet(Operation& operation, const RestoreDataRequest& request,
+                                         const RunSetting& deployed) {
   const ServiceName& service = request.id.service;
-  CCTL_CHECK(checkGroupRequest(request));
+  CCTL_CHECK(checkReplicaSetRequest(request));
   CCTL_TRY(const Desired desired, readDesired(operation.registers, service));
-  CCTL_TRY(const GroupMember primary, awaitPrimary(operation, service));
+  CCTL_TRY(const ReplicaSetMember primary, awaitPrimary(operation, service));
   RestoreOutcome outcome;
   outcome.choice.move = {request.id, primary.where.host, primary.where.host};
   outcome.is_needless = request.only_if_lost && !desired.awaits_restore;

@@ -1,4 +1,4 @@
-#include "ops/engine/group.h"
+#include "ops/engine/replica_set.h"
 
 #include <algorithm>
 
@@ -19,12 +19,12 @@ constexpr Millis kLapseShowsWithin{10'000};
 
 // Each host probes its member on its own beat, so two can report a primary after a switchover.
 bool areRolesSettled(const Members& members) {
-  return std::ranges::none_of(members, &GroupMember::isPending) &&
+  return std::ranges::none_of(members, &ReplicaSetMember::isPending) &&
          findPrimaries(reportsOf(members)).size() <= 1;
 }
 
 void shareLineageAmong(Operation& operation, const Members& members) {
-  const std::optional<protocol::BackupLineage> lineage = lineageOfGroup(members);
+  const std::optional<protocol::BackupLineage> lineage = lineageOfReplicaSet(members);
   for (const auto& [where, status, trouble] : members) {
     if (!lineage || !trouble.empty() || !status->member || !status->backup ||
         status->backup->lineage == *lineage)
@@ -81,11 +81,11 @@ Result<Members> observeWithElectors(Operation& operation, const Manifest& manife
   return members;
 }
 
-Result<GroupMember> awaitPrimary(Operation& operation, const ServiceName& service,
-                                 Millis patience) {
+Result<ReplicaSetMember> awaitPrimary(Operation& operation, const ServiceName& service,
+                                      Millis patience) {
   for (const Timer end(operation.runtime(), patience);;) {
     CCTL_TRY(const Members members, observeMembers(operation, service));
-    const Result<const GroupMember*> primary = primaryOf(service, members);
+    const Result<const ReplicaSetMember*> primary = primaryOf(service, members);
     if (primary) return **primary;
     if (end.passed()) return fail(primary.error());
     CCTL_CHECK(operation.runtime().sleep(kAskMembersEvery, operation.cancel));

@@ -1,4 +1,4 @@
-#include "ops/change/observe_group.h"
+#include "ops/change/observe_replica_set.h"
 
 #include <algorithm>
 
@@ -11,8 +11,8 @@ namespace cctl::ops {
 namespace {
 
 // Only its hosts know what a link without `instance` has become. An unreachable one may follow.
-Result<void> addClientOfGroup(Operation& operation, const ServiceName& client,
-                              const std::string& name, GroupLinks& found) {
+Result<void> addClientOfReplicaSet(Operation& operation, const ServiceName& client,
+                                   const std::string& name, ReplicaSetLinks& found) {
   CCTL_TRY(const Desired desired, readDesired(operation.registers, client));
   for (const Placed& where : placementOf(client, desired)) {
     if (!operation.inventory().hosts.contains(where.host)) continue;
@@ -29,8 +29,8 @@ Result<void> addClientOfGroup(Operation& operation, const ServiceName& client,
 
 }  // namespace
 
-Result<GroupLinks> observeGroupLinks(Operation& operation, const Planned& planned) {
-  GroupLinks found;
+Result<ReplicaSetLinks> observeReplicaSetLinks(Operation& operation, const Planned& planned) {
+  ReplicaSetLinks found;
   for (const ServiceLink& link : planned.intent.manifest().links) {
     if (!followsPrimary(*planned.intent.setting.inventory, link, {})) continue;
     CCTL_TRY(const ServiceEndpoints published, readEndpoints(operation.registers, link.target));
@@ -42,7 +42,7 @@ Result<GroupLinks> observeGroupLinks(Operation& operation, const Planned& planne
   for (const auto& [client, manifest] : *deployed)
     for (const ServiceLink& link : manifest.links)
       if (link.target == planned.intent.service() && !link.instance)
-        CCTL_CHECK(addClientOfGroup(operation, client, link.name, found));
+        CCTL_CHECK(addClientOfReplicaSet(operation, client, link.name, found));
   return found;
 }
 

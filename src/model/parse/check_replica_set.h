@@ -5,6 +5,6 @@
 
 namespace cctl {
 
-void checkGroupKeys(const Manifest& manifest, const Location& where, Problems& problems);
+void checkReplicaSetKeys(const Manifest& manifest, const Location& where, Problems& problems);
 
 }  // namespace cctl

@@ -10,8 +10,8 @@ namespace {
 
 struct ThreeMembers {
   ThreeMembers() {
-    putGroup(world, "db", "{hosts: [host1, host2, host3]}",
-             "backup: {dump: [bin/server], load: [bin/server]}\n");
+    putReplicaSet(world, "db", "{hosts: [host1, host2, host3]}",
+                  "backup: {dump: [bin/server], load: [bin/server]}\n");
     mustRun(world, deploy("db", "1"));
   }
 
@@ -27,34 +27,35 @@ struct ThreeMembers {
   World world{4, "backups: {repository: /b, env: {RESTIC_PASSWORD_FILE: /p}}\n"};
 };
 
-TEST_CASE("group: the primary goes last, also if it changes during the rollout") {
+TEST_CASE("replica set: the primary goes last, also if it changes during the rollout") {
   const ThreeMembers deployed;
   for (unsigned seed = 0; seed < 12; ++seed) {
     CAPTURE(seed);
-    ThreeMembers group = deployed;
+    ThreeMembers replica_set = deployed;
     std::mt19937 random(seed);
     std::set<std::string> left{"host1", "host2", "host3"};
-    if (seed % 3 == 0) group.lag(3);
+    if (seed % 3 == 0) replica_set.lag(3);
     RunOptions options;
     options.before_step = [&](Process&, std::string_view step) {
       if (step == "publish")
-        for (auto turns = random() % 3; turns > 0; --turns) switchOver(group.world);
+        for (auto turns = random() % 3; turns > 0; --turns) switchOver(replica_set.world);
     };
     options.before_effect = [&](Process&, const Effect& effect) {
       if (effect.op != "stop" && effect.op != "restart") return;
       if (seed % 3 == 0 && left.size() == 3) CHECK(effect.host == "host3");
       left.erase(effect.host);
-      CHECK((left.empty() || effect.host != hostOfPrimary(group.world, "db")));
-      CHECK(group.world.endpoints("db").size() == 3);
+      CHECK((left.empty() || effect.host != hostOfPrimary(replica_set.world, "db")));
+      CHECK(replica_set.world.endpoints("db").size() == 3);
     };
     const Outcome outcome =
-        run(group.world, seed % 2 == 0 ? deploy("db", "2") : restart("db"), options);
+        run(replica_set.world, seed % 2 == 0 ? deploy("db", "2") : restart("db"), options);
     CHECK_MESSAGE(outcome.done(), outcome.text());
     CHECK(left.empty());
   }
 }
 
-TEST_CASE_FIXTURE(ThreeMembers, "group: a former primary's late report does not decide the order") {
+TEST_CASE_FIXTURE(ThreeMembers,
+                  "replica set: a former primary's late report does not decide the order") {
   REQUIRE(hostOfPrimary(world, "db") == "host1");
   member(3).primary_pid = member(3).pid;
   const Millis noticed_at = world.now + Millis(3'000);
@@ -68,7 +69,7 @@ TEST_CASE_FIXTURE(ThreeMembers, "group: a former primary's late report does not 
   CHECK(order == std::vector<std::string>{"host2", "host3", "host1"});
 }
 
-TEST_CASE_FIXTURE(ThreeMembers, "group: no command stops a member that the others need") {
+TEST_CASE_FIXTURE(ThreeMembers, "replica set: no command stops a member that the others need") {
   mustRun(world, stop("db/2"));
   for (const Command& command :
        {stop("db/1"), restart("db/0"), deploy("db", "2"), drain("host2", ops::OnStuck::kStop)}) {
@@ -85,7 +86,8 @@ TEST_CASE_FIXTURE(ThreeMembers, "group: no command stops a member that the other
   CHECK(world.running("db").empty());
 }
 
-TEST_CASE_FIXTURE(ThreeMembers, "group: a rollout stays open if a member fails in the middle") {
+TEST_CASE_FIXTURE(ThreeMembers,
+                  "replica set: a rollout stays open if a member fails in the middle") {
   const Outcome outcome =
       run(world, deploy("db", "2"), atStep("publish", [&](Process&) { lag(2); }));
   CHECK(outcome.error.value().code == Code::kPartial);
@@ -94,8 +96,9 @@ TEST_CASE_FIXTURE(ThreeMembers, "group: a rollout stays open if a member fails i
   CHECK(world.serving("db") == std::vector<std::string>{"host1 1", "host2 1", "host3 1"});
 }
 
-TEST_CASE_FIXTURE(ThreeMembers,
-                  "group: a new member starts without a restore, and can continue the backups") {
+TEST_CASE_FIXTURE(
+    ThreeMembers,
+    "replica set: a new member starts without a restore, and can continue the backups") {
   for (auto& [name, host] : world.hosts) host.reaches_snapshot = true;
   world.editFile("services/db.yaml", "host3]", "host3, host4]");
   mustRun(world, apply());
@@ -109,9 +112,9 @@ TEST_CASE_FIXTURE(ThreeMembers,
 }
 
 TEST_CASE_FIXTURE(ThreeMembers,
-                  "group: an empty one stays unpublished, wherever its deploy is killed") {
-  putGroup(world, "new", "{hosts: [host1, host2]}",
-           "backup: {dump: [bin/server], load: [bin/server]}\n");
+                  "replica set: an empty one stays unpublished, wherever its deploy is killed") {
+  putReplicaSet(world, "new", "{hosts: [host1, host2]}",
+                "backup: {dump: [bin/server], load: [bin/server]}\n");
   for (auto& [name, host] : world.hosts) host.reaches_snapshot = true;
   for (const char* step : {"start", "publish", "record"}) {
     World copy = world;
@@ -124,7 +127,8 @@ TEST_CASE_FIXTURE(ThreeMembers,
   }
 }
 
-TEST_CASE_FIXTURE(ThreeMembers, "group: a start publishes the members before it waits for any") {
+TEST_CASE_FIXTURE(ThreeMembers,
+                  "replica set: a start publishes the members before it waits for any") {
   mustRun(world, stop("db"));
   size_t published = 0;
   CHECK(run(world, start("db"),
@@ -142,15 +146,16 @@ void writeWrongSetting(World& world) {
   world.editFile("services/db.yaml", "run:", kWrongOnPrimary);
 }
 
-void checkReplicates(ThreeMembers& group) {
+void checkReplicates(ThreeMembers& replica_set) {
   for (const int host : {1, 2, 3}) {
-    CHECK(group.member(host).ready());
-    CHECK_FALSE(group.member(host).spec->env.contains("REFUSE_STANDBYS"));
+    CHECK(replica_set.member(host).ready());
+    CHECK_FALSE(replica_set.member(host).spec->env.contains("REFUSE_STANDBYS"));
   }
-  CHECK(group.world.endpoints("db").size() == 3);
+  CHECK(replica_set.world.endpoints("db").size() == 3);
 }
 
-TEST_CASE_FIXTURE(ThreeMembers, "group: an undo reaches a primary that refuses its standbys") {
+TEST_CASE_FIXTURE(ThreeMembers,
+                  "replica set: an undo reaches a primary that refuses its standbys") {
   writeWrongSetting(world);
   const Millis began = world.now;
   const Outcome outcome = run(world, apply());
@@ -160,7 +165,7 @@ TEST_CASE_FIXTURE(ThreeMembers, "group: an undo reaches a primary that refuses i
 }
 
 TEST_CASE_FIXTURE(ThreeMembers,
-                  "group: a rollout fails if its standbys lapse after the last start") {
+                  "replica set: a rollout fails if its standbys lapse after the last start") {
   RunOptions options;
   options.before_step = [&, left = 3](Process&, std::string_view step) mutable {
     if (step != "publish" || --left != 0) return;
@@ -171,32 +176,33 @@ TEST_CASE_FIXTURE(ThreeMembers,
   CHECK(world.serving("db") == std::vector<std::string>{"host1 1", "host2 1", "host3 1"});
 }
 
-TEST_CASE("group: --allow-degraded reaches such a primary, wherever its rollout was killed") {
+TEST_CASE("replica set: --allow-degraded reaches such a primary, wherever its rollout was killed") {
   ThreeMembers edited;
   writeWrongSetting(edited.world);
   for (int steps = 1; steps <= 13; ++steps)
     for (const Command& repair : {apply(), rollback("db")}) {
       CAPTURE(steps);
       CAPTURE(repair.text);
-      ThreeMembers group = edited;
+      ThreeMembers replica_set = edited;
       RunOptions options;
       options.before_effect = [left = steps](Process& process, const Effect& effect) mutable {
         if ((effect.op == "stop" || effect.op == "start" || effect.op == "prepare") && --left == 0)
           process.kill();
       };
-      run(group.world, apply(), options);
-      group.world.editFile("services/db.yaml", kWrongOnPrimary, "run:");
-      const Millis began = group.world.now;
-      mustRun(group.world, {repair.text, [&](ops::Operation& operation) {
-                              operation.allows_degraded = true;
-                              return repair.run(operation);
-                            }});
-      CHECK(group.world.now - began < kLongStart);
-      checkReplicates(group);
+      run(replica_set.world, apply(), options);
+      replica_set.world.editFile("services/db.yaml", kWrongOnPrimary, "run:");
+      const Millis began = replica_set.world.now;
+      mustRun(replica_set.world, {repair.text, [&](ops::Operation& operation) {
+                                    operation.allows_degraded = true;
+                                    return repair.run(operation);
+                                  }});
+      CHECK(replica_set.world.now - began < kLongStart);
+      checkReplicates(replica_set);
     }
 }
 
-TEST_CASE_FIXTURE(ThreeMembers, "group: with a ready standby, an undo stops the primary last") {
+TEST_CASE_FIXTURE(ThreeMembers,
+                  "replica set: with a ready standby, an undo stops the primary last") {
   switchOver(world);
   REQUIRE(hostOfPrimary(world, "db") == "host2");
   std::vector<std::string> stopped;
@@ -210,7 +216,7 @@ TEST_CASE_FIXTURE(ThreeMembers, "group: with a ready standby, an undo stops the 
   CHECK(stopped == std::vector<std::string>{"host1", "host3", "host2", "host2", "host1", "host3"});
 }
 
-TEST_CASE_FIXTURE(ThreeMembers, "group: two members may restart, but not become one") {
+TEST_CASE_FIXTURE(ThreeMembers, "replica set: two members may restart, but not become one") {
   world.editFile("services/db.yaml", ", host3]", "]");
   mustRun(world, apply());
   mustRun(world, restart("db"));
@@ -218,8 +224,9 @@ TEST_CASE_FIXTURE(ThreeMembers, "group: two members may restart, but not become 
   CHECK(run(world, apply()).error.value().code == Code::kRefused);
 }
 
-TEST_CASE_FIXTURE(ThreeMembers, "group: no member stops while its dependency has no majority") {
-  putGroup(world, "etcd", "{hosts: [host1, host2, host3]}");
+TEST_CASE_FIXTURE(ThreeMembers,
+                  "replica set: no member stops while its dependency has no majority") {
+  putReplicaSet(world, "etcd", "{hosts: [host1, host2, host3]}");
   world.editFile("services/etcd.yaml", "primary:", "#");
   world.editFile("services/db.yaml", "run:", "depends_on: [etcd]\nrun:");
   for (const Command& command :

@@ -1,0 +1,67 @@
+// What `doctor` finds on a host or in the registry.
+#pragma once
+
+#include "base/result.h"
+#include "model/config/inventory.h"
+#include "ops/core/next_step.h"
+
+namespace cctl::ops {
+
+enum class Trouble {
+  kUnreachable,      // detail: the error
+  kNoShim,           // detail: the error
+  kShimRefuses,      // detail: the error
+  kBrokenLink,       // detail: why nothing could start the shim again
+  kOldShim,          // detail: its build
+  kNoRegistry,       // of a registry host; detail: why
+  kOtherDisk,        // of a member of the registry; detail: why
+  kNoQuorum,         // of no host: the registry's; detail: why
+  kRegistryLost,     // of no host: by every member; detail: the error
+  kEtcd,             // of no host; detail: the error
+  kOtherMembers,     // of no host: others than the inventory says; detail: who and who
+  kMembersChanging,  // of no host; detail: the epoch
+  kNoBootHook,       // detail: why
+  kBadBootHook,      // names: what kind; detail: why it will not work
+  kLogoutRisk,       // detail: the cause and its remedy
+  kDiskFull,     // detail: its path; amount: bytes free, limit: of how many; names: what fills it
+  kInodesFull,   // the same in files
+  kClockAhead,   // amount: milliseconds
+  kClockBehind,  // the same
+  kCoresLost,    // detail: core_pattern; names: services that want cores
+  kCoresOverwritten,  // the same
+  kCoresPiped,        // the same
+  kCoresLimited,      // names: services that want larger cores; limit: bytes
+  kPortsOverlap,      // detail: ip_local_reserved_ports; amount, limit: ip_local_port_range
+  kLimitsIgnored,     // names: services with limits on memory or processors; detail: why
+  kTooManyFiles,      // names: services; amount: what is asked for, limit: what may be had
+  kLimitTooHigh,      // names: services; detail: which; limit: what may be had
+  kCannotBecome,      // names: services that name another user; detail: whom the shim runs as
+  kNoUser,            // names: services that name a user whom the host lacks; detail: the user
+  kNotRoot,           // become: sudo, but the shim is not root; detail: whom it runs as
+  kNoProxy,           // an ingress host lacks HAProxy, or has the old version in `detail`
+  kNoRestic,          // names: services with `backup` that may run there
+  kNoBackup,          // of no host; names: stateful services that do not set `backup`
+  kEmptyBackup,       // names: instances
+  kOldDefaults,       // names: services with a generation from before 0.6.0; detail: a command
+  kContainers,        // detail: what a trial start showed, in the shim's words
+  kExposedPort,       // detail: the problem and its remedy
+  kClosedPort,        // the same
+  kProblem,           // of the common list; names: its subject; detail: its cause
+  kDamaged,           // detail: what, in the shim's words
+};
+
+enum class Level { kWarning, kBad };
+
+struct Finding {
+  HostName host;  // empty: of the whole cluster
+  Trouble trouble;
+  Level level = Level::kWarning;
+  std::string detail;
+  std::vector<std::string> names;
+  uint64_t amount = 0;
+  uint64_t limit = 0;
+  Cause cause = Cause::kUnspecified;  // of the error in `detail`
+  Remedies next{};                    // if its source has chosen them; see forFinding()
+};
+
+}  // namespace cctl::ops

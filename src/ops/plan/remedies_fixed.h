@@ -1,0 +1,48 @@
+// The remedies that depend on nothing but their subject. Pure.
+#pragma once
+
+#include <string_view>
+
+#include "ops/core/next_step.h"
+
+namespace cctl::ops {
+
+enum class Remedy {
+  kReadLogs,
+  kSeeDependency,
+  kSeeDifferences,
+  kExamineHosts,
+  kExamineHost,
+  kSeeHostLoad,
+  kSeeRegistry,
+  kSeeEvents,
+  kListPorts,
+  kListAlerts,
+  kTestAlerts,
+  kValidate,
+  kInstallMasters,
+  kAuthorizeMasters,
+  kStartMasters,
+  kResumeFailover,
+  kSync,
+  kConfirmInstance,
+  kRemoveService,
+  kFinishRetire,
+  kBackUp,
+  kVerifyBackup,
+  kRepairRepository,
+  kStartStandby,
+  kApplyDegraded,
+  kRollBackDegraded,
+  kUpdateIngress,
+  kDeployIngress,
+  kUpdateCertificate,
+  kPassRoute,
+  kStartSuccessor,
+  kDeploySuccessor,
+};
+
+// `subject` is the host, service or instance that the command names, if it names one.
+NextStep stepOf(Remedy remedy, std::string_view subject = {});
+
+}  // namespace cctl::ops

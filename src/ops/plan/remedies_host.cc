@@ -1,0 +1,177 @@
+#include "ops/plan/remedies_host.h"
+
+#include "ops/plan/remedies_fixed.h"
+#include "protocol/boot_hook.h"
+
+namespace cctl::ops {
+namespace {
+
+NextStep onlyAfter(std::string condition, NextStep step) {
+  step.do_first = std::move(condition);
+  return step;
+}
+
+NextStep installShimStep(const HostName& host) {
+  return commandStep("Install the shim", "bootstrap " + host.str());
+}
+
+NextStep reinstallShimStep(const HostName& host) {
+  return commandStep("Install the shim again", fmt::format("bootstrap {} --force", host));
+}
+
+// For an error whose own message says how to correct it.
+Remedies correctAndExamine(const HostName& host) {
+  return {onlyAfter("correct that", stepOf(Remedy::kExamineHost, host.str()))};
+}
+
+Remedies bySysctl(const std::string& setting) {
+  return byHand(fmt::format("sysctl -w {}, and put it into /etc/sysctl.d", setting));
+}
+
+Remedies forUnreachableHost(const Finding& finding) {
+  const NextStep ping = commandStep("Connect again", "-v ping -l " + finding.host.str());
+  if (finding.cause == Cause::kSshLoginFailed)
+    return {onlyAfter("check the host's key and your login", ping)};
+  Remedies steps = {onlyAfter("check that the host is up and that `ssh` reaches it", ping)};
+  if (finding.cause == Cause::kShimSilent)
+    steps.push_back(onlyAfter("kill -9 it there", commandStep("Replace a shim that hangs",
+                                                              "status -l " + finding.host.str())));
+  return steps;
+}
+
+Remedies forFullDisk(const Finding& finding, const std::string& instruction) {
+  // Releases are below ROOT, whose file system has no path in a finding.
+  if (!finding.detail.empty()) return byHand(instruction);
+  return byHand(instruction +
+                "; `clusterctl release prune --keep 2` removes old releases, and `keep_releases` "
+                "in cluster.yaml limits them");
+}
+
+Remedies forPipedCores(const Finding& finding) {
+  if (finding.detail.find("systemd-coredump") != std::string::npos)
+    return {commandStep("Get a core",
+                        fmt::format("exec {} -- sudo coredumpctl dump PID -o FILE", finding.host))};
+  if (finding.detail.find("apport") != std::string::npos)
+    return byHand(
+        "look in /var/crash there, or: systemctl disable --now apport; sysctl -w "
+        "kernel.core_pattern=core.%p");
+  return byHand("look where that program puts them");
+}
+
+Remedies forMissingUser(const std::string& user) {
+  // `useradd 4711` would create a user of that name.
+  const bool is_id = user.find_first_not_of("0123456789") == std::string::npos;
+  return byHand(
+      fmt::format("create it there (useradd --system {}), or name another in the manifest",
+                  is_id ? fmt::format("--uid {} NAME", user) : user));
+}
+
+}  // namespace
+
+Remedies byHand(std::string instruction) {
+  return {{.label = "Repair it", .command = "", .do_first = std::move(instruction)}};
+}
+
+Remedies forFinding(const Inventory& inventory, const Finding& finding) {
+  if (!finding.next.empty()) return finding.next;
+  const HostName& host = finding.host;
+  switch (finding.trouble) {
+    case Trouble::kUnreachable:
+      return forUnreachableHost(finding);
+    case Trouble::kNoShim:
+      if (finding.cause != Cause::kShimUnusable) return {installShimStep(host)};
+      return {installShimStep(host),
+              onlyAfter("check that one runs and does not answer", reinstallShimStep(host))};
+    case Trouble::kOldShim:
+    case Trouble::kBrokenLink:
+    case Trouble::kNotRoot:
+      return {installShimStep(host)};
+    case Trouble::kShimRefuses:
+    case Trouble::kLogoutRisk:
+      return correctAndExamine(host);
+    case Trouble::kNoRegistry:
+    case Trouble::kOtherDisk:
+    case Trouble::kRegistryLost:
+    case Trouble::kEtcd:
+      return {stepOf(Remedy::kSeeRegistry)};
+    case Trouble::kNoQuorum:
+      return {
+          stepOf(Remedy::kSeeRegistry),
+          onlyAfter("make sure that a majority is lost for good",
+                    commandStep("Continue without them", "registry recover", Aim::kGiveUpData))};
+    case Trouble::kOtherMembers:
+      return byHand(
+          "revert registry.hosts, or change the members: clusterctl registry members replace");
+    case Trouble::kMembersChanging:
+      return {onlyAfter("check that no command is changing them now", stepOf(Remedy::kSync))};
+    case Trouble::kBadBootHook:
+      if (finding.detail == protocol::kCronDoesNotRun)
+        return byHand("start cron there, and have it started at boot");
+      [[fallthrough]];
+    case Trouble::kNoBootHook:
+      return {reinstallShimStep(host)};
+    case Trouble::kDiskFull:
+      return forFullDisk(
+          finding,
+          "make room, or enlarge the disk; `clusterctl data list` shows old copies of data");
+    case Trouble::kInodesFull:
+      return forFullDisk(finding, "remove small files that nobody needs");
+    case Trouble::kClockAhead:
+    case Trouble::kClockBehind:
+      return byHand(fmt::format(
+          "let both follow NTP; `clusterctl exec {} -- timedatectl` says whether it does", host));
+    case Trouble::kCoresLost:
+      return bySysctl("kernel.core_pattern=core.%p");
+    case Trouble::kCoresOverwritten:
+      return bySysctl("kernel.core_uses_pid=1");
+    case Trouble::kCoresPiped:
+      return forPipedCores(finding);
+    case Trouble::kCoresLimited:
+      return byHand(
+          "raise it for the login (limits.conf) or the shim's unit (LimitCORE=infinity), and "
+          "restart the shim, not through sudo, which sets it to 0");
+    case Trouble::kPortsOverlap:
+      return bySysctl(fmt::format("net.ipv4.ip_local_reserved_ports={}{}{}-{}", finding.detail,
+                                  finding.detail.empty() ? "" : ",", inventory.ports.first,
+                                  inventory.ports.last));
+    case Trouble::kLimitsIgnored:
+      return byHand("run the shim as root (become: sudo) under systemd, or remove the limits");
+    case Trouble::kLimitTooHigh:
+      return byHand(
+          "raise it for the login (limits.conf) or the shim's unit and restart the shim, or ask "
+          "for less");
+    case Trouble::kTooManyFiles:
+      return byHand(
+          "raise the hard limit (sysctl fs.nr_open, limits.conf for logins), or ask for fewer");
+    case Trouble::kCannotBecome:
+      return {onlyAfter("set `become: sudo`, which keeps its services and data",
+                        installShimStep(host))};
+    case Trouble::kNoUser:
+      return forMissingUser(finding.detail);
+    case Trouble::kNoProxy:
+      return byHand(kInstallIngressProgram);
+    case Trouble::kNoRestic:
+      return byHand("install the package restic");
+    case Trouble::kNoBackup:
+      return byHand("set `backup` in the manifest (docs/recipes/backup.md), or `backup: false`");
+    case Trouble::kEmptyBackup:
+      return byHand(
+          fmt::format("once it has data, run `{}` and `{}`; if it has some, check where it writes, "
+                      "and what `dump` names",
+                      stepOf(Remedy::kBackUp, finding.names.front()).command,
+                      stepOf(Remedy::kVerifyBackup, finding.names.front()).command));
+    case Trouble::kOldDefaults:
+      return byHand("their next replacement changes that, such as: clusterctl " + finding.detail);
+    case Trouble::kContainers:
+      return byHand("see the hosts' requirements in docs/containers.md");
+    case Trouble::kExposedPort:
+    case Trouble::kClosedPort:
+      return byHand("see docs/networks.md");
+    case Trouble::kProblem:
+    case Trouble::kDamaged:
+      break;
+  }
+  return {commandStep("See its events", "events -l " + host.str(), Aim::kInspect)};
+}
+
+}  // namespace cctl::ops
