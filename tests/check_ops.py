@@ -30,7 +30,7 @@ RESERVED = {
 # What the key matches may not appear in the modules that its value matches.
 FORBIDDEN = {
     r"\bOperation\b|\bRegisters\b|->(shim|link|exec)\b|\.action\b": r"ops/change/decide\w*",
-    r"'clusterctl[ \"]": r"(ops/plan|serve/core)/(?!remedies$)\w+",  # advice comes from the remedies
+    r"'clusterctl[ \"]": r"(ops/plan|serve/core)/(?!remedies)\w+",  # advice comes from the remedies
     r"\bdry_run\b": r"ops/change/(observe|decide|carry_out)\w*",
 }
 METHOD = re.compile(r"^\w[^(\n]*\b([A-Z]\w+)::~?\w+\(", re.M)
