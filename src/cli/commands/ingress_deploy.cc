@@ -5,10 +5,9 @@
 
 namespace cctl::cli {
 
-Result<void> deployIngress(Context& context, const ops::ChangeOptions& options) {
+Result<void> deployIngress(Context& context, const ops::RolloutOptions& options) {
   CCTL_TRY(ops::Operation * operation, context.operation());
-  const ops::DeployRequest request{
-      {options}, ServiceName(kIngressService), Version(kSystemVersion)};
+  const ops::DeployRequest request{options, ServiceName(kIngressService), Version(kSystemVersion)};
   context.progress().phase("deploying the ingress");
   CCTL_TRY(const ops::DeployOutcome outcome,
            ops::deploy(*operation, request).map(ops::combineOutcomes));

@@ -2,11 +2,11 @@
 #pragma once
 
 #include "cli/context.h"
-#include "ops/commands/request.h"
+#include "ops/change/wanted.h"
 
 namespace cctl::cli {
 
 // It reports only progress, because the output belongs to that command.
-[[nodiscard]] Result<void> deployIngress(Context& context, const ops::ChangeOptions& options);
+[[nodiscard]] Result<void> deployIngress(Context& context, const ops::RolloutOptions& options);
 
 }  // namespace cctl::cli

@@ -104,9 +104,9 @@ Result<int> runInstallMasters(Context& context, bool skip_unreachable) {
   CCTL_TRY(const ops::MastersOutcome outcome, ops::installMasters(*operation, request));
   if (!outcome.leader.empty()) CCTL_CHECK(serve::storeAlertSecrets(*operation, alert_secrets));
   if (!outcome.leader.empty() && settings.route)
-    CCTL_CHECK(deployIngress(context, {.lock_wait = request.lock_wait,
-                                       .skip_unreachable = skip_unreachable,
-                                       .evidence = request.evidence}));
+    CCTL_CHECK(deployIngress(context, {{.lock_wait = request.lock_wait,
+                                        .skip_unreachable = skip_unreachable,
+                                        .evidence = request.evidence}}));
   return showInstalled(context, *inventory, outcome);
 }
 

@@ -119,7 +119,9 @@ Result<void> deployMissingIngress(Context& context, const ops::DeployRequest& re
   CCTL_TRY(const ops::Desired desired,
            ops::readDesired(operation->registers, ServiceName(kIngressService)));
   if (!desired.version.empty()) return {};
-  if (!request.dry_run) return deployIngress(context, request);
+  ops::RolloutOptions options{ops::ChangeOptions(request)};
+  options.orders_certificates = true;  // for `serve.route`
+  if (!request.dry_run) return deployIngress(context, options);
   context.progress().phase("would deploy the ingress");
   return {};
 }

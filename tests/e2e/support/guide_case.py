@@ -120,7 +120,8 @@ class GuideCase(ImageTest):
                                self.home / "hosts"], cwd=directory or self.repo.path, input=typed, timeout=900,
                               env={**self.repo.environment, **variables}, capture_output=True, text=True)
         self.assertEqual(done.returncode, check, f"{script}\n{done.stdout}\n{done.stderr}")
-        self.warnings += re.findall(r".*warning:.*", done.stdout + done.stderr)
+        if "warning:" in done.stdout + done.stderr:
+            self.warnings.append(f"{script}\n{done.stdout}\n{done.stderr}")
         return done.stdout.strip()
 
     def elsewhere(self, script, token, directory=None, **options):
@@ -178,7 +179,7 @@ class GuideCase(ImageTest):
         self.repo.commit({**files, "text": "one"})
         hour = time.gmtime().tm_hour
         token = self.follow_steps()
-        self.assertEqual(self.warnings, [])
+        self.assertEqual(self.warnings, [], "\n".join(self.warnings))
         self.assertIn("[shop]", self.c.bed.exec(self.HOSTS, "cat /opt/alerts").stdout)
 
         self.change_password()  # the restore below must not bring back the old one
