@@ -198,14 +198,14 @@ Result<void> checkMountsFollow(Operation& operation, const Intent& intent, const
 
 Result<void> checkRestoredFilesFit(Operation& operation, const Planned& planned) {
   const Intent& intent = planned.intent;
+  if (intent.setting.version.str() != planned.snapshot.desired.version) return {};
   for (const Move& move : itemsOf<RestoreDataStep>(planned.plan)) {
     if (!intent.manifest().container || intent.handovers.at(move.id).restore->snapshot.is_dump)
       continue;
     protocol::StorageUse use = protocol::storageUseOf(intent.manifest().container, true);
     use.named_paths = storagePathsNamedBy(*intent.setting.inventory, intent.manifest());
     if (const auto found = examine(operation, {move.id, move.to}, use);
-        found && found->storage.shifted &&
-        intent.setting.version.str() == planned.snapshot.desired.version)
+        found && found->storage.shifted)
       CCTL_CHECK(checkNotShifted(planned, {move.id, move.to}, *found->storage.shifted));
   }
   return {};

@@ -13,6 +13,7 @@
 #include "base/file.h"
 #include "model/core/host_paths.h"
 #include "shim/container/layer_scan.h"
+#include "shim/container/layout.h"
 #include "shim/data/entries.h"
 #include "shim/decide/layer_bounds.h"
 #include "shim/storage/mount_table.h"
@@ -52,7 +53,9 @@ std::set<std::string> filesToSetAside(const std::string& dir) {
   for (const FoundDatabase& one : found) {
     for (const char* suffix : kDatabaseSuffixes) kept.insert(one.path + suffix);
     const std::string home = one.path.substr(0, one.path.rfind('/'));
-    if (!home.ends_with("/tmp") && hasOwnDirectory(one, found, dir + "/image")) homes.insert(home);
+    if (!home.ends_with("/tmp") &&
+        hasOwnDirectory(one, found, paths::join(dir, layout::kImageLink)))
+      homes.insert(home);
   }
   for (const std::string& home : homes)
     for (const auto& [path, size] : filesOfLayer(fmt::format("{}/upper{}", dir, home)))

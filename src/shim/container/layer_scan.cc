@@ -9,6 +9,7 @@
 #include "base/file.h"
 #include "model/core/host_paths.h"
 #include "model/core/utf8.h"
+#include "shim/container/layout.h"
 #include "shim/container/processes.h"
 #include "shim/data/entries.h"
 
@@ -85,7 +86,7 @@ FoundDatabases findDatabases(const std::string& layer, const std::string& image)
 }
 
 FoundDatabases databasesOfContainer(const std::string& dir) {
-  return findDatabases(dir + "/upper", dir + "/image");
+  return findDatabases(dir + "/upper", paths::join(dir, layout::kImageLink));
 }
 
 std::map<std::string, uint64_t> filesOfLayer(const std::string& top) {

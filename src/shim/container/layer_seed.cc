@@ -15,6 +15,7 @@
 #include "model/core/host_paths.h"
 #include "shim/container/layer_copies.h"
 #include "shim/container/layer_scan.h"
+#include "shim/container/layout.h"
 #include "shim/data/entries.h"
 #include "shim/decide/layer_bounds.h"
 #include "shim/storage/mount_table.h"
@@ -22,18 +23,12 @@
 namespace cctl::shim {
 namespace {
 
-constexpr char kSeededSuffix[] = "_in-volume";
 constexpr char kUnfinishedSeed[] = ".clusterctl-seed";
 
 // Empty if no copy is newer than the last seeding.
 std::string seedOf(const std::string& root, const std::string& owner) {
   if (newestLayerCopy(root, owner).ends_with(kSeededSuffix)) return "";
-  std::vector<LayerCopy> waiting;
-  for (const LayerCopy& one : layerCopiesOf(root, owner)) {
-    waiting.push_back(one);
-    if (one.name.ends_with(kSeededSuffix)) waiting.clear();
-  }
-  return layerCopyToUse(std::move(waiting));
+  return layerCopyToUse(layerCopiesOf(root, owner));
 }
 
 // A container has written `dir`, so no link in it is followed. Without a source, the file goes.
@@ -124,7 +119,8 @@ protocol::LayerDatabases layerDatabasesOf(const std::string& root, const std::st
     if (const auto note = readLayerNote(dir);
         note && note->owner == instance && containerLives(dir)) {
       runs = true;
-      appendTo(all, describeDatabases(databasesOfContainer(dir), dir + "/image"));
+      appendTo(all,
+               describeDatabases(databasesOfContainer(dir), paths::join(dir, layout::kImageLink)));
     }
   return runs ? all : describeDatabases(findDatabases(seedOf(root, instance)), "");
 }

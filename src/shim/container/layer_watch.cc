@@ -30,7 +30,8 @@ LayerReport scanLayers(const std::string& root) {
     if (!note || note->isOfCommand()) continue;
     const FoundDatabases found = databasesOfContainer(dir);
     if (found.empty()) continue;
-    report.databases[layerKeyOf(*note)] = describeDatabases(found, dir + "/image");
+    report.databases[layerKeyOf(*note)] =
+        describeDatabases(found, paths::join(dir, layout::kImageLink));
     if (const auto file = openFile(paths::join(dir, layout::kLayerNote), O_RDONLY))
       ::fsync(file->get());
   }

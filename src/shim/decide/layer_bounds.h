@@ -10,6 +10,9 @@ namespace cctl::shim {
 
 inline constexpr size_t kMostLayerCopies = 10;
 inline constexpr uint64_t kMostLayerCopyBytes = uint64_t{1} << 30;
+// Ends the name of the copy that was the newest when a volume was filled. That copy and all older
+// ones fill no other volume.
+inline constexpr char kSeededSuffix[] = "_in-volume";
 
 struct LayerCopy {
   std::string name{};
@@ -19,11 +22,12 @@ struct LayerCopy {
 };
 
 // `copies` has the oldest first. A program recreates its schema at each start, so those go first
-// that were written only then. The oldest, the largest and the newest always stay.
+// that were written only then. The oldest, the largest, the newest and the last seeded one always
+// stay.
 std::vector<std::string> layerCopiesToEvict(std::vector<LayerCopy> copies);
 
 // The copy that a new volume starts with: the newest one that was written well after its start, or
-// else the fullest. Empty without copies.
+// else the fullest. Empty if no copy is newer than the last seeded one.
 std::string layerCopyToUse(std::vector<LayerCopy> copies);
 
 }  // namespace cctl::shim

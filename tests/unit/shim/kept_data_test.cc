@@ -3,6 +3,9 @@
 #include <doctest/doctest.h>
 #include <unistd.h>
 
+#include <algorithm>
+#include <random>
+
 #include "base/file.h"
 #include "base/temp_dir.h"
 #include "shim/container/layer_copies.h"
@@ -50,6 +53,30 @@ TEST_CASE("layers: a crash loop evicts neither the oldest, the largest nor a use
   CHECK(copies[2].name == "largest");
   copies[2].bytes = kMostLayerCopyBytes;
   CHECK(layerCopiesToEvict(copies).size() == kMostLayerCopies - 3);
+}
+
+TEST_CASE("layers: no schedule of restarts fills a volume from before the last seeding") {
+  for (unsigned seed = 0; seed < 50; ++seed) {
+    CAPTURE(seed);
+    std::mt19937 random(seed);
+    std::vector<LayerCopy> copies;
+    int last_seeded = -1;
+    for (int start = 0; start < 60; ++start) {
+      const Millis written_for(random() % 4 == 0 ? 600'000 : random() % 1000);
+      copies.push_back({std::to_string(start), random() % (kMostLayerCopyBytes / 4), written_for});
+      const uint64_t largest = std::ranges::max(copies, {}, &LayerCopy::bytes).bytes;
+      for (const std::string& name : layerCopiesToEvict(copies))
+        std::erase_if(copies, [&](const LayerCopy& one) { return one.name == name; });
+      REQUIRE(copies.size() <= kMostLayerCopies);
+      REQUIRE(std::stoi(copies.front().name) == 0);
+      REQUIRE(std::ranges::count(copies, largest, &LayerCopy::bytes) > 0);
+      REQUIRE(std::stoi(layerCopyToUse(copies)) > last_seeded);
+      if (random() % 15 != 0) continue;
+      copies.back().name += kSeededSuffix;
+      last_seeded = start;
+      REQUIRE(layerCopyToUse(copies).empty());
+    }
+  }
 }
 
 TEST_CASE("layers: a volume gets the copy that was in use, and not a recreated schema") {
