@@ -179,7 +179,7 @@ class InstalledMastersTest(TunnelCase):
             self.drop(host, f"ip daddr {c.bed.addr(host)} ip saddr {c.bed.addr(3 - host)} ct state new")
         keys = c.bed.live_root(2) / "home/deploy/.ssh/authorized_keys"
         before = keys.read_text()
-        self.assertIn("clusterctl tunnel clusterctl-master", c.run("serve", "--install").stdout)
+        self.assertRegex(c.run("serve", "--install").stdout, r"clusterctl -i \S+ tunnel clusterctl-master")
         token = c.json("token", "add", "reader")["token"]
         _, port = self.tunnel("clusterctl-master")
 
