@@ -139,7 +139,7 @@ TEST_CASE_FIXTURE(ThreeInstances, "the problems of a service stand below that of
 
 TEST_CASE_FIXTURE(ThreeInstances, "a token is told whom to ask for what it cannot do") {
   const auto advice = [&](ops::TokenRole role, const std::string& command) {
-    ClusterProblems all{{.text = "", .next = {commandStep("Do it", command)}}};
+    ClusterProblems all{{.text = "", .next = {ops::commandStep("Do it", command)}}};
     fitStepsToToken({"ci", role}, AdviceReader::kCommandLine, *cluster.model().inventory(), all);
     return ops::remedyLines(all.front().next).front();
   };
