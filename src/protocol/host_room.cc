@@ -8,12 +8,14 @@ CCTL_DESCRIBE(ImageShareRequest) {
   v("service", m.service), v("version", m.version), v("digest", m.digest), v.maybe("by", m.by);
   v("processes", m.processes);
 }
+CCTL_DESCRIBE(ImagePinRequest) { v("service", m.service), v("pinned", m.pinned); }
 CCTL_DESCRIBE(SpecsTrimRequest) {
   v("service", m.service), v("keep", m.keep), v("keep_newest", m.keep_newest);
   v("caller", m.caller);
 }
 
 CCTL_DEFINE_REQUEST(ImageShareRequest, "image-share")
+CCTL_DEFINE_REQUEST(ImagePinRequest, "image-pin")
 CCTL_DEFINE_REQUEST(SpecsTrimRequest, "specs-trim")
 
 }  // namespace cctl::protocol

@@ -20,6 +20,13 @@ struct ImageShareRequest {
   std::vector<std::string> processes{};  // of its application; no other service is a source
 };
 
+// Keeps the trees of the images that a service runs now, also after their containers have ended.
+// The pin lasts until the next request, or for an hour. The reply is Empty.
+struct ImagePinRequest {
+  std::string service{};
+  bool pinned = false;
+};
+
 // Removes a service's old specs with their secrets. The specs of the host's generations stay. The
 // reply is Empty.
 struct SpecsTrimRequest {
@@ -30,6 +37,7 @@ struct SpecsTrimRequest {
 };
 
 CCTL_DECLARE_REQUEST(ImageShareRequest);
+CCTL_DECLARE_REQUEST(ImagePinRequest);
 CCTL_DECLARE_REQUEST(SpecsTrimRequest);
 
 }  // namespace cctl::protocol

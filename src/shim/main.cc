@@ -120,8 +120,9 @@ Result<int> runInstall(Arguments& arguments) {
   request.cluster = arguments.take("--cluster");
   request.host = arguments.take("--host");
   request.advertise = arguments.take("--advertise");
-  if (arguments.takeFlag("--prefer-ipv4"))
-    request.advertise = chooseHostAddress(request.root, request.advertise);
+  if (arguments.takeFlag("--prefer-ipv4")) {
+    CCTL_TRY(request.advertise, chooseHostAddress(request.root, request.advertise));
+  }
   request.boot_hook = !arguments.takeFlag("--no-boot-hook");
   for (const std::string& text : arguments.takeAll("--operator")) {
     CCTL_TRY(const unsigned uid, parseUid(text));

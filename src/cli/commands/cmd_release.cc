@@ -18,6 +18,7 @@
 #include "ops/commands/prune.h"
 #include "ops/queries/inspect.h"
 #include "ops/state/records.h"
+#include "release/automatic_builds.h"
 #include "release/image/provenance.h"
 #include "release/needs.h"
 #include "release/release_store.h"
@@ -71,6 +72,7 @@ Result<int> runAdd(Context& context, const ReleaseOptions& options) {
   const bool dry_run = context.globals().dry_run;
   CCTL_TRY(const release::AddOutcome outcome,
            addRelease(context, store, service, version, from, dry_run));
+  if (!dry_run) CCTL_CHECK(release::unmarkAutomatic(store, service, version));
   if (context.json()) {
     Json json = releaseJson(outcome.release);
     json["format"] = 1, json["already"] = outcome.already, json["warnings"] = outcome.warnings;

@@ -9,6 +9,7 @@
 #include "cli/remote/job_checkout.h"
 #include "cli/remote/remote_deploy.h"
 #include "cli/remote/remote_run.h"
+#include "ops/state/history.h"
 #include "ops/state/records.h"
 #include "release/automatic_builds.h"
 #include "release/store_users.h"
@@ -40,11 +41,11 @@ Result<void> pauseBeforeRetry(Context& context, int attempt) {
   return fail(Code::kCancelled, "interrupted");
 }
 
-Error lostBuild(const CommitBuild& build) {
+Error lostBuild(const CommitBuild& build, bool was_deployed = false) {
   return {Code::kNotFound,
-          fmt::format("{0} {1} was built before, but no reachable host has it; run 'clusterctl "
+          fmt::format("{0} {1} was {2} before, but no reachable host has it; run 'clusterctl "
                       "release build {0} NEWVERSION', and deploy that version",
-                      build.application, build.version)};
+                      build.application, build.version, was_deployed ? "deployed" : "built")};
 }
 
 // Empty if the store lacks it.
@@ -62,6 +63,15 @@ std::string registeredDigest(ops::Operation& operation, const CommitBuild& build
     if (*digest) return **digest;
   }
   return "";
+}
+
+// Whether the history has a deploy of it. Then its upload is over, and waiting for it is useless.
+bool wasDeployedBefore(ops::Operation& operation, const CommitBuild& build) {
+  for (const ServiceName& process : operation.inventory().processesOf(build.application))
+    if (const auto history = ops::readHistory(operation.registers, process, ops::kHistoryKept))
+      for (const ops::HistoryEntry& entry : history->entries)
+        if (entry.change.to == build.version.str()) return true;
+  return false;
 }
 
 // A dry run only says that it would.
@@ -92,12 +102,15 @@ Result<void> takeClusterBuild(Context& context, const CommitBuild& build, Millis
   context.progress().phase(
       fmt::format("using the cluster's build of {} {}", build.application, build.version));
   const Deadline deadline = Deadline::in(patience);
+  bool was_deployed = false;
   for (int attempt = 0;; ++attempt) {
     const auto found = ops::resolveRelease(*operation, build.application, build.version, {}, false);
     if (found && is_automatic && build.isStored()) return markForTrimming(context, build);
     if (found) return {};
     if (found.error().code != Code::kNotFound) return fail(found.error());
-    if (deadline.passed()) return fail(lostBuild(build));
+    if (was_deployed || deadline.passed()) return fail(lostBuild(build, was_deployed));
+    // One more attempt follows, because that deploy may have ended just now.
+    was_deployed = attempt == 0 && wasDeployedBefore(*operation, build);
     CCTL_CHECK(pauseBeforeRetry(context, attempt));
   }
 }

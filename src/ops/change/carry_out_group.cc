@@ -8,6 +8,7 @@
 #include "ops/artifacts/store_use.h"
 #include "ops/change/decide.h"
 #include "ops/change/first_deploy.h"
+#include "ops/change/image_pins.h"
 #include "ops/change/observe.h"
 #include "ops/change/observe_intent.h"
 #include "ops/change/origin.h"
@@ -328,6 +329,7 @@ Result<void> rollOutLocked(GroupRun& run, Change& change) {
     }
     return {};
   }
+  const ImagePins pins(run.operation, plans);
   return executePlans(run, change, plans, observer);
 }
 

@@ -1,6 +1,7 @@
 #include "ops/core/render_context.h"
 
 #include "ops/core/value_keepers.h"
+#include "ops/fleet/fixed_address.h"
 #include "ops/masters/inventory_commit.h"
 #include "ops/plan/handovers.h"
 
@@ -11,12 +12,14 @@ Result<std::string> addressOfPeer(Operation& operation, const Placed& peer) {
   const Host* known = operation.inventory().findHost(peer.host);
   if (known != nullptr) {
     if (const auto host = operation.fleet.await(peer.host)) return (*host)->published_address;
-    if (auto address = known->publishedAddress()) return std::move(*address);
+    if (auto address = fixedAddressOf(*known)) return std::move(*address);
   }
   CCTL_TRY(const ServiceEndpoints published,
            readEndpoints(operation.registers, peer.instance.service));
   for (const Endpoint& endpoint : published.endpoints)
     if (endpoint.host == peer.host) return endpoint.address;
+  if (known != nullptr)
+    if (auto address = known->publishedAddress()) return std::move(*address);
   return fail(Code::kUnreachable,
               "cannot render `peers`: {} is placed on {}, which cannot be reached and has no known "
               "address; set "

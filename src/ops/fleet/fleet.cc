@@ -9,8 +9,11 @@
 #include "model/core/host_paths.h"
 #include "ops/fleet/absent_shim.h"
 #include "ops/fleet/connect_errors.h"
+#include "ops/fleet/fixed_address.h"
 #include "ops/fleet/other_cluster.h"
 #include "ops/fleet/published_address.h"
+#include "protocol/address_choice.h"
+#include "protocol/features.h"
 #include "protocol/watch.h"
 #include "transport/bootstrap.h"
 
@@ -31,7 +34,8 @@ bool needsHome(const std::string& root) { return !root.empty() && root[0] == '~'
 
 Result<std::string> addressToPublish(const Host& host, HostConnection& connection,
                                      const CancelToken* cancel) {
-  if (const auto given = host.publishedAddress()) return *given;
+  const bool has_chosen = protocol::hasFeature(connection.hello, protocol::kChoseIpv4Feature);
+  if (const auto given = has_chosen ? fixedAddressOf(host) : host.publishedAddress()) return *given;
   static const std::string our_boot =
       readFile("/proc/sys/kernel/random/boot_id", 1024).value_or("");
   const protocol::HelloReply& hello = connection.hello;

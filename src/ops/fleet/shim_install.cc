@@ -1,6 +1,7 @@
 #include "ops/fleet/shim_install.h"
 
 #include "base/build.h"
+#include "ops/fleet/fixed_address.h"
 
 namespace cctl::ops {
 namespace {
@@ -20,7 +21,7 @@ Result<ssh::BootstrapResult> installShim(const Inventory& inventory, const ShimI
   request.root = inventory.root;
   request.cluster = inventory.cluster;
   request.host = host.name.str();
-  request.advertise = host.publishedAddress();
+  request.advertise = fixedAddressOf(host);
   request.shim = install.shim.bytes;
   request.shim_aarch64 = install.shim.aarch64_bytes;
   request.shim_sha256 = install.shim.sha256;

@@ -7,6 +7,7 @@
 
 #include "base/build.h"
 #include "base/version.h"
+#include "protocol/address_choice.h"
 #include "protocol/data_copy.h"
 #include "protocol/features.h"
 #include "protocol/stored_secrets.h"
@@ -23,6 +24,7 @@
 #include "shim/control/run_requests.h"
 #include "shim/control/secret_requests.h"
 #include "shim/control/streams.h"
+#include "shim/install/host_address.h"
 #include "shim/install/identity.h"
 #include "shim/install/install.h"
 #include "shim/install/user_unit.h"
@@ -166,6 +168,7 @@ Kept Ops::hello(const HelloRequest& request, const Responder& responder) {
       {kWatchFeature, kRunFeature, kSecretsFeature, kDataCopyFeature, kHandoverFeature,
        kCompressedCopyFeature, kNamesPatchFeature, kLogSearchFeature, kRunInputFeature,
        kJobRunFeature, kIngressFeature, kStorageFeature, kRecordsFeature});
+  if (hasChosenIpv4(host_.root)) reply.features.emplace_back(kChoseIpv4Feature);
   reply.watched = monitor_.isWatched();
   reply.pid = ::getpid();
   reply.uid = ::geteuid();

@@ -6,6 +6,7 @@
 #include "protocol/host_room.h"
 #include "shim/control/heartbeat.h"
 #include "shim/data/secret_store.h"
+#include "shim/releases/generation_files.h"
 #include "shim/releases/specs.h"
 #include "shim/releases/verification.h"
 #include "shim/supervise/supervisor.h"
@@ -61,6 +62,37 @@ KeptRequest onImageShare(const Parts& parts, const protocol::ImageShareRequest& 
   return std::make_shared<ImageShare>(parts.host, twin, request, responder);
 }
 
+// The trees that rollouts have pinned, by service.
+class TreePins {
+ public:
+  explicit TreePins(Host& host) : host_(host) {}
+
+  void set(const protocol::ImagePinRequest& request) {
+    pins_.erase(request.service);
+    if (!request.pinned) return;
+    for (const InstanceRecord& instance : host_.state.data().instances) {
+      if (instance.ref.service != request.service) continue;
+      const auto spec = readGeneration(host_.root, instance.ref, instance.current);
+      const auto* image = spec ? host_.store.find(request.service, spec->version) : nullptr;
+      if (image == nullptr) continue;
+      Pin& pin = pins_[request.service];
+      pin.trees.push_back(image->copy->tree_pin);
+      pin.expiry = host_.loop.after(kLongestPin, [&pin] { pin.trees.clear(); });
+    }
+  }
+
+ private:
+  static constexpr Millis kLongestPin = std::chrono::hours(1);  // the command may be killed
+
+  struct Pin {
+    std::vector<std::shared_ptr<bool>> trees;
+    Timer expiry;
+  };
+
+  Host& host_;
+  std::map<std::string, Pin> pins_;
+};
+
 KeptRequest onSpecsTrim(const Parts& parts, const protocol::SpecsTrimRequest& request,
                         const Responder& responder) {
   const auto trim = [&]() -> Result<protocol::Empty> {
@@ -82,6 +114,12 @@ KeptRequest onSpecsTrim(const Parts& parts, const protocol::SpecsTrimRequest& re
 void addRoomRequests(Router& router, const Parts& parts) {
   router.add(parts, onImageShare);
   router.add(parts, onSpecsTrim);
+  const auto pins = std::make_shared<TreePins>(parts.host);
+  router.add<protocol::ImagePinRequest>([pins](const auto& request, const Responder& responder) {
+    pins->set(request);
+    responder.reply(protocol::encodeReply(protocol::Empty{}));
+    return nullptr;
+  });
 }
 
 }  // namespace cctl::shim

@@ -37,6 +37,14 @@ class MappedTest(AutoUserCase):
         if [int(part) for part in platform.release().split(".")[:2]] >= [6, 3]:  # since then, tmpfs maps IDs too
             self.assertEqual({"page", "link"} & set(copied), {"page"})
 
+    def test_processes_that_share_an_image_each_write_their_own_files(self):
+        self.manifest("shop", user="auto", stop={"signal": "KILL"},
+                      processes={name: {"run": ["sleep", "1d"]} for name in ("web", "worker")})
+        self.deploy("shop", image("redis"))
+        for process in "shop-web", "shop-worker":
+            self.assertEqual(self.inside(process, f"echo {process} >>/data/page; cat /data/page"), ["old", process])
+        self.c.run("verify", "shop")
+
     def test_the_image_chooses_neither_the_ids_nor_the_files_of_root(self):
         self.manifest("other", user="auto")
         ids = set()

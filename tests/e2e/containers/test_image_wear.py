@@ -2,6 +2,7 @@
 
 import os
 import re
+import signal
 import unittest
 from pathlib import Path
 
@@ -15,8 +16,8 @@ PROCESSES = "web", "worker", "clock"
 
 
 class WearCase(ImageTest):
-    def application(self, name, processes=PROCESSES):
-        self.manifest(name, network="host", upgrade={"observe": "0s", "drain": "0s"}, stop={"signal": "KILL"},
+    def application(self, name, processes=PROCESSES, observe="0s"):
+        self.manifest(name, network="host", upgrade={"observe": observe, "drain": "0s"}, stop={"signal": "KILL"},
                       processes={process: {"run": ["sleep", "1d"]} for process in processes})
 
     def ship(self, name, version, *more, files=300, check=0):
@@ -59,6 +60,27 @@ class OneImage(WearCase):
         self.application("blog", ["web"])
         self.ship("blog", 1)
         self.assertFalse(self.installed("blog-web", 1).samefile(self.installed("shop-web", 1)))
+
+
+class Observation(WearCase):
+    def test_the_old_tree_stays_for_an_undo(self):
+        self.application("shop", ["web"])
+        self.ship("shop", 1)
+        self.application("shop", ["web"], observe="10m")
+        old_pid = self.await_ready("shop-web")["pid"]
+        rollout = self.enterContext(self.c.start("deploy", "shop", "2", "--image", self.source(images.shell())))
+        self.addCleanup(rollout.kill)
+        self.await_ready("shop-web", after_pid=old_pid)
+        wait_for(lambda: len(os.listdir(self.c.live_path(1, "containers"))) == 1, what="the old container's removal")
+
+        self.application("blog", ["web"])  # the end of its first tree shows that the host has swept since
+        self.ship("blog", 1)
+        self.ship("blog", 2)
+        self.await_trees("blog", "2")
+        self.assertTrue((self.installed("shop-web", 1) / ".attributes").exists())
+        rollout.send_signal(signal.SIGINT)
+        rollout.communicate()
+        self.await_trees("shop", "1")
 
 
 class SharedLife(WearCase):

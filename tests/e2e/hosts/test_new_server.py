@@ -55,14 +55,14 @@ class Dnf(NewServer):
         self.assertIn("restic comes from EPEL", self.c.run("bootstrap", "--install-packages", check=2).stderr)
 
 
-class DualStack(NewServer):
-    def reach_by_ipv6(self, address="dual"):
+class DualStackCase(NewServer):
+    def reach_by_ipv6(self, address="dual", more=""):
         """This machine has no IPv6 route to the host, so the last hop starts there."""
         Path(self.c.directory, ".ssh").mkdir(exist_ok=True)
         self.c.write("../.ssh/config", f"Host dual\n HostName {IPV6}\n")
         self.c.write("cluster.yaml", self.cluster_file.replace(
             f"address: {self.addresses[0]}",
-            f"address: '{address}', ssh: {{port: 2222, proxy_jump: deploy@{self.addresses[0]}}}")
+            f"address: '{address}', ssh: {{port: 2222, proxy_jump: deploy@{self.addresses[0]}}}{more}")
             + "ingress: {hosts: all}\n")
 
     def recorded(self):
@@ -71,16 +71,35 @@ class DualStack(NewServer):
             self.c.kill_shim(1)
         return self.c.json("--accept-new", "bootstrap")["hosts"][0]["advertise"]
 
-    def test_a_new_host_takes_ipv4_and_a_known_one_keeps_its_address(self):
+    def add_ipv6(self):
         self.c.bed.exec(1, f"sysctl -w net.ipv6.conf.all.disable_ipv6=0 && ip address add {IPV6}/64 dev eth0 nodad && "
                            f"/usr/sbin/sshd -o 'ListenAddress=[{IPV6}]:2222' -o PidFile=none")
-        self.reach_by_ipv6()
+
+
+class KnownDualStack(DualStackCase):
+    def test_a_known_host_publishes_an_ipv6_literal(self):
+        self.add_ipv6()
         self.assertEqual(self.recorded(), self.addresses[0])
+        self.reach_by_ipv6(IPV6)
+        self.recorded()
+        self.c.manifest("job", json.dumps({"service": "job", "place": {"hosts": ["host1"]}, "run": ["/bin/sleep", "1d"],
+                                           "env": {"OWN": "{{host.address}}"}, "upgrade": {"observe": "0s"}}))
+        self.c.release("job", "1", {"bin/echo": ECHO})
+        self.c.run("deploy", "job", "1")
+        self.assertEqual(self.c.run("run", "job", "--", "/usr/bin/printenv", "OWN").stdout.strip(), IPV6)
+
+
+class DualStack(DualStackCase):
+    def test_a_new_host_takes_ipv4_and_a_known_one_keeps_its_address(self):
+        self.add_ipv6()
+        self.reach_by_ipv6(IPV6)
+        self.assertEqual(self.recorded(), self.addresses[0])
+        self.assertEqual(self.recorded(), self.addresses[0], "after an upgrade")
         self.service("web", {"host": SHOP})
         self.c.run("apply", "--set", "web=1")
         self.assert_serves()
 
-        self.reach_by_ipv6(IPV6)
+        self.reach_by_ipv6(more=f", advertise: '{IPV6}'")
         self.assertEqual(self.recorded(), IPV6)
         self.reach_by_ipv6()
         self.assertEqual(self.recorded(), IPV6)

@@ -2,6 +2,7 @@
 
 import json
 import os
+import shutil
 import subprocess
 import unittest
 from pathlib import Path
@@ -47,17 +48,40 @@ class OverSsh(GrowthCase):
         self.repo.git("rm", "-r", "prod")
         self.deploy()
         by_hand = self.repo.run("release", "build").stdout.strip()
+        added = self.deploy()
+        files = shutil.copytree(self.store / "app" / added / "files", Path(self.c.directory, "files"))
+        self.repo.run("release", "add", "app", added, files)
         signed, of_staging = self.deploy(), self.deploy()
         self.repo.run("release", "sign", "app", signed, "--key", self.c.bed.key)
         self.repo.write({f"releases/.used-by/staging/app/{of_staging}": ""})
-        newest = [self.deploy(KEY=f"key-number-{number}") for number in range(KEPT_GENERATIONS + 1)][-2:]
+        pruned, *newest = [self.deploy(KEY=f"key-number-{number}") for number in range(KEPT_GENERATIONS + 1)]
 
-        self.assertCountEqual(os.listdir(self.store / "app"), [unrecorded, by_hand, signed, of_staging, *newest])
+        self.assertCountEqual(os.listdir(self.store / "app"), [unrecorded, by_hand, added, signed, of_staging, *newest])
         self.assertCountEqual(os.listdir(self.store / ".used-by/demo/app"), newest)
         self.assertEqual(self.count_on_host("services/app/specs"), KEPT_GENERATIONS)
         self.assertEqual(subprocess.run(["grep", "-rl", "first-key", self.c.live_path(1)]).returncode, 1)
         self.repo.run("rollback", "app", "--yes")
-        self.assertIn(newest[0], self.repo.run("status", "app").stdout)
+        self.assertIn(newest[-2], self.repo.run("status", "app").stdout)
+        self.repo.git("checkout", pruned[1:13])
+        self.assertIn("was deployed before", self.repo.run("deploy", check=1).stderr)
+
+
+class Unreachable(GrowthCase):
+    HOSTS = 3
+
+    def test_builds_that_reached_no_host_go_once_all_hosts_answer(self):
+        self.repo.run("bootstrap")
+        for _ in range(3):
+            self.repo.commit()
+            version = self.repo.run("release", "build").stdout.strip()
+            (self.store / "app" / version / "automatic").touch()  # as after a refused deploy
+        self.c.bed.kill(3)
+        first = self.deploy()
+        self.assertEqual(len(os.listdir(self.store / "app")), 4)
+        self.c.bed.boot(3)
+        self.c.await_host(3)
+        second = self.deploy()
+        self.assertCountEqual(os.listdir(self.store / "app"), [first, second])
 
 
 class Settings(GrowthCase):
@@ -71,6 +95,14 @@ class Settings(GrowthCase):
         self.assertEqual(counts[-1], counts[-3])
         self.repo.run("rollback", "app", "--yes")
         self.assertEqual(self.repo.run("run", "app", "--", "/usr/bin/printenv", "NUMBER").stdout, "11\n")
+
+
+class Secrets(GrowthCase):
+    def test_replaced_values_without_a_new_version(self):
+        self.deploy()
+        for number in range(13):
+            self.repo.run("apply", "--yes", KEY=f"key-number-{number}")
+        self.assertEqual(subprocess.run(["grep", "-rl", "first-key", self.c.live_path(1)]).returncode, 1)
 
 
 class WithToken(GrowthCase):

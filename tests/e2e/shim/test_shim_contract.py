@@ -131,6 +131,24 @@ class Contract:
         self.client.ask("secrets-remove", service="svc", caller=CALLER)
         self.assertEqual(self.refusal("secrets-get", service="svc", spec_digest=digest), "not-found")
 
+    def test_a_trim_removes_the_other_specs_with_their_secrets(self):
+        texts = [json.dumps({"format": 1, "number": number}) for number in range(2)]
+        old, kept = digests = [sha256(text.encode()) for text in texts]
+        for digest, text in zip(digests, texts):
+            self.client.ask("spec-put", service="svc", digest=digest, text=text)
+            self.client.ask("secrets-put", service="svc", spec_digest=digest, values={"key": "value"}, caller=CALLER)
+        self.client.ask("specs-trim", service="svc", keep=[], keep_newest=2, caller=CALLER)
+        self.client.ask("spec-get", service="svc", digest=old)
+        self.client.ask("specs-trim", service="svc", keep=[kept], keep_newest=0, caller=CALLER)
+        self.assertEqual(self.refusal("spec-get", service="svc", digest=old), "not-found")
+        self.assertEqual(self.refusal("secrets-get", service="svc", spec_digest=old), "not-found")
+        self.assertEqual(self.client.ask("spec-get", service="svc", digest=kept)["text"], texts[1])
+
+    def test_only_an_image_is_shared(self):
+        digest = self.client.push("svc", "8", {"bin/run": (PROGRAM, True)}, None)["digest"]
+        self.assertEqual(self.refusal("image-share", service="twin", version="8", digest=digest, processes=["svc"]),
+                         "not-found")
+
     def test_an_instance_without_data_has_none_to_read_and_copies_are_fenced(self):
         self.assertTrue(self.client.ask("data-info", instance=SVC).get("empty", True))
         self.assertEqual(self.refusal("data-read", instance=SVC, caller=CALLER), "not-found")

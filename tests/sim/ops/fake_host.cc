@@ -13,6 +13,7 @@
 #include "protocol/features.h"
 #include "protocol/file_list.h"
 #include "protocol/frame.h"
+#include "protocol/host_room.h"
 #include "protocol/names_patch.h"
 #include "protocol/releases.h"
 #include "protocol/runs.h"
@@ -45,7 +46,8 @@ class Handler {
                  OfferRequest, UnstagedRequest, DataInfoRequest, DataReadRequest, DataWriteRequest,
                  DataCommitRequest, BackupRequest, LineageRequest, LoadRequest, SnapshotsRequest,
                  RestoreRequest, PrepareRestoreRequest, RevertRestoreRequest, RunRequest,
-                 RunAwaitRequest, IngressRequest, IngressPutRequest>(op, json));
+                 RunAwaitRequest, IngressRequest, IngressPutRequest, ImageShareRequest,
+                 ImagePinRequest, SpecsTrimRequest>(op, json));
     if (!known) answer_.reply = encodeError({Code::kBadInput, "the fake shim does not know " + op});
     return std::move(answer_);
   }
@@ -277,6 +279,21 @@ class Handler {
     return PushReply{is_new, 0};
   }
 
+  Result<Empty> serve(const ImageShareRequest& request) {
+    const std::pair key(request.service, request.version);
+    const bool has_twin = std::ranges::any_of(request.processes, [&](const std::string& process) {
+      const auto twin = host_.releases.find({process, request.version});
+      return twin != host_.releases.end() && twin->second == request.digest;
+    });
+    if (!releasesAreImages() || !has_twin || host_.releases.contains(key) || host_.disk_full)
+      return fail(Code::kNotFound, "the host has no such image to share");
+    host_.releases[key] = request.digest;
+    host_.arrivals[key] = now_;
+    return {};
+  }
+
+  static Result<Empty> serve(const ImagePinRequest&) { return {}; }
+
   Result<Empty> serve(const ReleasesRequest& request) {
     for (const auto& [key, digest] : host_.releases)
       if (request.service.empty() || request.service == key.first)
@@ -484,7 +501,28 @@ class Handler {
     if (host_.specs.contains(request.digest)) return Empty{};
     CCTL_CHECK(needRoom());
     host_.specs[request.digest] = std::make_shared<std::string>(request.text);
+    host_.spec_order[request.service].push_back(request.digest);
     return Empty{};
+  }
+
+  // Fake instances keep all their generations, so only those that a status lists count.
+  Result<Empty> serve(const SpecsTrimRequest& request) {
+    CCTL_CHECK(fence(request.service, request.caller));
+    std::vector<std::string>& order = host_.spec_order[request.service];
+    std::set<std::string> kept(request.keep.begin(), request.keep.end());
+    for (size_t i = 0; i < order.size(); ++i)
+      if (order.size() - i <= request.keep_newest) kept.insert(order[i]);
+    for (const InstanceStatus& one : host_.statuses(request.service)) kept.insert(one.spec_digest);
+    for (const std::string& digest : order)
+      if (!kept.contains(digest)) host_.specs.erase(digest);
+    std::erase_if(order, [&](const std::string& digest) { return !kept.contains(digest); });
+    if (const auto newest = host_.secrets.find({request.service, ""});
+        newest != host_.secrets.end())
+      kept.insert(newest->second.spec_digest);
+    std::erase_if(host_.secrets, [&](const auto& one) {
+      return one.first.first == request.service && !kept.contains(one.second.spec_digest);
+    });
+    return {};
   }
 
   Result<SpecText> serve(const SpecGetRequest& request) const {
@@ -659,6 +697,7 @@ void FakeHost::wipe() {
   tokens.clear();
   releases.clear();
   specs.clear();
+  spec_order.clear();
   names.clear();
   secrets.clear();
   data.clear();
@@ -729,7 +768,8 @@ bool changesInstances(const std::string& op) {
 
 bool changesHost(const std::string& op) {
   return changesInstances(op) || op == opOf<FenceRequest>() || op == opOf<PushRequest>() ||
-         op == opOf<NamesPushRequest>() || op == opOf<NamesPatchRequest>();
+         op == opOf<ImageShareRequest>() || op == opOf<NamesPushRequest>() ||
+         op == opOf<NamesPatchRequest>();
 }
 
 }  // namespace cctl::opsim

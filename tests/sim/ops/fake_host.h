@@ -174,6 +174,7 @@ struct FakeHost {
   std::map<std::pair<std::string, std::string>, std::string> releases;  // digests
   std::map<std::pair<std::string, std::string>, WallTime> arrivals;     // of the releases
   std::map<std::string, std::shared_ptr<const std::string>> specs;
+  std::map<std::string, std::vector<std::string>> spec_order;  // by service, the oldest first
   std::map<std::string, protocol::NamedService> names;
   // By service and spec. The empty spec has the newest values.
   std::map<std::pair<std::string, std::string>, protocol::StoredSecrets> secrets;
