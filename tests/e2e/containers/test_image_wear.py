@@ -16,8 +16,8 @@ PROCESSES = "web", "worker", "clock"
 
 
 class WearCase(ImageTest):
-    def application(self, name, processes=PROCESSES, observe="0s"):
-        self.manifest(name, network="host", upgrade={"observe": observe, "drain": "0s"}, stop={"signal": "KILL"},
+    def application(self, name, processes=PROCESSES, **upgrade):
+        self.manifest(name, network="host", upgrade={"observe": "0s", "drain": "0s", **upgrade}, stop={"signal": "KILL"},
                       processes={process: {"run": ["sleep", "1d"]} for process in processes})
 
     def ship(self, name, version, *more, files=300, check=0):
@@ -66,12 +66,11 @@ class Observation(WearCase):
     def test_the_old_tree_stays_for_an_undo(self):
         self.application("shop", ["web"])
         self.ship("shop", 1)
-        self.application("shop", ["web"], observe="10m")
-        old_pid = self.await_ready("shop-web")["pid"]
+        self.application("shop", ["web"], observe="10m", order="stop-first")
+        old_container, = Path(self.c.live_path(1, "containers")).glob("*/upper")
         rollout = self.enterContext(self.c.start("deploy", "shop", "2", "--image", self.source(images.shell())))
         self.addCleanup(rollout.kill)
-        self.await_ready("shop-web", after_pid=old_pid)
-        wait_for(lambda: len(os.listdir(self.c.live_path(1, "containers"))) == 1, what="the old container's removal")
+        wait_for(lambda: not old_container.exists(), what="the old container's removal")
 
         self.application("blog", ["web"])  # the end of its first tree shows that the host has swept since
         self.ship("blog", 1)

@@ -70,18 +70,18 @@ class Unreachable(GrowthCase):
     HOSTS = 3
 
     def test_builds_that_reached_no_host_go_once_all_hosts_answer(self):
-        self.repo.run("bootstrap")
+        first = self.deploy()
         for _ in range(3):
             self.repo.commit()
             version = self.repo.run("release", "build").stdout.strip()
             (self.store / "app" / version / "automatic").touch()  # as after a refused deploy
         self.c.bed.kill(3)
-        first = self.deploy()
-        self.assertEqual(len(os.listdir(self.store / "app")), 4)
+        second = self.deploy()
+        self.assertEqual(len(os.listdir(self.store / "app")), 5)
         self.c.bed.boot(3)
         self.c.await_host(3)
-        second = self.deploy()
-        self.assertCountEqual(os.listdir(self.store / "app"), [first, second])
+        self.repo.run("deploy", "--force")
+        self.assertCountEqual(os.listdir(self.store / "app"), [first, version, second])
 
 
 class Settings(GrowthCase):
