@@ -17,8 +17,8 @@ PROCESSES = "web", "worker", "clock"
 
 class WearCase(ImageTest):
     def application(self, name, processes=PROCESSES, **upgrade):
-        self.manifest(name, network="host", upgrade={"observe": "0s", "drain": "0s", **upgrade}, stop={"signal": "KILL"},
-                      processes={process: {"run": ["sleep", "1d"]} for process in processes})
+        self.manifest(name, network="host", upgrade={"observe": "0s", "drain": "0s", **upgrade},
+                      stop={"signal": "KILL"}, processes={process: {"run": ["sleep", "1d"]} for process in processes})
 
     def ship(self, name, version, *more, files=300, check=0):
         many = [file(f"app/{number % 10}/{number}", "intact") for number in range(files)]
