@@ -51,13 +51,9 @@ Result<void> pushRelease(GroupRun& run, const WantedService& wanted,
     operation.events.phase(fmt::format("pushing {} {} to {}", wanted.service, wanted.version,
                                        counted(targets.size(), "host")));
   operation.reached("push");
-  CCTL_CHECK(stageRelease(operation,
-                          {.release = *wanted.release,
-                           .manifest = wanted.manifest(),
-                           .spec = spec,
-                           .verified = again,
-                           .has_new_hosts = placement.before != intent.instances},
-                          targets));
+  Staging staging = stagingOf(wanted, placement, spec);
+  staging.verified = again;
+  CCTL_CHECK(stageRelease(operation, staging, targets));
   if (!again && !wanted.isMove() && !intent.instances.empty())
     stageOnStandbys(operation, {*wanted.release, wanted.manifest(), spec}, targets);
   return {};
