@@ -93,7 +93,8 @@ std::string examinationText(Context& context, const Examination& examination) {
   std::string text;
   for (const Group& group : grouped(inventory, examination.findings)) {
     const FindingText words = findingText(inventory, group.finding);
-    const bool is_problem = group.finding.trouble == ops::Trouble::kProblem;
+    const bool is_problem = group.finding.trouble == ops::Trouble::kProblem ||
+                            group.finding.trouble == ops::Trouble::kNoBackup;
     const std::string whose =
         group.finding.host.empty() ? (is_problem ? "cluster" : "registry") : foldHosts(group.hosts);
     const bool bad = group.finding.level == ops::Level::kBad;

@@ -277,6 +277,20 @@ bool mayRemove(const Facts& facts, const Orphan& orphan) {
   return there->job || (published != nullptr && published->host.str() == home->second);
 }
 
+Remedies remediesOfOrphan(const Facts& facts, const Orphan& orphan) {
+  const Desired& desired = facts.desired;
+  if (desired.placement.contains(orphan.id.index))
+    return {commandStep("Remove it once the instance serves where it belongs", "sync")};
+  if (!desired.placement.empty()) return byCommand("Remove it", "apply", facts);
+  if (desired.isRetired() || facts.wasSkipped(orphan.host) || facts.isInterrupted())
+    return byCommand("Remove it", "retire", facts);
+  // The registry has lost the service.
+  return {commandStep("Record it",
+                      orphan.id.service.str() == kMasterService
+                          ? "serve --install"
+                          : fmt::format("deploy {} {}", orphan.id.service, orphan.version))};
+}
+
 void checkOrphans(const Facts& facts, Differences& found) {
   const Snapshot& snapshot = facts.snapshot;
   for (const Orphan& orphan :
@@ -289,10 +303,7 @@ void checkOrphans(const Facts& facts, Differences& found) {
     one.generation = orphan.generation;
     one.removes = orphan.elsewhere;
     one.problem = fmt::format("{} still runs on {}, {}", which, orphan.host, orphan.why());
-    one.remedies =
-        home == facts.desired.placement.end()
-            ? byCommand("Remove it", facts.desired.placement.empty() ? "retire" : "apply", facts)
-            : Remedies{commandStep("Remove it once the instance serves where it belongs", "sync")};
+    one.remedies = remediesOfOrphan(facts, orphan);
     if (one.is_recovery || !one.is_repairable)
       one.repaired = fmt::format("stopping {} on {}, {}", which, orphan.host, orphan.why());
     else if (home == facts.desired.placement.end())

@@ -238,7 +238,12 @@ Remedies forOutdatedInstance(const ServiceFacts& facts) {
 }
 
 Remedies forFailure(const ServiceFacts& facts, std::optional<int> index) {
-  Remedies steps = {stepOf(Remedy::kReadLogs, Target{facts.service, index}.text()),
+  const std::string target = Target{facts.service, index}.text();
+  if (facts.lacks_quorum)
+    return {stepOf(Remedy::kReadLogs, target),
+            remedyBySsh(facts, Aim::kRepair, "Restart",
+                        fmt::format("restart {} --without-quorum", target))};
+  Remedies steps = {stepOf(Remedy::kReadLogs, target),
                     remedyByApi(facts, Aim::kRepair, "Restart", "restart", {}, index)};
   appendTo(steps, forBadChange(facts));
   return steps;

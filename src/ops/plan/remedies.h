@@ -17,6 +17,7 @@ struct ServiceFacts {
   std::vector<const Desired*> siblings{};  // of its application, as far as they are known
   std::set<HostName> drained{};
   bool lacks_host = false;  // one is unreachable
+  bool lacks_quorum = false;
 
   ServiceName application() const;
 };

@@ -72,6 +72,20 @@ Remedies byHand(std::string instruction) {
   return {{.label = "Repair it", .command = "", .do_first = std::move(instruction)}};
 }
 
+NextStep regainQuorumStep() {
+  return onlyAfter("bring the members back", stepOf(Remedy::kSeeRegistry));
+}
+
+Remedies forMemberDisk(const HostName& host) {
+  return {
+      onlyAfter("make room on its disk, or repair it", stepOf(Remedy::kExamineHost, host.str()))};
+}
+
+Remedies forWipedMember(const HostName& host, bool has_quorum) {
+  if (!has_quorum) return {stepOf(Remedy::kSeeRegistry)};
+  return {commandStep("Readmit it", "registry members replace " + host.str())};
+}
+
 Remedies forFinding(const Inventory& inventory, const Finding& finding) {
   if (!finding.next.empty()) return finding.next;
   const HostName& host = finding.host;
@@ -89,16 +103,18 @@ Remedies forFinding(const Inventory& inventory, const Finding& finding) {
     case Trouble::kShimRefuses:
     case Trouble::kLogoutRisk:
       return correctAndExamine(host);
+    case Trouble::kRegistryLost:
+      return byHand(
+          "bring the members' disks back, or else deploy each service again "
+          "(docs/recipes/recovery.md)");
     case Trouble::kNoRegistry:
     case Trouble::kOtherDisk:
-    case Trouble::kRegistryLost:
     case Trouble::kEtcd:
       return {stepOf(Remedy::kSeeRegistry)};
     case Trouble::kNoQuorum:
-      return {
-          stepOf(Remedy::kSeeRegistry),
-          onlyAfter("make sure that a majority is lost for good",
-                    commandStep("Continue without them", "registry recover", Aim::kGiveUpData))};
+      return {regainQuorumStep(), onlyAfter("make sure that a majority is lost for good",
+                                            commandStep("Continue with the survivors",
+                                                        "registry recover", Aim::kGiveUpData))};
     case Trouble::kOtherMembers:
       return byHand(
           "revert registry.hosts, or change the members: clusterctl registry members replace");

@@ -242,7 +242,8 @@ class Judge {
 
   void judgeReply(const protocol::DoctorReply& reply) {
     if (keepsRegistry() && !reply.registry_problem.empty())
-      add(Trouble::kNoRegistry, Level::kBad, reply.registry_problem);
+      add(Trouble::kNoRegistry, Level::kBad, reply.registry_problem).next =
+          forMemberDisk(exam_.host);
     judgeBootHook(reply);
     if (reply.disks.empty())  // an older shim
       judgeDisk({"", reply.disk_total, reply.disk_free, reply.inodes_total, reply.inodes_free});
@@ -444,8 +445,10 @@ std::vector<Finding> findRegistryTroubles(const Inventory& inventory,
         of("", Trouble::kMembersChanging, Level::kWarning, registry->membership->epoch.text()));
   for (const MemberReport& member : registry->members)
     if (member.state == MemberState::kOtherDisk &&
-        std::find(hosts.begin(), hosts.end(), HostName(member.member.host)) != hosts.end())
+        std::find(hosts.begin(), hosts.end(), HostName(member.member.host)) != hosts.end()) {
       findings.push_back(of(member.member.host, Trouble::kOtherDisk, Level::kBad, member.why));
+      findings.back().next = forWipedMember(findings.back().host, registry->quorum);
+    }
   return findings;
 }
 

@@ -14,6 +14,7 @@
 #include <vector>
 
 #include "model/config/inventory.h"
+#include "ops/core/next_step.h"
 #include "ops/ingress/ingress_report.h"
 #include "ops/plan/differences.h"
 #include "ops/state/records.h"
@@ -72,6 +73,7 @@ struct ServiceView {
 struct MemberFault {
   std::string why;
   std::optional<WallTime> since;
+  ops::Remedies next{};  // empty if the cause is unknown
   bool operator==(const MemberFault&) const = default;
 };
 using MemberFaults = std::map<std::string, MemberFault>;  // by host, or by endpoint of etcd

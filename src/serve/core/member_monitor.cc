@@ -1,6 +1,7 @@
 #include "serve/core/member_monitor.h"
 
 #include "ops/fleet/fleet_acceptors.h"
+#include "ops/plan/remedies_host.h"
 
 namespace cctl::serve {
 namespace {
@@ -13,9 +14,15 @@ constexpr Millis kExaminePatience{2'000};  // a master that stops waits for this
 // A member that is behind catches up with the next request.
 MemberFaults faultsOf(const ops::RegistryReport& report) {
   MemberFaults faults;
-  for (const ops::MemberReport& one : report.members)
-    if (one.state != ops::MemberState::kOk && one.state != ops::MemberState::kBehind)
-      faults[one.member.host].why = one.why;
+  for (const ops::MemberReport& one : report.members) {
+    if (one.state == ops::MemberState::kOk || one.state == ops::MemberState::kBehind) continue;
+    MemberFault& fault = faults[one.member.host];
+    fault.why = one.why;
+    if (one.state == ops::MemberState::kOtherDisk)
+      fault.next = ops::forWipedMember(HostName(one.member.host), report.quorum);
+    else if (one.state != ops::MemberState::kUnreachable)
+      fault.next = ops::forMemberDisk(HostName(one.member.host));
+  }
   return faults;
 }
 

@@ -5,6 +5,7 @@
 
 #include "base/append.h"
 #include "model/config/master_service.h"
+#include "ops/plan/remedies_host.h"
 #include "ops/queries/outages.h"
 #include "serve/core/causes.h"
 #include "serve/core/replica_sets.h"
@@ -37,7 +38,7 @@ void addMasterProblems(const ClusterSnapshot& cluster, ClusterProblems& problems
   if (!master.has_quorum)
     add(ProblemKind::kNoQuorum, true,
         "the registry has no quorum; services keep running, but changes are refused",
-        stepOf(Remedy::kSeeRegistry), LeaderEvent::kQuorumAtRisk);
+        ops::regainQuorumStep(), LeaderEvent::kQuorumAtRisk);
   else if (master.lacksLeader())
     add(ProblemKind::kNoLeader, false, "no master leads, so failures are not handled",
         stepWithoutLeader(cluster));
@@ -149,9 +150,10 @@ void addMemberProblems(const ClusterSnapshot& cluster, ClusterProblems& problems
     std::erase_if(problems, [name = member](const ClusterProblem& one) {
       return one.kind == ProblemKind::kDisk && one.host == name;
     });
-    problems.push_back({ProblemKind::kRegistry, false,
-                        "cannot serve as a member of the registry: " + fault.why, member, "",
-                        std::nullopt, fault.since, std::vector{stepOf(Remedy::kSeeRegistry)}});
+    problems.push_back(
+        {ProblemKind::kRegistry, false, "cannot serve as a member of the registry: " + fault.why,
+         member, "", std::nullopt, fault.since,
+         fault.next.empty() ? std::vector{stepOf(Remedy::kSeeRegistry)} : fault.next});
     problems.back().loses_member = true;
   }
 }
@@ -267,7 +269,8 @@ ops::ServiceFacts factsOf(const ClusterSummary& summary, const ServiceName& name
   ops::ServiceFacts facts{.service = name,
                           .desired = view != nullptr ? view->desired : kUnknown,
                           .inventory = cluster.inventory.get(),
-                          .manifest = cluster.manifestOf(name)};
+                          .manifest = cluster.manifestOf(name),
+                          .lacks_quorum = !cluster.master.has_quorum};
   for (const ServiceName& process : cluster.inventory->processesOf(facts.application()))
     if (process != name && cluster.services.contains(process))
       facts.siblings.push_back(&cluster.services.at(process)->desired);

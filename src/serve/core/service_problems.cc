@@ -90,16 +90,15 @@ class ServiceProblems {
     for (const InstanceRow& row : service_.instances)
       if (row.condition != Condition::kUnknown && !service_.isStoppedByOperator(row.index))
         addInstance(row);
-    // Without the registry, only the hosts can say which instances should run.
-    if (service_.view == nullptr && !summary_.snapshot->master.has_quorum)
-      for (const InstanceRow& row : service_.rows)
-        if (isCurrentAndFailed(row)) addInstance(row);
     if (service_.health == ServiceHealth::kDown && service_.ready == 0 && !desired().isRetired())
       addOutage();
     appendTo(found_, replicaSetProblemsOf(summary_, name_));
     const auto& differences = summary_.snapshot->differences;
     if (const auto lasting = differences.find(name_); lasting != differences.end())
       for (const LastingDifference& one : *lasting->second) addDifference(one);
+    // The registry may be unreadable or outdated, so a failure counts wherever a host reports one.
+    for (const InstanceRow& row : service_.rows)
+      if (isCurrentAndFailed(row) && !hasProblem(row)) addInstance(row);
     for (const InstanceRow& row : service_.instances) addBackup(row);
     addBlocked();
     appendTo(found_, taskProblemsOf(summary_, name_));
@@ -122,6 +121,12 @@ class ServiceProblems {
   const ops::Desired& desired() const {
     static const ops::Desired kUnknown;
     return service_.view != nullptr ? service_.view->desired : kUnknown;
+  }
+
+  bool hasProblem(const InstanceRow& row) const {
+    return std::ranges::any_of(found_, [&](const ClusterProblem& one) {
+      return one.index == row.index && one.host == row.host;
+    });
   }
 
   bool hasLeftInventory() const {

@@ -1,6 +1,7 @@
 """The list of problems in the commands and the API, the timeline's memory, and searches in logs."""
 
 import contextlib
+import shutil
 import unittest
 
 from harness import SharedCluster, wait_for
@@ -105,7 +106,31 @@ class WithoutQuorum(SharedCluster):
         self.assertIn("next: clusterctl logs lone/0", self.c.run("status", check=None).stdout)
         found = {one["check"]: (one["level"], one["do"]) for one in self.c.json("doctor", check=2)["findings"]}
         self.assertEqual(found["service"], ("bad", "clusterctl logs lone/0"))
-        self.assertEqual(found["quorum"], ("bad", "clusterctl registry status"))
+        self.assertEqual(found["quorum"], ("bad", "bring the members back, then run clusterctl registry status"))
+        self.assertIn("restart lone/0 --without-quorum", self.c.run("status", check=None).stdout)
+
+
+class LostRegistry(SharedCluster):
+    def wipe(self, *hosts):
+        for host in hosts:
+            self.c.bed.kill(host)
+            shutil.rmtree(self.c.bed.root(host) / "opt/clusterctl/shim/acceptor")
+        for host in hosts:
+            self.c.bed.boot(host)
+        self.c.run("bootstrap")
+
+    def test_the_advice_repairs_one_member_and_all(self):
+        for name in "first", "second":
+            self.c.manifest(name, SERVICE.format(name=name, host="host1", script="exec sleep 600"))
+            self.c.run("deploy", name)
+        self.wipe(3)
+        for command in "status", "doctor":
+            self.assertIn("next: clusterctl registry members replace host3", self.c.run(command, check=None).stdout)
+        self.wipe(1, 2)
+        self.c.run("deploy", "first")
+        self.assertIn("clusterctl deploy second system", self.c.run("status").stdout)
+        self.c.run("deploy", "second", "system")
+        self.c.run("status", "--fail-on", "warning")
 
 
 if __name__ == "__main__":

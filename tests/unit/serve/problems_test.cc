@@ -270,6 +270,13 @@ TEST_CASE_FIXTURE(ThreeInstances, "a member that cannot serve is a problem altho
   CHECK(problems() == "!host/host3// ");
 }
 
+TEST_CASE_FIXTURE(ThreeInstances, "a failure counts although the registry has no such instance") {
+  cluster.setState("web", 2, protocol::InstanceState::kFailed);
+  cluster.changeService("web", [](ServiceView& view) { view.desired.placement.erase(2); });
+  CHECK(problems() == "!instance/host3/web/2 ");
+  CHECK(first().instance_has_failed);
+}
+
 TEST_CASE_FIXTURE(ThreeInstances, "metrics escape their labels") {
   cluster.changeService("web", [](ServiceView& view) { view.desired.version = "a\"b\\\n"; });
   cluster.setState("web", 1, protocol::InstanceState::kFailed);
