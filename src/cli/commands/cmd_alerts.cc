@@ -9,6 +9,7 @@
 #include "cli/exit_codes.h"
 #include "cli/processes.h"
 #include "cli/terminal/escape.h"
+#include "serve/alerts/alert_messages.h"
 #include "serve/alerts/alert_targets.h"
 #include "serve/alerts/test_alerts.h"
 

@@ -35,6 +35,7 @@ void describe(auto& field, Either<OpenAlert> auto& open) {
   field.maybe("incident", open.incident);
   field.maybe("stable_after", open.stable_after);
   field.maybe("ended", open.ended);
+  field.maybe("critical", open.critical);
 }
 
 void describe(auto& field, Either<PendingAlert> auto& pending) {

@@ -31,6 +31,7 @@ struct OpenAlert {
   std::string incident{};  // for which it has paged; see incidents.h
   Millis stable_after{0};  // it has been flapping, so it must stay away this long to be resolved
   std::optional<WallTime> ended{};  // when it last went away
+  bool critical = false;            // it has been reported as that
   bool operator==(const OpenAlert&) const = default;
 };
 

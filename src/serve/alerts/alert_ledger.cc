@@ -15,6 +15,7 @@ constexpr Millis kQuorumLostAfter{3'000};
 constexpr Millis kFirstQuorumWithin{15'000};  // after a master's start
 constexpr Millis kProblemAlertAfter{10'000};
 constexpr Millis kPageEventAfter{30'000};
+constexpr Millis kStaysCriticalFor{60'000};
 constexpr size_t kLongestAlertText = 1'000;
 
 bool isUndecided(const HostView& host) {
@@ -82,6 +83,29 @@ const std::string& flapKeyOf(const std::string& key, const OpenAlert& open) {
 bool isSilenced(const AlertInput& input, const Alert& alert) {
   return std::ranges::any_of(
       input.silences, [&](const Silence& silence) { return silence.covers(alert, input.now); });
+}
+
+// Null if the catalogue does not list the instance, as between two of its crashes.
+const ClusterProblem* problemOfInstance(const AlertInput& input, const std::string& host,
+                                        const std::string& instance) {
+  const auto found = std::ranges::find_if(input.problems, [&](const ClusterProblem& one) {
+    return one.isAboutServing() && one.host == host &&
+           Target{ServiceName(one.service), one.index}.text() == instance;
+  });
+  return found == input.problems.end() ? nullptr : &*found;
+}
+
+NextStep firstStepForInstance(const AlertInput& input, const std::string& host,
+                              const std::string& instance) {
+  const ClusterProblem* problem = problemOfInstance(input, host, instance);
+  return problem != nullptr ? problem->next.front() : stepOf(Remedy::kReadLogs, instance);
+}
+
+// A long text is shortened, so that the remedies still fit.
+std::string withRemedyLines(const std::string& text, const ops::Remedies& remedies) {
+  std::string lines;
+  for (const std::string& line : ops::remedyLines(remedies)) lines += "\n  " + line;
+  return text.substr(0, kLongestAlertText - std::min(lines.size(), kLongestAlertText / 2)) + lines;
 }
 
 }  // namespace
@@ -160,7 +184,8 @@ void AlertLedger::takeEvent(const AlertInput& input, const ClusterEvent& event) 
            .summary = fmt::format("{}: {}", subject, event.text),
            .instances = {instance},
            .service = event.service,
-           .pages_after = std::nullopt});
+           .pages_after = std::nullopt,
+           .next = {firstStepForInstance(input, event.host, instance)}});
   else
     send(
         input,
@@ -192,19 +217,27 @@ AlertLedger::Condition AlertLedger::conditionOfInstance(const AlertInput& input,
   const bool is_critical = std::ranges::any_of(input.problems, [&](const ClusterProblem& one) {
     return one.critical && one.service == service && one.isAboutServing();
   });
-  Condition condition{.event = event, .summary = open.alert.text, .pages_after = std::nullopt};
+  Condition condition{
+      .event = event,
+      .summary = open.alert.text,
+      .pages_after = std::nullopt,
+      .next = {firstStepForInstance(input, open.alert.host, open.instances.front())}};
   const std::string incident = servingIncident(service, is_critical);
   const Millis delay =
       is_critical || event == LeaderEvent::kCrashLoop ? Millis(0) : kPageEventAfter;
   const bool has_cause = std::ranges::any_of(input.problems, [&](const ClusterProblem& one) {
     return one.service == service && one.blames_dependency && !one.alert;
   });
-  if (open.incident.empty() && !has_cause && !hasPaged(incident) &&
-      !hasPaged(servingIncident(service, true)) && input.now - open.alert.at >= delay &&
-      !isSilenced(input, open.alert)) {
+  const ClusterProblem* own = problemOfInstance(input, open.alert.host, open.instances.front());
+  const bool has_news = open.incident.empty() || (own != nullptr && own->critical);
+  if (has_news && !has_cause && !hasPaged(incident) && !hasPaged(servingIncident(service, true)) &&
+      input.now - open.alert.at >= delay && !isSilenced(input, open.alert)) {
     condition.pages_after = Millis(0);
     condition.incident = incident;
+  } else if (!open.incident.empty() && !is_critical && !open.critical) {
+    condition.incident = incident;  // a warning again, which must not hide the next outage
   }
+  condition.critical = is_critical && (condition.incident == incident || open.incident == incident);
   return condition;
 }
 
@@ -230,7 +263,9 @@ void AlertLedger::followHosts(const AlertInput& input) {
            .variant = std::string(hostStateName(*input.cluster.stateOf(problem.host))),
            .instances =
                lasts ? std::vector<std::string>() : movableInstances(input.cluster, problem.host),
-           .pages_after = problem.takes_service_down ? Millis(0) : kPageEventAfter});
+           .pages_after = problem.takes_service_down ? Millis(0) : kPageEventAfter,
+           .critical = problem.critical,
+           .next = {problem.next.front()}});
   }
 }
 
@@ -255,28 +290,27 @@ ClusterProblems AlertLedger::alertingProblems(const AlertInput& input) const {
   return problems;
 }
 
-// An incident that becomes critical is reported again, once.
 void AlertLedger::raiseProblem(const AlertInput& input, const ClusterProblem& problem) {
-  const auto open = state.open.find(problem.id());
-  std::string variant = open == state.open.end() ? "" : open->second.variant;
-  if (problem.isAboutServing() && problem.critical && !hasPaged(incidentOf(problem)))
-    variant = "critical";
   raise(input, problem.id(),
         {.event = LeaderEvent::kProblem,
          .host = problem.host,
          .summary = about(problem.subject(), problem.text),
-         .detail = fmt::format("\n  {}", fmt::join(ops::remedyLines(problem.next), "\n  ")),
-         .variant = variant,
          .service = problem.service,
-         .incident = incidentOf(problem)});
+         .incident = incidentOf(problem),
+         .critical = problem.critical,
+         .next = problem.next});
 }
 
 // The problems that have no event of their own wait a little, because many end by themselves.
 void AlertLedger::followProblems(const AlertInput& input) {
   const std::map<std::string, WallTime> before = std::exchange(problem_since_, {});
-  if (std::ranges::count(input.problems, ProblemKind::kBrake, &ClusterProblem::kind) > 0)
-    raise(input, "brake",
-          {LeaderEvent::kBrake, "", "the brake is on", ": " + input.cluster.master.brake});
+  for (const ClusterProblem& problem : input.problems)
+    if (problem.kind == ProblemKind::kBrake)
+      raise(input, "brake",
+            {.event = LeaderEvent::kBrake,
+             .summary = "the brake is on",
+             .detail = ": " + input.cluster.master.brake,
+             .next = {problem.next.front()}});
   if (std::ranges::none_of(input.cluster.inventory->leader_alerts, [](const LeaderAlert& rule) {
         return rule.on.contains(LeaderEvent::kProblem);
       }))
@@ -371,7 +405,8 @@ void AlertLedger::followMembers(const AlertInput& input) {
         {.event = LeaderEvent::kQuorumAtRisk,
          .summary = "the registry's quorum is at risk",
          .detail = fmt::format(": without {}, one more lost member ends it", fmt::join(lost, ", ")),
-         .pages_after = kPageEventAfter});
+         .pages_after = kPageEventAfter,
+         .next = {stepOf(Remedy::kSeeRegistry)}});
 }
 
 void AlertLedger::watchQuorum(const AlertInput& input) {
@@ -386,7 +421,28 @@ void AlertLedger::watchQuorum(const AlertInput& input) {
           {.event = LeaderEvent::kQuorumAtRisk,
            .summary = fmt::format("master {} reaches no quorum of the registry", master.name),
            .detail = "; services keep running, but it detects and moves nothing",
-           .pages_after = kPageEventAfter});
+           .pages_after = kPageEventAfter,
+           .next = {stepOf(Remedy::kSeeRegistry)}});
+}
+
+// Records the severity of an open alert. Returns whether it has turned critical and must be sent
+// again. It stays critical for a while, so that a severity that flaps pages only once.
+bool AlertLedger::followSeverity(const AlertInput& input, const std::string& key,
+                                 const Condition& condition) {
+  OpenAlert& open = state.open.at(key);
+  WallTime& last = last_critical_.try_emplace(key, input.now).first->second;
+  if (!condition.critical) {
+    open.critical &= input.now - last < std::max(kStaysCriticalFor, flapTimeOf(open));
+    return false;
+  }
+  last = input.now;
+  if (isSilenced(input, open.alert) || std::exchange(open.critical, true)) return false;
+  if (condition.incident.empty()) return true;
+  // Its first page needs no repetition, and one alert pages for a whole incident.
+  return !open.incident.empty() && std::ranges::none_of(state.open, [&](const auto& other) {
+    return other.first != key && other.second.critical &&
+           other.second.incident == condition.incident;
+  });
 }
 
 void AlertLedger::raise(const AlertInput& input, const std::string& key,
@@ -402,13 +458,15 @@ void AlertLedger::raise(const AlertInput& input, const std::string& key,
                   "",
                   input.now};
   }
+  const bool turns_critical = followSeverity(input, key, condition) && !open.notified.empty();
   if (!condition.incident.empty()) open.incident = condition.incident;
   if (is_new && flaps_until_.contains(flapKeyOf(key, open))) open.stable_after = flapTimeOf(open);
   if (std::exchange(open.ended, std::nullopt) || is_new) open.instances = condition.instances;
   // A flapping host passes through its states again and again.
-  const bool is_news =
+  const bool has_changed =
       std::exchange(open.variant, condition.variant) != condition.variant &&
       (open.stable_after == Millis(0) || condition.event != LeaderEvent::kHostDown);
+  const bool is_news = has_changed || turns_critical;
   std::vector<std::string> targets = targetsOf(input, open.alert, condition.event, &condition);
   const auto has_it = [&](const std::string& one) {
     return std::ranges::count(open.notified, one) > 0;
@@ -418,6 +476,8 @@ void AlertLedger::raise(const AlertInput& input, const std::string& key,
   open.alert.text = condition.summary.substr(0, kLongestAlertText);
   Alert alert = open.alert;
   alert.text += condition.detail;
+  if (turns_critical) alert.text += "\n  it has become critical";
+  alert.text = withRemedyLines(alert.text, condition.next);
   queue(alert, targets);
   std::erase_if(targets, has_it);
   appendTo(open.notified, targets);
@@ -439,6 +499,7 @@ void AlertLedger::resolveEnded(const AlertInput& input) {
 void AlertLedger::resolve(const AlertInput& input, const std::string& key) {
   auto ended = state.open.extract(key);
   if (!ended) return;
+  last_critical_.erase(key);
   Alert& alert = ended.mapped().alert;
   alert.resolved = true;
   alert.at = input.now;

@@ -47,6 +47,8 @@ class AlertLedger {
     // When the targets with `problem` get it, unless they name its event. nullopt: not now.
     std::optional<Millis> pages_after = Millis(0);
     std::string incident{};
+    bool critical = false;
+    ops::Remedies next{};
   };
 
   void takeEvent(const AlertInput& input, const ClusterEvent& event);
@@ -62,6 +64,7 @@ class AlertLedger {
   void followThresholds(const AlertInput& input, const HostView& host);
   void followMembers(const AlertInput& input);
   void raise(const AlertInput& input, const std::string& key, const Condition& condition);
+  bool followSeverity(const AlertInput& input, const std::string& key, const Condition& condition);
   void resolveEnded(const AlertInput& input);
   void resolve(const AlertInput& input, const std::string& key);
   // None if the alert is silenced.
@@ -75,6 +78,7 @@ class AlertLedger {
   std::map<std::string, WallTime> above_since_;
   std::map<std::string, WallTime> problem_since_;  // by incident
   std::map<std::string, WallTime> flaps_until_;    // by incident, or else by the key of the alert
+  std::map<std::string, WallTime> last_critical_;  // by the key of the alert
   std::optional<WallTime> without_quorum_since_;
 };
 

@@ -16,6 +16,8 @@ class AlertQueue {
 
   // The alerts to send now, oldest first. Empty until finish() has been called for the last ones.
   std::vector<Alert> take(const std::vector<PendingAlert>& outbox, Millis now);
+  // Leaves all but the first `count` of the taken alerts for a later message.
+  void limitTo(size_t count) { sending_.resize(count); }
   // Removes accepted alerts from the outbox. So does the last failed attempt, and returns true.
   bool finish(std::vector<PendingAlert>& outbox, bool was_accepted, Millis now);
 

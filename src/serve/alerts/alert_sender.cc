@@ -125,17 +125,19 @@ void AlertSender::dispatch(const std::shared_ptr<const Inventory>& inventory) {
 }
 
 void AlertSender::deliver(const Inventory& inventory, const LeaderAlert& rule,
-                          const std::vector<Alert>& alerts) {
+                          std::vector<Alert> alerts) {
   std::unique_lock lock(mutex_);
   const SecretValues secrets = secrets_;
   lock.unlock();
+  alerts.resize(countForOneMessage(rule, inventory.cluster, alerts, secrets));
   const Result<void> sent = deliverAlerts(rule, inventory.cluster, alerts, secrets, &stopping_);
   if (stopping_.cancelled()) return;
   if (!sent) jobs_.post("secrets", Millis(0), [this] { refreshSecrets(); });
   lock.lock();
+  AlertQueue& queue = queues_.at(targetKey(rule));
+  queue.limitTo(alerts.size());
   const bool gave_up =
-      queues_.at(targetKey(rule))
-          .finish(ledger_.state.outbox, sent.has_value(), ops::systemRuntime().sinceBoot());
+      queue.finish(ledger_.state.outbox, sent.has_value(), ops::systemRuntime().sinceBoot());
   ledger_.noteDelivery(rule, sent, gave_up ? alerts : std::vector<Alert>(), SystemClock().wall());
   lock.unlock();
   const std::string what = counted(alerts.size(), "alert");

@@ -20,8 +20,7 @@ class AlertSender final : private ops::EventSink {
   void turn();
   [[nodiscard]] Result<void> lead(AlertInput& input);
   void dispatch(const std::shared_ptr<const Inventory>& inventory);
-  void deliver(const Inventory& inventory, const LeaderAlert& rule,
-               const std::vector<Alert>& alerts);
+  void deliver(const Inventory& inventory, const LeaderAlert& rule, std::vector<Alert> alerts);
   void store();
   void showOpenAlerts(const MasterView& master);
   void refreshSecrets();

@@ -13,6 +13,7 @@
 #include "model/render/secret_uses.h"
 #include "ops/core/secret_reader.h"
 #include "protocol/stored_secrets.h"
+#include "serve/alerts/alert_messages.h"
 #include "transport/ssh_config.h"
 
 namespace cctl::serve {
@@ -20,22 +21,6 @@ namespace {
 
 constexpr Millis kDeliveryTimeout{30'000};
 constexpr char kSecretsOwner[] = "clusterctl-alerts";  // stands in for a service
-
-std::string messageText(const std::string& cluster, const std::vector<Alert>& alerts) {
-  std::string text;
-  for (const Alert& alert : alerts)
-    text += fmt::format("{}[{}] {}{}: {}", text.empty() ? "" : "\n", cluster,
-                        alert.resolved ? "resolved " : "", alert.event, alert.text);
-  return text;
-}
-
-// Slack reads these three as markup, and a service's output must not be able to mention anybody.
-std::string escapedForSlack(const std::string& text) {
-  std::string escaped;
-  for (const char c : text)
-    escaped += c == '&' ? "&amp;" : c == '<' ? "&lt;" : c == '>' ? "&gt;" : std::string(1, c);
-  return escaped;
-}
 
 // The body of a refusal, on one line. Error pages often repeat the URL, which may hold a token.
 std::string refusalReason(std::string_view body, const std::string& url,
@@ -54,16 +39,18 @@ std::string refusalReason(std::string_view body, const std::string& url,
   return printable(fmt::format("{}", fmt::join(words, " ")));
 }
 
-Result<void> postWebhook(const WebhookTarget& target, const Json& message,
-                         const SecretValues& secrets, const CancelToken* cancel) {
+Result<void> postWebhook(const WebhookTarget& target, const std::string& cluster,
+                         const std::vector<Alert>& alerts, const SecretValues& secrets,
+                         const CancelToken* cancel) {
   CCTL_TRY(const std::string url, renderWebhookUrl(target, secrets));
+  const WebhookPost post = webhookPost(url, cluster, alerts);
   http::ClientOptions options;
   options.tls.ca = ssh::expandTilde(target.ca_file, ssh::homeDirectory());
   options.body_limit = 1U << 20;
   options.proxies = http::proxiesFromEnvironment();
   CCTL_TRY(const http::Response response,
            http::Client(options).send(
-               {"POST", url, {{"Content-Type", "application/json"}}, dumpJson(message)},
+               {"POST", post.url, {{"Content-Type", "application/json"}}, post.body},
                Deadline::in(kDeliveryTimeout), cancel));
   if (response.status / 100 == 2) return {};
   const std::string reason = refusalReason(response.body, url, secrets);
@@ -127,27 +114,18 @@ std::string targetName(const LeaderAlert& rule) {
   return fmt::format("webhook in line {}", rule.where.line);
 }
 
-Json alertMessage(const std::string& cluster, const std::vector<Alert>& alerts) {
-  Json list = Json::array();
-  for (const Alert& alert : alerts)
-    list.push_back({{"id", alert.id},
-                    {"status", alert.resolved ? "resolved" : "firing"},
-                    {"event", alert.event},
-                    {"host", alert.host.empty() ? Json() : Json(alert.host)},
-                    {"service", alert.service.empty() ? Json() : Json(alert.service)},
-                    {"text", alert.text},
-                    {"at", formatTime(alert.at)}});
-  return {{"format", 1},
-          {"cluster", cluster},
-          {"text", escapedForSlack(messageText(cluster, alerts))},
-          {"alerts", list}};
+size_t countForOneMessage(const LeaderAlert& rule, const std::string& cluster,
+                          const std::vector<Alert>& alerts, const SecretValues& secrets) {
+  const auto* webhook = std::get_if<WebhookTarget>(&rule.target);
+  if (webhook == nullptr) return alerts.size();
+  return webhookPost(renderWebhookUrl(*webhook, secrets).value_or(""), cluster, alerts).count;
 }
 
 Result<void> deliverAlerts(const LeaderAlert& rule, const std::string& cluster,
                            const std::vector<Alert>& alerts, const SecretValues& secrets,
                            const CancelToken* cancel) {
   if (const auto* webhook = std::get_if<WebhookTarget>(&rule.target))
-    return postWebhook(*webhook, alertMessage(cluster, alerts), secrets, cancel);
+    return postWebhook(*webhook, cluster, alerts, secrets, cancel);
   if (const auto* exec = std::get_if<ExecTarget>(&rule.target))
     return feedProgram(exec->argv, dumpJson(alertMessage(cluster, alerts)) + "\n", cancel);
   return sendMail(std::get<EmailTarget>(rule.target), cluster, alerts, cancel);

@@ -11,8 +11,9 @@ std::string targetKey(const LeaderAlert& rule);
 // For logs. It has no part of a URL, which may be a secret.
 std::string targetName(const LeaderAlert& rule);
 
-// {"format", "cluster", "text", "alerts": [...]}
-Json alertMessage(const std::string& cluster, const std::vector<Alert>& alerts);
+// How many of the first alerts fit into one message. deliverAlerts() must get no more.
+size_t countForOneMessage(const LeaderAlert& rule, const std::string& cluster,
+                          const std::vector<Alert>& alerts, const SecretValues& secrets);
 
 // Blocks for at most 30 s. `secrets` has the values that the URL of a webhook needs.
 [[nodiscard]] Result<void> deliverAlerts(const LeaderAlert& rule, const std::string& cluster,

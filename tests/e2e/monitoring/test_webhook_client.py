@@ -2,6 +2,7 @@
 """The HTTP requests of webhooks, against a receiver and a proxy on loopback. It needs no hosts."""
 
 import http.server
+import json
 import pathlib
 import select
 import socket
@@ -18,7 +19,7 @@ class Peer(http.server.BaseHTTPRequestHandler):
     """A receiver and a proxy in one. It refuses the paths below /gone/."""
 
     def do_POST(self):
-        self.rfile.read(int(self.headers["Content-Length"]))
+        self.server.message = json.loads(self.rfile.read(int(self.headers["Content-Length"])))
         self.server.seen.append((self.requestline, self.headers))
         body = f"channel_not_found\n  at {self.path}\x1b".encode() if "/gone/" in self.path else b""
         self.send_response(404 if body else 200)
@@ -79,6 +80,19 @@ class WebhookClient(unittest.TestCase):
         self.send(f"'{url}'", http_proxy=proxy.at, NO_PROXY="127.0.0.0/8")
         self.send(f"'{url}'", HTTP_PROXY=proxy.at, https_proxy=proxy.at)
         self.assertEqual((len(proxy.seen), len(receiver.seen)), (1, 2))
+
+    def test_a_chat_service_gets_its_own_message(self):
+        proxy = self.peer()  # answers by itself, and forwards nothing
+        standard = {"format", "cluster", "text", "alerts"}
+        for url, added, keys in (
+                ("hooks.slack.com/services/x", "", standard),
+                ("discord.com/api/webhooks/1/x", "?wait=true", {"content", "allowed_mentions"}),
+                ("discord.com/api/webhooks/1/x?thread_id=2", "&wait=true", {"content", "allowed_mentions"}),
+                ("a.logic.azure.com/workflows/x", "", standard | {"type", "attachments"}),
+                ("chat.googleapis.com/v1/spaces/x/messages?key=k", "", {"text"})):
+            self.send(f"'http://{url}'", http_proxy=proxy.at)
+            self.assertEqual((proxy.seen[-1][0], set(proxy.message)), (f"POST http://{url}{added} HTTP/1.1", keys))
+            self.assertIn("[demo] test: a test by", json.dumps(proxy.message))
 
     def test_https_goes_through_a_tunnel(self):
         certificate, key = self.top / "cert.pem", self.top / "key.pem"

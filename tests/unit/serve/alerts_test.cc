@@ -2,6 +2,7 @@
 
 #include "base/append.h"
 #include "serve/alerts/alert_ledger.h"
+#include "serve/alerts/alert_messages.h"
 #include "serve/alerts/alert_queue.h"
 #include "serve/alerts/alert_targets.h"
 #include "serve/alerts/deploy_events.h"
@@ -365,10 +366,117 @@ TEST_CASE(
   world.ledger.state.outbox.assign(1'000, {alert, {"target"}});
   world.changeLeader();
   CHECK(world.ledger.state.outbox.size() == 125);  // halved until it fits
-  CHECK(alertMessage("demo", {alert})
+  CHECK(alertMessage("demo", std::vector{alert})
             .at("text")
             .get<std::string>()
             .starts_with("[demo] crash: &lt;!channel&gt;"));
+}
+
+TEST_CASE_FIXTURE(AlertWorld, "alerts: a certificate that turns critical pages again") {
+  pageForProblems();
+  const auto lasting = [&](bool critical, int seconds) {
+    cluster.model().setIngress({.problems = {{.kind = "certificate",
+                                              .service = "web",
+                                              .text = "expires",
+                                              .next = {stepOf(Remedy::kSync)},
+                                              .critical = critical}}});
+    return after(seconds).size();
+  };
+  CHECK(lasting(false, 20) == 1);
+  CHECK(lasting(true, 5) == 1);
+  CHECK(sent.back().id == sent.front().id);
+  changeLeader();
+  CHECK(lasting(false, 20) == 0);
+  CHECK(lasting(true, 5) == 0);
+  CHECK(lasting(false, 70) == 0);
+  silences = {{.until = now + Millis(10'000)}};
+  CHECK(lasting(true, 5) == 0);
+  CHECK(lasting(true, 20) == 1);
+}
+
+TEST_CASE_FIXTURE(AlertWorld, "alerts: an unhealthy instance that turns critical pages again") {
+  pageForProblems();
+  cluster.setState("web", 0, protocol::InstanceState::kUnhealthy);
+  journal("unhealthy");
+  CHECK(after(40) == Messages{"unhealthy"});
+  for (int outage = 0; outage < 2; ++outage) {
+    cluster.setState("web", 0, protocol::InstanceState::kFailed);
+    CHECK(after(40) == Messages{"unhealthy"});
+    CHECK(sent.back().text.ends_with("critical\n  next: clusterctl logs web/0"));
+    cluster.setState("web", 0, protocol::InstanceState::kUnhealthy);
+    CHECK(after(70).empty());
+  }
+}
+
+TEST_CASE_FIXTURE(AlertWorld, "alerts: an unreachable host that turns critical pages again") {
+  pageForProblems();
+  cluster.setHostState("host2", HostState::kCutOff);
+  CHECK(after(40) == Messages{"host-down"});
+  cluster.changeService("web", [](ServiceView& web) { web.desired.placement.erase(0); });
+  CHECK(after(5) == Messages{"host-down"});
+}
+
+TEST_CASE_FIXTURE(AlertWorld,
+                  "alerts: an event ends with its first remedy, however long its text") {
+  changeMaster([](MasterView& master) { master.brake = std::string(2'000, 'x'); });
+  REQUIRE(turn() == Messages{"brake"});
+  CHECK(sent.back().text.ends_with("x\n  next: clusterctl failover resume"));
+  cluster.setHostState("host2", HostState::kDown);
+  REQUIRE(turn() == Messages{"host-down"});
+  CHECK(sent.back().text.ends_with("\n  next: clusterctl doctor --limit host2"));
+  cluster.setState("web", 0, protocol::InstanceState::kFailed);
+  journal("crash-loop");
+  REQUIRE(turn().at(0) == "crash-loop");
+  CHECK(sent.at(2).text.ends_with("\n  next: clusterctl logs web/0"));
+}
+
+TEST_CASE("alerts: the URL chooses the message, and a log mentions nobody") {
+  const std::vector<Alert> alerts = {{.event = "crash", .text = "``` @here <users/all> \xff"}};
+  const auto body = [&](const std::string& url) {
+    return Json::parse(webhookPost("https://" + url, "c", alerts).body);
+  };
+  const Json standard = Json::parse(dumpJson(alertMessage("c", alerts)));
+  for (const char* url : {"hooks.slack.com/services/x", "a.webhook.office.com/webhookb2/x",
+                          "notdiscord.com/api/webhooks/1/x", "discord.com.test/discord.com"})
+    CHECK(body(url) == standard);
+  CHECK(body("PTB.discordapp.com:443/api/v10/webhooks/1/x") ==
+        Json{{"content", "```\n[c] crash: `'` @here <users/all> \ufffd\n```"},
+             {"allowed_mentions", {{"parse", Json::array()}}}});
+  CHECK(body("discord.com/api/webhooks/1/x/slack?wait=true").at("text") ==
+        "[c] crash: ``` @\u200bhere &lt;users/all&gt; \ufffd");
+  CHECK(body("chat.googleapis.com/v1/spaces/x/messages") ==
+        Json{{"text", "```\n[c] crash: `'` @here <\u200busers/all> \ufffd\n```"}});
+  for (const char* url :
+       {"a.westus.logic.azure.com:443/x", "a.environment.api.powerplatform.com/x"}) {
+    Json teams = body(url);
+    CHECK(teams["attachments"][0]["content"]["body"][0]["inlines"][0]["text"] ==
+          "[c] crash: ``` @here <users/all> \ufffd");
+    CHECK(teams.erase("type") + teams.erase("attachments") == 2);
+    CHECK(teams == standard);
+  }
+}
+
+TEST_CASE("alerts: those that do not fit into a chat's message wait for the next") {
+  for (const auto& [url, limit] :
+       std::map<std::string, size_t>{{"https://discord.com/api/webhooks/1/x", 2'000},
+                                     {"https://a.logic.azure.com/x", 28'000},
+                                     {"https://chat.googleapis.com/x", 32'000}}) {
+    std::vector<PendingAlert> outbox(12);
+    for (size_t i = 0; i < outbox.size(); ++i)
+      outbox[i] = {{.id = std::to_string(i), .text = std::string(900, '<')}, {"chat"}};
+    AlertQueue queue("chat");
+    size_t delivered = 0;
+    for (Millis now{0}; !outbox.empty(); now += AlertQueue::kBetweenMessages) {
+      const std::vector<Alert> due = queue.take(outbox, now);
+      if (due.empty()) continue;
+      const WebhookPost post = webhookPost(url, "c", due);
+      CHECK(post.body.size() <= limit);
+      delivered += post.count;
+      queue.limitTo(post.count);
+      queue.finish(outbox, true, now);
+    }
+    CHECK(delivered == 12);
+  }
 }
 
 }  // namespace
