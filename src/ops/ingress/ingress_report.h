@@ -44,6 +44,7 @@ struct RouteErrors {
   bool follows_restore = false;  // of a dependency, since its own last deploy
   Millis failing_for{0};
   bool precedes_change = false;  // the errors began before its last change
+  bool is_ongoing = true;        // a request has failed in the last 30 seconds
   bool operator==(const RouteErrors&) const = default;
 };
 
@@ -52,7 +53,7 @@ struct Outlier {
   std::string service;
   std::string address;  // as in ServerTraffic
   std::string text;
-  bool is_certain = true;  // false: it may only have a few slow requests
+  bool is_certain = true;  // false: it may only have a few slow requests, or its errors have ended
   bool operator==(const Outlier&) const = default;
 };
 
@@ -71,6 +72,7 @@ struct IngressReport {
   bool needs_cron = false;  // it has certificates to renew, and no master leads
   // See route_errors.h.
   std::map<std::string, RouteErrors> errors{};     // by service
+  std::map<std::string, std::string> peaks{};      // by service; see peaks.h
   std::vector<protocol::ServerTraffic> servers{};  // only while a canary waits
   std::vector<Outlier> outliers{};
   std::vector<DeadRoutes> dead{};

@@ -9,7 +9,6 @@ namespace {
 
 using protocol::ServerTraffic;
 
-constexpr Millis kSurelyHangs{30'000};
 constexpr uint64_t kLeastPeerAnswers = 5;
 constexpr size_t kMostPeersCompared = 50;
 
@@ -52,7 +51,22 @@ bool hasAllWindows(const ServerTraffic& server) {
   return !server.address.empty() && server.recent.size() == protocol::kAnswerWindows.size();
 }
 
+// A silent instance is set aside, so its silence alone proves nothing: it may be writing two long
+// reports. The fewer requests it has left unanswered, the longer it must be silent. The proxy
+// reports a silence beyond its first minute only if further requests or its checks fail too.
+bool surelyHangs(const ServerTraffic& server) {
+  const protocol::Answers all = server.recent.empty() ? protocol::Answers() : server.recent.back();
+  const uint64_t unanswered = all.total - std::min(all.total, all.succeeded);
+  if (unanswered >= protocol::kLeastErrors) return server.hanging_for >= Millis(30'000);
+  if (unanswered > protocol::kLeastUnanswered) return server.hanging_for >= Millis(75'000);
+  return server.hanging_for >= protocol::kAnswerWindows.back();
+}
+
 }  // namespace
+
+bool hasFreshErrors(const protocol::RecentAnswers& recent) {
+  return recent.size() > 1 && recent[1].errors > 0;
+}
 
 std::vector<Outlier> findOutliers(const std::vector<ServerTraffic>& servers) {
   std::map<std::string, std::vector<const ServerTraffic*>> peers;  // by service
@@ -66,11 +80,12 @@ std::vector<Outlier> findOutliers(const std::vector<ServerTraffic>& servers) {
       found.push_back({server.service, server.address,
                        fmt::format("has answered no request for {}, while other instances answer",
                                    humanDuration(server.hanging_for)),
-                       server.hanging_for >= kSurelyHangs});
+                       surelyHangs(server)});
     else if (std::string text =
                  hasAllWindows(server) ? failureOf(server, peers[server.service]) : "";
              !text.empty())
-      found.push_back({server.service, server.address, std::move(text)});
+      found.push_back(
+          {server.service, server.address, std::move(text), hasFreshErrors(server.recent)});
   return found;
 }
 

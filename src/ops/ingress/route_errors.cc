@@ -4,6 +4,7 @@
 
 #include "ops/core/proxy_counts.h"
 #include "ops/ingress/outliers.h"
+#include "ops/ingress/peaks.h"
 #include "ops/plan/answer_verdict.h"
 #include "ops/state/history.h"
 #include "ops/state/open_change.h"
@@ -104,6 +105,24 @@ void addLastChange(Operation& operation, const ServiceName& service, RouteErrors
   errors.follows_deploy = change.isDeploy() && age < kRecentDeploy;
 }
 
+// Reads the last hour's traffic, but only of the services that are in trouble.
+void observePeaks(Operation& operation, const std::vector<HostName>& proxies,
+                  IngressReport& report) {
+  std::set<std::string> services;
+  for (const auto& [service, errors] : report.errors) services.insert(service);
+  for (const DeadRoutes& dead : report.dead) services.insert(dead.service);
+  for (const Outlier& outlier : report.outliers) services.insert(outlier.service);
+  report.peaks.clear();
+  for (const std::string& service : services) {
+    std::vector<protocol::TrafficReply> replies;
+    for (auto& [proxy, reply] :
+         askProxies(operation, proxies, {.service = service, .history = true, .servers = true}))
+      replies.push_back(std::move(reply));
+    if (std::string text = describePeak(protocol::sumTraffic(replies)); !text.empty())
+      report.peaks[service] = std::move(text);
+  }
+}
+
 }  // namespace
 
 std::map<std::string, RouteErrors> findRouteErrors(const protocol::TrafficReply& traffic) {
@@ -114,7 +133,10 @@ std::map<std::string, RouteErrors> findRouteErrors(const protocol::TrafficReply&
     // A request is counted when it begins, and its error when it ends.
     const uint64_t failed = route.recent[*window].errors;
     const uint64_t total = std::max(route.recent[*window].total, failed);
-    RouteErrors& errors = found[route.service];
+    RouteErrors& errors =
+        found.try_emplace(route.service, RouteErrors{.text = "", .is_ongoing = false})
+            .first->second;
+    errors.is_ongoing |= hasFreshErrors(route.recent);
     errors.text += fmt::format("{}{} of {} requests to {} failed in the last {}",
                                errors.text.empty() ? "" : "; ", failed, total, route.route,
                                formatDuration(protocol::kAnswerWindows[*window]));
@@ -134,11 +156,13 @@ std::map<std::string, RouteErrors> findRouteErrors(const protocol::TrafficReply&
   for (const auto& [service, recent] : by_service)
     if (const std::optional<size_t> window = hangingWindow(recent);
         window && !found.contains(service) && !has_recovered(service, *window))
-      found[service] = {fmt::format("only {} of {} requests got a good answer in the last {}",
-                                    recent[*window].succeeded,
-                                    std::max(recent[*window].total, recent[*window].errors),
-                                    formatDuration(protocol::kAnswerWindows[*window])),
-                        true};
+      found[service] = {
+          .text = fmt::format("only {} of {} requests got a good answer in the last {}",
+                              recent[*window].succeeded,
+                              std::max(recent[*window].total, recent[*window].errors),
+                              formatDuration(protocol::kAnswerWindows[*window])),
+          .critical = true,
+          .is_ongoing = hasFreshErrors(recent)};
   return found;
 }
 
@@ -162,7 +186,11 @@ void judgeTraffic(const std::map<HostName, protocol::TrafficReply>& replies,
 
 void observeRouteErrors(Operation& operation, const std::vector<HostName>& proxies,
                         bool canary_waits, IngressReport& report) {
-  judgeTraffic(askProxies(operation, proxies, {.servers = true}), report);
+  const auto replies = askProxies(operation, proxies, {.servers = true});
+  judgeTraffic(replies, report);
+  std::vector<HostName> answering;
+  for (const auto& [proxy, reply] : replies) answering.push_back(proxy);
+  observePeaks(operation, answering, report);
   if (!canary_waits) report.servers.clear();
   for (auto& [service, errors] : report.errors)
     addLastChange(operation, ServiceName(service), errors);

@@ -31,6 +31,7 @@ void IngressMonitor::observe() {
     context_.slow_jobs.post("count answers", kObserveIngressEvery, [this] { countAnswers(); });
     const std::lock_guard lock(mutex_);
     report.errors = answers_.errors;
+    report.peaks = answers_.peaks;
     report.servers = answers_.servers;
     report.outliers = answers_.outliers;
     report.dead = answers_.dead;

@@ -6,6 +6,7 @@
 
 #include <random>
 
+#include "ops/ingress/peaks.h"
 #include "ops/ingress/route_errors.h"
 #include "ops/queries/past_clients.h"
 
@@ -179,6 +180,48 @@ TEST_CASE("outliers: an instance is named only if its peers have answered in the
   CHECK(named({{{10, 10}, {30, 30}, {30, 30}}, {{}, {26, 0, 0, 26}, {300, 0, 0, 300}}}).empty());
   CHECK(named({bad, {{2, 1, 0, 1}, {6, 5, 0, 1}, {379, 12, 0, 367}}}).empty());
   CHECK(named({good, {{2, 0, 0, 2}, {6, 4, 0, 2}, {40, 38, 0, 2}}}).empty());
+}
+
+TEST_CASE("outliers: a few slow requests are no certain hang") {
+  const auto is_certain = [](uint64_t unanswered, int seconds) {
+    return findOutliers({{.service = "web",
+                          .address = "a",
+                          .recent = {{}, {}, {.total = 50 + unanswered, .succeeded = 50}},
+                          .hanging_for = std::chrono::seconds(seconds)}})
+        .at(0)
+        .is_certain;
+  };
+  CHECK_FALSE(is_certain(2, 120));
+  CHECK_FALSE(is_certain(5, 65));
+  CHECK(is_certain(4, 80));
+  CHECK(is_certain(12, 30));
+  CHECK(is_certain(0, 400));
+}
+
+TEST_CASE("peaks: only more requests than a working release can answer are one") {
+  const auto peak = [](const protocol::Traffic& rate, const Answers& answers) {
+    return describePeak(
+        {.routes = {{.route = "a.test/", .service = "web", .rate = rate}},
+         .history = {{.rate = {.requests = 10, .answers = 10}}},
+         .servers = {{.service = "web", .address = "a", .recent = {answers, answers, answers}}}});
+  };
+  Answers answers{.total = 900, .errors = 600, .succeeded = 300};
+  const protocol::Traffic refused{.requests = 50, .errors = 40, .answers = 50};
+  CHECK(peak({.requests = 50}, answers) == "traffic has risen from 10.0 to 50.0 requests a second");
+  CHECK(peak({.requests = 15}, answers).empty());
+  CHECK(peak({.requests = 50}, {.total = 900, .errors = 900}).empty());
+  CHECK(peak(refused, answers).empty());
+  answers.unavailable = answers.errors;
+  CHECK_FALSE(peak(refused, answers).empty());
+}
+
+TEST_CASE("route errors: they are ongoing for 30 seconds after the last") {
+  for (const uint64_t fresh : {0U, 1U})
+    CHECK(findRouteErrors({.routes = {{.route = "a.test/",
+                                       .service = "web",
+                                       .recent = {{}, {fresh, fresh}, {20, 20}}}}})
+              .at("web")
+              .is_ongoing == (fresh > 0));
 }
 
 TEST_CASE("answers: the wait depends on the traffic") {
