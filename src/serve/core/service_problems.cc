@@ -128,10 +128,15 @@ class ServiceProblems {
     return name_.str() != kMasterService && !summary_.snapshot->inventory->hasService(name_);
   }
 
-  // A canary that has a problem is not to be finished first.
+  // A canary that has a problem is not to be finished first. Errors that call for no change,
+  // such as those of a peak, do not count.
   void preferEndOfCanary() {
-    if (found_.front().kind == ProblemKind::kCanary &&
-        std::ranges::any_of(found_, &ClusterProblem::isAboutServing))
+    const auto counts = [](const ClusterProblem& one) {
+      return one.isAboutServing() &&
+             (one.kind != ProblemKind::kErrors ||
+              std::ranges::count(one.next, Aim::kInspect, &NextStep::aim) < std::ssize(one.next));
+    };
+    if (found_.front().kind == ProblemKind::kCanary && std::ranges::any_of(found_, counts))
       std::ranges::reverse(found_.front().next);
   }
 
@@ -287,6 +292,7 @@ class ServiceProblems {
   bool hasOwnProblem(const protocol::BlockedEndpoint& endpoint) const {
     const std::optional<HostState> host = summary_.snapshot->stateOf(endpoint.host);
     if (host != HostState::kUp && host != HostState::kConnecting) return true;
+    if (summary_.snapshot->ingress->peaks.contains(endpoint.service)) return true;
     const auto target = summary_.services.find(ServiceName(endpoint.service));
     return target != summary_.services.end() &&
            std::ranges::any_of(target->second.instances, [&](const InstanceRow& row) {

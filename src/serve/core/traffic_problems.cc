@@ -27,6 +27,9 @@ class TrafficProblems {
     if (std::ranges::count_if(found_, is_outlier) >= service_.ready)
       std::erase_if(found_, is_outlier);
     if (report.errors.contains(name_.str())) addErrors(report.errors.at(name_.str()));
+    if (hasPeak())
+      for (ClusterProblem& one : found_)
+        adviseNoChange(one, report.peaks.at(name_.str()) + ", so it may need more instances");
     return std::move(found_);
   }
 
@@ -35,6 +38,14 @@ class TrafficProblems {
   ops::ServiceFacts facts() const { return factsOf(summary_, name_); }
   NextStep readLogs(std::optional<int> index) const {
     return stepOf(Remedy::kReadLogs, Target{name_, index}.text());
+  }
+
+  bool hasPeak() const { return cluster_.ingress->peaks.contains(name_.str()); }
+
+  // For a problem that gives no reason to restart or to roll back.
+  void adviseNoChange(ClusterProblem& problem, const std::string& why) const {
+    problem.text += "; " + why;
+    problem.next = {readLogs(problem.index)};
   }
 
   // Null unless the instance is ready, and published as that.
@@ -61,9 +72,10 @@ class TrafficProblems {
     found_.push_back(
         {.kind = ProblemKind::kRoute,
          .critical = true,
-         .text = fmt::format("the proxy can use no instance for {}; check the route's `port` and "
-                             "`protocol`, the firewall, and whether the program hangs",
-                             fmt::join(dead.routes, ", ")),
+         .text = fmt::format("the proxy can use no instance for {}{}", fmt::join(dead.routes, ", "),
+                             hasPeak() ? ""
+                                       : "; check the route's `port` and `protocol`, the firewall, "
+                                         "and whether the program hangs"),
          .host = dead.proxy,
          .service = name_.str(),
          .next = {readLogs(std::nullopt)}});
@@ -94,7 +106,9 @@ class TrafficProblems {
                       .service = name_.str(),
                       .index = index,
                       .next = std::move(next)});
-    if (!outlier.is_certain) found_.back().alert.reset();
+    if (outlier.is_certain) return;
+    found_.back().alert.reset();
+    found_.back().next = {readLogs(index)};
   }
 
   bool hasMigration() const {
@@ -118,6 +132,8 @@ class TrafficProblems {
                 readLogs(std::nullopt));
     found_.push_back({ProblemKind::kErrors, errors.critical, errors.text, "", name_.str(),
                       std::nullopt, errors.since, std::move(next)});
+    if (!errors.is_ongoing && !lacks_migration)
+      adviseNoChange(found_.back(), "no request has failed in the last 30s");
   }
 
   const ClusterSummary& summary_;

@@ -40,6 +40,8 @@ protocol::RecentAnswers AnswerWindows::recent(WallTime now) const {
 
 bool AnswerWindows::hasRecovered() const {
   if (seconds_.empty()) return false;
+  if (const protocol::Answers& last = seconds_.back().second; last.total > 0 && last.errors == 0)
+    return true;
   const protocol::Answers latest = recent(seconds_.back().first).front();
   return 4 * latest.errors < latest.total;
 }

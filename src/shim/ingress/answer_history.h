@@ -14,7 +14,7 @@ class AnswerWindows {
   void add(const protocol::Answers& answers, WallTime now);
   void takeOver(AnswerWindows& other);
   protocol::RecentAnswers recent(WallTime now) const;
-  // Whether the shortest window was mostly good when it last grew.
+  // Whether the last requests had no error, or the shortest window was mostly good at that time.
   bool hasRecovered() const;
 
  private:

@@ -280,5 +280,28 @@ TEST_CASE_FIXTURE(ThreeInstances, "metrics escape their labels") {
     CHECK_MESSAGE(text.find(line) != std::string::npos, line);
 }
 
+TEST_CASE_FIXTURE(ThreeInstances, "a peak, and errors that have ended, advise no change") {
+  cluster.changeService("web", [](ServiceView& view) {
+    view.desired.good = {{"0.9", "earlier"}};
+    view.desired.changes.last = {"12345678", 1};
+  });
+  ops::IngressReport report;
+  report.errors["web"] = {.text = "requests fail", .follows_deploy = true};
+  cluster.model().setIngress(report);
+  CHECK(first().next.front().aim == Aim::kUndo);
+  SUBCASE("ended") { report.errors["web"].is_ongoing = false; }
+  SUBCASE("peak") {
+    report.peaks["web"] = "traffic has risen";
+    report.dead = {{.service = "web", .proxy = "host1", .routes = {"a.test/"}}};
+  }
+  cluster.model().setIngress(report);
+  const ClusterProblems all = currentProblems(summarize(cluster.model().snapshot()));
+  CHECK(all.size() == 1 + report.dead.size());
+  for (const ClusterProblem& one : all) {
+    CHECK(ops::remedyLines(one.next) == std::vector<std::string>{"next: clusterctl logs web"});
+    CHECK(one.text.find("firewall") == std::string::npos);
+  }
+}
+
 }  // namespace
 }  // namespace cctl::serve
