@@ -1,4 +1,4 @@
-"""An upload through the ingress over HTTP/2, beside HTTP/1.1, on a line with a long round trip."""
+"""An upload through the ingress over HTTP/2, beside HTTP/1.1, on a line with a long round trip, and CPU time."""
 
 import shutil
 import statistics
@@ -7,12 +7,13 @@ import tempfile
 from pathlib import Path
 
 from figures import Figure, Options
+from ingress.request_cost import request_costs
 from long_line import line_to
 from serve.cluster import Cluster
 
 NAME = "ingress"
-ABOUT = "an upload through the ingress over HTTP/2, beside HTTP/1.1"
-PACKAGES = ["curl", "haproxy", "openssl"]
+ABOUT = "an upload through the ingress over HTTP/2, beside HTTP/1.1, and the CPU time of a request"
+PACKAGES = ["apache2-utils", "curl", "haproxy", "openssl"]
 
 ROUND_TRIP = 0.1
 SIZE = 8 << 20
@@ -20,7 +21,8 @@ MANIFEST = """service: site
 release: none
 place: {hosts: [host1]}
 user: nobody
-run: [node, -e, 'http.createServer((q, r) => q.resume().on("end", () => r.end())).listen(process.env.PORT)']
+run: [node, -e, 'http.createServer((q, r) => q.resume().on("end", () => r.setHeader("Content-Length", 0).end()))
+  .listen(process.env.PORT)']
 ports: {http: auto}
 health: {ready: {tcp: http}}
 secrets: {cert: {file: ~/cert.pem}, key: {file: ~/key.pem}}
@@ -40,7 +42,7 @@ def deploy(cluster: Cluster) -> None:
     subprocess.run(["openssl", "req", "-x509", "-newkey", "rsa:2048", "-nodes", "-subj", "/CN=site.test",
                     "-out", "cert.pem", "-keyout", "key.pem"], cwd=cluster.directory, check=True, capture_output=True)
     with (cluster.inventory / "cluster.yaml").open("a") as file:
-        file.write("ingress: {hosts: host1}\n")
+        file.write("ingress: {hosts: host1, http2: true}\n")
     (cluster.inventory / "services/site.yaml").write_text(MANIFEST)
     for service in "clusterctl-ingress", "site":
         cluster.run("deploy", service)
@@ -54,8 +56,10 @@ def run(options: Options) -> list[Figure]:
             address = cluster.testbed("addr", "1").strip()
             rounds = [[upload_seconds(address, protocol) for protocol in ("--http2", "--http1.1")]
                       for _ in range(1 if options.quick else 5)]
+            costs = request_costs(cluster, options.quick)
     finally:
         if not options.keep:
             shutil.rmtree(cluster.directory)
     ours, floor = (statistics.median(times) for times in zip(*rounds))
-    return [Figure("upload of 8 MiB over HTTP/2", "s", ours, floor, target="1.5 times HTTP/1.1", limit=1.5 * floor)]
+    return [Figure("upload of 8 MiB over HTTP/2", "s", ours, floor, target="1.5 times HTTP/1.1", limit=1.5 * floor),
+            *costs]

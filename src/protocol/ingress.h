@@ -2,6 +2,7 @@
 #pragma once
 
 #include <map>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -57,6 +58,21 @@ constexpr int kNewestTableFormat = 3;
 int formatOfRoute(const IngressRoute& route);
 int formatOfTable(const IngressTable& table);
 
+constexpr char kHttp2On[] = "on";
+constexpr char kHttp2Off[] = "off";    // except for the host names of h2c routes
+constexpr char kHttp2Auto[] = "auto";  // off if the host's HAProxy hides cut answers
+
+// The only name in the default certificate.
+constexpr char kDefaultCertificateName[] = "default.invalid";
+
+// How a proxy accepts connections. It is apart from the table, so that a client from before 0.7.0
+// does not undo it.
+struct IngressListener {
+  std::string http2 = kHttp2On;
+  std::string default_certificate{};  // with its key; in a put, empty keeps the host's own
+  bool operator==(const IngressListener&) const = default;
+};
+
 struct IngressRequest {};
 struct IngressStatus {
   std::string table;                 // its digest; a host begins with the empty table
@@ -65,17 +81,23 @@ struct IngressStatus {
   bool busy = false;                 // a change has not reached the proxy yet
   std::string problem;               // why the proxy does not match the table
   int format = 1;                    // the newest that the shim knows
+  std::string http2{};               // empty if the shim knows no IngressListener
+  bool has_default_certificate = false;
+  std::map<std::string, std::string> flaws{};  // of the running HAProxy's version, with their cures
 };
 
 // kConflict unless the host has the table with the digest `replaces`, or already has the new one.
 struct IngressPutRequest {
   std::string replaces;
   IngressTable table;
+  std::optional<IngressListener> listener{};
 };  // → Empty
+IngressListener listenerAfter(const IngressPutRequest& request, IngressListener stored);
 
 CCTL_DECLARE_REQUEST(IngressRequest);
 CCTL_DECLARE_REQUEST(IngressPutRequest);
 CCTL_DECLARE_REPLY(IngressStatus);
 CCTL_DECLARE_REPLY(IngressTable);
+CCTL_DECLARE_REPLY(IngressListener);
 
 }  // namespace cctl::protocol

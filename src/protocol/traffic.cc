@@ -31,6 +31,7 @@ CCTL_DESCRIBE(TrafficRequest) {
 }
 CCTL_DESCRIBE(TrafficReply) {
   v("routes", m.routes), v("history", m.history), v.maybe("servers", m.servers);
+  v.maybe("frozen", m.is_frozen);
 }
 
 CCTL_DEFINE_REQUEST(TrafficRequest, "traffic")

@@ -80,6 +80,7 @@ struct TrafficReply {
   std::vector<RouteTraffic> routes{};
   std::vector<TrafficPoint> history{};  // of all those routes together, in the last hour
   std::vector<ServerTraffic> servers{};
+  bool is_frozen = false;  // HAProxy neither answers nor runs
 };
 
 // Of a route or a server: the errors in its longer windows are over, and it has been quiet since.

@@ -54,3 +54,36 @@ def upgrade_ingress(old, new):
             run(new, "apply")
             run(old, "sync")
         return len(answers)
+
+
+def upgrade_listener(old, new):
+    """The same for releases before 0.7.0: the ingress keeps HTTP/2, and the old binary undoes nothing."""
+    with CompatCluster(old) as c:
+        cert, key = self_signed(c.directory, f"DNS:{SITE}")
+        c.write_hosts(c.bed.addr, "ingress: {hosts: host1, trusted_proxies: 192.0.2.1}\n")
+        c.manifest("web", json.dumps({
+            "service": "web", "place": {"hosts": ["host2", "host3"]}, "run": ["bin/echo"],
+            "ports": {"http": "auto"}, "health": {"ready": {"http": "http:/"}},
+            "secrets": {"cert": {"file": str(cert)}, "key": {"file": str(key)}},
+            "route": {"host": SITE, "tls": {"cert": "{{secret.cert}}", "key": "{{secret.key}}"}}}))
+        for version in "1", "2":
+            c.release("web", version, {"bin/echo": ECHO})
+        c.run("apply", "--set", "web=1")
+
+        def answer_without_server_name():
+            return subprocess.run(["curl", "-sk", "--noproxy", "*", "-m", "60", "-o", "/dev/null", "-d", "a", "-H",
+                                   f"Host: {SITE}", "-w", "%{http_code} %{http_version}", f"https://{c.bed.addr(1)}/"],
+                                  capture_output=True, text=True).stdout
+
+        with load([c.bed.addr(1)], SITE) as answers:
+            c.binary = str(new)
+            c.run("sync")
+            c.run("bootstrap")
+            check.assertTrue(c.json("plan")["empty"])
+            c.run("sync")
+            for binary, version in (old, "2"), (new, "1"):
+                c.binary = str(binary)
+                c.run("deploy", "web", version)
+                c.run("sync")
+                check.assertEqual(answer_without_server_name(), "200 2")
+        return len(answers)

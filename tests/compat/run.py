@@ -15,7 +15,7 @@ import surface
 from compat_cluster import HERE, RELEASES, CompatCluster, namespaces_permitted, wait_for
 from container_upgrade import upgrade_containers
 from images import shell
-from ingress_upgrade import upgrade_ingress
+from ingress_upgrade import upgrade_ingress, upgrade_listener
 
 TOP = HERE.parent.parent
 
@@ -292,6 +292,9 @@ def compare(old, new):
     if release == "0.3.0":
         say("== upgrading the ingress under load")
         load.answered += upgrade_ingress(old, new)
+    if release == "0.6.0":
+        say("== upgrading the ingress under load")
+        load.answered += upgrade_listener(old, new)
     if release == "0.4.0":
         say("== upgrading below running containers")
         upgrade_containers(old, new)

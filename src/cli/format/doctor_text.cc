@@ -134,6 +134,8 @@ FindingText findingText(const Inventory& inventory, const Finding& finding) {
     case Trouble::kNoProxy:
       return {"ingress", detail.empty() ? "HAProxy is not installed"
                                         : fmt::format("HAProxy {} is too old", detail)};
+    case Trouble::kProxyFlaw:
+      return {"ingress", detail};
     case Trouble::kContainers:
       return {"containers", detail};
     case Trouble::kExposedPort:

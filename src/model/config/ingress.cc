@@ -14,6 +14,7 @@ constexpr char kAcmeDirectoryVar[] = "ingress_acme_directory";
 constexpr char kHmacSecretVar[] = "ingress_acme_external_account";
 constexpr char kHealthPathVar[] = "ingress_health_path";
 constexpr char kProxyProtocolVar[] = "ingress_proxy_protocol";
+constexpr char kHttp2Var[] = "ingress_http2";
 constexpr char kMasterHostVar[] = "ingress_master_host";
 constexpr char kMasterAddressVar[] = "ingress_master_address";
 constexpr char kMasterCertVar[] = "ingress_master_cert";
@@ -63,6 +64,7 @@ Node ingressManifest(const IngressSettings& settings, const std::optional<HttpRo
     manifest["vars"][kHmacSecretVar] = settings.acme->hmac_secret;
   if (!settings.health_path.empty()) manifest["vars"][kHealthPathVar] = settings.health_path;
   if (settings.proxy_protocol) manifest["vars"][kProxyProtocolVar] = true;
+  if (settings.http2) manifest["vars"][kHttp2Var] = *settings.http2;
   if (to_masters) {
     manifest["vars"][kMasterHostVar] = to_masters->host;
     manifest["vars"][kMasterAddressVar] = to_masters->master;
@@ -87,6 +89,11 @@ std::string healthPathOf(const Manifest& ingress) { return proxySetting(ingress,
 
 bool usesProxyProtocol(const Manifest& ingress) {
   return !proxySetting(ingress, kProxyProtocolVar).empty();
+}
+
+std::optional<bool> http2SettingOf(const Manifest& ingress) {
+  const std::string value = proxySetting(ingress, kHttp2Var);
+  return value.empty() ? std::nullopt : std::optional(value == "true");
 }
 
 void addRouteToMasters(Manifest& ingress) {

@@ -27,6 +27,7 @@ struct IngressSettings {
   std::optional<AcmeSettings> acme{};
   std::string health_path{};
   bool proxy_protocol = false;
+  std::optional<bool> http2{};
 };
 
 // The manifest of kIngressService. Problems with it are reported at `where`.
@@ -38,6 +39,7 @@ std::vector<std::string> trustedProxiesOf(const Manifest& ingress);
 std::string acmeDirectoryOf(const Manifest& ingress);  // empty without `acme`
 std::string healthPathOf(const Manifest& ingress);
 bool usesProxyProtocol(const Manifest& ingress);
+std::optional<bool> http2SettingOf(const Manifest& ingress);
 // Gives it the route of `serve.route`. The masters' own service cannot have that route: its stored
 // secrets are the inventory bundle, which leaves no place for a certificate.
 void addRouteToMasters(Manifest& ingress);

@@ -207,6 +207,7 @@ inline constexpr char kIngressCertificates[] = "certs";
 inline constexpr char kIngressCertificateList[] = "certs.list";
 inline constexpr char kIngressSocket[] = "api.sock";
 inline constexpr char kIngressJail[] = "jail";
+inline constexpr char kIngressRelaySocket[] = "relay.sock";          // in kIngressJail
 inline constexpr char kIngressSuccessorSocket[] = "successor.sock";  // in kIngressJail
 
 // ---- sockets ----
@@ -277,6 +278,9 @@ inline std::string primaryNote(std::string_view root, const std::string& service
 // The routes of the ingress.
 inline std::string ingressFile(std::string_view root) {
   return join(shimStateDir(root), "ingress.json");
+}
+inline std::string ingressListenerFile(std::string_view root) {
+  return join(shimStateDir(root), "ingress-listener.json");
 }
 // What the readers of views were told last.
 inline std::string viewReadersFile(std::string_view root) {

@@ -271,6 +271,8 @@ IngressSettings readIngress(const Node& node, const Inventory& inventory, Proble
   if (const Node* path = map.find("health_path"))
     ingress.health_path =
         readParsed(*path, "ingress.health_path", parseHealthPath, problems).value_or("");
+  if (const Node* enabled = map.find("http2"))
+    ingress.http2 = readTruth(*enabled, "ingress.http2", problems);
   if (const Node* enabled = map.find("proxy_protocol")) {
     ingress.proxy_protocol =
         readTruth(*enabled, "ingress.proxy_protocol", problems).value_or(false);

@@ -1113,6 +1113,14 @@ R"json({
      ],
      "pattern": "^(true|True|TRUE|false|False|FALSE)$"
     },
+    "http2": {
+     "description": "Whether the proxies offer HTTP/2. Over HTTP/2, HAProxy 2.6 makes an answer that was cut short look complete. Default: `false` on a host with HAProxy 2.6, and otherwise `true`.",
+     "type": [
+      "boolean",
+      "string"
+     ],
+     "pattern": "^(true|True|TRUE|false|False|FALSE)$"
+    },
     "acme": {
      "description": "Orders and renews a certificate for each host name of a route without `tls`. Without this key, such routes use plain HTTP.",
      "type": "object",

@@ -8,6 +8,7 @@
 {"cluster", "ingress", "0.3.0"},
 {"cluster", "ingress.health_path", "0.4.0"},
 {"cluster", "ingress.proxy_protocol", "0.4.0"},
+{"cluster", "ingress.http2", "0.7.0"},
 {"cluster", "ingress.acme.external_account", "0.4.0"},
 {"service", "image", "0.4.0"},
 {"service", "entrypoint", "0.4.0"},

@@ -158,6 +158,29 @@ Result<std::string> certificateRequest(const std::string& key, const std::string
   return textIn(out.get());
 }
 
+// Browsers reject two certificates with the same issuer and serial number.
+Result<std::string> newSelfSignedCertificate(std::string name) {
+  constexpr int kSerialBits = 127;
+  CCTL_TRY(const std::string key, newPrivateKey());
+  CCTL_TRY(const auto parsed, parsePrivateKey(key));
+  const auto certificate = owned(X509_new(), X509_free);
+  const auto serial = owned(BN_new(), BN_free);
+  const auto out = owned(BIO_new(BIO_s_mem()), BIO_free);
+  X509* const made = certificate.get();
+  if (!certificate || !serial || X509_set_version(made, X509_VERSION_3) != 1 ||
+      BN_rand(serial.get(), kSerialBits, BN_RAND_TOP_ONE, BN_RAND_BOTTOM_ANY) != 1 ||
+      BN_to_ASN1_INTEGER(serial.get(), X509_get_serialNumber(made)) == nullptr ||
+      X509_NAME_add_entry_by_txt(X509_get_subject_name(made), "CN", MBSTRING_ASC, bytesOf(name), -1,
+                                 -1, 0) != 1 ||
+      X509_set_issuer_name(made, X509_get_subject_name(made)) != 1 ||
+      ASN1_TIME_set_string_X509(X509_getm_notBefore(made), "20200101000000Z") != 1 ||
+      ASN1_TIME_set_string_X509(X509_getm_notAfter(made), "99991231235959Z") != 1 ||
+      X509_set_pubkey(made, parsed.get()) != 1 ||
+      X509_sign(made, parsed.get(), EVP_sha256()) <= 0 || PEM_write_bio_X509(out.get(), made) != 1)
+    return cryptoError("cannot make a certificate");
+  return textIn(out.get()) + key;
+}
+
 // One certificate that HAProxy rejects would keep it from starting. The pair is therefore loaded
 // as HAProxy does it, at the security level of common distributions.
 Result<CertifiedKey> certifyKey(const std::string& chain, const std::string& key,

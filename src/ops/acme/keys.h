@@ -19,6 +19,9 @@ std::string base64Url(std::string_view bytes);
 [[nodiscard]] Result<std::string> certificateRequest(const std::string& key,
                                                      const std::string& host);  // DER
 
+// A certificate that never expires, followed by its new key.
+[[nodiscard]] Result<std::string> newSelfSignedCertificate(std::string name);
+
 // The key of an external account, which an authority hands out in base64url.
 [[nodiscard]] Result<std::string> parseHmacKey(std::string text);
 [[nodiscard]] Result<std::string> signHs256(const std::string& key, std::string text);

@@ -23,6 +23,7 @@ void takeProxySettings(const Manifest& ingress, IngressRecord& record) {
   record.trusted_proxies = trustedProxiesOf(ingress);
   record.health_path = healthPathOf(ingress);
   record.proxy_protocol = usesProxyProtocol(ingress);
+  record.http2 = http2SettingOf(ingress);
   setAuthority(record, acmeDirectoryOf(ingress));
 }
 
@@ -35,8 +36,10 @@ void readSpecs(Operation& operation, const AllDesired& all, IngressRecord& recor
   std::erase_if(record.routes, [&](const HttpRoute& one) { return is_removed(one.service); });
   const ServiceMap& today = operation.inventory().services;
   // The first proxy starts before its spec counts as deployed.
-  if (is_removed(kIngressService) && operation.inventory().ingress)
+  if (is_removed(kIngressService) && operation.inventory().ingress) {
     takeProxySettings(today.at(ServiceName(kIngressService)), record);
+    record.has_auto_http2 = true;
+  }
   for (const auto& [service, desired] : all) {
     const std::string digest = desired.spec_digest.substr(0, kSpecPrefix);
     if (digest.empty() || record.specs[service.str()] == digest) continue;

@@ -81,13 +81,15 @@ Result<void> checkProxiesFit(Operation& operation, const Manifest& manifest,
   }
   const auto [key, format] = keyOfNewestTable(inventory, manifest);
   if (key.empty()) return {};
+  const bool sets_http2 = http2SettingOf(manifest).has_value();
   for (const HostName& host : inventory.ingress->hosts)
     if (const auto status = statusOfKeeper(operation, host.str());
-        status && status->has_proxy && status->format < format)
+        status &&
+        ((status->has_proxy && status->format < format) || (sets_http2 && status->http2.empty())))
       return fail(
           Code::kRefused,
           "{}: nothing was changed: the shim on {} is too old for `{}`; run 'clusterctl bootstrap'",
-          manifest.service, host, key);
+          manifest.service, host, sets_http2 ? "ingress.http2" : key);
   return {};
 }
 

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "base/digest.h"
+#include "ops/acme/keys.h"
 #include "ops/core/probe.h"
 #include "ops/ingress/ingress_rules.h"
 #include "ops/ingress/ingress_table.h"
@@ -67,6 +68,26 @@ Result<void> copySecret(Operation& operation, const IngressRecord& record,
   return fail(pem.error());
 }
 
+const char* http2ModeOf(const IngressRecord& record) {
+  if (record.http2) return *record.http2 ? protocol::kHttp2On : protocol::kHttp2Off;
+  return record.has_auto_http2 ? protocol::kHttp2Auto : protocol::kHttp2On;
+}
+
+// Nothing if the host is up to date, or its shim is too old. Nobody verifies a default certificate,
+// so each host gets its own, and the registry need not know it.
+Result<std::optional<protocol::IngressListener>> listenerUpdate(const IngressRecord& record,
+                                                                const IngressStatus& status) {
+  protocol::IngressListener listener{.http2 = http2ModeOf(record)};
+  const bool lacks_certificate = !record.trusted_proxies.empty() && !status.has_default_certificate;
+  if (status.http2.empty() || (status.http2 == listener.http2 && !lacks_certificate))
+    return std::nullopt;
+  if (lacks_certificate) {
+    CCTL_TRY(listener.default_certificate,
+             newSelfSignedCertificate(protocol::kDefaultCertificateName));
+  }
+  return listener;
+}
+
 // The record is read after the host's status, and the put names the table that it replaces. A slow
 // command therefore cannot overwrite a newer table.
 Result<IngressStatus> updateKeeper(Operation& operation, const std::string& keeper) {
@@ -74,18 +95,19 @@ Result<IngressStatus> updateKeeper(Operation& operation, const std::string& keep
   CCTL_TRY(const IngressRecord record, readIngressRecord(operation.registers));
   const protocol::IngressTable whole = ingressTableOf(record);
   const protocol::IngressTable table = tableInFormat(whole, status.format);
+  CCTL_TRY(const auto listener, listenerUpdate(record, status));
   std::string missing;
   if (status.has_proxy && status.format < formatOfTable(whole))
     missing = "its shim is too old for the settings of the routes; run 'clusterctl bootstrap'";
-  else if (status.table == digestOfTable(table) && status.secrets == table.secrets &&
+  else if (status.table == digestOfTable(table) && status.secrets == table.secrets && !listener &&
            !status.busy && status.problem.empty())
     return status;
   for (const std::string& digest : table.secrets)
     if (std::ranges::count(status.secrets, digest) == 0)
       if (const Result<void> copied = copySecret(operation, record, digest, keeper); !copied)
         missing = "a certificate or key was not stored: " + copied.error().message;
-  CCTL_CHECK(callKeeper<protocol::Empty>(operation, keeper,
-                                         protocol::IngressPutRequest{status.table, table}));
+  CCTL_CHECK(callKeeper<protocol::Empty>(
+      operation, keeper, protocol::IngressPutRequest{status.table, table, listener}));
   CCTL_TRY(status, awaitProxy(operation, keeper));
   if (status.problem.empty()) status.problem = missing;
   return status;

@@ -35,7 +35,7 @@ CCTL_DESCRIBE(IngressRecord) {
   v("faults", m.faults), v("unread", m.unread), v.maybe("passing", m.passing);
   v.maybe("health_path", m.health_path), v.maybe("proxy_protocol", m.proxy_protocol);
   v.maybe("plain", m.plain), v.maybe("stopped", m.stopped), v.maybe("guards", m.guards);
-  v.maybe("texts", m.texts);
+  v.maybe("texts", m.texts), v.maybe("http2", m.http2), v.maybe("has_auto_http2", m.has_auto_http2);
 }
 
 namespace {

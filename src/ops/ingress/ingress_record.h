@@ -53,6 +53,8 @@ struct IngressRecord {
   std::map<std::string, std::string> unread;          // service → why its routes are not
   std::string health_path;
   bool proxy_protocol = false;
+  std::optional<bool> http2;
+  bool has_auto_http2 = false;  // the default of an ingress that 0.7.0 or newer has created
   std::vector<std::string>
       plain;  // host names that keep serving HTTP until they have a certificate
   std::vector<std::string> stopped;  // services with a route, of which no instance should run

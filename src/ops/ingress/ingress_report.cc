@@ -81,6 +81,20 @@ Json routeJson(const RouteStatus& route) {
           {"certificate_expires", route.expires ? Json(formatTime(*route.expires)) : Json()}};
 }
 
+std::vector<IngressProblem> problemsOf(const IngressReport& report) {
+  std::vector<IngressProblem> problems;
+  for (const std::string& host : report.frozen)
+    problems.push_back(
+        {.kind = "route",
+         .service = kIngressService,
+         .text = "HAProxy is frozen, so visitors get no answer; the shim restarts it",
+         .next = {stepOf(Remedy::kReadLogs, kIngressService)},
+         .critical = true,
+         .host = host});
+  for (const IngressProblem& one : report.problems) mergeProblem(problems, one);
+  return problems;
+}
+
 IngressReport reportIngress(const IngressRecord& record, bool has_leader, WallTime now) {
   IngressReport report;
   if (!record.specs.contains(kIngressService)) {

@@ -74,9 +74,12 @@ struct IngressReport {
   std::vector<protocol::ServerTraffic> servers{};  // only while a canary waits
   std::vector<Outlier> outliers{};
   std::vector<DeadRoutes> dead{};
+  std::vector<std::string> frozen{};  // hosts
   bool operator==(const IngressReport&) const = default;
 };
 IngressReport reportIngress(const IngressRecord& record, bool has_leader, WallTime now);
+// Its `problems`, and one for each frozen proxy.
+std::vector<IngressProblem> problemsOf(const IngressReport& report);
 
 inline constexpr char kRenewFromCron[] =
     "no master leads, so run 'clusterctl sync' daily from cron to renew certificates";

@@ -146,8 +146,10 @@ void judgeTraffic(const std::map<HostName, protocol::TrafficReply>& replies,
                   IngressReport& report) {
   std::vector<protocol::TrafficReply> all;
   report.dead.clear();
+  report.frozen.clear();
   for (const auto& [proxy, reply] : replies) {
     all.push_back(reply);
+    if (reply.is_frozen) report.frozen.push_back(proxy.str());
     std::map<std::string, std::vector<std::string>> dead;  // by service
     for (const protocol::RouteTraffic& route : reply.routes)
       if (route.unusable_for >= kRouteDeadAfter) dead[route.service].push_back(route.route);

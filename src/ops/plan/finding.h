@@ -39,6 +39,7 @@ enum class Trouble {
   kNoUser,            // names: services that name a user whom the host lacks; detail: the user
   kNotRoot,           // become: sudo, but the shim is not root; detail: whom it runs as
   kNoProxy,           // an ingress host lacks HAProxy, or has the old version in `detail`
+  kProxyFlaw,         // detail: a fault of its HAProxy version that visitors can meet
   kNoRestic,          // names: services with `backup` that may run there
   kNoBackup,          // of no host; names: stateful services that do not set `backup`
   kEmptyBackup,       // names: instances

@@ -150,6 +150,8 @@ Remedies forFinding(const Inventory& inventory, const Finding& finding) {
       return forMissingUser(finding.detail);
     case Trouble::kNoProxy:
       return byHand(kInstallIngressProgram);
+    case Trouble::kProxyFlaw:
+      return byHand("upgrade HAProxy");
     case Trouble::kNoRestic:
       return byHand("install the package restic");
     case Trouble::kNoBackup:

@@ -17,6 +17,7 @@
 #include "ops/plan/exposure.h"
 #include "ops/plan/remedies_host.h"
 #include "ops/queries/container_trial.h"
+#include "protocol/ingress.h"
 #include "registry/refused_login.h"
 #include "transport/fan_out.h"
 
@@ -63,6 +64,9 @@ Result<void> askProxy(HostConnection& connection, HostExam& exam, const Inventor
   CCTL_TRY(const release::ProbedHost probed, askFacts(connection, proxy.factNames(), cancel));
   exam.lacks_proxy = !proxy.isMetBy(probed, connection.root);
   exam.outdated_proxy = findOutdatedProxy(connection, cancel);
+  if (const auto status = connection.shim->call<protocol::IngressStatus>(
+          protocol::IngressRequest{}, Deadline::in(kRequestTimeout), cancel))
+    exam.proxy_flaws = status->flaws;
   return {};
 }
 
@@ -146,6 +150,8 @@ class Judge {
       add(Trouble::kNoRestic, Level::kBad).names = std::move(saved);
     if (exam_.lacks_proxy || !exam_.outdated_proxy.empty())
       add(Trouble::kNoProxy, Level::kBad, exam_.outdated_proxy);
+    for (const auto& [flaw, cure] : exam_.proxy_flaws)
+      add(Trouble::kProxyFlaw, Level::kWarning, flaw).next = byHand(cure);
     if (!exam_.containers.problem.empty())
       add(Trouble::kContainers, Level::kBad, exam_.containers.problem);
     for (const std::string& warning : exam_.containers.warnings)

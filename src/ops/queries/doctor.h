@@ -32,6 +32,7 @@ struct HostExam {
   protocol::ContainerTrialReply containers{};
   std::map<std::string, protocol::DiskRoom> room{};  // of the nearly full disks, by path
   std::vector<std::string> closed_ports{};           // see checkFromOutside()
+  std::map<std::string, std::string> proxy_flaws{};  // with their cures
 };
 
 // Blocks until every host has been looked at or has failed. Changes nothing anywhere.

@@ -249,7 +249,7 @@ ClusterProblems currentProblems(const ClusterSummary& summary) {
   addMemberProblems(cluster, problems);
   for (const auto& [name, service] : summary.services)
     std::ranges::move(problemsOfService(summary, name), std::back_inserter(problems));
-  for (const ops::IngressProblem& one : cluster.ingress->problems)
+  for (const ops::IngressProblem& one : ops::problemsOf(*cluster.ingress))
     problems.push_back({one.kind == "route" ? ProblemKind::kRoute : ProblemKind::kCertificate,
                         one.critical, one.text, one.host, one.service, std::nullopt, one.since,
                         one.next});

@@ -34,6 +34,7 @@ void IngressMonitor::observe() {
     report.servers = answers_.servers;
     report.outliers = answers_.outliers;
     report.dead = answers_.dead;
+    report.frozen = answers_.frozen;
   }
   context_.model.setIngress(std::move(report));
   const std::shared_ptr<Term> term = context_.campaign.term();

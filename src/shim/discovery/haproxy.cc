@@ -239,6 +239,7 @@ HaproxyExchange::HaproxyExchange(EventLoop& loop, const std::string& socket, std
 void HaproxyExchange::finish(Result<std::string> answer) {
   watch_.reset();
   limit_.reset();
+  fd_ = Fd();  // since 2.8, HAProxy does not stop while this is open
   const OnAnswer on_answer = std::move(on_answer_);  // which may destroy this object
   on_answer(std::move(answer));
 }

@@ -12,6 +12,7 @@ namespace cctl::shim {
 namespace {
 
 constexpr char kIngressFileKind[] = "ingress";
+constexpr char kListenerFileKind[] = "ingress-listener";
 
 Result<protocol::IngressTable> readIngressTable(const std::string& root) {
   const std::string path = paths::ingressFile(root);
@@ -23,6 +24,15 @@ Result<protocol::IngressTable> readIngressTable(const std::string& root) {
   return table;
 }
 
+// The next client that updates the ingress replaces a damaged file.
+protocol::IngressListener readIngressListener(const std::string& root) {
+  return readSealed(paths::ingressListenerFile(root), kListenerFileKind)
+      .and_then([](const Json& json) {
+        return protocol::decodeReply<protocol::IngressListener>(dumpJson(json));
+      })
+      .value_or(protocol::IngressListener());
+}
+
 }  // namespace
 
 Ingress::Ingress(Router& router, const Parts& parts, Names& names, ReachWatch& reach,
@@ -32,7 +42,8 @@ Ingress::Ingress(Router& router, const Parts& parts, Names& names, ReachWatch& r
       reach_(reach),
       primaries_(primaries),
       records_(records),
-      table_(readIngressTable(parts.host.root)) {
+      table_(readIngressTable(parts.host.root)),
+      listener_(readIngressListener(parts.host.root)) {
   const auto follow = [this](const std::string& service) {
     if (proxy_) proxy_->onEndpoints(service);
   };
@@ -40,9 +51,7 @@ Ingress::Ingress(Router& router, const Parts& parts, Names& names, ReachWatch& r
   primaries.onChange(follow);
   router.add<protocol::IngressRequest>(
       [this](const protocol::IngressRequest&, const Responder& responder) {
-        responder.reply(protocol::encodeReply(protocol::IngressStatus{
-            tableDigest(), ingressSecretsOn(parts_.host.root), has_instance_,
-            proxy_ && proxy_->isBusy(), problem(), protocol::kNewestTableFormat}));
+        responder.reply(protocol::encodeReply(status()));
         return KeptRequest();
       });
   router.add<protocol::TrafficRequest>(
@@ -71,7 +80,7 @@ void Ingress::followInstances() {
                     }));
   if (has_instance_ && !proxy_ && table_)
     proxy_ = std::make_unique<ProxyKeeper>(host, names_, reach_, primaries_, records_, *table_,
-                                           [this] { return mainPid(); });
+                                           listener_, [this] { return mainPid(); });
   if (had_instance && !has_instance_) {
     proxy_.reset();
     (void)removeTree(paths::ingressDir(host.root));  // put() tries again
@@ -101,11 +110,37 @@ Result<protocol::Empty> Ingress::put(const protocol::IngressPutRequest& request)
                            0600, Sync::kYes));
     table_ = request.table;
   }
-  if (proxy_) proxy_->setTable(*table_);
+  const Result<void> stored = storeListener(listenerAfter(request, listener_));
+  if (proxy_) proxy_->setTable(*table_, listener_);
   followInstances();
+  CCTL_CHECK(stored);
   if (!has_instance_) CCTL_CHECK(removeTree(paths::ingressDir(host.root)));
   CCTL_CHECK(pruneIngressSecrets(host.root, *table_, host.loop.clock().wall()));
   return {};
+}
+
+Result<void> Ingress::storeListener(protocol::IngressListener listener) {
+  if (listener == listener_) return {};
+  const std::string path = paths::ingressListenerFile(parts_.host.root);
+  if (const Result<Json> old = readSealed(path, kListenerFileKind);
+      !old && old.error().code == Code::kRefused)
+    return fail(old.error());
+  CCTL_TRY(const Json json, parseJson(protocol::encodeReply(listener)));
+  CCTL_CHECK(writeSealed(path, kListenerFileKind, json, Sync::kYes));
+  listener_ = std::move(listener);
+  return {};
+}
+
+protocol::IngressStatus Ingress::status() const {
+  return {.table = tableDigest(),
+          .secrets = ingressSecretsOn(parts_.host.root),
+          .has_proxy = has_instance_,
+          .busy = proxy_ && proxy_->isBusy(),
+          .problem = problem(),
+          .format = protocol::kNewestTableFormat,
+          .http2 = listener_.http2,
+          .has_default_certificate = !listener_.default_certificate.empty(),
+          .flaws = proxy_ ? proxy_->flaws() : std::map<std::string, std::string>()};
 }
 
 std::string Ingress::tableDigest() const { return table_ ? protocol::digestOfTable(*table_) : ""; }

@@ -23,6 +23,8 @@ class Ingress {
 
  private:
   [[nodiscard]] Result<protocol::Empty> put(const protocol::IngressPutRequest& request);
+  [[nodiscard]] Result<void> storeListener(protocol::IngressListener listener);
+  protocol::IngressStatus status() const;
   std::string tableDigest() const;
   int mainPid() const;
 
@@ -33,6 +35,7 @@ class Ingress {
   Records& records_;
   Result<protocol::IngressTable>
       table_;  // while it is unreadable, the proxy's files stay as they are
+  protocol::IngressListener listener_;
   std::unique_ptr<ProxyKeeper> proxy_;
   bool has_instance_ = false;
   Timer follow_;

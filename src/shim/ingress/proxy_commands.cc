@@ -111,6 +111,8 @@ Result<ObservedProxy> parseProxyAnswer(std::string_view answer) {
       proxy.worker = words.back();
     else if (words[0] == "description:")
       proxy.stamp = words.back();
+    else if (words[0] == "Version:")
+      proxy.version = words.back();
     else if (words[0] == "node:")
       proxy.node = words.back();
     else if (words.size() > 2 && words[1] == "table:")
@@ -166,13 +168,14 @@ std::vector<std::string> sessionCommands(const ObservedProxy& observed,
   return commands;
 }
 
-std::vector<ProxyCommand> certificateCommands(const std::string& host, const std::string& pem,
+std::vector<ProxyCommand> certificateCommands(const std::string& host,
+                                              const ProxyCertificate& certificate,
                                               const ObservedProxy& observed) {
   const std::string file = proxyCertificateFile(host);
   const bool is_new = !observed.certificate_files.contains(file);
   // An empty line would end the payload, and the rest would be commands.
   std::string payload;
-  for (const std::string_view line : splitAt(pem, "\r\n"))
+  for (const std::string_view line : splitAt(certificate.pem, "\r\n"))
     if (!line.empty()) payload += fmt::format("{}\n", line);
   std::vector<ProxyCommand> commands;
   if (is_new) commands.push_back({"new ssl cert " + file});
@@ -180,9 +183,9 @@ std::vector<ProxyCommand> certificateCommands(const std::string& host, const std
   // HAProxy has one transaction at a time, so a failed one must not stay open.
   commands.push_back({fmt::format("commit ssl cert {0}; abort ssl cert {0}", file), "Success!"});
   if (is_new)
-    commands.push_back(
-        {fmt::format("add ssl crt-list {} <<\n{} {}\n", paths::kIngressCertificateList, file, host),
-         "Success!"});
+    commands.push_back({fmt::format("add ssl crt-list {} <<\n{}", paths::kIngressCertificateList,
+                                    certificateListLine(host, certificate)),
+                        "Success!"});
   return commands;
 }
 

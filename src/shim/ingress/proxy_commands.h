@@ -12,6 +12,7 @@ struct ObservedProxy {
   std::string worker;  // its PID
   std::string stamp;   // of its config
   std::string node;    // see ProxyWorkers
+  std::string version;
   std::set<std::string> backends;
   std::vector<HaproxyServer> servers;
   std::set<std::string> certificate_files;
@@ -40,7 +41,8 @@ struct ProxyCommand {
   std::string success{};  // the answer must contain this
 };
 // One of the commands contains the private key.
-std::vector<ProxyCommand> certificateCommands(const std::string& host, const std::string& pem,
+std::vector<ProxyCommand> certificateCommands(const std::string& host,
+                                              const ProxyCertificate& certificate,
                                               const ObservedProxy& observed);
 
 // Tells a worker that it stops because of a reload, so that it has a successor.

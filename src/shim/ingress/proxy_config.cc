@@ -7,6 +7,8 @@
 #include "model/core/host_paths.h"
 #include "model/core/route.h"
 #include "shim/discovery/view_text.h"
+#include "shim/ingress/old_haproxy.h"
+#include "shim/ingress/proxy_listener.h"
 #include "shim/ingress/proxy_routing.h"
 
 namespace cctl::shim {
@@ -62,8 +64,11 @@ constexpr char kForwardedHeaders[] =
 constexpr char kAccessLog[] = R"(  log global
   option dontlognull
   log-format '%ci:%cp [%tr] %ft %b/%s %TR/%Tw/%Tc/%Tr/%Ta %ST %B %CC %CS %tsc %ac/%fc/%bc/%sc/%rc %sq/%bq %{+Q}r id=%[var(txn.id)] host="%[var(txn.host),bytes(0,253),json(utf8s)]" agent="%[var(txn.agent)]"'
-  http-request set-header X-Request-ID %[uuid()] unless trusted { req.fhdr(x-request-id,-1) -m reg '^[A-Za-z0-9_.:=-]{1,128}$' }
-  http-request set-var(txn.id) req.fhdr(x-request-id,-1)
+)";
+constexpr char kSetRequestId[] =
+    R"(  http-request set-header X-Request-ID %[uuid()] unless trusted { req.fhdr(x-request-id,-1) -m reg '^[A-Za-z0-9_.:=-]{1,128}$' }
+)";
+constexpr char kReadLogFields[] = R"(  http-request set-var(txn.id) req.fhdr(x-request-id,-1)
   http-request set-var(txn.agent) 'req.fhdr(user-agent),bytes(0,300),regsub("[^ -~]|[\x22]",?,g)'
 )";
 
@@ -117,18 +122,24 @@ std::string balancerRules(const IngressTable& table) {
   return text;
 }
 
-// Consul's API takes a token in the query, which the log must not get. A balancer that ends TLS
-// would pass tokens on in clear text.
-std::string masterRules(const IngressTable& table) {
+// Consul's API takes a token in the query, which the log must not get.
+std::string masterLogRules(const IngressTable& table) {
   for (const IngressRoute& route : table.routes)
     if (!route.options.master.empty())
       return fmt::format(R"(  acl master {}
   acl consul path,url_dec -m reg '^/+v1/'
   http-request set-log-level silent if master consul || master {{ query -m found }}
-  http-request deny if master consul || master secure !{{ ssl_fc }}
 )",
                          hostMatcher(route.host));
   return "";
+}
+
+// A balancer that ends TLS would pass tokens on in clear text.
+std::string masterRules(const IngressTable& table) {
+  const std::string text = masterLogRules(table);
+  return text.empty()
+             ? text
+             : text + "  http-request deny if master consul || master secure !{ ssl_fc }\n";
 }
 
 bool isLoopbackTarget(const std::string& text) {
@@ -137,15 +148,13 @@ bool isLoopbackTarget(const std::string& text) {
          (target->host == "::1" || target->host.starts_with("127."));
 }
 
-std::string publicFrontend(const IngressTable& table) {
+std::string publicFrontend(const IngressTable& table, const protocol::IngressListener& listener) {
   std::string text = fmt::format(R"(
 frontend public
-  bind fd@3
-  bind fd@4 ssl crt-list {} strict-sni alpn h2,http/1.1
-  acl trusted always_false
+{}  acl trusted always_false
   acl https_only always_false
 )",
-                                 paths::kIngressCertificateList);
+                                 publicBinds(table, listener));
   for (const std::string& network : table.trusted_proxies)
     text += fmt::format("  acl trusted src {}\n", network);
   std::set<std::string> https_only;
@@ -153,11 +162,11 @@ frontend public
     if (route.https) https_only.insert(route.host);
   for (const std::string& host : https_only)
     text += fmt::format("  acl https_only {}\n", hostMatcher(host));
-  return text + balancerRules(table) + kReadHost + kAccessLog + kForwardedHeaders +
-         challengeRules(table.thumbprint) + masterRules(table) +
+  return text + balancerRules(table) + kReadHost + kAccessLog + kSetRequestId + kReadLogFields +
+         kForwardedHeaders + challengeRules(table.thumbprint) + masterRules(table) +
          "  http-request redirect code 308 location https://%[var(txn.host)]%[pathq] if https_only "
          "!secure\n" +
-         routingRules(table.routes) +
+         relayRules(table) + routingRules(table.routes) + useRelay() +
          "  use_backend successor if { stopping } { var(proc.replaced) -m found }\n" + kUseRoute;
 }
 
@@ -167,16 +176,27 @@ std::string successorAddress(ProxyAccount workers,
   return fmt::format("unix@{}", paths::join(workers.uid != 0 ? "" : paths::kIngressJail, name));
 }
 
+std::string jailedBind(ProxyAccount workers, const std::string& name) {
+  return fmt::format("unix@{} mode 600{}", paths::join(paths::kIngressJail, name),
+                     workers.uid != 0 ? fmt::format(" uid {}", workers.uid) : "");
+}
+
+RelayParts relayParts(const IngressTable& table, ProxyAccount workers) {
+  return {.bind = jailedBind(workers, paths::kIngressRelaySocket),
+          .address = successorAddress(workers, paths::kIngressRelaySocket),
+          .log_format = kAccessLog,
+          .rules = std::string(kReadHost) + kReadLogFields + masterLogRules(table) +
+                   routingRules(table.routes) + kUseRoute};
+}
+
 // After a reload, the old worker still answers one request on each idle connection, but learns of
 // no more endpoint changes. It therefore passes those requests to the current worker.
 std::string successorSections(const IngressTable& table, ProxyAccount workers) {
-  const std::string socket = paths::join(paths::kIngressJail, paths::kIngressSuccessorSocket);
-  const bool is_jailed = workers.uid != 0;
   return fmt::format(
       "\nbackend successor\n  timeout server {0}\n  timeout tunnel {0}\n  server current {1}\n"
-      "\nfrontend predecessors\n  bind unix@{2} mode 600{3}\n{4}{5}{6}",
-      kLongestRouteTimeout.count(), successorAddress(workers), socket,
-      is_jailed ? fmt::format(" uid {}", workers.uid) : "", kReadHost, routingRules(table.routes),
+      "\nfrontend predecessors\n  bind {2}\n{3}{4}{5}",
+      kLongestRouteTimeout.count(), successorAddress(workers),
+      jailedBind(workers, paths::kIngressSuccessorSocket), kReadHost, routingRules(table.routes),
       kUseRoute);
 }
 
@@ -214,6 +234,11 @@ std::string proxyCertificateFile(const std::string& host) {
                      sha256Hex(host));
 }
 
+std::string certificateListLine(const std::string& host, const ProxyCertificate& certificate) {
+  return fmt::format("{}{} {}\n", proxyCertificateFile(host),
+                     certificate.needs_http2 ? " [alpn h2,http/1.1]" : "", host);
+}
+
 RouteTargets targetsOfRoute(const IngressRoute& route, const std::vector<Endpoint>& endpoints) {
   protocol::View view;
   view.port = route.port;
@@ -240,11 +265,13 @@ RouteTargets targetsOfRoute(const IngressRoute& route, const std::vector<Endpoin
 std::string successorLinkOf(const std::string& node) { return "after-" + node; }
 
 ProxyConfig proxyConfig(const IngressTable& table, const ProxyServers& servers,
-                        ProxyAccount workers, const ProxyTexts& texts, const std::string& node) {
+                        ProxyAccount workers, const ProxyTexts& texts, const std::string& node,
+                        const protocol::IngressListener& listener) {
   const BackupAddresses backups{successorAddress(workers),
                                 successorAddress(workers, successorLinkOf(node))};
   std::string text = globalSection(workers) + kProxyDefaults + clientTimeout(table) +
-                     publicFrontend(table) + successorSections(table, workers) + kRoutingSections;
+                     publicFrontend(table, listener) + relaySections(relayParts(table, workers)) +
+                     successorSections(table, workers) + kRoutingSections;
   std::string stamped = text;
   std::map<std::string, const IngressRoute*> backends;
   for (const IngressRoute& route : table.routes) backends.emplace(proxyBackendName(route), &route);
@@ -260,8 +287,12 @@ ProxyConfig proxyConfig(const IngressTable& table, const ProxyServers& servers,
 }
 
 std::string withoutPassedSockets(std::string text) {
-  text.replace(text.find("fd@3"), 4, ":80");
-  text.replace(text.find("fd@4"), 4, ":443");
+  const auto replace = [&](std::string_view passed, std::string_view port) {
+    for (size_t at = text.find(passed); at != std::string::npos; at = text.find(passed, at))
+      text.replace(at, passed.size(), port);
+  };
+  replace("bind fd@3", "bind :80");
+  replace("bind fd@4", "bind :443");
   return text;
 }
 

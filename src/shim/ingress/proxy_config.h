@@ -17,6 +17,13 @@ namespace cctl::shim {
 [[nodiscard]] Result<void> checkIngressTable(const protocol::IngressTable& table);
 
 std::string proxyCertificateFile(const std::string& host);  // relative to paths::ingressDir()
+struct ProxyCertificate {
+  std::string pem{};  // the chain and the key
+  bool needs_http2 = false;
+  bool operator==(const ProxyCertificate&) const = default;
+};
+// Its line in paths::kIngressCertificateList.
+std::string certificateListLine(const std::string& host, const ProxyCertificate& certificate);
 
 struct RouteTargets {
   std::set<std::string> targets;  // the ready endpoints, or else the unhealthy ones
@@ -38,7 +45,8 @@ struct ProxyAccount {
 };
 ProxyConfig proxyConfig(const protocol::IngressTable& table, const ProxyServers& servers,
                         ProxyAccount workers, const ProxyTexts& texts = {},
-                        const std::string& node = "first");
+                        const std::string& node = "first",
+                        const protocol::IngressListener& listener = {});
 // The socket of kSuccessorServer, in paths::kIngressJail. See ProxyWorkers for `node`.
 std::string successorLinkOf(const std::string& node);
 // For `haproxy -c`, which binds nothing, but fails on a descriptor that it does not have.

@@ -9,6 +9,7 @@
 #include "base/file.h"
 #include "model/core/host_paths.h"
 #include "shim/data/secret_store.h"
+#include "shim/ingress/proxy_listener.h"
 #include "shim/os/users.h"
 
 namespace cctl::shim {
@@ -60,14 +61,19 @@ Result<void> pruneIngressSecrets(const std::string& root, const protocol::Ingres
 }
 
 ProxyCertificates loadProxyCertificates(const std::string& root,
-                                        const protocol::IngressTable& table) {
+                                        const protocol::IngressTable& table,
+                                        const protocol::IngressListener& listener) {
   ProxyCertificates certificates;
   for (const auto& [host, digest] : table.certificates) {
     std::string pem = storedPem(root, digest);
     if (pem.empty())
       pem = readFile(paths::join(paths::ingressDir(root), proxyCertificateFile(host))).value_or("");
-    if (!pem.empty()) certificates[host] = std::move(pem);
+    if (!pem.empty()) certificates[host].pem = std::move(pem);
   }
+  if (!listener.default_certificate.empty())
+    certificates[protocol::kDefaultCertificateName].pem = listener.default_certificate;
+  for (auto& [host, certificate] : certificates)
+    certificate.needs_http2 = certificateNeedsHttp2(table, host);
   return certificates;
 }
 
@@ -85,9 +91,11 @@ Result<void> writeProxyCertificates(const std::string& root,
   CCTL_CHECK(makeDirs(paths::join(dir, paths::kIngressCertificates), 0700));
   CCTL_CHECK(makeDirs(paths::join(dir, paths::kIngressJail), 0711));
   std::string list;
-  for (const auto& [host, pem] : certificates) {
-    CCTL_CHECK(writeIfChanged(paths::join(dir, proxyCertificateFile(host)), pem));
-    list += fmt::format("{} {}\n", proxyCertificateFile(host), host);
+  for (const auto& [host, certificate] : certificates) {
+    CCTL_CHECK(writeIfChanged(paths::join(dir, proxyCertificateFile(host)), certificate.pem));
+    // HAProxy takes the first as its default.
+    list.insert(host == protocol::kDefaultCertificateName ? 0 : list.size(),
+                certificateListLine(host, certificate));
   }
   CCTL_CHECK(writeIfChanged(paths::join(dir, paths::kIngressCertificateList), list));
   CCTL_TRY(const auto names, listDir(paths::join(dir, paths::kIngressCertificates)));

@@ -5,7 +5,7 @@
 
 namespace cctl::shim {
 
-using ProxyCertificates = std::map<std::string, std::string>;  // host name → chain and key
+using ProxyCertificates = std::map<std::string, ProxyCertificate>;  // by host name
 
 // The digests of the intact secrets of protocol::kIngressSecrets.
 std::vector<std::string> ingressSecretsOn(const std::string& root);
@@ -15,7 +15,8 @@ std::vector<std::string> ingressSecretsOn(const std::string& root);
 
 // A host name whose secret is missing keeps the certificate that it has.
 ProxyCertificates loadProxyCertificates(const std::string& root,
-                                        const protocol::IngressTable& table);
+                                        const protocol::IngressTable& table,
+                                        const protocol::IngressListener& listener);
 // A text that is missing is empty.
 ProxyTexts loadProxyTexts(const std::string& root, const protocol::IngressTable& table);
 // Also creates HAProxy's directories.

@@ -8,6 +8,7 @@
 #include "model/config/master_service.h"
 #include "model/core/host_paths.h"
 #include "model/core/route.h"
+#include "shim/ingress/old_haproxy.h"
 
 namespace cctl::shim {
 namespace {
@@ -36,7 +37,7 @@ ServerPool poolOfOwnMaster(const Host& host, const std::string& address) {
 
 ProxyKeeper::ProxyKeeper(Host& host, const Names& names, ReachWatch& reach, Primaries& primaries,
                          Records& records, protocol::IngressTable table,
-                         std::function<int()> main_pid)
+                         protocol::IngressListener listener, std::function<int()> main_pid)
     : host_(host),
       names_(names),
       reach_(reach),
@@ -44,7 +45,7 @@ ProxyKeeper::ProxyKeeper(Host& host, const Names& names, ReachWatch& reach, Prim
       records_(records),
       main_pid_(std::move(main_pid)),
       workers_(host.root) {
-  setTable(std::move(table));
+  setTable(std::move(table), std::move(listener));
   beginRound();
   noteChange();  // a new shim has not adopted the process yet
 }
@@ -54,9 +55,10 @@ ProxyKeeper::~ProxyKeeper() {
   for (const auto& done : await_this_round_) done();
 }
 
-void ProxyKeeper::setTable(protocol::IngressTable table) {
+void ProxyKeeper::setTable(protocol::IngressTable table, protocol::IngressListener listener) {
   table_ = std::move(table);
-  certificates_ = loadProxyCertificates(host_.root, table_);
+  listener_ = std::move(listener);
+  certificates_ = loadProxyCertificates(host_.root, table_, listener_);
   texts_ = loadProxyTexts(host_.root, table_);
   noteChange();
 }
@@ -65,9 +67,14 @@ void ProxyKeeper::onEndpoints(const std::string& service) {
   if (service == kIngressService || service == kMasterService || routesTo(service)) noteChange();
 }
 
+std::map<std::string, std::string> ProxyKeeper::flaws() const {
+  return flawsOfProxy(version_, table_, listener_);
+}
+
 protocol::TrafficReply ProxyKeeper::traffic(const protocol::TrafficRequest& request) const {
   protocol::TrafficReply reply = traffic_.report(table_, request, host_.loop.clock().wall());
   watch_.addTo(reply, table_, host_.loop.now());
+  reply.is_frozen = freeze_.isFrozen();
   return reply;
 }
 
@@ -167,7 +174,7 @@ Result<void> ProxyKeeper::writeFiles(ProxyUpdate::Goal goal) {
   CCTL_CHECK(writeProxyCertificates(host_.root, goal.certificates));
   CCTL_TRY(const ProxyAccount workers, proxyWorkerAccount());
   const ProxyConfig config =
-      proxyConfig(table_, goal.servers, workers, texts_, workers_.nextNode());
+      proxyConfig(table_, goal.servers, workers, texts_, workers_.nextNode(), listener_);
   CCTL_TRY(const bool is_written, refreshProxyConfig(host_.root, config));
   if (!is_written) return checkConfig(config, std::move(goal));
   goal.stamp = config.stamp;
@@ -207,6 +214,8 @@ void ProxyKeeper::endRound(const ProxyUpdate::Outcome& outcome, const std::strin
     next_reload_ = now + kProxyReloadEvery;
   }
   const bool has_answered = !outcome.observed.worker.empty();
+  restartIfFrozen(has_answered);
+  if (has_answered) version_ = outcome.observed.version;
   if (has_answered) recordTraffic(outcome.observed);
   if (has_answered && !outcome.needs_reload) renewal_.reloadIfReplaced();
   const bool must_steer = has_answered && watch_.record(outcome.observed, now);
@@ -230,9 +239,21 @@ void ProxyKeeper::endRound(const ProxyUpdate::Outcome& outcome, const std::strin
   busy_until_ = has_changed_ ? std::optional(now + kProxyPatience) : std::nullopt;
   if (problem.empty()) problem = file_problem.empty() ? outcome.certificate_problem : file_problem;
   if (problem == std::exchange(problem_, problem)) return;
+  journal(problem.empty() ? "up to date again" : problem);
+}
+
+void ProxyKeeper::restartIfFrozen(bool has_answered) {
+  const int pid = has_answered ? 0 : main_pid_();
+  freeze_.record(pid > 0 ? std::optional(readWorkerActivity(pid)) : std::nullopt, host_.loop.now());
+  if (!freeze_.needsRestart()) return;
+  journal("HAProxy is frozen, and is restarted");
+  killProxy(pid);
+}
+
+void ProxyKeeper::journal(const std::string& text) {
   protocol::Event event;
   event.kind = protocol::EventKind::kView;
-  event.text = "ingress: " + (problem.empty() ? "up to date again" : problem);
+  event.text = "ingress: " + text;
   host_.journal.append(std::move(event));
 }
 

@@ -6,6 +6,7 @@
 
 #include "shim/discovery/names.h"
 #include "shim/host.h"
+#include "shim/ingress/freeze_watch.h"
 #include "shim/ingress/proxy_renewal.h"
 #include "shim/ingress/proxy_update.h"
 #include "shim/ingress/proxy_workers.h"
@@ -22,15 +23,17 @@ class ProxyKeeper {
   // The references must outlive it. `main_pid` returns HAProxy's PID, or 0. HAProxy can start
   // as soon as this returns.
   ProxyKeeper(Host& host, const Names& names, ReachWatch& reach, Primaries& primaries,
-              Records& records, protocol::IngressTable table, std::function<int()> main_pid);
+              Records& records, protocol::IngressTable table, protocol::IngressListener listener,
+              std::function<int()> main_pid);
 
   ~ProxyKeeper();
 
-  void setTable(protocol::IngressTable table);
+  void setTable(protocol::IngressTable table, protocol::IngressListener listener);
   void onEndpoints(const std::string& service);
 
   bool isBusy() const { return busy_until_.has_value(); }
   const std::string& problem() const { return problem_; }
+  std::map<std::string, std::string> flaws() const;  // see flawsOfProxy()
   protocol::TrafficReply traffic(const protocol::TrafficRequest& request) const;
   void renew(const std::vector<std::string>& addresses);
   // Calls `done` once the counters have been read again, or the proxy has failed to answer.
@@ -47,6 +50,8 @@ class ProxyKeeper {
   [[nodiscard]] Result<void> checkConfig(const ProxyConfig& config, ProxyUpdate::Goal goal);
   void updateProcess(ProxyUpdate::Goal goal, const std::string& file_problem);
   void recordTraffic(const ObservedProxy& observed);
+  void restartIfFrozen(bool has_answered);
+  void journal(const std::string& text);
   void endRound(const ProxyUpdate::Outcome& outcome, const std::string& file_problem);
 
   Host& host_;
@@ -58,6 +63,7 @@ class ProxyKeeper {
   std::vector<std::shared_ptr<const PrimaryWatch>> replica_sets_;
   const std::function<int()> main_pid_;
   protocol::IngressTable table_;
+  protocol::IngressListener listener_;
   ProxyCertificates certificates_;
   ProxyTexts texts_;
   LoadedCertificates loaded_;
@@ -65,6 +71,8 @@ class ProxyKeeper {
   ProxyRenewal renewal_{host_, main_pid_};
   TrafficHistory traffic_;
   ServerWatch watch_;
+  FreezeWatch freeze_;
+  std::string version_;  // of the worker that answered last
   std::vector<std::function<void()>> await_next_round_;
   std::vector<std::function<void()>> await_this_round_;
 

@@ -6,7 +6,7 @@
 #include "base/split.h"
 #include "model/core/host_paths.h"
 #include "model/core/route.h"
-#include "shim/ingress/proxy_config.h"
+#include "shim/ingress/proxy_commands.h"
 
 namespace cctl::shim {
 namespace {
@@ -47,10 +47,17 @@ void ProxyRenewal::reloadIfReplaced() {
                      [this, replaced](const CommandResult& check) { onChecked(check, replaced); });
 }
 
+void ProxyRenewal::reload(const std::string& replaced) {
+  mark_ = std::make_unique<HaproxyExchange>(
+      host_.loop, paths::join(paths::ingressDir(host_.root), paths::kIngressSocket), kMarkReplaced,
+      kRenewalCheckEvery, [this, replaced](const Result<std::string>&) {
+        if (const int pid = main_pid_(); pid > 0 && ::kill(pid, SIGUSR2) == 0) handled_ = replaced;
+      });
+}
+
 void ProxyRenewal::onChecked(const CommandResult& check, const std::string& replaced) {
-  const int pid = main_pid_();
-  if (pid <= 0) return;
-  if (check.succeeded() && ::kill(pid, SIGUSR2) == 0) handled_ = replaced;
+  if (main_pid_() <= 0) return;
+  if (check.succeeded()) reload(replaced);
   protocol::Event event;
   event.kind = protocol::EventKind::kView;
   event.text = check.succeeded()

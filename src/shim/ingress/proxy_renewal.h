@@ -6,6 +6,7 @@
 #include <memory>
 #include <string>
 
+#include "shim/discovery/haproxy.h"
 #include "shim/host.h"
 #include "shim/launch/command.h"
 
@@ -22,6 +23,7 @@ class ProxyRenewal {
 
  private:
   void onChecked(const CommandResult& check, const std::string& replaced);
+  void reload(const std::string& replaced);
 
   Host& host_;
   const std::function<int()> main_pid_;
@@ -29,6 +31,7 @@ class ProxyRenewal {
   std::string handled_;  // the replaced files that caused the last reload
   std::string journaled_;
   std::unique_ptr<Command> check_;
+  std::unique_ptr<HaproxyExchange> mark_;
 };
 
 }  // namespace cctl::shim

@@ -77,8 +77,8 @@ void ProxyUpdate::verifyServers() {
 
 void ProxyUpdate::setNextCertificate() {
   if (goal_.certificates.empty()) return finish("");
-  const auto& [host, pem] = *goal_.certificates.begin();
-  const std::vector<ProxyCommand> commands = certificateCommands(host, pem, observed_);
+  const auto& [host, certificate] = *goal_.certificates.begin();
+  const std::vector<ProxyCommand> commands = certificateCommands(host, certificate, observed_);
   send({commands.begin(), commands.end()}, [this](const std::string& rejection) {
     const auto sent = goal_.certificates.extract(goal_.certificates.begin());
     if (rejection.empty())

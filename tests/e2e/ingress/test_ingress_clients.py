@@ -138,6 +138,9 @@ class GrpcTest(ClientCase):
         with repeating(lambda: version(b"", 60), lambda: b"".join(echo(iter([b"a", b"b"]), 60))) as results:
             self.c.run("deploy", "web", "2")
         self.assertEqual(results, {b"1", b"2", b"ab"})
+        with self.assertRaises(grpc.RpcError) as failed:
+            channel.unary_unary("/Shop/Missing")(b"", 60)
+        self.assertEqual(failed.exception.code(), grpc.StatusCode.UNIMPLEMENTED)
 
 
 class RecipeCase(ClientCase):

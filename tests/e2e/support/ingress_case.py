@@ -35,11 +35,11 @@ class IngressCase(SharedCluster):
             "upgrade": {"order": "start-first", "drain": "1m"}, "route": route, **keys}))
 
     def curl(self, root, address, name=SHOP, path="/"):
-        """The answer over verified HTTP/2, or None."""
+        """The answer over verified HTTPS, or None."""
         done = subprocess.run(["curl", "-fs", "--noproxy", "*", "--max-time", "60", "--cacert", root, "--resolve",
-                               f"{name}:443:{address}", "-w", "%{stderr}%{http_version}", f"https://{name}{path}"],
+                               f"{name}:443:{address}", f"https://{name}{path}"],
                               capture_output=True, text=True)
-        return json.loads(done.stdout) if (done.returncode, done.stderr) == (0, "2") else None
+        return json.loads(done.stdout) if done.returncode == 0 else None
 
     def all_serve(self, root, name=SHOP):
         return all(self.curl(root, address, name) for address in self.addresses)

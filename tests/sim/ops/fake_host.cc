@@ -390,19 +390,23 @@ class Handler {
     std::vector<std::string> secrets;
     for (const std::string& digest : host_.ingress.secrets)
       if (host_.secrets.contains({kIngressSecrets, digest})) secrets.push_back(digest);
-    return IngressStatus{.table = digestOfTable(host_.ingress),
-                         .secrets = secrets,
-                         .has_proxy = !host_.statuses(kIngressService).empty(),
-                         .problem = "",
-                         .format = kNewestTableFormat};
+    return IngressStatus{
+        .table = digestOfTable(host_.ingress),
+        .secrets = secrets,
+        .has_proxy = !host_.statuses(kIngressService).empty(),
+        .problem = "",
+        .format = kNewestTableFormat,
+        .http2 = host_.ingress_listener.http2,
+        .has_default_certificate = !host_.ingress_listener.default_certificate.empty()};
   }
 
   Result<Empty> serve(const IngressPutRequest& request) {
-    if (request.table == host_.ingress) return Empty{};
-    if (request.replaces != digestOfTable(host_.ingress))
+    if (request.table == host_.ingress && !request.listener) return Empty{};
+    if (request.table != host_.ingress && request.replaces != digestOfTable(host_.ingress))
       return fail(Code::kConflict, "it has another table");
     CCTL_CHECK(needRoom());
     host_.ingress = request.table;
+    host_.ingress_listener = listenerAfter(request, host_.ingress_listener);
     return Empty{};
   }
 

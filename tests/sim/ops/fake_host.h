@@ -179,6 +179,7 @@ struct FakeHost {
   // By service and spec. The empty spec has the newest values.
   std::map<std::pair<std::string, std::string>, protocol::StoredSecrets> secrets;
   protocol::IngressTable ingress;
+  protocol::IngressListener ingress_listener;
   std::map<std::string, std::string> runs;            // the version of each hook, by its ID
   std::string failing_hook;                           // "pre_deploy" or "post_deploy"
   std::map<protocol::InstanceRef, std::string> data;  // a digest of each data directory

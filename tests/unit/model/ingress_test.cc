@@ -108,6 +108,7 @@ TEST_CASE("ingress: mistakes are reported at their place") {
     fixture::checkMarkedProblem(kWithIngress, kWeb + "route: " + keys, expected);
   };
   cluster("{hosts: all, proxy_protocol: ^true}", "its own address");
+  cluster("{hosts: all, http2: ^sometimes}", "ingress.http2");
   cluster("{hosts: all, health_path: ^/}", "home page");
   route("{host: a.test, basic_auth: ^'a:b'}", "expected one secret");
   route("^{host: a.test, basic_auth: '{{secret.c}}'}", "no secret \"c\"");

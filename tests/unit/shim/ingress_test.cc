@@ -1,7 +1,10 @@
 // The config and the runtime commands of the ingress proxy.
 #include <doctest/doctest.h>
 
+#include "shim/ingress/freeze_watch.h"
+#include "shim/ingress/old_haproxy.h"
 #include "shim/ingress/proxy_commands.h"
+#include "shim/ingress/proxy_listener.h"
 #include "shim/ingress/silent_peers.h"
 
 namespace cctl::shim::ingress_test {
@@ -20,6 +23,47 @@ TEST_CASE("ingress: only a change of routes needs a reload") {
   CHECK(stampOfProxyConfig(config.text) == config.stamp);
   CHECK(stampOfProxyConfig(config.text.substr(0, config.text.size() - 2)).empty());
   CHECK(config.text.find("str(api:http") > config.text.find("str(web:http"));
+}
+
+TEST_CASE("ingress: a silent proxy is restarted only if it neither runs nor waits for a CPU") {
+  FreezeWatch frozen, busy, starved;
+  SteadyTime now{};
+  for (uint64_t round = 0; round < 4; ++round, now += Millis(5'000)) {
+    CHECK_FALSE(frozen.needsRestart());
+    frozen.record(WorkerActivity{.pid = 7}, now);
+    busy.record(WorkerActivity{.pid = 7, .switches = round}, now);
+    starved.record(WorkerActivity{.pid = 7, .is_runnable = true}, now);
+    CHECK(frozen.isFrozen() == (round > 0));
+    CHECK_FALSE(busy.isFrozen());
+    CHECK_FALSE(starved.isFrozen());
+  }
+  CHECK(frozen.needsRestart());
+  frozen.record(std::nullopt, now);
+  CHECK_FALSE(frozen.isFrozen());
+}
+
+TEST_CASE("ingress: flaws depend on the version, and on where HTTP/2 stays on") {
+  protocol::IngressTable table = kTable;
+  CHECK(flawsOfProxy("2.6.12-1", table, {}).empty());
+  table.certificates["a.test"] = "digest";
+  CHECK(flawsOfProxy("2.6.12-1", table, {}).size() == 1);
+  CHECK(flawsOfProxy("2.6.12-1", table, {.http2 = protocol::kHttp2Auto}).empty());
+  CHECK(flawsOfProxy("2.8.5", table, {}).empty());
+  table.routes[0].options.h2c = true;
+  CHECK(flawsOfProxy("2.6.12-1", table, {.http2 = protocol::kHttp2Off}).size() == 2);
+  CHECK(flawsOfProxy("2.8.5", table, {}).size() == 1);
+  for (const char* version : {"", "2.8.10", "3.0.11-1", "3.3-dev1"})
+    CHECK(flawsOfProxy(version, table, {}).empty());
+}
+
+TEST_CASE("ingress: a wildcard certificate offers HTTP/2 if an h2c route depends on it") {
+  protocol::IngressTable table = kTable;
+  table.routes[0].options.h2c = true;
+  CHECK(certificateNeedsHttp2(table, "*.test"));
+  table.certificates["a.test"] = "digest";
+  CHECK(certificateNeedsHttp2(table, "a.test"));
+  CHECK_FALSE(certificateNeedsHttp2(table, "*.test"));
+  CHECK_FALSE(certificateNeedsHttp2(table, "b.test"));
 }
 
 TEST_CASE("ingress: the shim validates a table itself") {
