@@ -23,7 +23,7 @@ def proxy(files: Path, copy: Path, has_relay: bool) -> Iterator[tuple[int, int]]
     config = (copy / "haproxy.cfg").read_text()
     if not has_relay:
         config, removed = RELAY_RULES.subn("", config)
-        assert removed == 2, "the rules of the relay have changed"
+        assert removed == 3, "the rules of the relay have changed"
     with socket.create_server(("127.0.0.1", 0)) as listener:
         config = config.replace("  bind fd@3\n", "").replace("fd@4", f"fd@{listener.fileno()}")
         (copy / "haproxy.cfg").write_text(config.replace(" strict-sni", ""))

@@ -7,7 +7,9 @@
 #include <cstdio>
 
 #include "model/core/route.h"
+#include "shim/ingress/proxy_backends.h"
 #include "shim/ingress/proxy_listener.h"
+#include "shim/ingress/proxy_routing.h"
 
 namespace cctl::shim {
 namespace {
@@ -38,27 +40,53 @@ std::string ifRelayIsNeeded(const std::string& lines) {
   return fmt::format(".if {}\n{}.endif\n", fmt::join(conditions, " || "), lines);
 }
 
+constexpr char kUploadAcl[] =
+    "  acl upload req.hdr_val(content-length) gt 65536\n"
+    "  acl upload req.hdr(transfer-encoding) -m found\n";
+
+// A worker that is stopping has closed the relay's socket. The relay speaks HTTP/1.1, which would
+// turn gRPC's errors into INTERNAL.
+std::string directAcl(const protocol::IngressTable& table) {
+  std::string text = "  acl direct method GET HEAD\n  acl direct stopping\n";
+  if (!hostsWithH2c(table).empty())
+    text += "  acl direct req.hdr(content-type) -m reg '^application/grpc($|[+;])'\n";
+  return text;
+}
+
+std::string relayIf(std::string_view condition) {
+  return fmt::format(
+      "  http-request allow if !direct {} {{ bool(1),set-var(txn.relayed) -m found }}\n",
+      condition);
+}
+
+// The relay can lose an answer that comes while it still sends the body. So an upload stays in the
+// first pass if the proxy will answer it itself: it has no server, or lacks a password.
+std::string uploadRules(const protocol::IngressTable& table) {
+  constexpr char kHasServer[] = "{ var(txn.route),field(1,/),nbsrv gt 0 }";
+  std::string text = "  acl protected always_false\n";
+  for (const protocol::IngressRoute& route : table.routes)
+    if (route.options.basic_auth)
+      text += fmt::format("  acl protected var(txn.route) -m beg {}/\n", proxyBackendName(route));
+  text += relayIf(fmt::format("{} !protected", kHasServer));
+  if (std::ranges::any_of(table.routes, [](const auto& one) { return one.options.basic_auth; }))
+    text += relayIf(fmt::format("{} {{ req.hdr(authorization) -m found }}", kHasServer));
+  return text;
+}
+
 }  // namespace
 
 std::string ifHttp2IsSound(const std::string& lines, const std::string& otherwise) {
   return fmt::format(".if {}\n{}.else\n{}.endif\n", kHidesCutAnswers.condition(), otherwise, lines);
 }
 
-// A worker that is stopping has closed the relay's socket. The relay speaks HTTP/1.1, which would
-// turn gRPC's errors into INTERNAL.
-std::string relayRules(const protocol::IngressTable& table) {
-  std::string text = "  acl direct method GET HEAD\n  acl direct stopping\n";
-  if (!hostsWithH2c(table).empty())
-    text += "  acl direct req.hdr(content-type) -m reg '^application/grpc($|[+;])'\n";
-  return ifRelayIsNeeded(
-      text + "  http-request allow if !direct { bool(1),set-var(txn.relayed) -m found }\n");
+std::string routingRulesWithRelay(const protocol::IngressTable& table) {
+  return ifRelayIsNeeded(directAcl(table) + kUploadAcl + relayIf("!upload")) +
+         routingRules(table.routes, ifRelayIsNeeded(uploadRules(table))) +
+         ifRelayIsNeeded("  use_backend relay if { var(txn.relayed) -m found }\n");
 }
 
-std::string useRelay() {
-  return ifRelayIsNeeded("  use_backend relay if { var(txn.relayed) -m found }\n");
-}
-
-// The second pass writes the log line, because it knows the instance and why the request ended.
+// The last pass writes the log line, because it knows the instance and why the request ended. If an
+// instance resets an upload, that pass closes without an answer; one more in between sends the 502.
 // Every version has the socket, so that a reload into a newer one loses no connection to it.
 std::string relaySections(RelayParts parts) {
   const auto replace = [&](std::string_view field, std::string_view by) {
@@ -73,6 +101,14 @@ backend relay
   timeout tunnel {0}
   http-request set-log-level silent
   http-request set-header X-Clusterctl-Client %ci:%cp|%ft|%[req.ver]
+{5}  use-server upload if upload
+  server relay {1}
+  server upload {6} weight 0
+
+listen relay-upload
+  bind {7}
+  timeout server {0}
+  timeout tunnel {0}
   server relay {1}
 
 frontend relayed
@@ -80,8 +116,9 @@ frontend relayed
 {3}  http-request set-var(txn.client) req.fhdr(x-clusterctl-client)
   http-request del-header X-Clusterctl-Client
 {4})",
-                     kLongestRouteTimeout.count(), parts.address, parts.bind, parts.log_format,
-                     parts.rules);
+                     kLongestRouteTimeout.count(), parts.socket.address, parts.socket.bind,
+                     parts.log_format, parts.rules, kUploadAcl, parts.upload_socket.address,
+                     parts.upload_socket.bind);
 }
 
 std::map<std::string, std::string> flawsOfProxy(const std::string& version,

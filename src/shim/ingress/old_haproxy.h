@@ -20,14 +20,16 @@ namespace cctl::shim {
 // Config lines that choose between two sets of lines, by whether HTTP/2 reports cut answers.
 std::string ifHttp2IsSound(const std::string& lines, const std::string& otherwise);
 
-// For the public frontend. A relayed request skips the `http-request` rules that follow these.
-std::string relayRules(const protocol::IngressTable& table);
-// Must precede its other `use_backend` rules.
-std::string useRelay();
+// routingRules() for the public frontend. A relayed request skips all later `http-request` rules.
+std::string routingRulesWithRelay(const protocol::IngressTable& table);
 
+struct RelaySocket {
+  std::string bind;     // the arguments of `bind`
+  std::string address;  // as a worker sees it
+};
 struct RelayParts {
-  std::string bind;        // the arguments of `bind`
-  std::string address;     // the same socket, as a worker sees it
+  RelaySocket socket;
+  RelaySocket upload_socket;
   std::string log_format;  // the public frontend's lines
   std::string rules;       // those that set the log's variables, and choose the route
 };

@@ -166,7 +166,7 @@ frontend public
          kForwardedHeaders + challengeRules(table.thumbprint) + masterRules(table) +
          "  http-request redirect code 308 location https://%[var(txn.host)]%[pathq] if https_only "
          "!secure\n" +
-         relayRules(table) + routingRules(table.routes) + useRelay() +
+         routingRulesWithRelay(table) +
          "  use_backend successor if { stopping } { var(proc.replaced) -m found }\n" + kUseRoute;
 }
 
@@ -182,8 +182,12 @@ std::string jailedBind(ProxyAccount workers, const std::string& name) {
 }
 
 RelayParts relayParts(const IngressTable& table, ProxyAccount workers) {
-  return {.bind = jailedBind(workers, paths::kIngressRelaySocket),
-          .address = successorAddress(workers, paths::kIngressRelaySocket),
+  const auto socket = [&](const std::string& name) {
+    return RelaySocket{.bind = jailedBind(workers, name),
+                       .address = successorAddress(workers, name)};
+  };
+  return {.socket = socket(paths::kIngressRelaySocket),
+          .upload_socket = socket(fmt::format("upload-{}", paths::kIngressRelaySocket)),
           .log_format = kAccessLog,
           .rules = std::string(kReadHost) + kReadLogFields + masterLogRules(table) +
                    routingRules(table.routes) + kUseRoute};

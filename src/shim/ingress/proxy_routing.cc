@@ -68,7 +68,8 @@ std::string hostMatcher(const std::string& host) {
 }
 
 // The last matching rule wins, so exact names and longer paths come last. '*' sorts first.
-std::string routingRules(std::vector<protocol::IngressRoute> routes) {
+std::string routingRules(std::vector<protocol::IngressRoute> routes,
+                         const std::string& once_chosen) {
   std::ranges::sort(routes, {}, [](const protocol::IngressRoute& one) {
     return std::tuple(one.host, one.path.size(), one.options.basic_auth, one.path);
   });
@@ -77,7 +78,7 @@ std::string routingRules(std::vector<protocol::IngressRoute> routes) {
     text += fmt::format("  http-request set-var(txn.route) str({}/{}) if {{ {} }}{}\n",
                         proxyBackendName(route), proxyRouteKey(route), hostMatcher(route.host),
                         pathCondition(route));
-  return text + kCountTraffic;
+  return text + once_chosen + kCountTraffic;
 }
 
 }  // namespace cctl::shim

@@ -12,7 +12,9 @@ namespace cctl::shim {
 std::string hostMatcher(const std::string& host);
 
 // They need the variable txn.host, and set txn.route to BACKEND/KEY.
-std::string routingRules(std::vector<protocol::IngressRoute> routes);
+// `once_chosen` are rules that apply before the request is counted.
+std::string routingRules(std::vector<protocol::IngressRoute> routes,
+                         const std::string& once_chosen = "");
 
 inline constexpr char kUseRoute[] =
     "  use_backend %[var(txn.route),field(1,/)]\n  default_backend no-route\n";

@@ -1,4 +1,7 @@
-"""Compares the ingress with nginx, in front of an instance that breaks its answers in every way."""
+"""Compares the ingress with nginx, in front of an instance that breaks its answers in every way.
+
+docs/ingress.md names the two exceptions: answers with neither a length nor chunks, and may_repeat().
+"""
 
 import collections
 import concurrent.futures
@@ -12,6 +15,7 @@ from ingress_case import SHOP
 from ingress_harness import self_signed
 from newer_haproxy import install_newer_haproxy
 from reserved_port import reserved_port
+from serve_harness import Master
 from site_case import SiteCase
 
 PORT = 8300
@@ -22,7 +26,7 @@ import os, socket, socketserver, struct
 OK = b"HTTP/1.1 200 OK\r\n"
 SIZED, CHUNKED = OK + b"Content-Length: 23\r\n\r\n", OK + b"Transfer-Encoding: chunked\r\n\r\n"
 SENT = {"unread": b"", "before": b"", "during": OK + b"Content-Le", "after": SIZED, "sized": SIZED + b"first half",
-        "chunked": CHUNKED + b"a\r\nfirst half\r\n", "unframed": OK + b"\r\nfirst half",
+        "chunked": CHUNKED + b"a\r\nfirst half\r\n",
         "early": SIZED + b"first half, second half", "whole": SIZED + b"first half, second half"}
 
 class Handler(socketserver.StreamRequestHandler):
@@ -63,7 +67,7 @@ PROTOCOLS = {"http": ("http://plain.test", "--http1.1"), "https": (f"https://{SH
              "h2": (f"https://{SHOP}", "--http2"), "h2c": ("http://plain.test", "--http2-prior-knowledge")}
 BODIES = {"get": None, "post": "order=1", "upload": "x" * 3_000_000}
 FAULTS = "drop", "reset", "stall"
-MOMENTS = "unread", "before", "during", "after", "sized", "chunked", "unframed", "early"
+MOMENTS = "unread", "before", "during", "after", "sized", "chunked", "early"
 
 Row = collections.namedtuple("Row", "fault moment request protocol")
 Visit = collections.namedtuple("Visit", "exit status version body")
@@ -76,7 +80,9 @@ def path_of(row, proxy):
 def visit(row, proxy, address):
     """The request is the second of its connection. Debian 12's curl cannot reuse one with h2c."""
     site, option = PROTOCOLS[row.protocol]
-    options = ["-sk", option, "--noproxy", "*", "--max-time", "120", "--connect-to", f"::{address}"]
+    # After an early answer over HTTP/2, curl can wait in vain to send the rest.
+    limit = "20" if (row.moment, row.request, row.protocol[:2]) == ("early", "upload", "h2") else "120"
+    options = ["-sk", option, "--noproxy", "*", "--max-time", limit, "--connect-to", f"::{address}"]
     first = [] if row.protocol == "h2c" else [*options, "-o", "/dev/null", f"{site}/drop/whole", "--next"]
     body = ["-H", "Expect:", "--data-binary", "@-"] if BODIES[row.request] else []
     done = subprocess.run(["curl", *first, *options, *body, "-w", "%{stderr}%{http_code} %{http_version}",
@@ -88,10 +94,15 @@ def hides_a_cut(one):
     return (one.exit, one.status) == (0, "200") and one.body != WHOLE
 
 
+def may_repeat(row):
+    """HAProxy 2.6 can lose the answer if a connection closes while it writes a body to it."""
+    return row.request == "upload" and row.moment in ("unread", "early") and row.fault != "stall"
+
+
 class TableCase(SiteCase):
-    def start_both(self):
+    def start_both(self, **settings):
         cert, key = self_signed(self.c.directory, f"DNS:{SHOP}")
-        self.ingress()
+        self.ingress(**settings)
         self.service("web", [{"host": SHOP, "tls": {"cert": "{{secret.cert}}", "key": "{{secret.key}}"}},
                              {"host": "plain.test"},
                              {"host": [SHOP, "plain.test"], "path": "/stall", "timeout": STALL}],
@@ -130,12 +141,11 @@ class TableCase(SiteCase):
         wrong = []
         for row, ours, theirs in visits:
             runs = taken[path_of(row, "ours")], taken[path_of(row, "nginx")]
-            if row.request != "get" and not 1 <= runs[0] <= runs[1]:
+            if row.request != "get" and not 1 <= runs[0] <= runs[1] + (is_old and may_repeat(row)):
                 wrong.append(f"{row} ran {runs[0]} times, and behind nginx {runs[1]} times: {ours[:2]}")
-            # Without a length or chunks, a close is the regular end of an answer.
-            if hides_a_cut(ours) and row[:2] != ("drop", "unframed"):
+            if hides_a_cut(ours):
                 wrong.append(f"{row} looks whole: {ours}; nginx gave {theirs[:2]}")
-            if row.request == "post" and row.moment == "before" and ours.status not in ("502", "504"):
+            if row.request != "get" and row.moment == "before" and ours.status not in ("502", "504"):
                 wrong.append(f"{row} got no error page: {ours}")
         self.assertFalse(bool(wrong), "\n".join(["", *wrong]))
 
@@ -143,6 +153,19 @@ class TableCase(SiteCase):
 class Smoke(TableCase):
     def test_a_dropped_post_runs_once_and_a_cut_answer_fails(self):
         self.compare(["drop"], ["before", "chunked"])
+
+
+class KeptHttp2(TableCase):
+    def test_a_dropped_post_gets_one_502_and_counts_once(self):
+        self.start_both(http2=True)
+        master = self.enterContext(Master(self.c))
+        for request in "post", "upload":
+            row = Row("drop", "before", request, "h2")
+            self.assertEqual(self.ours(row)[:3], (0, "502", "2"))
+            self.await_log("clusterctl-ingress", f'{path_of(row, "ours")} HTTP/2.0"')
+        for name, count in ("requests", 4), ("errors", 2):
+            line = f'route_{name}_total{{service="web",route="{SHOP}/",host="host1"}} {count}\n'
+            wait_for(lambda: line.encode() in master.request("GET", "/metrics").body, what=line)
 
 
 class InstalledHaproxy(TableCase):

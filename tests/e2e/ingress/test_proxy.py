@@ -58,6 +58,8 @@ class Writes(ProxyCase):
         self.assertEqual(fetch(self.connect(), SHOP, method="POST").status, 308)
         for host, path, status in (SHOP, "//%61dmin", 401), (SHOP, "/x/../admin", 400), ("other.test", "/", 404):
             self.assertEqual(fetch(self.secure(), host, path, "POST").status, status, path)
+        for path, status in ("/admin", 401), ("/", 200):
+            self.assertEqual(fetch(self.secure(), SHOP, path, "POST", {"Content-Length": "100000"}).status, status)
         headers = {"Authorization": "Basic " + base64.b64encode(b"staff:right").decode(), "User-Agent": "a/1",
                    "X-Forwarded-For": "192.0.2.1", "X-Clusterctl-Client": "192.0.2.1:1|a|b"}
         answer = fetch(connection, SHOP, "/admin?a=b", "POST", headers)
@@ -72,6 +74,19 @@ class Writes(ProxyCase):
                                rf'\S+ 200 .* "POST /admin\?a=b HTTP/1.1" id=\S+ host="{SHOP}" agent="a/1"$')
 
 
+class WritesToMasters(ProxyCase):
+    def test_a_token_is_refused_and_stays_out_of_the_log(self):
+        ops = "ops.example.test"
+        self.cluster_file += (f"secrets: {json.dumps(self.secrets)}\n"
+                              f"serve: {json.dumps({'route': {'host': ops, 'tls': TLS}})}\n")
+        self.apply(trusted_proxies=self.client)
+        self.assertEqual(fetch(self.connect(), ops, "/", "POST", {"X-Forwarded-Proto": "https"}).status, 403)
+        for path, status in ("/v1/kv?token=hidden", 403), ("/api?token=hidden", 503), ("/last", 503):
+            self.assertEqual(fetch(self.secure(ops), ops, path, "POST").status, status)
+        self.await_log(PROXY, "/last")
+        self.assertNotIn("hidden", self.c.run("logs", PROXY).stdout)
+
+
 class Balancer(ProxyCase):
     def test_it_needs_neither_a_server_name_nor_a_certificate(self):
         self.apply({"host": "new.test"}, trusted_proxies=self.client, health_path="/up")
@@ -84,8 +99,13 @@ class Balancer(ProxyCase):
         self.apply({"host": "a.example.test", "tls": TLS}, trusted_proxies=self.client)
         self.assertEqual(self.handshake("unknown.test")[1], default)
         self.apply()
-        self.c.run("restart", PROXY)
-        self.assertRaises(ssl.SSLError, self.handshake, None)
+        wait_for(self.refuses_handshake, what="the end of the default certificate")
+
+    def refuses_handshake(self):
+        try:
+            return not self.handshake(None)
+        except ssl.SSLError:
+            return True
 
 
 class Http2(ProxyCase):

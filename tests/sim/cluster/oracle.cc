@@ -365,6 +365,9 @@ bool checkRoutes(const Observer& see, Violations& found) {
   if (served != claiming && !is_reported)
     found.push_back(fmt::format("route: it leads to [{}], and [{}] has it", fmt::join(served, " "),
                                 fmt::join(claiming, " ")));
+  if (!served.empty() && !is_reported && see.has("ingress", "has_auto_http2") &&
+      see.world.hosts.at("host2").ingress_listener.http2 != protocol::kHttp2Auto)
+    found.emplace_back("route: the proxy lacks its setting for HTTP/2");
   for (const auto& route : see.world.hosts.at("host2").ingress.routes) {
     const std::string digest = see.world.desired(route.service).spec_digest;
     const bool needs_password = std::ranges::any_of(see.world.hosts, [&](const auto& host) {
