@@ -36,10 +36,11 @@ def proxy(files: Path, copy: Path, has_relay: bool) -> Iterator[tuple[int, int]]
                 process.kill()
 
 
-def microseconds_each(pid: int, port: int, options: list[str]) -> float:
+def microseconds_each(pid: int, port: int, body: Path | None) -> float:
     def used() -> int:
         return sum(int(path.read_text().split()[0]) for path in Path(f"/proc/{pid}/task").glob("*/schedstat"))
 
+    options = ["-p", str(body)] if body else []
     before = used()
     report = subprocess.check_output(["ab", "-qk", "-c", "8", "-n", str(REQUESTS), "-H", "Host: site.test", *options,
                                       f"https://127.0.0.1:{port}/"], text=True)
@@ -53,9 +54,10 @@ def request_costs(cluster: Cluster, quick: bool) -> list[Figure]:
     figures = []
     with proxy(files, cluster.directory / "ours", True) as ours, \
             proxy(files, cluster.directory / "floor", False) as floor:
-        for method, options, factor, target in (("GET", [], 1.05, "the same, within 5% of noise"),
-                                                ("POST", ["-p", str(body)], 1.5, "1.5 times that without the relay")):
-            rounds = [[microseconds_each(*one, options) for one in (ours, floor)] for _ in range(1 if quick else 21)]
+        for method, factor, target in (("GET", 1.05, "the same, within 5% of noise"),
+                                       ("POST", 1.5, "1.5 times that without the relay")):
+            sent = body if method == "POST" else None
+            rounds = [[microseconds_each(*one, sent) for one in (ours, floor)] for _ in range(1 if quick else 21)]
             cost, least = (statistics.median(times) for times in zip(*rounds))
             figures.append(Figure(f"CPU time of a {method}", "us", cost, least, target=target, limit=factor * least))
     return figures

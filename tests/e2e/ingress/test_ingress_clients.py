@@ -17,9 +17,10 @@ from harness import TOP, wait_for
 from ingress_case import SHOP, IngressCase
 from ingress_harness import fetch, fetch_plain, self_signed
 
+# No heartbeat may fall into a drain: Debian 12's polling client never reconnects after a POST has got a 400.
 SOCKET_IO = """#!/usr/bin/python3
 import os, aiohttp.web, socketio
-server, app = socketio.AsyncServer(), aiohttp.web.Application()
+server, app = socketio.AsyncServer(ping_interval=240), aiohttp.web.Application()
 server.on("who", lambda _: [os.environ["CLUSTERCTL_VERSION"], os.getpid()])
 server.attach(app)
 aiohttp.web.run_app(app, port=int(os.environ["PORT"]), shutdown_timeout=1)
