@@ -238,6 +238,9 @@ inline std::string viewFile(std::string_view root, const std::string& path) {
 
 // ---- the shim's own ----
 inline std::string shimDir(std::string_view root) { return join(root, "shim"); }
+inline std::string ipv4ChoiceFile(std::string_view root) {
+  return join(shimDir(root), "chose-ipv4");
+}
 // flock(2)ed while the shim is placed or upgraded.
 inline std::string bootstrapLock(std::string_view root) {
   return join(shimDir(root), "bootstrap.lock");

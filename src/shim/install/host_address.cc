@@ -8,13 +8,6 @@
 #include "shim/os/addresses.h"
 
 namespace cctl::shim {
-namespace {
-
-std::string ipv4ChoiceFile(const std::string& root) {
-  return paths::join(paths::shimDir(root), "chose-ipv4");
-}
-
-}  // namespace
 
 Result<std::string> chooseHostAddress(const std::string& root, const std::string& reached) {
   const auto is_ipv6 = [](const std::string& one) { return one.find(':') != std::string::npos; };
@@ -23,10 +16,10 @@ Result<std::string> chooseHostAddress(const std::string& root, const std::string
   if (std::ranges::count(localAddresses(), recorded) > 0) return recorded;
   const auto ipv4 = is_ipv6(reached) ? ipv4Beside(reached) : std::nullopt;
   if (ipv4 && !exists(paths::clusterFile(root)))
-    CCTL_CHECK(replaceFile(ipv4ChoiceFile(root), "", 0644));
+    CCTL_CHECK(replaceFile(paths::ipv4ChoiceFile(root), "", 0644));
   return ipv4.value_or(reached);
 }
 
-bool hasChosenIpv4(const std::string& root) { return exists(ipv4ChoiceFile(root)); }
+bool hasChosenIpv4(const std::string& root) { return exists(paths::ipv4ChoiceFile(root)); }
 
 }  // namespace cctl::shim
