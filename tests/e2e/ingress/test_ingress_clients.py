@@ -122,6 +122,9 @@ class SocketIoTest(ClientCase):
                 return client.call("who", timeout=5)[0]
 
         wait_for(lambda: all(version_of(client) == "2" for client in clients), 120, "the reconnections")
+        # An instance that has had only long polls may be set aside until the proxy's next reading.
+        wait_for(lambda: len({fetch_plain(self.addresses[0], SHOP).headers["Set-Cookie"] for _ in range(2)}) == 2,
+                 what="both instances in the rotation")
         self.check_new_clients("2")
 
 
