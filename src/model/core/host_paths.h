@@ -207,6 +207,7 @@ inline constexpr char kIngressCertificates[] = "certs";
 inline constexpr char kIngressCertificateList[] = "certs.list";
 inline constexpr char kIngressSocket[] = "api.sock";
 inline constexpr char kIngressJail[] = "jail";
+inline constexpr char kIngressRelaySocket[] = "relay.sock";          // in kIngressJail
 inline constexpr char kIngressSuccessorSocket[] = "successor.sock";  // in kIngressJail
 
 // ---- sockets ----
@@ -237,6 +238,9 @@ inline std::string viewFile(std::string_view root, const std::string& path) {
 
 // ---- the shim's own ----
 inline std::string shimDir(std::string_view root) { return join(root, "shim"); }
+inline std::string ipv4ChoiceFile(std::string_view root) {
+  return join(shimDir(root), "chose-ipv4");
+}
 // flock(2)ed while the shim is placed or upgraded.
 inline std::string bootstrapLock(std::string_view root) {
   return join(shimDir(root), "bootstrap.lock");
@@ -277,6 +281,9 @@ inline std::string primaryNote(std::string_view root, const std::string& service
 // The routes of the ingress.
 inline std::string ingressFile(std::string_view root) {
   return join(shimStateDir(root), "ingress.json");
+}
+inline std::string ingressListenerFile(std::string_view root) {
+  return join(shimStateDir(root), "ingress-listener.json");
 }
 // What the readers of views were told last.
 inline std::string viewReadersFile(std::string_view root) {

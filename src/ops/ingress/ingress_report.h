@@ -44,6 +44,7 @@ struct RouteErrors {
   bool follows_restore = false;  // of a dependency, since its own last deploy
   Millis failing_for{0};
   bool precedes_change = false;  // the errors began before its last change
+  bool is_ongoing = true;        // a request has failed in the last 30 seconds
   bool operator==(const RouteErrors&) const = default;
 };
 
@@ -52,7 +53,7 @@ struct Outlier {
   std::string service;
   std::string address;  // as in ServerTraffic
   std::string text;
-  bool is_certain = true;  // false: it may only have a few slow requests
+  bool is_certain = true;  // false: it may only have a few slow requests, or its errors have ended
   bool operator==(const Outlier&) const = default;
 };
 
@@ -71,12 +72,16 @@ struct IngressReport {
   bool needs_cron = false;  // it has certificates to renew, and no master leads
   // See route_errors.h.
   std::map<std::string, RouteErrors> errors{};     // by service
+  std::map<std::string, std::string> peaks{};      // by service; see peaks.h
   std::vector<protocol::ServerTraffic> servers{};  // only while a canary waits
   std::vector<Outlier> outliers{};
   std::vector<DeadRoutes> dead{};
+  std::vector<std::string> frozen{};  // hosts
   bool operator==(const IngressReport&) const = default;
 };
 IngressReport reportIngress(const IngressRecord& record, bool has_leader, WallTime now);
+// Its `problems`, and one for each frozen proxy.
+std::vector<IngressProblem> problemsOf(const IngressReport& report);
 
 inline constexpr char kRenewFromCron[] =
     "no master leads, so run 'clusterctl sync' daily from cron to renew certificates";

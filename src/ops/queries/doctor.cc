@@ -17,6 +17,7 @@
 #include "ops/plan/exposure.h"
 #include "ops/plan/remedies_host.h"
 #include "ops/queries/container_trial.h"
+#include "protocol/ingress.h"
 #include "registry/refused_login.h"
 #include "transport/fan_out.h"
 
@@ -63,6 +64,9 @@ Result<void> askProxy(HostConnection& connection, HostExam& exam, const Inventor
   CCTL_TRY(const release::ProbedHost probed, askFacts(connection, proxy.factNames(), cancel));
   exam.lacks_proxy = !proxy.isMetBy(probed, connection.root);
   exam.outdated_proxy = findOutdatedProxy(connection, cancel);
+  if (const auto status = connection.shim->call<protocol::IngressStatus>(
+          protocol::IngressRequest{}, Deadline::in(kRequestTimeout), cancel))
+    exam.proxy_flaws = status->flaws;
   return {};
 }
 
@@ -146,6 +150,8 @@ class Judge {
       add(Trouble::kNoRestic, Level::kBad).names = std::move(saved);
     if (exam_.lacks_proxy || !exam_.outdated_proxy.empty())
       add(Trouble::kNoProxy, Level::kBad, exam_.outdated_proxy);
+    for (const auto& [flaw, cure] : exam_.proxy_flaws)
+      add(Trouble::kProxyFlaw, Level::kWarning, flaw).next = byHand(cure);
     if (!exam_.containers.problem.empty())
       add(Trouble::kContainers, Level::kBad, exam_.containers.problem);
     for (const std::string& warning : exam_.containers.warnings)
@@ -242,7 +248,8 @@ class Judge {
 
   void judgeReply(const protocol::DoctorReply& reply) {
     if (keepsRegistry() && !reply.registry_problem.empty())
-      add(Trouble::kNoRegistry, Level::kBad, reply.registry_problem);
+      add(Trouble::kNoRegistry, Level::kBad, reply.registry_problem).next =
+          forMemberDisk(exam_.host);
     judgeBootHook(reply);
     if (reply.disks.empty())  // an older shim
       judgeDisk({"", reply.disk_total, reply.disk_free, reply.inodes_total, reply.inodes_free});
@@ -444,8 +451,10 @@ std::vector<Finding> findRegistryTroubles(const Inventory& inventory,
         of("", Trouble::kMembersChanging, Level::kWarning, registry->membership->epoch.text()));
   for (const MemberReport& member : registry->members)
     if (member.state == MemberState::kOtherDisk &&
-        std::find(hosts.begin(), hosts.end(), HostName(member.member.host)) != hosts.end())
+        std::find(hosts.begin(), hosts.end(), HostName(member.member.host)) != hosts.end()) {
       findings.push_back(of(member.member.host, Trouble::kOtherDisk, Level::kBad, member.why));
+      findings.back().next = forWipedMember(findings.back().host, registry->quorum);
+    }
   return findings;
 }
 

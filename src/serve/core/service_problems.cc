@@ -90,16 +90,15 @@ class ServiceProblems {
     for (const InstanceRow& row : service_.instances)
       if (row.condition != Condition::kUnknown && !service_.isStoppedByOperator(row.index))
         addInstance(row);
-    // Without the registry, only the hosts can say which instances should run.
-    if (service_.view == nullptr && !summary_.snapshot->master.has_quorum)
-      for (const InstanceRow& row : service_.rows)
-        if (isCurrentAndFailed(row)) addInstance(row);
     if (service_.health == ServiceHealth::kDown && service_.ready == 0 && !desired().isRetired())
       addOutage();
     appendTo(found_, replicaSetProblemsOf(summary_, name_));
     const auto& differences = summary_.snapshot->differences;
     if (const auto lasting = differences.find(name_); lasting != differences.end())
       for (const LastingDifference& one : *lasting->second) addDifference(one);
+    // The registry may be unreadable or outdated, so a failure counts wherever a host reports one.
+    for (const InstanceRow& row : service_.rows)
+      if (isCurrentAndFailed(row) && !hasProblem(row)) addInstance(row);
     for (const InstanceRow& row : service_.instances) addBackup(row);
     addBlocked();
     appendTo(found_, taskProblemsOf(summary_, name_));
@@ -124,14 +123,25 @@ class ServiceProblems {
     return service_.view != nullptr ? service_.view->desired : kUnknown;
   }
 
+  bool hasProblem(const InstanceRow& row) const {
+    return std::ranges::any_of(found_, [&](const ClusterProblem& one) {
+      return one.index == row.index && one.host == row.host;
+    });
+  }
+
   bool hasLeftInventory() const {
     return name_.str() != kMasterService && !summary_.snapshot->inventory->hasService(name_);
   }
 
-  // A canary that has a problem is not to be finished first.
+  // A canary that has a problem is not to be finished first. Errors that call for no change,
+  // such as those of a peak, do not count.
   void preferEndOfCanary() {
-    if (found_.front().kind == ProblemKind::kCanary &&
-        std::ranges::any_of(found_, &ClusterProblem::isAboutServing))
+    const auto counts = [](const ClusterProblem& one) {
+      return one.isAboutServing() &&
+             (one.kind != ProblemKind::kErrors ||
+              std::ranges::count(one.next, Aim::kInspect, &NextStep::aim) < std::ssize(one.next));
+    };
+    if (found_.front().kind == ProblemKind::kCanary && std::ranges::any_of(found_, counts))
       std::ranges::reverse(found_.front().next);
   }
 
@@ -287,6 +297,7 @@ class ServiceProblems {
   bool hasOwnProblem(const protocol::BlockedEndpoint& endpoint) const {
     const std::optional<HostState> host = summary_.snapshot->stateOf(endpoint.host);
     if (host != HostState::kUp && host != HostState::kConnecting) return true;
+    if (summary_.snapshot->ingress->peaks.contains(endpoint.service)) return true;
     const auto target = summary_.services.find(ServiceName(endpoint.service));
     return target != summary_.services.end() &&
            std::ranges::any_of(target->second.instances, [&](const InstanceRow& row) {

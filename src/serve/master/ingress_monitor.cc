@@ -31,9 +31,11 @@ void IngressMonitor::observe() {
     context_.slow_jobs.post("count answers", kObserveIngressEvery, [this] { countAnswers(); });
     const std::lock_guard lock(mutex_);
     report.errors = answers_.errors;
+    report.peaks = answers_.peaks;
     report.servers = answers_.servers;
     report.outliers = answers_.outliers;
     report.dead = answers_.dead;
+    report.frozen = answers_.frozen;
   }
   context_.model.setIngress(std::move(report));
   const std::shared_ptr<Term> term = context_.campaign.term();

@@ -17,9 +17,10 @@ from harness import TOP, wait_for
 from ingress_case import SHOP, IngressCase
 from ingress_harness import fetch, fetch_plain, self_signed
 
+# No heartbeat may fall into a drain: Debian 12's polling client never reconnects after a POST has got a 400.
 SOCKET_IO = """#!/usr/bin/python3
 import os, aiohttp.web, socketio
-server, app = socketio.AsyncServer(), aiohttp.web.Application()
+server, app = socketio.AsyncServer(ping_interval=240), aiohttp.web.Application()
 server.on("who", lambda _: [os.environ["CLUSTERCTL_VERSION"], os.getpid()])
 server.attach(app)
 aiohttp.web.run_app(app, port=int(os.environ["PORT"]), shutdown_timeout=1)
@@ -121,6 +122,9 @@ class SocketIoTest(ClientCase):
                 return client.call("who", timeout=5)[0]
 
         wait_for(lambda: all(version_of(client) == "2" for client in clients), 120, "the reconnections")
+        # An instance that has had only long polls may be set aside until the proxy's next reading.
+        wait_for(lambda: len({fetch_plain(self.addresses[0], SHOP).headers["Set-Cookie"] for _ in range(2)}) == 2,
+                 what="both instances in the rotation")
         self.check_new_clients("2")
 
 
@@ -138,6 +142,9 @@ class GrpcTest(ClientCase):
         with repeating(lambda: version(b"", 60), lambda: b"".join(echo(iter([b"a", b"b"]), 60))) as results:
             self.c.run("deploy", "web", "2")
         self.assertEqual(results, {b"1", b"2", b"ab"})
+        with self.assertRaises(grpc.RpcError) as failed:
+            channel.unary_unary("/Shop/Missing")(b"", 60)
+        self.assertEqual(failed.exception.code(), grpc.StatusCode.UNIMPLEMENTED)
 
 
 class RecipeCase(ClientCase):

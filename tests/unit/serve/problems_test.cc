@@ -270,6 +270,13 @@ TEST_CASE_FIXTURE(ThreeInstances, "a member that cannot serve is a problem altho
   CHECK(problems() == "!host/host3// ");
 }
 
+TEST_CASE_FIXTURE(ThreeInstances, "a failure counts although the registry has no such instance") {
+  cluster.setState("web", 2, protocol::InstanceState::kFailed);
+  cluster.changeService("web", [](ServiceView& view) { view.desired.placement.erase(2); });
+  CHECK(problems() == "!instance/host3/web/2 ");
+  CHECK(first().instance_has_failed);
+}
+
 TEST_CASE_FIXTURE(ThreeInstances, "metrics escape their labels") {
   cluster.changeService("web", [](ServiceView& view) { view.desired.version = "a\"b\\\n"; });
   cluster.setState("web", 1, protocol::InstanceState::kFailed);
@@ -278,6 +285,29 @@ TEST_CASE_FIXTURE(ThreeInstances, "metrics escape their labels") {
                            R"(clusterctl_service_ready_instances{service="web"} 2)",
                            R"(clusterctl_instance_ready{service="web",index="1",host="host2"} 0)"})
     CHECK_MESSAGE(text.find(line) != std::string::npos, line);
+}
+
+TEST_CASE_FIXTURE(ThreeInstances, "a peak, and errors that have ended, advise no change") {
+  cluster.changeService("web", [](ServiceView& view) {
+    view.desired.good = {{"0.9", "earlier"}};
+    view.desired.changes.last = {"12345678", 1};
+  });
+  ops::IngressReport report;
+  report.errors["web"] = {.text = "requests fail", .follows_deploy = true};
+  cluster.model().setIngress(report);
+  CHECK(first().next.front().aim == Aim::kUndo);
+  SUBCASE("ended") { report.errors["web"].is_ongoing = false; }
+  SUBCASE("peak") {
+    report.peaks["web"] = "traffic has risen";
+    report.dead = {{.service = "web", .proxy = "host1", .routes = {"a.test/"}}};
+  }
+  cluster.model().setIngress(report);
+  const ClusterProblems all = currentProblems(summarize(cluster.model().snapshot()));
+  CHECK(all.size() == 1 + report.dead.size());
+  for (const ClusterProblem& one : all) {
+    CHECK(ops::remedyLines(one.next) == std::vector<std::string>{"next: clusterctl logs web"});
+    CHECK(one.text.find("firewall") == std::string::npos);
+  }
 }
 
 }  // namespace
