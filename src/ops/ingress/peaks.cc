@@ -23,12 +23,15 @@ std::optional<double> usualRequestRate(const std::vector<protocol::TrafficPoint>
 }
 
 // The answers of the servers that get requests or fail, and so not of those that were replaced.
+// Successes of any age count, because in a long peak every client may leave before its answer.
 protocol::Answers answersUnderLoad(const std::vector<protocol::ServerTraffic>& servers) {
   protocol::Answers sum;
   for (const protocol::ServerTraffic& server : servers) {
     if (server.address.empty() || server.recent.empty()) continue;
     const protocol::Answers& all = server.recent.back();
-    if (server.recent.front().total > 0 || 4 * all.succeeded <= 3 * all.total) sum += all;
+    if (server.recent.front().total == 0 && 4 * all.succeeded > 3 * all.total) continue;
+    sum +=
+        {.errors = all.errors, .unavailable = all.unavailable, .succeeded = server.total.succeeded};
   }
   return sum;
 }

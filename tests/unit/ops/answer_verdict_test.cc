@@ -1,11 +1,11 @@
 // What the answers to visitors decide: rollouts, and the problems of routes.
 #include "ops/plan/answer_verdict.h"
-#include "ops/ingress/outliers.h"
 
 #include <doctest/doctest.h>
 
 #include <random>
 
+#include "ops/ingress/outliers.h"
 #include "ops/ingress/peaks.h"
 #include "ops/ingress/route_errors.h"
 #include "ops/queries/past_clients.h"
@@ -199,17 +199,21 @@ TEST_CASE("outliers: a few slow requests are no certain hang") {
 }
 
 TEST_CASE("peaks: only more requests than a working release can answer are one") {
-  const auto peak = [](const protocol::Traffic& rate, const Answers& answers) {
-    return describePeak(
-        {.routes = {{.route = "a.test/", .service = "web", .rate = rate}},
-         .history = {{.rate = {.requests = 10, .answers = 10}}},
-         .servers = {{.service = "web", .address = "a", .recent = {answers, answers, answers}}}});
+  const auto peak = [](const protocol::Traffic& rate, const Answers& answers,
+                       uint64_t earlier_successes = 0) {
+    return describePeak({.routes = {{.route = "a.test/", .service = "web", .rate = rate}},
+                         .history = {{.rate = {.requests = 10, .answers = 10}}},
+                         .servers = {{.service = "web",
+                                      .address = "a",
+                                      .total = {.succeeded = answers.succeeded + earlier_successes},
+                                      .recent = {answers, answers, answers}}}});
   };
   Answers answers{.total = 900, .errors = 600, .succeeded = 300};
   const protocol::Traffic refused{.requests = 50, .errors = 40, .answers = 50};
   CHECK(peak({.requests = 50}, answers) == "traffic has risen from 10.0 to 50.0 requests a second");
   CHECK(peak({.requests = 15}, answers).empty());
   CHECK(peak({.requests = 50}, {.total = 900, .errors = 900}).empty());
+  CHECK_FALSE(peak({.requests = 50}, {.total = 900, .errors = 900}, 100).empty());
   CHECK(peak(refused, answers).empty());
   answers.unavailable = answers.errors;
   CHECK_FALSE(peak(refused, answers).empty());
