@@ -53,6 +53,14 @@ std::string directAcl(const protocol::IngressTable& table) {
   return text;
 }
 
+// HAProxy accepts one connection for every two open files, and an upload takes three. If visitors
+// held them all, each write would wait for the relay for ever. Its accept queue is bounded too.
+std::string overloadAcl(uint64_t most_files) {
+  constexpr uint64_t kMostFilesUsed = 1U << 20U;
+  return fmt::format("  acl direct fe_conn gt {}\n  acl direct be_conn(relay) gt 2000\n",
+                     std::min(most_files, kMostFilesUsed) / 8);
+}
+
 std::string relayIf(std::string_view condition) {
   return fmt::format(
       "  http-request allow if !direct {} {{ bool(1),set-var(txn.relayed) -m found }}\n",
@@ -79,8 +87,9 @@ std::string ifHttp2IsSound(const std::string& lines, const std::string& otherwis
   return fmt::format(".if {}\n{}.else\n{}.endif\n", kHidesCutAnswers.condition(), otherwise, lines);
 }
 
-std::string routingRulesWithRelay(const protocol::IngressTable& table) {
-  return ifRelayIsNeeded(directAcl(table) + kUploadAcl + relayIf("!upload")) +
+std::string routingRulesWithRelay(const protocol::IngressTable& table, uint64_t most_files) {
+  return ifRelayIsNeeded(directAcl(table) + overloadAcl(most_files) + kUploadAcl +
+                         relayIf("!upload")) +
          routingRules(table.routes, ifRelayIsNeeded(uploadRules(table))) +
          ifRelayIsNeeded("  use_backend relay if { var(txn.relayed) -m found }\n");
 }

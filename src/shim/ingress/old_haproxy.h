@@ -1,9 +1,8 @@
 // The workarounds for two faults of older HAProxy versions. Pure.
 //
-// 1. If an instance drops a request that is not the first of its client connection, HAProxy sends
-// no
-//    502 and logs nothing. The client then repeats the request. Writes therefore take a second
-//    pass through the proxy, the relay, where each is the first of its connection.
+// 1. If an instance drops a request that is not the first of its client connection, HAProxy
+//    sends no 502 and logs nothing. The client then repeats the request. Writes therefore take a
+//    second pass through the proxy, the relay, where each is the first of its connection.
 // 2. HAProxy ends the HTTP/2 stream of a cut answer as if it were whole. Only HTTP/1.1 avoids that.
 //
 // HAProxy tests its own version when it reads the config, so one file suits it before and after an
@@ -21,7 +20,7 @@ namespace cctl::shim {
 std::string ifHttp2IsSound(const std::string& lines, const std::string& otherwise);
 
 // routingRules() for the public frontend. A relayed request skips all later `http-request` rules.
-std::string routingRulesWithRelay(const protocol::IngressTable& table);
+std::string routingRulesWithRelay(const protocol::IngressTable& table, uint64_t most_files);
 
 struct RelaySocket {
   std::string bind;     // the arguments of `bind`

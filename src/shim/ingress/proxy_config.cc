@@ -148,7 +148,8 @@ bool isLoopbackTarget(const std::string& text) {
          (target->host == "::1" || target->host.starts_with("127."));
 }
 
-std::string publicFrontend(const IngressTable& table, const protocol::IngressListener& listener) {
+std::string publicFrontend(const IngressTable& table, const protocol::IngressListener& listener,
+                           ProxyAccount workers) {
   std::string text = fmt::format(R"(
 frontend public
 {}  acl trusted always_false
@@ -166,7 +167,7 @@ frontend public
          kForwardedHeaders + challengeRules(table.thumbprint) + masterRules(table) +
          "  http-request redirect code 308 location https://%[var(txn.host)]%[pathq] if https_only "
          "!secure\n" +
-         routingRulesWithRelay(table) +
+         routingRulesWithRelay(table, workers.most_files) +
          "  use_backend successor if { stopping } { var(proc.replaced) -m found }\n" + kUseRoute;
 }
 
@@ -274,8 +275,9 @@ ProxyConfig proxyConfig(const IngressTable& table, const ProxyServers& servers,
   const BackupAddresses backups{successorAddress(workers),
                                 successorAddress(workers, successorLinkOf(node))};
   std::string text = globalSection(workers) + kProxyDefaults + clientTimeout(table) +
-                     publicFrontend(table, listener) + relaySections(relayParts(table, workers)) +
-                     successorSections(table, workers) + kRoutingSections;
+                     publicFrontend(table, listener, workers) +
+                     relaySections(relayParts(table, workers)) + successorSections(table, workers) +
+                     kRoutingSections;
   std::string stamped = text;
   std::map<std::string, const IngressRoute*> backends;
   for (const IngressRoute& route : table.routes) backends.emplace(proxyBackendName(route), &route);

@@ -42,6 +42,7 @@ struct ProxyConfig {
 struct ProxyAccount {
   unsigned uid = 0;  // 0: the workers keep the user that starts HAProxy, and have no chroot
   unsigned gid = 0;
+  uint64_t most_files = 4096;  // the hard limit that HAProxy inherits
 };
 ProxyConfig proxyConfig(const protocol::IngressTable& table, const ProxyServers& servers,
                         ProxyAccount workers, const ProxyTexts& texts = {},

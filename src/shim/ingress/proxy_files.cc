@@ -1,5 +1,6 @@
 #include "shim/ingress/proxy_files.h"
 
+#include <sys/resource.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -118,9 +119,12 @@ Result<bool> refreshProxyConfig(const std::string& root, const ProxyConfig& conf
 }
 
 Result<ProxyAccount> proxyWorkerAccount() {
-  if (::geteuid() != 0) return ProxyAccount();
+  rlimit files{};
+  if (::getrlimit(RLIMIT_NOFILE, &files) != 0) return failErrno(errno, "getrlimit");
+  if (::geteuid() != 0) return ProxyAccount{.most_files = files.rlim_max};
   for (const char* name : {"haproxy", "nobody"})
-    if (const Result<User> user = findUser(name)) return ProxyAccount{user->uid, user->gid};
+    if (const Result<User> user = findUser(name))
+      return ProxyAccount{.uid = user->uid, .gid = user->gid, .most_files = files.rlim_max};
   return fail(Code::kNotFound, "/etc/passwd has neither the user haproxy nor nobody");
 }
 

@@ -50,6 +50,23 @@ class ProxyCase(SiteCase):
         return " ".join(self.c.run("doctor", check=None).stdout.split())
 
 
+class FullProxy(ProxyCase):
+    def is_full(self):
+        return 0 < int(self.c.bed.exec(1, "ss -Hltn sport = 80").stdout.split()[1]) < 200
+
+    def test_a_post_needs_no_further_connection(self):
+        self.c.run("bootstrap")
+        self.c.bed.exec(1, "for pid in $(pgrep -f '^clusterctl-shim'); do prlimit --pid $pid --nofile=1024; done")
+        self.apply()
+        first = self.secure()
+        self.assertEqual(fetch(first, SHOP).status, 200)
+        for _ in range(600):
+            self.enterContext(socket.create_connection((self.addresses[0], 80), 60))
+        wait_for(self.is_full, what="a full proxy")
+        self.assertEqual(fetch(first, SHOP, method="POST").status, 200)
+        self.assertTrue(self.is_full(), "the POST has waited until other connections timed out")
+
+
 class Writes(ProxyCase):
     def test_a_post_meets_every_rule(self):
         self.secrets.update(self.users("right"))
