@@ -4,6 +4,7 @@ import base64
 import contextlib
 import json
 import re
+import select
 import socket
 import ssl
 import unittest
@@ -60,11 +61,10 @@ class FullProxy(ProxyCase):
         self.apply()
         first = self.secure()
         self.assertEqual(fetch(first, SHOP).status, 200)
-        for _ in range(600):
-            self.enterContext(socket.create_connection((self.addresses[0], 80), 60))
+        idle = [self.enterContext(socket.create_connection((self.addresses[0], 80), 60)) for _ in range(600)]
         wait_for(self.is_full, what="a full proxy")
         self.assertEqual(fetch(first, SHOP, method="POST").status, 200)
-        self.assertTrue(self.is_full(), "the POST has waited until other connections timed out")
+        self.assertFalse(select.select(idle, [], [], 0)[0], "the POST has waited until other connections timed out")
 
 
 class Writes(ProxyCase):
