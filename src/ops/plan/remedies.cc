@@ -243,6 +243,10 @@ Remedies forFailure(const ServiceFacts& facts, std::optional<int> index) {
     return {stepOf(Remedy::kReadLogs, target),
             remedyBySsh(facts, Aim::kRepair, "Restart",
                         fmt::format("restart {} --without-quorum", target))};
+  // Its host has missed the stop, and `restart` would skip it.
+  if (index && facts.desired.held.contains(*index))
+    return {stepOf(Remedy::kReadLogs, target),
+            remedyByApi(facts, Aim::kRepair, "Finish the stop", "stop", {}, index)};
   Remedies steps = {stepOf(Remedy::kReadLogs, target),
                     remedyByApi(facts, Aim::kRepair, "Restart", "restart", {}, index)};
   appendTo(steps, forBadChange(facts));

@@ -24,6 +24,10 @@ constexpr Regression kRegressions[] = {
      "$ stop web/0; wait 4000; $ failover pause; wait 2000; power-off host4; boot-without-shim "
      "host4; wait 40000",
      "web", ""},
+    {"an instance that fails after its host has missed a stop gets advice that works",
+     "with no-masters shop; cut host4; $ stop shop-worker --skip-unreachable; break host4 "
+     "shop-worker",
+     "shop-worker", ""},
     {"silence never withdraws the last endpoint",
      "$ stop web/0; wait 4000; $ failover pause; wait 2000; power-off host4; wait 40000", "web",
      "host4 1"},
