@@ -24,10 +24,6 @@ constexpr Regression kRegressions[] = {
      "$ stop web/0; wait 4000; $ failover pause; wait 2000; power-off host4; boot-without-shim "
      "host4; wait 40000",
      "web", ""},
-    {"an instance that fails after its host has missed a stop gets advice that works",
-     "with no-masters shop; cut host4; $ stop shop-worker --skip-unreachable; break host4 "
-     "shop-worker",
-     "shop-worker", ""},
     {"silence never withdraws the last endpoint",
      "$ stop web/0; wait 4000; $ failover pause; wait 2000; power-off host4; wait 40000", "web",
      "host4 1"},
@@ -92,6 +88,8 @@ constexpr Regression kRegressions[] = {
 
 // The oracle of the random schedules judges these.
 constexpr const char* kMustConverge[] = {
+    ("with no-masters shop; cut host4; $ stop shop-worker --skip-unreachable; "
+     "break host4 shop-worker"),
     "with shop history; $ rollback web; wait 20000; $ rollback shop; wait 20000; $ rollback shop",
     ("with no-masters history; edit setting; $ apply; wait 20000; edit more; $ apply; wait 20000; "
      "$ "
