@@ -398,7 +398,7 @@ class HostsTest(unittest.TestCase):
                 text = file.read()
             self.assertIn(old, text)
             c.write("cluster.yaml", text.replace(old, new))
-            self.assertIn("belongs to", c.run("bootstrap", check=2).stdout)
+            self.assertRegex(c.run("bootstrap", check=2).stdout, "belongs to cluster|was bootstrapped as host")
             c.run("unbootstrap", "--purge", host, check=64)
             self.assertIn("belongs to host", c.run("unbootstrap", "--purge", host, "-y").stderr)
             self.assertFalse(os.path.exists(c.live_path(1)))
