@@ -98,7 +98,7 @@ class ServiceProblems {
       for (const LastingDifference& one : *lasting->second) addDifference(one);
     // The registry may be unreadable or outdated, so a failure counts wherever a host reports one.
     for (const InstanceRow& row : service_.rows)
-      if (isCurrentAndFailed(row) && !hasProblem(row)) addInstance(row);
+      if (isCurrentAndFailed(row) && problemAt(row.index, row.host) == nullptr) addInstance(row);
     for (const InstanceRow& row : service_.instances) addBackup(row);
     addBlocked();
     appendTo(found_, taskProblemsOf(summary_, name_));
@@ -123,10 +123,11 @@ class ServiceProblems {
     return service_.view != nullptr ? service_.view->desired : kUnknown;
   }
 
-  bool hasProblem(const InstanceRow& row) const {
-    return std::ranges::any_of(found_, [&](const ClusterProblem& one) {
-      return one.index == row.index && one.host == row.host;
-    });
+  // Null if none has been found so far.
+  ClusterProblem* problemAt(std::optional<int> index, std::string_view host) {
+    const auto found = std::ranges::find_if(
+        found_, [&](const ClusterProblem& one) { return one.index == index && one.host == host; });
+    return found == found_.end() ? nullptr : &*found;
   }
 
   bool hasLeftInventory() const {
@@ -374,10 +375,7 @@ class ServiceProblems {
         found_.front().notes.push_back(std::move(shares));
       return;
     }
-    const auto same = std::ranges::find_if(found_, [&](const ClusterProblem& other) {
-      return other.index == index && other.host == one.host.str();
-    });
-    if (same != found_.end()) {
+    if (ClusterProblem* same = problemAt(index, one.host.str())) {
       if (!same->since) same->since = lasting.since;
       return;
     }
