@@ -103,8 +103,9 @@ struct TcpConnection {
   std::string command;  // name of that process
 };
 struct ConnectionsReply {
-  int total = 0;   // those beyond `most` too
-  int queued = 0;  // in accept queues that would end with the processes
+  int total = 0;       // those beyond `most` too
+  int queued = 0;      // in accept queues that would end with the processes
+  int unanswered = 0;  // with a request whose answer has not begun
 };
 
 // Before something is started with them: whether anybody listens there.

@@ -357,7 +357,9 @@ CCTL_FIELDS(TcpConnection) {
   v.maybe("port", m.port), v("local", m.local), v("peer", m.peer), v("state", m.state);
   v.maybe("pid", m.pid), v.maybe("command", m.command);
 }
-CCTL_FIELDS(ConnectionsReply) { v("total", m.total), v.maybe("queued", m.queued); }
+CCTL_FIELDS(ConnectionsReply) {
+  v("total", m.total), v.maybe("queued", m.queued), v.maybe("unanswered", m.unanswered);
+}
 CCTL_FIELDS(PortsRequest) { v("ports", m.ports), v.maybe("udp", m.udp); }
 CCTL_FIELDS(PortsReply) { v.maybe("taken", m.taken); }
 CCTL_FIELDS(ReachRequest) { v("address", m.address), v("ports", m.ports); }

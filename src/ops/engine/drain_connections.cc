@@ -30,6 +30,7 @@ std::optional<protocol::ConnectionsReply> connectionsTo(Operation& operation,
     if (!reply) return std::nullopt;
     sum.total += reply->total;
     sum.queued += reply->queued;
+    sum.unanswered += reply->unanswered;
   }
   return sum;
 }
@@ -48,17 +49,21 @@ Result<void> drainConnections(Operation& operation, const std::vector<OldGenerat
   CCTL_CHECK(operation.runtime().sleep(least - kQuiet, cancel));
   for (;;) {
     const bool is_over = since(begun) >= std::max(least, time.most);
-    open = connectionsTo(operation, items, is_over && since(begun) < time.most_if_queued);
+    open = connectionsTo(operation, items, is_over);
     if (!open || open->total > 0) busy = operation.runtime().steady();
     if (since(begun) >= least && since(busy) >= kQuiet) return {};
-    if (is_over && (!open || open->queued == 0)) break;
+    const bool has_work =
+        open && ((open->queued > 0 && since(begun) < time.most_if_queued) ||
+                 (open->unanswered > 0 && since(begun) < time.most_if_unanswered));
+    if (is_over && !has_work) break;
     const Millis left = std::max(least - since(begun), kQuiet - since(busy));
     CCTL_CHECK(operation.runtime().sleep(std::min(kEvery, left), cancel));
   }
   if (open && open->total > 0)
-    operation.events.step("", fmt::format("{} open after {}; going on",
-                                          counted(static_cast<size_t>(open->total), "connection"),
-                                          humanDuration(since(begun))));
+    operation.events.step("",
+                          fmt::format("{} open after {}; going on (`upgrade.drain` sets the wait)",
+                                      counted(static_cast<size_t>(open->total), "connection"),
+                                      humanDuration(since(begun))));
   return {};
 }
 

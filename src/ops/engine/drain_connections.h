@@ -11,7 +11,8 @@ namespace cctl::ops {
 struct DrainTime {
   Millis least{0};  // a second, if it is shorter
   Millis most{0};
-  Millis most_if_queued{0};  // while an accept queue has connections, which a stop would reset
+  Millis most_if_queued{0};      // while an accept queue has connections, which a stop would reset
+  Millis most_if_unanswered{0};  // while a request, such as an upload, has no answer yet
 };
 
 // Waits until nobody has been connected to these for half a second, as their hosts see it in

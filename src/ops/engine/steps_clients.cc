@@ -81,13 +81,17 @@ Result<void> awaitViewsOf(const Execution& run, StaleViews stale, const Progress
 }
 
 Result<void> drainFor(const Execution& run, const std::vector<OldGeneration>& items, Millis most,
-                      const CancelToken* cancel) {
+                      const CancelToken* cancel, bool have_successors = false) {
+  constexpr Millis kSlowRequest = std::chrono::minutes(1);
   const Manifest& manifest = run.manifest();
+  const bool is_default = !setsKey(manifest, "upgrade.drain");
   return drainConnections(
       run.operation, items,
       {.least = manifest.upgrade.min_drain,
        .most = most,
-       .most_if_queued = setsKey(manifest, "upgrade.drain") ? most : manifest.stop.grace},
+       .most_if_queued = is_default ? manifest.stop.grace : most,
+       .most_if_unanswered =
+           is_default && have_successors && !manifest.routes.empty() ? kSlowRequest : most},
       cancel);
 }
 
@@ -227,8 +231,12 @@ StepResult perform(const Execution& run, const DrainStep& step, const Progress& 
   StepResult result;
   result.error = errorOf(awaitViewsOf(run, unreachable, progress, run.operation.cancel));
   result.results.views_unreachable = result.error && !unreachable.empty();
+  const bool have_successors = std::ranges::all_of(step.items, [&](const OldGeneration& old) {
+    return progress.results.started.contains(old.id);
+  });
   if (!result.error)
-    result.error = errorOf(drainFor(run, step.items, step.most, run.operation.cancel));
+    result.error =
+        errorOf(drainFor(run, step.items, step.most, run.operation.cancel, have_successors));
   return result;
 }
 

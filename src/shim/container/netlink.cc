@@ -39,6 +39,18 @@ std::string netlinkAttribute(uint16_t type, const std::string& payload) {
   return bytes;
 }
 
+// The payload, or nothing.
+std::string_view findNetlinkAttribute(std::string_view attributes, uint16_t type) {
+  while (attributes.size() >= sizeof(rtattr)) {
+    const auto header = fromRawBytes<rtattr>(attributes);
+    if (header.rta_len < sizeof header) break;
+    if (header.rta_type == type)
+      return attributes.substr(sizeof header, header.rta_len - sizeof header);
+    attributes.remove_prefix(std::min<size_t>(RTA_ALIGN(header.rta_len), attributes.size()));
+  }
+  return "";
+}
+
 std::string ipv4Attribute(uint16_t type, const std::string& ip) {
   return netlinkAttribute(type, rawBytes(::inet_addr(ip.c_str())));
 }
@@ -239,6 +251,35 @@ bool hasUnreadBytes(const Fd& table, const std::set<std::string>& ips) {
                     return socket.id.idiag_src[0] == ::inet_addr(ip.c_str());
                   });
          });
+}
+
+std::set<std::pair<int, int>> unansweredConnections(const Fd& table) {
+  // The start of the kernel's tcp_info, of which glibc declares too little.
+  struct Counters {
+    std::array<char, 120> others;
+    uint64_t bytes_acked;
+    uint64_t bytes_received;
+  };
+  constexpr uint64_t kInterimAnswer = sizeof "HTTP/1.1 100 Continue\r\n\r\n";
+  std::set<std::pair<int, int>> found;
+  inet_diag_req_v2 request{};
+  request.sdiag_protocol = IPPROTO_TCP;
+  request.idiag_states = 1U << TCP_ESTABLISHED;
+  request.idiag_ext = 1U << (INET_DIAG_INFO - 1);
+  for (const int family : {AF_INET, AF_INET6}) {
+    request.sdiag_family = static_cast<uint8_t>(family);
+    const auto answers =
+        askKernel(table, SOCK_DIAG_BY_FAMILY, NLM_F_DUMP, rawBytes(request), "cannot list sockets");
+    if (!answers) continue;
+    for (const std::string_view answer : *answers) {
+      const auto socket = fromRawBytes<inet_diag_msg>(answer);
+      const auto counters = fromRawBytes<Counters>(
+          findNetlinkAttribute(answer.substr(sizeof socket), INET_DIAG_INFO));
+      if (counters.bytes_received > 0 && counters.bytes_acked <= kInterimAnswer)
+        found.emplace(ntohs(socket.id.idiag_sport), ntohs(socket.id.idiag_dport));
+    }
+  }
+  return found;
 }
 
 }  // namespace cctl::shim

@@ -1,4 +1,4 @@
-// The few requests of rtnetlink(7), sock_diag(7) and nftables that a container's network needs.
+// The few requests of rtnetlink(7), sock_diag(7) and nftables that containers and drains need.
 // Running `ip` for them would slow every start down. Each applies to the caller's network
 // namespace.
 #pragma once
@@ -51,5 +51,7 @@ bool takeNftRemovals(const Fd& subscription);
 [[nodiscard]] Result<std::set<int>> listeningPorts(const Fd& table, const std::string& ip);
 // Whether a TCP connection to one of these addresses has bytes that nobody has read.
 bool hasUnreadBytes(const Fd& table, const std::set<std::string>& ips);
+// The local and the peer's port of each TCP connection that has received bytes, and sent no answer.
+std::set<std::pair<int, int>> unansweredConnections(const Fd& table);
 
 }  // namespace cctl::shim

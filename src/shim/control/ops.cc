@@ -250,9 +250,11 @@ Kept Ops::doctor(const DoctorRequest&, const Responder& responder) {
 Kept Ops::connections(const ConnectionsRequest& request, const Responder& responder) {
   const auto most = static_cast<size_t>(std::clamp(request.most, 0, kMostConnections));
   const int queued = request.counts_queued ? countQueued(request, supervisor_.running()) : 0;
-  const auto send = [most, queued, responder](const std::vector<TcpConnection>& found) {
+  const auto send = [most, queued, responder,
+                     counts = request.counts_queued](const std::vector<TcpConnection>& found) {
     for (size_t i = 0; i < std::min(most, found.size()); ++i) responder.item(encodeReply(found[i]));
-    responder.reply(encodeReply(ConnectionsReply{static_cast<int>(found.size()), queued}));
+    responder.reply(encodeReply(ConnectionsReply{static_cast<int>(found.size()), queued,
+                                                 counts ? countUnanswered(found) : 0}));
   };
   if (request.to.empty()) {
     send(connectionsToServices(request, supervisor_.running()));

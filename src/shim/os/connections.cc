@@ -12,6 +12,7 @@
 #include <set>
 
 #include "base/file.h"
+#include "shim/container/netlink.h"
 #include "shim/os/accept_queue.h"
 #include "shim/os/proc.h"
 
@@ -307,6 +308,18 @@ std::vector<TcpConnection> connectionsToServices(const protocol::ConnectionsRequ
   for (const Running& one : running)
     if (isAsked(request, one)) addConnectionsTo(one, sockets, found);
   return found;
+}
+
+int countUnanswered(const std::vector<TcpConnection>& connections) {
+  const Result<Fd> table = openSocketTable();
+  if (!table || connections.empty()) return 0;
+  const auto unanswered = unansweredConnections(*table);
+  const auto port = [](const std::string& text) {
+    return std::stoi(text.substr(text.rfind(':') + 1));
+  };
+  return static_cast<int>(std::ranges::count_if(connections, [&](const TcpConnection& one) {
+    return unanswered.contains({port(one.local), port(one.peer)});
+  }));
 }
 
 int countQueued(const protocol::ConnectionsRequest& request, const std::vector<Running>& running) {

@@ -39,7 +39,7 @@ struct TcpSocket {
   std::string peer_address;
   int peer_port = 0;
   TcpState state = TcpState::kClose;
-  uint64_t inode = 0;  // 0: no process has it
+  uint64_t inode = 0;       // 0: no process has it
   uint64_t unanswered = 0;  // retransmissions and probes since the peer last answered
   uint64_t received = 0;    // unread bytes; of a listener, the length of its accept queue
 
@@ -80,5 +80,8 @@ std::optional<int> acceptorOf(const std::string& client_address, int client_port
 std::vector<protocol::TcpConnection> connectionsFromHere(
     const std::vector<std::string>& to, const std::vector<Supervisor::Running>& running,
     const std::vector<protocol::ForwardedConnection>& forwarded = {});
+
+// Those with a request whose answer has not begun. A WebSocket or another stream is not among them.
+int countUnanswered(const std::vector<protocol::TcpConnection>& connections);
 
 }  // namespace cctl::shim

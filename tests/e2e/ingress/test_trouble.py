@@ -87,6 +87,25 @@ class QueueTest(TroubleCase):
         self.assertEqual({one.getresponse().status for one in connections}, {200})
 
 
+class SlowRequestTest(TroubleCase):
+    def test_a_deploy_waits_for_an_upload(self):
+        self.ingress()
+        server = """require('http').createServer((request, reply) => request.resume().on('end', () => reply.end()))
+                    .listen(process.env.PORT)"""
+        self.service("web", {"host": SHOP}, upgrade={"order": "start-first"}, run=["node", "-e", server])
+        self.c.run("apply", "--set", "web=1")
+        self.c.release("web", "2", {"bin/echo": SERVER})
+        upload = self.connect()
+        upload.request("POST", "/", b"x" * 99_999, headers={"Host": SHOP, "Content-Length": "100000"})
+        with concurrent.futures.ThreadPoolExecutor() as pool:
+            deploy = pool.submit(self.c.run, "deploy", "web", "2")
+            wait_for(lambda: self.c.instances("web", check=None)["web/0"]["version"] == "2", what="the new version")
+            self.assertRaises(TimeoutError, deploy.result, 10)  # twice the default of `upgrade.drain`
+            upload.send(b"x")
+            self.assertEqual(upload.getresponse().status, 200)
+            deploy.result()
+
+
 class LivenessTest(TroubleCase):
     def test_a_release_that_never_passes_its_liveness_check_is_rolled_back(self):
         self.deploy(1)
