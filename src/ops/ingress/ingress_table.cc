@@ -46,6 +46,23 @@ void applyGuard(const IngressRecord& record, const HttpRoute& guard,
   serving->options.users = optionsOf(record, guard).users;
 }
 
+// A name that redirects to one without a certificate serves that name's routes itself meanwhile.
+void postponeRedirects(protocol::IngressTable& table) {
+  std::vector<protocol::IngressRoute> routes;
+  const auto is_usable = [&](const protocol::IngressRoute& one) {
+    return !one.https || table.certificates.contains(one.host);
+  };
+  for (const protocol::IngressRoute& route : table.routes) {
+    const size_t before = routes.size();
+    for (const protocol::IngressRoute& target : table.routes)
+      if (target.host == route.options.redirect_to && is_usable(route) && !is_usable(target))
+        routes.push_back(
+            {route.host, target.path, target.service, target.port, route.https, target.options});
+    if (routes.size() == before) routes.push_back(route);
+  }
+  table.routes = std::move(routes);
+}
+
 std::vector<std::string> secretsIn(const IngressRecord& record) {
   std::set<std::string> secrets{record.account};
   for (const auto& [host, one] : record.issued) secrets.insert({one.current.secret, one.order.key});
@@ -79,6 +96,7 @@ protocol::IngressTable ingressTableOf(const IngressRecord& record) {
       table.certificates[route.host] = secret;
   }
   for (const HttpRoute& guard : record.guards) applyGuard(record, guard, table.routes);
+  postponeRedirects(table);
   return table;
 }
 

@@ -51,6 +51,20 @@ TEST_CASE("ingress: a route that returns gets its certificate back") {
   CHECK(ingressTableOf(record).certificates.at("shop.test") == "issued");
 }
 
+TEST_CASE("ingress: a redirect waits for the certificate of its target") {
+  IngressRecord record = withCertificate();
+  record.routes = {
+      kShop, {"new.test", "/", "web", "http"}, {"new.test", "/admin", "admin", "http"}};
+  record.routes[0].redirect_to = "new.test";
+  record.routes[2].auth_secret = "users";
+  const auto routes = ingressTableOf(record).routes;
+  CHECK(routes.at(0).options.redirect_to.empty());
+  CHECK(routes.at(1).host + routes.at(1).path == "shop.test/admin");
+  CHECK(routes.at(1).options.basic_auth);
+  record.issued["new.test"] = record.issued["shop.test"];
+  CHECK(ingressTableOf(record).routes.at(0).options.redirect_to == "new.test");
+}
+
 TEST_CASE("ingress: failures back off, obey Retry-After, and keep the certificate") {
   IngressRecord record = withCertificate();
   CertificateOrder& order = record.issued["shop.test"].order;
