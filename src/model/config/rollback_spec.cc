@@ -110,6 +110,31 @@ void keepPasswords(const Manifest& then, const Manifest& now, Json& keys) {
   for (const std::string& name : added) keepSecretSource(name, then, now, keys);
 }
 
+// Of one entry of `route`: the names under `key` that the earlier manifest does not serve.
+Json namesUnknownTo(const Manifest& then, const Json& entry, const char* key) {
+  Json names = Json::array();
+  for (const Json& name : listUnder(entry, key))
+    if (std::ranges::count(then.routes, parseRouteHost(name.get<std::string>()).value(),
+                           &HttpRoute::host) == 0)
+      names.push_back(name);
+  return names;
+}
+
+void addNewerNames(const Manifest& then, Json entry, Json& entries) {
+  const Json target = listUnder(entry, "host").front();
+  const Json redirected = namesUnknownTo(then, entry, "redirect_from");
+  entry["host"] = namesUnknownTo(then, entry, "host");
+  entry.erase("redirect_from");
+  entry.erase("unavailable_page");  // the earlier spec may lack that file
+  if (!entry["host"].empty()) entries.push_back(entry);
+  for (Json& one : entries) {
+    if (redirected.empty() || listUnder(one, "host").front() != target) continue;
+    one["redirect_from"] = listUnder(one, "redirect_from");
+    for (const Json& name : redirected) one["redirect_from"].push_back(name);
+    return;
+  }
+}
+
 // Today's backups go on, unless their commands need something that the earlier manifest lacks.
 Result<Spec> withBackupOf(const Manifest& now, Spec then, const Json& keys) {
   Json merged = keys;
@@ -155,6 +180,24 @@ Result<Spec> placedAsNow(const Spec& then, const Manifest& now) {
   // In today's spelling, the spec can equal the inventory's.
   copyKey(keysOfManifest(now), "route", keys);
   return withBackupOf(now, then, keys).value_or(merged);
+}
+
+Spec withNewerHostNames(const Spec& then, const Manifest& now) {
+  std::set<std::string> secrets;
+  for (const HttpRoute& route : now.routes)
+    secrets.insert({route.cert_secret, route.key_secret, route.auth_secret});
+  secrets.erase("");
+  Spec merged = then;
+  for (const Json& entry : listUnder(keysOfManifest(now), "route")) {
+    Json keys = keysOfManifest(merged.manifest);
+    Json entries = listUnder(keys, "route");
+    addNewerNames(then.manifest, entry, entries);
+    if (entries == listUnder(keys, "route")) continue;
+    keys["route"] = std::move(entries);
+    for (const std::string& secret : secrets) keepSecretSource(secret, merged.manifest, now, keys);
+    merged = withManifest(merged, keys).value_or(merged);
+  }
+  return merged;
 }
 
 bool differsOnlyInPlace(const Spec& then, const Spec& now) {

@@ -9,6 +9,8 @@ namespace cctl {
 // earlier program can run with them. So do the passwords of routes. A spec merged with itself is
 // unchanged.
 [[nodiscard]] Result<Spec> placedAsNow(const Spec& then, const Manifest& now);
+// Adds the host names that only `now` has, as far as the earlier program has their ports.
+Spec withNewerHostNames(const Spec& then, const Manifest& now);
 // Whether a rollback from `now` to `then` would change nothing.
 bool runsTheSame(const Spec& then, const Spec& now);
 

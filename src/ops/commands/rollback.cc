@@ -108,8 +108,13 @@ struct Earlier : ProcessHistory {
   std::vector<HostName> hosts{};
   std::optional<Spec> now{};
   std::map<std::string, Spec> specs{};
-  bool repeats = false;  // a rollback that has missed some instances
+  bool repeats = false;           // a rollback that has missed some instances
+  bool keeps_host_names = false;  // it returns to a named version, and undoes no edit of a route
 };
+
+Result<Spec> specToReturnTo(const Spec& then, const Manifest& now, bool keeps_host_names) {
+  return placedAsNow(keeps_host_names ? withNewerHostNames(then, now) : then, now);
+}
 
 // An open rollback has recorded its good spec as merged with the deployed one. A move does not
 // stand in the way of a named change.
@@ -122,11 +127,13 @@ void readOpenChange(Earlier& earlier, bool is_named) {
     earlier.resumed = earlier.desired.spec_digest;
   }
   for (const auto& [digest, then] : earlier.specs)
-    if (const auto placed = placedAsNow(then, earlier.now->manifest);
-        placed && specDigest(*placed) == earlier.resumed) {
-      earlier.resumed = digest;
-      return;
-    }
+    for (const bool keeps_host_names : {false, true})
+      if (const auto placed = specToReturnTo(then, earlier.now->manifest, keeps_host_names);
+          placed && specDigest(*placed) == earlier.resumed) {
+        earlier.resumed = digest;
+        earlier.keeps_host_names = keeps_host_names;
+        return;
+      }
 }
 
 Result<void> findEarlier(Operation& operation, bool has_version, bool is_named, Earlier& found) {
@@ -143,6 +150,7 @@ Result<void> findEarlier(Operation& operation, bool has_version, bool is_named, 
                                       resumes ? open.version.str() : desired.version, found.hosts));
     found.same = runningTheSame(found.specs, *found.now);
   }
+  found.keeps_host_names = has_version;
   readOpenChange(found, is_named);
   found.is_unfinished |= !found.failed.empty();
   return {};
@@ -261,7 +269,7 @@ Result<WantedService> resolveProcess(Operation& operation, const DeployRequest& 
         today != nullptr && earlier.now->manifest.routes.empty() && !spec.manifest.routes.empty()) {
       CCTL_TRY(spec, placedAsNow(spec, *today));
     }
-    CCTL_TRY(spec, placedAsNow(spec, earlier.now->manifest));
+    CCTL_TRY(spec, specToReturnTo(spec, earlier.now->manifest, earlier.keeps_host_names));
   }
   WantedService wanted =
       wantedFromInventory(operation, earlier.service, ChangeRecord::kGoesBack, request);
@@ -326,13 +334,33 @@ Result<void> checkStillDue(const Earlier& earlier, const std::string& change,
               earlier.service, stands.desired.version);
 }
 
+// The versions from before an application got `processes` are in the history of its own name.
+std::string adviceOnFormerService(Operation& operation, const Earlier& process) {
+  const ServiceName application = operation.inventory().applicationOf(process.service);
+  if (application == process.service) return "";
+  std::string version;
+  if (const auto history = readHistory(operation.registers, application, kHistoryKept))
+    for (const HistoryEntry& one : history->entries)
+      if (!one.change.from.empty() && one.change.from != process.desired.version)
+        version = one.change.from;
+  if (const auto former = readDesired(operation.registers, application);
+      former && !former->version.empty() && former->version != process.desired.version)
+    version = former->version;
+  if (version.empty()) return "";
+  return fmt::format(
+      "; 'clusterctl deploy {} {}' returns to the version from before {} had processes",
+      process.service, version, application);
+}
+
 Result<void> returnToTargets(Operation& operation, const DeployRequest& request,
                              const std::vector<Earlier>& processes,
                              const std::optional<Version>& version, const std::string& change,
                              RollbackOutcome& outcome) {
   const Inventory& inventory = operation.inventory();
-  CCTL_TRY(const auto targets,
-           chooseRollbackTargets({processes.begin(), processes.end()}, version));
+  auto chosen = chooseRollbackTargets({processes.begin(), processes.end()}, version);
+  if (!chosen && !version)
+    chosen.error().message += adviceOnFormerService(operation, processes.front());
+  CCTL_TRY(const auto targets, std::move(chosen));
   Wanted wanted{.renew = std::bind_front(chooseSharedInputs, &inventory)};
   for (size_t i = 0; i < processes.size(); ++i) {
     if (!targets[i]) continue;

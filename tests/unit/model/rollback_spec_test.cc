@@ -174,6 +174,29 @@ TEST_CASE("rollback: any spec can return after any other") {
     }
 }
 
+TEST_CASE("rollback: a named version keeps the newer host names") {
+  const auto routes_after = [](const std::string& now) {
+    const std::string keys = "place: {group: all}\nrun: [a]\n";
+    const Spec merged = withNewerHostNames(
+        storedSpec(keys + "ports: {main: auto}\nroute: {host: a.test}"),
+        storedSpec(keys +
+                   "ports: {main: auto, new: auto}\nsecrets: {users: {env: U}}\nroute: " + now)
+            .manifest);
+    std::string text;
+    for (const HttpRoute& one : merged.manifest.routes)
+      text += fmt::format("{}={}{} ", one.host, one.redirect_to, one.auth_secret);
+    return text;
+  };
+  CHECK(routes_after("{host: [a.test, b.test], port: main}") == "a.test= b.test= ");
+  CHECK(routes_after("{host: b.test, port: main, redirect_from: a.test}") == "a.test= b.test= ");
+  CHECK(routes_after("{host: a.test, port: main, redirect_from: b.test}") ==
+        "a.test= b.test=a.test ");
+  CHECK(routes_after("{host: b.test, port: main, basic_auth: '{{secret.users}}'}") ==
+        "a.test= b.test=users ");
+  CHECK(routes_after("[{host: b.test, port: new}, {host: c.test, port: main}]") ==
+        "a.test= c.test= ");
+}
+
 TEST_CASE("rollback: each address keeps its password") {
   const auto routes_after = [](const std::string& then, const std::string& now) {
     const std::string keys = "place: {group: all}\nrun: [a]\nports: {main: auto}\nsecrets: ";
