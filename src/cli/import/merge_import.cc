@@ -86,6 +86,14 @@ class ImportMerger {
                fmt::format("{} is copied only once, so later edits there take no effect",
                            source.name),
                fmt::format("copy them to {} on the host", path));
+    for (const auto& [service, sources] : conversion_.data.to_volumes)
+      for (const auto& [volume, source] : sources)
+        if (source.kind == compose::DataSource::Kind::kPath && merged_.known.contains(service))
+          note(manifestName(service),
+               fmt::format("{} is copied only once, so later edits there take no effect",
+                           source.name),
+               fmt::format("`clusterctl data import {}/0 --volume {}` replaces that volume",
+                           service, volume));
   }
 
   // Those of the services that this import does not have.
@@ -146,6 +154,9 @@ class ImportMerger {
       return fail(Code::kUsage,
                   "nothing was written, because {} exists and is not from this project; rename it",
                   path);
+    } else {
+      note(name, "it stays as it is, because this checkout has no record of the last import",
+           "make the changes that you want by hand");
     }
     merged_.changes += unifiedDiff(path, path, present, text);
     merged_.differences += unifiedDiff(path, "Compose", text, fresh);

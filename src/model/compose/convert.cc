@@ -271,6 +271,7 @@ Conversion convertProject(Project project, const Destination& destination, const
   const Secrets secrets(project, destination.secret_names);
   readNearbyConfig(project, machine);
   convertTasks(project);
+  refuseHiddenCode(project, machine);
   readMountedFiles(project, machine);
   std::map<std::string, std::vector<Problem>> refused;
   takeRefused(project, refused);

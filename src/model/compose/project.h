@@ -79,6 +79,7 @@ struct Dockerfile {
   Words volumes;
   bool has_entrypoint = false;
   bool has_health_check = false;
+  bool copies_context = false;  // as in `COPY . /app`
 };
 
 struct HealthCheck {

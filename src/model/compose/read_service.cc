@@ -250,6 +250,8 @@ Dockerfile readDockerfile(std::string_view text) {
     const std::string instruction = toLowerAscii(words[0]);
     words.erase(words.begin());
     found.has_entrypoint |= instruction == "entrypoint";
+    found.copies_context |=
+        isOneOf(instruction, "copy add") && (words[0] == "." || words[0] == "./");
     if (instruction == "healthcheck") found.has_health_check = words[0] != "NONE";
     if (instruction == "from") {
       is_new_stage = true;

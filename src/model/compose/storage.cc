@@ -62,10 +62,13 @@ MountMap asConfigFiles(const std::string& inside, const Mount& mount, const Loca
   return files;
 }
 
+bool isBuildContext(const Service& service, const Mount& mount, const Machine& machine) {
+  return service.build && joinPath(machine.working_dir, service.build->context) == mount.source;
+}
+
 // It is no data of the instance, and the user will want to update it in place.
 bool isSourceTree(const Service& service, const Mount& mount, const Machine& machine) {
-  return isAtOrBelow(machine.working_dir, mount.source) ||
-         (service.build && joinPath(machine.working_dir, service.build->context) == mount.source);
+  return isAtOrBelow(machine.working_dir, mount.source) || isBuildContext(service, mount, machine);
 }
 
 bool looksLikeFile(const std::string& path) {
@@ -259,11 +262,23 @@ void readMountedFiles(Project& project, const Machine& machine) {
           files.at(inside).kind = Mount::Kind::kSecret;
       if (!mount.read_only)
         project.notes.add(mount.where,
-                          "the mounted file becomes config, which the program cannot change");
+                          "the mounted file becomes config, which the program cannot change",
+                          "if it must, give it a file of the host with `mounts`");
       MountMap& mounts = project.services.at(name).mounts;
       mounts.erase(inside);
       mounts.merge(files);
     }
+}
+
+void refuseHiddenCode(Project& project, const Machine& machine) {
+  for (auto& [name, service] : project.services)
+    for (const auto& [inside, mount] : service.mounts)
+      if (service.dockerfile.copies_context && mount.kind == Mount::Kind::kLocalPath &&
+          isBuildContext(service, mount, machine))
+        service.refusals.push_back(
+            {mount.where, "this mount of the source tree would hide the code of each new image",
+             "remove it and any volume for installed packages, and mount only the directories with "
+             "data"});
 }
 
 void addStorage(const Service& service, Storage& storage, Node& manifest) {

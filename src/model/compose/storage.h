@@ -12,6 +12,9 @@ namespace cctl::compose {
 // Replaces mounts of small text files on this machine by their content.
 void readMountedFiles(Project& project, const Machine& machine);
 
+// Refuses each service that mounts its source tree over the code of its image.
+void refuseHiddenCode(Project& project, const Machine& machine);
+
 struct DataSource {
   enum class Kind { kPath, kVolume, kAnonymousVolume };
   Kind kind = Kind::kPath;

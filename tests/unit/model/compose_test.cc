@@ -66,6 +66,12 @@ class Imported {
   std::string findings_;
 };
 
+TEST_CASE("compose: the source tree does not hide the code of a built image") {
+  const std::string project = "services: {web: {build: ., volumes: ['.:/app']}}";
+  Imported(project, {{"Dockerfile", "FROM x\nCOPY --chown=app . /app"}}).reports("refused web");
+  Imported(project, {{"Dockerfile", "FROM x\nCOPY requirements.txt ."}}).has("web", "mounts:");
+}
+
 TEST_CASE("compose: variables come from the shell, .env, env_file and environment") {
   const Imported project(R"(services:
   a:
