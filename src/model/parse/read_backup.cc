@@ -29,7 +29,8 @@ void readDumpedVolume(const Node* node, const Location& where, Manifest& manifes
   if (manifest.container && volumes.empty())
     return problems.add(where,
                         "backup: this image has no `volumes`, and `mounts` are not backed up",
-                        "keep its data in a volume");
+                        "keep its data in a volume, which other services can mount "
+                        "(docs/containers.md#sharing-a-volume)");
   if (node == nullptr) {
     if (backup.dump.empty() || volumes.empty()) return;
     backup.volume = volumes.front();

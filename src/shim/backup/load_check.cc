@@ -3,9 +3,12 @@
 #include <poll.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <array>
 
 #include "base/clock.h"
+#include "shim/container/processes.h"
+#include "shim/os/connections.h"
 
 namespace cctl::shim {
 namespace {
@@ -45,6 +48,22 @@ std::optional<TrialDump> dumpIfBelow(const InsideCommand& dump, uint64_t limit) 
 }
 
 }  // namespace
+
+void awaitOptionalPort(const ContainerSettings& container, int holder) {
+  constexpr Millis kInitializationTime = std::chrono::minutes(2);
+  if (container.optional_ports.empty() || container.inside_ports.empty()) return;
+  const auto is_open = [&](const TcpSocket& socket) {
+    return socket.state == TcpState::kListen &&
+           std::ranges::any_of(container.inside_ports,
+                               [&](const auto& one) { return one.second == socket.local_port; });
+  };
+  for (const Deadline end = Deadline::in(kInitializationTime); !end.passed();
+       ::poll(nullptr, 0, 100))
+    if (const int program = containerProgramOf(holder);
+        program == 0 ||
+        std::ranges::any_of(tcpSockets(fmt::format("/proc/{}/net", program)), is_open))
+      return;
+}
 
 Result<Loaded> loadAndCheck(const InsideCommand& dump,
                             const std::function<Result<uint64_t>()>& load) {

@@ -132,6 +132,7 @@ void Restores::load(Restore& restore, const protocol::StartReply& started) {
   restore.stage = "loading the dump";
   const protocol::BackupSpec& backup = *restore.spec.backup;
   const auto work = [&]() -> Result<std::string> {
+    if (restore.spec.container) awaitOptionalPort(*restore.spec.container, started.pid);
     CCTL_TRY(const InsideCommand command,
              planInsideCommand(host_, restore.spec, backup.load, started.pid));
     const Restic restic(host_.root, restore.request.source.value_or(backup.repository),

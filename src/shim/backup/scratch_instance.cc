@@ -125,6 +125,7 @@ Result<void> awaitScratchReady(const Host& host, const GenerationSpec& spec,
 Result<Loaded> loadIntoScratchInstance(const Host& host, GenerationSpec spec,
                                        const std::string& dump_file, Deadline deadline,
                                        const ByteCounter& counter) {
+  const std::optional<ContainerSettings> declared = spec.container;
   if (spec.container) CCTL_CHECK(adaptContainer(host, spec));
   if (spec.pre_start) {
     CCTL_TRY(const auto hook, startInScratch(host, spec, "pre_start of the scratch instance",
@@ -137,6 +138,7 @@ Result<Loaded> loadIntoScratchInstance(const Host& host, GenerationSpec spec,
                           {.purpose = Purpose::kCheck, .argv = spec.argv, .is_task = true}));
   CCTL_CHECK(awaitScratchReady(host, spec, *program, notify));
   notify.reset();  // a full queue would block the program
+  if (declared) awaitOptionalPort(*declared, program->pid());
   CCTL_TRY(const InsideCommand dump,
            planInsideCommand(host, spec, spec.backup->dump, program->pid()));
   CCTL_TRY(const InsideCommand load,
