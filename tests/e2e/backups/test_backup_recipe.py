@@ -93,13 +93,15 @@ class RecipeTest(unittest.TestCase):
         c = self.enterContext(BackupCluster(2))
         options = ["--no-defaults", "--datadir={{data_dir}}", "--innodb-log-file-size=4M"]
         install = f"[ -d mysql ] || mariadb-install-db {' '.join(options)} --auth-root-authentication-method=normal"
+        create = "create database if not exists shop; create user if not exists app@localhost identified by 'today'"
         describe(c, "db", release="none", user="auto", ports={"main": 3306}, backup=lines_for("MariaDB"),
                  env={"MYSQL_HOST": "127.0.0.1", "MYSQL_TCP_PORT": "{{port.main}}"},
                  hooks={"pre_start": {"run": ["sh", "-c", install], "timeout": "3m"}},
-                 health={"ready": {"exec": ["mariadb", "-uroot", "-e", "create database if not exists shop"]}},
+                 health={"ready": {"exec": ["mariadb", "-uroot", "-e", create]}},
                  run=["mariadbd", *options, "--port={{port.main}}", "--socket={{data_dir}}/socket"])
         c.text("deploy", "db")
         inside(c, "db", "mariadb", "-uroot", "shop", "-e", "create table orders as select * from seq_1_to_1000;"
+               "alter user app@localhost identified by 'former';"
                "create user report@localhost identified by 'sesame'; grant select on orders to report@localhost")
         c.text("data", "backup", "db")
         follow(c, "Restore")
@@ -107,6 +109,7 @@ class RecipeTest(unittest.TestCase):
         self.assertEqual(inside(c, "db", "mariadb", "-ureport", "-psesame", "shop", "-Ne",
                                 "select max(seq) from orders"), "1000")
         self.assertEqual(inside(c, "db", "mariadb", "-uroot", "shop", "-Ne", "select count(*) from orders"), "1000")
+        self.assertEqual(inside(c, "db", "mariadb", "-uapp", "-ptoday", "-Ne", "select 1"), "1")
 
     def test_a_busy_sqlite_file(self):
         c = self.enterContext(BackupCluster(2))

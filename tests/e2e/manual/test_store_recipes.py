@@ -30,6 +30,12 @@ class StoreRecipesTest(NetworkCase):
 
         c, data = self.c, "/opt/clusterctl/services/redis/instances/0/data"
         client = f"redis-cli -h {self.second_address(3)} -a sesame"
+        c.bed.exec(1, f"{client} set imported yes; {client} save")
+        c.run("stop", "redis", "-y")
+        c.bed.exec(3, f"rm -r {data}/appendonlydir")  # as after the import of a dump.rdb
+        c.run("start", "redis")
+        self.assertEqual(c.bed.exec(1, f"{client} get imported").stdout, "yes\n")
+
         c.bed.exec(1, f"{client} set order kept")
         c.run("stop", "redis", "-y")
         log = c.bed.exec(3, f"ls {data}/appendonlydir/*incr.aof").stdout.strip()
