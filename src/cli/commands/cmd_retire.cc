@@ -174,7 +174,7 @@ struct RetireOptions {
 std::string obstaclesText(const ServiceName& service, const ops::RetireView& view) {
   std::string text;
   for (const ServiceName& dependant : view.dependants)
-    text += fmt::format("  {} depends on it (depends_on in its manifest)\n", dependant);
+    text += fmt::format("  {} depends on it (depends_on or connect in its manifest)\n", dependant);
   for (const ops::SeenClient& seen : view.clients.clients)
     text += fmt::format("  connected to {}: {}\n", printable(seen.client.instance),
                         clientName(seen.client));

@@ -57,12 +57,18 @@ Result<RetireView> examineRetire(Operation& operation, const ServiceName& servic
   CCTL_TRY(const Snapshot known, readService(operation, service));
   CCTL_TRY(const bool retired, isRetired(operation.registers, service));
   CCTL_TRY(ClientsOutcome clients, findClients(operation, {service, Millis(0)}));
+  auto dependants = directDependants(operation.inventory().services, service);
+  std::erase_if(dependants, [&](const ServiceName& one) {
+    const Result<Desired> desired = readDesired(operation.registers, one);
+    return desired && desired->version.empty() &&
+           isRetired(operation.registers, one).value_or(false);
+  });
   return RetireView{
       known.desired.version,
       placementOf(service, known.desired),
       known.published.size(),
       retired,
-      directDependants(operation.inventory().services, service),
+      std::move(dependants),
       std::move(clients),
       findBusyRoutes(operation, service),
       findPastClients(operation, service, operation.runtime().wall() - std::chrono::days(30))};

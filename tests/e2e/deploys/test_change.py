@@ -513,6 +513,12 @@ class ChangeTest(Scenarios):
         self.assertEqual(watch.wait(30), 130)
 
     @real_hosts
+    def test_a_retired_client_blocks_no_retire(self):
+        for service in reversed(self.store_with_client("former")):
+            self.c.run("retire", "-y", service)
+            self.assert_gone(service)
+
+    @real_hosts
     def test_retire_is_refused_while_something_uses_it(self):
         store, user = self.store_with_client("used")
         refused = self.c.run("retire", "-y", store, check=77)
