@@ -4,8 +4,22 @@
 
 #include "cli/exit_codes.h"
 #include "cli/format/report.h"
+#include "ops/core/operation.h"
+#include "ops/state/records.h"
 
 namespace cctl::cli {
+namespace {
+
+// As it was before its manifest got `processes`.
+bool isDeployedAsOneService(Context& context, const ServiceName& application) {
+  const auto desired = context.operation().and_then([&](ops::Operation* operation) {
+    operation->fleet.begin(operation->inventory().registry_hosts, ops::Need::kShim);
+    return ops::readDesired(operation->registers, application);
+  });
+  return desired && !desired->placement.empty();
+}
+
+}  // namespace
 
 Result<int> forEachProcess(Context& context, const std::string& name, const RunForService& run) {
   CCTL_TRY(const Inventory* inventory, context.inventory());
@@ -36,6 +50,7 @@ Result<Target> targetNamed(Context& context, const std::string& text) {
   CCTL_TRY(Target target, asUsage(parseTarget(text)));
   CCTL_TRY(const Inventory* inventory, context.inventory());
   if (!inventory->applications.contains(target.service)) return target;
+  if (target.index && isDeployedAsOneService(context, target.service)) return target;
   target.processes = inventory->processesOf(target.service);
   if (!target.index) return target;
   return fail(Code::kUsage, "{} has several processes; name an instance of one, such as {}/{}",

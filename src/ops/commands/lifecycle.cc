@@ -28,25 +28,42 @@ Error nothingSelected(const Inventory& inventory, const LifecycleRequest& reques
                             deployCommandFor(inventory, target.service))};
 }
 
+// The targets that are deployed, but have left the inventory, as after a rename. They can only
+// stop.
+Result<std::vector<ServiceName>> findFormerServices(Operation& operation,
+                                                    const LifecycleRequest& request) {
+  std::set<ServiceName> former;
+  for (const Target& target : request.targets) {
+    const auto known = operation.inventory().service(target.service.str());
+    if (known) continue;
+    if (request.action != Action::kStop ||
+        readDesired(operation.registers, target.service).value_or(Desired()).placement.empty())
+      return fail(known.error());
+    former.insert(target.service);
+  }
+  return std::vector(former.begin(), former.end());
+}
+
 // Selects the instances by the desired state of now. Dependent services stop first, and start last.
 Result<Intents> selectInstances(Operation& operation, const LifecycleRequest& request,
                                 LifecycleOutcome& outcome) {
   const Inventory& inventory = operation.inventory();
   std::set<ServiceName> services;
-  for (const Target& target : request.targets) CCTL_CHECK(inventory.service(target.service.str()));
+  CCTL_TRY(std::vector<ServiceName> order, findFormerServices(operation, request));
   for (const auto& [service, manifest] : inventory.services)
     if (request.selector().mentions(service)) services.insert(service);
   registry::ReadSet wanted;
   for (const ServiceName& service : services) wanted.keys.insert("desired/" + service.str());
+  for (const ServiceName& service : order) wanted.keys.insert("desired/" + service.str());
   CCTL_TRY(auto batch, registry::RegisterSnapshot::take(operation.registers, wanted));
   Intents intents;
   bool is_deployed = false;
   bool has_homeless = false;
   outcome.selected.clear();
   outcome.held.clear();
-  for (const ServiceName& service : request.action == Action::kStop
-                                        ? stopOrder(inventory.services, services)
-                                        : startOrder(inventory.services, services)) {
+  appendTo(order, request.action == Action::kStop ? stopOrder(inventory.services, services)
+                                                  : startOrder(inventory.services, services));
+  for (const ServiceName& service : order) {
     CCTL_TRY(const Desired desired, readDesired(batch, service));
     const Selection chosen = selectPlaced(request.selector(), inventory, service, desired);
     is_deployed |= !desired.placement.empty();
