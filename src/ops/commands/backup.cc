@@ -297,7 +297,7 @@ Result<RestoreOutcome> restoreData(Operation& operation, const RestoreDataReques
   if (fetches && (!done || outcome.error))  // otherwise the files expire
     std::ignore = prepareRestoreOnHost(operation, target, {operation.ref(id)});
   CCTL_CHECK(done);
-  if (!outcome.error) warnOfUndoneMigrations(operation, request, choice.snapshot.time);
+  if (!outcome.error) noteUndoneMigrations(operation, request, choice.snapshot.time);
   return outcome;
 }
 

@@ -4,6 +4,7 @@
 #include "ops/plan/remedies.h"
 #include "ops/queries/data_copies.h"
 #include "ops/state/history.h"
+#include "ops/state/hook_record.h"
 #include "ops/state/supervision.h"
 
 namespace cctl::ops {
@@ -12,6 +13,7 @@ namespace {
 struct LaterDeploys {
   std::string before{};  // the version that ran until the first; may be empty
   std::set<std::string> versions{};
+  std::set<std::string> upgrades{};  // those of them that replaced another version
 };
 
 // Nullopt if the history cannot tell.
@@ -27,6 +29,9 @@ std::optional<LaterDeploys> deploysSince(Operation& operation, const ServiceName
     if (one.ended <= time || !one.change.isDeploy()) continue;
     if (later.versions.empty()) later.before = one.change.from;
     later.versions.insert(one.change.to);
+    if (!one.change.from.empty() && one.change.to != one.change.from &&
+        one.change.to != later.before)
+      later.upgrades.insert(one.change.to);
   }
   return later;
 }
@@ -42,14 +47,10 @@ std::string adviceOnMigrations(const ServiceFacts& facts, LaterDeploys later,
   if (can_return)
     text += fmt::format("; if one has damaged the data, run 'clusterctl rollback {} {}{}'",
                         facts.application(), later.before, option);
-  if (!can_return || request.snapshot.empty()) {
-    later.versions.erase(running);
-    if (later.before != running || later.versions.empty())
-      text += fmt::format("; if they are sound, '{}' runs them again", repeat.command);
-  }
-  if (!later.versions.empty())
-    text += fmt::format("; a later deploy of {} skips them unless it has --run-hooks",
-                        fmt::join(later.versions, " or "));
+  later.versions.erase(running);
+  if ((!can_return || request.snapshot.empty()) &&
+      (later.before != running || later.versions.empty()))
+    text += fmt::format("; if they are sound, '{}' runs them again", repeat.command);
   return text;
 }
 
@@ -85,25 +86,35 @@ Result<void> checkNoNewerCopy(Operation& operation, const InstanceId& id,
   return {};
 }
 
-void warnOfUndoneMigrations(Operation& operation, const RestoreDataRequest& request,
-                            WallTime saved_at) {
+void noteUndoneMigrations(Operation& operation, const RestoreDataRequest& request,
+                          WallTime saved_at) {
   const ServiceName& restored = request.id.service;
   const Inventory& inventory = operation.inventory();
   for (const ServiceName& client : startOrder(inventory.services)) {
     const Manifest& manifest = inventory.services.at(client);
     const bool uses_it =
+        client == restored ||
         std::ranges::count(allDependencies(inventory.services, client), restored) > 0 ||
         std::ranges::count(manifest.links, restored, &ServiceLink::target) > 0;
     if (!uses_it || !manifest.hooks.pre_deploy) continue;
     const auto later = deploysSince(operation, client, saved_at);
     const Result<Desired> desired = readDesired(operation.registers, client);
     if ((later && later->versions.empty()) || !desired || desired->version.empty()) continue;
-    operation.events.warning(client.str(),
-                             adviceOnMigrations({.service = client,
-                                                 .desired = *desired,
-                                                 .inventory = &inventory,
-                                                 .lacks_host = request.skip_unreachable},
-                                                later.value_or(LaterDeploys()), request));
+    if (client != restored)
+      operation.events.warning(client.str(),
+                               adviceOnMigrations({.service = client,
+                                                   .desired = *desired,
+                                                   .inventory = &inventory,
+                                                   .lacks_host = request.skip_unreachable},
+                                                  later.value_or(LaterDeploys()), request));
+    if (!later || later->upgrades.empty() || request.dry_run) continue;
+    const auto recorded = updateHookRecord(operation.registers, client, [&](HookRecord& record) {
+      record.undone.insert(later->upgrades.begin(), later->upgrades.end());
+    });
+    if (!recorded)
+      operation.events.warning(
+          client.str(),
+          "a later deploy of such a version needs --run-hooks: " + recorded.error().message);
   }
 }
 

@@ -11,8 +11,9 @@ namespace cctl::ops {
                                             const BackupSnapshot& snapshot);
 
 // A migration is usually the hook of a database's client, and runs only once for each version.
-void warnOfUndoneMigrations(Operation& operation, const RestoreDataRequest& request,
-                            WallTime saved_at);
+// This makes those that the snapshot may lack due again, and advises on the running version.
+void noteUndoneMigrations(Operation& operation, const RestoreDataRequest& request,
+                          WallTime saved_at);
 
 // kRefused if a master leads, and has not found the instance's host to be down.
 [[nodiscard]] Result<void> checkLeaderAgrees(Operation& operation, const Placed& lost);

@@ -128,7 +128,7 @@ Result<RestoreOutcome> restoreReplicaSet(Operation& operation, const RestoreData
   CCTL_TRY(outcome.propagation,
            runChange(operation, {kRestoreAction, {service}, request.lock_wait, ""}, work));
   outcome.took = timer.elapsed();
-  if (!outcome.error) warnOfUndoneMigrations(operation, request, outcome.choice.snapshot.time);
+  if (!outcome.error) noteUndoneMigrations(operation, request, outcome.choice.snapshot.time);
   return outcome;
 }
 

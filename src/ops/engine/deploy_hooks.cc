@@ -8,6 +8,7 @@
 #include "ops/engine/replica_set.h"
 #include "ops/plan/desired_edits.h"
 #include "ops/plan/remedies.h"
+#include "ops/state/open_change.h"
 
 namespace cctl::ops {
 namespace {
@@ -172,7 +173,10 @@ std::vector<DeployHook> dueHooks(const ServiceHooks& hooks, const Desired& desir
                                  bool repeat) {
   const bool is_new = repeat || isNewVersion(desired, version);
   std::vector<DeployHook> due;
-  if (hooks.pre_deploy && is_new && (repeat || !record.isPrepared(version)))
+  // The running version's migration may be the reason for the restore.
+  const bool is_undone = record.undone.contains(version) && version != desired.version &&
+                         version != openChangeOf(desired).version.str();
+  if (hooks.pre_deploy && (repeat || is_undone || (is_new && !record.isPrepared(version))))
     due.push_back(DeployHook::kPreDeploy);
   if (hooks.post_deploy && (is_new || record.post_due == version))
     due.push_back(DeployHook::kPostDeploy);

@@ -23,7 +23,8 @@ JsonText encodeHookRecord(const HookRecord& record) {
   return {dumpJson(Json{{"format", kHookRecordFormat},
                         {"running", running},
                         {"prepared", record.prepared},
-                        {"post_due", record.post_due}})};
+                        {"post_due", record.post_due},
+                        {"undone", record.undone}})};
 }
 
 Result<HookRecord> decodeHookRecord(const JsonText& value, const std::string& key) {
@@ -34,6 +35,7 @@ Result<HookRecord> decodeHookRecord(const JsonText& value, const std::string& ke
   try {
     record.prepared = json.at("prepared").get<std::vector<std::string>>();
     record.post_due = json.at("post_due");
+    record.undone = json.value("undone", record.undone);
     if (const Json& run = json.at("running"); !run.is_null()) {
       const bool is_post = run.at("hook").get<std::string>() == hookName(DeployHook::kPostDeploy);
       record.running =
@@ -64,6 +66,7 @@ void HookRecord::finish(bool succeeded) {
     if (post_due == run->version) post_due.clear();
     return;
   }
+  undone.erase(run->version);
   prepared.push_back(run->version);
   if (prepared.size() > kMostPrepared) prepared.erase(prepared.begin());
 }

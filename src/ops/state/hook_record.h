@@ -4,6 +4,7 @@
 
 #include <functional>
 #include <optional>
+#include <set>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -26,8 +27,10 @@ struct HookRecord {
   std::optional<HookRun> running{};     // started or about to be, without a recorded result
   std::vector<std::string> prepared{};  // versions whose pre_deploy succeeded, the newest last
   std::string post_due{};               // the version whose post_deploy has yet to succeed
+  std::set<std::string>
+      undone{};  // versions whose pre_deploy ran after a snapshot that was restored
 
-  bool empty() const { return !running && prepared.empty() && post_due.empty(); }
+  bool empty() const { return !running && prepared.empty() && post_due.empty() && undone.empty(); }
   bool isPrepared(const std::string& version) const;
   // Takes the result of `running`.
   void finish(bool succeeded);
