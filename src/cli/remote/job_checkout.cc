@@ -8,8 +8,11 @@
 namespace cctl::cli {
 
 std::string describeJobCheckout(const Inventory& inventory, const ServiceName& name,
-                                const std::optional<ops::GitCommit>& source) {
-  Json json{{"source", ops::commitJson(source)}};
+                                const std::optional<ops::GitCommit>& source,
+                                const ops::ProcfileUse& procfile) {
+  Json json{{"source", ops::commitJson(source)},
+            {"procfile", procfile.lines},
+            {"unused", procfile.unused}};
   if (inventory.hasService(name)) {
     json["manifest"] = manifestDigest(inventory, name);
     json["variables"] = ops::variablesDigest(inventory, name);
@@ -24,6 +27,12 @@ void adoptJobCheckout(const std::string& text, ops::DeployRequest& request) {
     request.job_manifest = json.at("manifest");
   if (json.contains("variables") && json.at("variables").is_string())
     request.job_variables = json.at("variables");
+  try {
+    request.procfile.lines = json.at("procfile").get<ops::ProcfileDigests>();
+    request.procfile.unused = json.at("unused").get<std::vector<std::string>>();
+  } catch (const Json::exception&) {
+    request.procfile = {};  // an older client
+  }
 }
 
 }  // namespace cctl::cli

@@ -12,9 +12,10 @@ namespace cctl::cli {
 
 // `inventory` may lack the service.
 std::string describeJobCheckout(const Inventory& inventory, const ServiceName& name,
-                                const std::optional<ops::GitCommit>& source);
+                                const std::optional<ops::GitCommit>& source,
+                                const ops::ProcfileUse& procfile);
 
-// In the master: takes the commit and the manifest's digest into the request.
+// In the master: takes all of that into the request.
 void adoptJobCheckout(const std::string& text, ops::DeployRequest& request);
 
 }  // namespace cctl::cli

@@ -124,14 +124,15 @@ Result<std::string> digestInCluster(Context& context, MasterClient& masters,
 }
 
 Result<int> deployThroughMaster(Context& context, Remote& remote, SourceOptions from,
-                                bool* has_lost_upload) {
+                                bool* has_lost_upload, const ops::ProcfileUse& procfile) {
   const std::vector<std::string>& operands = remote.call.operands;
   const bool has_source = from.isGiven();
   if (operands.size() < 2 && has_source)
     return fail(Code::kUsage, "{} needs a VERSION", from.image.empty() ? "--from" : "--image");
   const Result<const Inventory*> loaded = context.inventory();
   if (loaded)
-    remote.call.checkout = describeJobCheckout(**loaded, ServiceName(operands[0]), std::nullopt);
+    remote.call.checkout =
+        describeJobCheckout(**loaded, ServiceName(operands[0]), std::nullopt, procfile);
   if (operands.size() < 2) return changeThroughMaster(context, remote);
   CCTL_TRY(const Inventory* inventory, loaded);
   const ServiceName name = inventory->applicationOf(ServiceName(operands[0]));
@@ -152,7 +153,8 @@ Result<int> deployThroughMaster(Context& context, Remote& remote, SourceOptions 
   CCTL_TRY(UploadSource source, is_stored ? uploadFromStore(store, name, version)
                                           : uploadFromSource(context, store, name, version, from));
   const release::UploadHeader& header = source.header;
-  remote.call.checkout = describeJobCheckout(*inventory, ServiceName(operands[0]), source.commit);
+  remote.call.checkout =
+      describeJobCheckout(*inventory, ServiceName(operands[0]), source.commit, procfile);
 
   // A token that may not upload may still deploy the same release if the cluster has it.
   const auto is_unneeded = [&](const Error& error) {

@@ -3,6 +3,7 @@
 
 #include "cli/commands/release_add.h"
 #include "cli/remote/master_client.h"
+#include "ops/state/commits.h"
 
 namespace cctl::cli {
 
@@ -13,7 +14,8 @@ namespace cctl::cli {
 // Sets `has_lost_upload` if the master accepted the upload at first, but did not store it, as when
 // two uploads collide.
 [[nodiscard]] Result<int> deployThroughMaster(Context& context, Remote& remote, SourceOptions from,
-                                              bool* has_lost_upload = nullptr);
+                                              bool* has_lost_upload = nullptr,
+                                              const ops::ProcfileUse& procfile = {});
 
 // `release push`: uploads a stored release, or only its new signatures.
 [[nodiscard]] Result<int> pushThroughMaster(Context& context, Remote& remote);

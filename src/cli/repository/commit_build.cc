@@ -56,17 +56,15 @@ Version versionOfBuild(const WorkTree& tree, const BuildSettings& settings) {
   return Version(fmt::format("g{:.12}-{:.6}", tree.head.id, sha256Hex(dumpJson(inputs))));
 }
 
-void warnOfEditedProcfile(Context& context, const Inventory& inventory,
-                          const ServiceName& application, const WorkTree& tree) {
-  const auto procfile =
-      DiskFiles().read(tree.top / tree.context / "Procfile").and_then(parseProcfile);
-  if (!procfile) return;
-  if (const auto names = unusedProcfileLines(*procfile, inventory, application); !names.empty())
-    context.progress().warning(
-        application.str(),
-        fmt::format("the manifest lacks these commands of the Procfile, so they do not run: {}; "
-                    "copy them into the manifest, or delete them",
-                    fmt::join(names, ", ")));
+ops::ProcfileUse readProcfileUse(const Inventory& inventory, const ServiceName& application,
+                                 const WorkTree& tree) {
+  const Procfile procfile = DiskFiles()
+                                .read(tree.top / tree.context / "Procfile")
+                                .and_then(parseProcfile)
+                                .value_or(Procfile());
+  ops::ProcfileUse use{.unused = unusedProcfileLines(procfile, inventory, application)};
+  for (const auto& [name, command] : procfile) use.lines[name] = sha256Hex(command).substr(0, 8);
+  return use;
 }
 
 Result<SourceOptions> buildIn(const std::filesystem::path& scratch, const CommitBuild& build,
@@ -183,9 +181,20 @@ Result<CommitBuild> planBuild(Context& context, const ServiceName& name) {
   if (!tree.untracked.empty())
     context.progress().warning(name.str(), "untracked files are not part of the release: " +
                                                release::firstFew(tree.untracked, kMostNamedFiles));
-  warnOfEditedProcfile(context, *inventory, inventory->applicationOf(name), tree);
-  return CommitBuild{inventory->applicationOf(name), versionOfBuild(tree, *settings), *settings,
-                     tree, release::ReleaseStore(inventory->releases)};
+  const ServiceName application = inventory->applicationOf(name);
+  const ops::ProcfileUse procfile = readProcfileUse(*inventory, application, tree);
+  if (!procfile.unused.empty())
+    context.progress().warning(
+        application.str(),
+        fmt::format("the manifest lacks these commands of the Procfile, so they do not run: {}; "
+                    "copy them into the manifest, or delete them",
+                    fmt::join(procfile.unused, ", ")));
+  return CommitBuild{application,
+                     versionOfBuild(tree, *settings),
+                     *settings,
+                     tree,
+                     release::ReleaseStore(inventory->releases),
+                     procfile};
 }
 
 Result<void> runBuild(Context& context, const CommitBuild& build) {

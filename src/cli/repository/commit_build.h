@@ -13,6 +13,7 @@ struct CommitBuild {
   BuildSettings settings;
   WorkTree tree;
   release::ReleaseStore store;
+  ops::ProcfileUse procfile;
 
   bool isStored() const;
 };

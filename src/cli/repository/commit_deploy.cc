@@ -144,6 +144,7 @@ Result<void> deployMissingIngress(Context& context, const ops::DeployRequest& re
 Result<int> deployCommit(Context& context, const CommitBuild& build, ops::DeployRequest request,
                          const DeployVersion& deploy) {
   CCTL_TRY(ops::Operation * operation, context.operation());
+  request.procfile = build.procfile;
   request.orders_certificates = usesIngress(operation->inventory(), request.service);
   if (!context.globals().has_lock_wait) request.lock_wait = kOtherJobTime;
   const std::string known = registeredDigest(*operation, build);
@@ -167,7 +168,7 @@ Result<int> deployCommitThroughMaster(Context& context, const CommitBuild& build
   CCTL_TRY(const Inventory* inventory, context.inventory());
   Remote& remote = *context.remote();
   remote.call.operands = {service.str(), build.version.str()};
-  remote.call.checkout = describeJobCheckout(*inventory, service, build.tree.head);
+  remote.call.checkout = describeJobCheckout(*inventory, service, build.tree.head, build.procfile);
   if (!context.globals().has_lock_wait) remote.call.lock_wait = formatDuration(kOtherJobTime);
   const auto ask = [&] { return digestInCluster(context, remote.masters, service, build.version); };
   CCTL_TRY(std::string known, ask());
@@ -179,8 +180,9 @@ Result<int> deployCommitThroughMaster(Context& context, const CommitBuild& build
   for (int attempt = 0;; ++attempt) {
     const bool is_own = known.empty() || known == storedDigest(build);
     bool has_lost_upload = false;
-    Result<int> code = is_own ? deployThroughMaster(context, remote, {}, &has_lost_upload)
-                              : changeThroughMaster(context, remote);
+    Result<int> code =
+        is_own ? deployThroughMaster(context, remote, {}, &has_lost_upload, build.procfile)
+               : changeThroughMaster(context, remote);
     if (code || remote.call.dry_run || context.cancel().cancelled()) return code;
     // Hosts list another job's upload before a master accepts its version.
     const bool is_arriving = !known.empty() && code.error().code == Code::kNotFound;

@@ -216,6 +216,10 @@ Result<CertifiedKey> certifyKey(const std::string& chain, const std::string& key
   CertifiedKey certified{textIn(out.get()) + key_pem};
   if (certified.pem.size() > kLargestCertifiedKey)
     return fail(Code::kBadInput, "the chain and the key exceed {} bytes", kLargestCertifiedKey);
+  STACK_OF(X509)* issuers = nullptr;
+  SSL_CTX_ctrl(server.get(), SSL_CTRL_GET_CHAIN_CERTS, 0, &issuers);
+  certified.has_chain = issuers != nullptr;
+  certified.is_self_signed = X509_self_signed(leaf.get(), 0) == 1;
   CCTL_TRY(certified.not_before, wallTimeOf(X509_get0_notBefore(leaf.get())));
   CCTL_TRY(certified.not_after, wallTimeOf(X509_get0_notAfter(leaf.get())));
   return certified;

@@ -30,6 +30,8 @@ struct CertifiedKey {
   std::string pem;  // the chain, then the key
   WallTime not_before{};
   WallTime not_after{};
+  bool has_chain = false;
+  bool is_self_signed = false;
 };
 // kBadInput unless a TLS server can use the pair for this host name. It may have expired.
 [[nodiscard]] Result<CertifiedKey> certifyKey(const std::string& chain, const std::string& key,

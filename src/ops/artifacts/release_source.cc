@@ -294,7 +294,7 @@ std::string signedOffText(const ReleaseSource& release) {
 
 std::string deployCommandFor(const Inventory& inventory, const ServiceName& service) {
   const Manifest* manifest = inventory.findService(service);
-  const bool needs_version = manifest == nullptr || manifest->has_release;
+  const bool needs_version = manifest == nullptr || (manifest->has_release && !manifest->build);
   return fmt::format("clusterctl deploy {}{}", inventory.applicationOf(service),
                      needs_version ? " VERSION" : "");
 }

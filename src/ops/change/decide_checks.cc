@@ -93,6 +93,17 @@ void hooksHaveRun(Check& c) {
                        fmt::format("deploy {} {}", c.application(), c.wanted.version)));
 }
 
+// That migration may be the reason for the restore, so it does not run unasked.
+void migrationIsInEffect(Check& c) {
+  if (c.wanted.hasHooks() && c.manifest().hooks.pre_deploy &&
+      c.seen.plan->hooks.undone.contains(c.wanted.version.str()) &&
+      std::ranges::count(c.plan.hooks, DeployHook::kPreDeploy) == 0)
+    c.refuse(Code::kRefused,
+             c.withDueHooks(fmt::format(
+                 "{}: nothing was changed: the restored data is older than the pre_deploy of {}",
+                 c.application(), c.wanted.version)));
+}
+
 // ---- placement and hosts
 
 void fixedPortsFit(Check& c) {
@@ -200,10 +211,11 @@ void dataKeepsItsService(Check& c) {
   if (c.plan.isGone()) c.warnIfAny(removedDataWarning(c.planned().snapshot));
   for (const auto& [former, is_same] : c.seen.plan->possible_former_names) {
     const std::string text = fmt::format(
-        "without the data of {0}, which has left the inventory; if that is its old name, first run "
-        "'clusterctl stop {0}', and pipe 'clusterctl data export {0}/0' into 'clusterctl data "
+        "without the data of {0}, which has left the inventory; if that is its old name, first "
+        "{2}run "
+        "'clusterctl stop {0}/0', and pipe 'clusterctl data export {0}/0' into 'clusterctl data "
         "import {1}/0'",
-        former, c.wanted.service);
+        former, c.wanted.service, c.wanted.stateful ? "" : "set `stateful: true`, ");
     if (!is_same || c.wanted.options.without_data)
       c.warnIfAny("starts " + text);
     else
@@ -480,6 +492,8 @@ constexpr CheckRow kChecks[] = {
     {Known::kPlacement,  Applies::kToSpec,  Severity::kRefusal,  keptSettingsAddNoPrivilege},
     {Known::kPlan,       Applies::kToSpec,  Severity::kRefusal,  colleaguesChangesStay},
     {Known::kPlan,       Applies::kToSpec,  Severity::kRefusal,  onlyVersionChanges},
+    {Known::kPlan,       Applies::kToSpec,  Severity::kRefusal,  procfileEditsTakeEffect},
+    {Known::kPlan,       Applies::kToSpec,  Severity::kRefusal,  maintenanceIsUndisturbed},
     {Known::kPlan,       Applies::kToSpec,  Severity::kWarning,  hostsAreSetUp},
     {Known::kPlan,       Applies::kToSpec,  Severity::kWarning,  dataIsKept},
     {Known::kPlan,       Applies::kToSpec,  Severity::kWarning,  releaseIsNewer},
@@ -487,6 +501,7 @@ constexpr CheckRow kChecks[] = {
     {Known::kPlan,       Applies::kToWork,  Severity::kWarning,  networkIsChosen},
     {Known::kPlan,       Applies::kToWork,  Severity::kWarning,  publicPortsStay},
     {Known::kPlan,       Applies::kToSpec,  Severity::kWarning,  hooksHaveRun},
+    {Known::kPlan,       Applies::kToSpec,  Severity::kRefusal,  migrationIsInEffect},
     {Known::kPlan,       Applies::kToSpec,  Severity::kInvalid,  dataCanBeCopied},
     {Known::kPlan,       Applies::kToWork,  Severity::kWarning,  backupsAreUnderstood},
     {Known::kPlan,       Applies::kToWork,  Severity::kWarning,  taskRunsWithItsSettings},
@@ -495,6 +510,7 @@ constexpr CheckRow kChecks[] = {
     {Known::kPlan,       Applies::kToSpec,  Severity::kInvalid,  localLinksHold},
     {Known::kPlan,       Applies::kToSpec,  Severity::kInvalid,  [](Check& c) { c.require(c.seen.plan->proxies_fit); }},
     {Known::kPlan,       Applies::kToSpec,  Severity::kInvalid,  routeSecretsAreValid},
+    {Known::kPlan,       Applies::kToSpec,  Severity::kInvalid,  [](Check& c) { c.require(c.seen.plan->chains_stay); }},
     {Known::kPlan,       Applies::kToSpec,  Severity::kRefusal,  passwordsStay},
     {Known::kPlan,       Applies::kAlways,  Severity::kRefusal,  routesHaveSuccessors},
     {Known::kPlan,       Applies::kAlways,  Severity::kWarning,  busyRoutesStay},

@@ -46,6 +46,41 @@ void onlyVersionChanges(Check& c) {
                            : "update your checkout"));
 }
 
+// A line that the running version has too differs from the manifest on purpose.
+void procfileEditsTakeEffect(Check& c) {
+  const ProcfileUse& procfile = c.wanted.options.procfile;
+  const ProcfileDigests& deployed = c.seen.plan->deployed_procfile;
+  for (const auto& line : procfile.lines)
+    if (!deployed.empty() && std::ranges::count(deployed, line) == 0 &&
+        std::ranges::count(procfile.unused, line.first) > 0)
+      c.refuse(
+          Code::kStalePlan,
+          fmt::format("{}: nothing was changed: the Procfile has a new command for `{}`, which "
+                      "would not run; copy it into the manifest's `{}`, and deploy over SSH",
+                      c.application(), line.first,
+                      line.first == "release" ? "hooks.pre_deploy" : "run"),
+          commandStep("goes on without it",
+                      fmt::format("deploy {} {}", c.application(), c.wanted.version)));
+}
+
+// Whoever has stopped an application may be backing up or restoring its database.
+void maintenanceIsUndisturbed(Check& c) {
+  const Desired& desired = c.planned().snapshot.desired;
+  const auto is_stopped_by_other = [&](const auto& one) {
+    return desired.held.contains(one.first) &&
+           desired.held.at(one.first).by != c.cluster.identity.text();
+  };
+  if (c.cluster.in_master && c.wanted.options.version_only && !desired.placement.empty() &&
+      std::ranges::count(c.plan.hooks, DeployHook::kPreDeploy) > 0 &&
+      std::ranges::all_of(desired.placement, is_stopped_by_other))
+    c.refuse(
+        Code::kRefused,
+        fmt::format("{0}: nothing was changed: {1} has stopped it, and pre_deploy could change its "
+                    "data meanwhile; repeat this after 'clusterctl start {0}', or deploy without "
+                    "--version-only",
+                    c.application(), desired.held.begin()->second.by));
+}
+
 void releaseIsNewer(Check& c) {
   if (c.seen.plan->is_older_release)
     c.warn(c.application().str(),

@@ -7,6 +7,8 @@ namespace cctl::ops {
 
 void colleaguesChangesStay(Check& c);
 void onlyVersionChanges(Check& c);
+void procfileEditsTakeEffect(Check& c);
+void maintenanceIsUndisturbed(Check& c);
 void keptSettingsAddNoPrivilege(Check& c);
 void releaseIsNewer(Check& c);
 void imageIsCurrent(Check& c);

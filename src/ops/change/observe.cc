@@ -6,6 +6,7 @@
 #include "model/render/links.h"
 #include "ops/artifacts/stage.h"
 #include "ops/change/first_deploy.h"
+#include "ops/change/former_names.h"
 #include "ops/change/observe_intent.h"
 #include "ops/change/observe_replica_set.h"
 #include "ops/change/origin.h"
@@ -19,7 +20,6 @@
 #include "ops/engine/predictions.h"
 #include "ops/ingress/ingress_checks.h"
 #include "ops/queries/past_clients.h"
-#include "ops/state/data_owners.h"
 #include "ops/state/read_sets.h"
 
 namespace cctl::ops {
@@ -100,7 +100,12 @@ Result<void> observeOrigin(Operation& operation, const Wanted& all, const Wanted
     seen.other_changes = changesBesideVersion(operation, wanted, intent);
     CCTL_TRY(seen.is_older_release, isOlderThanDeployed(operation, wanted, desired));
   }
-  if (wanted.yields_to_colleagues && (!seen.other_changes || !seen.other_changes->empty()))
+  if (!wanted.options.procfile.unused.empty())
+    seen.deployed_procfile = readCommits(operation.registers, wanted.service)
+                                 .value_or(CommitLog())
+                                 .procfileOf(desired.version);
+  if (wanted.yields_to_colleagues &&
+      (!wanted.names_version || !seen.other_changes || !seen.other_changes->empty()))
     seen.undone = findReplacedFiles(operation, wanted.manifest()).value_or(ChangesOfOthers());
   if (!seen.undone.empty()) return {};
   if (const auto warned =
@@ -109,19 +114,6 @@ Result<void> observeOrigin(Operation& operation, const Wanted& all, const Wanted
     operation.warnOnce("",
                        "cannot tell whether this checkout is outdated: " + warned.error().message);
   return {};
-}
-
-Result<std::map<ServiceName, bool>> findFormerNames(Operation& operation, const Manifest& fresh) {
-  std::map<ServiceName, bool> names;
-  CCTL_TRY(const DataOwners imported, readDataOwners(operation.registers, fresh.service));
-  if (!imported.empty()) return names;
-  CCTL_TRY(const auto all, readAllDesired(operation.registers));
-  for (const auto& [service, desired] : all) {
-    if (desired.placement.empty() || operation.inventory().hasService(service)) continue;
-    CCTL_TRY(const DataOwners owners, readDataOwners(operation.registers, service));
-    if (!owners.empty()) names[service] = runsSameProgram(operation, fresh, service, desired);
-  }
-  return names;
 }
 
 Result<SeenPlan> observeRollout(Operation& operation, const Wanted& all,
@@ -137,7 +129,7 @@ Result<SeenPlan> observeRollout(Operation& operation, const Wanted& all,
   if (!seen.planned.intent.awaiting_restore.empty())
     seen.planned.plan = planChange(seen.planned.snapshot, seen.planned.intent);
   if (wanted.from_checkout) CCTL_CHECK(observeOrigin(operation, all, wanted, seen));
-  if (wanted.stateful && seen.planned.snapshot.desired.version.empty()) {
+  if (seen.planned.snapshot.desired.version.empty()) {
     CCTL_TRY(seen.possible_former_names, findFormerNames(operation, wanted.manifest()));
   }
   const Plan& plan = seen.planned.plan;
@@ -150,6 +142,7 @@ Result<SeenPlan> observeRollout(Operation& operation, const Wanted& all,
   if (wanted.isMove()) return seen;
   CCTL_TRY(seen.replica_set_links, observeReplicaSetLinks(operation, seen.planned));
   seen.proxies_fit = checkProxiesFit(operation, wanted.manifest(), targetHosts(operation, intent));
+  seen.chains_stay = checkChainsStay(operation, wanted.manifest(), intent.setting.context->secrets);
   if (!plan.waves.empty()) seen.dependents_render = checkPortsKept(operation, seen.planned);
   return seen;
 }

@@ -1,7 +1,5 @@
 #include "ops/change/origin.h"
 
-#include <nlohmann/json.hpp>
-
 #include "model/config/rollback_spec.h"
 #include "model/config/spec_difference.h"
 #include "ops/artifacts/source_commit.h"
@@ -85,8 +83,10 @@ SpecEdit findSpecEdit(Operation& operation, const Intent& intent, const Desired&
 
 void recordDeployCommits(Operation& operation, const WantedService& wanted,
                          const std::string& operation_id, const SpecEdit& edit) {
-  DeployCommits commits{
-      .operation = operation_id, .version = wanted.version.str(), .settings = edit.settings};
+  DeployCommits commits{.operation = operation_id,
+                        .version = wanted.version.str(),
+                        .settings = edit.settings,
+                        .procfile = wanted.options.procfile.lines};
   if (wanted.from_checkout) {
     commits.source = sourceCommitOf(wanted);
     if (const Result<GitCommit>& own = inventoryCommit(operation)) commits.inventory = *own;
@@ -126,17 +126,6 @@ std::string findFormerRepository(Operation& operation, const WantedService& want
       fetchSpecIfEdited(operation, wanted.service, wanted.version, desired.spec_digest)
           .value_or(std::nullopt);
   return edited && edited->manifest.repository != now ? edited->manifest.repository : "";
-}
-
-bool runsSameProgram(Operation& operation, const Manifest& manifest, const ServiceName& other,
-                     const Desired& desired) {
-  const auto spec =
-      fetchSpec(operation, other, desired.spec_digest, hostsToAsk(operation.inventory(), desired));
-  const auto program = [](const Manifest& of) {
-    Json keys = Json::parse(of.source.canonical());
-    return Json::array({keys["run"], keys["image"], keys["volumes"]});
-  };
-  return spec && program(spec->manifest) == program(manifest);
 }
 
 }  // namespace cctl::ops

@@ -30,8 +30,4 @@ void recordDeployedSecrets(Operation& operation, const WantedService& wanted,
 std::string findFormerRepository(Operation& operation, const WantedService& wanted,
                                  const Desired& desired);
 
-// Whether the deployed service `other` has this manifest's command, image and volumes.
-bool runsSameProgram(Operation& operation, const Manifest& manifest, const ServiceName& other,
-                     const Desired& desired);
-
 }  // namespace cctl::ops

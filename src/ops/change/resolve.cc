@@ -227,6 +227,8 @@ Result<Wanted> resolve(Operation& operation, const ApplyRequest& request,
   }
   if (wanted.services.empty() && request.service)
     CCTL_CHECK(inventory.service(request.service->str()));
+  if (hasNewFiles(operation, wanted.scope))
+    for (WantedService& one : wanted.services) one.yields_to_colleagues = !one.names_version;
   return wanted;
 }
 

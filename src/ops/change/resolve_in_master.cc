@@ -120,7 +120,9 @@ Result<void> checkJobManifest(Operation& operation, const ServiceName& name,
   if (is_strict && wasRolledBack(operation, name, digest))
     return refuse("settings that were rolled back", ", or revert them");
   CCTL_TRY(const bool is_known, wasManifestSent(operation, name, digest));
-  if (is_strict && !is_known) return refuse("an edit that the masters have never had", "");
+  if (is_strict && !is_known)
+    return refuse("an edit that the masters have never had",
+                  "; if the edit needs the new code, deploy over SSH instead");
   if (!is_known ||
       std::ranges::none_of(processes, [](const auto& one) { return one.overruled.has_value(); }))
     operation.warnOnce(

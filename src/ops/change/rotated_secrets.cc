@@ -1,6 +1,7 @@
 #include "ops/change/rotated_secrets.h"
 
 #include "model/render/secret_uses.h"
+#include "ops/core/checkout.h"
 #include "ops/core/digest_keys.h"
 #include "ops/core/secret_values.h"
 #include "ops/core/value_keepers.h"
@@ -53,7 +54,9 @@ Result<SecretValues> valuesInEffect(Operation& operation, const ServiceName& own
 Result<SecretValues> keepRotatedSecrets(Operation& operation, const WantedService& wanted,
                                         const Desired& desired, const RunSetting& setting,
                                         SecretValues local) {
-  if (local.empty() || !wanted.yields_to_colleagues || !operation.secrets.runs_sources)
+  if (local.empty() || !wanted.from_checkout || !operation.secrets.runs_sources) return local;
+  if (!wanted.yields_to_colleagues &&
+      (wanted.names_version || !hasNewSecrets(operation, wanted.service, local)))
     return local;
   const ServiceName application = wanted.inventory->applicationOf(wanted.service);
   CCTL_TRY(const auto groups, groupByHistory(operation, wanted, local));

@@ -37,12 +37,14 @@ struct SeenPlan {
   TakenPorts taken_ports{};
   Result<void> dependents_render{};  // without the ports that the plan drops
   Result<void> proxies_fit{};
+  Result<void> chains_stay{};
   Result<std::vector<std::string>> other_changes{};  // besides a named version
   ChangesOfOthers undone{};                          // by those changes
   std::string former_repository{};  // of the deployed image, if the manifest now names another
   bool is_older_release = false;
-  // At the first deploy of a stateful service: those with data that have left the inventory, and
-  // whether each ran the same program.
+  ProcfileDigests deployed_procfile{};
+  // At the first deploy of a service that keeps data: those with data that have left the inventory,
+  // and whether this one takes its place.
   std::map<ServiceName, bool> possible_former_names{};
   std::string advice{};  // on dependencies that are not deployed
   ReplicaSetLinks replica_set_links{};

@@ -18,6 +18,7 @@ struct RolloutOptions : ChangeOptions {
   std::optional<GitCommit> source_commit{};  // in a master: as its client says
   bool orders_certificates = false;          // as `apply` does
   std::optional<RestoreSource> with_data{};  // a rollback also restores this snapshot
+  ProcfileUse procfile{};                    // of a commit that the command builds
 };
 
 enum class Goal {

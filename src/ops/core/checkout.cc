@@ -10,6 +10,7 @@
 #include "model/parse/merge.h"
 #include "model/render/render.h"
 #include "ops/core/digest_keys.h"
+#include "ops/core/file_history.h"
 #include "ops/core/git.h"
 #include "ops/masters/inventory_commit.h"
 #include "ops/state/superseded.h"
@@ -93,6 +94,49 @@ Result<ContentHistories> findOutdated(Operation& operation, const ServiceName& o
   CCTL_TRY(const DigestKey key, findDigestKey(operation, memory.key_id));
   if (key.id != memory.key_id) return ContentHistories();
   return findUnseenChanges(operation, memory, digestsOf(contents, key, memory));
+}
+
+// Those of `contents` that the cluster has never had, with what it has in their place.
+Result<ContentHistories> findEdited(Operation& operation, const ServiceName& owner,
+                                    const CheckoutFiles& contents, DigestKey& key) {
+  ContentHistories edited;
+  if (!hasCheckout(operation)) return edited;
+  CCTL_TRY(ContentMemory memory, readContentMemory(operation.registers, owner));
+  if (memory.key_id.empty()) return edited;
+  CCTL_TRY(key, findDigestKey(operation, memory.key_id));
+  if (key.id != memory.key_id) return edited;
+  for (const auto& [name, digest] : digestsOf(contents, key, {}))
+    if (const ContentHistory& known = memory.entries[name];
+        known.digest != digest && std::ranges::count(known.earlier, digest) == 0)
+      edited[name] = known;
+  return edited;
+}
+
+// The edited files whose git history lacks the cluster's version. Uncommitted edits may well build
+// on each other.
+Result<ContentHistories> findDiverged(Operation& operation, const CheckoutFiles& files) {
+  DigestKey key;
+  CCTL_TRY(ContentHistories edited, findEdited(operation, {}, files, key));
+  std::erase_if(edited, [&](const auto& one) {
+    const std::string& name = one.first;
+    const ContentHistory& known = one.second;
+    if (known.digest.empty() || !isServiceFile(name) || !inventoryCommit(operation) ||
+        (known.commit.empty() && cleanCommit(operation).empty()) ||
+        hasSeenChange(operation, name, known))
+      return true;
+    const auto versions =
+        committedVersionsOf(operation.inventory(), name.substr(kInventoryFolder.size()),
+                            files.at(name), operation.cancel);
+    return versions.empty() || std::ranges::any_of(versions, [&](const std::string& text) {
+             return keyedDigest(key.secret, name, text) == known.digest;
+           });
+  });
+  return edited;
+}
+
+CheckoutFiles onlyFiles(CheckoutFiles files, const std::set<std::string>& names) {
+  std::erase_if(files, [&](const auto& one) { return !names.contains(one.first); });
+  return files;
 }
 
 // `select` removes the digests that do not take effect. Every change stores the key again, so that
@@ -391,7 +435,25 @@ Result<ChangesOfOthers> findReplacedFiles(Operation& operation, const Manifest& 
     if (matters) used.insert(kClusterFile);
   }
   std::erase_if(outdated, [&](const auto& one) { return !used.contains(one.first); });
+  CCTL_TRY(ContentHistories diverged,
+           findDiverged(operation, onlyFiles(filesOfCheckout(inventory), used)));
+  outdated.merge(diverged);
   return changesOfOthers(operation, outdated);
+}
+
+bool hasNewFiles(Operation& operation, const std::set<ServiceName>& services) {
+  std::set<std::string> names = filesOfServices(operation.inventory(), services);
+  names.insert(kClusterFile);
+  DigestKey key;
+  const auto edited =
+      findEdited(operation, {}, onlyFiles(filesOfCheckout(operation.inventory()), names), key);
+  return edited && !edited->empty();
+}
+
+bool hasNewSecrets(Operation& operation, const ServiceName& service, const SecretValues& secrets) {
+  DigestKey key;
+  const auto edited = findEdited(operation, service, secrets, key);
+  return edited && !edited->empty();
 }
 
 Result<ChangesOfOthers> findReplacedSecrets(Operation& operation, const ServiceName& service,

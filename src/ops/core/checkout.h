@@ -89,6 +89,11 @@ using ChangesOfOthers = std::map<std::string, std::string>;  // by the name of t
                                                           const ServiceName& service,
                                                           const SecretValues& secrets);
 
+// Whether cluster.yaml, a file of these services, or one of these values is new to the cluster. An
+// `apply` is then about that edit, and is no request to go back.
+bool hasNewFiles(Operation& operation, const std::set<ServiceName>& services);
+bool hasNewSecrets(Operation& operation, const ServiceName& service, const SecretValues& secrets);
+
 // kRefused if the service lacks a manifest only because a colleague has not shared it yet.
 [[nodiscard]] Result<void> checkRemovalIsMeant(Operation& operation, const ServiceName& service);
 

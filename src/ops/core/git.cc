@@ -102,4 +102,17 @@ bool gitHasNeverHad(const Inventory& inventory, const std::string& path,
          git.run({"rev-list", "-1", "--full-history", "HEAD", "--", path}).value_or("?").empty();
 }
 
+std::vector<std::string> gitContentsOf(const std::string& file, const CancelToken* cancel) {
+  const std::filesystem::path path = resolvedPath(file);
+  const Git git{path.parent_path(), cancel};
+  std::vector<std::string> contents;
+  if (git.run({"rev-parse", "--is-shallow-repository"}).value_or("") != "false\n") return contents;
+  const std::string name = path.filename().string();
+  std::istringstream commits(
+      git.run({"rev-list", "-20", "--full-history", "HEAD", "--", name}).value_or(""));
+  for (std::string commit; commits >> commit;)
+    contents.push_back(git.run({"show", fmt::format("{}:./{}", commit, name)}).value_or(""));
+  return contents;
+}
+
 }  // namespace cctl::ops

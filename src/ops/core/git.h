@@ -23,4 +23,8 @@ bool gitContains(const Inventory& inventory, const std::string& commit, const Ca
 // False also if git cannot tell, as in a shallow clone. `path` is relative to the inventory.
 bool gitHasNeverHad(const Inventory& inventory, const std::string& path, const CancelToken* cancel);
 
+// The file's contents in the latest commits that changed it. Empty if git cannot tell, as in a
+// shallow clone.
+std::vector<std::string> gitContentsOf(const std::string& file, const CancelToken* cancel);
+
 }  // namespace cctl::ops

@@ -196,6 +196,19 @@ Result<void> checkMountsFollow(Operation& operation, const Intent& intent, const
   return {};
 }
 
+// A service that `place` ties to one host keeps data in its mounts, also without `stateful`.
+Result<void> checkTiedMountsFollow(Operation& operation, const Planned& planned) {
+  const Intent& intent = planned.intent;
+  const Manifest& manifest = intent.manifest();
+  if (intent.action != Action::kDeploy || !manifest.container ||
+      manifest.container->discards_data || manifest.place.hosts.size() != 1)
+    return {};
+  for (const Move& move : planned.moves())
+    if (planned.snapshot.current(move.from, move.id.index) != nullptr && !intent.skips(move.to))
+      CCTL_CHECK(checkMountsFollow(operation, intent, move));
+  return {};
+}
+
 Result<void> checkRestoredFilesFit(Operation& operation, const Planned& planned) {
   const Intent& intent = planned.intent;
   if (intent.setting.version.str() != planned.snapshot.desired.version) return {};
@@ -218,6 +231,7 @@ Result<Placement> checkDataPresent(Operation& operation, const Planned& planned)
   const bool stateful = intent.stateful || intent.manifest().stateful;
   CCTL_CHECK(checkLayerDatabases(operation, planned));
   CCTL_CHECK(checkRestoredFilesFit(operation, planned));
+  if (!stateful) CCTL_CHECK(checkTiedMountsFollow(operation, planned));
   Placement accepted;
   const std::set<Placed> used = directoriesUsedBy(planned);
   if (used.empty() || !(stateful || keepsVolumes(intent) || intent.without_data)) return accepted;

@@ -44,8 +44,9 @@ void reportEndedRun(const Execution& run, const Placed& where, Results& results)
   run.operation.events.warning(
       where.instance.text(),
       fmt::format("its run on {} was stopped before it had finished, and is not repeated; "
-                  "`upgrade.drain` is how long a change waits for a run",
-                  where.host));
+                  "`upgrade.drain` is how long a change waits for a run, and 'clusterctl start {} "
+                  "--now' starts another",
+                  where.host, run.service()));
 }
 
 }  // namespace cctl::ops

@@ -64,6 +64,27 @@ Result<void> checkIngressValues(const Inventory& inventory, const Manifest& mani
   return check("ingress.acme.external_account", inventory.ingress->acme->hmac_secret, parseHmacKey);
 }
 
+Result<void> checkChainsStay(Operation& operation, const Manifest& manifest,
+                             const SecretValues& secrets) {
+  for (const HttpRoute& route : manifest.routes) {
+    if (!secrets.contains(route.cert_secret) || !secrets.contains(route.key_secret)) continue;
+    const auto next =
+        certifyKey(secrets.at(route.cert_secret), secrets.at(route.key_secret), route.host);
+    if (!next || next->has_chain || next->is_self_signed) continue;
+    CCTL_TRY(const IngressRecord record, readIngressRecord(operation.registers));
+    if (!record.provided.contains(route.host)) continue;
+    const std::string pem =
+        fetchIngressSecret(operation, record, record.provided.at(route.host).secret).value_or("");
+    if (const auto served = certifyKey(pem, pem, route.host); served && served->has_chain)
+      return fail(Code::kBadInput,
+                  "{}: nothing was changed: route.tls: the new certificate of {} has no chain, so "
+                  "clients could not verify it; append its issuer's certificate to the secret {}, "
+                  "as in fullchain.pem",
+                  route.service, route.host, route.cert_secret);
+  }
+  return {};
+}
+
 Result<void> checkProxiesFit(Operation& operation, const Manifest& manifest,
                              const std::vector<HostConnection*>& targets) {
   const Inventory& inventory = operation.inventory();

@@ -11,6 +11,10 @@ namespace cctl::ops {
                                               const SecretValues& secrets,
                                               const IngressRecord& record, WallTime now);
 
+// kBadInput if a certificate of `route.tls` comes without its chain, and replaces one that has it.
+[[nodiscard]] Result<void> checkChainsStay(Operation& operation, const Manifest& manifest,
+                                           const SecretValues& secrets);
+
 // kRefused if the shim of a proxy would ignore a key of the manifest. For the ingress itself,
 // kBadInput if one of the `targets` has too old an HAProxy.
 [[nodiscard]] Result<void> checkProxiesFit(Operation& operation, const Manifest& manifest,

@@ -18,7 +18,8 @@ JsonText encodeCommitLog(const CommitLog& log) {
                     {"version", one.version},
                     {"inventory", commitJson(one.inventory)},
                     {"source", commitJson(one.source)},
-                    {"settings", one.settings}});
+                    {"settings", one.settings},
+                    {"procfile", one.procfile}});
   return {dumpJson({{"format", kCommitsFormat}, {"deploys", list}})};
 }
 
@@ -31,7 +32,8 @@ Result<CommitLog> decodeCommitLog(const protocol::RegisterValue& stored) {
     for (const Json& one : json.at("deploys"))
       log.deploys.push_back({one.at("operation"), one.at("version"),
                              commitFromJson(one.at("inventory")), commitFromJson(one.at("source")),
-                             one.value("settings", std::vector<std::string>())});
+                             one.value("settings", std::vector<std::string>()),
+                             one.value("procfile", ProcfileDigests())});
   } catch (const Json::exception& error) {
     return fail(Code::kCorrupt, "register commits: {}", jsonProblem(error));
   }
@@ -72,6 +74,12 @@ std::optional<GitCommit> CommitLog::sourceOf(const std::string& version) const {
   for (const DeployCommits& one : deploys)
     if (one.version == version && one.source) return one.source;
   return std::nullopt;
+}
+
+ProcfileDigests CommitLog::procfileOf(const std::string& version) const {
+  for (const DeployCommits& one : deploys)
+    if (one.version == version && !one.procfile.empty()) return one.procfile;
+  return {};
 }
 
 std::string commitsKey(const ServiceName& service) { return "commits/" + service.str(); }

@@ -2,6 +2,7 @@
 // settings that they changed.
 #pragma once
 
+#include <map>
 #include <optional>
 #include <string>
 #include <vector>
@@ -25,6 +26,13 @@ Json commitJson(const std::optional<GitCommit>& commit);  // null for none
 // nullopt for anything but a valid commit.
 std::optional<GitCommit> commitFromJson(const Json& json);
 
+using ProcfileDigests = std::map<std::string, std::string>;  // of each command, by its name
+
+struct ProcfileUse {
+  ProcfileDigests lines{};
+  std::vector<std::string> unused{};  // the names of those that the manifest lacks
+};
+
 struct DeployCommits {
   // ChangeRecord::id. For the masters' own service, it can be the digest of a bundle.
   std::string operation{};
@@ -32,6 +40,7 @@ struct DeployCommits {
   std::optional<GitCommit> inventory{};
   std::optional<GitCommit> source{};    // of the release
   std::vector<std::string> settings{};  // see differingSettings()
+  ProcfileDigests procfile{};
 };
 
 struct CommitLog {
@@ -39,6 +48,7 @@ struct CommitLog {
 
   DeployCommits ofOperation(const std::string& id) const;  // empty if it is unknown
   std::optional<GitCommit> sourceOf(const std::string& version) const;
+  ProcfileDigests procfileOf(const std::string& version) const;  // empty if it is unknown
 };
 
 std::string commitsKey(const ServiceName& service);

@@ -239,6 +239,13 @@ class RecoveryTest(WithRepository):
         self.assertNotIn(advice, said)
         self.assertIn("running pre_deploy", self.c.text(*advice.split()))
         self.assertEqual(self.c.versions("client"), ["1", "2"])
+        self.c.run("deploy", "client", "2")
+        notes.restore("--snapshot", self.c.snapshots("migrated")[0]["id"])
+        self.assertIn("deploy client 2 --run-hooks", self.c.text("deploy", "client", "2", check=77))
+        self.c.run("rollback", "client", "1")
+        self.assertIn("running pre_deploy", self.c.text("deploy", "client", "2"))
+        self.c.run("rollback", "client")
+        self.assertNotIn("running pre_deploy", self.c.text("deploy", "client", "2"))
 
     def test_a_move_tries_the_new_host(self):
         notes = Notes(self.c, "tried").saved()

@@ -278,6 +278,26 @@ class RenameTest(StorageCase):
         self.assertEqual(new.rows(), "orders")
         self.c.run("retire", old.service, "-y")
 
+    def test_the_first_worker_does_not_empty_the_data(self):
+        for stateful in True, None:
+            with self.subTest(stateful=stateful):
+                store = Store(self.c, "below", "kept" if stateful else "shared", stateful=stateful, shared=["wal"],
+                              release=None)
+                self.c.release(store.service, "1")
+                store.deploy("1")
+                self.c.bed.exec(1, f"echo orders >{store.path}/rows")
+                store.edit(processes={"web": {}, "worker": {"run": ["sleep", "200000"]}})
+                self.assertIn(f"clusterctl stop {store.instance}'", store.deploy("1", check=77))
+                store.edit(stateful=True)
+                self.c.run("stop", store.instance, "-y")
+                archive, store.instance = store.export().stdout, f"{store.service}-web/0"
+                store.load_archive(archive)
+                self.c.release(store.service, "2")
+                store.deploy("2")
+                self.c.run("apply", store.service, "-y")
+                self.assertEqual(store.rows(), "orders")
+                self.assertIn(f"deploy {store.service}-web 1", self.c.run("rollback", store.service, check=1).stderr)
+
     def test_a_failed_first_start_names_what_it_leaves(self):
         store = Store(self.c, "volume", "failed", run=["sh", "-c", "echo half >/db/rows; exit 1"],
                       health={"ready": {"exec": ["ls", "/none"]}})
@@ -489,6 +509,14 @@ class HostEventsTest(StorageCase):
 
 class DrainTest(StorageCase):
     HOSTS = 2
+
+    def test_a_stateless_service_does_not_leave_the_files_of_its_only_host(self):
+        store = Store(self.c, "mount", "tied", stateful=None, place={"hosts": ["host2"]}).fill()
+        store.edit(place={"hosts": ["host1"]})
+        self.assertIn("its files would stay on host2", store.deploy(check=77))
+        store.deploy("--without-data")
+        self.assertEqual(store.shell("ls /db"), "")
+        self.c.run("retire", store.service, "-y")
 
     def test_a_refused_drain_says_how_to_take_the_mount_along(self):
         store = Store(self.c, "mount", "drained", place={"group": "all", "count": 1})

@@ -38,14 +38,37 @@ class TeamCase(SharedCluster):
         self.c.manifest(name, f"service: {name}\n{SLEEPER}{more}")
         return Path(self.c.directory, "source", name)
 
+    def run_as_colleague(self, *words):
+        subprocess.run(["unshare", "--uts", "sh", "-c", 'hostname laptop; "$@"', "-", *self.c.command(*words)],
+                       env=self.c.environment(), check=True, capture_output=True)
+
+
+class DivergedManifest(TeamCase):
+    def test_an_edit_of_an_old_manifest_does_not_drop_a_colleagues_setting(self):
+        c = self.c
+        c.run("deploy", "shop", "1", "--from", sleeper(self.service("shop"), 1))
+        commit(c.inventory)
+        other = self.checkout()
+        self.service("shop", "env: {PAY: card}\n")
+        commit(c.inventory)
+        self.run_as_colleague("apply", "--yes")
+        manifest, edit = other / "services/shop.yaml", "tags: [mine]\n"
+        manifest.write_text(manifest.read_text() + edit)
+        for command in ("deploy", "shop", "1"), ("apply", "--yes"):
+            self.assertIn("lacks the change of services/shop.yaml", c.run(*command, inventory=other, check=7).stderr)
+            commit(other)
+        shutil.copy(f"{c.inventory}/services/shop.yaml", manifest)  # as a squashed merge brings it
+        commit(other)
+        manifest.write_text(manifest.read_text() + edit)
+        c.run("apply", "--yes", inventory=other)
+
 
 class UnsharedManifest(TeamCase):
     def test_apply_removes_a_colleagues_service_only_after_it_had_the_manifest(self):
         c, other = self.c, self.checkout()
         commit(other)
         c.run("release", "add", "wiki", "1", sleeper(self.service("wiki"), 1))
-        subprocess.run(["unshare", "--uts", "sh", "-c", 'hostname laptop; "$@"', "-",
-                        *c.command("deploy", "wiki", "1")], env=c.environment(), check=True, capture_output=True)
+        self.run_as_colleague("deploy", "wiki", "1")
         self.assertIn("would remove wiki", c.run("apply", "--yes", inventory=other, check=77).stderr)
         manifest = Path(shutil.copy(f"{c.inventory}/services/wiki.yaml", other / "services"))
         commit(other)

@@ -7,7 +7,9 @@ import re
 import select
 import socket
 import ssl
+import subprocess
 import unittest
+from pathlib import Path
 
 from harness import wait_for
 from ingress_case import SHOP
@@ -102,6 +104,21 @@ class WritesToMasters(ProxyCase):
             self.assertEqual(fetch(self.secure(ops), ops, path, "POST").status, status)
         self.await_log(PROXY, "/last")
         self.assertNotIn("hidden", self.c.run("logs", PROXY).stdout)
+
+
+class Renewal(ProxyCase):
+    def test_a_certificate_does_not_lose_its_chain(self):
+        authority = Path(self.c.directory, "authority")
+        authority.mkdir()
+        issuer, issuer_key = self_signed(authority, "DNS:authority.test")
+        cert = Path(self.secrets["cert"]["file"])
+        leaf = subprocess.run(["openssl", "req", "-x509", "-key", self.secrets["key"]["file"], "-subj", f"/CN={SHOP}",
+                               "-CA", issuer, "-CAkey", issuer_key], check=True, capture_output=True, text=True).stdout
+        for text in leaf, leaf + issuer.read_text():
+            cert.write_text(text)
+            self.apply()
+        cert.write_text(leaf)
+        self.assertIn("has no chain", self.c.run("apply", check=65).stderr)
 
 
 class Balancer(ProxyCase):

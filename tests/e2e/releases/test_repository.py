@@ -5,6 +5,7 @@ import concurrent.futures
 import contextlib
 import json
 import os
+import re
 import shutil
 import subprocess
 import unittest
@@ -185,6 +186,35 @@ class RaceTest(RepositoryCase):
             commit = self.repo.commit()
             self.race(commit, CLUSTERCTL_SERVER=master.url, CLUSTERCTL_TOKEN=token)
             self.assertIn(commit, self.version())
+
+
+class JobTest(RepositoryCase):
+    def test_code_goes_out_only_with_its_migration(self):
+        def push(release):
+            return self.repo.commit({"Procfile": f"{ECHO_FILES['Procfile']}\nrelease: echo {release}"})
+
+        def job(*words, check=0):
+            return self.repo.run("deploy", *words, "--version-only", check=check, CLUSTERCTL_SERVER=master.url,
+                                 CLUSTERCTL_TOKEN=token).stderr
+
+        self.init({**ECHO_FILES, "Procfile": ECHO_FILES["Procfile"] + "\nrelease: echo one"})
+        first = push("one")
+        self.repo.run("deploy")
+        token = self.repo.run("token", "add", "ci", "--role=deploy", "--service=shop").stdout
+        self.c.inventory = str(self.repo.path / "inventory")
+        master = self.enterContext(Master(self.c))
+        push("two")
+        version = re.search(r"new command for `release`.*deploy shop ([\w-]+)", job(check=7), re.S)[1]
+        self.repo.run("deploy", check=7)
+        self.assertIn(first, self.version())
+        job("shop", version)
+
+        self.repo.run("stop", "shop", "--yes")
+        last = self.repo.commit()
+        self.assertIn("has stopped it", job(check=77))
+        self.repo.run("start", "shop")
+        job()
+        self.assertIn(last, self.version())
 
 
 class PipelineCase(RepositoryCase):

@@ -108,6 +108,17 @@ TEST_CASE("team: a deploy keeps a secret that somebody else has rotated, and app
   CHECK(runningValue(world, "TOKEN") == "first-token");
 }
 
+TEST_CASE("team: an apply that brings an edit keeps a secret that somebody else has rotated") {
+  World world = teamWorld();
+  ::setenv("TEAM_TOKEN", "second-token", 1);
+  mustRun(world, deploy("web", "1"));
+  ::setenv("TEAM_TOKEN", "first-token", 1);
+  SUBCASE("in the manifest") { world.editFile("services/web.yaml", "MODE: old", "MODE: new"); }
+  SUBCASE("in a variable") { world.editFile("cluster.yaml", "red", "blue"); }
+  REQUIRE(run(world, applyWith([](auto&) {}), {.by_colleague = true}).done());
+  CHECK(runningValue(world, "TOKEN") == "second-token");
+}
+
 TEST_CASE("team: a deploy does not undo the settings of somebody else") {
   World world = teamWorld();
   const RunOptions old{.inventory = world.inventory(), .by_colleague = true};

@@ -1,0 +1,64 @@
+#include "ops/change/former_names.h"
+
+#include <algorithm>
+#include <nlohmann/json.hpp>
+
+#include "ops/artifacts/specs.h"
+#include "ops/core/observe.h"
+#include "ops/state/data_owners.h"
+
+namespace cctl::ops {
+namespace {
+
+bool keepsFiles(const Manifest& manifest) {
+  return manifest.stateful ||
+         (!manifest.shared.empty() && manifest.source.find("stateful") == nullptr);
+}
+
+// A service that gets `processes` leaves its data to the first of them that keeps files. Otherwise,
+// the command, the image and the volumes tell.
+bool takesPlaceOf(Operation& operation, const Manifest& fresh, const ServiceName& other,
+                  const Desired& desired) {
+  const Inventory& inventory = operation.inventory();
+  if (inventory.applicationOf(fresh.service) == other)
+    for (const ServiceName& process : inventory.processesOf(other))
+      if (keepsFiles(inventory.services.at(process))) return process == fresh.service;
+  const auto spec =
+      fetchSpec(operation, other, desired.spec_digest, hostsToAsk(inventory, desired));
+  const auto program = [](const Manifest& of) {
+    Json keys = Json::parse(of.source.canonical());
+    return Json::array({keys["run"], keys["image"], keys["volumes"]});
+  };
+  return spec && program(spec->manifest) == program(fresh);
+}
+
+bool hasFilesOnHosts(Operation& operation, const ServiceName& service, const Desired& desired) {
+  std::vector<HostName> hosts = hostsOf(placementOf(service, desired));
+  std::erase_if(hosts,
+                [&](const HostName& host) { return !operation.inventory().hosts.contains(host); });
+  operation.fleet.begin(hosts, Need::kShim);
+  const Result<Snapshot> snapshot = observeService(operation, service, hosts);
+  return snapshot && std::ranges::any_of(snapshot->generations(), &ObservedInstance::has_data);
+}
+
+}  // namespace
+
+Result<std::map<ServiceName, bool>> findFormerNames(Operation& operation, const Manifest& fresh) {
+  std::map<ServiceName, bool> names;
+  if (!keepsFiles(fresh)) return names;
+  CCTL_TRY(const DataOwners imported, readDataOwners(operation.registers, fresh.service));
+  if (!imported.empty()) return names;
+  CCTL_TRY(const auto all, readAllDesired(operation.registers));
+  for (const auto& [service, desired] : all) {
+    if (desired.placement.empty() || operation.inventory().services.contains(service)) continue;
+    CCTL_TRY(const DataOwners owners, readDataOwners(operation.registers, service));
+    if (!owners.empty())
+      names[service] = takesPlaceOf(operation, fresh, service, desired);
+    else if (!fresh.shared.empty() && takesPlaceOf(operation, fresh, service, desired) &&
+             hasFilesOnHosts(operation, service, desired))
+      names[service] = true;
+  }
+  return names;
+}
+
+}  // namespace cctl::ops
