@@ -73,7 +73,8 @@ bool differClearly(const Answers& a, const Answers& b) {
 Answers answersWithout(const Answers& all, const Answers& part) {
   const auto rest = [](uint64_t a, uint64_t b) { return a - std::min(a, b); };
   return {rest(all.total, part.total), rest(all.errors, part.errors),
-          rest(all.unavailable, part.unavailable), rest(all.succeeded, part.succeeded)};
+          rest(all.unavailable, part.unavailable), rest(all.succeeded, part.succeeded),
+          rest(all.rejected, part.rejected)};
 }
 
 }  // namespace cctl::protocol

@@ -10,6 +10,7 @@ CCTL_DESCRIBE(Traffic) {
 }
 CCTL_DESCRIBE(Answers) {
   v("total", m.total), v.maybe("errors", m.errors), v.maybe("unavailable", m.unavailable);
+  v.maybe("rejected", m.rejected);
   v.maybe("succeeded", m.succeeded);
 }
 CCTL_DESCRIBE(RouteTraffic) {
@@ -52,6 +53,7 @@ Answers& Answers::operator+=(const Answers& other) {
   total += other.total;
   errors += other.errors;
   unavailable += other.unavailable;
+  rejected += other.rejected;
   succeeded += other.succeeded;
   return *this;
 }

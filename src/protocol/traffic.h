@@ -21,13 +21,14 @@ struct Traffic {
   std::optional<double> responseSeconds() const;  // the mean
 };
 
-// A number of requests, and what has become of them so far. The last two count only for servers.
+// A number of requests, and what has become of them so far. The last three count only for servers.
 struct Answers {
   uint64_t total = 0;
   // With a status of 500 or more. For a server also those that ended without its answer.
   uint64_t errors = 0;
   uint64_t unavailable = 0;  // those errors that were the program's own 503
   uint64_t succeeded = 0;
+  uint64_t rejected = 0;  // those of `succeeded` with a 4xx status
 
   Answers& operator+=(const Answers& other);
   bool operator==(const Answers&) const = default;

@@ -121,11 +121,16 @@ Result<void> AnswerWatch::judge(Progress& progress) {
   }
   const AnswerEvidence evidence = tally_.evidence();
   const bool hangs = verdict == AnswerVerdict::kHangs;
-  const bool is_worse = hangs || verdict == AnswerVerdict::kWorse;
+  const bool rejects = verdict == AnswerVerdict::kRejects;
+  const bool is_worse = hangs || rejects || verdict == AnswerVerdict::kWorse;
   const std::string shares =
-      hangs ? fmt::format("a new instance has answered no request for {}, unlike the old ones",
-                          humanDuration(evidence.hanging_for))
-            : sharesText(evidence.fresh, evidence.old);
+      hangs     ? fmt::format("a new instance has answered no request for {}, unlike the old ones",
+                              humanDuration(evidence.hanging_for))
+      : rejects ? fmt::format(
+                      "all {} answers of the new instances had a 4xx status, unlike those of the "
+                      "old ones",
+                      evidence.fresh.rejected)
+                : sharesText(evidence.fresh, evidence.old);
   if (evidence.fresh.total > 0) progress.results.shares = shares;
   const std::string& service = run_.service().str();
   const std::string advice = fmt::format("see 'clusterctl logs {}'", service);

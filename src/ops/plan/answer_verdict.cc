@@ -49,6 +49,14 @@ bool mayAllFail(const AnswerEvidence& evidence, Millis waited) {
          asNumber(fresh.total) + evidence.rate * secondsOf(left) >= protocol::kLeastErrors;
 }
 
+// One other answer rules this out, so a scanner's 404s do not count beside visitors.
+bool rejectsAll(const AnswerEvidence& evidence) {
+  return evidence.fresh.rejected >= protocol::kLeastErrors &&
+         evidence.fresh.rejected == evidence.fresh.succeeded &&
+         evidence.old.succeeded >= kLeastAnswers &&
+         4 * evidence.old.rejected < evidence.old.succeeded;
+}
+
 AnswerEvidence withoutUnavailable(AnswerEvidence evidence) {
   for (Answers* answers : {&evidence.fresh, &evidence.old, &evidence.latest, &evidence.beside})
     answers->errors -= std::min(answers->errors, answers->unavailable);
@@ -80,6 +88,10 @@ AnswerVerdict judgeAnswers(const AnswerEvidence& evidence, const ErrorLimit& lim
   if (2 * fresh.unavailable >= fresh.errors && isWorse(evidence, most)) return kUnavailable;
   if (evidence.hanging_for > Millis(0))
     return evidence.hanging_for < kHangsForGood ? kWait : kHangs;
+  if (rejectsAll(evidence)) {
+    if (waited < limit.time.value_or(kLongestAnswerWait)) return kWait;
+    if (fresh.rejected >= kLeastAnswers) return kRejects;
+  }
 
   // Requests in progress count as failed here, because they may never get an answer.
   const double doubtful =

@@ -31,6 +31,7 @@ enum class AnswerVerdict {
   kUnavailable,  // worse, but through the program's own 503
   kWorse,
   kHangs,
+  kRejects,  // every answer is a 4xx, as with a host name that the program does not accept
 };
 // `waited` is the time that the rollout has waited for answers so far.
 AnswerVerdict judgeAnswers(const AnswerEvidence& evidence, const ErrorLimit& limit, Millis waited);

@@ -66,7 +66,8 @@ void ServerHistory::record(const ServerCounters& before, const ServerCounters& c
         std::max(known, countOf(counters.abandoned, name));
     added[address] += {.total = answers.total - base.total,
                        .errors = answers.errors - base.errors + abandoned - known,
-                       .succeeded = answers.succeeded - base.succeeded};
+                       .succeeded = answers.succeeded - base.succeeded,
+                       .rejected = answers.rejected - std::min(answers.rejected, base.rejected)};
   }
   for (auto& [address, answers] : added) {
     const uint64_t count = countOf(counters.unavailable, address);

@@ -43,7 +43,7 @@ void addTableRow(std::string_view table, const std::vector<std::string_view>& wo
 // was used before. So they are what the others leave over.
 void addStatRow(const std::vector<std::string_view>& columns, ObservedProxy& proxy) {
   constexpr size_t kScur = 4, kStot = 7, kEcon = 13, kEresp = 14, kWredis = 16, kHrsp1xx = 39,
-                   kHrsp5xx = 43, kHrspOther = 44;
+                   kHrsp4xx = 42, kHrsp5xx = 43, kHrspOther = 44;
   if (columns.size() <= kHrspOther || columns[1].find(':') == std::string_view::npos) return;
   const auto sum = [&](size_t first, size_t last) {
     uint64_t count = 0;
@@ -57,7 +57,8 @@ void addStatRow(const std::vector<std::string_view>& columns, ObservedProxy& pro
   ServerCounters& counters = proxy.server_counters;
   counters.answers[name] = {.total = total,
                             .errors = one(kEresp) + one(kHrsp5xx),
-                            .succeeded = sum(kHrsp1xx, kHrspOther) - one(kHrsp5xx)};
+                            .succeeded = sum(kHrsp1xx, kHrspOther) - one(kHrsp5xx),
+                            .rejected = one(kHrsp4xx)};
   counters.abandoned[name] = total - std::min(total, explained);
   const uint64_t unconnected = sum(kEcon, kWredis) - one(kEresp);
   proxy.activity[name] = {.requests = total - std::min(total, unconnected),

@@ -106,6 +106,15 @@ class SlowRequestTest(TroubleCase):
             deploy.result()
 
 
+class RejectionTest(TroubleCase):
+    def test_a_version_that_rejects_every_visitor_is_rolled_back(self):
+        self.deploy(1)
+        self.c.release("web", "rude", {"bin/echo": SERVER.replace('== "bad"', '== "rude"').replace("(500", "(400")})
+        self.assertEqual({self.get().status for _ in range(30)}, {200})
+        with self.visitors():
+            self.assertIn("had a 4xx status", self.c.run("deploy", "web", "rude", check=3).stdout)
+
+
 class LivenessTest(TroubleCase):
     def test_a_release_that_never_passes_its_liveness_check_is_rolled_back(self):
         self.deploy(1)

@@ -359,5 +359,15 @@ TEST_CASE("past clients: the records of all hosts are joined, with their gaps") 
   CHECK(past.gaps[1].hosts == std::vector{b});
 }
 
+TEST_CASE("answers: a version that rejects every visitor fails after the whole wait") {
+  AnswerEvidence evidence{.fresh = {.total = 40, .succeeded = 40, .rejected = 40},
+                          .old = {.total = 100, .succeeded = 100, .rejected = 5}};
+  CHECK(judgeAnswers(evidence, {}, Millis(20'000)) == kWait);
+  CHECK(judgeAnswers(evidence, {}, Millis(30'000)) == kRejects);
+  SUBCASE("a visitor beside a scanner") { evidence.fresh.rejected = 39; }
+  SUBCASE("the old version rejects many too") { evidence.old.rejected = 60; }
+  CHECK(judgeAnswers(evidence, {}, Millis(0)) == kGood);
+}
+
 }  // namespace
 }  // namespace cctl::ops::answer_verdict_test
