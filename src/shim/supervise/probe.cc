@@ -203,8 +203,9 @@ class SocketAttempt final : public Attempt {
     const std::string& host = target_.probe.host;
     const std::string request = fmt::format(
         "GET {} HTTP/1.1\r\nHost: {}\r\nUser-Agent: clusterctl-shim\r\n"
-        "Accept: */*\r\nConnection: close\r\n\r\n",
-        target_.probe.path, host.empty() ? fmt::format("localhost:{}", target_.port) : host);
+        "Accept: */*\r\nConnection: close\r\n{}\r\n",
+        target_.probe.path, host.empty() ? fmt::format("localhost:{}", target_.port) : host,
+        target_.claims_https ? "X-Forwarded-Proto: https\r\n" : "");
     // A fresh socket's buffer takes this whole.
     if (::send(socket_.get(), request.data(), request.size(), MSG_NOSIGNAL) !=
         static_cast<ssize_t>(request.size()))
@@ -253,6 +254,11 @@ class SocketAttempt final : public Attempt {
   Watch watch_;
   std::string answer_;
 };
+
+// 3 for "HTTP/1.1 301 Moved", and 0 for an answer without a status line.
+int statusClassOf(const std::string& answer) {
+  return parseHttpResponse(answer + "\r\n").status / 100;
+}
 
 // exec: exit status 0.
 class ExecAttempt final : public Attempt {
@@ -305,8 +311,24 @@ void ReadinessProbe::attempt() {
   if (std::string why = target_.why_early ? target_.why_early() : ""; !why.empty())
     return onAnswer(Verdict::kBad, std::move(why));
   attempt_ = ProbeAttempt::begin(loop_, target_, [this](Verdict verdict, std::string answer) {
+    if (target_.probe.kind == ProbeKind::kHttp && target_.probe.statuses.empty() &&
+        statusClassOf(answer) == 3)
+      return askPastRedirect(std::move(answer));
     onAnswer(verdict, std::move(answer));
   });
+}
+
+// A framework may redirect to HTTPS before the application's code runs. Only a server error behind
+// the redirect fails the check, because the path may not exist.
+void ReadinessProbe::askPastRedirect(std::string redirect) {
+  ProbeTarget secure = target_;
+  secure.claims_https = true;
+  attempt_ = ProbeAttempt::begin(
+      loop_, secure, [this, redirect = std::move(redirect)](Verdict verdict, std::string answer) {
+        if (verdict == Verdict::kGood || statusClassOf(answer) == 5)
+          return onAnswer(verdict, std::move(answer));
+        onAnswer(Verdict::kGood, redirect);
+      });
 }
 
 void ReadinessProbe::onAnswer(Verdict verdict, std::string answer) {

@@ -27,6 +27,7 @@ struct ProbeTarget {
   std::function<std::string()> why_early;  // a readiness probe waits until this is empty
   Millis attempt_timeout{2'000};
   bool excuses_silence = false;  // only an answer or a refused connection is kBad
+  bool claims_https = false;     // as the ingress does for a visitor
 };
 
 enum class Verdict {
@@ -57,6 +58,7 @@ class ReadinessProbe {
 
  private:
   void attempt();
+  void askPastRedirect(std::string redirect);
   void onAnswer(Verdict verdict, std::string answer);
 
   EventLoop& loop_;
