@@ -54,8 +54,10 @@ std::string redirectRules(const protocol::IngressTable& table, const std::string
     return fmt::format("  http-request redirect code 308 location {}://{}%[pathq]{}\n", scheme,
                        host, condition);
   };
-  if (is_https) return rule("https", "");
-  return rule("https", " if { req.hdr(x-forwarded-proto) -i https }") + rule("http", "");
+  // A browser that kept the redirect would loop once the two names are swapped.
+  const std::string uncached = "  http-after-response set-header Cache-Control no-cache\n";
+  if (is_https) return uncached + rule("https", "");
+  return uncached + rule("https", " if { req.hdr(x-forwarded-proto) -i https }") + rule("http", "");
 }
 
 }  // namespace

@@ -33,6 +33,7 @@ class OptionsTest(SiteCase):
         self.c.run("apply", "--set", "web=1")
         self.assertEqual([self.get(path, "any.test").status for path in ("/up", "/")], [200, 404])
         self.assertEqual(self.get("/a?b", "old.test").headers["Location"], f"http://{SHOP}/a?b")
+        self.assertEqual(self.get("/", "old.test").headers["Cache-Control"], "no-cache")
         self.assertEqual(self.get("/hang", "brief.test").status, 504)
         self.assertEqual([self.get("/admin", **login(word)).status for word in ("right", "wrong")], [200, 401])
         for path in "/admin", "//admin", "/%61dmin/x", "/ADMIN", "/admin;x", "/x/../admin", "/admin/%zz":
