@@ -41,10 +41,24 @@ Result<DeployOutcomes> showRollout(Operation& operation, const Wanted& wanted) {
   return outcomes;
 }
 
+// A master orders it by itself.
+bool lacksCertificate(Operation& operation, const Wanted& wanted) {
+  const std::optional<IngressSettings>& ingress = operation.inventory().ingress;
+  if (!ingress || !ingress->acme || !operation.secrets.runs_sources ||
+      wanted.services.front().isMove())
+    return false;
+  const Result<IngressRecord> record = readIngressRecord(operation.registers);
+  for (const WantedService& one : wanted.services)
+    for (const HttpRoute& route : one.manifest().routes)
+      if (record && servedCertificate(*record, route.host).secret.empty()) return true;
+  return false;
+}
+
 Result<DeployOutcomes> performRollout(Operation& operation, const Wanted& wanted) {
   CarriedOut done = carryOutGroups(operation, {wanted}, {wanted.settings});
   done.end.orders_certificates =
-      wanted.services.front().options.orders_certificates && !done.refusal;
+      !done.refusal && (wanted.services.front().options.orders_certificates ||
+                        lacksCertificate(*done.operation, wanted));
   const Propagation propagation =
       done.needs_finish ? finishOrSync(*done.operation, wanted.services.front().options, done.end)
                         : Propagation();

@@ -215,6 +215,18 @@ class CertificatesTest(IngressCase):
             self.assertEqual(json.loads(fetch(connection, SHOP).body)["version"], "2")
 
 
+class NewNameTest(IngressCase):
+    HOSTS = 1
+
+    def test_a_deploy_orders_its_certificate(self):
+        authority = self.authority()
+        self.ingress(acme=authority.settings())
+        self.service("web", {"host": SHOP})
+        self.c.run("apply", "clusterctl-ingress")
+        self.c.run("deploy", "web", "1")
+        self.assertTrue(self.all_serve(authority.root))
+
+
 class FirstCertificateTest(IngressCase):
     HOSTS = 1
 
