@@ -8,7 +8,7 @@ namespace cctl::cli {
 
 CCTL_DESCRIBE(ImportRecord) {
   v("format", m.format), v("host", m.host), v("files", m.files), v("secrets", m.secrets);
-  v("versions", m.versions);
+  v("versions", m.versions), v.maybe("replaced", m.replaced);
 }
 
 std::string importRecordPath(const std::string& project) {

@@ -15,6 +15,7 @@ struct ImportRecord {
   std::map<std::string, std::string> files{};     // manifests and templates, by path
   std::map<std::string, std::string> secrets{};   // SHA-256 by name
   std::map<std::string, std::string> versions{};  // by service
+  std::map<std::string, std::string> replaced{};  // the version that Compose had before that one
 };
 
 // In the inventory. It is private, because a weak password can be guessed from its digest.

@@ -73,8 +73,9 @@ std::string importText(const ImportReport& report) {
              "If the project has never run, you can omit the lines that start with `found=`."});
   if (!report.merged.known.empty())
     section("If the project has moved already",
-            {"Deployed services keep their versions and their data.",
-             "Unless a service or a volume is new, `apply` does all that the commands below do."});
+            {"Deployed services keep their data, and their versions unless a tag has changed.",
+             "Unless a service, a tag or a volume is new, `apply` does all that the commands below "
+             "do."});
   section("To go back to Compose later, with its data as of the move", commandsToGoBack(report));
   section(fmt::format("To deploy {}on {}, run", result.refused.empty() ? "" : "the other services ",
                       report.host.name),

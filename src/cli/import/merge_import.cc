@@ -62,15 +62,16 @@ class ImportMerger {
       const std::string& version = merged_.record.versions[name] = service.release.version;
       const auto old = former.extract(name);
       if (old || exists(pathOf(manifestName(name)))) merged_.known.insert(name);
-      if (old && old.mapped() != version)
-        note(manifestName(name),
-             fmt::format("Compose now has version {}, but a deployed service keeps its own",
-                         version),
-             fmt::format("after the commands below, deploy that version of {}", name));
-      else if (old && service.build)
+      if (old && old.mapped() != version) {
+        merged_.upgraded.insert(name);
+        merged_.record.replaced[name] = old.mapped();
+        note(manifestName(name), "Compose now has version " + version,
+             "the commands below deploy it; `apply` would give its settings to the old one");
+      } else if (old && service.build) {
         note(manifestName(name),
              "its image is not built again, so edits of its source take no effect",
              fmt::format("build it, and deploy a new version of {} with --image", name));
+      }
     }
     for (const auto& [name, version] : former)
       if (exists(pathOf(manifestName(name))))
@@ -89,11 +90,13 @@ class ImportMerger {
     for (const auto& [service, sources] : conversion_.data.to_volumes)
       for (const auto& [volume, source] : sources)
         if (source.kind == compose::DataSource::Kind::kPath && merged_.known.contains(service))
-          note(manifestName(service),
-               fmt::format("{} is copied only once, so later edits there take no effect",
-                           source.name),
-               fmt::format("`clusterctl data import {}/0 --volume {}` replaces that volume",
-                           service, volume));
+          note(
+              manifestName(service),
+              fmt::format("{} is copied only once, so later edits there take no effect",
+                          source.name),
+              fmt::format(
+                  "`tar -c -C {} . | clusterctl data import {}/0 --volume {}` replaces that volume",
+                  source.name, service, volume));
   }
 
   // Those of the services that this import does not have.

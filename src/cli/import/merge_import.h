@@ -10,9 +10,10 @@ namespace cctl::cli {
 struct MergedImport {
   NewFiles files;
   ImportRecord record;
-  std::set<std::string> known;  // the services that were imported before, and so may be deployed
-  std::string changes;          // a diff of the files that are replaced
-  std::string differences;      // a diff from the files that keep edits to what Compose says
+  std::set<std::string> known;     // the services that were imported before, and so may be deployed
+  std::set<std::string> upgraded;  // those of them whose tag has changed since
+  std::string changes;             // a diff of the files that are replaced
+  std::string differences;         // a diff from the files that keep edits to what Compose says
   std::vector<Problem> notes;
 };
 

@@ -424,9 +424,17 @@ class CommandWriter {
   std::string deployCommand(const compose::Service& service) const {
     std::string deploy =
         fmt::format("{} deploy {} {}", program_, service.cluster_name, service.release.version);
-    if (!report_.merged.known.contains(service.cluster_name)) return deploy;
-    return fmt::format("if {}; then {} apply {}; else {}; fi", isDeployed(service.cluster_name),
-                       program_, service.cluster_name, deploy);
+    const std::string& name = service.cluster_name;
+    const MergedImport& merged = report_.merged;
+    if (!merged.known.contains(name) || merged.upgraded.contains(name)) return deploy;
+    std::string keeps_version = isDeployed(name);
+    // An earlier import may have seen the new tag, without its commands being run.
+    if (const auto old = merged.record.replaced.find(name); old != merged.record.replaced.end())
+      keeps_version += fmt::format(
+          R"sh( && [ "$({0} -o json status {1} | grep '"last_good"' | grep -v '"last_good": *"{2}"'; {0} -o json history {1} | grep '"to": *"{3}"')" ])sh",
+          program_, name, old->second, service.release.version);
+    return fmt::format("if {}; then {} apply {}; else {}; fi", keeps_version, program_, name,
+                       deploy);
   }
 
   // One `apply` would also deploy the edits of other services, and replace deployed versions.

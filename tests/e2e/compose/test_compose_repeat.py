@@ -125,6 +125,24 @@ class Deployed(ComposeTest):
         self.assertEqual(self.c.instances("web")["web/0"]["version"], "2")
         self.assertEqual(self.c.run("run", "--inside", "web", "--", "sh", "-c", "echo $MODE").stdout, "two\n")
 
+    def test_a_new_tag_is_deployed_with_its_settings(self) -> None:
+        def report(tag: str) -> str:
+            service = {"image": f"localhost:1/app:{tag}", "command": "sleep 999", "init": True}
+            write_files(self.c.directory, {"compose.yaml": json.dumps({"name": "tags", "services": {"app": service}})})
+            return str(self.c.run("import", f"{self.c.directory}/compose.yaml").stdout)
+
+        def deployed(tag: str) -> str:
+            self.paste(report(tag), NO_DOCKER)
+            return str(self.c.instances("app")["app/0"]["version"])
+
+        for tag in "123":
+            self.c.run("release", "add", "app", tag, "--image", self.source(images.shell()))
+        self.assertEqual([deployed(tag) for tag in "12"], ["1", "2"])
+        report("3")
+        self.assertEqual(deployed("3"), "3")
+        self.c.run("rollback", "app")
+        self.assertEqual(deployed("3"), "2")
+
     def test_a_renamed_service_gets_the_data_of_today(self) -> None:
         for name in "db", "pg", "postgres":
             service = {"build": "src", "command": "sleep 999", "init": True, "volumes": ["data:/data"]}
