@@ -56,7 +56,7 @@ Result<ListedImage> listImage(Context& context, const release::ReleaseStore& sto
       std::make_shared<release::FlatImage>(image, release::PreviousVersion(store, service));
   auto files = flat->read(options.image, service);
   if (!files) return fail(files.error().context("nothing was added: " + name));
-  CCTL_CHECK(warnOfImageSecrets(context, *files));
+  CCTL_CHECK(checkImageSecrets(context, *files, options.is_built));
   return ListedImage{{.service = service,
                       .version = version,
                       .digest = releaseDigest(*files),

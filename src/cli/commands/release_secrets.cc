@@ -48,15 +48,18 @@ Result<void> checkReleaseSecrets(Context& context, const release::SourceTree& tr
   return {};
 }
 
-Result<void> warnOfImageSecrets(Context& context, const std::vector<FileEntry>& files) {
+Result<void> checkImageSecrets(Context& context, const std::vector<FileEntry>& files,
+                               bool is_built) {
   CCTL_TRY(const Inventory* inventory, context.inventory());
   for (const release::SecretFile& file :
-       release::findPrivateFiles(files, privatePathsOf(*inventory)))
-    context.progress().warning(
-        "", fmt::format(
-                "the image's file /{} {}; add it to .dockerignore, and build a new version",
-                file.path.substr(file.path.starts_with(kImageContent) ? kImageContent.size() : 0),
-                file.reason));
+       release::findPrivateFiles(files, privatePathsOf(*inventory))) {
+    const std::string text = fmt::format(
+        "the image's file /{} {}; add it to .dockerignore, and build a new version",
+        file.path.substr(file.path.starts_with(kImageContent) ? kImageContent.size() : 0),
+        file.reason);
+    if (is_built) return fail(Code::kRefused, "nothing was added: {}", text);
+    context.progress().warning("", text);
+  }
   return {};
 }
 

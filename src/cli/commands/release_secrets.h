@@ -11,8 +11,9 @@ namespace cctl::cli {
 [[nodiscard]] Result<void> checkReleaseSecrets(Context& context, const release::SourceTree& tree,
                                                bool is_stored, bool is_built);
 
-// Warns only of the inventory's private files, because base images bring many sample keys.
-[[nodiscard]] Result<void> warnOfImageSecrets(Context& context,
-                                              const std::vector<FileEntry>& files);
+// Looks only for the inventory's private files, because base images bring many sample keys.
+// kRefused for an image that the command has built; otherwise they are warnings.
+[[nodiscard]] Result<void> checkImageSecrets(Context& context, const std::vector<FileEntry>& files,
+                                             bool is_built);
 
 }  // namespace cctl::cli

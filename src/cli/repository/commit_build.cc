@@ -10,6 +10,7 @@
 #include "cli/commands/release_add.h"
 #include "cli/exit_codes.h"
 #include "cli/format/report.h"
+#include "cli/repository/build_variables.h"
 #include "cli/repository/builders.h"
 #include "cli/repository/built_service.h"
 #include "cli/repository/procfile.h"
@@ -122,6 +123,7 @@ Result<int> runReleaseBuild(Context& context, std::string service, const std::st
   }
   const bool already = build.isStored();
   const bool dry_run = context.globals().dry_run;
+  if (already) CCTL_CHECK(checkBuildVariables(build));
   if (already && !dry_run)
     CCTL_CHECK(release::unmarkAutomatic(build.store, build.application, build.version));
   if (already || dry_run)
@@ -176,7 +178,7 @@ Result<CommitBuild> planBuild(Context& context, const ServiceName& name) {
   if (!tree.changed.empty())
     return fail(Code::kRefused,
                 "{}: nothing was built, because these files have uncommitted changes: {}; commit "
-                "or stash them",
+                "or stash them, or for a submodule run 'git submodule update'",
                 name, release::firstFew(tree.changed, kMostNamedFiles));
   if (!tree.untracked.empty())
     context.progress().warning(name.str(), "untracked files are not part of the release: " +
@@ -209,7 +211,10 @@ Result<void> runBuild(Context& context, const CommitBuild& build) {
     return fail(output.error().context(fmt::format("{} was not built", build.application)));
   const auto added =
       addRelease(context, build.store, build.application, build.version, *output, false);
-  if (added) return ops::writeSourceCommit(build.store, added->release, build.tree.head);
+  if (added) {
+    CCTL_CHECK(recordBuildVariables(build));
+    return ops::writeSourceCommit(build.store, added->release, build.tree.head);
+  }
   // Another command with the same store may have built this commit meanwhile.
   if (build.version == versionOfBuild(build.tree, build.settings) && build.isStored()) return {};
   return fail(added.error());

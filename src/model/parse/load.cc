@@ -115,6 +115,11 @@ class Loader {
     if (!found && layers_[0].dir == "inventory" && files_.read("cluster.yaml"))
       problems_.add({layers_[0].dir, 0, 0}, "not found, but the current directory is an inventory",
                     "pass `-i .`, or run the command in the parent directory");
+    else if (!found && layers_[0].dir == "inventory" &&
+             (files_.read("../inventory/cluster.yaml") ||
+              files_.read("../../inventory/cluster.yaml")))
+      problems_.add({layers_[0].dir, 0, 0}, "not found, but a parent directory has one",
+                    "run the command there, or name that inventory with -i");
     else if (!found)
       problems_.add({layers_[0].dir, 0, 0}, "there is no cluster.yaml in this directory",
                     "write one with `clusterctl init`, or name another directory with -i");

@@ -103,6 +103,17 @@ class BuildTest(BuildCase):
         self.repo.commit({"Procfile": "web: A=1 serve\nworker: b\nrelease: migrate\n"})
         self.assertIn("do not run: release, worker;", self.repo.run("release", "build").stderr)
 
+    def test_a_build_with_another_value_is_not_reused(self):
+        self.application({"main": ""}, run="echo ${API_URL} >api")
+        self.assertEqual(self.built(API_URL="staging"), self.built())
+        refused = self.repo.run("release", "build", check=77, API_URL="production")
+        self.assertIn("another value of API_URL", refused.stderr)
+
+    def test_a_subdirectory_gets_no_advice_to_begin_again(self):
+        self.application({"src/main": ""})
+        self.repo.path /= "src"
+        self.assertIn("a parent directory has one", self.repo.run("status", check=65).stderr)
+
     def test_a_build_in_a_git_hook_leaves_the_repository_alone(self):
         self.application({"main": ""}, run="mkdir lib; cd lib; git init; touch code; git add --all; rm -rf .git")
         self.built(GIT_DIR=f"{self.repo.path}/.git", GIT_INDEX_FILE=f"{self.repo.path}/.git/index")
@@ -175,17 +186,24 @@ class BuildTest(BuildCase):
 
 @images.needs_containers
 class BuildahTest(BuildCase):
+    def buildah(self):
+        storage = self.top / "storage.conf"
+        storage.write_text(f'[storage]\ndriver="vfs"\ngraphroot="{self.top}/graph"\nrunroot="{self.top}/run"\n')
+        return {"CLUSTERCTL_BUILDER": "buildah", "BUILDAH_ISOLATION": "chroot", "CONTAINERS_STORAGE_CONF": str(storage)}
+
     def test_a_build_secret_stays_out_of_the_image(self):
         (self.repo.path / "root.tar").write_bytes(images.programs("sh", "wc"))
         self.application({"Dockerfile": "FROM scratch\nADD root.tar /\nRUN --mount=type=secret,id=t "
                                         '["/usr/bin/sh", "-c", "wc -c </run/secrets/t >/size"]'},
                          options=["--secret=id=t,env=T"])
-        storage = self.top / "storage.conf"
-        storage.write_text(f'[storage]\ndriver="vfs"\ngraphroot="{self.top}/graph"\nrunroot="{self.top}/run"\n')
-        files = self.built(CLUSTERCTL_BUILDER="buildah", BUILDAH_ISOLATION="chroot", T="correct horse",
-                           CONTAINERS_STORAGE_CONF=str(storage))
+        files = self.built(T="correct horse", **self.buildah())
         self.assertEqual(files["content/size"], b"13\n")
         self.assertFalse([name for name, content in files.items() if b"correct horse" in content])
+
+    def test_an_image_with_the_secrets_file_is_refused(self):
+        self.application({"Dockerfile": "FROM scratch\nCOPY . /www/", ".env": "KEY=correct-horse-battery\n"})
+        self.repo.edit("cluster.yaml", r"\Z", "secrets_from: {file: ../.env, format: dotenv}\n")
+        self.assertIn("/www/.env", self.repo.run("release", "build", check=77, **self.buildah()).stderr)
 
 
 if __name__ == "__main__":

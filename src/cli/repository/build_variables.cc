@@ -1,0 +1,67 @@
+#include "cli/repository/build_variables.h"
+
+#include <cstdlib>
+#include <set>
+
+#include "base/digest.h"
+#include "base/file.h"
+#include "base/split.h"
+
+namespace cctl::cli {
+namespace {
+
+// As $NAME or ${NAME} in `run`, or as a build argument without a value.
+std::set<std::string> variablesNamedBy(const BuildSettings& settings) {
+  constexpr std::string_view kArgument = "--build-arg=";
+  std::set<std::string> names;
+  const std::vector<std::string_view> parts = splitAt(settings.run, "$");
+  for (size_t i = 1; i < parts.size(); ++i) {
+    const std::string_view rest = parts[i].substr(parts[i].starts_with('{') ? 1 : 0);
+    names.emplace(rest.substr(0, rest.find_first_not_of("ABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_")));
+  }
+  for (size_t i = 0; i < settings.options.size(); ++i)
+    if (const std::string& option = settings.options[i]; option.starts_with(kArgument))
+      names.insert(option.substr(kArgument.size()));
+    else if (i > 0 && settings.options[i - 1] + "=" == kArgument)
+      names.insert(option);
+  for (const char* of_shell : {"", "HOME", "PATH", "PWD", "TMPDIR", "USER"}) names.erase(of_shell);
+  return names;
+}
+
+// A line for each one that is set, by its name. The mark is too short to give a password away.
+std::map<std::string, std::string> variableMarksOf(const CommitBuild& build) {
+  std::map<std::string, std::string> lines;
+  for (const std::string& name : variablesNamedBy(build.settings))
+    if (const char* value = std::getenv(name.c_str()))
+      lines[name] = fmt::format("{}={:.4}\n", name, sha256Hex(name + value));
+  return lines;
+}
+
+std::string variablesFileOf(const CommitBuild& build) {
+  return fmt::format("{}/{}/{}/variables", build.store.directory(), build.application,
+                     build.version);
+}
+
+}  // namespace
+
+Result<void> recordBuildVariables(const CommitBuild& build) {
+  if (variablesNamedBy(build.settings).empty()) return {};
+  std::string text;
+  for (const auto& [name, line] : variableMarksOf(build)) text += line;
+  return replaceFile(variablesFileOf(build), text, 0644);
+}
+
+Result<void> checkBuildVariables(const CommitBuild& build) {
+  const Result<std::string> recorded = readFile(variablesFileOf(build));
+  for (const auto& [name, line] : variableMarksOf(build))
+    if (recorded && recorded->find(line) == std::string::npos)
+      return fail(
+          Code::kRefused,
+          "{0} {1} was built with another value of {2}; write each environment's value into "
+          "its `build`, or run 'clusterctl release build {0} NEWVERSION' and deploy that; "
+          "'clusterctl deploy {0} {1}' takes the stored build",
+          build.application, build.version, name);
+  return {};
+}
+
+}  // namespace cctl::cli
