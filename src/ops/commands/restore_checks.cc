@@ -36,6 +36,12 @@ std::optional<LaterDeploys> deploysSince(Operation& operation, const ServiceName
   return later;
 }
 
+// The time of another service's snapshot says nothing about its schema.
+bool isFromElsewhere(const Inventory& inventory, const RestoreDataRequest& request) {
+  return request.from && (request.from->cluster != inventory.cluster ||
+                          request.from->instance.service != request.id.service);
+}
+
 // Whoever picks a snapshot from before a deploy wants to get away from that deploy's migration.
 std::string adviceOnMigrations(const ServiceFacts& facts, LaterDeploys later,
                                const RestoreDataRequest& request) {
@@ -43,7 +49,9 @@ std::string adviceOnMigrations(const ServiceFacts& facts, LaterDeploys later,
   const std::string& running = repeat.parameters.at("version");
   const char* option = request.skip_unreachable ? " --skip-unreachable" : "";
   const bool can_return = !later.before.empty() && later.before != running;
-  std::string text = "was deployed after the snapshot, which may lack its migrations";
+  std::string text = isFromElsewhere(*facts.inventory, request)
+                         ? "gets the data of another service, which may lack its migrations"
+                         : "was deployed after the snapshot, which may lack its migrations";
   if (can_return)
     text += fmt::format("; if one has damaged the data, run 'clusterctl rollback {} {}{}'",
                         facts.application(), later.before, option);
@@ -97,8 +105,10 @@ void noteUndoneMigrations(Operation& operation, const RestoreDataRequest& reques
         std::ranges::count(allDependencies(inventory.services, client), restored) > 0 ||
         std::ranges::count(manifest.links, restored, &ServiceLink::target) > 0;
     if (!uses_it || !manifest.hooks.pre_deploy) continue;
-    const auto later = deploysSince(operation, client, saved_at);
+    auto later = deploysSince(operation, client, saved_at);
     const Result<Desired> desired = readDesired(operation.registers, client);
+    if (desired && isFromElsewhere(inventory, request))
+      later = LaterDeploys{"", {desired->version}, {desired->version}};
     if ((later && later->versions.empty()) || !desired || desired->version.empty()) continue;
     if (client != restored)
       operation.events.warning(client.str(),

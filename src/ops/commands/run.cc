@@ -136,7 +136,8 @@ Result<protocol::RunResult> runMasked(Operation& operation, const RunCommandRequ
   if (std::any_of(masks.begin(), masks.end(),
                   [](const auto& one) { return one.second.hasMasked(); }))
     operation.events.warning("",
-                             "the output contained a secret, which was replaced by \"(secret)\"");
+                             "the output contained a secret, which was replaced by \"(secret)\"; "
+                             "--stdin leaves the output as it is");
   return result;
 }
 

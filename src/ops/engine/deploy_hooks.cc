@@ -5,6 +5,7 @@
 #include "base/digest.h"
 #include "model/core/output_mask.h"
 #include "ops/core/secret_values.h"
+#include "ops/engine/dump_wait.h"
 #include "ops/engine/replica_set.h"
 #include "ops/plan/desired_edits.h"
 #include "ops/plan/remedies.h"
@@ -207,6 +208,8 @@ HookResult runPreDeploy(const Effects& effects, const Planned& planned, bool rep
     CCTL_CHECK(updateHookRecord(registers, effects.service(),
                                 [&](HookRecord& now) { now.post_due = version; }));
   if (due.front() != DeployHook::kPreDeploy) return std::nullopt;
+  CCTL_CHECK(awaitDumps(effects.operation(), *setting.manifest,
+                        setting.manifest->hooks.pre_deploy->timeout));
   return runHook(effects, setting,
                  hookPlace(effects.operation(), planned, planned.intent.withData().front()),
                  DeployHook::kPreDeploy);

@@ -3,9 +3,11 @@
 #include <algorithm>
 #include <array>
 
+#include "base/file.h"
 #include "model/core/host_paths.h"
 #include "model/core/utf8.h"
 #include "shim/data/entries.h"
+#include "shim/storage/mount_table.h"
 #include "shim/storage/survey.h"
 
 namespace cctl::shim {
@@ -45,6 +47,26 @@ std::vector<std::string> notesOnUnloadedFiles(const std::string& original,
 bool isTransientFile(const std::string& name) {
   return std::ranges::any_of(std::array{".pid", ".lock", "-shm", "-wal", "-journal"},
                              [&](const char* suffix) { return name.ends_with(suffix); });
+}
+
+std::string gapThroughLinks(const std::string& root, const protocol::GenerationSpec& spec,
+                            const protocol::DataInfo& data) {
+  if (spec.container || !spec.backup->dump.empty()) return "";
+  const std::vector<std::string> without_data{withoutLinks(root), "/etc",    "/run", "/tmp", "/usr",
+                                              "/var/cache",       "/var/log"};
+  for (const std::string& link : data.outside_links) {
+    const std::string target =
+        withoutLinks(paths::join(savedDirOf(root, spec), link.substr(0, link.find(" -> "))));
+    if (std::ranges::none_of(
+            without_data,
+            [&](const std::string& top) { return (target + "/").starts_with(top + "/"); }) &&
+        isDirectory(target) && hasAnyFile(target))
+      return fmt::format(
+          "the snapshot lacks the files behind the link {}; move them back, and mount that disk at "
+          "{} if they need the room",
+          link, savedDirOf(root, spec));
+  }
+  return "";
 }
 
 }  // namespace cctl::shim

@@ -31,7 +31,7 @@ CCTL_DESCRIBE(BackupFindings) {
   v("filled_volumes", m.filled_volumes), v("empty_volumes", m.empty_volumes);
   v("on_same_disk", m.on_same_disk), v("layer_databases", m.layer_databases);
   v("space", m.space), v("secret_marks", m.secret_marks), v("notes", m.notes),
-      v("unsaved", m.unsaved);
+      v("unsaved", m.unsaved), v("gap", m.gap);
 }
 
 namespace {
@@ -83,7 +83,9 @@ Result<BackupFindings> describeData(const std::string& root, const GenerationSpe
   constexpr size_t kMostNamed = 8;
   const std::string dir = withoutLinks(savedDirOf(root, spec));
   const auto data = inspectTree(dir, SIZE_MAX).value_or(protocol::DataInfo());
-  BackupFindings found{.space = data.space, .notes = notesOnLinks(spec, data)};
+  BackupFindings found{.space = data.space,
+                       .notes = notesOnLinks(spec, data),
+                       .gap = gapThroughLinks(root, spec, data)};
   found.layer_databases = static_cast<int>(
       layerDatabasesOf(root, fmt::format("{}/{}", spec.service, spec.index)).size());
   if (!spec.backup->dump.empty() && spec.primary_probe.empty())

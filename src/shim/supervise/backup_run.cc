@@ -127,6 +127,7 @@ void BackupRun::save(const BackupFindings& described) {
   fresh_.secret_marks = described.secret_marks;
   reply_.notes = described.notes;
   reply_.unsaved = described.unsaved;
+  reply_.warning = described.gap;
   if (const Result<void> recorded = recordLineage(); !recorded) return failWith(recorded.error());
   run(fresh_.is_dump ? "saving a dump" : "saving its files while it runs", {StepKind::kSave},
       settings().max_stop > Millis(0) ? &BackupRun::pause : &BackupRun::onSaved);

@@ -270,6 +270,41 @@ class RecoveryTest(WithRepository):
         notes.restore()
 
 
+class ClientsTest(WithRepository):
+    def client(self, name, database):
+        self.c.web(name, more=f"depends_on: [{database}]\nhooks: {{pre_deploy: [/bin/true]}}\n")
+        self.c.release(name, "1")
+
+    def test_a_migration_waits_for_a_dump(self):
+        notes = Notes(self.c, "busy").saved()
+        self.client("waiting", "busy")
+        self.start_until(notes, "dump", "data", "backup", "busy")
+        deploy = self.enterContext(self.c.start("deploy", "waiting", "1"))
+        said = next(line for line in deploy.stderr if "backup of busy" in line or "running pre_deploy" in line)
+        self.assertIn("waiting up to", said)
+        self.c.bed.exec(notes.host, "kill", *map(str, self.c.processes(notes.host, "^sleep 54321")))
+        self.assertEqual(deploy.wait(120), 0)
+
+    def test_the_data_of_another_service_needs_the_migration_again(self):
+        staging = Notes(self.c, "staging").saved()
+        self.client("ahead", "staging")
+        self.c.run("deploy", "ahead", "1")
+        Notes(self.c, "live").saved()
+        cluster = re.search(r"cluster: (\S+)", self.c.without_backups)[1]
+        self.assertIn("deploy ahead 1 --run-hooks", staging.restore("--from", f"{cluster}/live/0"))
+        self.c.run("deploy", "ahead", "1", check=77)
+
+    def test_files_behind_a_link_are_a_problem_until_they_are_back(self):
+        notes = Notes(self.c, "linked", dumps=False).saved()
+        uploads = f"{notes.data}/uploads"
+        self.c.bed.exec(notes.host, f"mkdir /opt/big; echo picture >/opt/big/photo; ln -s /opt/big {uploads}")
+        notes.back_up(check=(0, 2))
+        self.assertIn("behind the link uploads", self.c.problems("linked")["backup"]["text"])
+        self.c.bed.exec(notes.host, f"rm {uploads}; mv /opt/big {uploads}")
+        notes.back_up()
+        self.assertEqual(self.c.problems("linked"), {})
+
+
 class OtherClustersTest(unittest.TestCase):
     def test_installed_masters_learn_the_new_place(self):
         c = self.enterContext(BackupCluster(3))

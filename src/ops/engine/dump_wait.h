@@ -1,0 +1,11 @@
+// Keeps a migration from queuing behind a dump, where its lock would block all other clients.
+#pragma once
+
+#include "ops/core/operation.h"
+
+namespace cctl::ops {
+
+// Waits while the service, or one that it uses, saves a dump. It goes on after `most`.
+[[nodiscard]] Result<void> awaitDumps(Operation& operation, const Manifest& manifest, Millis most);
+
+}  // namespace cctl::ops
