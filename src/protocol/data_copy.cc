@@ -45,7 +45,7 @@ CCTL_DESCRIBE(DataInfo) {
   v.maybe("absent", m.storage.absent), v.maybe("filled", m.storage.filled);
   v.maybe("left", m.storage.left), v.maybe("displaced", m.storage.displaced);
   v.maybe("displaced_by", m.storage.displaced_by), v.maybe("shifted", m.storage.shifted);
-  v.maybe("layer_databases", m.layer_databases);
+  v.maybe("layer_databases", m.layer_databases), v.maybe("in_layer", m.storage.in_layer);
 }
 CCTL_DESCRIBE(DataAcceptRequest) { v("instance", m.instance), v("caller", m.caller); }
 CCTL_DESCRIBE(DataListRequest) { v.maybe("service", m.service); }

@@ -92,6 +92,8 @@ struct StorageVerdict {
   std::string displaced{};            // a place with files,
   std::string displaced_by{};         // and the empty one that the container would get instead
   std::optional<ShiftedPlace> shifted{};
+  // By an empty volume: where the host sees the files that a running container has at its path.
+  std::map<std::string, std::string> in_layer{};
 };
 
 // Allowed while the instance runs.

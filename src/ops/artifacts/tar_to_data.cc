@@ -57,7 +57,8 @@ class TarConverter {
 
   Result<void> run() {
     CCTL_TRY(std::optional<ArchiveEntry> entry, tar_.next());
-    if (!entry) return fail(Code::kBadInput, "it has no entries");
+    if (!entry)
+      return fail(Code::kBadInput, "it has no entries; to import nothing, pack an empty directory");
     CCTL_TRY(const PathSteps first, pathStepsOf(entry->name));
     // The data directory of a container is always like this.
     const bool may_be_export =

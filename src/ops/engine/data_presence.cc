@@ -65,6 +65,10 @@ Error dataIsAbsent(const Planned& planned, const Placed& where, const std::strin
 }
 
 std::string renameCommand(const std::string& from, const std::string& to) {
+  if (to.find("/instances/") == std::string::npos &&
+      !to.starts_with(from + "/"))  // a mount, whose parent may be missing
+    return fmt::format("mkdir -p -m 700 {} && mv -T {} {}", to.substr(0, to.rfind('/') + 1), from,
+                       to);
   if (!to.starts_with(from + "/")) return fmt::format("mv -T {} {}", from, to);
   return fmt::format("mv -T {0} {0}.new && mkdir {0} && mv -T {0}.new {1}", from, to);
 }
@@ -86,7 +90,9 @@ bool keepsVolumes(const Intent& intent) {
   const std::optional<ContainerSettings>& container = intent.manifest().container;
   if (!intent.isRollout() || (container && container->discards_data)) return false;
   return intent.stateful || intent.manifest().stateful ||
-         (intent.action == Action::kDeploy && container && !container->volumes.empty());
+         (intent.action == Action::kDeploy && container &&
+          !(container->volumes.empty() &&
+            std::ranges::none_of(container->mounts, &HostMount::create)));
 }
 
 // A dump fits any path, but files come back as they were.
@@ -137,6 +143,14 @@ Result<void> checkVolumesKept(Operation& operation, const Planned& planned, cons
                               const protocol::StorageVerdict& storage) {
   if (!storage.displaced.empty() && !planned.intent.without_data)
     return fail(dataIsDisplaced(planned, where, storage));
+  if (!storage.in_layer.empty() && !planned.intent.without_data && !planned.intent.is_rollback)
+    return fail(
+        Code::kRefused,
+        "{0} was not changed, because its container has files at the path of an empty volume, "
+        "and they would be erased\nto keep them, run `mkdir -p {2} && cp -aT {3} {2}` on {1} as "
+        "root, and repeat this command\n{4} erases them",
+        where.instance, where.host, storage.in_layer.begin()->first,
+        storage.in_layer.begin()->second, withoutDataCommand(planned, where, false));
   if (storage.shifted) CCTL_CHECK(checkNotShifted(planned, where, *storage.shifted));
   std::set<std::string> left(storage.left.begin(), storage.left.end());
   // The source of a move was not asked about its mounts.

@@ -31,9 +31,14 @@ std::string containerNameOf(int holder) {
 }
 
 // A process that exists, but cannot be read now, keeps its files.
-bool holderLives(const std::string& container_name) {
+int holderOf(const std::string& container_name) {
   int pid = 0;
   std::from_chars(container_name.data(), container_name.data() + container_name.size(), pid);
+  return pid;
+}
+
+bool holderLives(const std::string& container_name) {
+  const int pid = holderOf(container_name);
   const std::string name = containerNameOf(pid);
   return name.empty() ? exists(fmt::format("/proc/{}", pid)) : name == container_name;
 }

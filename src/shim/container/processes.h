@@ -8,6 +8,7 @@ namespace cctl::shim {
 
 // Never the same for two processes. Empty if it has ended.
 std::string containerNameOf(int holder);
+int holderOf(const std::string& container_name);
 bool holderLives(const std::string& container_name);
 
 // 0 while there is none.

@@ -1,5 +1,6 @@
 #include "shim/data/copies.h"
 
+#include <algorithm>
 #include "base/file.h"
 #include "model/core/host_paths.h"
 #include "shim/backup/replacement.h"
@@ -55,7 +56,14 @@ Result<protocol::DataInfo> inspectDataCopy(const std::string& root,
   info.is_noted = record.stateful;
   info.is_unknown = record.backup.epoch == 0 && record.imported.empty();
   if (request.set_aside.empty()) info.storage = examineStorage(root, request.instance, request.use);
-  info.layer_databases = layerDatabasesOf(root, fmt::format("{}/{}", service, index));
+  const std::string instance = fmt::format("{}/{}", service, index);
+  info.layer_databases = layerDatabasesOf(root, instance);
+  if (request.use)
+    for (const auto& [name, inside] : request.use->volumes)
+      if (const std::string volume = paths::join(paths::dataDir(root, service, index), name);
+          std::ranges::count(info.storage.filled, volume) == 0)
+        if (std::string files = findUnseededFiles(root, instance, inside); !files.empty())
+          info.storage.in_layer[volume] = std::move(files);
   if (isRestoreIncomplete(root, request.instance))
     info.storage.absent = "a restore is in progress, or is being undone";
   return info;

@@ -64,6 +64,14 @@ bool hasLostBackedUpFiles(const StorageRecord& record, const GenerationSpec& spe
          !record.backup.was_empty;
 }
 
+// For a volume at /app/public/uploads, that is the `shared` directory public/uploads, if it exists.
+std::string formerDirOf(const std::string& data_dir, const std::string& inside) {
+  for (size_t at = 0; at != std::string::npos; at = inside.find('/', at + 1))
+    if (std::string dir = data_dir + inside.substr(at); isDirectory(dir) && hasAnyFile(dir))
+      return dir;
+  return data_dir;
+}
+
 // Returns what is absent.
 Result<std::string> checkStorage(const std::string& root, const GenerationSpec& spec,
                                  StorageCheck::For purpose) {
@@ -129,7 +137,7 @@ protocol::StorageVerdict examineStorage(const std::string& root, const InstanceR
   // A service without an image has used the whole directory, so its entries are no volumes.
   if (const std::string dir = dataDirOf(root, ref);
       isBelow(verdict.displaced, dir) && !hasVolumes(root, ref))
-    verdict.displaced = dir;
+    verdict.displaced = formerDirOf(dir, findPlace(found, verdict.displaced_by)->inside);
   return verdict;
 }
 

@@ -246,16 +246,17 @@ class RenameTest(StorageCase):
         volume.deploy()
         self.assertEqual(volume.rows(), "orders")
 
-    def test_a_service_that_becomes_an_image_is_told_to_move_all_its_files(self):
-        [store] = self.stores("packaged", ["below"])
-        store.has_image, store.inside = True, "/db/wal"
-        store.edit(image=True, release=None, run=None, network="host", user="redis", volumes={"db": "/db"})
-        advice = re.search("`(mv .*)`", store.deploy(check=77))[1]
-        self.c.run("stop", store.service, "-y")
-        self.c.bed.exec(1, advice)
-        store.deploy()
-        self.c.run("start", store.service)
-        self.assertEqual(store.rows(), "orders")
+    def test_a_service_that_becomes_an_image_is_told_which_files_to_move(self):
+        for name, volume in ("whole", "/db"), ("part", "/db/wal"):
+            [store] = self.stores(name, ["below"])
+            store.has_image, store.inside = True, "/db/wal"
+            store.edit(image=True, release=None, run=None, network="host", user="redis", volumes={"db": volume})
+            advice = re.search("`(mv .*)`", store.deploy(check=77))[1]
+            self.c.run("stop", store.service, "-y")
+            self.c.bed.exec(1, advice)
+            store.deploy()
+            self.c.run("start", store.service)
+            self.assertEqual(store.rows(), "orders")
 
     def test_a_change_from_or_to_a_mount_names_the_files_that_it_leaves(self):
         data, mount = self.stores("left", ["data", "mount"])
