@@ -8,6 +8,7 @@
 #include "ops/artifacts/release_source.h"
 #include "ops/artifacts/spare_specs.h"
 #include "ops/artifacts/specs.h"
+#include "ops/core/checkout.h"
 #include "ops/core/contacts.h"
 #include "ops/plan/rollback_targets.h"
 #include "ops/state/history.h"
@@ -211,6 +212,21 @@ void warnOfHiddenValues(Operation& operation, const WantedService& wanted,
           fmt::format("the hidden variable {} gets its earlier value, which may be revoked", name));
 }
 
+// A rotation of secrets is no reason for a rollback, but a new value of `vars` may be.
+Result<void> checkLastChangeIsUndoable(Operation& operation, const Earlier& earlier) {
+  const Desired& desired = earlier.desired;
+  if (earlier.is_unfinished || !desired.changes.has_newer_values ||
+      !haveVariablesChangedLast(operation, earlier.service, changeInEffect(desired).at))
+    return {};
+  return fail(
+      Code::kRefused,
+      "{0}: nothing was changed: its last change was to `vars` in cluster.yaml, which a rollback "
+      "keeps; revert that edit, and run 'clusterctl apply {0}'; 'clusterctl rollback {0} --change "
+      "{1}' "
+      "undoes the change before it",
+      operation.inventory().applicationOf(earlier.service), changeToUndo(desired));
+}
+
 // Before 0.6.0, a full list of good specs could lose the one before the last change.
 void warnOfSkippedChange(Operation& operation, const Earlier& earlier, const Version& target) {
   const Desired& desired = earlier.desired;
@@ -371,6 +387,7 @@ Result<void> returnToTargets(Operation& operation, const DeployRequest& request,
       one.approve = std::bind_front(checkStillDue, std::cref(processes[i]), change, digest);
     addSettings(processes[i], one, outcome);
     warnOfHiddenValues(operation, one, outcome.settings);
+    if (!version && change.empty()) CCTL_CHECK(checkLastChangeIsUndoable(operation, processes[i]));
     if (!version) warnOfSkippedChange(operation, processes[i], one.version);
     const Manifest* today = inventory.findService(one.service);
     outcome.differs |= !today || specDigest(inventory, *today, one.version) != digest;

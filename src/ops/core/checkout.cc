@@ -10,8 +10,8 @@
 #include "model/parse/merge.h"
 #include "model/render/render.h"
 #include "ops/core/digest_keys.h"
-#include "ops/core/file_history.h"
 #include "ops/core/git.h"
+#include "ops/core/past_inventories.h"
 #include "ops/masters/inventory_commit.h"
 #include "ops/state/superseded.h"
 
@@ -50,6 +50,15 @@ std::set<std::string> filesOfServices(const Inventory& inventory,
   return names;
 }
 
+// The jobs of one CI runner count as one person.
+std::string personOf(const std::string& identity) {
+  return identity.substr(0, identity.find(" ("));
+}
+
+bool isNewContent(const ContentHistory& known, const std::string& digest) {
+  return known.digest != digest && std::ranges::count(known.earlier, digest) == 0;
+}
+
 // A checkout that descends from the commit of a change has reverted it on purpose.
 bool hasSeenChange(Operation& operation, const std::string& name, const ContentHistory& known) {
   if (known.commit.empty() || !name.starts_with(kInventoryFolder)) return false;
@@ -62,9 +71,38 @@ bool hasSeenChange(Operation& operation, const std::string& name, const ContentH
   return answer->second;
 }
 
-ContentHistories findUnseenChanges(Operation& operation, const ContentMemory& memory,
-                                   const ContentDigests& digests) {
+// Whether the checkout's edit of a file starts from another version than a colleague has applied. A
+// squashed merge brings that version without its commit. On one machine, people may share a
+// checkout.
+bool hasDiverged(Operation& operation, const DigestKey& key, const std::string& name,
+                 const ContentHistory& known) {
+  const std::string person = personOf(known.by);
+  if (known.digest.empty() || !name.starts_with(kInventoryFolder) ||
+      person == personOf(operation.identity.text()) ||
+      (known.commit.empty() && person.ends_with("@" + operation.identity.machine)) ||
+      !inventoryCommit(operation) || inventoryCommit(operation)->id == known.commit ||
+      hasSeenChange(operation, name, known))
+    return false;
+  CheckoutState& state = *operation.checkout;
+  const std::lock_guard lock(state.mutex);
+  if (!state.past) {
+    state.past.emplace();
+    for (const Inventory& one : loadPastInventories(operation.inventory(), operation.cancel))
+      state.past->push_back(filesOfCheckout(one));
+  }
+  return !state.past->empty() && std::ranges::none_of(*state.past, [&](const CheckoutFiles& files) {
+    return files.contains(name) && keyedDigest(key.secret, name, files.at(name)) == known.digest;
+  });
+}
+
+ContentHistories findUnseenChanges(Operation& operation, const DigestKey& key,
+                                   const ContentMemory& memory, const ContentDigests& digests) {
   ContentHistories found = findSuperseded(memory, digests);
+  for (const auto& [name, known] : memory.entries)
+    if (const auto own = digests.find(name);
+        own != digests.end() && isNewContent(known, own->second) && !own->second.empty() &&
+        hasDiverged(operation, key, name, known))
+      found[name] = known;
   std::erase_if(found,
                 [&](const auto& one) { return hasSeenChange(operation, one.first, one.second); });
   return found;
@@ -93,50 +131,19 @@ Result<ContentHistories> findOutdated(Operation& operation, const ServiceName& o
   if (memory.key_id.empty()) return ContentHistories();
   CCTL_TRY(const DigestKey key, findDigestKey(operation, memory.key_id));
   if (key.id != memory.key_id) return ContentHistories();
-  return findUnseenChanges(operation, memory, digestsOf(contents, key, memory));
+  return findUnseenChanges(operation, key, memory, digestsOf(contents, key, memory));
 }
 
-// Those of `contents` that the cluster has never had, with what it has in their place.
-Result<ContentHistories> findEdited(Operation& operation, const ServiceName& owner,
-                                    const CheckoutFiles& contents, DigestKey& key) {
-  ContentHistories edited;
-  if (!hasCheckout(operation)) return edited;
-  CCTL_TRY(ContentMemory memory, readContentMemory(operation.registers, owner));
-  if (memory.key_id.empty()) return edited;
-  CCTL_TRY(key, findDigestKey(operation, memory.key_id));
-  if (key.id != memory.key_id) return edited;
-  for (const auto& [name, digest] : digestsOf(contents, key, {}))
-    if (const ContentHistory& known = memory.entries[name];
-        known.digest != digest && std::ranges::count(known.earlier, digest) == 0)
-      edited[name] = known;
-  return edited;
-}
-
-// The edited files whose git history lacks the cluster's version. Uncommitted edits may well build
-// on each other.
-Result<ContentHistories> findDiverged(Operation& operation, const CheckoutFiles& files) {
-  DigestKey key;
-  CCTL_TRY(ContentHistories edited, findEdited(operation, {}, files, key));
-  std::erase_if(edited, [&](const auto& one) {
-    const std::string& name = one.first;
-    const ContentHistory& known = one.second;
-    if (known.digest.empty() || !isServiceFile(name) || !inventoryCommit(operation) ||
-        (known.commit.empty() && cleanCommit(operation).empty()) ||
-        hasSeenChange(operation, name, known))
-      return true;
-    const auto versions =
-        committedVersionsOf(operation.inventory(), name.substr(kInventoryFolder.size()),
-                            files.at(name), operation.cancel);
-    return versions.empty() || std::ranges::any_of(versions, [&](const std::string& text) {
-             return keyedDigest(key.secret, name, text) == known.digest;
-           });
-  });
-  return edited;
-}
-
-CheckoutFiles onlyFiles(CheckoutFiles files, const std::set<std::string>& names) {
-  std::erase_if(files, [&](const auto& one) { return !names.contains(one.first); });
-  return files;
+// False if the cluster cannot tell.
+bool hasNewContent(Operation& operation, const ServiceName& owner, const CheckoutFiles& contents) {
+  if (!hasCheckout(operation)) return false;
+  Result<ContentMemory> memory = readContentMemory(operation.registers, owner);
+  if (!memory || memory->key_id.empty()) return false;
+  const Result<DigestKey> key = findDigestKey(operation, memory->key_id);
+  return key && key->id == memory->key_id &&
+         std::ranges::any_of(digestsOf(contents, *key, {}), [&](const auto& one) {
+           return isNewContent(memory->entries[one.first], one.second);
+         });
 }
 
 // `select` removes the digests that do not take effect. Every change stores the key again, so that
@@ -225,12 +232,10 @@ std::string changeText(const std::string& name, const ContentHistory& known) {
                      formatTime(known.at));
 }
 
-// The jobs of one CI runner count as one person.
 ChangesOfOthers changesOfOthers(const Operation& operation, const ContentHistories& all) {
-  const auto person = [](const std::string& text) { return text.substr(0, text.find(" (")); };
   ChangesOfOthers changes;
   for (const auto& [name, known] : all)
-    if (person(known.by) != person(operation.identity.text()))
+    if (personOf(known.by) != personOf(operation.identity.text()))
       changes[name] = changeText(name, known);
   return changes;
 }
@@ -348,7 +353,7 @@ Result<std::set<std::string>> recordCheckout(Operation& operation, const Sent& s
     if (for_masters == nullptr)
       std::erase_if(digests,
                     [&](const auto& one) { return isServiceFile(one.first) && stays(one); });
-    kept = outdated = findUnseenChanges(operation, memory, digests);
+    kept = outdated = findUnseenChanges(operation, key, memory, digests);
     std::erase_if(kept, std::not_fn(stays));
     std::erase_if(digests, stays);
     addSpecDigests(operation.inventory(), key, digests);
@@ -435,25 +440,29 @@ Result<ChangesOfOthers> findReplacedFiles(Operation& operation, const Manifest& 
     if (matters) used.insert(kClusterFile);
   }
   std::erase_if(outdated, [&](const auto& one) { return !used.contains(one.first); });
-  CCTL_TRY(ContentHistories diverged,
-           findDiverged(operation, onlyFiles(filesOfCheckout(inventory), used)));
-  outdated.merge(diverged);
   return changesOfOthers(operation, outdated);
 }
 
 bool hasNewFiles(Operation& operation, const std::set<ServiceName>& services) {
-  std::set<std::string> names = filesOfServices(operation.inventory(), services);
-  names.insert(kClusterFile);
-  DigestKey key;
-  const auto edited =
-      findEdited(operation, {}, onlyFiles(filesOfCheckout(operation.inventory()), names), key);
-  return edited && !edited->empty();
+  const std::set<std::string> names = filesOfServices(operation.inventory(), services);
+  CheckoutFiles files = filesOfCheckout(operation.inventory());
+  std::erase_if(files, [&](const auto& one) {
+    return isServiceFile(one.first) && !names.contains(one.first);
+  });
+  return hasNewContent(operation, {}, files);
 }
 
 bool hasNewSecrets(Operation& operation, const ServiceName& service, const SecretValues& secrets) {
-  DigestKey key;
-  const auto edited = findEdited(operation, service, secrets, key);
-  return edited && !edited->empty();
+  return hasNewContent(operation, service, secrets);
+}
+
+bool haveVariablesChangedLast(Operation& operation, const ServiceName& service, WallTime since) {
+  const auto entries_of = [&](const ServiceName& owner) {
+    return readContentMemory(operation.registers, owner).value_or(ContentMemory()).entries;
+  };
+  for (const auto& [name, secret] : entries_of(service)) since = std::max(since, secret.at);
+  const ContentHistory variables = entries_of({})[variablesEntryOf(service)];
+  return variables.earlier.size() > 1 && variables.at > since;
 }
 
 Result<ChangesOfOthers> findReplacedSecrets(Operation& operation, const ServiceName& service,

@@ -94,6 +94,10 @@ using ChangesOfOthers = std::map<std::string, std::string>;  // by the name of t
 bool hasNewFiles(Operation& operation, const std::set<ServiceName>& services);
 bool hasNewSecrets(Operation& operation, const ServiceName& service, const SecretValues& secrets);
 
+// Whether the values that it takes from cluster.yaml have changed since then, and after its
+// secrets.
+bool haveVariablesChangedLast(Operation& operation, const ServiceName& service, WallTime since);
+
 // kRefused if the service lacks a manifest only because a colleague has not shared it yet.
 [[nodiscard]] Result<void> checkRemovalIsMeant(Operation& operation, const ServiceName& service);
 

@@ -1,6 +1,7 @@
 #include "ops/core/git.h"
 
 #include <filesystem>
+#include <set>
 #include <sstream>
 
 #include "base/append.h"
@@ -102,17 +103,39 @@ bool gitHasNeverHad(const Inventory& inventory, const std::string& path,
          git.run({"rev-list", "-1", "--full-history", "HEAD", "--", path}).value_or("?").empty();
 }
 
-std::vector<std::string> gitContentsOf(const std::string& file, const CancelToken* cancel) {
-  const std::filesystem::path path = resolvedPath(file);
-  const Git git{path.parent_path(), cancel};
-  std::vector<std::string> contents;
-  if (git.run({"rev-parse", "--is-shallow-repository"}).value_or("") != "false\n") return contents;
-  const std::string name = path.filename().string();
-  std::istringstream commits(
-      git.run({"rev-list", "-20", "--full-history", "HEAD", "--", name}).value_or(""));
-  for (std::string commit; commits >> commit;)
-    contents.push_back(git.run({"show", fmt::format("{}:./{}", commit, name)}).value_or(""));
-  return contents;
+std::vector<PastContents> gitPastOf(const Inventory& inventory, const CancelToken* cancel) {
+  const Git git{resolvedPath(inventory.directory), cancel};
+  std::vector<PastContents> past;
+  std::istringstream facts(
+      git.run({"rev-parse", "--is-shallow-repository", "--show-toplevel"}).value_or(""));
+  std::string is_shallow, top;
+  if (!std::getline(facts, is_shallow) || !std::getline(facts, top) || is_shallow != "false")
+    return past;
+  const auto list = [&](std::vector<std::string> words) {
+    words.emplace_back("--");
+    for (const std::string& directory : inventory.directories)
+      words.push_back(resolvedPath(directory));
+    return std::istringstream(git.run(words).value_or(""));
+  };
+  const auto names_in = [&](std::vector<std::string> words) {
+    std::set<std::string> names;
+    auto output = list(std::move(words));
+    for (std::string name; std::getline(output, name, '\0');) names.insert(name);
+    return names;
+  };
+  auto commits = list({"rev-list", "-20", "--full-history", "HEAD"});
+  for (std::string commit; commits >> commit;) {
+    const auto existing = names_in({"ls-tree", "-r", "--name-only", "--full-name", "-z", commit});
+    const auto changed = names_in({"diff-index", "--name-only", "-z", commit});
+    PastContents& contents = past.emplace_back();
+    for (const std::string& file : inventory.files)
+      if (const std::string name = resolvedPath(file).lexically_relative(top);
+          !existing.contains(name))
+        contents[file] = fail(Code::kNotFound, "{} is not in {}", name, commit);
+      else if (changed.contains(name))
+        contents[file] = git.run({"cat-file", "blob", fmt::format("{}:{}", commit, name)});
+  }
+  return past;
 }
 
 }  // namespace cctl::ops

@@ -23,8 +23,9 @@ bool gitContains(const Inventory& inventory, const std::string& commit, const Ca
 // False also if git cannot tell, as in a shallow clone. `path` is relative to the inventory.
 bool gitHasNeverHad(const Inventory& inventory, const std::string& path, const CancelToken* cancel);
 
-// The file's contents in the latest commits that changed it. Empty if git cannot tell, as in a
-// shallow clone.
-std::vector<std::string> gitContentsOf(const std::string& file, const CancelToken* cancel);
+// For each of the latest commits that changed the inventory: the contents of its present files that
+// differed then, by the paths of Inventory::files. Empty if git cannot tell, as in a shallow clone.
+using PastContents = std::map<std::string, Result<std::string>>;  // kNotFound: it did not exist
+std::vector<PastContents> gitPastOf(const Inventory& inventory, const CancelToken* cancel);
 
 }  // namespace cctl::ops

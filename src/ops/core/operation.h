@@ -54,6 +54,8 @@ struct CheckoutState {
   std::mutex mutex;                                // guards what follows
   std::map<std::string, std::string> digest_keys;  // by ID
   std::map<std::string, bool> ancestors;  // by commit: whether the checkout descends from it
+  std::optional<std::vector<std::map<std::string, std::string>>>
+      past;  // its files in the latest commits
 };
 
 struct HostAnswers;
