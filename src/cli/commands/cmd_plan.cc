@@ -422,8 +422,11 @@ Result<int> runApply(Context& context, PlanOptions options) {
     return saved.empty() ? Result<void>()
                          : checkHolds(options.file, saved, plan, originOf(*operation, request));
   };
-  const auto confirm = [&](const ops::Proposal& plan) {
+  const auto confirm = [&](const ops::Proposal& plan) -> Result<void> {
     if (!context.json()) context.print(clusterText(context, plan));
+    if (std::ranges::any_of(plan.services, &ops::ServicePlan::restores_secret))
+      CCTL_CHECK(context.confirm(
+          "This brings back a secret that a colleague has replaced. Carry it out?"));
     return plan.hasRemovals() ? context.confirm("This takes instances away for good. Carry it out?")
                               : Result<void>();
   };

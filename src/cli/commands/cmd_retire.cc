@@ -178,6 +178,9 @@ std::string obstaclesText(const ServiceName& service, const ops::RetireView& vie
   for (const ops::SeenClient& seen : view.clients.clients)
     text += fmt::format("  connected to {}: {}\n", printable(seen.client.instance),
                         clientName(seen.client));
+  for (const HttpRoute& route : view.borrowing_routes)
+    text += fmt::format("  {} uses its certificate for {}; copy `tls` to that route\n",
+                        route.service, route.host);
   for (const std::string& route : view.busy_routes)
     text +=
         fmt::format("  its route {} has served requests throughout the last 15 seconds\n", route);
@@ -307,6 +310,8 @@ Result<int> retireProcesses(Context& context, RetireOptions options) {
     whole.placement.insert(whole.placement.end(), view.placement.begin(), view.placement.end());
     showPastClients(context, process, view);
     appendTo(whole.busy_routes, view.busy_routes);
+    for (const HttpRoute& route : view.borrowing_routes)
+      if (!target.includes(ServiceName(route.service))) whole.borrowing_routes.push_back(route);
     for (const ServiceName& dependent : view.dependants)
       if (!target.includes(dependent)) whole.dependants.push_back(dependent);
     for (const ops::SeenClient& seen : view.clients.clients)

@@ -94,6 +94,7 @@ void addPlan(const WantedService& wanted, const SeenPlan& seen, const IngressRec
   }
   plan.planned = planInputOf(planned.snapshot, planned.intent);
   plan.plan = planned.plan;
+  plan.restores_secret = seen.restores_secret;
   if (wanted.isMove()) return;
   // A canary leaves the routes as they are.
   if (!wanted.options.canary_only &&

@@ -100,7 +100,7 @@ void migrationIsInEffect(Check& c) {
       std::ranges::count(c.plan.hooks, DeployHook::kPreDeploy) == 0)
     c.refuse(Code::kRefused,
              c.withDueHooks(fmt::format(
-                 "{}: nothing was changed: the restored data is older than the pre_deploy of {}",
+                 "{}: nothing was changed: the restored data may lack the pre_deploy of {}",
                  c.application(), c.wanted.version)));
 }
 
@@ -180,6 +180,15 @@ void hostsAreSetUp(Check& c) {
   }
 }
 
+void formerHostsAreListed(Check& c) {
+  if (!c.seen.plan->unlisted_hosts.empty())
+    c.refuse(Code::kRefused,
+             fmt::format("nothing was changed: {} would keep running on {}, which has left the "
+                         "inventory; list that host until it is drained, or power it off and pass "
+                         "--skip-unreachable",
+                         c.wanted.service, fmt::join(c.seen.plan->unlisted_hosts, ", ")));
+}
+
 void portsAreFree(Check& c) {
   for (const auto& [port, error] : c.seen.plan->taken_ports)
     if (!c.freed_ports.contains(port)) c.require(fail(error));
@@ -201,6 +210,16 @@ void dataIsKept(Check& c) {
         !primaryOf(id.service, planned.intent.members.value_or(Members())))
       c.warn(id.text(),
              fmt::format("moves without its data on {}: {}", handover.from, kWhatIsLost));
+}
+
+void visitorsSeeOneData(Check& c) {
+  if (c.seen.plan->splits_data)
+    c.refuse(
+        Code::kRefused,
+        fmt::format("nothing was changed: a further instance of {} would serve its route without "
+                    "the files of the first; keep one instance, or move them to a database or a "
+                    "bucket; if each instance may have its own files, pass --without-data",
+                    c.wanted.service));
 }
 
 void storageIsNotInherited(Check& c) {
@@ -428,6 +447,21 @@ std::vector<HttpRoute> routesAfterCommand(const Check& c) {
   return routes;
 }
 
+void certificatesStay(Check& c) {
+  if (!c.plan.isGone()) return;
+  const std::vector<HttpRoute> after = routesAfterCommand(c);
+  for (const HttpRoute& route : routesBorrowingFrom(c.cluster.ingress, c.wanted.service.str())) {
+    const auto provides_it = [&](const HttpRoute& one) {
+      return one.host == route.host && !one.cert_secret.empty();
+    };
+    if (c.inventory().services.contains(ServiceName(route.service)) &&
+        std::ranges::none_of(after, provides_it))
+      c.refuse(Code::kRefused, fmt::format("{} was not removed, because {} uses its certificate "
+                                           "for {}; first copy `tls` to that route",
+                                           c.wanted.service, route.service, route.host));
+  }
+}
+
 // Only an edit of the manifest removes a password. An earlier spec gets the deployed passwords,
 // unless the deployed spec is lost or has just changed, or the address passes to another service.
 void passwordsStay(Check& c) {
@@ -497,7 +531,7 @@ constexpr CheckRow kChecks[] = {
     {Known::kPlan,       Applies::kToSpec,  Severity::kWarning,  hostsAreSetUp},
     {Known::kPlan,       Applies::kToSpec,  Severity::kWarning,  dataIsKept},
     {Known::kPlan,       Applies::kToSpec,  Severity::kWarning,  releaseIsNewer},
-    {Known::kPlan,       Applies::kToSpec,  Severity::kWarning,  imageIsCurrent},
+    {Known::kPlan,       Applies::kToSpec,  Severity::kRefusal,  imageIsCurrent},
     {Known::kPlan,       Applies::kToWork,  Severity::kWarning,  networkIsChosen},
     {Known::kPlan,       Applies::kToWork,  Severity::kWarning,  publicPortsStay},
     {Known::kPlan,       Applies::kToSpec,  Severity::kWarning,  hooksHaveRun},
@@ -513,6 +547,7 @@ constexpr CheckRow kChecks[] = {
     {Known::kPlan,       Applies::kToSpec,  Severity::kInvalid,  [](Check& c) { c.require(c.seen.plan->chains_stay); }},
     {Known::kPlan,       Applies::kToSpec,  Severity::kRefusal,  passwordsStay},
     {Known::kPlan,       Applies::kAlways,  Severity::kRefusal,  routesHaveSuccessors},
+    {Known::kPlan,       Applies::kAlways,  Severity::kRefusal,  certificatesStay},
     {Known::kPlan,       Applies::kAlways,  Severity::kWarning,  busyRoutesStay},
     {Known::kPlan,       Applies::kToSpec,  Severity::kInvalid,  [](Check& c) { c.require(c.seen.plan->dependents_render); }},
     {Known::kPlan,       Applies::kToSpec,  Severity::kInvalid,  portsAreFree},
@@ -522,6 +557,8 @@ constexpr CheckRow kChecks[] = {
     {Known::kPlan,       Applies::kToWork,  Severity::kRefusal,  hooksCanRun},
     {Known::kNone,       Applies::kToSpec,  Severity::kWarning,  storageIsNotInherited},
     {Known::kPlan,       Applies::kAlways,  Severity::kRefusal,  dataKeepsItsService},
+    {Known::kPlan,       Applies::kToSpec,  Severity::kRefusal,  visitorsSeeOneData},
+    {Known::kPlan,       Applies::kToSpec,  Severity::kRefusal,  formerHostsAreListed},
     {Known::kPlan,       Applies::kToSpec,  Severity::kWarning,  majorityRuns},
     {Known::kPlan,       Applies::kToSpec,  Severity::kRefusal,  [](Check& c) { c.require(checkMembersAllow(c.planned())); }},
     {Known::kPlan,       Applies::kToSpec,  Severity::kRefusal,  linksFitPrimary},

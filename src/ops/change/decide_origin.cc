@@ -98,16 +98,24 @@ void imageIsCurrent(Check& c) {
   if (repository.empty() || c.wanted.names_source || (former.empty() && !is_repeated)) return;
   std::string stamp = formatTime(c.cluster.now).substr(0, 16);  // up to the minute
   std::erase_if(stamp, [](char one) { return one < '0' || one > '9'; });
-  const size_t dash = version.rfind('-');
-  const bool has_stamp = dash != std::string::npos && version.size() - dash - 1 == stamp.size() &&
-                         version.find_first_not_of("0123456789", dash + 1) == std::string::npos;
-  c.warn(
-      c.application().str(),
+  const auto tag_of = [&](const std::string& name) {
+    const size_t dash = name.rfind('-');
+    const bool has_stamp = dash != std::string::npos && name.size() - dash - 1 == stamp.size() &&
+                           name.find_first_not_of("0123456789", dash + 1) == std::string::npos;
+    return has_stamp ? name.substr(0, dash) : name;
+  };
+  const std::string text =
       fmt::format("a version never changes, so `{}` is the image that was stored first{}", version,
-                  former.empty() ? "" : ", from " + former),
-      commandStep("fetches today's",
-                  fmt::format("deploy {0} {1}-{2} --image {3}:{1}", c.application(),
-                              has_stamp ? version.substr(0, dash) : version, stamp, repository)));
+                  former.empty() ? "" : ", from " + former);
+  const NextStep fetch = commandStep(
+      "fetches today's", fmt::format("deploy {0} {1}-{2} --image {3}:{1}", c.application(),
+                                     tag_of(version), stamp, repository));
+  if (version == c.plan.deployed || (version != "latest" && version != tag_of(c.plan.deployed)))
+    return c.warn(c.application().str(), text, fetch);
+  c.refuse(Code::kRefused,
+           fmt::format("{0}: nothing was changed: {1}; 'clusterctl rollback {0} {2}' returns to it",
+                       c.application(), text, version),
+           fetch);
 }
 
 }  // namespace cctl::ops

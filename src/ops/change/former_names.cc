@@ -1,19 +1,14 @@
 #include "ops/change/former_names.h"
 
-#include <algorithm>
 #include <nlohmann/json.hpp>
 
 #include "ops/artifacts/specs.h"
-#include "ops/core/observe.h"
+#include "ops/change/placement_risks.h"
+#include "ops/plan/storage_warnings.h"
 #include "ops/state/data_owners.h"
 
 namespace cctl::ops {
 namespace {
-
-bool keepsFiles(const Manifest& manifest) {
-  return manifest.stateful ||
-         (!manifest.shared.empty() && manifest.source.find("stateful") == nullptr);
-}
 
 // A service that gets `processes` leaves its data to the first of them that keeps files. Otherwise,
 // the command, the image and the volumes tell.
@@ -32,15 +27,6 @@ bool takesPlaceOf(Operation& operation, const Manifest& fresh, const ServiceName
   return spec && program(spec->manifest) == program(fresh);
 }
 
-bool hasFilesOnHosts(Operation& operation, const ServiceName& service, const Desired& desired) {
-  std::vector<HostName> hosts = hostsOf(placementOf(service, desired));
-  std::erase_if(hosts,
-                [&](const HostName& host) { return !operation.inventory().hosts.contains(host); });
-  operation.fleet.begin(hosts, Need::kShim);
-  const Result<Snapshot> snapshot = observeService(operation, service, hosts);
-  return snapshot && std::ranges::any_of(snapshot->generations(), &ObservedInstance::has_data);
-}
-
 }  // namespace
 
 Result<std::map<ServiceName, bool>> findFormerNames(Operation& operation, const Manifest& fresh) {
@@ -55,7 +41,7 @@ Result<std::map<ServiceName, bool>> findFormerNames(Operation& operation, const 
     if (!owners.empty())
       names[service] = takesPlaceOf(operation, fresh, service, desired);
     else if (!fresh.shared.empty() && takesPlaceOf(operation, fresh, service, desired) &&
-             hasFilesOnHosts(operation, service, desired))
+             hasFilesAt(operation, placementOf(service, desired)))
       names[service] = true;
   }
   return names;

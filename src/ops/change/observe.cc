@@ -10,6 +10,7 @@
 #include "ops/change/observe_intent.h"
 #include "ops/change/observe_replica_set.h"
 #include "ops/change/origin.h"
+#include "ops/change/placement_risks.h"
 #include "ops/commands/retire.h"
 #include "ops/core/contacts.h"
 #include "ops/core/host_settings.h"
@@ -104,10 +105,18 @@ Result<void> observeOrigin(Operation& operation, const Wanted& all, const Wanted
     seen.deployed_procfile = readCommits(operation.registers, wanted.service)
                                  .value_or(CommitLog())
                                  .procfileOf(desired.version);
-  if (wanted.yields_to_colleagues &&
+  // Going back would stop a stateful instance, or move it.
+  const bool costs_outage =
+      wanted.stateful && !wanted.names_version && !seen.planned.plan.waves.empty();
+  if ((wanted.yields_to_colleagues || costs_outage) &&
       (!wanted.names_version || !seen.other_changes || !seen.other_changes->empty()))
     seen.undone = findReplacedFiles(operation, wanted.manifest()).value_or(ChangesOfOthers());
   if (!seen.undone.empty()) return {};
+  if (all.settings == CheckoutUse::kRestore && !wanted.yields_to_colleagues)
+    seen.restores_secret =
+        !findReplacedSecrets(operation, wanted.service, intent.setting.context->secrets)
+             .value_or(ChangesOfOthers())
+             .empty();
   if (const auto warned =
           warnOfUndoing(operation, wanted.service, intent.setting.context->secrets, all.settings);
       !warned)
@@ -140,6 +149,11 @@ Result<SeenPlan> observeRollout(Operation& operation, const Wanted& all,
   }
   CCTL_TRY(seen.taken_ports, findTakenPorts(operation, wanted.manifest(), plan));
   if (wanted.isMove()) return seen;
+  if (wanted.from_checkout && !wanted.options.without_data) {
+    seen.splits_data = wouldSplitData(operation, seen.planned);
+    if (!wanted.options.skip_unreachable)
+      seen.unlisted_hosts = findUnlistedHosts(operation, seen.planned);
+  }
   CCTL_TRY(seen.replica_set_links, observeReplicaSetLinks(operation, seen.planned));
   seen.proxies_fit = checkProxiesFit(operation, wanted.manifest(), targetHosts(operation, intent));
   seen.chains_stay = checkChainsStay(operation, wanted.manifest(), intent.setting.context->secrets);

@@ -31,7 +31,8 @@ struct ServicePlan {
   std::string stale_lock;           // its holder
   bool edited = false;              // only the registry changes
   bool secrets_behind = false;      // a host lacks its current values, and no instance changes
-  bool backup_is_open = false;  // an instance awaits its restore, or its first backup has failed
+  bool backup_is_open = false;   // an instance awaits its restore, or its first backup has failed
+  bool restores_secret = false;  // to a value that somebody else has replaced
   std::vector<DependantChange> dependants;
   std::vector<HostName> skipped;
 

@@ -5,6 +5,7 @@
 #include "ops/engine/deployed.h"
 #include "ops/engine/intents.h"
 #include "ops/engine/predictions.h"
+#include "ops/ingress/ingress_rules.h"
 #include "ops/state/supervision.h"
 
 namespace cctl::ops {
@@ -63,6 +64,10 @@ Result<RetireView> examineRetire(Operation& operation, const ServiceName& servic
     return desired && desired->version.empty() &&
            isRetired(operation.registers, one).value_or(false);
   });
+  const Inventory& inventory = operation.inventory();
+  CCTL_TRY(const IngressRecord ingress,
+           inventory.ingress ? readIngressRecord(operation.registers) : IngressRecord());
+  std::vector<HttpRoute> borrowing = routesBorrowingFrom(ingress, service.str());
   return RetireView{
       known.desired.version,
       placementOf(service, known.desired),
@@ -71,7 +76,8 @@ Result<RetireView> examineRetire(Operation& operation, const ServiceName& servic
       std::move(dependants),
       std::move(clients),
       findBusyRoutes(operation, service),
-      findPastClients(operation, service, operation.runtime().wall() - std::chrono::days(30))};
+      findPastClients(operation, service, operation.runtime().wall() - std::chrono::days(30)),
+      std::move(borrowing)};
 }
 
 Result<Intent> removalOf(Operation& operation, const RetireRequest& request) {

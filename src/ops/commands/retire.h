@@ -17,7 +17,8 @@ struct RetireView {
   std::vector<ServiceName> dependants;  // that declare it in depends_on
   ClientsOutcome clients;
   std::vector<std::string> busy_routes{};
-  PastClients past{};  // of the last 30 days
+  PastClients past{};                         // of the last 30 days
+  std::vector<HttpRoute> borrowing_routes{};  // see routesBorrowingFrom()
 
   bool exists() const { return !placement.empty() || endpoints != 0 || !version.empty(); }
 };

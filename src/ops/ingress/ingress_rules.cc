@@ -183,4 +183,16 @@ void endBackoff(IngressRecord& record) {
   }
 }
 
+std::vector<HttpRoute> routesBorrowingFrom(const IngressRecord& record,
+                                           const std::string& service) {
+  IngressRecord without = record;
+  std::erase_if(without.routes, [&](const HttpRoute& one) { return one.service == service; });
+  std::vector<HttpRoute> routes;
+  for (const HttpRoute& route : without.routes)
+    if (record.provided.contains(route.host) &&
+        certificateSourceOf(without, route.host) == CertificateSource::kNone)
+      routes.push_back(route);
+  return routes;
+}
+
 }  // namespace cctl::ops

@@ -41,4 +41,7 @@ void noteOrderFailure(IngressRecord& record, const std::string& host, const Erro
 // Makes failed orders due as soon as the authority allows.
 void endBackoff(IngressRecord& record);
 
+// The routes of other services that have no certificate but one that this service provides.
+std::vector<HttpRoute> routesBorrowingFrom(const IngressRecord& record, const std::string& service);
+
 }  // namespace cctl::ops

@@ -38,6 +38,11 @@ std::vector<std::string> writtenMounts(const std::vector<HostMount>& mounts) {
   return paths;
 }
 
+bool keepsFiles(const Manifest& manifest) {
+  return manifest.stateful ||
+         (!manifest.shared.empty() && manifest.source.find("stateful") == nullptr);
+}
+
 std::string majorityWarning(const Planned& planned) {
   const Intent& intent = planned.intent;
   Placement members = placementOf(intent.service(), planned.snapshot.desired);

@@ -8,6 +8,9 @@ namespace cctl::ops {
 // The paths of the host at which a container may keep data. Moves and exports omit them.
 std::vector<std::string> writtenMounts(const std::vector<HostMount>& mounts);
 
+// Whether its data directory is meant to last.
+bool keepsFiles(const Manifest& manifest);
+
 // Each is empty if there is nothing to say.
 
 // If the plan stops a stateful instance, of three or more, and no majority runs meanwhile.

@@ -88,6 +88,32 @@ class KeptData(ImageTest):
         self.c.run("start", "db")
         self.assertEqual(self.inside("db", "cat /db/data/orders"), b"1000\n")
 
+    def test_the_first_volume_does_not_erase_the_uploads(self):
+        self.manifest("photos", upgrade=QUICK)
+        self.deploy("photos", images.shell(images.directory("uploads")))
+        self.inside("photos", "echo picture >/uploads/first")
+        self.manifest("photos", upgrade=QUICK, stateful=True, volumes={"data": "/uploads"})
+        self.c.bed.exec(1, self.c.run("apply", "photos", check=77).stderr.split("`")[1])
+        self.c.run("apply", "photos")
+        self.assertEqual(self.inside("photos", "cat /uploads/first"), b"picture\n")
+
+    def test_a_new_mount_does_not_hide_a_volume(self):
+        self.start("replicas", stateful=True, volumes={"data": "/storage"})
+        self.manifest("replicas", upgrade=QUICK, mounts=[{"host": "/opt/a/b", "inside": "/storage", "create": True}])
+        advice = self.c.run("apply", "replicas", check=77).stderr
+        self.c.run("stop", "replicas", "-y")
+        self.c.bed.exec(1, advice.split("`")[1])
+        self.c.run("apply", "replicas")
+        self.c.run("start", "replicas")
+        self.assertEqual(self.inside("replicas", f"cat {DATABASE}"), database("first"))
+
+    def test_a_tag_does_not_return_to_its_first_image(self):
+        self.manifest("tagged", upgrade=QUICK, image="localhost:1/app")
+        for version in "latest", "latest-202701011200":
+            self.deploy("tagged", images.shell(), version)
+        self.assertIn("--image localhost:1/app:latest", self.c.run("deploy", "tagged", "latest", check=77).stderr)
+        self.c.run("rollback", "tagged", "latest")
+
 
 if __name__ == "__main__":
     unittest.main()

@@ -46,10 +46,12 @@ class TeamCase(SharedCluster):
 class DivergedManifest(TeamCase):
     def test_an_edit_of_an_old_manifest_does_not_drop_a_colleagues_setting(self):
         c = self.c
-        c.run("deploy", "shop", "1", "--from", sleeper(self.service("shop"), 1))
+        c.run("deploy", "shop", "1", "--from", sleeper(self.service("shop", "build: {}\n"), 1))
+        c.append("cluster.yaml", "overrides: {shop: {env: {STAGE: test}}}\n")
+        c.run("apply")
         commit(c.inventory)
         other = self.checkout()
-        self.service("shop", "env: {PAY: card}\n")
+        self.service("shop", "build: {}\nenv: {PAY: card}\n")
         commit(c.inventory)
         self.run_as_colleague("apply", "--yes")
         manifest, edit = other / "services/shop.yaml", "tags: [mine]\n"
@@ -61,6 +63,27 @@ class DivergedManifest(TeamCase):
         commit(other)
         manifest.write_text(manifest.read_text() + edit)
         c.run("apply", "--yes", inventory=other)
+
+
+class OutdatedValues(TeamCase):
+    def test_a_colleagues_variable_and_secret_stay(self):
+        c, key = self.c, Path(self.c.directory, "key")
+        key.write_text("first-key")
+        c.append("cluster.yaml", f"vars: {{api: old}}\nsecrets: {{key: {{file: {key}}}}}\n")
+        source = self.service("shop", "env: {API: '{{vars.api}}', KEY: '{{secret.key}}'}\n")
+        c.run("deploy", "shop", "1", "--from", sleeper(source, 1))
+        commit(c.inventory)
+        other = self.checkout()
+        before = (other / "cluster.yaml").read_text()
+        c.write("cluster.yaml", before.replace("api: old", "api: new"))
+        key.write_text("second-key")
+        self.run_as_colleague("apply")
+        (other / "cluster.yaml").write_text(before + "keep_releases: 12\n")
+        self.assertIn("which the cluster keeps", c.run("restart", "shop", inventory=other).stderr)
+        self.assertIn("lacks the change of cluster.yaml", c.run("deploy", "shop", "1", inventory=other, check=7).stderr)
+        key.write_text("first-key")
+        self.assertIn("brings back a secret", c.run("apply", check=64).stderr)
+        c.run("apply", "shop")
 
 
 class UnsharedManifest(TeamCase):

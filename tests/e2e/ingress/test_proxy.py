@@ -121,6 +121,19 @@ class Renewal(ProxyCase):
         self.assertIn("has no chain", self.c.run("apply", check=65).stderr)
 
 
+class SharedCertificate(ProxyCase):
+    def test_it_does_not_leave_with_one_service(self):
+        self.apply()
+        self.service("api", {"host": SHOP, "path": "/api"})
+        self.c.run("deploy", "api", "1")
+        Path(self.c.inventory, "services/web.yaml").unlink()
+        for command in ("retire", "web"), ("apply",):
+            self.assertIn("api uses its certificate", self.c.run(*command, "-y", check=77).stderr)
+        self.service("api", {"host": SHOP, "path": "/api", "tls": TLS}, secrets=self.secrets)
+        self.c.run("apply", "-y")
+        self.assertEqual(self.curl(self.secrets["cert"]["file"], self.addresses[0], path="/api")["service"], "api")
+
+
 class Balancer(ProxyCase):
     def test_it_needs_neither_a_server_name_nor_a_certificate(self):
         self.apply({"host": "new.test"}, trusted_proxies=self.client, health_path="/up")

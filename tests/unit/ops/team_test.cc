@@ -133,6 +133,16 @@ TEST_CASE("team: a deploy does not undo the settings of somebody else") {
   CHECK(run(world, applyWith(set), old).done());
 }
 
+TEST_CASE("team: an outdated apply does not stop a stateful instance") {
+  World world = teamWorld();
+  world.putService("db", "{hosts: [host1]}", "stateful: true\nenv: {MODE: old}\n");
+  mustRun(world, deploy("db", "1"));
+  const RunOptions old{.inventory = world.inventory(), .by_colleague = true};
+  world.editFile("services/db.yaml", "MODE: old", "MODE: new");
+  mustRun(world, deploy("db", "1"));
+  CHECK(run(world, applyWith([](auto&) {}), old).error.value().code == Code::kStalePlan);
+}
+
 TEST_CASE("team: apply stores a secret that only a hook uses") {
   World world = teamWorld();
   for (auto& [name, host] : world.hosts) host.features.emplace_back(protocol::kRunFeature);
@@ -142,6 +152,18 @@ TEST_CASE("team: apply stores a secret that only a hook uses") {
   ::setenv("TEAM_TOKEN", "second-token", 1);
   mustRun(world, applyWith([](auto&) {}));
   CHECK(world.host(1).secrets.at({"api", ""}).values.at("token") == "second-token");
+}
+
+TEST_CASE("team: a rollback does not undo a deploy in place of a later variable") {
+  World world = teamWorld();
+  mustRun(world, deploy("web", "2"));
+  world.editFile("cluster.yaml", "red", "blue");
+  mustRun(world, applyWith([](auto&) {}));
+  CHECK(run(world, rollback("web")).error.value().code == Code::kRefused);
+  ::setenv("TEAM_TOKEN", "second-token", 1);
+  mustRun(world, applyWith([](auto&) {}));
+  mustRun(world, rollback("web"));
+  CHECK(world.desired("web").version == "1");
 }
 
 TEST_CASE("team: a rollback from an old checkout keeps the deployed variables") {

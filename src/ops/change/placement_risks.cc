@@ -1,0 +1,58 @@
+#include "ops/change/placement_risks.h"
+
+#include <algorithm>
+
+#include "ops/core/probe.h"
+#include "ops/engine/data_copy.h"
+#include "ops/plan/storage_warnings.h"
+#include "protocol/diagnostics.h"
+
+namespace cctl::ops {
+namespace {
+
+// An instance without ports shows only through the sshd of its host.
+bool answersHost(Operation& operation, const HostName& asking, const Endpoint& endpoint) {
+  protocol::ReachRequest request{endpoint.address, {}};
+  for (const auto& [name, port] : endpoint.ports) request.ports.push_back(port);
+  if (request.ports.empty())
+    request.ports.push_back(operation.inventory().hosts.at(asking).ssh.port.value_or(22));
+  const auto reply =
+      askHost<protocol::ReachReply>(operation.fleet, asking, request, operation.cancel);
+  return reply && !reply->answering.empty();
+}
+
+}  // namespace
+
+bool hasFilesAt(Operation& operation, const Placement& instances) {
+  return std::ranges::any_of(instances, [&](const Placed& one) {
+    if (!operation.inventory().hosts.contains(one.host)) return false;
+    operation.fleet.begin({one.host}, Need::kShim);
+    const auto found = inspectData(operation, one.host, {operation.ref(one.instance)});
+    return found && !found->storage.filled.empty();
+  });
+}
+
+bool wouldSplitData(Operation& operation, const Planned& planned) {
+  const Manifest& manifest = planned.intent.manifest();
+  const Placement before = placementOf(manifest.service, planned.snapshot.desired);
+  return before.size() == 1 && planned.intent.instances.size() > 1 && !manifest.routes.empty() &&
+         !manifest.isReplicaSet() && keepsFiles(manifest) && hasFilesAt(operation, before);
+}
+
+std::set<HostName> findUnlistedHosts(Operation& operation, const Planned& planned) {
+  const auto& [intent, snapshot, plan] = planned;
+  std::set<HostName> hosts;
+  for (const auto& [id, host] : placementOf(intent.service(), snapshot.desired)) {
+    if (operation.inventory().hosts.contains(host) || snapshot.desired.held.contains(id.index))
+      continue;
+    const Endpoint* endpoint = snapshot.endpointOf(id.index);
+    // A job has no address to try.
+    if ((intent.manifest().isJob() && !intent.manifest().isTask()) ||
+        (endpoint != nullptr && endpoint->host == host && !intent.hosts.empty() &&
+         answersHost(operation, intent.hosts.front(), *endpoint)))
+      hosts.insert(host);
+  }
+  return hosts;
+}
+
+}  // namespace cctl::ops
