@@ -201,6 +201,15 @@ class ServiceProblems {
           ops::currentTaskRun(desired(), status) == nullptr)
         add(ProblemKind::kInstance, "the last run failed: " + job.last_run->result,
             job.last_run->started, {readLogs(row.index)});
+      // A master hears nothing of a run that hangs, so the `next_run` that it knows passes.
+      else if (job.running_since &&
+               (job.missed_run > job.running_since ||
+                (job.next_run && *job.next_run + std::chrono::minutes(1) < summary_.now)))
+        add(ProblemKind::kMissedRun,
+            fmt::format("its run of {} blocks the later ones; a restart ends it, and "
+                        "`schedule.timeout` prevents that",
+                        formatTime(*job.running_since)),
+            job.running_since, {readLogs(row.index)});
       else if (job.missed_run)
         add(ProblemKind::kMissedRun, "has missed its run of " + formatTime(*job.missed_run),
             job.missed_run, {stepOf(Remedy::kSeeEvents, name_.str())});

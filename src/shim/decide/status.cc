@@ -18,6 +18,8 @@ protocol::JobStatus jobStatusOf(const Lifecycle& state, const Situation& situati
   if (const auto last = protocol::decodeReply<protocol::JobRun>(job.last_run.text))
     status.last_run = *last;
   status.missed_run = job.missed_run;
+  if (status.running_since && state.on_schedule && !status.missed_run)
+    status.missed_run = planJob(*situation.spec.schedule, job.handled_until, situation.wall).missed;
   return status;
 }
 

@@ -242,6 +242,15 @@ TEST_CASE_FIXTURE(ThreeInstances, "a job's missed run is a problem") {
   CHECK(problems() == "missed-run/host2/web/1 ");
 }
 
+TEST_CASE_FIXTURE(ThreeInstances, "a job's run that blocks the next one is a problem") {
+  cluster.model().updateHost(HostName("host2"), [](HostView& host) {
+    host.instances.front().job =
+        protocol::JobStatus{.next_run = WallTime(-std::chrono::hours(1)),
+                            .running_since = WallTime(-std::chrono::hours(2))};
+  });
+  CHECK(problems() == "missed-run/host2/web/1 ");
+}
+
 TEST_CASE_FIXTURE(ThreeInstances, "a backup that has failed or is overdue is a problem") {
   const auto problems_with = [&](const protocol::BackupStatus& backup) {
     cluster.model().updateHost(HostName("host2"),
