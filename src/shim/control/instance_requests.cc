@@ -1,5 +1,6 @@
 #include "shim/control/instance_requests.h"
 
+#include "base/append.h"
 #include "protocol/generation_spec.h"
 #include "shim/control/backup_requests.h"
 #include "shim/control/heartbeat.h"
@@ -7,6 +8,7 @@
 #include "shim/control/record_requests.h"
 #include "shim/control/streams.h"
 #include "shim/host.h"
+#include "shim/logs/past_secrets.h"
 #include "shim/os/nss.h"
 #include "shim/storage/owner_pass.h"
 #include "shim/storage/presence.h"
@@ -97,9 +99,15 @@ KeptRequest onReconfigure(const Parts& parts, const ReconfigureRequest& request,
   return std::make_shared<Heartbeat>(parts.host.loop, responder);
 }
 
+std::vector<std::string> secretsInLogOf(const Parts& parts, const InstanceRef& ref) {
+  std::vector<std::string> secrets = parts.supervisor.secretsOf(ref);
+  if (parts.supervisor.logOf(ref)) appendTo(secrets, readPastSecrets(parts.host.root, ref));
+  return secrets;
+}
+
 KeptRequest onForget(const Parts& parts, const ForgetRequest& request, const Responder& responder) {
-  const bool is_plain = parts.supervisor.logOf(request.instance) &&
-                        parts.supervisor.secretsOf(request.instance).empty();
+  const bool is_plain =
+      parts.supervisor.logOf(request.instance) && secretsInLogOf(parts, request.instance).empty();
   parts.supervisor.forget(request, [=, &host = parts.host](const auto& reply) {
     if (reply) host.storage.forget(request.instance);
     if (reply && is_plain) markLogAsPlain(host.root, request.instance);
@@ -117,8 +125,8 @@ KeptRequest onFence(const Parts& parts, const FenceRequest& request, const Respo
 }
 
 KeptRequest onLogs(const Parts& parts, const LogsRequest& request, const Responder& responder) {
-  const auto secrets = [&supervisor = parts.supervisor, request] {
-    return request.masked ? supervisor.secretsOf(request.instance) : std::vector<std::string>();
+  const auto secrets = [parts, request] {
+    return request.masked ? secretsInLogOf(parts, request.instance) : std::vector<std::string>();
   };
   auto log = parts.supervisor.logOf(request.instance);
   if (!log && request.former) log = openFormerLog(parts.host, request);

@@ -10,6 +10,7 @@
 #include "shim/launch/container_plan.h"
 #include "shim/launch/host_plans.h"
 #include "shim/logs/log_file.h"
+#include "shim/logs/past_secrets.h"
 #include "shim/os/background.h"
 #include "shim/os/proc.h"
 #include "shim/persist/handover_mark.h"
@@ -129,6 +130,8 @@ class HostStorage final : public Storage {
   void discard(const GenerationId& id) override {
     const InstanceRef& ref = id.ref;
     host_.survivors.release(id.name());
+    if (const auto spec = readSpec(id))
+      std::ignore = addPastSecrets(host_.root, ref, spec->secrets);
     const std::string dir = paths::generationDir(host_.root, ref.service, ref.index,
                                                  static_cast<uint64_t>(id.generation));
     const std::string home = paths::instanceDir(host_.root, ref.service, ref.index);
@@ -145,6 +148,7 @@ class HostStorage final : public Storage {
   }
 
   void removeInstance(const InstanceRef& ref) override {
+    std::ignore = removePastSecrets(host_.root, ref);
     if (const auto log = logs_.extract(ref); !log.empty()) log.mapped()->close();
     host_.state.erase(ref);
     ::unlink(paths::currentLink(host_.root, ref.service, ref.index).c_str());

@@ -1,0 +1,48 @@
+#include "shim/logs/past_secrets.h"
+
+#include <algorithm>
+
+#include "base/file.h"
+#include "base/split.h"
+#include "model/core/host_paths.h"
+
+namespace cctl::shim {
+namespace {
+
+constexpr std::string_view kSecretSeparator("\0", 1);
+
+std::string pastSecretsFile(const std::string& root, const protocol::InstanceRef& ref) {
+  return paths::join(paths::instanceDir(root, ref.service, ref.index), "past-secrets");
+}
+
+}  // namespace
+
+std::vector<std::string> readPastSecrets(const std::string& root,
+                                         const protocol::InstanceRef& ref) {
+  const std::string text = readFile(pastSecretsFile(root, ref)).value_or("");
+  std::vector<std::string> secrets;
+  for (const std::string_view one : splitAt(text, kSecretSeparator))
+    if (!one.empty()) secrets.emplace_back(one);
+  return secrets;
+}
+
+Result<void> addPastSecrets(const std::string& root, const protocol::InstanceRef& ref,
+                            const std::vector<std::string>& secrets) {
+  constexpr size_t kMostKept = 200;
+  std::vector<std::string> all = readPastSecrets(root, ref);
+  const size_t known = all.size();
+  for (const std::string& one : secrets)
+    if (one.find('\0') == std::string::npos && std::ranges::count(all, one) == 0)
+      all.push_back(one);
+  if (all.size() == known) return {};
+  std::string text;
+  for (size_t i = all.size() - std::min(all.size(), kMostKept); i < all.size(); ++i)
+    text.append(all[i]).append(kSecretSeparator);
+  return replaceFile(pastSecretsFile(root, ref), text, 0600);
+}
+
+Result<void> removePastSecrets(const std::string& root, const protocol::InstanceRef& ref) {
+  return removeTree(pastSecretsFile(root, ref));
+}
+
+}  // namespace cctl::shim

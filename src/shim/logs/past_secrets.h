@@ -1,0 +1,20 @@
+// The secrets of an instance's earlier generations. Its log outlives them, and must still be
+// masked.
+#pragma once
+
+#include <string>
+#include <vector>
+
+#include "base/result.h"
+#include "protocol/instances.h"
+
+namespace cctl::shim {
+
+std::vector<std::string> readPastSecrets(const std::string& root, const protocol::InstanceRef& ref);
+// It keeps the last 200.
+[[nodiscard]] Result<void> addPastSecrets(const std::string& root, const protocol::InstanceRef& ref,
+                                          const std::vector<std::string>& secrets);
+[[nodiscard]] Result<void> removePastSecrets(const std::string& root,
+                                             const protocol::InstanceRef& ref);
+
+}  // namespace cctl::shim
