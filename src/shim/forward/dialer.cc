@@ -41,8 +41,13 @@ bool bindPublished(const Fd& socket, const std::string& published, uint16_t port
 bool bindClient(const Fd& socket, const Fd& client, uint16_t port) {
   SocketAddress peer{};
   socklen_t size = sizeof peer;
-  return ::getpeername(client.get(), &peer.any, &size) == 0 && peer.any.sa_family == AF_INET &&
-         ntohl(peer.v4.sin_addr.s_addr) >> 24 != IN_LOOPBACKNET && bindTo(socket, peer, port);
+  if (::getpeername(client.get(), &peer.any, &size) != 0) return false;
+  // A public IPv6 client must not pass a rule for private addresses. This is the dummy address of
+  // RFC 7600.
+  if (peer.any.sa_family == AF_INET6 && peer.v6.sin6_addr.s6_addr[0] >> 5 == 1)
+    peer = socketAddress("192.0.0.8", 1).value_or(peer);
+  return peer.any.sa_family == AF_INET && ntohl(peer.v4.sin_addr.s_addr) >> 24 != IN_LOOPBACKNET &&
+         bindTo(socket, peer, port);
 }
 
 // With port 0, the kernel chooses one when the socket connects. Returns errno.

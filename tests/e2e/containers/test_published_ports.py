@@ -5,6 +5,7 @@ import shutil
 import unittest
 
 import docker_host
+import images
 from harness import wait_for
 from image_case import ImageTest
 from probe_image import probe_image
@@ -59,6 +60,17 @@ class PortsTest(ImageTest):
     def set_on_host1(self, keys: str) -> None:
         address = f"address: {self.c.bed.addr(1)}"
         self.c.edit("../cluster", address, f"{address}, {keys}")
+
+
+class PublicIpv6(PortsTest):
+    def test_a_visitor_gets_no_private_address(self) -> None:
+        self.add_addresses()
+        for host in 1, 2:
+            self.c.bed.exec(host, f"ip address add 2001:db8::{host}/64 dev eth0 nodad")
+        self.manifest("web", ports={"main": {"port": 8000, "inside": 80, "all_addresses": True}})
+        self.deploy("web", images.nginx("1"))
+        seen = self.c.bed.exec(2, "curl", "-sm30", "--noproxy", "*", "http://[2001:db8::1]:8000/peer").stdout
+        self.assertEqual(seen, '"192.0.0.8"')
 
 
 class AllAddresses(PortsTest):
