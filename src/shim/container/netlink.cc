@@ -261,6 +261,7 @@ std::set<std::pair<int, int>> unansweredConnections(const Fd& table) {
     uint64_t bytes_received;
   };
   constexpr uint64_t kInterimAnswer = sizeof "HTTP/1.1 100 Continue\r\n\r\n";
+  constexpr uint32_t kQueueOfDownload = 16U << 10U;
   std::set<std::pair<int, int>> found;
   inet_diag_req_v2 request{};
   request.sdiag_protocol = IPPROTO_TCP;
@@ -275,7 +276,8 @@ std::set<std::pair<int, int>> unansweredConnections(const Fd& table) {
       const auto socket = fromRawBytes<inet_diag_msg>(answer);
       const auto counters = fromRawBytes<Counters>(
           findNetlinkAttribute(answer.substr(sizeof socket), INET_DIAG_INFO));
-      if (counters.bytes_received > 0 && counters.bytes_acked <= kInterimAnswer)
+      if (socket.idiag_wqueue > kQueueOfDownload ||
+          (counters.bytes_received > 0 && counters.bytes_acked <= kInterimAnswer))
         found.emplace(ntohs(socket.id.idiag_sport), ntohs(socket.id.idiag_dport));
     }
   }

@@ -51,7 +51,8 @@ bool takeNftRemovals(const Fd& subscription);
 [[nodiscard]] Result<std::set<int>> listeningPorts(const Fd& table, const std::string& ip);
 // Whether a TCP connection to one of these addresses has bytes that nobody has read.
 bool hasUnreadBytes(const Fd& table, const std::set<std::string>& ips);
-// The local and the peer's port of each TCP connection that has received bytes, and sent no answer.
+// The local and the peer's port of each TCP connection that has received bytes, and sent no answer,
+// or whose answer waits for a slow reader.
 std::set<std::pair<int, int>> unansweredConnections(const Fd& table);
 
 }  // namespace cctl::shim

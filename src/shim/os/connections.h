@@ -81,7 +81,8 @@ std::vector<protocol::TcpConnection> connectionsFromHere(
     const std::vector<std::string>& to, const std::vector<Supervisor::Running>& running,
     const std::vector<protocol::ForwardedConnection>& forwarded = {});
 
-// Those with a request whose answer has not begun. A WebSocket or another stream is not among them.
+// Those with a request whose answer has not begun, or is a slow download. A WebSocket or another
+// stream is not among them.
 int countUnanswered(const std::vector<protocol::TcpConnection>& connections);
 
 }  // namespace cctl::shim

@@ -88,22 +88,31 @@ class QueueTest(TroubleCase):
 
 
 class SlowRequestTest(TroubleCase):
-    def test_a_deploy_waits_for_an_upload(self):
+    @contextlib.contextmanager
+    def waiting_deploy(self, version):
+        self.c.release("web", version, {"bin/echo": SERVER})
+        with concurrent.futures.ThreadPoolExecutor() as pool:
+            deploy = pool.submit(self.c.run, "deploy", "web", version)
+            wait_for(lambda: self.c.instances("web", check=None)["web/0"]["version"] == version, what="the new version")
+            self.assertRaises(TimeoutError, deploy.result, 10)  # twice the default of `upgrade.drain`
+            yield
+            deploy.result()
+
+    def test_a_deploy_waits_for_an_upload_and_a_download(self):
         self.ingress()
-        server = """require('http').createServer((request, reply) => request.resume().on('end', () => reply.end()))
-                    .listen(process.env.PORT)"""
+        server = """require('http').createServer((request, reply) => request.resume().on('end', () =>
+                    reply.end(Buffer.alloc(request.url == '/big' ? 5e7 : 0)))).listen(process.env.PORT)"""
         self.service("web", {"host": SHOP}, upgrade={"order": "start-first"}, run=["node", "-e", server])
         self.c.run("apply", "--set", "web=1")
-        self.c.release("web", "2", {"bin/echo": SERVER})
         upload = self.connect()
         upload.request("POST", "/", b"x" * 99_999, headers={"Host": SHOP, "Content-Length": "100000"})
-        with concurrent.futures.ThreadPoolExecutor() as pool:
-            deploy = pool.submit(self.c.run, "deploy", "web", "2")
-            wait_for(lambda: self.c.instances("web", check=None)["web/0"]["version"] == "2", what="the new version")
-            self.assertRaises(TimeoutError, deploy.result, 10)  # twice the default of `upgrade.drain`
+        with self.waiting_deploy("2"):
             upload.send(b"x")
             self.assertEqual(upload.getresponse().status, 200)
-            deploy.result()
+        download = self.connect()
+        download.request("GET", "/big", headers={"Host": SHOP})
+        with self.waiting_deploy("3"):
+            self.assertEqual(len(download.getresponse().read()), 5e7)
 
 
 class RejectionTest(TroubleCase):
