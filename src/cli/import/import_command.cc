@@ -211,6 +211,7 @@ Result<int> runImport(Context& context, const ImportOptions& options) {
       fs::proximate(project.directory, fs::absolute(inventory.directory, error), error);
   compose::nameServices(project, source, manifestTexts(inventory));
   const std::string record_name = importRecordPath(project.cluster_name);
+  const std::string shared_name = sharedRecordPath(project.cluster_name);
   CCTL_TRY(const ImportRecord last, readImportRecord(dir, project.cluster_name));
   const Host* host = inventory.findHost(HostName(options.host.empty() ? last.host : options.host));
   if (host == nullptr && options.host.empty())
@@ -245,9 +246,13 @@ Result<int> runImport(Context& context, const ImportOptions& options) {
     CCTL_TRY(report.written, writeNewFiles(dir, files, report.dry_run));
     // The record comes last, so that an interrupted import can be repeated.
     report.merged.record.host = host->name.str();
-    if (!report.dry_run)
+    if (!report.dry_run) {
+      const fs::path shared = fs::path(dir) / shared_name;
+      CCTL_CHECK(makeDirs(shared.parent_path()));
+      CCTL_CHECK(replaceFile(shared, sharedRecordText(report.merged.record), 0644));
       CCTL_CHECK(
           replaceFile(fs::path(dir) / record_name, importRecordText(report.merged.record), 0600));
+    }
   }
   context.printEither(importJson(report), importText(report));
   return report.conversion.refused.empty() ? kExitOk : kExitBadInput;

@@ -20,8 +20,14 @@ struct ImportRecord {
 
 // In the inventory. It is private, because a weak password can be guessed from its digest.
 std::string importRecordPath(const std::string& project);
+// The shared record counts where the two differ.
 [[nodiscard]] Result<ImportRecord> readImportRecord(const std::string& dir,
                                                     const std::string& project);
 std::string importRecordText(const ImportRecord& record);
+
+// Its counterpart for git, which follows the manifests through a pull or a revert. It has no
+// secrets, and only a digest of each file.
+std::string sharedRecordPath(const std::string& project);
+std::string sharedRecordText(ImportRecord record);
 
 }  // namespace cctl::cli

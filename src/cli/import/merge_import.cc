@@ -175,6 +175,8 @@ class ImportMerger {
     Problems problems;
     const bool is_valid = old != nullptr && parseYaml(text, name, node, problems);
     if (text == present || (is_valid && keepsItsData(old->source, node))) return text;
+    if (is_valid && old->container && !old->container->volumes.empty())
+      merged_.keeping_storage.insert(old->service.str());
     note(name,
          is_valid ? "it stays as it is, because the service would lose a volume or a mount"
                   : "it stays as it is, because its edits do not fit the changes",

@@ -12,8 +12,9 @@ struct MergedImport {
   ImportRecord record;
   std::set<std::string> known;     // the services that were imported before, and so may be deployed
   std::set<std::string> upgraded;  // those of them whose tag has changed since
-  std::string changes;             // a diff of the files that are replaced
-  std::string differences;         // a diff from the files that keep edits to what Compose says
+  std::set<std::string> keeping_storage;  // and those that keep a volume which Compose has replaced
+  std::string changes;                    // a diff of the files that are replaced
+  std::string differences;  // a diff from the files that keep edits to what Compose says
   std::vector<Problem> notes;
 };
 

@@ -142,7 +142,9 @@ class CommandWriter {
 
   void addImage(const compose::Service& service) {
     const bool is_doubtful = report_.doubtful.contains(service.name);
-    if (service.release.is_tag && !result_.data.may_change && !is_doubtful) return;
+    if (service.release.is_tag && !result_.data.may_change && !is_doubtful &&
+        report_.merged.known.empty())
+      return;
     if (service.build) addBuild(service);
     // Without a tag, `docker save` writes every image of the repository.
     const std::string image =
@@ -320,6 +322,14 @@ class CommandWriter {
             "error: the data for {0} has moved to {1}; stop the service that has used it last, "
             "fill {0} from its `clusterctl data export` or its mount, and omit this line",
             destination, fmt::join(formers, " or "))));
+    // While it keeps its volume, a copy would never get its later writes.
+    if (service.empty() && report_.merged.keeping_storage.contains(holder.service))
+      return fmt::format(
+          "{{ echo {}; false; }}",
+          shellQuote(fmt::format("error: the data for {0} has moved to {1}, whose manifest keeps "
+                                 "it in a volume; replace that volume with the mount under "
+                                 "\"Kept\", follow `{2} apply {1}`, and import again",
+                                 destination, holder.service, program_)));
     std::string in_use = "false", deployed, passes;
     for (const std::string& former : formers) {
       const std::string runs =

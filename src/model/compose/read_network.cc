@@ -44,7 +44,9 @@ void joinNetwork(const Node::Member& entry, Words names, const Reading& r) {
   if (!isOneOf(network.text("driver"), "bridge overlay"))
     network.refuse("driver", "there are no network drivers");
   network.ignore("internal", "its services can make outbound connections");
-  network.ignore("external", "only the services of this import are linked");
+  network.ignore("external",
+                 "only the services of this import are linked; for another, give it `ports`, and "
+                 "its client `connect`");
 }
 
 // As in "shop-db-1".

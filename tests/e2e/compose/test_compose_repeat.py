@@ -50,6 +50,26 @@ class Merging(unittest.TestCase):
         self.assertEqual(self.web.read_text(), edited.replace("C: old\n", "C: old\n  D: new\n"))
         self.assertNotIn("Wrote", self.run_import(web=changed))
 
+    def test_a_colleagues_import_is_no_edit(self) -> None:
+        self.run_import(web=env(SIGNUP="closed"))
+        record = self.values.with_name("imported.json")
+        own = record.read_text()
+        self.run_import(web=env(SIGNUP="open"))
+        record.write_text(own)  # git ignores it
+        self.run_import(web=env(SIGNUP="closed"))
+        self.assertIn("SIGNUP: closed", self.web.read_text())
+
+    def test_a_new_image_is_fetched_before_a_running_service_changes(self) -> None:
+        self.run_import(web={})
+        report = self.run_import(web={}, proxy={"image": f"127.0.0.1:{reserved_port()}/proxy:1"})
+        self.assertLess(report.index("release add proxy"), report.index("apply web"))
+
+    def test_a_sidecar_gets_no_frozen_copy_of_a_volume(self) -> None:
+        write_files(self.home, {"up/photo": "picture"})
+        self.run_import(web={"volumes": ["./up:/up"]})
+        report = self.run_import(web={"volumes": ["./up:/up"]}, saver={"volumes": ["./up:/src:ro"]})
+        self.assertIn("whose manifest keeps it in a volume", report)
+
     def test_no_password_is_lost_or_goes_to_another_service(self) -> None:
         self.run_import(web=env(PASSWORD="hush-first", TOKEN="hush-old"))
         self.edit(self.values, "hush-first", "hush-rotated")
