@@ -25,11 +25,15 @@ std::string yamlWords(std::vector<std::string> words) {
 }
 
 // An image may have no shell, so it gets one only for a command that needs it.
-std::string commandYaml(const ApplicationDraft& draft, const std::string& command) {
+std::string commandYaml(const ApplicationDraft& draft, const std::string& command,
+                        std::vector<std::string> words = {}) {
   if (draft.image && isAlphanumericOr(" _-./:,=@", command) &&
       shellLineOf(command) == fmt::format("exec {}", fmt::join(looseWordsOf(command), " ")))
-    return yamlWords(looseWordsOf(command));
-  return yamlWords({"/bin/sh", "-c", searchPathLine(draft.program_dirs) + shellLineOf(command)});
+    appendTo(words, looseWordsOf(command));
+  else
+    words.insert(words.end(),
+                 {"/bin/sh", "-c", searchPathLine(draft.program_dirs) + shellLineOf(command)});
+  return yamlWords(words);
 }
 
 std::string buildLine(const ApplicationDraft& draft, const std::string& context) {
@@ -45,6 +49,15 @@ bool needsToSkipEntrypoint(const ApplicationDraft& draft) {
   if (!draft.image || draft.image->entrypoint.empty()) return false;
   return !draft.image->hasWrapper() ||
          (draft.image->command.empty() && draft.processes.at("web").empty());
+}
+
+// A hook skips the ENTRYPOINT, but needs the variables that its script sets.
+std::vector<std::string> wrapperOfHooks(const ApplicationDraft& draft) {
+  if (!draft.image || needsToSkipEntrypoint(draft)) return {};
+  for (const char* command : {"export ", "source ", "\n. "})
+    if (draft.image->entrypoint_script.find(command) != std::string::npos)
+      return looseWordsOf(draft.image->entrypoint);
+  return {};
 }
 
 ManifestLines webLines(const ApplicationDraft& draft) {
@@ -112,7 +125,8 @@ std::string manifestOfDraft(const ApplicationDraft& draft, const std::string& ho
   if (draft.has_auto_user) lines.emplace_back("user: auto");
   if (!draft.memory_dirs.empty()) lines.push_back("tmpfs: " + yamlWords(draft.memory_dirs));
   if (!draft.migration.empty())
-    lines.push_back("hooks:\n  pre_deploy: " + commandYaml(draft, draft.migration));
+    lines.push_back("hooks:\n  pre_deploy: " +
+                    commandYaml(draft, draft.migration, wrapperOfHooks(draft)));
   appendTo(lines, allProcessLines(draft));
   if (!draft.env.empty()) lines.emplace_back("env:");
   for (const auto& [name, value] : draft.env)

@@ -6,6 +6,7 @@
 #include "base/digest.h"
 #include "base/file.h"
 #include "base/split.h"
+#include "transport/shell_quote.h"
 
 namespace cctl::cli {
 namespace {
@@ -44,6 +45,22 @@ std::string variablesFileOf(const CommitBuild& build) {
 
 }  // namespace
 
+BuildSettings withBundledVariables(const Inventory& inventory, const ServiceName& name) {
+  const Manifest& manifest =
+      inventory.services.at(inventory.processesOf(inventory.applicationOf(name)).front());
+  BuildSettings settings = *buildSettingsOf(inventory, name);
+  for (const auto& [variable, value] : manifest.env)
+    for (const char* prefix : {"NEXT_PUBLIC_", "REACT_APP_", "VITE_", "VUE_APP_"}) {
+      if (!variable.starts_with(prefix) || value.text.find("{{") != std::string::npos) continue;
+      const std::string assignment = fmt::format("{}={}", variable, value.text);
+      if (!settings.dockerfile.empty())
+        settings.options.insert(settings.options.begin(), "--build-arg=" + assignment);
+      else if (!settings.run.empty())
+        settings.run = fmt::format("export {}\n{}", ssh::shellQuote(assignment), settings.run);
+    }
+  return settings;
+}
+
 Result<void> recordBuildVariables(const CommitBuild& build) {
   if (variablesNamedBy(build.settings).empty()) return {};
   std::string text;
@@ -55,12 +72,11 @@ Result<void> checkBuildVariables(const CommitBuild& build) {
   const Result<std::string> recorded = readFile(variablesFileOf(build));
   for (const auto& [name, line] : variableMarksOf(build))
     if (recorded && recorded->find(line) == std::string::npos)
-      return fail(
-          Code::kRefused,
-          "{0} {1} was built with another value of {2}; write each environment's value into "
-          "its `build`, or run 'clusterctl release build {0} NEWVERSION' and deploy that; "
-          "'clusterctl deploy {0} {1}' takes the stored build",
-          build.application, build.version, name);
+      return fail(Code::kRefused,
+                  "{0} {1} was built with another value of {2}; write each environment's value "
+                  "into its `build`, or run 'clusterctl release build {0} NEWVERSION' and deploy "
+                  "that; 'clusterctl deploy {0} {1}' takes the stored build",
+                  build.application, build.version, name);
   return {};
 }
 

@@ -191,9 +191,10 @@ Result<CommitBuild> planBuild(Context& context, const ServiceName& name) {
         fmt::format("the manifest lacks these commands of the Procfile, so they do not run: {}; "
                     "copy them into the manifest, or delete them",
                     fmt::join(procfile.unused, ", ")));
+  const BuildSettings whole = withBundledVariables(*inventory, name);
   return CommitBuild{application,
-                     versionOfBuild(tree, *settings),
-                     *settings,
+                     versionOfBuild(tree, whole),
+                     whole,
                      tree,
                      release::ReleaseStore(inventory->releases),
                      procfile};
@@ -228,7 +229,7 @@ bool hasOtherBuildSettings(const Inventory& inventory, const ServiceName& name,
       readWorkTree(fmt::format("{}/../{}", inventory.directory, settings->context), {}, cancel);
   if (!tree) return false;
   tree->head.id = version.str().substr(1);
-  return versionOfBuild(*tree, *settings) != version;
+  return versionOfBuild(*tree, withBundledVariables(inventory, name)) != version;
 }
 
 Run defineReleaseBuild(CLI::App& app) {

@@ -71,7 +71,9 @@ std::vector<std::string> unusedProcfileLines(const Procfile& procfile, const Inv
     // An image's own command takes the place of `web`.
     if (manifest.run.empty() && procfile.contains("web"))
       used.insert(shellLineOf(procfile.at("web")));
-    if (manifest.hooks.pre_deploy) used.insert(shellLineOfRun(manifest.hooks.pre_deploy->run));
+    if (const auto& hook = manifest.hooks.pre_deploy)  // a wrapper may come first
+      for (auto word = hook->run.begin(); word != hook->run.end(); ++word)
+        used.insert(shellLineOfRun(std::vector(word, hook->run.end())));
   }
   std::vector<std::string> names;
   for (const auto& [name, command] : procfile)

@@ -109,6 +109,13 @@ class BuildTest(BuildCase):
         refused = self.repo.run("release", "build", check=77, API_URL="production")
         self.assertIn("another value of API_URL", refused.stderr)
 
+    def test_a_bundler_gets_its_variables_from_the_manifest(self):
+        self.application({"main": ""}, run="printenv VITE_API >api")
+        self.repo.edit("services/shop.yaml", r"\Z", "env: {VITE_API: first one}\n")
+        self.assertEqual(self.built(VITE_API="laptop")["api"], b"first one\n")
+        self.repo.edit("services/shop.yaml", "first one", "second")
+        self.assertEqual(self.built()["api"], b"second\n")
+
     def test_a_subdirectory_gets_no_advice_to_begin_again(self):
         self.application({"src/main": ""})
         self.repo.path /= "src"

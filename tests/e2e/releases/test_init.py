@@ -121,6 +121,11 @@ class RulesTest(InitCase):
                                   "ops/go.sh": f"#!/bin/sh\n{last}\n"})
             self.assertEqual(manifest["processes"]["worker"].get("entrypoint"), entrypoint, lines)
 
+    def test_the_migration_gets_the_variables_of_the_entry_point(self):
+        manifest = self.init({"Dockerfile": 'FROM x\nCOPY go.sh /\nENTRYPOINT ["/go.sh"]\nCMD ["serve"]\nEXPOSE 80',
+                              "go.sh": '#!/bin/sh\nexport DB=/data/db\nexec "$@"', "Procfile": "release: migrate"})
+        self.assertEqual(manifest["hooks"]["pre_deploy"], ["/go.sh", "migrate"])
+
     def test_rails_migrates_unless_its_entry_point_does(self):
         for line, has_hook in ("rm -f tmp/pids/server.pid", True), ("bin/rails db:prepare", False):
             files = {**rails("<<: *default"), "bin/docker-entrypoint": f'#!/bin/bash -e\n{line}\nexec "${{@}}"'}
