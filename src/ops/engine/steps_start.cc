@@ -215,7 +215,11 @@ StepResult perform(const Execution& run, const StartStep& step, const Progress& 
   }
   if (result.error || run.operation.isCancelled()) return result;
   auto problems = checkReachable(run.operation, run.manifest(), fresh, progress.answering_ports);
-  if (problems.empty() && run.limits.vetoable && progress.published.empty())
+  // The proxies are known to reach the addresses that serve already.
+  std::erase_if(fresh, [&](const Endpoint& one) {
+    return std::ranges::count(progress.published, one.address, &Endpoint::address) > 0;
+  });
+  if (problems.empty() && run.limits.vetoable)
     problems = checkReachableFromProxies(run.operation, run.manifest(), fresh);
   for (const auto& [where, problem] : problems)
     result.results.failures.push_back({where.instance, where.host, problem});

@@ -110,7 +110,7 @@ class DualStack(DualStackCase):
 class UnreachableRoute(NewServer):
     HOSTS = 2
 
-    def test_a_first_deploy_fails_and_prints_no_url(self):
+    def test_a_first_deploy_and_a_move_fail(self):
         self.ingress(["host1"])
         self.c.run("apply")
         self.service("web", {"host": SHOP}, place={"hosts": ["host2"]})
@@ -122,6 +122,13 @@ class UnreachableRoute(NewServer):
             self.assertNotIn(f"://{SHOP}", output)
         self.c.bed.heal(1)
         self.c.run("deploy", "web", "1")
+        self.assert_serves()
+
+        self.service("web", {"host": SHOP})
+        self.c.run("apply")
+        self.c.run("migrate", "web/0", "--to", "host1")
+        self.c.bed.cut(1, 2)
+        self.assertIn("cannot reach", self.c.run("migrate", "web/0", "--to", "host2", check=3).stdout)
         self.assert_serves()
 
 
