@@ -197,15 +197,17 @@ struct RolloutExtras {
   const JobTimes* jobs = nullptr;
   const Timings* timings = nullptr;
   Json keys = Json::object();
+  bool is_partial = false;
 };
 
 int showOutcomes(Context& context, const ops::DeployRequest& request,
                  const ops::DeployOutcomes& processes, const RolloutExtras& extras) {
-  const auto& [jobs, timings, keys] = extras;
+  const auto& [jobs, timings, keys, is_partial] = extras;
   const ops::DeployOutcome outcome = ops::combineOutcomes(processes);
   const bool is_application = outcome.service != request.service;
   const bool diff = context.globals().diff;
-  const int exit_code = withPropagation(outcome.propagation, deployExitCode(outcome));
+  int exit_code = withPropagation(outcome.propagation, deployExitCode(outcome));
+  if (exit_code == kExitOk && is_partial && !request.dry_run) exit_code = kExitPartial;
   warnMissed(context, outcome.propagation.missed);
   std::vector<std::string> urls;
   for (const ops::DeployOutcome& one : processes) appendTo(urls, one.urls);
@@ -263,7 +265,8 @@ int showRollback(Context& context, const ops::DeployRequest& request,
                   {"already_undone", !outcome.done.empty()}};
   if (outcome.done.empty()) {
     if (!context.json()) context.print(rollbackDifferenceText(outcome));
-    return showOutcomes(context, request, outcome.processes, {.keys = keys});
+    return showOutcomes(context, request, outcome.processes,
+                        {.keys = keys, .is_partial = outcome.leaves_process});
   }
   ops::DeployOutcome nothing;
   nothing.previous_version = request.version.str();

@@ -177,8 +177,10 @@ void warnOfChoice(Operation& operation, const std::vector<Earlier>& processes,
     if (!targets[i] && !desired.placement.empty())
       operation.events.warning(
           processes[i].service.str(),
-          fmt::format("has never run with {}, so it stays as it is; 'clusterctl stop {}' stops it",
-                      version, processes[i].service));
+          fmt::format(
+              "has never run with {}, so it stays as it is; 'clusterctl stop {}' stops it, and "
+              "'deploy' and 'apply' with that version's manifest bring its processes back",
+              version, processes[i].service));
   }
   if (std::ranges::any_of(processes, [](const Earlier& one) { return one.failed.empty(); })) return;
   const Remedies further = forBadChange({.service = processes.front().service,
@@ -218,13 +220,11 @@ Result<void> checkLastChangeIsUndoable(Operation& operation, const Earlier& earl
   if (earlier.is_unfinished || !desired.changes.has_newer_values ||
       !haveVariablesChangedLast(operation, earlier.service, changeInEffect(desired).at))
     return {};
-  return fail(
-      Code::kRefused,
-      "{0}: nothing was changed: its last change was to `vars` in cluster.yaml, which a rollback "
-      "keeps; revert that edit, and run 'clusterctl apply {0}'; 'clusterctl rollback {0} --change "
-      "{1}' "
-      "undoes the change before it",
-      operation.inventory().applicationOf(earlier.service), changeToUndo(desired));
+  return fail(Code::kRefused,
+              "{0}: nothing was changed: its last change was to `vars` in cluster.yaml, which a "
+              "rollback keeps; revert that edit, and run 'clusterctl apply {0}'; 'clusterctl "
+              "rollback {0} --change {1}' undoes the change before it",
+              operation.inventory().applicationOf(earlier.service), changeToUndo(desired));
 }
 
 // Before 0.6.0, a full list of good specs could lose the one before the last change.
@@ -270,6 +270,25 @@ std::string whyNoSpareSpec(const Inventory& inventory, const ServiceName& servic
       fmt::join(hidden, ", "));
 }
 
+// Only undoing its removal brings a password back. The earlier version may need one, so the route
+// does not simply stay open.
+Result<void> checkRoutesStayOpen(const DeployRequest& request, const Earlier& earlier,
+                                 const GoodSpec& good, const Spec& then) {
+  const ChangeMark last = changeInEffect(earlier.desired);
+  if (!earlier.keeps_host_names || earlier.is_unfinished || last.order == 0 ||
+      last.replaced == good.spec)
+    return {};
+  for (const HttpRoute& route : then.manifest.routes)
+    if (const HttpRoute* now = routeServing(earlier.now->manifest.routes, route.host, route.path);
+        !route.auth_secret.empty() && now != nullptr && now->auth_secret.empty() &&
+        now->redirect_to.empty())
+      return fail(Code::kRefused,
+                  "nothing was changed: {} would get its former password; 'clusterctl deploy {} "
+                  "{}' returns to that version with today's manifest",
+                  route.address(), request.service, good.version);
+  return {};
+}
+
 Result<WantedService> resolveProcess(Operation& operation, const DeployRequest& request,
                                      const Earlier& earlier, const GoodSpec& good) {
   auto fetched = findSpec(operation, earlier.service, good, earlier.hosts);
@@ -280,6 +299,7 @@ Result<WantedService> resolveProcess(Operation& operation, const DeployRequest& 
                     request.service, good.version);
   CCTL_TRY(Spec spec, std::move(fetched));
   if (earlier.now) {
+    CCTL_CHECK(checkRoutesStayOpen(request, earlier, good, spec));
     // A deployed spec without routes has no passwords to keep, so the manifest's count.
     if (const Manifest* today = operation.inventory().findService(earlier.service);
         today != nullptr && earlier.now->manifest.routes.empty() && !spec.manifest.routes.empty()) {
@@ -379,6 +399,8 @@ Result<void> returnToTargets(Operation& operation, const DeployRequest& request,
   CCTL_TRY(const auto targets, std::move(chosen));
   Wanted wanted{.renew = std::bind_front(chooseSharedInputs, &inventory)};
   for (size_t i = 0; i < processes.size(); ++i) {
+    const Desired& desired = processes[i].desired;
+    outcome.leaves_process |= !targets[i] && desired.placement.size() > desired.held.size();
     if (!targets[i]) continue;
     CCTL_TRY(WantedService one, resolveProcess(operation, request, processes[i], *targets[i]));
     const std::string digest = specDigest(*one.inventory, one.manifest(), one.version);
