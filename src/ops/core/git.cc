@@ -96,6 +96,12 @@ bool gitContains(const Inventory& inventory, const std::string& commit, const Ca
              {"merge-base", "--is-ancestor", commit, "HEAD"});
 }
 
+bool gitIsShallow(const Inventory& inventory, const CancelToken* cancel) {
+  return Git{resolvedPath(inventory.directory), cancel}
+             .run({"rev-parse", "--is-shallow-repository"})
+             .value_or("") == "true\n";
+}
+
 bool gitHasNeverHad(const Inventory& inventory, const std::string& path,
                     const CancelToken* cancel) {
   const Git git{resolvedPath(inventory.directory), cancel};

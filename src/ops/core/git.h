@@ -20,6 +20,8 @@ namespace cctl::ops {
 // Whether HEAD is this commit or descends from it. False if git does not know it.
 bool gitContains(const Inventory& inventory, const std::string& commit, const CancelToken* cancel);
 
+bool gitIsShallow(const Inventory& inventory, const CancelToken* cancel);
+
 // False also if git cannot tell, as in a shallow clone. `path` is relative to the inventory.
 bool gitHasNeverHad(const Inventory& inventory, const std::string& path, const CancelToken* cancel);
 
