@@ -2,6 +2,7 @@
 #include <CLI/CLI.hpp>
 #include <nlohmann/json.hpp>
 
+#include <unistd.h>
 #include "base/file.h"
 #include "base/text.h"
 #include "cli/command.h"
@@ -42,7 +43,9 @@ std::string leftoverText(const ops::ServicePlan& plan, const Painter& painter) {
     line(fmt::format("an interrupted operation left a stale lock: {}; 'apply' takes it over",
                      plan.stale_lock));
   if (plan.edited && !plan.names_version && plan.routes.empty())
-    line("its manifest was edited; the edit is only recorded, and no instance is replaced");
+    line(plan.service.str() == kIngressService
+             ? "its settings were edited; the proxies take them without a restart"
+             : "its manifest was edited; the edit is only recorded, and no instance is replaced");
   if (plan.backup_is_open)
     line("an instance still needs its first backup with these settings, or a restore");
   if (plan.secrets_behind)
@@ -424,9 +427,13 @@ Result<int> runApply(Context& context, PlanOptions options) {
   };
   const auto confirm = [&](const ops::Proposal& plan) -> Result<void> {
     if (!context.json()) context.print(clusterText(context, plan));
-    if (std::ranges::any_of(plan.services, &ops::ServicePlan::restores_secret))
+    // A script goes back by naming the service.
+    if (std::ranges::any_of(plan.services, &ops::ServicePlan::restores_secret) &&
+        (!request.service || ::isatty(STDIN_FILENO) == 1))
       CCTL_CHECK(context.confirm(
           "This brings back a secret that a colleague has replaced. Carry it out?"));
+    if (std::ranges::any_of(plan.services, &ops::ServicePlan::ends_https))
+      CCTL_CHECK(context.confirm("This turns HTTPS off. Carry it out?"));
     return plan.hasRemovals() ? context.confirm("This takes instances away for good. Carry it out?")
                               : Result<void>();
   };

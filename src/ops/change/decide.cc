@@ -5,6 +5,7 @@
 #include "ops/change/decide_checks.h"
 #include "ops/change/decide_ports.h"
 #include "ops/engine/deploy_hooks.h"
+#include "ops/ingress/ingress_rules.h"
 #include "ops/ingress/route_changes.h"
 #include "ops/plan/endpoint_health.h"
 #include "ops/plan/remedies.h"
@@ -101,6 +102,13 @@ void addPlan(const WantedService& wanted, const SeenPlan& seen, const IngressRec
       (plan.isGone() || planned.intent.setting.digest() != plan.spec_digest))
     plan.routes = routeChanges(ingress, plan.service, planned.intent.manifest().routes,
                                wanted.inventory->templates);
+  if (wanted.inventory->isIngress(plan.service) && !wanted.inventory->ingress->acme)
+    for (const auto& [host, issued] : ingress.issued)
+      if (!issued.current.secret.empty() &&
+          certificateSourceOf(ingress, host) == CertificateSource::kAuthority) {
+        plan.routes.push_back(host + " loses HTTPS, because `ingress` has no `acme`");
+        plan.ends_https = true;
+      }
   if (!plan.isGone()) addOtherWork(wanted, seen, plan);
 }
 

@@ -9,12 +9,19 @@
 namespace cctl::ops {
 
 void colleaguesChangesStay(Check& c) {
-  for (const auto& [file, change] : c.seen.plan->undone)
+  if (c.seen.plan->has_newcomers_secrets)
     c.refuse(Code::kStalePlan,
-             fmt::format("{}: nothing was changed: this checkout lacks {}; update your checkout",
-                         c.application(), change),
-             commandStep("undoes that change", fmt::format("apply {0} --set {0}={1}",
-                                                           c.application(), c.wanted.version)));
+             fmt::format("{}: nothing was changed: your secrets differ from the cluster's, and "
+                         "this is your first deploy; get the values from a colleague",
+                         c.application()),
+             commandStep("replaces them with yours", "apply " + c.application().str()));
+  for (const auto& [file, change] : c.seen.plan->undone)
+    c.refuse(
+        Code::kStalePlan,
+        fmt::format("{}: nothing was changed: this checkout lacks {}; update your checkout",
+                    c.application(), change),
+        commandStep("applies your files as they are",
+                    fmt::format("apply {0} --set {0}={1}", c.application(), c.wanted.version)));
 }
 
 // An upload was admitted for the masters' manifest, and a token can roll back to any earlier one.
@@ -75,10 +82,10 @@ void maintenanceIsUndisturbed(Check& c) {
       std::ranges::all_of(desired.placement, is_stopped_by_other))
     c.refuse(
         Code::kRefused,
-        fmt::format("{0}: nothing was changed: {1} has stopped it, and pre_deploy could change its "
-                    "data meanwhile; repeat this after 'clusterctl start {0}', or deploy without "
-                    "--version-only",
-                    c.application(), desired.held.begin()->second.by));
+        fmt::format(
+            "{0}: nothing was changed: {1} has stopped it, and pre_deploy could change its data "
+            "meanwhile; repeat this after 'clusterctl start {0}', or deploy without --version-only",
+            c.application(), desired.held.begin()->second.by));
 }
 
 void releaseIsNewer(Check& c) {

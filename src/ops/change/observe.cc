@@ -11,6 +11,8 @@
 #include "ops/change/observe_replica_set.h"
 #include "ops/change/origin.h"
 #include "ops/change/placement_risks.h"
+#include "ops/change/rotated_secrets.h"
+#include "ops/change/storage_edits.h"
 #include "ops/commands/retire.h"
 #include "ops/core/contacts.h"
 #include "ops/core/host_settings.h"
@@ -101,6 +103,9 @@ Result<void> observeOrigin(Operation& operation, const Wanted& all, const Wanted
     seen.other_changes = changesBesideVersion(operation, wanted, intent);
     CCTL_TRY(seen.is_older_release, isOlderThanDeployed(operation, wanted, desired));
   }
+  if (wanted.yields_to_colleagues && wanted.version.str() != desired.version)
+    seen.has_newcomers_secrets =
+        hasSecretsOfNewcomer(operation, wanted, intent.setting.context->secrets);
   if (!wanted.options.procfile.unused.empty())
     seen.deployed_procfile = readCommits(operation.registers, wanted.service)
                                  .value_or(CommitLog())
@@ -112,7 +117,7 @@ Result<void> observeOrigin(Operation& operation, const Wanted& all, const Wanted
       (!wanted.names_version || !seen.other_changes || !seen.other_changes->empty()))
     seen.undone = findReplacedFiles(operation, wanted.manifest()).value_or(ChangesOfOthers());
   if (!seen.undone.empty()) return {};
-  if (all.settings == CheckoutUse::kRestore && !wanted.yields_to_colleagues)
+  if (!wanted.yields_to_colleagues)
     seen.restores_secret =
         !findReplacedSecrets(operation, wanted.service, intent.setting.context->secrets)
              .value_or(ChangesOfOthers())
@@ -148,8 +153,13 @@ Result<SeenPlan> observeRollout(Operation& operation, const Wanted& all,
     CCTL_TRY(copy.target, inspectData(operation, move.to, {operation.ref(move.id)}));
   }
   CCTL_TRY(seen.taken_ports, findTakenPorts(operation, wanted.manifest(), plan));
+  if (!wanted.options.without_data && !wanted.is_known_good)
+    seen.leaving_files = findLeavingFiles(operation, seen.planned);
   if (wanted.isMove()) return seen;
   if (wanted.from_checkout && !wanted.options.without_data) {
+    seen.storage_edits_fit = checkStorageEdits(operation, seen.planned);
+    if (const auto& files = wanted.files; files && seen.storage_edits_fit)
+      seen.storage_edits_fit = checkNewSharedPaths(operation, seen.planned, *files);
     seen.splits_data = wouldSplitData(operation, seen.planned);
     if (!wanted.options.skip_unreachable)
       seen.unlisted_hosts = findUnlistedHosts(operation, seen.planned);

@@ -55,4 +55,13 @@ std::set<HostName> findUnlistedHosts(Operation& operation, const Planned& planne
   return hosts;
 }
 
+Placement findLeavingFiles(Operation& operation, const Planned& planned) {
+  Placement leaving;
+  if (planned.intent.stateful || !keepsFiles(planned.intent.manifest())) return leaving;
+  for (const Move& move : planned.moves())
+    if (!planned.intent.skips(move.from) && hasFilesAt(operation, {{move.id, move.from}}))
+      leaving.push_back({move.id, move.from});
+  return leaving;
+}
+
 }  // namespace cctl::ops

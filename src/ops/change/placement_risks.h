@@ -15,4 +15,7 @@ bool wouldSplitData(Operation& operation, const Planned& planned);
 // The hosts of its instances that have left the inventory, and may still run them.
 std::set<HostName> findUnlistedHosts(Operation& operation, const Planned& planned);
 
+// The instances that would move away from their `shared` files, because they are not stateful.
+Placement findLeavingFiles(Operation& operation, const Planned& planned);
+
 }  // namespace cctl::ops

@@ -32,6 +32,7 @@ struct ServicePlan {
   bool edited = false;              // only the registry changes
   bool secrets_behind = false;      // a host lacks its current values, and no instance changes
   bool backup_is_open = false;   // an instance awaits its restore, or its first backup has failed
+  bool ends_https = false;       // for a name with an issued certificate
   bool restores_secret = false;  // to a value that somebody else has replaced
   std::vector<DependantChange> dependants;
   std::vector<HostName> skipped;

@@ -4,6 +4,7 @@
 
 #include "model/config/spec.h"
 #include "ops/artifacts/specs.h"
+#include "ops/masters/inventory_commit.h"
 #include "ops/plan/settings_marks.h"
 #include "ops/state/open_change.h"
 
@@ -60,6 +61,28 @@ bool wasRolledBack(Operation& operation, const ServiceName& name, const std::str
     }
   }
   return false;
+}
+
+// Whether the masters have gone back from the job's manifest to that of an earlier commit, as after
+// a revert. A later commit then brings the settings again.
+bool isLandingAgain(Operation& operation, const ServiceName& name, const std::string& digest,
+                    const std::optional<GitCommit>& job) {
+  const Result<GitCommit>& own = inventoryCommit(operation);
+  if (!job || !own || own->uncommitted || job->at <= own->at) return false;
+  const Inventory& now = operation.inventory();
+  std::map<std::string, Inventory> by_version;
+  std::optional<WallTime> first_run;
+  for (const ServiceName& process : now.processesOf(name)) {
+    const Desired desired = readDesired(operation.registers, process).value_or(Desired());
+    for (const GoodSpec& good : desired.good) {
+      Result<Spec> spec = fetchSpec(operation, process, good.spec, hostsToAsk(now, desired));
+      if (!spec) continue;
+      Inventory& then = by_version.try_emplace(good.version, now).first->second;
+      then = withSpec(then, std::move(*spec));
+      if (manifestDigest(then, name) == digest) first_run = good.at;
+    }
+  }
+  return first_run > own->at + std::chrono::seconds(1);
 }
 
 }  // namespace
@@ -123,6 +146,9 @@ Result<void> checkJobManifest(Operation& operation, const ServiceName& name,
   if (is_strict && !is_known)
     return refuse("an edit that the masters have never had",
                   "; if the edit needs the new code, deploy over SSH instead");
+  if (is_strict && !processes.front().overruled &&
+      isLandingAgain(operation, name, digest, processes.front().options.source_commit))
+    return refuse("settings that the masters no longer have", "");
   if (!is_known ||
       std::ranges::none_of(processes, [](const auto& one) { return one.overruled.has_value(); }))
     operation.warnOnce(

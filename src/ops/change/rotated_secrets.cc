@@ -6,6 +6,7 @@
 #include "ops/core/secret_values.h"
 #include "ops/core/value_keepers.h"
 #include "ops/plan/targets.h"
+#include "ops/state/history.h"
 #include "ops/state/open_change.h"
 #include "ops/state/superseded.h"
 
@@ -78,6 +79,22 @@ Result<SecretValues> keepRotatedSecrets(Operation& operation, const WantedServic
     }
   }
   return local;
+}
+
+bool hasSecretsOfNewcomer(Operation& operation, const WantedService& wanted, SecretValues local) {
+  if (local.empty() || !wanted.manifest().build || !operation.identity.ci_job.empty()) return false;
+  const std::string person = operation.identity.text();
+  const auto known =
+      readContentMemory(operation.registers, wanted.service).value_or(ContentMemory()).entries;
+  std::erase_if(local, [&](const auto& one) {
+    return !known.contains(one.first) || known.at(one.first).by == person;
+  });
+  if (local.empty() || !hasNewSecrets(operation, wanted.service, local)) return false;
+  const Result<History> history = readHistory(operation.registers, wanted.service, kHistoryKept);
+  return history && std::ranges::none_of(history->entries, [&](const HistoryEntry& one) {
+           return one.change.identity.text() == person && one.change.isDeploy() &&
+                  one.end.ending == Ending::kDone;
+         });
 }
 
 }  // namespace cctl::ops

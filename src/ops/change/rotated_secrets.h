@@ -13,4 +13,8 @@ namespace cctl::ops {
                                                       const RunSetting& setting,
                                                       SecretValues local);
 
+// Whether a person's first deploy from the repository would replace a secret, as a file with the
+// values for development does.
+bool hasSecretsOfNewcomer(Operation& operation, const WantedService& wanted, SecretValues local);
+
 }  // namespace cctl::ops

@@ -42,12 +42,15 @@ struct SeenPlan {
   ChangesOfOthers undone{};                          // by those changes
   std::string former_repository{};  // of the deployed image, if the manifest now names another
   bool restores_secret = false;     // to a value that somebody else has replaced
+  bool has_newcomers_secrets = false;
   bool is_older_release = false;
   ProcfileDigests deployed_procfile{};
   // At the first deploy of a service that keeps data: those with data that have left the inventory,
   // and whether this one takes its place.
   std::map<ServiceName, bool> possible_former_names{};
   bool splits_data = false;
+  Placement leaving_files{};
+  Result<void> storage_edits_fit{};
   std::set<HostName> unlisted_hosts{};
   std::string advice{};  // on dependencies that are not deployed
   ReplicaSetLinks replica_set_links{};

@@ -144,13 +144,12 @@ Result<void> checkVolumesKept(Operation& operation, const Planned& planned, cons
   if (!storage.displaced.empty() && !planned.intent.without_data)
     return fail(dataIsDisplaced(planned, where, storage));
   if (!storage.in_layer.empty() && !planned.intent.without_data && !planned.intent.is_rollback)
-    return fail(
-        Code::kRefused,
-        "{0} was not changed, because its container has files at the path of an empty volume, "
-        "and they would be erased\nto keep them, run `mkdir -p {2} && cp -aT {3} {2}` on {1} as "
-        "root, and repeat this command\n{4} erases them",
-        where.instance, where.host, storage.in_layer.begin()->first,
-        storage.in_layer.begin()->second, withoutDataCommand(planned, where, false));
+    return fail(Code::kRefused,
+                "{0} was not changed, because its container has files at the path of an empty "
+                "volume, and they would be erased\nto keep them, run `mkdir -p {2} && cp -aT {3} "
+                "{2}` on {1} as root, and repeat this command\n{4} erases them",
+                where.instance, where.host, storage.in_layer.begin()->first,
+                storage.in_layer.begin()->second, withoutDataCommand(planned, where, false));
   if (storage.shifted) CCTL_CHECK(checkNotShifted(planned, where, *storage.shifted));
   std::set<std::string> left(storage.left.begin(), storage.left.end());
   // The source of a move was not asked about its mounts.

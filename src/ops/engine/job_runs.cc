@@ -43,10 +43,10 @@ void reportEndedRun(const Execution& run, const Placed& where, Results& results)
   results.ended_runs.push_back(where.instance);
   run.operation.events.warning(
       where.instance.text(),
-      fmt::format("its run on {} was stopped before it had finished, and is not repeated; "
-                  "`upgrade.drain` is how long a change waits for a run, and 'clusterctl start {} "
-                  "--now' starts another",
-                  where.host, run.service()));
+      fmt::format(
+          "its run on {} was stopped before it had finished, and is not repeated; `upgrade.drain` "
+          "is how long a change waits for a run, and 'clusterctl start {} --now' starts another",
+          where.host, run.service()));
 }
 
 }  // namespace cctl::ops

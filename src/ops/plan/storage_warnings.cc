@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "model/core/lasting_paths.h"
 #include "model/render/render.h"
 #include "ops/plan/remedies.h"
 
@@ -40,7 +41,19 @@ std::vector<std::string> writtenMounts(const std::vector<HostMount>& mounts) {
 
 bool keepsFiles(const Manifest& manifest) {
   return manifest.stateful ||
-         (!manifest.shared.empty() && manifest.source.find("stateful") == nullptr);
+         (!lastingPaths(manifest.shared).empty() && manifest.source.find("stateful") == nullptr);
+}
+
+std::vector<std::string> pathsOutsideDump(const Manifest& manifest) {
+  if (!manifest.backup || manifest.backup->dump.empty()) return {};
+  const std::vector<TemplateText>& dump = manifest.backup->dump;
+  if (!dump.front().text.ends_with("sqlite3")) return {};
+  std::vector<std::string> paths = lastingPaths(manifest.shared);
+  std::erase_if(paths, [&](const std::string& path) {
+    return std::ranges::any_of(
+        dump, [&](const TemplateText& word) { return word.text.find(path) != std::string::npos; });
+  });
+  return paths;
 }
 
 std::string majorityWarning(const Planned& planned) {
@@ -93,7 +106,8 @@ std::string inheritedStorageWarning(const Inventory& inventory, const Manifest& 
     if (!keys.empty())
       return fmt::format(
           "inherits `{}`, but gets its own data directory, and does not see the files of {}; keep "
-          "common files at a path of the host, or set that in each process if this is intended",
+          "common files at a path of the host, which has no backups, or set that in each process "
+          "if this is intended",
           fmt::join(keys, "` and `"), name);
   }
   return {};

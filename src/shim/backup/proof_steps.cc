@@ -5,6 +5,7 @@
 
 #include "base/file.h"
 #include "model/core/host_paths.h"
+#include "model/core/lasting_paths.h"
 #include "shim/backup/coverage.h"
 #include "shim/backup/disk_room.h"
 #include "shim/backup/restore_preparations.h"
@@ -14,6 +15,7 @@
 #include "shim/data/archive.h"
 #include "shim/decide/backup_rules.h"
 #include "shim/host.h"
+#include "shim/storage/survey.h"
 
 namespace cctl::shim {
 namespace {
@@ -68,6 +70,13 @@ Result<BackupFindings> restoreIntoScratch(const Host& host, const protocol::Gene
     return result == Loaded::kNothing ? makeDirs(inside + "/loaded-nothing") : Result<void>();
   }));
   const std::string copy = pathBelow(dir, "data/" + spec.backup->volume);
+  for (const std::string& path : lastingPaths(spec.shared))
+    if (hasAnyFile(paths::join(savedDirOf(host.root, spec), path)) &&
+        !hasAnyFile(paths::join(copy, path)))
+      return fail(Code::kFailed,
+                  "the dump does not bring back the files in {}; without `dump` and `load`, a "
+                  "backup has all files",
+                  path);
   if (exists(pathBelow(dir, "loaded-nothing"))) {
     CCTL_TRY(const protocol::DataInfo empty, inspectTree(copy, SIZE_MAX));
     uint64_t space = empty.space;  // SQLite does not shrink when its rows are deleted

@@ -81,8 +81,8 @@ Result<int> epochForBackup(const BackupQuestion& question) {
   const bool force = question.request.force;
   if (!question.repository_exists && question.repository_was_used && !force)
     return fail(Code::kRefused,
-                "its repository has vanished; bring it back, or create a new one with "
-                "'clusterctl data backup {} --force'",
+                "its repository has vanished; bring it back, or move its remains aside and create "
+                "a new one with 'clusterctl data backup {} --force'",
                 name);
   if (!question.repository_exists && question.is_scheduled)
     return fail(Code::kRefused,

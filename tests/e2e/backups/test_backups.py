@@ -294,6 +294,20 @@ class ClientsTest(WithRepository):
         self.assertIn("deploy ahead 1 --run-hooks", staging.restore("--from", f"{cluster}/live/0"))
         self.c.run("deploy", "ahead", "1", check=77)
 
+    def test_a_dump_does_not_pass_for_shared_uploads(self):
+        notes = Notes(self.c, "photos", release="required", shared=["uploads", "tmp"], health={},
+                      run=["/bin/sleep", "100000"])
+        notes.edit_backup(dump=["/bin/echo", "rows"], load=["/bin/cat"])
+        own = notes.keys["backup"]
+        self.c.release("photos", "1")
+        notes.edit_backup(dump=["/usr/bin/sqlite3", "db", ".dump"])
+        self.assertIn("its dump omits uploads,", self.c.text("deploy", "photos", "1", check=77))
+        notes.edit(backup=own)
+        self.c.text("deploy", "photos", "1")
+        self.c.bed.exec(notes.host, f"echo picture >{notes.data}/uploads/first")
+        notes.back_up()
+        self.assertIn("does not bring back the files in uploads", notes.verify(check=2))
+
     def test_files_behind_a_link_are_a_problem_until_they_are_back(self):
         notes = Notes(self.c, "linked", dumps=False).saved()
         uploads = f"{notes.data}/uploads"

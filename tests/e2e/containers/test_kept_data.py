@@ -114,6 +114,17 @@ class KeptData(ImageTest):
         self.assertIn("--image localhost:1/app:latest", self.c.run("deploy", "tagged", "latest", check=77).stderr)
         self.c.run("rollback", "tagged", "latest")
 
+    def test_a_variable_does_not_lead_to_an_empty_directory(self):
+        def describe(**env):
+            self.manifest("pg", upgrade=QUICK, stateful=True, volumes={"data": "/pg"}, env=env)
+
+        describe()
+        self.deploy("pg", images.shell(images.file("pg/18/rows", "orders")))
+        describe(PGDATA="/pg/data")
+        self.assertIn("PGDATA would lead it to /pg/data", self.c.run("apply", "pg", check=77).stderr)
+        describe(PGDATA="/pg/18")
+        self.c.run("apply", "pg")
+
 
 if __name__ == "__main__":
     unittest.main()

@@ -25,6 +25,47 @@ class SecondInstance(SiteCase):
         self.assertEqual(len(self.c.endpoints("web")), 2)
 
 
+class FilesAndProcesses(SharedCluster):
+    HOSTS = 2
+
+    def describe(self, name, **keys):
+        self.c.manifest(name, json.dumps({"service": name, "run": ["/bin/sleep", "100000"], "shared": ["uploads"],
+                                          "place": {"group": "all", "count": 1}, "upgrade": {"observe": "0s"}, **keys}))
+
+    def test_a_move_leaves_no_shared_files(self):
+        self.describe("shop")
+        self.c.release("shop", "1")
+        self.c.run("deploy", "shop", "1")
+        self.c.run("run", "shop", "--", "/bin/sh", "-c", "echo picture >uploads/first")
+        self.c.run("migrate", "shop/0", "-y", check=77)
+        self.describe("shop", stateful=True)
+        self.c.run("apply", "shop")
+        self.c.run("migrate", "shop/0", "-y")
+        self.assertEqual(self.c.run("run", "shop", "--", "/bin/cat", "uploads/first").stdout, "picture\n")
+
+    def test_a_new_path_does_not_hide_files_of_the_release(self):
+        self.describe("wiki")
+        self.c.release("wiki", "1", {"data/products": "all"})
+        self.c.run("deploy", "wiki", "1")
+        self.describe("wiki", shared=["data"])
+        self.assertIn("would hide the release's data/products", self.c.run("apply", "wiki", check=77).stderr)
+
+    def test_a_rollback_that_leaves_a_new_process_is_partial(self):
+        for version, names in ("1", ["web"]), ("2", ["web", "queue"]):
+            self.describe("mail", shared=[], processes=dict.fromkeys(names, {}))
+            self.c.release("mail", version)
+            self.c.run("deploy", "mail", version)
+        self.c.run("rollback", "mail", check=5)
+        self.c.run("stop", "mail-queue", "-y")
+        self.c.run("rollback", "mail", "1")
+
+    def test_a_job_does_not_inherit_an_empty_copy(self):
+        self.c.release("blog", "1")
+        for own, code in ({}, 77), ({"shared": ["uploads"]}, 0):
+            self.describe("blog", processes={"web": {}, "report": {"schedule": "@daily", **own}})
+            self.c.run("deploy", "blog", "1", "--dry-run", check=code)
+
+
 class DeletedHost(SharedCluster):
     HOSTS = 2
 

@@ -13,6 +13,7 @@ from ci_runner import Runner
 from harness import SharedCluster, interrupt, wait_for
 from serve_harness import Master
 from sleeper import SLEEPER, sleeper
+from terminal import Terminal
 
 
 def commit(directory):
@@ -62,7 +63,15 @@ class DivergedManifest(TeamCase):
         shutil.copy(f"{c.inventory}/services/shop.yaml", manifest)  # as a squashed merge brings it
         commit(other)
         manifest.write_text(manifest.read_text() + edit)
+        commit(other)
         c.run("apply", "--yes", inventory=other)
+
+        self.service("shop", "build: {}\n")  # a revert, which a pipeline gets without its history
+        commit(c.inventory)
+        shallow = other.with_name("shallow")
+        subprocess.run(["git", "clone", "-q", "--depth=1", f"file://{c.inventory}", shallow], check=True)
+        c.inventory = str(shallow)
+        self.run_as_colleague("deploy", "shop", "1")
 
 
 class OutdatedValues(TeamCase):
@@ -83,7 +92,10 @@ class OutdatedValues(TeamCase):
         self.assertIn("lacks the change of cluster.yaml", c.run("deploy", "shop", "1", inventory=other, check=7).stderr)
         key.write_text("first-key")
         self.assertIn("brings back a secret", c.run("apply", check=64).stderr)
-        c.run("apply", "shop")
+        terminal = Terminal(c, "apply", "shop")
+        terminal.until("brings back a secret")
+        terminal.type("y\n")
+        self.assertEqual(terminal.close(), 0)
 
 
 class UnsharedManifest(TeamCase):

@@ -218,12 +218,15 @@ class CertificatesTest(IngressCase):
 class NewNameTest(IngressCase):
     HOSTS = 1
 
-    def test_a_deploy_orders_its_certificate(self):
+    def test_a_deploy_orders_its_certificate_and_apply_asks_before_it_ends(self):
         authority = self.authority()
         self.ingress(acme=authority.settings())
         self.service("web", {"host": SHOP})
         self.c.run("apply", "clusterctl-ingress")
         self.c.run("deploy", "web", "1")
+        self.assertTrue(self.all_serve(authority.root))
+        self.ingress()
+        self.assertIn(f"{SHOP} loses HTTPS", self.c.run("apply", check=64).stdout)
         self.assertTrue(self.all_serve(authority.root))
 
 

@@ -109,6 +109,23 @@ class UnreachableProxyTest(SiteCase):
         self.assertEqual(self.get().status, 401)
 
 
+class OldRoutesTest(SiteCase):
+    def test_a_rollback_names_a_way_past_a_removed_password_and_a_moved_domain(self):
+        self.ingress()
+        self.service("web", {"host": SHOP, "basic_auth": "{{secret.staff}}"}, secrets=self.users("right"))
+        self.c.run("apply", "--set", "web=1")
+        self.service("web", {"host": [SHOP, "api.test"]})
+        self.c.release("web", "2", {"bin/echo": ECHO})
+        self.c.run("deploy", "web", "2")
+        self.service("web", {"host": SHOP})
+        self.service("api", {"host": "api.test"})
+        self.c.run("apply", "--set", "api=1")
+        self.assertIn("clusterctl deploy web 2", self.c.run("rollback", "web", check=65).stderr)
+        self.assertIn("clusterctl deploy web 1", self.c.run("rollback", "web", "1", check=77).stderr)
+        self.c.run("deploy", "web", "1")
+        self.assertEqual(self.get().status, 200)
+
+
 class BalancerTest(SiteCase):
     def test_only_a_trusted_balancer_names_the_client(self):
         self.service("web", {"host": SHOP})

@@ -245,6 +245,35 @@ class PipelineCase(RepositoryCase):
         self.assertEqual(self.text(), "two")
 
 
+class LaterPushesTest(RepositoryCase):
+    def push(self, pattern, text):
+        self.repo.edit("services/shop.yaml", pattern, text)
+        self.repo.commit()
+
+    def test_settings_and_secrets_come_and_go(self):
+        self.init({**ECHO_FILES, "Procfile": "web: echo key $KEY; exec /usr/bin/python3 echo.py"})
+        self.repo.edit("services/shop.yaml", "observe: 10s", "observe: 0s")
+        cert, key = map(str, self_signed(self.c.directory, f"IP:{self.address}"))
+        self.repo.add_settings(serve={"listen": "0.0.0.0:8470", "tls": {"cert": cert, "key": key}})
+        self.push(r"\Z", "secrets: {key: {env: KEY}}\nenv: {KEY: '{{secret.key}}'}\n")
+        self.repo.run("deploy", KEY="first-key")
+        self.repo.environment["KEY"] = "second-key"
+        self.repo.run("serve", "--install")
+        token = self.repo.run("token", "add", "ci", "--role=deploy", "--service=shop").stdout
+        job = {"CLUSTERCTL_SERVER": f"https://{self.address}:8470", "CLUSTERCTL_TOKEN": token, "SSL_CERT_FILE": cert}
+        landing, revert = ("env: {KEY", "env: {PAY: card, KEY"), ("PAY: card, ", "")
+        for edit in [landing, revert] * 3:
+            self.push(*edit)
+            self.repo.run("deploy")
+        self.push(*landing)
+        self.assertIn("no longer have", self.repo.run("deploy", "--version-only", check=7, **job).stderr)
+        self.assertEqual(self.repo.run("logs", "shop", **job).stdout.count("key (secret)"), 7)
+
+        self.repo.prefix = ["unshare", "--uts", "sh", "-c", 'hostname newcomer; exec "$@"', "-"]
+        self.assertIn("your first deploy", self.repo.run("deploy", check=7, KEY="development-key").stderr)
+        self.repo.run("deploy")
+
+
 class DjangoTest(PipelineCase):
     @classmethod
     def setUpClass(cls):

@@ -135,7 +135,9 @@ TEST_CASE("team: a deploy does not undo the settings of somebody else") {
 
 TEST_CASE("team: an outdated apply does not stop a stateful instance") {
   World world = teamWorld();
-  world.putService("db", "{hosts: [host1]}", "stateful: true\nenv: {MODE: old}\n");
+  world.putFile("services/db.yaml",
+                "service: db\nplace: {hosts: [host1]}\nrun: [bin/server]\nstateful: true\nenv: "
+                "{MODE: old}\n");
   mustRun(world, deploy("db", "1"));
   const RunOptions old{.inventory = world.inventory(), .by_colleague = true};
   world.editFile("services/db.yaml", "MODE: old", "MODE: new");
