@@ -46,21 +46,38 @@ Result<void> keepNewerSettings(Operation& operation, const Desired& desired,
   return {};
 }
 
-// The masters' manifest may have been reverted since.
-bool wasRolledBack(Operation& operation, const ServiceName& name, const std::string& digest) {
+using SpecsOf = std::function<std::vector<GoodSpec>(const Desired&)>;
+
+// The last of the application's specs with which its manifest has this digest.
+std::optional<GoodSpec> findSpecOfManifest(Operation& operation, const ServiceName& name,
+                                           const std::string& digest, const SpecsOf& specs_of) {
   const Inventory& now = operation.inventory();
   std::map<std::string, Inventory> by_version;
+  std::optional<GoodSpec> found;
   for (const ServiceName& process : now.processesOf(name)) {
     const Desired desired = readDesired(operation.registers, process).value_or(Desired());
-    for (const auto& [left, version] : desired.settings.rolled_back) {
-      Result<Spec> spec = fetchSpec(operation, process, left, hostsToAsk(now, desired));
+    for (const GoodSpec& one : specs_of(desired)) {
+      Result<Spec> spec = fetchSpec(operation, process, one.spec, hostsToAsk(now, desired));
       if (!spec) continue;
-      Inventory& then = by_version.try_emplace(version, now).first->second;
+      Inventory& then = by_version.try_emplace(one.version, now).first->second;
       then = withSpec(then, std::move(*spec));
-      if (manifestDigest(then, name) == digest) return true;
+      if (manifestDigest(then, name) == digest) found = one;
     }
   }
-  return false;
+  return found;
+}
+
+// The masters' manifest may have been reverted since.
+bool wasRolledBack(Operation& operation, const ServiceName& name, const std::string& digest) {
+  const auto left_specs = [](const Desired& desired) {
+    std::vector<GoodSpec> specs;
+    for (const auto& [left, version] : desired.settings.rolled_back) {
+      specs.emplace_back().spec = left;
+      specs.back().version = version;
+    }
+    return specs;
+  };
+  return findSpecOfManifest(operation, name, digest, left_specs).has_value();
 }
 
 // Whether the masters have gone back from the job's manifest to that of an earlier commit, as after
@@ -69,20 +86,8 @@ bool isLandingAgain(Operation& operation, const ServiceName& name, const std::st
                     const std::optional<GitCommit>& job) {
   const Result<GitCommit>& own = inventoryCommit(operation);
   if (!job || !own || own->uncommitted || job->at <= own->at) return false;
-  const Inventory& now = operation.inventory();
-  std::map<std::string, Inventory> by_version;
-  std::optional<WallTime> first_run;
-  for (const ServiceName& process : now.processesOf(name)) {
-    const Desired desired = readDesired(operation.registers, process).value_or(Desired());
-    for (const GoodSpec& good : desired.good) {
-      Result<Spec> spec = fetchSpec(operation, process, good.spec, hostsToAsk(now, desired));
-      if (!spec) continue;
-      Inventory& then = by_version.try_emplace(good.version, now).first->second;
-      then = withSpec(then, std::move(*spec));
-      if (manifestDigest(then, name) == digest) first_run = good.at;
-    }
-  }
-  return first_run > own->at + std::chrono::seconds(1);
+  const auto oldest = findSpecOfManifest(operation, name, digest, &Desired::good);
+  return oldest && oldest->at > own->at + std::chrono::seconds(1);
 }
 
 }  // namespace
