@@ -5,6 +5,7 @@
 #include "base/file.h"
 #include "base/split.h"
 #include "model/core/host_paths.h"
+#include "shim/decide/redaction.h"
 
 namespace cctl::shim {
 namespace {
@@ -13,6 +14,18 @@ constexpr std::string_view kSecretSeparator("\0", 1);
 
 std::string pastSecretsFile(const std::string& root, const protocol::InstanceRef& ref) {
   return paths::join(paths::instanceDir(root, ref.service, ref.index), "past-secrets");
+}
+
+// Reading a long one would hold up the supervisor.
+std::optional<std::string> readIfShort(LogFile& log) {
+  constexpr size_t kShortLog = 2U << 20U;
+  std::string text;
+  for (LogFile::Position at = log.startOfFileAt(WallTime()); text.size() < kShortLog;) {
+    const std::string more = log.read(at, kShortLog);
+    if (more.empty()) return text;
+    text += more;
+  }
+  return std::nullopt;
 }
 
 }  // namespace
@@ -27,14 +40,15 @@ std::vector<std::string> readPastSecrets(const std::string& root,
 }
 
 Result<void> addPastSecrets(const std::string& root, const protocol::InstanceRef& ref,
-                            const std::vector<std::string>& secrets) {
+                            const std::vector<std::string>& secrets, LogFile& log) {
   constexpr size_t kMostKept = 200;
   std::vector<std::string> all = readPastSecrets(root, ref);
-  const size_t known = all.size();
   for (const std::string& one : secrets)
     if (one.find('\0') == std::string::npos && std::ranges::count(all, one) == 0)
       all.push_back(one);
-  if (all.size() == known) return {};
+  if (const std::optional<std::string> lines = readIfShort(log))
+    std::erase_if(all, [&](const std::string& one) { return redact(*lines, {one}) == *lines; });
+  if (all.empty()) return removePastSecrets(root, ref);
   std::string text;
   for (size_t i = all.size() - std::min(all.size(), kMostKept); i < all.size(); ++i)
     text.append(all[i]).append(kSecretSeparator);

@@ -7,13 +7,14 @@
 
 #include "base/result.h"
 #include "protocol/instances.h"
+#include "shim/logs/log_file.h"
 
 namespace cctl::shim {
 
 std::vector<std::string> readPastSecrets(const std::string& root, const protocol::InstanceRef& ref);
-// It keeps the last 200.
+// Of these and the earlier ones, it keeps the last 200 that the log may contain.
 [[nodiscard]] Result<void> addPastSecrets(const std::string& root, const protocol::InstanceRef& ref,
-                                          const std::vector<std::string>& secrets);
+                                          const std::vector<std::string>& secrets, LogFile& log);
 [[nodiscard]] Result<void> removePastSecrets(const std::string& root,
                                              const protocol::InstanceRef& ref);
 

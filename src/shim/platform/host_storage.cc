@@ -125,13 +125,25 @@ class HostStorage final : public Storage {
     return log;
   }
 
+  // Those that the newest generation has too are kept when that one is discarded.
+  void keepReplacedSecrets(const GenerationId& id) {
+    auto spec = readSpec(id);
+    const InstanceRecord* instance = find(id.ref);
+    if (!spec || spec->secrets.empty() || instance == nullptr || instance->generations.empty())
+      return;
+    if (const int newest = instance->generations.back().generation; newest != id.generation)
+      if (const auto other = readSpec({id.ref, newest}))
+        for (const std::string& one : other->secrets) std::erase(spec->secrets, one);
+    if (!spec->secrets.empty())
+      std::ignore = addPastSecrets(host_.root, id.ref, spec->secrets, *logOf(id.ref));
+  }
+
   // A linked release can have too many files for the loop, so it is moved aside and removed in the
   // background, along with any that an earlier shim left there.
   void discard(const GenerationId& id) override {
     const InstanceRef& ref = id.ref;
     host_.survivors.release(id.name());
-    if (const auto spec = readSpec(id))
-      std::ignore = addPastSecrets(host_.root, ref, spec->secrets);
+    keepReplacedSecrets(id);
     const std::string dir = paths::generationDir(host_.root, ref.service, ref.index,
                                                  static_cast<uint64_t>(id.generation));
     const std::string home = paths::instanceDir(host_.root, ref.service, ref.index);
