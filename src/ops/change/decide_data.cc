@@ -53,8 +53,7 @@ void storageIsNotInherited(Check& c) {
   if (!c.wanted.from_checkout) return;
   const Manifest& manifest = c.manifest();
   const std::string text = inheritedStorageWarning(c.inventory(), manifest);
-  const bool names_files = !lastingPaths(manifest.shared).empty() ||
-                           (manifest.container && !manifest.container->volumes.empty());
+  const bool names_files = !lastingPaths(manifest.shared).empty();
   if (text.empty() || !manifest.isJob() || !names_files || !c.plan.deployed.empty() ||
       c.wanted.options.without_data)
     return c.warnIfAny(text);

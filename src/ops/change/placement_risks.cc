@@ -10,12 +10,11 @@
 namespace cctl::ops {
 namespace {
 
-// An instance without ports shows only through the sshd of its host.
+// Whether a worker's host still has its sshd. A server loses its clients with its endpoint.
 bool answersHost(Operation& operation, const HostName& asking, const Endpoint& endpoint) {
-  protocol::ReachRequest request{endpoint.address, {}};
-  for (const auto& [name, port] : endpoint.ports) request.ports.push_back(port);
-  if (request.ports.empty())
-    request.ports.push_back(operation.inventory().hosts.at(asking).ssh.port.value_or(22));
+  if (!endpoint.ports.empty()) return false;
+  const protocol::ReachRequest request{
+      endpoint.address, {operation.inventory().hosts.at(asking).ssh.port.value_or(22)}};
   const auto reply =
       askHost<protocol::ReachReply>(operation.fleet, asking, request, operation.cancel);
   return reply && !reply->answering.empty();
