@@ -14,21 +14,21 @@ struct LaterDeploys {
   std::string before{};  // the version that ran until the first; may be empty
   std::set<std::string> versions{};
   std::set<std::string> upgrades{};  // those of them that replaced another version
+  bool is_whole = false;             // otherwise only the latest `upgrades` are known
 };
 
-// Nullopt if the history cannot tell.
-std::optional<LaterDeploys> deploysSince(Operation& operation, const ServiceName& service,
-                                         WallTime time) {
+LaterDeploys deploysSince(Operation& operation, const ServiceName& service, WallTime time) {
   constexpr uint64_t kEntriesToSearch = 20;
   const Result<History> history = readHistory(operation.registers, service, kEntriesToSearch);
-  if (!history ||
-      (history->entries.size() == kEntriesToSearch && history->entries.front().ended > time))
-    return std::nullopt;
-  LaterDeploys later;
+  if (!history) return {};
+  LaterDeploys later{.is_whole = history->entries.size() < kEntriesToSearch ||
+                                 history->entries.front().ended <= time};
   for (const HistoryEntry& one : history->entries) {
     if (one.ended <= time || !one.change.isDeploy()) continue;
-    if (later.versions.empty()) later.before = one.change.from;
-    later.versions.insert(one.change.to);
+    if (later.is_whole) {
+      if (later.versions.empty()) later.before = one.change.from;
+      later.versions.insert(one.change.to);
+    }
     if (!one.change.from.empty() && one.change.to != one.change.from &&
         one.change.to != later.before)
       later.upgrades.insert(one.change.to);
@@ -109,17 +109,18 @@ void noteUndoneMigrations(Operation& operation, const RestoreDataRequest& reques
     const Result<Desired> desired = readDesired(operation.registers, client);
     if (desired && isFromElsewhere(inventory, request))
       later = LaterDeploys{"", {desired->version}, {desired->version}};
-    if ((later && later->versions.empty()) || !desired || desired->version.empty()) continue;
+    if ((later.is_whole && later.versions.empty()) || !desired || desired->version.empty())
+      continue;
     if (client != restored)
       operation.events.warning(client.str(),
                                adviceOnMigrations({.service = client,
                                                    .desired = *desired,
                                                    .inventory = &inventory,
                                                    .lacks_host = request.skip_unreachable},
-                                                  later.value_or(LaterDeploys()), request));
-    if (!later || later->upgrades.empty() || request.dry_run) continue;
+                                                  later, request));
+    if (later.upgrades.empty() || request.dry_run) continue;
     const auto recorded = updateHookRecord(operation.registers, client, [&](HookRecord& record) {
-      record.undone.insert(later->upgrades.begin(), later->upgrades.end());
+      record.undone.insert(later.upgrades.begin(), later.upgrades.end());
     });
     if (!recorded)
       operation.events.warning(

@@ -56,6 +56,10 @@ World makeBasicWorld() {
     world.editFile("services/db.yaml",
                    "run:", "backup: {dump: [bin/server], load: [bin/server]}\nrun:");
   }
+  if (databaseHasBackups() && !clusterHasReplicaSet()) {
+    world.editFile("services/db.yaml", "\nrun:", "\nhooks: {pre_deploy: [bin/server]}\nrun:");
+    for (auto& [name, host] : world.hosts) host.features.emplace_back(protocol::kRunFeature);
+  }
   for (const char* service : {"web", "front", "db", "job"}) deployFirstVersion(world, service);
   if (clusterHasReplicaSet()) {
     putReplicaSet(world, "pg", "{group: back, per_host: 1}",

@@ -253,6 +253,7 @@ void Stage::startCommand(CommandLine line) {
         cluster_.report(command->text, last_outcome_.violations);
         changes_.end(*request, last_outcome_);
         decisions_.end(*request, last_outcome_);
+        migrations_.end(*request, last_outcome_);
         requests_.end(request, last_outcome_);
         team_.end(member, last_outcome_);
         check_sent(last_outcome_);

@@ -22,6 +22,7 @@
 #include "serve/core/problems.h"
 #include "sim/cluster/change_list.h"
 #include "sim/cluster/data_checks.h"
+#include "sim/cluster/migration_checks.h"
 #include "sim/cluster/requests.h"
 #include "sim/cluster/sending_checks.h"
 #include "sim/cluster/sim_master.h"
@@ -74,6 +75,7 @@ class Stage {
   Requests requests_{cluster_};
   ChangeList changes_{cluster_};
   DecisionChecks decisions_{cluster_};
+  MigrationChecks migrations_{cluster_};
   TeamChecks team_{cluster_};
   SendingChecks sending_{cluster_};
   Outcome last_outcome_;

@@ -97,6 +97,9 @@ constexpr Pattern kRestorePatterns[] = {
     {1, "$ data restore db/0; wait 1200; kill-command"},
     {1, "$ data restore db/0 {b}; wait 1200; interrupt-command"},
     {1, "break {b} db; $ data restore db/0 {b}; wait 3000; heal {b}"},
+    {1,
+     "$ deploy db 2; wait 20000; $ rollback db; wait 9000; $ data restore db/0; wait 20000; $ "
+     "deploy db 2; wait 20000"},
     {1, "wipe {b}; boot {b}"},
 };
 
