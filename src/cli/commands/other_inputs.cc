@@ -44,9 +44,9 @@ Result<bool> applyOtherInputs(Context& context, const ops::Proposal& plan, bool 
         !hasOtherBuildSettings(operation->inventory(), one.service, one.version, context.cancel()))
       continue;
     const ServiceName name = operation->inventory().applicationOf(one.service);
-    operation->warnOnce(
-        name.str(),
-        fmt::format("the edit of `build` takes effect only with 'clusterctl deploy {}'", name));
+    operation->warnOnce(name.str(), fmt::format("the edit of `build` or of a bundler's variable "
+                                                "takes effect only with 'clusterctl deploy {}'",
+                                                name));
     has_edits = true;
   }
   if (!is_whole) return has_edits;

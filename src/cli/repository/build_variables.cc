@@ -1,11 +1,13 @@
 #include "cli/repository/build_variables.h"
 
+#include <algorithm>
 #include <cstdlib>
 #include <set>
 
 #include "base/digest.h"
 #include "base/file.h"
 #include "base/split.h"
+#include "model/render/render.h"
 #include "transport/shell_quote.h"
 
 namespace cctl::cli {
@@ -43,6 +45,24 @@ std::string variablesFileOf(const CommitBuild& build) {
                      build.version);
 }
 
+// Nullopt if it needs more than `vars` and `cluster`, or is secret: a bundle is public.
+std::optional<std::string> valueForBuild(const Inventory& inventory, const Manifest& manifest,
+                                         const TemplateText& value) {
+  const RenderInput input = sampleInput(inventory, manifest);
+  TemplateContext scope = buildScope(input);
+  std::erase_if(*scope.object(),
+                [](const auto& one) { return one.first != "vars" && one.first != "cluster"; });
+  Problems problems;
+  std::string text = renderTemplate(value.text, value.where, scope, problems);
+  const auto is_in_text = [&](const std::string& secret) {
+    return text.find(secret) != std::string::npos;
+  };
+  if (!problems.empty() ||
+      std::ranges::any_of(secretVariableValues(inventory, manifest, input.host), is_in_text))
+    return std::nullopt;
+  return text;
+}
+
 }  // namespace
 
 BuildSettings withBundledVariables(const Inventory& inventory, const ServiceName& name) {
@@ -51,8 +71,10 @@ BuildSettings withBundledVariables(const Inventory& inventory, const ServiceName
   BuildSettings settings = *buildSettingsOf(inventory, name);
   for (const auto& [variable, value] : manifest.env)
     for (const char* prefix : {"NEXT_PUBLIC_", "REACT_APP_", "VITE_", "VUE_APP_"}) {
-      if (!variable.starts_with(prefix) || value.text.find("{{") != std::string::npos) continue;
-      const std::string assignment = fmt::format("{}={}", variable, value.text);
+      const auto text =
+          variable.starts_with(prefix) ? valueForBuild(inventory, manifest, value) : std::nullopt;
+      if (!text) continue;
+      const std::string assignment = fmt::format("{}={}", variable, *text);
       if (!settings.dockerfile.empty())
         settings.options.insert(settings.options.begin(), "--build-arg=" + assignment);
       else if (!settings.run.empty())

@@ -5,7 +5,7 @@
 
 namespace cctl::cli {
 
-// The application's `build`, which also sets the plain values of `env` that bundlers write into
+// The application's `build`, which also sets the values of `env` that bundlers write into
 // their output, such as VITE_API_URL.
 BuildSettings withBundledVariables(const Inventory& inventory, const ServiceName& name);
 

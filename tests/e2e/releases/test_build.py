@@ -116,6 +116,12 @@ class BuildTest(BuildCase):
         self.repo.edit("services/shop.yaml", "first one", "second")
         self.assertEqual(self.built()["api"], b"second\n")
 
+    def test_a_bundlers_variable_may_use_vars_that_are_not_secret(self):
+        self.application({"main": ""}, run="printenv VITE_API VITE_KEY >api || true")
+        self.repo.edit("services/shop.yaml", r"\Z", "vars: {domain: example.com, key: hidden-value}\nsecrets: [key]\n"
+                       "env: {VITE_API: 'api.{{vars.domain}}', VITE_KEY: '{{vars.key}}'}\n")
+        self.assertEqual(self.built()["api"], b"api.example.com\n")
+
     def test_a_subdirectory_gets_no_advice_to_begin_again(self):
         self.application({"src/main": ""})
         self.repo.path /= "src"
