@@ -9,7 +9,7 @@ namespace cctl::cli {
 
 CCTL_DESCRIBE(ImportRecord) {
   v("format", m.format), v("host", m.host), v("files", m.files), v("secrets", m.secrets);
-  v("versions", m.versions), v.maybe("replaced", m.replaced);
+  v("versions", m.versions), v.maybe("replaced", m.replaced), v.maybe("reverted", m.reverted);
 }
 
 namespace {
@@ -48,6 +48,14 @@ Result<ImportRecord> readImportRecord(const std::string& dir, const std::string&
       record.files[name] = std::move(*text);
     else if (!record.files.contains(name) && !name.starts_with("services/"))
       record.files[name] = "";  // an edited template of this project
+  for (const auto& [name, version] : shared.versions) {
+    const auto own = record.versions.find(name);
+    if (own == record.versions.end() || own->second == version) continue;
+    record.reverted.erase(name);
+    if (!shared.replaced.contains(name) || shared.replaced.at(name) != own->second)
+      record.reverted.insert(*own);
+  }
+  shared.reverted = std::move(record.reverted);
   shared.files = std::move(record.files);
   shared.secrets = std::move(record.secrets);
   return shared;
@@ -55,6 +63,7 @@ Result<ImportRecord> readImportRecord(const std::string& dir, const std::string&
 
 std::string sharedRecordText(ImportRecord record) {
   record.secrets.clear();
+  record.reverted.clear();
   for (auto& [name, text] : record.files) text = importedDigest(text);
   return importRecordText(record);
 }

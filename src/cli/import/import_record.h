@@ -16,6 +16,7 @@ struct ImportRecord {
   std::map<std::string, std::string> secrets{};   // SHA-256 by name
   std::map<std::string, std::string> versions{};  // by service
   std::map<std::string, std::string> replaced{};  // the version that Compose had before that one
+  std::map<std::string, std::string> reverted{};  // the imported version that git has since undone
 };
 
 // In the inventory. It is private, because a weak password can be guessed from its digest.

@@ -64,6 +64,7 @@ class ImportMerger {
       if (old || exists(pathOf(manifestName(name)))) merged_.known.insert(name);
       if (old && old.mapped() != version) {
         merged_.upgraded.insert(name);
+        merged_.record.reverted.erase(name);
         merged_.record.replaced[name] = old.mapped();
         note(manifestName(name), "Compose now has version " + version,
              "the commands below deploy it; `apply` would give its settings to the old one");

@@ -326,10 +326,11 @@ class CommandWriter {
     if (service.empty() && report_.merged.keeping_storage.contains(holder.service))
       return fmt::format(
           "{{ echo {}; false; }}",
-          shellQuote(fmt::format("error: the data for {0} has moved to {1}, whose manifest keeps "
-                                 "it in a volume; replace that volume with the mount under "
-                                 "\"Kept\", follow `{2} apply {1}`, and import again",
-                                 destination, holder.service, program_)));
+          shellQuote(fmt::format(
+              "error: the data for {0} has moved to {1}, whose manifest keeps "
+              "it in a volume; replace that volume with the mount under "
+              "\"Kept\", follow `{2} apply {1}`, and import again; backups do not cover a mount",
+              destination, holder.service, program_)));
     std::string in_use = "false", deployed, passes;
     for (const std::string& former : formers) {
       const std::string runs =
@@ -443,6 +444,10 @@ class CommandWriter {
       keeps_version += fmt::format(
           R"sh( && [ "$({0} -o json status {1} | grep '"last_good"' | grep -v '"last_good": *"{2}"'; {0} -o json history {1} | grep '"to": *"{3}"')" ])sh",
           program_, name, old->second, service.release.version);
+    if (const auto left = merged.record.reverted.find(name); left != merged.record.reverted.end())
+      keeps_version +=
+          fmt::format(R"sh( && [ -z "$({} -o json status {} | grep '"last_good": *"{}"')" ])sh",
+                      program_, name, left->second);
     return fmt::format("if {}; then {} apply {}; else {}; fi", keeps_version, program_, name,
                        deploy);
   }

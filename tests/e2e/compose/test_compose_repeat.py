@@ -158,10 +158,16 @@ class Deployed(ComposeTest):
         for tag in "123":
             self.c.run("release", "add", "app", tag, "--image", self.source(images.shell()))
         self.assertEqual([deployed(tag) for tag in "12"], ["1", "2"])
+        shared = Path(self.c.inventory, "imports/tags.json")
+        committed = shared.read_text()
         report("3")
         self.assertEqual(deployed("3"), "3")
         self.c.run("rollback", "app")
         self.assertEqual(deployed("3"), "2")
+        self.c.run("deploy", "app", "3")
+        shared.write_text(committed)  # as `git revert` does
+        report("2")
+        self.assertEqual(deployed("2"), "2")
 
     def test_a_renamed_service_gets_the_data_of_today(self) -> None:
         for name in "db", "pg", "postgres":
