@@ -5,12 +5,57 @@
 
 #include "base/file.h"
 #include "model/core/host_paths.h"
+#include "model/core/lasting_paths.h"
 #include "model/core/utf8.h"
+#include "shim/container/layer_scan.h"
 #include "shim/data/entries.h"
 #include "shim/storage/mount_table.h"
 #include "shim/storage/survey.h"
 
 namespace cctl::shim {
+namespace {
+
+std::string gapThroughLinks(const std::string& root, const protocol::GenerationSpec& spec,
+                            const protocol::DataInfo& data) {
+  if (spec.container) return "";
+  const std::vector<std::string> without_data{withoutLinks(root), "/etc",    "/run", "/tmp", "/usr",
+                                              "/var/cache",       "/var/log"};
+  for (const std::string& link : data.outside_links) {
+    const std::string target =
+        withoutLinks(paths::join(savedDirOf(root, spec), link.substr(0, link.find(" -> "))));
+    if (std::ranges::none_of(
+            without_data,
+            [&](const std::string& top) { return (target + "/").starts_with(top + "/"); }) &&
+        isDirectory(target) && hasAnyFile(target))
+      return fmt::format(
+          "the snapshot lacks the files behind the link {}; move them back, and mount that disk at "
+          "{} if they need the room",
+          link, savedDirOf(root, spec));
+  }
+  return "";
+}
+
+// Rails, for one, keeps its uploads in the directory of its database.
+std::string gapBesideSqlite(const std::string& root, const protocol::GenerationSpec& spec) {
+  if (!spec.backup->dump.front().ends_with("sqlite3")) return "";
+  const std::string dir = withoutLinks(savedDirOf(root, spec));
+  const FoundDatabases databases = findDatabases(dir);
+  for (const auto& [path, size] : filesOfLayer(dir)) {
+    const auto holds_it = [&file = path](const std::string& top) {
+      return file.starts_with("/" + top + "/");
+    };
+    if ((spec.container || std::ranges::any_of(spec.shared, holds_it)) && size > 0 &&
+        path.find("/.") == std::string::npos && !isTransientFile(path) &&
+        !lastingPaths({path}).empty() &&
+        std::ranges::count(databases, path, &FoundDatabase::path) == 0)
+      return fmt::format(
+          "the dump lacks files such as {}{}; delete `dump` and `load` to save all files", dir,
+          printable(path));
+  }
+  return "";
+}
+
+}  // namespace
 
 std::string savedDirOf(const std::string& root, const protocol::GenerationSpec& spec) {
   const std::string data = paths::dataDir(root, spec.service, spec.index);
@@ -49,24 +94,10 @@ bool isTransientFile(const std::string& name) {
                              [&](const char* suffix) { return name.ends_with(suffix); });
 }
 
-std::string gapThroughLinks(const std::string& root, const protocol::GenerationSpec& spec,
-                            const protocol::DataInfo& data) {
-  if (spec.container || !spec.backup->dump.empty()) return "";
-  const std::vector<std::string> without_data{withoutLinks(root), "/etc",    "/run", "/tmp", "/usr",
-                                              "/var/cache",       "/var/log"};
-  for (const std::string& link : data.outside_links) {
-    const std::string target =
-        withoutLinks(paths::join(savedDirOf(root, spec), link.substr(0, link.find(" -> "))));
-    if (std::ranges::none_of(
-            without_data,
-            [&](const std::string& top) { return (target + "/").starts_with(top + "/"); }) &&
-        isDirectory(target) && hasAnyFile(target))
-      return fmt::format(
-          "the snapshot lacks the files behind the link {}; move them back, and mount that disk at "
-          "{} if they need the room",
-          link, savedDirOf(root, spec));
-  }
-  return "";
+std::string gapOfSnapshot(const std::string& root, const protocol::GenerationSpec& spec,
+                          const protocol::DataInfo& data) {
+  return spec.backup->dump.empty() ? gapThroughLinks(root, spec, data)
+                                   : gapBesideSqlite(root, spec);
 }
 
 }  // namespace cctl::shim

@@ -19,8 +19,9 @@ std::vector<std::string> notesOnUnloadedFiles(const std::string& original,
 // A running program creates it beside its data.
 bool isTransientFile(const std::string& name);
 
-// Why a snapshot of files is incomplete: a link leads to a directory of data elsewhere. Or empty.
-std::string gapThroughLinks(const std::string& root, const protocol::GenerationSpec& spec,
-                            const protocol::DataInfo& data);
+// Why a snapshot is incomplete, or empty: a link leads to a directory of data elsewhere, or a
+// SQLite dump omits other files.
+std::string gapOfSnapshot(const std::string& root, const protocol::GenerationSpec& spec,
+                          const protocol::DataInfo& data);
 
 }  // namespace cctl::shim

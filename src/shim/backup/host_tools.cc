@@ -85,7 +85,7 @@ Result<BackupFindings> describeData(const std::string& root, const GenerationSpe
   const auto data = inspectTree(dir, SIZE_MAX).value_or(protocol::DataInfo());
   BackupFindings found{.space = data.space,
                        .notes = notesOnLinks(spec, data),
-                       .gap = gapThroughLinks(root, spec, data)};
+                       .gap = gapOfSnapshot(root, spec, data)};
   found.layer_databases = static_cast<int>(
       layerDatabasesOf(root, fmt::format("{}/{}", spec.service, spec.index)).size());
   if (!spec.backup->dump.empty() && spec.primary_probe.empty())

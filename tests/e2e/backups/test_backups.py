@@ -294,6 +294,23 @@ class ClientsTest(WithRepository):
         self.assertIn("deploy ahead 1 --run-hooks", staging.restore("--from", f"{cluster}/live/0"))
         self.c.run("deploy", "ahead", "1", check=77)
 
+    def test_uploads_beside_a_dumped_database_are_a_problem(self):
+        notes = Notes(self.c, "rails", release="required", shared=["storage"], health={}, run=["/bin/sleep", "100000"])
+        sqlite = ["/usr/bin/sqlite3", "{{data_dir}}/storage/db"]
+        notes.edit_backup(dump=[*sqlite, ".dump"], load=sqlite)
+        self.c.release("rails", "1")
+        self.c.text("deploy", "rails", "1")
+        self.c.bed.exec(notes.host, f"sqlite3 {notes.data}/storage/db 'create table photos(name)'")
+        notes.back_up()
+        self.assertEqual(self.c.problems("rails"), {})
+        self.c.bed.exec(notes.host, f"echo picture >{notes.data}/storage/first")
+        notes.back_up()
+        self.assertIn("storage/first", self.c.problems("rails")["backup"]["text"])
+        notes.edit(backup=True)
+        self.c.text("apply", "rails", "-y")
+        notes.back_up()
+        self.assertEqual(self.c.problems("rails"), {})
+
     def test_a_dump_does_not_pass_for_shared_uploads(self):
         notes = Notes(self.c, "photos", release="required", shared=["uploads", "tmp"], health={},
                       run=["/bin/sleep", "100000"])
@@ -356,9 +373,10 @@ class MasterTest(WithRepository):
 
     def test_a_pipeline_backs_up_only_its_own_service(self):
         c = self.c
-        Notes(c, "piped")
+        notes = Notes(c, "piped")
         Notes(c, "other")
         c.text("deploy", "piped")
+        notes.write("some")
         token = c.run("token", "add", "ci", "--role", "deploy", "--service", "piped").stdout.strip()
         master = self.enterContext(Master(c))
         wait_for(lambda: master.get("overview")["hosts"]["up"] == 2, what="the master's sessions")
