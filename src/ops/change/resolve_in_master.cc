@@ -80,12 +80,18 @@ bool wasRolledBack(Operation& operation, const ServiceName& name, const std::str
   return findSpecOfManifest(operation, name, digest, left_specs).has_value();
 }
 
-// Whether the masters have gone back from the job's manifest to that of an earlier commit, as after
-// a revert. A later commit then brings the settings again.
-bool isLandingAgain(Operation& operation, const ServiceName& name, const std::string& digest,
-                    const std::optional<GitCommit>& job) {
+// Whether a later commit returns to earlier settings, and does not just lack an unmerged hotfix.
+// The masters' commit is no such hotfix if its code was deployed, or if it predates the job's
+// settings.
+bool returnsToSettings(Operation& operation, const ServiceName& name, const std::string& digest,
+                       const std::optional<GitCommit>& job) {
   const Result<GitCommit>& own = inventoryCommit(operation);
   if (!job || !own || own->uncommitted || job->at <= own->at) return false;
+  const CommitLog log =
+      readCommits(operation.registers, operation.inventory().processesOf(name).front())
+          .value_or(CommitLog());
+  for (const DeployCommits& one : log.deploys)
+    if (one.source && one.source->id == own->id) return true;
   const auto oldest = findSpecOfManifest(operation, name, digest, &Desired::good);
   return oldest && oldest->at > own->at + std::chrono::seconds(1);
 }
@@ -152,7 +158,7 @@ Result<void> checkJobManifest(Operation& operation, const ServiceName& name,
     return refuse("an edit that the masters have never had",
                   "; if the edit needs the new code, deploy over SSH instead");
   if (is_strict && !processes.front().overruled &&
-      isLandingAgain(operation, name, digest, processes.front().options.source_commit))
+      returnsToSettings(operation, name, digest, processes.front().options.source_commit))
     return refuse("settings that the masters no longer have", "");
   if (!is_known ||
       std::ranges::none_of(processes, [](const auto& one) { return one.overruled.has_value(); }))
