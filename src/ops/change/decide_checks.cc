@@ -424,7 +424,7 @@ constexpr CheckRow kChecks[] = {
     {Known::kPreview,    Applies::kToSpec,  Severity::kRefusal,  [](Check& c) { c.require(c.seen.preview->views_follow); }},
     {Known::kPlan,       Applies::kToWork,  Severity::kRefusal,  hooksCanRun},
     {Known::kPlan,       Applies::kToSpec,  Severity::kRefusal,  storageIsNotInherited},
-    {Known::kPlan,       Applies::kToSpec,  Severity::kRefusal,  [](Check& c) { c.require(c.seen.plan->storage_edits_fit); }},
+    {Known::kPlan,       Applies::kToSpec,  Severity::kRefusal,  storageEditsKeepFiles},
     {Known::kPlan,       Applies::kToSpec,  Severity::kRefusal,  filesMoveAlong},
     {Known::kPlan,       Applies::kAlways,  Severity::kRefusal,  dataKeepsItsService},
     {Known::kPlan,       Applies::kToSpec,  Severity::kRefusal,  visitorsSeeOneData},

@@ -53,11 +53,36 @@ void storageIsNotInherited(Check& c) {
   if (!c.wanted.from_checkout) return;
   const Manifest& manifest = c.manifest();
   const std::string text = inheritedStorageWarning(c.inventory(), manifest);
-  const bool names_files = !lastingPaths(manifest.shared).empty();
-  if (text.empty() || !manifest.isJob() || !names_files || !c.plan.deployed.empty() ||
-      c.wanted.options.without_data)
+  const bool misses_files = c.seen.plan->storage_edits.inherits_filled_storage ||
+                            (manifest.isJob() && !lastingPaths(manifest.shared).empty());
+  if (text.empty() || !misses_files || !c.plan.deployed.empty() || c.wanted.options.without_data)
     return c.warnIfAny(text);
   c.refuse(Code::kRefused, fmt::format("nothing was changed: {} {}", c.wanted.service, text));
+}
+
+void storageEditsKeepFiles(Check& c) {
+  const StorageEdits& edits = c.seen.plan->storage_edits;
+  for (const auto& [id, variable, path] : edits.empty_paths)
+    c.refuse(
+        Code::kRefused,
+        fmt::format("{} was not changed, because {} would lead it to {}, which has none of its "
+                    "files; undo that edit, or stop it, apply, and move or restore the data; "
+                    "--without-data goes on, and deletes nothing",
+                    id, variable, path));
+  if (!edits.unsaved.empty())
+    c.refuse(
+        Code::kRefused,
+        fmt::format(
+            "{}: nothing was changed: its dump omits {}, which a restore would then remove; delete "
+            "`dump` and `load` to save all files, or keep dispensable ones below tmp/ or cache/",
+            c.wanted.service, fmt::join(edits.unsaved, ", ")));
+  for (const auto& [path, file] : edits.hidden)
+    c.refuse(
+        Code::kRefused,
+        fmt::format(
+            "{}: nothing was changed: sharing {} would hide the release's {}; share a directory "
+            "without such files, or pass --without-data",
+            c.wanted.service, path, file));
 }
 
 void dataKeepsItsService(Check& c) {

@@ -9,6 +9,7 @@ void dataIsKept(Check& c);
 void visitorsSeeOneData(Check& c);
 void filesMoveAlong(Check& c);
 void storageIsNotInherited(Check& c);
+void storageEditsKeepFiles(Check& c);
 void dataKeepsItsService(Check& c);
 void majorityRuns(Check& c);
 void dataCanBeCopied(Check& c);

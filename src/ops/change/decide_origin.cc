@@ -18,8 +18,10 @@ void colleaguesChangesStay(Check& c) {
   for (const auto& [file, change] : c.seen.plan->undone)
     c.refuse(
         Code::kStalePlan,
-        fmt::format("{}: nothing was changed: this checkout lacks {}; update your checkout",
-                    c.application(), change),
+        fmt::format(
+            "{}: nothing was changed: this checkout lacks {}; update your checkout{}",
+            c.application(), change,
+            c.seen.plan->is_shallow_clone ? ", or for a revert, run 'git fetch --unshallow'" : ""),
         commandStep("applies your files as they are",
                     fmt::format("apply {0} --set {0}={1}", c.application(), c.wanted.version)));
 }

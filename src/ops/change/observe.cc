@@ -15,6 +15,7 @@
 #include "ops/change/storage_edits.h"
 #include "ops/commands/retire.h"
 #include "ops/core/contacts.h"
+#include "ops/core/git.h"
 #include "ops/core/host_settings.h"
 #include "ops/engine/backups.h"
 #include "ops/engine/data_copy.h"
@@ -103,7 +104,7 @@ Result<void> observeOrigin(Operation& operation, const Wanted& all, const Wanted
     seen.other_changes = changesBesideVersion(operation, wanted, intent);
     CCTL_TRY(seen.is_older_release, isOlderThanDeployed(operation, wanted, desired));
   }
-  if (wanted.yields_to_colleagues && wanted.version.str() != desired.version)
+  if (wanted.yields_to_colleagues)
     seen.has_newcomers_secrets =
         hasSecretsOfNewcomer(operation, wanted, intent.setting.context->secrets);
   if (!wanted.options.procfile.unused.empty())
@@ -116,7 +117,10 @@ Result<void> observeOrigin(Operation& operation, const Wanted& all, const Wanted
   if ((wanted.yields_to_colleagues || costs_outage) &&
       (!wanted.names_version || !seen.other_changes || !seen.other_changes->empty()))
     seen.undone = findReplacedFiles(operation, wanted.manifest()).value_or(ChangesOfOthers());
-  if (!seen.undone.empty()) return {};
+  if (!seen.undone.empty()) {
+    seen.is_shallow_clone = gitIsShallow(operation.inventory(), operation.cancel);
+    return {};
+  }
   if (!wanted.yields_to_colleagues)
     seen.restores_secret =
         !findReplacedSecrets(operation, wanted.service, intent.setting.context->secrets)
@@ -157,9 +161,7 @@ Result<SeenPlan> observeRollout(Operation& operation, const Wanted& all,
     seen.leaving_files = findLeavingFiles(operation, seen.planned);
   if (wanted.isMove()) return seen;
   if (wanted.from_checkout && !wanted.options.without_data) {
-    seen.storage_edits_fit = checkStorageEdits(operation, seen.planned);
-    if (const auto& files = wanted.files; files && seen.storage_edits_fit)
-      seen.storage_edits_fit = checkNewSharedPaths(operation, seen.planned, *files);
+    seen.storage_edits = observeStorageEdits(operation, wanted, seen.planned);
     seen.splits_data = wouldSplitData(operation, seen.planned);
     if (!wanted.options.skip_unreachable)
       seen.unlisted_hosts = findUnlistedHosts(operation, seen.planned);

@@ -1,6 +1,7 @@
 // The result of `observe`: all that `decide` knows of the cluster.
 #pragma once
 
+#include "ops/change/storage_edits.h"
 #include "ops/change/wanted.h"
 #include "ops/core/checkout.h"
 #include "ops/core/value_keepers.h"
@@ -42,6 +43,7 @@ struct SeenPlan {
   ChangesOfOthers undone{};                          // by those changes
   std::string former_repository{};  // of the deployed image, if the manifest now names another
   bool restores_secret = false;     // to a value that somebody else has replaced
+  bool is_shallow_clone = false;    // so a revert looks like an outdated file
   bool has_newcomers_secrets = false;
   bool is_older_release = false;
   ProcfileDigests deployed_procfile{};
@@ -50,7 +52,7 @@ struct SeenPlan {
   std::map<ServiceName, bool> possible_former_names{};
   bool splits_data = false;
   Placement leaving_files{};
-  Result<void> storage_edits_fit{};
+  StorageEdits storage_edits{};
   std::set<HostName> unlisted_hosts{};
   std::string advice{};  // on dependencies that are not deployed
   ReplicaSetLinks replica_set_links{};

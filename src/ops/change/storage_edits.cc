@@ -5,6 +5,7 @@
 #include "model/core/host_paths.h"
 #include "model/core/lasting_paths.h"
 #include "ops/artifacts/specs.h"
+#include "ops/change/placement_risks.h"
 #include "ops/engine/data_copy.h"
 #include "ops/plan/storage_warnings.h"
 
@@ -15,7 +16,7 @@ std::map<std::string, std::string> dataVariablesOf(const Manifest& manifest) {
   std::map<std::string, std::string> found;
   for (const auto& [name, value] : manifest.env)
     for (const char* ending : {"DATA", "DATADIR", "DATA_DIR", "DATA_PATH"})
-      if (manifest.container && name.ends_with(ending) &&
+      if (manifest.stateful && manifest.container && name.ends_with(ending) &&
           value.text.find("{{") == std::string::npos)
         found[name] = value.text;
   return found;
@@ -41,70 +42,72 @@ bool isEmptyPartOfVolume(Operation& operation, const ContainerSettings& containe
 }
 
 // A stopped instance may get the path, because an operator or a restore can still fill it.
-Result<void> checkDataVariables(Operation& operation, const Planned& planned,
-                                const Manifest& deployed) {
+std::vector<EmptyDataPath> findEmptyDataPaths(Operation& operation, const Planned& planned,
+                                              const Manifest& deployed) {
   const Manifest& manifest = planned.intent.manifest();
   const Desired& desired = planned.snapshot.desired;
   std::map<std::string, std::string> before = dataVariablesOf(deployed);
+  std::vector<EmptyDataPath> found;
   for (const auto& [name, path] : dataVariablesOf(manifest))
     for (const Placed& where : placementOf(manifest.service, desired))
       if (before[name] != path && !desired.held.contains(where.instance.index) &&
           planned.snapshot.hosts.contains(where.host) &&
           isEmptyPartOfVolume(operation, *manifest.container, where, path))
-        return fail(Code::kRefused,
-                    "{} was not changed, because {} would lead it to {}, which has none of its "
-                    "files; undo that edit, or stop it, apply, and move or restore the data; "
-                    "--without-data goes on, and deletes nothing",
-                    where.instance, name, path);
-  return {};
+        found.push_back({where.instance, name, path});
+  return found;
+}
+
+// Placeholders such as .keep do not count.
+std::map<std::string, std::string> filesHiddenBy(const Manifest& manifest,
+                                                 const ReleaseInfo& release) {
+  std::map<std::string, std::string> hidden;
+  for (const std::string& path : lastingPaths(manifest.shared))
+    for (const FileEntry& file : release.files)
+      if (file.path.starts_with(path + "/") &&
+          file.path.find("/.", path.size()) == std::string::npos)
+        hidden.emplace(path, file.path);
+  return hidden;
+}
+
+bool inheritsFilledStorage(Operation& operation, const WantedService& wanted) {
+  const Inventory& inventory = *wanted.inventory;
+  if (!keepsFiles(wanted.manifest()) ||
+      inheritedStorageWarning(inventory, wanted.manifest()).empty())
+    return false;
+  return std::ranges::any_of(
+      inventory.processesOf(inventory.applicationOf(wanted.service)), [&](const ServiceName& name) {
+        const Result<Desired> desired = readDesired(operation.registers, name);
+        return desired && hasFilesAt(operation, placementOf(name, *desired));
+      });
 }
 
 }  // namespace
 
-Result<void> checkStorageEdits(Operation& operation, const Planned& planned) {
-  const Manifest& manifest = planned.intent.manifest();
+StorageEdits observeStorageEdits(Operation& operation, const WantedService& wanted,
+                                 const Planned& planned) {
+  const Manifest& manifest = wanted.manifest();
   const Desired& desired = planned.snapshot.desired;
-  const std::vector<std::string> unsaved = pathsOutsideDump(manifest);
-  if (!manifest.stateful || !planned.intent.awaiting_restore.empty() ||
-      (unsaved.empty() && dataVariablesOf(manifest).empty()))
-    return {};
-  std::optional<Spec> deployed;
-  if (!desired.spec_digest.empty()) {
-    deployed = fetchSpecIfEdited(operation, manifest.service, Version(desired.version),
-                                 desired.spec_digest)
-                   .value_or(std::nullopt);
-    if (!deployed) return {};
-    CCTL_CHECK(checkDataVariables(operation, planned, deployed->manifest));
+  StorageEdits edits;
+  if (!planned.intent.awaiting_restore.empty()) return edits;
+  if (manifest.stateful) edits.unsaved = pathsOutsideDump(manifest);
+  if (wanted.files) edits.hidden = filesHiddenBy(manifest, *wanted.files);
+  if (desired.spec_digest.empty()) {
+    // Files that no commit has are often a developer's own uploads. Imported data replaces them.
+    if (!edits.hidden.empty() &&
+        (!manifest.build || hasFilesAt(operation, planned.intent.instances)))
+      edits.hidden.clear();
+    edits.inherits_filled_storage = inheritsFilledStorage(operation, wanted);
+    return edits;
   }
-  if (unsaved.empty() || (deployed && pathsOutsideDump(deployed->manifest) == unsaved)) return {};
-  return fail(
-      Code::kRefused,
-      "{}: nothing was changed: its dump omits {}, which a restore would then remove; delete "
-      "`dump` and `load` to save all files, or pass --without-data if those do not matter",
-      manifest.service, fmt::join(unsaved, ", "));
-}
-
-Result<void> checkNewSharedPaths(Operation& operation, const Planned& planned,
-                                 const ReleaseInfo& release) {
-  const Desired& desired = planned.snapshot.desired;
-  if (desired.spec_digest.empty()) return {};
-  for (const std::string& path : lastingPaths(planned.intent.manifest().shared)) {
-    const auto hidden = std::ranges::find_if(release.files, [&](const FileEntry& file) {
-      return file.path.starts_with(path + "/") &&
-             file.path.find("/.", path.size()) == std::string::npos;
-    });
-    if (hidden == release.files.end()) continue;
-    const auto deployed = fetchSpecIfEdited(operation, planned.intent.service(),
-                                            Version(desired.version), desired.spec_digest)
-                              .value_or(std::nullopt);
-    if (deployed && std::ranges::count(deployed->manifest.shared, path) == 0)
-      return fail(
-          Code::kRefused,
-          "{}: nothing was changed: sharing {} would hide the release's {}; share a directory "
-          "without such files, or pass --without-data",
-          planned.intent.service(), path, hidden->path);
-  }
-  return {};
+  if (edits.unsaved.empty() && edits.hidden.empty() && dataVariablesOf(manifest).empty()) return {};
+  const std::optional<Spec> deployed =
+      fetchSpecIfEdited(operation, manifest.service, Version(desired.version), desired.spec_digest)
+          .value_or(std::nullopt);
+  if (!deployed) return {};
+  edits.empty_paths = findEmptyDataPaths(operation, planned, deployed->manifest);
+  if (pathsOutsideDump(deployed->manifest) == edits.unsaved) edits.unsaved.clear();
+  for (const std::string& path : deployed->manifest.shared) edits.hidden.erase(path);
+  return edits;
 }
 
 }  // namespace cctl::ops

@@ -1,4 +1,4 @@
-// Finds the edits of a manifest that would part a service from its files.
+// Observes what an edit of a manifest means for the service's files.
 #pragma once
 
 #include "ops/change/wanted.h"
@@ -7,12 +7,22 @@
 
 namespace cctl::ops {
 
-// kRefused if a variable such as PGDATA now names an empty directory of a filled volume, or if a
-// `shared` path would newly fall outside the backups.
-[[nodiscard]] Result<void> checkStorageEdits(Operation& operation, const Planned& planned);
+// A variable such as PGDATA that now names an empty directory of a filled volume.
+struct EmptyDataPath {
+  InstanceId id{};
+  std::string variable{};
+  std::string path{};
+};
 
-// kRefused if a path of a running service becomes `shared`, and so hides files of this release.
-[[nodiscard]] Result<void> checkNewSharedPaths(Operation& operation, const Planned& planned,
-                                               const ReleaseInfo& release);
+struct StorageEdits {
+  std::vector<EmptyDataPath> empty_paths{};
+  std::vector<std::string> unsaved{};           // `shared` paths that newly fall outside the dump
+  std::map<std::string, std::string> hidden{};  // a file of the release, by the new `shared` path
+  bool inherits_filled_storage = false;  // a new process, beside one that already has files there
+};
+
+// Empty for a deployed service whose manifest is unchanged.
+StorageEdits observeStorageEdits(Operation& operation, const WantedService& wanted,
+                                 const Planned& planned);
 
 }  // namespace cctl::ops

@@ -59,8 +59,7 @@ bool isNewContent(const ContentHistory& known, const std::string& digest) {
   return known.digest != digest && std::ranges::count(known.earlier, digest) == 0;
 }
 
-// A checkout that descends from the commit of a change has reverted it on purpose. In a shallow
-// clone, only the time of its commit can tell.
+// A checkout that descends from the commit of a change has reverted it on purpose.
 bool hasSeenChange(Operation& operation, const std::string& name, const ContentHistory& known) {
   if (known.commit.empty() || !name.starts_with(kInventoryFolder)) return false;
   const Result<GitCommit>& own = inventoryCommit(operation);
@@ -68,10 +67,7 @@ bool hasSeenChange(Operation& operation, const std::string& name, const ContentH
   CheckoutState& state = *operation.checkout;
   const std::lock_guard lock(state.mutex);
   const auto [answer, is_new] = state.ancestors.try_emplace(known.commit);
-  if (is_new)
-    answer->second = gitContains(operation.inventory(), known.commit, operation.cancel) ||
-                     (own->at >= std::chrono::floor<std::chrono::seconds>(known.at) &&
-                      gitIsShallow(operation.inventory(), operation.cancel));
+  if (is_new) answer->second = gitContains(operation.inventory(), known.commit, operation.cancel);
   return answer->second;
 }
 

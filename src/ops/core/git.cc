@@ -105,18 +105,16 @@ bool gitIsShallow(const Inventory& inventory, const CancelToken* cancel) {
 bool gitHasNeverHad(const Inventory& inventory, const std::string& path,
                     const CancelToken* cancel) {
   const Git git{resolvedPath(inventory.directory), cancel};
-  return git.run({"rev-parse", "--is-shallow-repository"}).value_or("") == "false\n" &&
+  return !gitIsShallow(inventory, cancel) &&
          git.run({"rev-list", "-1", "--full-history", "HEAD", "--", path}).value_or("?").empty();
 }
 
 std::vector<PastContents> gitPastOf(const Inventory& inventory, const CancelToken* cancel) {
   const Git git{resolvedPath(inventory.directory), cancel};
   std::vector<PastContents> past;
-  std::istringstream facts(
-      git.run({"rev-parse", "--is-shallow-repository", "--show-toplevel"}).value_or(""));
-  std::string is_shallow, top;
-  if (!std::getline(facts, is_shallow) || !std::getline(facts, top) || is_shallow != "false")
-    return past;
+  std::string top = git.run({"rev-parse", "--show-toplevel"}).value_or("");
+  if (top.empty() || gitIsShallow(inventory, cancel)) return past;
+  top.pop_back();  // the newline
   const auto list = [&](std::vector<std::string> words) {
     words.emplace_back("--");
     for (const std::string& directory : inventory.directories)

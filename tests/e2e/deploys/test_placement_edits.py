@@ -50,6 +50,22 @@ class FilesAndProcesses(SharedCluster):
         self.describe("wiki", shared=["data"])
         self.assertIn("would hide the release's data/products", self.c.run("apply", "wiki", check=77).stderr)
 
+    def test_a_first_deploy_does_not_hide_committed_files(self):
+        self.describe("docs", build={"run": "true"})
+        self.c.release("docs", "1", {"uploads/default.png": "picture"})
+        self.assertIn("would hide the release's uploads/default.png", self.c.run("deploy", "docs", "1", check=77).stderr)
+        self.c.run("deploy", "docs", "1", "--without-data")
+        self.c.run("deploy", "docs", "1")
+
+    def test_a_new_worker_does_not_inherit_an_empty_copy_of_files(self):
+        self.describe("album", processes={"web": {}})
+        self.c.release("album", "1")
+        self.c.run("deploy", "album", "1")
+        self.c.run("run", "album-web", "--", "/bin/sh", "-c", "echo picture >uploads/first")
+        for own, code in ({}, 77), ({"shared": []}, 0):
+            self.describe("album", processes={"web": {}, "resize": own})
+            self.c.run("deploy", "album", "1", check=code)
+
     def test_a_rollback_that_leaves_a_new_process_is_partial(self):
         for version, names in ("1", ["web"]), ("2", ["web", "queue"]):
             self.describe("mail", shared=[], processes=dict.fromkeys(names, {}))

@@ -39,9 +39,11 @@ class TeamCase(SharedCluster):
         self.c.manifest(name, f"service: {name}\n{SLEEPER}{more}")
         return Path(self.c.directory, "source", name)
 
-    def run_as_colleague(self, *words):
-        subprocess.run(["unshare", "--uts", "sh", "-c", 'hostname laptop; "$@"', "-", *self.c.command(*words)],
-                       env=self.c.environment(), check=True, capture_output=True)
+    def run_as_colleague(self, *words, check=0):
+        done = subprocess.run(["unshare", "--uts", "sh", "-c", 'hostname laptop; "$@"', "-", *self.c.command(*words)],
+                              env=self.c.environment(), capture_output=True, text=True)
+        self.assertEqual(done.returncode, check, done.stderr)
+        return done
 
 
 class DivergedManifest(TeamCase):
@@ -66,11 +68,13 @@ class DivergedManifest(TeamCase):
         commit(other)
         c.run("apply", "--yes", inventory=other)
 
+        c.inventory = str(other)
         self.service("shop", "build: {}\n")  # a revert, which a pipeline gets without its history
-        commit(c.inventory)
-        shallow = other.with_name("shallow")
-        subprocess.run(["git", "clone", "-q", "--depth=1", f"file://{c.inventory}", shallow], check=True)
-        c.inventory = str(shallow)
+        commit(other)
+        c.inventory = str(other.with_name("shallow"))
+        subprocess.run(["git", "clone", "-q", "--depth=1", f"file://{other}", c.inventory], check=True)
+        self.assertIn("git fetch --unshallow", self.run_as_colleague("deploy", "shop", "1", check=7).stderr)
+        subprocess.run(["git", "-C", c.inventory, "fetch", "-q", "--unshallow"], check=True)
         self.run_as_colleague("deploy", "shop", "1")
 
 

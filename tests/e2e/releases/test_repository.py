@@ -269,6 +269,12 @@ class LaterPushesTest(RepositoryCase):
         self.assertIn("no longer have", self.repo.run("deploy", "--version-only", check=7, **job).stderr)
         self.assertEqual(self.repo.run("logs", "shop", **job).stdout.count("key (secret)"), 7)
 
+        self.push("PAY: card", "PAYMENT: card")
+        self.repo.run("deploy")
+        self.push("PAYMENT: card, ", "")
+        self.assertIn("no longer have", self.repo.run("deploy", "--version-only", check=7, **job).stderr)
+        self.repo.run("deploy")
+
         self.repo.prefix = ["unshare", "--uts", "sh", "-c", 'hostname newcomer; exec "$@"', "-"]
         self.assertIn("your first deploy", self.repo.run("deploy", check=7, KEY="development-key").stderr)
         self.repo.run("deploy")
