@@ -47,7 +47,8 @@ def parse_arguments() -> argparse.Namespace:
     add("--compile", action="store_true", help="first build what the selected tests need")
     add("-j", "--jobs", type=positive, default=3 * CPUS, metavar="N",
         help="jobs at once (default: 3 per CPU, because end-to-end tests often wait)")
-    add("--timeout", type=positive, default=900, metavar="SECONDS", help="limit for one test (default: 900)")
+    add("--timeout", type=positive, default=3600 if is_full_run() else 900, metavar="SECONDS",
+        help="limit for one test (default: 900, or 3600 with --full, where some tests compile)")
     add("--stress", action="store_true",
         help=f"repeat the tests under CPU load until one fails, at most {STRESS_ROUNDS} times")
     add("--list", action="store_true", help="print the names of the selected tests and exit")

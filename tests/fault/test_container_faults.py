@@ -22,6 +22,11 @@ run = f"{fields[0]}.{fields[21]}"
 """
 
 
+def mount_points():
+    """Without their options, which change when another test cuts the power of its disk."""
+    return {line.split()[1] for line in Path("/proc/self/mounts").read_text().splitlines()}
+
+
 @images.needs_containers
 class ContainerFaults(FaultCase):
     SERVICES = {name: SERVICES[name] for name in ("fast-a", "crash-child", "ordered")}
@@ -31,7 +36,7 @@ class ContainerFaults(FaultCase):
     def setUp(self):
         self.enterContext(images.container_host())
         subprocess.run(["mount", "--bind", "/proc", "/mnt"], check=True)
-        self.mounts = Path("/proc/self/mounts").read_text()
+        self.mounts = mount_points()
         super().setUp()
 
     def deploy(self, client, files, argv, **spec):
@@ -50,7 +55,7 @@ class ContainerFaults(FaultCase):
                     *processes - {os.getpid(), *self.shim_processes()}]
 
         wait_until(lambda: not remains(), what="the removal of the containers")
-        self.assertLessEqual(set(Path("/proc/self/mounts").read_text().splitlines()), set(self.mounts.splitlines()))
+        self.assertEqual(mount_points() - self.mounts, set())
 
     def test_one_process_at_a_time_loses_nothing(self):
         self.kill_one_process_at_a_time()

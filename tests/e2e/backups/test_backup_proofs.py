@@ -109,6 +109,8 @@ class VerifyTest(WithRepository):
         self.c.text("apply", "rejected", "-y")
         self.assertIn("unknown role", notes.verify(check=2))
         notes.sabotage("load")
+        notes.write("saved")
+        notes.back_up()
         self.c.bed.exec(2, f"mkdir {notes.data}/uploads; touch {notes.data}/uploads/photo")
         self.assertRegex(notes.verify(), "does not bring back .*: uploads")
         listed = notes.listed()

@@ -31,7 +31,7 @@ DIFFERENCES = {
     "extended attributes": ["attributes /files/noted"],
     "host name": ["host name", "env HOSTNAME"],
     "`host.docker.internal`": ["name host.docker.internal", "name listed.test"],
-    "UDP and IPv6 clients": ["UDP client"],
+    "all UDP clients": ["UDP client"],
     "A link carries only TCP": ["neighbor by UDP"],
     "`out0`": ["interfaces"],
 }

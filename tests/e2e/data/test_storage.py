@@ -268,11 +268,11 @@ class RenameTest(StorageCase):
         for store in data, mount:
             self.assertRegex(store.deploy(), f"no volume has these files.*{store.path}")
 
-    def test_a_renamed_service_is_warned_of_its_data(self):
+    def test_a_renamed_service_needs_its_data(self):
         [old] = self.stores("before", ["data"])
         Path(self.c.inventory, "services", f"{old.service}.yaml").unlink()
         new = Store(self.c, "data", "after")
-        self.assertIn(f"starts without the data of {old.service}", new.deploy("--dry-run"))
+        self.assertIn(f"start without the data of {old.service}", new.deploy("--dry-run", check=77))
         self.assertIn("its data stays on host1", self.c.run("plan", old.service, check=None).stderr)
         new.load_archive(old.export().stdout)
         self.assertNotIn("starts without", new.deploy())

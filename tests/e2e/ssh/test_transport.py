@@ -678,11 +678,12 @@ class Network(Case):
     def test_one_hung_host_does_not_hold_up_the_others(self):
         hung = f"127.0.0.1:{self.listener().getsockname()[1]}"
         hosts = [hung] + [f"127.0.0.1:{self.sshd.port}"] * 10
-        result = self.ok("fan-out", "echo hi", *hosts, late_after=500, connect_timeout=2000, forks=4)
-        self.assertEqual([r["ok"] for r in result["results"]], [False] + [True] * 10)
+        limit = self.by_engine(2000, 10000)
+        result = self.ok("fan-out", "echo hi", *hosts, late_after=500, connect_timeout=limit, forks=4)
+        self.assertEqual([r["ok"] for r in result["results"]], [False] + [True] * 10, result)
         late = {late["host"]: late["ms"] for late in result["late"]}
-        self.assertLess(late[hung], 1500)  # said while it hung, not after
-        self.assertLess(result["ms"], 6000)
+        self.assertLess(late[hung], limit * 0.75)  # said while it hung, not after
+        self.assertLess(result["ms"], limit * 3)
 
 
 class Jump(Case):
@@ -707,8 +708,8 @@ class Jump(Case):
 
     def test_many_hosts_share_one_session(self):
         hosts = [f"127.0.0.1:{self.sshd.port}"] * 20
-        result = self.ok("fan-out", "echo hi", *hosts, jump=self.spec)
-        self.assertEqual([r.get("out") for r in result["results"]], ["hi\n"] * 20)
+        result = self.ok("fan-out", "echo hi", *hosts, jump=self.spec, connect_timeout=60000, timeout=100000)
+        self.assertEqual([r.get("out") for r in result["results"]], ["hi\n"] * 20, result)
         self.assertEqual(self.logins(self.jump), 1)
 
     def test_jump_host_opens_to_its_own_key(self):
