@@ -32,7 +32,7 @@ bool isComplete(const Outcome& outcome) {
 }
 
 bool isComplete(const ops::DeployOutcome& outcome) {
-  return isComplete<ops::ChangeOutcome>(outcome) && !outcome.post_deploy;
+  return isComplete<ops::ChangeOutcome>(outcome) && outcome.laterFailures().empty();
 }
 
 bool isComplete(const ops::ApplyOutcome& outcome) {
