@@ -53,7 +53,7 @@ class FilesAndProcesses(SharedCluster):
     def test_a_first_deploy_does_not_hide_committed_files(self):
         self.describe("docs", build={"run": "true"})
         self.c.release("docs", "1", {"uploads/default.png": "picture"})
-        self.assertIn("would hide the release's uploads/default.png", self.c.run("deploy", "docs", "1", check=77).stderr)
+        self.assertIn("hide the release's uploads/default.png", self.c.run("deploy", "docs", "1", check=77).stderr)
         self.c.run("deploy", "docs", "1", "--without-data")
         self.c.run("deploy", "docs", "1")
 
