@@ -35,11 +35,15 @@ std::string gapThroughLinks(const std::string& root, const protocol::GenerationS
   return "";
 }
 
+bool dumpsSqlite(const protocol::BackupSpec& backup) {
+  return !backup.dump.empty() && backup.dump.front().ends_with("sqlite3");
+}
+
 // Rails, for one, keeps its uploads in the directory of its database.
 std::string gapBesideSqlite(const std::string& root, const protocol::GenerationSpec& spec) {
-  if (!spec.backup->dump.front().ends_with("sqlite3")) return "";
+  if (!dumpsSqlite(*spec.backup)) return "";
   const std::string dir = withoutLinks(savedDirOf(root, spec));
-  const FoundDatabases databases = findDatabases(dir);
+  const FoundDatabases databases = dumpedSqliteDatabases(*spec.backup, dir);
   for (const auto& [path, size] : filesOfLayer(dir)) {
     const auto holds_it = [&file = path](const std::string& top) {
       return file.starts_with("/" + top + "/");
@@ -87,6 +91,17 @@ std::vector<std::string> notesOnUnloadedFiles(const std::string& original,
   if (names.empty()) return {};
   return {fmt::format("the dump does not bring back these files of {}: {}", original,
                       fmt::join(names, ", "))};
+}
+
+FoundDatabases dumpedSqliteDatabases(const protocol::BackupSpec& backup, const std::string& dir) {
+  if (!dumpsSqlite(backup)) return {};
+  FoundDatabases found = findDatabases(dir);
+  const auto is_unnamed = [&](const FoundDatabase& one) {
+    return std::ranges::none_of(
+        backup.dump, [&](const std::string& word) { return ("/" + word).ends_with(one.path); });
+  };
+  if (!std::ranges::all_of(found, is_unnamed)) std::erase_if(found, is_unnamed);
+  return found;
 }
 
 bool isTransientFile(const std::string& name) {

@@ -3,6 +3,7 @@
 
 #include "protocol/data_copy.h"
 #include "protocol/generation_spec.h"
+#include "shim/container/layer_scan.h"
 
 namespace cctl::shim {
 
@@ -15,6 +16,9 @@ std::vector<std::string> notesOnLinks(const protocol::GenerationSpec& spec,
 // between two copies of any database.
 std::vector<std::string> notesOnUnloadedFiles(const std::string& original,
                                               const std::string& loaded);
+
+// Those below `dir` that `dump` names. All of them if it names none, as when it uses a link.
+FoundDatabases dumpedSqliteDatabases(const protocol::BackupSpec& backup, const std::string& dir);
 
 // A running program creates it beside its data.
 bool isTransientFile(const std::string& name);

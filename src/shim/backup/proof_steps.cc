@@ -15,6 +15,7 @@
 #include "shim/data/archive.h"
 #include "shim/decide/backup_rules.h"
 #include "shim/host.h"
+#include "shim/storage/mount_table.h"
 #include "shim/storage/survey.h"
 
 namespace cctl::shim {
@@ -87,6 +88,12 @@ Result<BackupFindings> restoreIntoScratch(const Host& host, const protocol::Gene
   return BackupFindings{.notes = notesOnUnloadedFiles(savedDirOf(host.root, spec), copy)};
 }
 
+Result<void> checkHasNoGap(const std::string& root, const protocol::GenerationSpec& spec) {
+  const auto data = inspectTree(withoutLinks(savedDirOf(root, spec)), SIZE_MAX);
+  const std::string gap = gapOfSnapshot(root, spec, data.value_or(protocol::DataInfo()));
+  return gap.empty() ? Result<void>() : fail(Code::kFailed, "{}", gap);
+}
+
 Result<BackupFindings> discardDamaged(const Restic& restic, const BackupSnapshots& all,
                                       const BackupSnapshot& lineage) {
   BackupFindings found;
@@ -121,6 +128,7 @@ Result<BackupFindings> performProofStep(const Host& host, const protocol::Genera
   if (step.kind == Kind::kVerify) {
     Result<BackupFindings> found = restoreIntoScratch(host, spec, step, scratch, counter);
     std::ignore = scratch.remove();  // its destructor tries again
+    if (found) CCTL_CHECK(checkHasNoGap(host.root, spec));
     return found;
   }
   CCTL_TRY(BackupSnapshots all,

@@ -9,6 +9,7 @@
 #include "base/temporary.h"
 #include "model/core/host_paths.h"
 #include "protocol/define.h"
+#include "shim/backup/undumped_files.h"
 #include "shim/data/disk_swap.h"
 #include "shim/data/entries.h"
 #include "shim/data/staging.h"
@@ -174,6 +175,14 @@ Result<void> replaceContents(const std::string& root, const InstanceRef& ref,
     if (fetch) CCTL_CHECK(moveContents(fetchedTree(one), one.dir));
     CCTL_CHECK(acceptStorage(root, ref, has_lost_all ? data : one.dir));
   }
+  return {};
+}
+
+Result<void> supplementDump(const std::string& root, const InstanceRef& ref,
+                            const protocol::BackupSpec& backup) {
+  CCTL_TRY(const OpenMark open, openRestoreMark(root, ref));
+  for (const ReplacedDir& one : open.mark.dirs)
+    CCTL_CHECK(keepUndumpedFiles(backup, one.aside, one.dir));
   return {};
 }
 

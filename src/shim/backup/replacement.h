@@ -27,6 +27,9 @@ using FetchVolume =
 [[nodiscard]] Result<void> replaceContents(const std::string& root,
                                            const protocol::InstanceRef& ref,
                                            const FetchVolume& fetch);
+// After a load: brings back those of the previous files that are known not to be the dump's.
+[[nodiscard]] Result<void> supplementDump(const std::string& root, const protocol::InstanceRef& ref,
+                                          const protocol::BackupSpec& backup);
 [[nodiscard]] Result<protocol::RestoreReply> completeReplacement(const std::string& root,
                                                                  const protocol::InstanceRef& ref,
                                                                  protocol::BackupRecord backup);

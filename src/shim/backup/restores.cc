@@ -169,6 +169,8 @@ void Restores::complete(Restore& restore, const protocol::StopReply& stopped) {
                                 .verify = before.verify};
   inheritOrigin(record, before, request.origin);
   const auto work = [&]() -> Result<std::string> {
+    if (request.snapshot.is_dump)
+      CCTL_CHECK(supplementDump(host_.root, request.instance, *restore.spec.backup));
     CCTL_TRY(protocol::RestoreReply reply,
              completeReplacement(host_.root, request.instance, record));
     reply.killed = stopped.killed;

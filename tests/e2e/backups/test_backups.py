@@ -1,6 +1,7 @@
 """Backups and restores with the real restic."""
 
 import re
+import shlex
 import signal
 import unittest
 from pathlib import Path
@@ -294,22 +295,43 @@ class ClientsTest(WithRepository):
         self.assertIn("deploy ahead 1 --run-hooks", staging.restore("--from", f"{cluster}/live/0"))
         self.c.run("deploy", "ahead", "1", check=77)
 
-    def test_uploads_beside_a_dumped_database_are_a_problem(self):
-        notes = Notes(self.c, "rails", release="required", shared=["storage"], health={}, run=["/bin/sleep", "100000"])
+    def with_sqlite_dump(self, service):
+        notes = Notes(self.c, service, release="required", shared=["storage"], health={}, run=["/bin/sleep", "100000"])
         sqlite = ["/usr/bin/sqlite3", "{{data_dir}}/storage/db"]
         notes.edit_backup(dump=[*sqlite, ".dump"], load=sqlite)
-        self.c.release("rails", "1")
-        self.c.text("deploy", "rails", "1")
-        self.c.bed.exec(notes.host, f"sqlite3 {notes.data}/storage/db 'create table photos(name)'")
+        self.c.release(service, "1")
+        self.c.text("deploy", service, "1")
+        self.in_storage(notes, "sqlite3 db 'create table photos as select 1'")
         notes.back_up()
-        self.assertEqual(self.c.problems("rails"), {})
-        self.c.bed.exec(notes.host, f"echo picture >{notes.data}/storage/first")
+        self.assertEqual(self.c.problems(service), {})
+        return notes
+
+    def in_storage(self, notes, script):
+        as_owner = f"setpriv --reuid $(stat -c %u .) sh -ec {shlex.quote(script)}"
+        return self.c.bed.exec(notes.host, f"cd {notes.data}/storage && {as_owner}").stdout
+
+    def test_uploads_beside_a_dumped_database_are_a_problem(self):
+        notes = self.with_sqlite_dump("rails")
+        notes.verify()
+        self.in_storage(notes, "echo picture >first")
         notes.back_up()
         self.assertIn("storage/first", self.c.problems("rails")["backup"]["text"])
+        self.assertIn("storage/first", notes.verify(check=2))
         notes.edit(backup=True)
         self.c.text("apply", "rails", "-y")
         notes.back_up()
+        notes.verify()
         self.assertEqual(self.c.problems("rails"), {})
+
+    def test_a_sqlite_dump_replaces_only_its_database(self):
+        notes = self.with_sqlite_dump("queued")
+        self.in_storage(notes, "sqlite3 queue 'create table jobs as select 2'")
+        self.assertIn("storage/queue", notes.verify(check=2))
+        self.in_storage(notes, "mkdir -p a/b; echo picture >a/b/first; echo damaged >db; echo 1 >server.pid")
+        notes.restore()
+        found = self.in_storage(notes, "touch a/b/second; ls; cat a/b/first; sqlite3 db 'select * from photos'; "
+                                "sqlite3 queue 'insert into jobs values (3); select * from jobs'")
+        self.assertEqual(found.split(), ["a", "db", "queue", "picture", "1", "2", "3"])
 
     def test_a_dump_does_not_pass_for_shared_uploads(self):
         notes = Notes(self.c, "photos", release="required", shared=["uploads", "tmp"], health={},

@@ -1,0 +1,87 @@
+#include "shim/backup/undumped_files.h"
+
+#include <sys/sendfile.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include <set>
+
+#include "base/file.h"
+#include "shim/backup/coverage.h"
+#include "shim/container/layer_scan.h"
+#include "shim/data/entries.h"
+#include "shim/storage/mount_table.h"
+
+namespace cctl::shim {
+namespace {
+
+struct DatabaseFiles {
+  std::set<std::string> loaded, previous;
+};
+
+std::set<std::string> withJournals(const FoundDatabases& databases) {
+  std::set<std::string> files;
+  for (const FoundDatabase& one : databases)
+    for (const char* suffix : kDatabaseSuffixes) files.insert(one.path + suffix);
+  return files;
+}
+
+bool takeOwnerAndMode(const Fd& file, const struct stat& info) {
+  return (::geteuid() != 0 || ::fchown(file.get(), info.st_uid, info.st_gid) == 0) &&
+         ::fchmod(file.get(), info.st_mode & 07777) == 0;
+}
+
+bool copyEntry(const Fd& from, const Fd& to, const char* name) {
+  const Fd source(::openat(from.get(), name, kOpenEntry));
+  struct stat info {};
+  if (!source || ::fstat(source.get(), &info) != 0) return false;
+  const Fd target(::openat(to.get(), name, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600));
+  ssize_t sent = target ? 1 : -1;
+  while (sent > 0) sent = ::sendfile(target.get(), source.get(), nullptr, size_t{1} << 30);
+  return sent == 0 && takeOwnerAndMode(target, info);
+}
+
+// A hard link needs no room. A database is copied, so that the previous one still fits its journal.
+bool keepFile(const Fd& from, const Fd& to, const std::string& name, bool is_database) {
+  for (const char* suffix : kDatabaseSuffixes) ::unlinkat(to.get(), (name + suffix).c_str(), 0);
+  return (!is_database && ::linkat(from.get(), name.c_str(), to.get(), name.c_str(), 0) == 0) ||
+         copyEntry(from, to, name.c_str());
+}
+
+Result<void> keepEntries(const Fd& from, const Fd& to, const std::string& path,
+                         const DatabaseFiles& databases) {
+  CCTL_TRY(const auto names, entriesOf(from, path));
+  for (const std::string& name : names) {
+    const std::string inside = fmt::format("{}/{}", path, name);
+    const auto failure = [&] { return failErrno(errno, "cannot keep " + inside.substr(1)); };
+    if (databases.loaded.contains(inside)) continue;
+    struct stat info {};
+    if (::fstatat(from.get(), name.c_str(), &info, AT_SYMLINK_NOFOLLOW) != 0) return failure();
+    if (S_ISDIR(info.st_mode)) {
+      const bool is_new = ::mkdirat(to.get(), name.c_str(), 0700) == 0;
+      const Fd source(::openat(from.get(), name.c_str(), kOpenEntry | O_DIRECTORY));
+      const Fd target(::openat(to.get(), name.c_str(), kOpenEntry | O_DIRECTORY));
+      if (!source || !target) return failure();
+      CCTL_CHECK(keepEntries(source, target, inside, databases));
+      if (is_new && !takeOwnerAndMode(target, info)) return failure();
+    } else if (S_ISREG(info.st_mode) || S_ISLNK(info.st_mode)) {
+      const bool is_database = databases.previous.contains(inside);
+      if ((is_database || !isTransientFile(name)) && !keepFile(from, to, name, is_database))
+        return failure();
+    }
+  }
+  return {};
+}
+
+}  // namespace
+
+Result<void> keepUndumpedFiles(const protocol::BackupSpec& backup, const std::string& previous,
+                               const std::string& loaded) {
+  const FoundDatabases dumped = dumpedSqliteDatabases(backup, withoutLinks(loaded));
+  if (dumped.empty()) return {};
+  CCTL_TRY(const Fd from, openFile(previous, kOpenEntry | O_DIRECTORY));
+  CCTL_TRY(const Fd to, openFile(loaded, O_RDONLY | O_DIRECTORY));
+  return keepEntries(from, to, "", {withJournals(dumped), withJournals(findDatabases(previous))});
+}
+
+}  // namespace cctl::shim
