@@ -73,7 +73,7 @@ void storageEditsKeepFiles(Check& c) {
     c.refuse(
         Code::kRefused,
         fmt::format(
-            "{}: nothing was changed: its dump omits {}, which a restore would then remove; delete "
+            "{}: nothing was changed: its dump omits {}, which no backup would then have; delete "
             "`dump` and `load` to save all files, or keep dispensable ones below tmp/ or cache/",
             c.wanted.service, fmt::join(edits.unsaved, ", ")));
   for (const auto& [path, file] : edits.hidden)

@@ -138,7 +138,7 @@ Result<void> addRestore(Operation& operation, const WantedService& wanted, const
   intent.released.insert(id.index);
   Handover& handover = intent.handovers.try_emplace(id, Handover{host}).first->second;
   handover.restore = wanted.restore;
-  handover.copies_data &= !volumesKeptBy(wanted.restore->snapshot, wanted.manifest()).empty();
+  handover.copies_data &= restoreKeepsFiles(wanted.restore->snapshot, wanted.manifest());
   if (!handover.copies_data) return {};
   CCTL_TRY(const protocol::DataInfo found,
            inspectData(operation, handover.from, {operation.ref(id)}));

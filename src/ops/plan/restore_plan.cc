@@ -1,6 +1,7 @@
 #include "ops/plan/restore_plan.h"
 
 #include "base/split.h"
+#include "model/core/sqlite_dump.h"
 #include "model/render/member_uses.h"
 #include "model/render/render.h"
 #include "ops/plan/remedies.h"
@@ -97,6 +98,13 @@ std::vector<std::string> volumesKeptBy(const BackupSnapshot& snapshot, const Man
                          : std::ranges::count(snapshot.volumes, name) == 0)
       kept.push_back(name);
   return kept;
+}
+
+bool restoreKeepsFiles(const BackupSnapshot& snapshot, const Manifest& manifest) {
+  std::vector<std::string> dump;
+  if (snapshot.is_dump && manifest.backup)
+    std::ranges::transform(manifest.backup->dump, std::back_inserter(dump), &TemplateText::text);
+  return isSqliteDump(dump) || !volumesKeptBy(snapshot, manifest).empty();
 }
 
 std::vector<std::string> storageWithoutBackup(const Manifest& manifest) {

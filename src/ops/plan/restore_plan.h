@@ -18,6 +18,8 @@ namespace cctl::ops {
 
 // The volumes that a restore of this snapshot leaves as they are.
 std::vector<std::string> volumesKeptBy(const BackupSnapshot& snapshot, const Manifest& manifest);
+// Whether it keeps such a volume, or the files beside a SQLite database.
+bool restoreKeepsFiles(const BackupSnapshot& snapshot, const Manifest& manifest);
 // The volumes and writable mounts that no backup has.
 std::vector<std::string> storageWithoutBackup(const Manifest& manifest);
 

@@ -6,6 +6,7 @@
 #include "base/file.h"
 #include "model/core/host_paths.h"
 #include "model/core/lasting_paths.h"
+#include "model/core/sqlite_dump.h"
 #include "model/core/utf8.h"
 #include "shim/container/layer_scan.h"
 #include "shim/data/entries.h"
@@ -35,27 +36,15 @@ std::string gapThroughLinks(const std::string& root, const protocol::GenerationS
   return "";
 }
 
-bool dumpsSqlite(const protocol::BackupSpec& backup) {
-  return !backup.dump.empty() && backup.dump.front().ends_with("sqlite3");
-}
-
 // Rails, for one, keeps its uploads in the directory of its database.
-std::string gapBesideSqlite(const std::string& root, const protocol::GenerationSpec& spec) {
-  if (!dumpsSqlite(*spec.backup)) return "";
-  const std::string dir = withoutLinks(savedDirOf(root, spec));
-  const FoundDatabases databases = dumpedSqliteDatabases(*spec.backup, dir);
-  for (const auto& [path, size] : filesOfLayer(dir)) {
-    const auto holds_it = [&file = path](const std::string& top) {
-      return file.starts_with("/" + top + "/");
-    };
-    if ((spec.container || std::ranges::any_of(spec.shared, holds_it)) && size > 0 &&
-        path.find("/.") == std::string::npos && !isTransientFile(path) &&
-        !lastingPaths({path}).empty() &&
-        std::ranges::count(databases, path, &FoundDatabase::path) == 0)
+std::string gapBesideSqlite(const std::string& dir, const FoundDatabases& dumped) {
+  for (const auto& [path, size] : filesOfLayer(dir))
+    if (size > 0 && path.find("/.") == std::string::npos && !isTransientFile(path) &&
+        !path.ends_with(".log") && !lastingPaths({path}).empty() &&
+        std::ranges::count(dumped, path, &FoundDatabase::path) == 0)
       return fmt::format(
           "the dump lacks files such as {}{}; delete `dump` and `load` to save all files", dir,
           printable(path));
-  }
   return "";
 }
 
@@ -93,12 +82,11 @@ std::vector<std::string> notesOnUnloadedFiles(const std::string& original,
                       fmt::join(names, ", "))};
 }
 
-FoundDatabases dumpedSqliteDatabases(const protocol::BackupSpec& backup, const std::string& dir) {
-  if (!dumpsSqlite(backup)) return {};
+FoundDatabases dumpedSqliteDatabases(const protocol::GenerationSpec& spec, const std::string& dir) {
+  if (!isSqliteDump(spec.backup->dump)) return {};
   FoundDatabases found = findDatabases(dir);
   const auto is_unnamed = [&](const FoundDatabase& one) {
-    return std::ranges::none_of(
-        backup.dump, [&](const std::string& word) { return ("/" + word).ends_with(one.path); });
+    return !dumpNamesFile(spec.backup->dump, spec.env, one.path);
   };
   if (!std::ranges::all_of(found, is_unnamed)) std::erase_if(found, is_unnamed);
   return found;
@@ -111,8 +99,13 @@ bool isTransientFile(const std::string& name) {
 
 std::string gapOfSnapshot(const std::string& root, const protocol::GenerationSpec& spec,
                           const protocol::DataInfo& data) {
-  return spec.backup->dump.empty() ? gapThroughLinks(root, spec, data)
-                                   : gapBesideSqlite(root, spec);
+  if (spec.backup->dump.empty()) return gapThroughLinks(root, spec, data);
+  if (!isSqliteDump(spec.backup->dump)) return "";
+  const std::string dir = withoutLinks(savedDirOf(root, spec));
+  const FoundDatabases dumped = dumpedSqliteDatabases(spec, dir);
+  const std::string gap = gapBesideSqlite(dir, dumped);
+  // If no database is here, a link may lead to it.
+  return gap.empty() && !dumped.empty() ? gapThroughLinks(root, spec, data) : gap;
 }
 
 }  // namespace cctl::shim

@@ -18,7 +18,7 @@ std::vector<std::string> notesOnUnloadedFiles(const std::string& original,
                                               const std::string& loaded);
 
 // Those below `dir` that `dump` names. All of them if it names none, as when it uses a link.
-FoundDatabases dumpedSqliteDatabases(const protocol::BackupSpec& backup, const std::string& dir);
+FoundDatabases dumpedSqliteDatabases(const protocol::GenerationSpec& spec, const std::string& dir);
 
 // A running program creates it beside its data.
 bool isTransientFile(const std::string& name);

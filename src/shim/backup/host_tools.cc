@@ -5,6 +5,7 @@
 
 #include "base/file.h"
 #include "model/core/host_paths.h"
+#include "model/core/sqlite_dump.h"
 #include "model/core/utf8.h"
 #include "protocol/backup_fields.h"
 #include "shim/backup/coverage.h"
@@ -88,7 +89,7 @@ Result<BackupFindings> describeData(const std::string& root, const GenerationSpe
                        .gap = gapOfSnapshot(root, spec, data)};
   found.layer_databases = static_cast<int>(
       layerDatabasesOf(root, fmt::format("{}/{}", spec.service, spec.index)).size());
-  if (!spec.backup->dump.empty() && spec.primary_probe.empty())
+  if (!spec.backup->dump.empty() && !isSqliteDump(spec.backup->dump) && spec.primary_probe.empty())
     for (const std::string& name : entriesAt(dir, kMostNamed + 1))
       found.unsaved.push_back(found.unsaved.size() < kMostNamed ? printable(name) : "...");
   if (const TextsByName secrets = secretsOfFacts(spec.facts); !secrets.empty()) {

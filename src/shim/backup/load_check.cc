@@ -47,6 +47,14 @@ std::optional<TrialDump> dumpIfBelow(const InsideCommand& dump, uint64_t limit) 
   return std::nullopt;
 }
 
+Error explainLoadFailure(Error error) {
+  if (error.message.find("already exists") != std::string::npos)
+    error.message +=
+        "; if the program creates that at its start, let `load` delete it first, and apply. "
+        "That makes a new snapshot, so name this one with --snapshot in a restore";
+  return error;
+}
+
 }  // namespace
 
 void awaitOptionalPort(const ContainerSettings& container, int holder) {
@@ -68,7 +76,7 @@ void awaitOptionalPort(const ContainerSettings& container, int holder) {
 Result<Loaded> loadAndCheck(const InsideCommand& dump,
                             const std::function<Result<uint64_t>()>& load) {
   const std::optional<TrialDump> before = dumpIfBelow(dump, kLargestEmptyDump);
-  CCTL_TRY(const uint64_t loaded, load());
+  CCTL_TRY(const uint64_t loaded, load().map_error(explainLoadFailure));
   if (!before) return Loaded::kData;
   if (loaded < before->size + kDumpNoise) {
     const auto after = dumpIfBelow(dump, before->size + kDumpJitter);

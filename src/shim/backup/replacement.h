@@ -5,6 +5,7 @@
 
 #include <functional>
 #include "protocol/backups.h"
+#include "protocol/generation_spec.h"
 
 namespace cctl::shim {
 
@@ -29,7 +30,7 @@ using FetchVolume =
                                            const FetchVolume& fetch);
 // After a load: brings back those of the previous files that are known not to be the dump's.
 [[nodiscard]] Result<void> supplementDump(const std::string& root, const protocol::InstanceRef& ref,
-                                          const protocol::BackupSpec& backup);
+                                          const protocol::GenerationSpec& spec);
 [[nodiscard]] Result<protocol::RestoreReply> completeReplacement(const std::string& root,
                                                                  const protocol::InstanceRef& ref,
                                                                  protocol::BackupRecord backup);

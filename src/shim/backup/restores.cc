@@ -170,7 +170,7 @@ void Restores::complete(Restore& restore, const protocol::StopReply& stopped) {
   inheritOrigin(record, before, request.origin);
   const auto work = [&]() -> Result<std::string> {
     if (request.snapshot.is_dump)
-      CCTL_CHECK(supplementDump(host_.root, request.instance, *restore.spec.backup));
+      CCTL_CHECK(supplementDump(host_.root, request.instance, restore.spec));
     CCTL_TRY(protocol::RestoreReply reply,
              completeReplacement(host_.root, request.instance, record));
     reply.killed = stopped.killed;

@@ -17,6 +17,12 @@ namespace {
 
 struct DatabaseFiles {
   std::set<std::string> loaded, previous;
+
+  bool isReplaced(const std::string& path) const {
+    if (!path.ends_with("-shm")) return loaded.contains(path);
+    const std::string database = path.substr(0, path.rfind('-'));
+    return loaded.contains(database) || previous.contains(database);
+  }
 };
 
 std::set<std::string> withJournals(const FoundDatabases& databases) {
@@ -54,7 +60,7 @@ Result<void> keepEntries(const Fd& from, const Fd& to, const std::string& path,
   for (const std::string& name : names) {
     const std::string inside = fmt::format("{}/{}", path, name);
     const auto failure = [&] { return failErrno(errno, "cannot keep " + inside.substr(1)); };
-    if (databases.loaded.contains(inside)) continue;
+    if (databases.isReplaced(inside)) continue;
     struct stat info {};
     if (::fstatat(from.get(), name.c_str(), &info, AT_SYMLINK_NOFOLLOW) != 0) return failure();
     if (S_ISDIR(info.st_mode)) {
@@ -65,9 +71,7 @@ Result<void> keepEntries(const Fd& from, const Fd& to, const std::string& path,
       CCTL_CHECK(keepEntries(source, target, inside, databases));
       if (is_new && !takeOwnerAndMode(target, info)) return failure();
     } else if (S_ISREG(info.st_mode) || S_ISLNK(info.st_mode)) {
-      const bool is_database = databases.previous.contains(inside);
-      if ((is_database || !isTransientFile(name)) && !keepFile(from, to, name, is_database))
-        return failure();
+      if (!keepFile(from, to, name, databases.previous.contains(inside))) return failure();
     }
   }
   return {};
@@ -75,9 +79,9 @@ Result<void> keepEntries(const Fd& from, const Fd& to, const std::string& path,
 
 }  // namespace
 
-Result<void> keepUndumpedFiles(const protocol::BackupSpec& backup, const std::string& previous,
+Result<void> keepUndumpedFiles(const protocol::GenerationSpec& spec, const std::string& previous,
                                const std::string& loaded) {
-  const FoundDatabases dumped = dumpedSqliteDatabases(backup, withoutLinks(loaded));
+  const FoundDatabases dumped = dumpedSqliteDatabases(spec, withoutLinks(loaded));
   if (dumped.empty()) return {};
   CCTL_TRY(const Fd from, openFile(previous, kOpenEntry | O_DIRECTORY));
   CCTL_TRY(const Fd to, openFile(loaded, O_RDONLY | O_DIRECTORY));

@@ -28,11 +28,13 @@ void noteOutcome(const BackupRun& run, WallTime now, BackupRecord& record) {
   record.retry_at.reset();
   if (!outcome && !run.hasPaused()) record.retry_at = now + kBackupRetriesAfter;
   if (record.failure.empty()) record.failing_since = now;
+  const bool had_same_gap = record.verify.failure == record.failure;
   record.failure = outcome ? outcome->warning : outcome.error().message;
   if (record.failure.empty()) record.failing_since = {};
   if (outcome) record.last = outcome->made;
   // Nothing else ends the problem of a service that cannot run as a scratch instance.
-  if (outcome && run.order().request.force && !record.verify.damaged) {
+  const bool is_forced = outcome && run.order().request.force && !record.verify.damaged;
+  if (is_forced || (had_same_gap && record.failure.empty())) {
     record.verify.failure.clear();
     record.verify.failing_since = {};
   }

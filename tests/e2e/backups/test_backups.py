@@ -320,18 +320,32 @@ class ClientsTest(WithRepository):
         notes.edit(backup=True)
         self.c.text("apply", "rails", "-y")
         notes.back_up()
-        notes.verify()
         self.assertEqual(self.c.problems("rails"), {})
 
     def test_a_sqlite_dump_replaces_only_its_database(self):
         notes = self.with_sqlite_dump("queued")
         self.in_storage(notes, "sqlite3 queue 'create table jobs as select 2'")
         self.assertIn("storage/queue", notes.verify(check=2))
-        self.in_storage(notes, "mkdir -p a/b; echo picture >a/b/first; echo damaged >db; echo 1 >server.pid")
+        self.in_storage(notes, "mkdir -p a/b; echo picture >a/b/first; echo damaged >db; touch yarn.lock")
         notes.restore()
         found = self.in_storage(notes, "touch a/b/second; ls; cat a/b/first; sqlite3 db 'select * from photos'; "
                                 "sqlite3 queue 'insert into jobs values (3); select * from jobs'")
-        self.assertEqual(found.split(), ["a", "db", "queue", "picture", "1", "2", "3"])
+        self.assertEqual(found.split(), ["a", "db", "queue", "yarn.lock", "picture", "1", "2", "3"])
+
+    def test_uploads_follow_a_scripted_sqlite_dump_to_another_host(self):
+        migrate = "mkdir -p storage; sqlite3 $DB 'create table if not exists photos as select 1'; exec sleep 100000"
+        notes = Notes(self.c, "scripted", env={"DB": "storage/db"}, run=["sh", "-ec", migrate])
+        notes.edit_backup(dump=["sh", "-c", 'sqlite3 "$DB" .dump'], load=["sh", "-c", "sqlite3 $DB"])
+        self.c.text("deploy", "scripted")
+        self.assertIn("let `load` delete it first", notes.verify(check=2))
+        notes.edit_backup(load=["sh", "-c", "rm -f $DB $DB-*; sqlite3 $DB"])
+        self.c.text("apply", "scripted", "-y")
+        self.in_storage(notes, "echo picture >first; echo line >app.log; sqlite3 db 'delete from photos'")
+        self.assertIn("storage/first", notes.verify(check=2))
+        notes.place_on(3)
+        notes.restore("--to", "host3")
+        notes.host = 3
+        self.assertEqual(self.in_storage(notes, "cat first; sqlite3 db 'select * from photos'"), "picture\n1\n")
 
     def test_a_dump_does_not_pass_for_shared_uploads(self):
         notes = Notes(self.c, "photos", release="required", shared=["uploads", "tmp"], health={},
