@@ -1,6 +1,7 @@
 #include "model/config/rollback_spec.h"
 
 #include <algorithm>
+#include <nlohmann/json.hpp>
 #include <set>
 #include "base/append.h"
 #include "model/render/member_uses.h"

@@ -1,5 +1,6 @@
 #include "model/parse/read_backup.h"
 
+#include <algorithm>
 #include "model/core/schedule.h"
 #include "model/parse/read_workload.h"
 #include "model/parse/reader.h"

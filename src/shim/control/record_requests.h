@@ -1,6 +1,7 @@
 // The requests for the host's records, and for the logs of former instances.
 #pragma once
 
+#include "protocol/logs.h"
 #include "shim/control/router.h"
 #include "shim/links/links.h"
 #include "shim/records/records.h"

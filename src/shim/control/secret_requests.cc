@@ -2,6 +2,7 @@
 
 #include "model/core/names.h"
 #include "shim/data/secret_store.h"
+#include "shim/host.h"
 #include "shim/supervise/supervisor.h"
 
 namespace cctl::shim {
