@@ -5,8 +5,10 @@
 #include <charconv>
 
 #include "base/file.h"
+#include "model/config/manifest.h"
 #include "model/core/host_paths.h"
 #include "model/core/names.h"
+#include "shim/logs/log_file.h"
 #include "shim/records/client_sources.h"
 
 namespace cctl::shim {
