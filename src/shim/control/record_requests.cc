@@ -5,7 +5,6 @@
 #include <charconv>
 
 #include "base/file.h"
-#include "model/config/manifest.h"
 #include "model/core/host_paths.h"
 #include "model/core/names.h"
 #include "shim/logs/log_file.h"
