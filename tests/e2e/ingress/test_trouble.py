@@ -139,7 +139,8 @@ class DroppedRequestsTest(TroubleCase):
         def visit():
             with contextlib.closing(self.connect()) as connection:
                 self.assertEqual(fetch(connection, "other.test").status, 404)
-                self.assertRaises(ConnectionError, fetch, connection, SHOP, "/drop")
+                with contextlib.suppress(ConnectionError):  # HAProxy 2.6 only closes the connection
+                    self.assertEqual(fetch(connection, SHOP, "/drop").status, 502)
 
         [problem] = wait_for(lambda: visit() or self.problems("errors"), what="the problem")
         self.assertIn("only 0 of", problem["text"])
