@@ -1,5 +1,6 @@
 #include "ops/artifacts/lost_sign_off.h"
 
+#include "model/plan/plan.h"
 #include "ops/artifacts/release_source.h"
 #include "ops/artifacts/specs.h"
 #include "release/sign_off.h"

@@ -10,6 +10,7 @@
 #include "ops/artifacts/specs.h"
 #include "ops/core/checkout.h"
 #include "ops/core/contacts.h"
+#include "ops/plan/remedies.h"
 #include "ops/plan/rollback_targets.h"
 #include "ops/state/history.h"
 #include "ops/state/lock.h"

@@ -1,6 +1,7 @@
 #include "ops/core/kept_values.h"
 
 #include <algorithm>
+#include <nlohmann/json.hpp>
 
 #include "base/stored_format.h"
 
