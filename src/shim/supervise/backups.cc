@@ -33,8 +33,8 @@ void noteOutcome(const BackupRun& run, WallTime now, BackupRecord& record) {
   if (record.failure.empty()) record.failing_since = {};
   if (outcome) record.last = outcome->made;
   // Nothing else ends the problem of a service that cannot run as a scratch instance.
-  const bool is_forced = outcome && run.order().request.force && !record.verify.damaged;
-  if (is_forced || (had_same_gap && record.failure.empty())) {
+  const bool is_forced = outcome && run.order().request.force;
+  if (!record.verify.damaged && (is_forced || (had_same_gap && record.failure.empty()))) {
     record.verify.failure.clear();
     record.verify.failing_since = {};
   }
