@@ -103,6 +103,7 @@ struct DataInfoRequest {
   std::string set_aside{};          // inspects this earlier copy instead; see DataCopyRef
   std::optional<StorageUse> use{};  // nullopt: that of the last start, without its mounts
   std::string volume{};             // for `in_place`
+  bool finds_sqlite = false;        // for `has_sqlite`
 };
 struct DataInfo {
   bool empty = true;                   // also if there is no data directory
@@ -119,6 +120,7 @@ struct DataInfo {
   bool in_place = false;    // an import is unpacked inside it, so the instance must stop first
   StorageVerdict storage{};
   LayerDatabases layer_databases{};  // a few, of its running containers
+  bool has_sqlite = false;
 };
 
 // Makes the present storage the instance's own, whatever it has used before. The copy that a move

@@ -125,7 +125,21 @@ Result<Desired> readFollowed(Operation& operation, const WantedService& wanted) 
   return desired;
 }
 
-// A restore copies the data only for the sake of volumes that its snapshot lacks.
+// A restore copies the data only for the sake of files that its snapshot lacks. Only the load will
+// show what a script has dumped, so any SQLite database counts, if the disk can still be read.
+Result<bool> hasFilesToKeep(Operation& operation, const WantedService& wanted,
+                            const Placed& source) {
+  const BackupSnapshot& snapshot = wanted.restore->snapshot;
+  const bool is_certain = restoreKeepsFiles(snapshot, wanted.manifest());
+  if (!is_certain && !snapshot.is_dump) return false;
+  const auto found =
+      inspectData(operation, source.host,
+                  {.instance = operation.ref(source.instance), .finds_sqlite = !is_certain});
+  if (!found) return is_certain ? fail(found.error()) : Result<bool>(false);
+  return !found->empty && found->storage.absent.empty() &&
+         (is_certain || (found->has_sqlite && found->unreadable.empty()));
+}
+
 Result<void> addRestore(Operation& operation, const WantedService& wanted, const Desired& desired,
                         Intent& intent) {
   if (!wanted.isMove() && (intent.instances.size() != 1 || !intent.handovers.empty()))
@@ -138,11 +152,8 @@ Result<void> addRestore(Operation& operation, const WantedService& wanted, const
   intent.released.insert(id.index);
   Handover& handover = intent.handovers.try_emplace(id, Handover{host}).first->second;
   handover.restore = wanted.restore;
-  handover.copies_data &= restoreKeepsFiles(wanted.restore->snapshot, wanted.manifest());
   if (!handover.copies_data) return {};
-  CCTL_TRY(const protocol::DataInfo found,
-           inspectData(operation, handover.from, {operation.ref(id)}));
-  handover.copies_data = !found.empty && found.storage.absent.empty();
+  CCTL_TRY(handover.copies_data, hasFilesToKeep(operation, wanted, {id, handover.from}));
   return {};
 }
 

@@ -1,14 +1,11 @@
 #include "shim/backup/coverage.h"
 
 #include <algorithm>
-#include <array>
 
 #include "base/file.h"
 #include "model/core/host_paths.h"
-#include "model/core/lasting_paths.h"
 #include "model/core/sqlite_dump.h"
 #include "model/core/utf8.h"
-#include "shim/container/layer_scan.h"
 #include "shim/data/entries.h"
 #include "shim/storage/mount_table.h"
 #include "shim/storage/survey.h"
@@ -33,18 +30,6 @@ std::string gapThroughLinks(const std::string& root, const protocol::GenerationS
           "{} if they need the room",
           link, savedDirOf(root, spec));
   }
-  return "";
-}
-
-// Rails, for one, keeps its uploads in the directory of its database.
-std::string gapBesideSqlite(const std::string& dir, const FoundDatabases& dumped) {
-  for (const auto& [path, size] : filesOfLayer(dir))
-    if (size > 0 && path.find("/.") == std::string::npos && !isTransientFile(path) &&
-        !path.ends_with(".log") && !lastingPaths({path}).empty() &&
-        std::ranges::count(dumped, path, &FoundDatabase::path) == 0)
-      return fmt::format(
-          "the dump lacks files such as {}{}; delete `dump` and `load` to save all files", dir,
-          printable(path));
   return "";
 }
 
@@ -82,19 +67,12 @@ std::vector<std::string> notesOnUnloadedFiles(const std::string& original,
                       fmt::join(names, ", "))};
 }
 
-FoundDatabases dumpedSqliteDatabases(const protocol::GenerationSpec& spec, const std::string& dir) {
-  if (!isSqliteDump(spec.backup->dump)) return {};
-  FoundDatabases found = findDatabases(dir);
-  const auto is_unnamed = [&](const FoundDatabase& one) {
-    return !dumpNamesFile(spec.backup->dump, spec.env, one.path);
-  };
-  if (!std::ranges::all_of(found, is_unnamed)) std::erase_if(found, is_unnamed);
-  return found;
-}
-
-bool isTransientFile(const std::string& name) {
-  return std::ranges::any_of(std::array{".pid", ".lock", "-shm", "-wal", "-journal"},
-                             [&](const char* suffix) { return name.ends_with(suffix); });
+std::string gapBesideSqlite(const std::string& dir, const DumpScope& scope) {
+  const std::string path = findUndumpedFile(dir, scope);
+  if (path.empty()) return "";
+  return fmt::format(
+      "the dump lacks files such as {}{}; delete `dump` and `load` to save all files", dir,
+      printable(path));
 }
 
 std::string gapOfSnapshot(const std::string& root, const protocol::GenerationSpec& spec,
@@ -102,10 +80,10 @@ std::string gapOfSnapshot(const std::string& root, const protocol::GenerationSpe
   if (spec.backup->dump.empty()) return gapThroughLinks(root, spec, data);
   if (!isSqliteDump(spec.backup->dump)) return "";
   const std::string dir = withoutLinks(savedDirOf(root, spec));
-  const FoundDatabases dumped = dumpedSqliteDatabases(spec, dir);
-  const std::string gap = gapBesideSqlite(dir, dumped);
+  const DumpScope scope = scopeByCommand(spec, dir);
+  const std::string gap = gapBesideSqlite(dir, scope);
   // If no database is here, a link may lead to it.
-  return gap.empty() && !dumped.empty() ? gapThroughLinks(root, spec, data) : gap;
+  return gap.empty() && !scope.databases.empty() ? gapThroughLinks(root, spec, data) : gap;
 }
 
 }  // namespace cctl::shim

@@ -3,7 +3,7 @@
 
 #include "protocol/data_copy.h"
 #include "protocol/generation_spec.h"
-#include "shim/container/layer_scan.h"
+#include "shim/backup/dump_scope.h"
 
 namespace cctl::shim {
 
@@ -17,11 +17,8 @@ std::vector<std::string> notesOnLinks(const protocol::GenerationSpec& spec,
 std::vector<std::string> notesOnUnloadedFiles(const std::string& original,
                                               const std::string& loaded);
 
-// Those below `dir` that `dump` names. All of them if it names none, as when it uses a link.
-FoundDatabases dumpedSqliteDatabases(const protocol::GenerationSpec& spec, const std::string& dir);
-
-// A running program creates it beside its data.
-bool isTransientFile(const std::string& name);
+// Rails, for one, keeps its uploads in the directory of its database.
+std::string gapBesideSqlite(const std::string& dir, const DumpScope& scope);
 
 // Why a snapshot is incomplete, or empty: a link leads to a directory of data elsewhere, or a
 // SQLite dump omits other files.

@@ -7,8 +7,10 @@
 #include <array>
 
 #include "base/clock.h"
+#include "shim/container/layer_scan.h"
 #include "shim/container/processes.h"
 #include "shim/os/connections.h"
+#include "shim/storage/mount_table.h"
 
 namespace cctl::shim {
 namespace {
@@ -55,6 +57,28 @@ Error explainLoadFailure(Error error) {
   return error;
 }
 
+enum class Loaded { kData, kNothing };
+
+Result<Loaded> loadBetweenTrials(const InsideCommand& dump,
+                                 const std::function<Result<uint64_t>()>& load) {
+  const std::optional<TrialDump> before = dumpIfBelow(dump, kLargestEmptyDump);
+  CCTL_TRY(const uint64_t loaded, load().map_error(explainLoadFailure));
+  if (!before) return Loaded::kData;
+  if (loaded < before->size + kDumpNoise) {
+    const auto after = dumpIfBelow(dump, before->size + kDumpJitter);
+    return after && after->size + kDumpJitter > before->size && after->text == before->text
+               ? Loaded::kNothing
+               : Loaded::kData;
+  }
+  const auto after =
+      dumpIfBelow(dump, before->size + std::min((loaded - before->size) / 4, kConvincingGrowth));
+  if (!after) return Loaded::kData;
+  return fail(Code::kFailed,
+              "load has read {}, but the instance is still empty: its dump has only {}; `load` "
+              "must pass the data to the running program",
+              humanSize(loaded), humanSize(after->size));
+}
+
 }  // namespace
 
 void awaitOptionalPort(const ContainerSettings& container, int holder) {
@@ -73,24 +97,16 @@ void awaitOptionalPort(const ContainerSettings& container, int holder) {
       return;
 }
 
-Result<Loaded> loadAndCheck(const InsideCommand& dump,
-                            const std::function<Result<uint64_t>()>& load) {
-  const std::optional<TrialDump> before = dumpIfBelow(dump, kLargestEmptyDump);
-  CCTL_TRY(const uint64_t loaded, load().map_error(explainLoadFailure));
-  if (!before) return Loaded::kData;
-  if (loaded < before->size + kDumpNoise) {
-    const auto after = dumpIfBelow(dump, before->size + kDumpJitter);
-    return after && after->size + kDumpJitter > before->size && after->text == before->text
-               ? Loaded::kNothing
-               : Loaded::kData;
-  }
-  const auto after =
-      dumpIfBelow(dump, before->size + std::min((loaded - before->size) / 4, kConvincingGrowth));
-  if (!after) return Loaded::kData;
-  return fail(Code::kFailed,
-              "load has read {}, but the instance is still empty: its dump has only {}; `load` "
-              "must pass the data to the running program",
-              humanSize(loaded), humanSize(after->size));
+Result<LoadOutcome> loadAndCheck(const InsideCommand& dump, const std::string& dir,
+                                 const std::function<Result<uint64_t>()>& load) {
+  LoadOutcome outcome{.began = SystemClock().wall()};
+  std::map<std::string, WallTime> written;
+  for (const FoundDatabase& one : findDatabases(withoutLinks(dir))) written[one.path] = one.written;
+  CCTL_TRY(const Loaded loaded, loadBetweenTrials(dump, load));
+  outcome.is_empty = loaded == Loaded::kNothing;
+  for (const FoundDatabase& one : findDatabases(withoutLinks(dir)))
+    if (written[one.path] != one.written) outcome.databases.push_back(one.path);
+  return outcome;
 }
 
 }  // namespace cctl::shim

@@ -3,19 +3,18 @@
 #pragma once
 
 #include "model/core/container.h"
+#include "shim/backup/load_outcome.h"
 #include "shim/backup/restic.h"
 
 namespace cctl::shim {
-
-enum class Loaded { kData, kNothing /* the input was the dump of an empty instance */ };
 
 // While a database's image initializes, a server without TCP passes its probe, and readiness waits
 // for no optional port. So this waits for a while until one of them is open.
 void awaitOptionalPort(const ContainerSettings& container, int holder);
 
 // Runs `load`, which returns the size of its input, between two trials of `dump`. It fails if the
-// second has hardly grown. A `dump` that fails or is slow proves nothing.
-[[nodiscard]] Result<Loaded> loadAndCheck(const InsideCommand& dump,
-                                          const std::function<Result<uint64_t>()>& load);
+// second has hardly grown. A `dump` that fails or is slow proves nothing. `dir` has the data.
+[[nodiscard]] Result<LoadOutcome> loadAndCheck(const InsideCommand& dump, const std::string& dir,
+                                               const std::function<Result<uint64_t>()>& load);
 
 }  // namespace cctl::shim

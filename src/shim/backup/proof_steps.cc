@@ -40,6 +40,27 @@ Result<void> checkCanLoadInScratch(const protocol::GenerationSpec& spec) {
   return {};
 }
 
+Result<BackupFindings> judgeLoadedCopy(const protocol::GenerationSpec& spec,
+                                       const std::string& live, const std::string& copy,
+                                       const LoadOutcome& outcome, WallTime taken) {
+  for (const std::string& path : lastingPaths(spec.shared))
+    if (hasAnyFile(paths::join(live, path)) && !hasAnyFile(paths::join(copy, path)))
+      return fail(Code::kFailed,
+                  "the dump does not bring back the files in {}; without `dump` and `load`, a "
+                  "backup has all files",
+                  path);
+  if (const auto scope = scopeByLoad(spec, copy, outcome, taken))
+    if (const std::string gap = gapBesideSqlite(live, *scope); !gap.empty())
+      return fail(Code::kFailed, "{}", gap);
+  if (outcome.is_empty) {
+    CCTL_TRY(const protocol::DataInfo empty, inspectTree(copy, SIZE_MAX));
+    uint64_t space = empty.space;  // SQLite does not shrink when its rows are deleted
+    for (const FoundDatabase& one : findDatabases(live)) space += one.unused_bytes;
+    return BackupFindings{.is_empty = true, .space = space};
+  }
+  return BackupFindings{.notes = notesOnUnloadedFiles(live, copy)};
+}
+
 Result<BackupFindings> restoreIntoScratch(const Host& host, const protocol::GenerationSpec& spec,
                                           const BackupStep& step, const ScratchDir& scratch,
                                           const ByteCounter& counter) {
@@ -66,26 +87,14 @@ Result<BackupFindings> restoreIntoScratch(const Host& host, const protocol::Gene
   CCTL_TRY(const Fd dump, openFile(pathBelow(dir, "dump"), O_WRONLY | O_CREAT, 0600));
   CCTL_CHECK(failureAsDamage(restic.writeDump(snapshot.id, dump)));
   CCTL_CHECK(runInSandbox(host.root, spec, dir, [&](const std::string& inside) -> Result<void> {
-    CCTL_TRY(const Loaded result,
+    CCTL_TRY(const LoadOutcome outcome,
              loadIntoScratchInstance(host, spec, inside + "/dump", deadline, counter));
-    return result == Loaded::kNothing ? makeDirs(inside + "/loaded-nothing") : Result<void>();
+    return replaceFile(inside + "/outcome", encodeLoadOutcome(outcome), 0600);
   }));
-  const std::string copy = pathBelow(dir, "data/" + spec.backup->volume);
-  for (const std::string& path : lastingPaths(spec.shared))
-    if (hasAnyFile(paths::join(savedDirOf(host.root, spec), path)) &&
-        !hasAnyFile(paths::join(copy, path)))
-      return fail(Code::kFailed,
-                  "the dump does not bring back the files in {}; without `dump` and `load`, a "
-                  "backup has all files",
-                  path);
-  if (exists(pathBelow(dir, "loaded-nothing"))) {
-    CCTL_TRY(const protocol::DataInfo empty, inspectTree(copy, SIZE_MAX));
-    uint64_t space = empty.space;  // SQLite does not shrink when its rows are deleted
-    for (const FoundDatabase& one : findDatabases(savedDirOf(host.root, spec)))
-      space += one.unused_bytes;
-    return BackupFindings{.is_empty = true, .space = space};
-  }
-  return BackupFindings{.notes = notesOnUnloadedFiles(savedDirOf(host.root, spec), copy)};
+  CCTL_TRY(const LoadOutcome outcome,
+           readFile(pathBelow(dir, "outcome")).and_then(decodeLoadOutcome));
+  return judgeLoadedCopy(spec, withoutLinks(savedDirOf(host.root, spec)),
+                         pathBelow(dir, "data/" + spec.backup->volume), outcome, snapshot.time);
 }
 
 Result<void> checkHasNoGap(const std::string& root, const protocol::GenerationSpec& spec) {

@@ -179,10 +179,10 @@ Result<void> replaceContents(const std::string& root, const InstanceRef& ref,
 }
 
 Result<void> supplementDump(const std::string& root, const InstanceRef& ref,
-                            const protocol::GenerationSpec& spec) {
+                            const DumpScope& scope) {
   CCTL_TRY(const OpenMark open, openRestoreMark(root, ref));
   for (const ReplacedDir& one : open.mark.dirs)
-    CCTL_CHECK(keepUndumpedFiles(spec, one.aside, one.dir));
+    CCTL_CHECK(keepUndumpedFiles(scope, one.aside, one.dir));
   return {};
 }
 

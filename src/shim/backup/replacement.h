@@ -5,7 +5,7 @@
 
 #include <functional>
 #include "protocol/backups.h"
-#include "protocol/generation_spec.h"
+#include "shim/backup/dump_scope.h"
 
 namespace cctl::shim {
 
@@ -30,7 +30,7 @@ using FetchVolume =
                                            const FetchVolume& fetch);
 // After a load: brings back those of the previous files that are known not to be the dump's.
 [[nodiscard]] Result<void> supplementDump(const std::string& root, const protocol::InstanceRef& ref,
-                                          const protocol::GenerationSpec& spec);
+                                          const DumpScope& scope);
 [[nodiscard]] Result<protocol::RestoreReply> completeReplacement(const std::string& root,
                                                                  const protocol::InstanceRef& ref,
                                                                  protocol::BackupRecord backup);

@@ -139,16 +139,18 @@ void Restores::load(Restore& restore, const protocol::StartReply& started) {
                         Deadline::never(), restore.counter);
     CCTL_TRY(const InsideCommand dump,
              planInsideCommand(host_, restore.spec, backup.dump, started.pid));
-    return withoutPayload(loadAndCheck(dump, [&]() -> Result<uint64_t> {
-                            CCTL_CHECK(restic.loadDump(restore.request.snapshot.id, command));
-                            return restore.counter->load();
-                          }).map([](Loaded) {}));
+    const auto feed = [&]() -> Result<uint64_t> {
+      CCTL_CHECK(restic.loadDump(restore.request.snapshot.id, command));
+      return restore.counter->load();
+    };
+    return loadAndCheck(dump, savedDirOf(host_.root, restore.spec), feed).map(encodeLoadOutcome);
   };
   restore.worker = std::make_unique<Worker>(host_.loop, work, then(restore, &Restores::stopLoaded),
                                             Worker::Options());
 }
 
-void Restores::stopLoaded(Restore& restore, const std::string& /*loaded*/) {
+void Restores::stopLoaded(Restore& restore, const std::string& outcome) {
+  restore.load_outcome = outcome;
   restore.stage = "stopping it after the load";
   stop(restore.request.instance, restore.request.caller, then(restore, &Restores::complete));
 }
@@ -169,8 +171,12 @@ void Restores::complete(Restore& restore, const protocol::StopReply& stopped) {
                                 .verify = before.verify};
   inheritOrigin(record, before, request.origin);
   const auto work = [&]() -> Result<std::string> {
-    if (request.snapshot.is_dump)
-      CCTL_CHECK(supplementDump(host_.root, request.instance, restore.spec));
+    if (request.snapshot.is_dump) {
+      CCTL_TRY(const LoadOutcome outcome, decodeLoadOutcome(restore.load_outcome));
+      const std::string dir = savedDirOf(host_.root, restore.spec) + "/.";
+      if (const auto scope = scopeByLoad(restore.spec, dir, outcome, request.snapshot.time))
+        CCTL_CHECK(supplementDump(host_.root, request.instance, *scope));
+    }
     CCTL_TRY(protocol::RestoreReply reply,
              completeReplacement(host_.root, request.instance, record));
     reply.killed = stopped.killed;

@@ -41,6 +41,7 @@ class Restores {
     std::weak_ptr<void> client;
     Supervisor::Done<protocol::RestoreReply> done;
     std::string stage{};
+    std::string load_outcome{};  // encoded
     ByteCounter counter = makeSharedNumber();
     std::shared_ptr<ScratchDir> fetched{};
     std::unique_ptr<Worker> worker{};
@@ -60,7 +61,7 @@ class Restores {
   void replace(Restore& restore, const protocol::StopReply& /*stopped*/);
   void startEmpty(Restore& restore, const std::string& /*replaced*/);
   void load(Restore& restore, const protocol::StartReply& started);
-  void stopLoaded(Restore& restore, const std::string& /*loaded*/);
+  void stopLoaded(Restore& restore, const std::string& outcome);
   void complete(Restore& restore, const protocol::StopReply& stopped);
   void answer(Restore& restore, const std::string& reply);
   void failWith(Restore& restore, const Error& error);

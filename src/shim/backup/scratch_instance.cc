@@ -9,6 +9,7 @@
 #include "base/file.h"
 #include "model/render/links.h"
 #include "protocol/rendered_address.h"
+#include "shim/backup/coverage.h"
 #include "shim/backup/host_tools.h"
 #include "shim/backup/load_check.h"
 #include "shim/container/netlink.h"
@@ -122,9 +123,9 @@ Result<void> awaitScratchReady(const Host& host, const GenerationSpec& spec,
 
 }  // namespace
 
-Result<Loaded> loadIntoScratchInstance(const Host& host, GenerationSpec spec,
-                                       const std::string& dump_file, Deadline deadline,
-                                       const ByteCounter& counter) {
+Result<LoadOutcome> loadIntoScratchInstance(const Host& host, GenerationSpec spec,
+                                            const std::string& dump_file, Deadline deadline,
+                                            const ByteCounter& counter) {
   const std::optional<ContainerSettings> declared = spec.container;
   if (spec.container) CCTL_CHECK(adaptContainer(host, spec));
   if (spec.pre_start) {
@@ -152,7 +153,7 @@ Result<Loaded> loadIntoScratchInstance(const Host& host, GenerationSpec spec,
     CCTL_CHECK(feedLoad(*writer, pipe.read, load, deadline, counter));
     return counter->load();
   };
-  CCTL_TRY(const Loaded loaded, loadAndCheck(dump, feed));
+  CCTL_TRY(LoadOutcome loaded, loadAndCheck(dump, savedDirOf(host.root, spec), feed));
   if (!program->endsWithin(Millis(0))) return loaded;
   return fail(Code::kFailed, "the scratch instance ended during the load{}", program->lastWords());
 }

@@ -10,9 +10,10 @@ namespace cctl::shim {
 struct Host;
 
 // Call it only inside a sandbox, whose end also ends the instance.
-[[nodiscard]] Result<Loaded> loadIntoScratchInstance(const Host& host,
-                                                     protocol::GenerationSpec spec,
-                                                     const std::string& dump_file,
-                                                     Deadline deadline, const ByteCounter& counter);
+[[nodiscard]] Result<LoadOutcome> loadIntoScratchInstance(const Host& host,
+                                                          protocol::GenerationSpec spec,
+                                                          const std::string& dump_file,
+                                                          Deadline deadline,
+                                                          const ByteCounter& counter);
 
 }  // namespace cctl::shim

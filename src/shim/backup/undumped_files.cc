@@ -7,29 +7,25 @@
 #include <set>
 
 #include "base/file.h"
-#include "shim/backup/coverage.h"
 #include "shim/container/layer_scan.h"
 #include "shim/data/entries.h"
-#include "shim/storage/mount_table.h"
 
 namespace cctl::shim {
 namespace {
 
-struct DatabaseFiles {
-  std::set<std::string> loaded, previous;
+struct KnownFiles {
+  std::set<std::string> loaded{};
+  std::set<std::string> databases{};  // the previous ones
 
   bool isReplaced(const std::string& path) const {
     if (!path.ends_with("-shm")) return loaded.contains(path);
     const std::string database = path.substr(0, path.rfind('-'));
-    return loaded.contains(database) || previous.contains(database);
+    return loaded.contains(database) || databases.contains(database);
   }
 };
 
-std::set<std::string> withJournals(const FoundDatabases& databases) {
-  std::set<std::string> files;
-  for (const FoundDatabase& one : databases)
-    for (const char* suffix : kDatabaseSuffixes) files.insert(one.path + suffix);
-  return files;
+void addWithJournals(const std::string& database, std::set<std::string>& files) {
+  for (const char* suffix : kDatabaseSuffixes) files.insert(database + suffix);
 }
 
 bool takeOwnerAndMode(const Fd& file, const struct stat& info) {
@@ -55,12 +51,12 @@ bool keepFile(const Fd& from, const Fd& to, const std::string& name, bool is_dat
 }
 
 Result<void> keepEntries(const Fd& from, const Fd& to, const std::string& path,
-                         const DatabaseFiles& databases) {
+                         const KnownFiles& known) {
   CCTL_TRY(const auto names, entriesOf(from, path));
   for (const std::string& name : names) {
     const std::string inside = fmt::format("{}/{}", path, name);
     const auto failure = [&] { return failErrno(errno, "cannot keep " + inside.substr(1)); };
-    if (databases.isReplaced(inside)) continue;
+    if (known.isReplaced(inside)) continue;
     struct stat info {};
     if (::fstatat(from.get(), name.c_str(), &info, AT_SYMLINK_NOFOLLOW) != 0) return failure();
     if (S_ISDIR(info.st_mode)) {
@@ -68,10 +64,10 @@ Result<void> keepEntries(const Fd& from, const Fd& to, const std::string& path,
       const Fd source(::openat(from.get(), name.c_str(), kOpenEntry | O_DIRECTORY));
       const Fd target(::openat(to.get(), name.c_str(), kOpenEntry | O_DIRECTORY));
       if (!source || !target) return failure();
-      CCTL_CHECK(keepEntries(source, target, inside, databases));
+      CCTL_CHECK(keepEntries(source, target, inside, known));
       if (is_new && !takeOwnerAndMode(target, info)) return failure();
     } else if (S_ISREG(info.st_mode) || S_ISLNK(info.st_mode)) {
-      if (!keepFile(from, to, name, databases.previous.contains(inside))) return failure();
+      if (!keepFile(from, to, name, known.databases.contains(inside))) return failure();
     }
   }
   return {};
@@ -79,13 +75,16 @@ Result<void> keepEntries(const Fd& from, const Fd& to, const std::string& path,
 
 }  // namespace
 
-Result<void> keepUndumpedFiles(const protocol::GenerationSpec& spec, const std::string& previous,
+Result<void> keepUndumpedFiles(const DumpScope& scope, const std::string& previous,
                                const std::string& loaded) {
-  const FoundDatabases dumped = dumpedSqliteDatabases(spec, withoutLinks(loaded));
-  if (dumped.empty()) return {};
+  if (scope.taken != WallTime::max() && findUndumpedFile(previous, scope).empty()) return {};
+  KnownFiles known{.loaded = scope.others};
+  for (const std::string& path : scope.databases) addWithJournals(path, known.loaded);
+  for (const FoundDatabase& one : findDatabases(previous))
+    addWithJournals(one.path, known.databases);
   CCTL_TRY(const Fd from, openFile(previous, kOpenEntry | O_DIRECTORY));
   CCTL_TRY(const Fd to, openFile(loaded, O_RDONLY | O_DIRECTORY));
-  return keepEntries(from, to, "", {withJournals(dumped), withJournals(findDatabases(previous))});
+  return keepEntries(from, to, "", known);
 }
 
 }  // namespace cctl::shim

@@ -4,6 +4,7 @@
 #include "base/file.h"
 #include "model/core/host_paths.h"
 #include "shim/backup/replacement.h"
+#include "shim/container/layer_scan.h"
 #include "shim/container/layer_seed.h"
 #include "shim/data/archive.h"
 #include "shim/data/staging.h"
@@ -58,6 +59,7 @@ Result<protocol::DataInfo> inspectDataCopy(const std::string& root,
   if (request.set_aside.empty()) info.storage = examineStorage(root, request.instance, request.use);
   const std::string instance = fmt::format("{}/{}", service, index);
   info.layer_databases = layerDatabasesOf(root, instance);
+  info.has_sqlite = request.finds_sqlite && !findDatabases(to.dir + "/.").empty();
   if (request.use)
     for (const auto& [name, inside] : request.use->volumes)
       if (const std::string volume = paths::join(paths::dataDir(root, service, index), name);

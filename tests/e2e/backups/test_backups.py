@@ -347,6 +347,47 @@ class ClientsTest(WithRepository):
         notes.host = 3
         self.assertEqual(self.in_storage(notes, "cat first; sqlite3 db 'select * from photos'"), "picture\n1\n")
 
+    def with_sqlite_scripts(self, service, dump, load):
+        """The manifest does not show what they run. The program creates two databases and a key."""
+        start = ("mkdir -p storage; cd storage; [ -e .key ] || echo fresh >.key; "
+                 "for db in db queue; do sqlite3 $db 'create table if not exists t (x)'; done; exec sleep 100000")
+        notes = Notes(self.c, service, run=["sh", "-ec", start])
+        for host in (3, 2):
+            notes.place_on(host)
+            notes.sabotage("dump", f"cd storage; {dump}")
+            notes.sabotage("load", f"cd storage; {load}")
+        notes.edit_backup(**{name: ["sh", "-e", f"/opt/{service}-{name}"] for name in ("dump", "load")})
+        self.c.text("deploy", service)
+        self.in_storage(notes, "mkdir up; echo picture >up/first; echo mine >.key; "
+                        "sqlite3 db 'insert into t values (1)'; sqlite3 queue 'insert into t values (2)'")
+        notes.back_up()
+        self.in_storage(notes, "sqlite3 db 'delete from t'; echo later | tee up/first >second")
+        return notes
+
+    def test_a_sqlite_dump_in_a_script_file_replaces_only_what_it_loads(self):
+        notes = self.with_sqlite_scripts("opaque", "sqlite3 db .dump >left.sql; gzip <left.sql",
+                                         "rm db; gunzip | sqlite3 db")
+        self.assertIn("storage/queue", notes.verify(check=2))
+        notes.place_on(3)
+        notes.restore("--to", "host3")
+        found = self.in_storage(notes, "cat .key up/first second; "
+                                "for db in db queue; do sqlite3 $db 'select * from t'; done")
+        self.assertEqual(found.split(), ["mine", "later", "later", "1", "2"])
+
+    def test_an_archive_with_sqlite_replaces_all_files(self):
+        notes = self.with_sqlite_scripts("archived", "tar c .", "tar x")
+        notes.verify()
+        notes.restore()
+        found = self.in_storage(notes, "ls; cat up/first; sqlite3 db 'select * from t'")
+        self.assertEqual(found.split(), ["db", "queue", "up", "picture", "1"])
+
+    def test_a_file_that_a_sqlite_dump_has_too_is_restored(self):
+        notes = Notes(self.c, "both")
+        notes.edit_backup(dump=["sh", "-ec", "cat rows; sqlite3 db 'create table if not exists t (x)' .dump"],
+                          load=["sh", "-ec", "read line; echo $line >rows; rm db; sqlite3 db"])
+        notes.saved().restore()
+        self.assertEqual(notes.rows(), "saved")
+
     def test_a_dump_does_not_pass_for_shared_uploads(self):
         notes = Notes(self.c, "photos", release="required", shared=["uploads", "tmp"], health={},
                       run=["/bin/sleep", "100000"])

@@ -1,0 +1,106 @@
+#include "shim/backup/dump_scope.h"
+
+#include <sys/stat.h>
+
+#include <algorithm>
+#include <array>
+#include <functional>
+
+#include "model/core/lasting_paths.h"
+#include "model/core/sqlite_dump.h"
+#include "shim/container/layer_scan.h"
+
+namespace cctl::shim {
+namespace {
+
+bool isFileOfData(const std::string& path, uint64_t size) {
+  return size > 0 && path.find("/.") == std::string::npos && !isTransientFile(path) &&
+         !path.ends_with(".log") && !lastingPaths({path}).empty();
+}
+
+WallTime timeOfFile(const std::string& path, timespec stat::*which) {
+  struct stat info {};
+  if (::lstat(path.c_str(), &info) != 0) return {};
+  return WallTime(Millis((info.*which).tv_sec * 1'000 + (info.*which).tv_nsec / 1'000'000));
+}
+
+// The outermost directory around `path` without one of the databases, or else `path`.
+std::string entryBeside(const std::set<std::string>& databases, const std::string& path) {
+  for (size_t end = path.find('/', 1); end != std::string::npos; end = path.find('/', end + 1)) {
+    const std::string dir = path.substr(0, end + 1);
+    const auto next = databases.lower_bound(dir);
+    if (next == databases.end() || !next->starts_with(dir)) return path.substr(0, end);
+  }
+  return path;
+}
+
+// The stop of a program changes all of its databases, so they are left out.
+std::map<std::string, uint64_t> otherFilesChangedSince(const std::string& dir, WallTime time) {
+  std::map<std::string, uint64_t> files = filesOfLayer(dir);
+  for (const FoundDatabase& one : findDatabases(dir))
+    for (const char* suffix : kDatabaseSuffixes) files.erase(one.path + suffix);
+  std::erase_if(
+      files, [&](const auto& file) { return timeOfFile(dir + file.first, &stat::st_ctim) < time; });
+  return files;
+}
+
+void addIfNamed(const protocol::GenerationSpec& spec, const std::string& path, DumpScope& scope) {
+  for (const std::string& one : {entryBeside(scope.databases, path), path})
+    if (dumpNamesFile(spec.backup->dump, spec.env, one)) scope.others.insert(one);
+}
+
+void narrowIfAny(std::set<std::string>& paths, const auto& is_wanted) {
+  if (std::ranges::any_of(paths, is_wanted)) std::erase_if(paths, std::not_fn(is_wanted));
+}
+
+}  // namespace
+
+bool DumpScope::covers(const std::string& path) const {
+  return databases.contains(path) || others.contains(path) ||
+         others.contains(entryBeside(databases, path));
+}
+
+DumpScope scopeByCommand(const protocol::GenerationSpec& spec, const std::string& dir) {
+  DumpScope scope;
+  for (const FoundDatabase& one : findDatabases(dir)) scope.databases.insert(one.path);
+  narrowIfAny(scope.databases, [&](const std::string& path) {
+    return dumpNamesFile(spec.backup->dump, spec.env, path);
+  });
+  return scope;
+}
+
+std::optional<DumpScope> scopeByLoad(const protocol::GenerationSpec& spec,
+                                     const std::string& loaded, const LoadOutcome& load,
+                                     WallTime taken) {
+  const bool is_legible = isSqliteDump(spec.backup->dump);
+  const std::set<std::string> written(load.databases.begin(), load.databases.end());
+  DumpScope scope = is_legible ? scopeByCommand(spec, loaded) : DumpScope{written};
+  narrowIfAny(scope.databases, [&](const std::string& path) { return written.contains(path); });
+  if (scope.databases.empty()) return std::nullopt;
+  for (const auto& [path, size] : otherFilesChangedSince(loaded, load.began)) {
+    if (is_legible) {  // what it does not name, the program has written
+      addIfNamed(spec, path, scope);
+    } else if (isFileOfData(path, size)) {
+      scope.others.insert(entryBeside(scope.databases, path));
+      scope.taken = taken;
+    } else {
+      scope.others.insert(path);
+    }
+  }
+  return scope;
+}
+
+std::string findUndumpedFile(const std::string& dir, const DumpScope& scope) {
+  for (const auto& [path, size] : filesOfLayer(dir))
+    if (isFileOfData(path, size) && !scope.covers(path) &&
+        timeOfFile(dir + path, &stat::st_mtim) < scope.taken)
+      return path;
+  return "";
+}
+
+bool isTransientFile(const std::string& name) {
+  return std::ranges::any_of(std::array{".pid", ".lock", "-shm", "-wal", "-journal"},
+                             [&](const char* suffix) { return name.ends_with(suffix); });
+}
+
+}  // namespace cctl::shim
