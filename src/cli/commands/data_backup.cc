@@ -1,5 +1,7 @@
 #include "cli/commands/data_backup.h"
 
+#include <nlohmann/json.hpp>
+
 #include <CLI/CLI.hpp>
 
 #include "base/append.h"

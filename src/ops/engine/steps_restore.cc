@@ -1,4 +1,5 @@
 // The step that restores a snapshot, and the one that undoes it.
+#include "ops/core/probe.h"
 #include "ops/engine/backups.h"
 #include "ops/engine/data_copy.h"
 #include "ops/engine/steps.h"

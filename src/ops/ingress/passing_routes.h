@@ -3,6 +3,7 @@
 
 #include <set>
 
+#include "model/config/dependency_graph.h"
 #include "model/config/inventory.h"
 #include "ops/ingress/ingress_record.h"
 

@@ -1,5 +1,7 @@
 #include "ops/state/target_record.h"
 
+#include <nlohmann/json.hpp>
+
 namespace cctl::ops {
 
 Json encodeTargets(const TargetRecord& record, const TargetSeals& seals) {
