@@ -10,6 +10,7 @@
 #include "base/temp_dir.h"
 #include "cluster.h"
 #include "command_line.h"
+#include "sim/ops/process.h"
 
 namespace cctl::opsim {
 

@@ -7,6 +7,7 @@
 
 #include "sim/cluster/cluster.h"
 #include "sim/cluster/command_line.h"
+#include "sim/ops/process.h"
 
 namespace cctl::opsim {
 
