@@ -789,6 +789,9 @@ class UnreachableTest(Scenarios):
     @real_hosts
     def test_names_that_a_host_missed_come_with_an_apply_that_has_nothing_to_do(self):
         self.deployed("heard", place="{hosts: [host1, host2]}")
+        # A host gets one warning, and what another test has left on it would come first.
+        self.c.await_host(3)
+        self.c.run("sync", check=None)
         self.c.bed.cut(3)
         self.assertIn("host3: did not receive the new endpoints", self.c.run("stop", "-y", "heard/1").stderr)
         self.c.bed.heal(3)
