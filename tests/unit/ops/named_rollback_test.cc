@@ -1,5 +1,6 @@
 #include <doctest/doctest.h>
 
+#include <nlohmann/json.hpp>
 #include "ops/commands/prune.h"
 #include "ops/plan/remedies.h"
 #include "sim/ops/scenarios.h"

@@ -1,6 +1,8 @@
 #include "shim/links/primary_choice.h"
 
 #include <doctest/doctest.h>
+#include <string>
+#include <vector>
 
 namespace cctl::shim {
 namespace {
