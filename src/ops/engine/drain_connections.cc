@@ -10,6 +10,9 @@ namespace cctl::ops {
 namespace {
 
 constexpr Millis kQuiet{500}, kEvery{50};
+// A download shows only while its send queue is full, so the drain bridges a pause. The pause must
+// be shorter than the extra wait so far, or a series of short requests would hold the drain.
+constexpr Millis kLongestDownloadPause{3'000};
 
 // nullopt when one of the hosts cannot tell.
 std::optional<protocol::ConnectionsReply> connectionsTo(Operation& operation,
@@ -46,15 +49,19 @@ Result<void> drainConnections(Operation& operation, const std::vector<OldGenerat
   };
   std::optional<protocol::ConnectionsReply> open;
   SteadyTime busy = begun;
+  const Millis most = std::max(least, time.most);
+  Millis answering_until{0};
   CCTL_CHECK(operation.runtime().sleep(least - kQuiet, cancel));
   for (;;) {
-    const bool is_over = since(begun) >= std::max(least, time.most);
+    const bool is_over = since(begun) >= most;
     open = connectionsTo(operation, items, is_over);
     if (!open || open->total > 0) busy = operation.runtime().steady();
     if (since(begun) >= least && since(busy) >= kQuiet) return {};
-    const bool has_work =
-        open && ((open->queued > 0 && since(begun) < time.most_if_queued) ||
-                 (open->unanswered > 0 && since(begun) < time.most_if_unanswered));
+    const Millis waited = since(begun);
+    if (open && open->unanswered > 0)
+      answering_until = waited + std::clamp(waited - most, kEvery, kLongestDownloadPause);
+    const bool has_work = (open && open->queued > 0 && waited < time.most_if_queued) ||
+                          waited < std::min(answering_until, time.most_if_unanswered);
     if (is_over && !has_work) break;
     const Millis left = std::max(least - since(begun), kQuiet - since(busy));
     CCTL_CHECK(operation.runtime().sleep(std::min(kEvery, left), cancel));

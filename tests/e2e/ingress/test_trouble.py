@@ -101,7 +101,9 @@ class SlowRequestTest(TroubleCase):
     def test_a_deploy_waits_for_an_upload_and_a_download(self):
         self.ingress()
         server = """require('http').createServer((request, reply) => request.resume().on('end', () =>
-                    reply.end(Buffer.alloc(request.url == '/big' ? 5e7 : 0)))).listen(process.env.PORT)"""
+                    request.url != '/big' ? reply.end() :
+                    reply.write(Buffer.alloc(5e7), () => setTimeout(() => reply.end(), 1000))
+                    )).listen(process.env.PORT)"""
         self.service("web", {"host": SHOP}, upgrade={"order": "start-first"}, run=["node", "-e", server])
         self.c.run("apply", "--set", "web=1")
         upload = self.connect()
