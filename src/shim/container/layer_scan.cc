@@ -12,16 +12,13 @@
 #include "shim/container/layout.h"
 #include "shim/container/processes.h"
 #include "shim/data/entries.h"
+#include "shim/os/file_time.h"
 
 namespace cctl::shim {
 namespace {
 
 constexpr int kDeepestDatabase = 64;
 constexpr uint64_t kSmallestPage = 512;
-
-WallTime writtenAt(const struct stat& info) {
-  return WallTime(Millis(info.st_mtim.tv_sec * 1'000 + info.st_mtim.tv_nsec / 1'000'000));
-}
 
 // nullopt unless the file has SQLite's header.
 std::optional<uint64_t> freeBytesOfDatabase(const Fd& dir, const std::string& name) {
@@ -44,7 +41,7 @@ FoundDatabase measureDatabase(const Fd& dir, const std::string& name, std::strin
         ::fstatat(dir.get(), (name + suffix).c_str(), &info, AT_SYMLINK_NOFOLLOW) == 0 &&
         S_ISREG(info.st_mode) && info.st_size > 0) {
       found.bytes += static_cast<uint64_t>(info.st_size);
-      found.written = std::max(found.written, writtenAt(info));
+      found.written = std::max(found.written, wallTimeOf(info.st_mtim));
     }
   return found;
 }
@@ -80,7 +77,7 @@ FoundDatabases findDatabases(const std::string& layer, const std::string& image)
   std::erase_if(found, [&](const FoundDatabase& one) {
     struct stat info {};
     return !image.empty() && ::lstat((image + one.path).c_str(), &info) == 0 &&
-           writtenAt(info) == one.written;
+           wallTimeOf(info.st_mtim) == one.written;
   });
   return found;
 }

@@ -12,6 +12,7 @@
 #include "model/core/utf8.h"
 #include "shim/data/archive.h"
 #include "shim/data/entries.h"
+#include "shim/os/file_time.h"
 
 namespace cctl::shim {
 namespace {
@@ -73,8 +74,7 @@ Result<protocol::DataInfo> inspectTree(const std::string& dir, size_t max_entrie
       struct stat info {};
       if (::fstatat(opened.get(), name.c_str(), &info, AT_SYMLINK_NOFOLLOW) != 0) continue;
       const std::string entry = prefix.empty() ? name : paths::join(prefix, name);
-      const WallTime modified(std::chrono::seconds(info.st_mtim.tv_sec) +
-                              Millis(info.st_mtim.tv_nsec / 1'000'000));
+      const WallTime modified = wallTimeOf(info.st_mtim);
       found.written_at = std::max(found.written_at.value_or(modified), modified);
       if (S_ISDIR(info.st_mode))
         pending.push_back(entry);

@@ -15,6 +15,7 @@
 #include "shim/container/network.h"
 #include "shim/container/processes.h"
 #include "shim/launch/container_plan.h"
+#include "shim/os/file_time.h"
 #include "shim/os/listener_owner.h"
 #include "shim/platform/host_tree.h"
 
@@ -172,7 +173,7 @@ class ContainerTree final : public ProcessTree {
   bool isYoungerThan(Millis age) const {
     struct stat info {};
     if (::stat(runnerPath(holderPid(), layout::kPidFile).c_str(), &info) != 0) return true;
-    const WallTime started(Millis(info.st_mtim.tv_sec * 1'000 + info.st_mtim.tv_nsec / 1'000'000));
+    const WallTime started = wallTimeOf(info.st_mtim);
     return std::chrono::abs(host_.loop.clock().wall() - started) < age;
   }
   ImageConfig image() const { return imageOf(host_, spec_).value_or(ImageConfig()); }
