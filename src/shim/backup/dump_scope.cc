@@ -9,6 +9,7 @@
 #include "model/core/lasting_paths.h"
 #include "model/core/sqlite_dump.h"
 #include "shim/container/layer_scan.h"
+#include "shim/os/file_time.h"
 
 namespace cctl::shim {
 namespace {
@@ -21,7 +22,7 @@ bool isFileOfData(const std::string& path, uint64_t size) {
 WallTime timeOfFile(const std::string& path, timespec stat::*which) {
   struct stat info {};
   if (::lstat(path.c_str(), &info) != 0) return {};
-  return WallTime(Millis((info.*which).tv_sec * 1'000 + (info.*which).tv_nsec / 1'000'000));
+  return wallTimeOf(info.*which);
 }
 
 // The outermost directory around `path` without one of the databases, or else `path`.
@@ -53,6 +54,15 @@ void narrowIfAny(std::set<std::string>& paths, const auto& is_wanted) {
   if (std::ranges::any_of(paths, is_wanted)) std::erase_if(paths, std::not_fn(is_wanted));
 }
 
+std::set<std::string> namedDatabases(const protocol::GenerationSpec& spec, const std::string& dir) {
+  std::set<std::string> databases;
+  for (const FoundDatabase& one : findDatabases(dir)) databases.insert(one.path);
+  narrowIfAny(databases, [&](const std::string& path) {
+    return dumpNamesFile(spec.backup->dump, spec.env, path);
+  });
+  return databases;
+}
+
 }  // namespace
 
 bool DumpScope::covers(const std::string& path) const {
@@ -61,11 +71,9 @@ bool DumpScope::covers(const std::string& path) const {
 }
 
 DumpScope scopeByCommand(const protocol::GenerationSpec& spec, const std::string& dir) {
-  DumpScope scope;
-  for (const FoundDatabase& one : findDatabases(dir)) scope.databases.insert(one.path);
-  narrowIfAny(scope.databases, [&](const std::string& path) {
-    return dumpNamesFile(spec.backup->dump, spec.env, path);
-  });
+  DumpScope scope{namedDatabases(spec, dir)};
+  for (const auto& [path, size] : filesOfLayer(dir))
+    if (isFileOfData(path, size) && !scope.covers(path)) addIfNamed(spec, path, scope);
   return scope;
 }
 
@@ -74,7 +82,7 @@ std::optional<DumpScope> scopeByLoad(const protocol::GenerationSpec& spec,
                                      WallTime taken) {
   const bool is_legible = isSqliteDump(spec.backup->dump);
   const std::set<std::string> written(load.databases.begin(), load.databases.end());
-  DumpScope scope = is_legible ? scopeByCommand(spec, loaded) : DumpScope{written};
+  DumpScope scope{is_legible ? namedDatabases(spec, loaded) : written};
   narrowIfAny(scope.databases, [&](const std::string& path) { return written.contains(path); });
   if (scope.databases.empty()) return std::nullopt;
   for (const auto& [path, size] : otherFilesChangedSince(loaded, load.began)) {

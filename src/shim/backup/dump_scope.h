@@ -19,7 +19,8 @@ struct DumpScope {
   bool covers(const std::string& path) const;
 };
 
-// For a command that runs sqlite3: the databases in `dir` that it names, or else all.
+// For a command that runs sqlite3: the files in `dir` that it names. If none of them is a database,
+// all databases count.
 DumpScope scopeByCommand(const protocol::GenerationSpec& spec, const std::string& dir);
 
 // For any command: what its load has written into `loaded`. nullopt without a SQLite database,

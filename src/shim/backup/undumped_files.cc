@@ -9,6 +9,7 @@
 #include "base/file.h"
 #include "shim/container/layer_scan.h"
 #include "shim/data/entries.h"
+#include "shim/os/file_time.h"
 
 namespace cctl::shim {
 namespace {
@@ -16,6 +17,7 @@ namespace {
 struct KnownFiles {
   std::set<std::string> loaded{};
   std::set<std::string> databases{};  // the previous ones
+  WallTime kept_before = WallTime::max();
 
   bool isReplaced(const std::string& path) const {
     if (!path.ends_with("-shm")) return loaded.contains(path);
@@ -59,6 +61,8 @@ Result<void> keepEntries(const Fd& from, const Fd& to, const std::string& path,
     if (known.isReplaced(inside)) continue;
     struct stat info {};
     if (::fstatat(from.get(), name.c_str(), &info, AT_SYMLINK_NOFOLLOW) != 0) return failure();
+    const bool is_database = known.databases.contains(inside);
+    const bool is_kept = is_database || wallTimeOf(info.st_mtim) < known.kept_before;
     if (S_ISDIR(info.st_mode)) {
       const bool is_new = ::mkdirat(to.get(), name.c_str(), 0700) == 0;
       const Fd source(::openat(from.get(), name.c_str(), kOpenEntry | O_DIRECTORY));
@@ -66,8 +70,9 @@ Result<void> keepEntries(const Fd& from, const Fd& to, const std::string& path,
       if (!source || !target) return failure();
       CCTL_CHECK(keepEntries(source, target, inside, known));
       if (is_new && !takeOwnerAndMode(target, info)) return failure();
-    } else if (S_ISREG(info.st_mode) || S_ISLNK(info.st_mode)) {
-      if (!keepFile(from, to, name, known.databases.contains(inside))) return failure();
+      if (is_new && !is_kept) ::unlinkat(to.get(), name.c_str(), AT_REMOVEDIR);  // only if empty
+    } else if (is_kept && (S_ISREG(info.st_mode) || S_ISLNK(info.st_mode))) {
+      if (!keepFile(from, to, name, is_database)) return failure();
     }
   }
   return {};
@@ -77,8 +82,8 @@ Result<void> keepEntries(const Fd& from, const Fd& to, const std::string& path,
 
 Result<void> keepUndumpedFiles(const DumpScope& scope, const std::string& previous,
                                const std::string& loaded) {
-  if (scope.taken != WallTime::max() && findUndumpedFile(previous, scope).empty()) return {};
   KnownFiles known{.loaded = scope.others};
+  if (findUndumpedFile(previous, scope).empty()) known.kept_before = scope.taken;
   for (const std::string& path : scope.databases) addWithJournals(path, known.loaded);
   for (const FoundDatabase& one : findDatabases(previous))
     addWithJournals(one.path, known.databases);

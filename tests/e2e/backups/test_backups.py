@@ -381,11 +381,20 @@ class ClientsTest(WithRepository):
         found = self.in_storage(notes, "ls; cat up/first; sqlite3 db 'select * from t'")
         self.assertEqual(found.split(), ["db", "queue", "up", "picture", "1"])
 
+    def test_a_file_that_an_archive_has_omitted_is_kept(self):
+        notes = self.with_sqlite_scripts("partial", "tar c --exclude queue *", "tar x")
+        self.in_storage(notes, "mkdir new; touch new/third; sqlite3 queue 'insert into t values (3)'")
+        notes.restore()
+        found = self.in_storage(notes, "ls; cat .key; sqlite3 queue 'select * from t'")
+        self.assertEqual(found.split(), ["db", "queue", "up", "mine", "2", "3"])
+
     def test_a_file_that_a_sqlite_dump_has_too_is_restored(self):
         notes = Notes(self.c, "both")
         notes.edit_backup(dump=["sh", "-ec", "cat rows; sqlite3 db 'create table if not exists t (x)' .dump"],
                           load=["sh", "-ec", "read line; echo $line >rows; rm db; sqlite3 db"])
-        notes.saved().restore()
+        notes.saved().verify()
+        self.assertEqual(self.c.problems("both"), {})
+        notes.restore()
         self.assertEqual(notes.rows(), "saved")
 
     def test_a_dump_does_not_pass_for_shared_uploads(self):
