@@ -7,6 +7,7 @@
 #include <array>
 
 #include "base/clock.h"
+#include "shim/backup/stale_logs.h"
 #include "shim/container/layer_scan.h"
 #include "shim/container/processes.h"
 #include "shim/os/connections.h"
@@ -59,10 +60,12 @@ Error explainLoadFailure(Error error) {
 
 enum class Loaded { kData, kNothing };
 
-Result<Loaded> loadBetweenTrials(const InsideCommand& dump,
+Result<Loaded> loadBetweenTrials(const InsideCommand& dump, const std::string& dir,
                                  const std::function<Result<uint64_t>()>& load) {
   const std::optional<TrialDump> before = dumpIfBelow(dump, kLargestEmptyDump);
+  const LoggedDatabases logged = findLoggedDatabases(dir);
   CCTL_TRY(const uint64_t loaded, load().map_error(explainLoadFailure));
+  CCTL_CHECK(checkNoStaleLog(dir, logged));
   if (!before) return Loaded::kData;
   if (loaded < before->size + kDumpNoise) {
     const auto after = dumpIfBelow(dump, before->size + kDumpJitter);
@@ -102,7 +105,7 @@ Result<LoadOutcome> loadAndCheck(const InsideCommand& dump, const std::string& d
   LoadOutcome outcome{.began = SystemClock().wall()};
   std::map<std::string, WallTime> written;
   for (const FoundDatabase& one : findDatabases(withoutLinks(dir))) written[one.path] = one.written;
-  CCTL_TRY(const Loaded loaded, loadBetweenTrials(dump, load));
+  CCTL_TRY(const Loaded loaded, loadBetweenTrials(dump, withoutLinks(dir), load));
   outcome.is_empty = loaded == Loaded::kNothing;
   for (const FoundDatabase& one : findDatabases(withoutLinks(dir)))
     if (written[one.path] != one.written) outcome.databases.push_back(one.path);
