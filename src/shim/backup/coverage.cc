@@ -67,8 +67,7 @@ std::vector<std::string> notesOnUnloadedFiles(const std::string& original,
                       fmt::join(names, ", "))};
 }
 
-std::string gapBesideSqlite(const std::string& dir, const DumpScope& scope) {
-  const std::string path = findUndumpedFile(dir, scope);
+std::string gapBesideSqlite(const std::string& dir, const std::string& path) {
   if (path.empty()) return "";
   return fmt::format(
       "the dump lacks files such as {}{}; delete `dump` and `load` to save all files", dir,
@@ -81,7 +80,7 @@ std::string gapOfSnapshot(const std::string& root, const protocol::GenerationSpe
   if (!isSqliteDump(spec.backup->dump)) return "";
   const std::string dir = withoutLinks(savedDirOf(root, spec));
   const DumpScope scope = scopeByCommand(spec, dir);
-  const std::string gap = gapBesideSqlite(dir, scope);
+  const std::string gap = gapBesideSqlite(dir, findUndumpedFile(dir, scope));
   // If no database is here, a link may lead to it.
   return gap.empty() && !scope.databases.empty() ? gapThroughLinks(root, spec, data) : gap;
 }

@@ -17,8 +17,8 @@ std::vector<std::string> notesOnLinks(const protocol::GenerationSpec& spec,
 std::vector<std::string> notesOnUnloadedFiles(const std::string& original,
                                               const std::string& loaded);
 
-// Rails, for one, keeps its uploads in the directory of its database.
-std::string gapBesideSqlite(const std::string& dir, const DumpScope& scope);
+// Rails, for one, keeps its uploads in the directory of its database. Empty if `path` is.
+std::string gapBesideSqlite(const std::string& dir, const std::string& path);
 
 // Why a snapshot is incomplete, or empty: a link leads to a directory of data elsewhere, or a
 // SQLite dump omits other files.

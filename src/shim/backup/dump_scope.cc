@@ -14,11 +14,6 @@
 namespace cctl::shim {
 namespace {
 
-bool isFileOfData(const std::string& path, uint64_t size) {
-  return size > 0 && path.find("/.") == std::string::npos && !isTransientFile(path) &&
-         !path.ends_with(".log") && !lastingPaths({path}).empty();
-}
-
 WallTime timeOfFile(const std::string& path, timespec stat::*which) {
   struct stat info {};
   if (::lstat(path.c_str(), &info) != 0) return {};
@@ -89,7 +84,9 @@ std::optional<DumpScope> scopeByLoad(const protocol::GenerationSpec& spec,
     if (is_legible) {  // what it does not name, the program has written
       addIfNamed(spec, path, scope);
     } else if (isFileOfData(path, size)) {
-      scope.others.insert(entryBeside(scope.databases, path));
+      // A directory that was rebuilt, such as an index, must not be mixed with an old one.
+      const bool is_unpacked = timeOfFile(loaded + path, &stat::st_mtim) < load.began;
+      scope.others.insert(is_unpacked ? path : entryBeside(scope.databases, path));
       scope.taken = taken;
     } else {
       scope.others.insert(path);
@@ -104,6 +101,11 @@ std::string findUndumpedFile(const std::string& dir, const DumpScope& scope) {
         timeOfFile(dir + path, &stat::st_mtim) < scope.taken)
       return path;
   return "";
+}
+
+bool isFileOfData(const std::string& path, uint64_t size) {
+  return size > 0 && path.find("/.") == std::string::npos && !isTransientFile(path) &&
+         !path.ends_with(".log") && !lastingPaths({path}).empty();
 }
 
 bool isTransientFile(const std::string& name) {

@@ -32,6 +32,8 @@ std::optional<DumpScope> scopeByLoad(const protocol::GenerationSpec& spec,
 // The path of a file of data in `dir` that the dump lacks, or empty.
 std::string findUndumpedFile(const std::string& dir, const DumpScope& scope);
 
+// It is not empty, hidden or transient, and no log or cache.
+bool isFileOfData(const std::string& path, uint64_t size);
 // A running program creates it beside its data.
 bool isTransientFile(const std::string& name);
 

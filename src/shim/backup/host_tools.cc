@@ -9,9 +9,11 @@
 #include "model/core/utf8.h"
 #include "protocol/backup_fields.h"
 #include "shim/backup/coverage.h"
+#include "shim/backup/dump_watch.h"
 #include "shim/backup/mapped_files.h"
 #include "shim/backup/proof_steps.h"
 #include "shim/backup/secret_marks.h"
+#include "shim/container/layer_scan.h"
 #include "shim/container/layer_seed.h"
 #include "shim/data/archive.h"
 #include "shim/data/entries.h"
@@ -22,6 +24,7 @@
 #include "shim/runs/in_progress.h"
 #include "shim/storage/mount_table.h"
 #include "shim/storage/presence.h"
+#include "shim/storage/record.h"
 #include "shim/storage/survey.h"
 
 namespace cctl::shim {
@@ -79,6 +82,12 @@ bool isRepositoryOnDataDisk(const std::string& root, const GenerationSpec& spec)
          repository.st_dev == data.st_dev;
 }
 
+// Its command does not show which files it stands for.
+bool hasOpaqueDump(const GenerationSpec& spec) {
+  return !spec.backup->dump.empty() && !isSqliteDump(spec.backup->dump) &&
+         spec.primary_probe.empty();
+}
+
 Result<BackupFindings> describeData(const std::string& root, const GenerationSpec& spec,
                                     const Restic& restic) {
   constexpr size_t kMostNamed = 8;
@@ -89,7 +98,10 @@ Result<BackupFindings> describeData(const std::string& root, const GenerationSpe
                        .gap = gapOfSnapshot(root, spec, data)};
   found.layer_databases = static_cast<int>(
       layerDatabasesOf(root, fmt::format("{}/{}", spec.service, spec.index)).size());
-  if (!spec.backup->dump.empty() && !isSqliteDump(spec.backup->dump) && spec.primary_probe.empty())
+  if (hasOpaqueDump(spec) && !findDatabases(dir).empty())  // a full disk must not prevent a backup
+    std::ignore = editStorageRecord(root, {spec.service, spec.index},
+                                    [](StorageRecord& record) { record.had_sqlite = true; });
+  else if (hasOpaqueDump(spec))
     for (const std::string& name : entriesAt(dir, kMostNamed + 1))
       found.unsaved.push_back(found.unsaved.size() < kMostNamed ? printable(name) : "...");
   if (const TextsByName secrets = secretsOfFacts(spec.facts); !secrets.empty()) {
@@ -118,6 +130,18 @@ Result<SavedSnapshot> saveData(const Host& host, const GenerationSpec& spec, con
   CCTL_TRY(const InsideCommand dump,
            planInsideCommand(host, spec, spec.backup->dump, step.main_pid));
   return restic.saveDump(dump, step.snapshot);
+}
+
+Result<BackupFindings> saveAndWatch(const Host& host, const GenerationSpec& spec,
+                                    const BackupStep& step, const Restic& restic) {
+  const std::string dir = withoutLinks(savedDirOf(host.root, spec));
+  std::optional<DumpWatch> watch;
+  if (hasOpaqueDump(spec)) watch.emplace(dir);
+  CCTL_TRY(const SavedSnapshot saved, saveData(host, spec, step, restic));
+  return BackupFindings{.on_same_disk = isRepositoryOnDataDisk(host.root, spec),
+                        .saved = saved.id,
+                        .bytes = saved.bytes,
+                        .gap = watch ? gapBesideSqlite(dir, watch->findUnopenedFile()) : ""};
 }
 
 // A snapshot gets another ID with its new tag.
@@ -174,12 +198,7 @@ Result<BackupFindings> performStep(const Host& host, const GenerationSpec& spec,
   if (step.kind == Kind::kMark) return markSnapshot(step.snapshot, restic);
   if (step.kind == Kind::kRead || step.kind == Kind::kLoad)
     return readDump(host, spec, step, restic);
-  if (step.kind == Kind::kSave) {
-    CCTL_TRY(const SavedSnapshot saved, saveData(host, spec, step, restic));
-    return BackupFindings{.on_same_disk = isRepositoryOnDataDisk(host.root, spec),
-                          .saved = saved.id,
-                          .bytes = saved.bytes};
-  }
+  if (step.kind == Kind::kSave) return saveAndWatch(host, spec, step, restic);
   CCTL_CHECK(step.kind == Kind::kCreate ? restic.create() : forgetSnapshots(step.expired, restic));
   return BackupFindings();
 }

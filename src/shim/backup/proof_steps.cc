@@ -50,7 +50,7 @@ Result<BackupFindings> judgeLoadedCopy(const protocol::GenerationSpec& spec,
                   "backup has all files",
                   path);
   if (const auto scope = scopeByLoad(spec, copy, outcome, taken))
-    if (const std::string gap = gapBesideSqlite(live, *scope); !gap.empty())
+    if (const std::string gap = gapBesideSqlite(live, findUndumpedFile(live, *scope)); !gap.empty())
       return fail(Code::kFailed, "{}", gap);
   if (outcome.is_empty) {
     CCTL_TRY(const protocol::DataInfo empty, inspectTree(copy, SIZE_MAX));

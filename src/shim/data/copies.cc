@@ -59,7 +59,8 @@ Result<protocol::DataInfo> inspectDataCopy(const std::string& root,
   if (request.set_aside.empty()) info.storage = examineStorage(root, request.instance, request.use);
   const std::string instance = fmt::format("{}/{}", service, index);
   info.layer_databases = layerDatabasesOf(root, instance);
-  info.has_sqlite = request.finds_sqlite && !findDatabases(to.dir + "/.").empty();
+  info.has_sqlite =
+      request.finds_sqlite && (record.had_sqlite || !findDatabases(to.dir + "/.").empty());
   if (request.use)
     for (const auto& [name, inside] : request.use->volumes)
       if (const std::string volume = paths::join(paths::dataDir(root, service, index), name);

@@ -36,7 +36,7 @@ CCTL_DESCRIBE(RecordFile) {
   v.maybe("user", m.record.user), v.maybe("uid", m.record.uid);
   v.maybe("root", m.record.is_root), v.maybe("imported", m.record.imported);
   v.maybe("missing_disk", m.record.missing_disk), v.maybe("moved_to", m.record.moved_to);
-  v.maybe("backup", m.record.backup);
+  v.maybe("backup", m.record.backup), v.maybe("had_sqlite", m.record.had_sqlite);
 }
 
 const StoragePlace* findPlace(const StoragePlaces& places, const std::string& path) {

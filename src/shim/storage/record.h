@@ -59,6 +59,7 @@ struct StorageRecord {
   std::string missing_disk{};  // what its last start went without
   std::string moved_to{};      // the outdated copy, after the instance has left this host
   protocol::BackupRecord backup{};
+  bool had_sqlite = false;  // at a dump; the database may have been deleted since
 
   bool operator==(const StorageRecord&) const = default;
 };

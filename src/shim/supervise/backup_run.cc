@@ -182,6 +182,7 @@ void BackupRun::onSaved(const BackupFindings& found) {
   resume();
   fresh_.id = found.saved;
   bytes_ = found.bytes;
+  if (!found.gap.empty()) reply_.warning = found.gap;
   reply_.on_same_disk = found.on_same_disk;
   if (!fresh_.is_dump)
     return run("completing the snapshot", {StepKind::kMark}, &BackupRun::onMarked);

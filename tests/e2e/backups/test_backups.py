@@ -359,7 +359,8 @@ class ClientsTest(WithRepository):
         notes.edit_backup(**{name: ["sh", "-e", f"/opt/{service}-{name}"] for name in ("dump", "load")})
         self.c.text("deploy", service)
         self.in_storage(notes, "mkdir up; echo picture >up/first; echo mine >.key; "
-                        "sqlite3 db 'insert into t values (1)'; sqlite3 queue 'insert into t values (2)'")
+                        "sqlite3 db 'insert into t values (1)'; sqlite3 queue 'insert into t values (2)'; "
+                        "echo film >up/video; touch -d yesterday .key up/*")
         notes.back_up()
         self.in_storage(notes, "sqlite3 db 'delete from t'; echo later | tee up/first >second")
         return notes
@@ -367,6 +368,7 @@ class ClientsTest(WithRepository):
     def test_a_sqlite_dump_in_a_script_file_replaces_only_what_it_loads(self):
         notes = self.with_sqlite_scripts("opaque", "sqlite3 db .dump >left.sql; gzip <left.sql",
                                          "rm db; gunzip | sqlite3 db")
+        self.assertIn("storage/queue", self.c.problems("opaque")["backup"]["text"])
         self.assertIn("storage/queue", notes.verify(check=2))
         notes.place_on(3)
         notes.restore("--to", "host3")
@@ -376,6 +378,7 @@ class ClientsTest(WithRepository):
 
     def test_an_archive_with_sqlite_replaces_all_files(self):
         notes = self.with_sqlite_scripts("archived", "tar c .", "tar x")
+        self.assertEqual(self.c.problems("archived"), {})
         notes.verify()
         notes.restore()
         found = self.in_storage(notes, "ls; cat up/first; sqlite3 db 'select * from t'")
@@ -387,6 +390,39 @@ class ClientsTest(WithRepository):
         notes.restore()
         found = self.in_storage(notes, "ls; cat .key; sqlite3 queue 'select * from t'")
         self.assertEqual(found.split(), ["db", "queue", "up", "mine", "2", "3"])
+
+    def test_uploads_that_an_archive_excludes_are_a_problem_and_are_kept(self):
+        notes = self.with_sqlite_scripts("excluded", "tar c --exclude video .", "tar x")
+        self.assertIn("up/video", self.c.problems("excluded")["backup"]["text"])
+        self.assertIn("up/video", notes.verify(check=2))
+        notes.restore()
+        self.assertEqual(self.in_storage(notes, "cat up/*").split(), ["picture", "film"])
+
+    def test_uploads_follow_to_another_host_after_their_database_was_deleted(self):
+        notes = self.with_sqlite_scripts("deleted", "sqlite3 db .dump", "rm db; sqlite3 db")
+        self.in_storage(notes, "rm db queue")
+        notes.place_on(3)
+        notes.restore("--to", "host3")
+        self.assertEqual(self.in_storage(notes, "cat .key up/video").split(), ["mine", "film"])
+
+    def test_a_load_must_not_leave_the_log_of_an_empty_sqlite_database(self):
+        start = "pragma journal_mode=wal; create table if not exists t (x)"
+        notes = Notes(self.c, "logged", health={"ready": {"exec": ["test", "-e", "storage/db-wal"]}},
+                      run=["sh", "-ec", f"mkdir -p storage; exec sqlite3 storage/db '{start}' '.shell sleep 100000'"])
+        notes.edit_backup(dump=["sh", "-ec", "cd storage; sqlite3 db '.backup copy'; cat copy; rm copy"],
+                          load=["sh", "-ec", "cd storage; cat >db"])
+        self.c.text("deploy", "logged")
+        self.in_storage(notes, "sqlite3 db 'insert into t values (1)'")
+        notes.back_up()
+        self.assertIn("left storage/db-wal", notes.verify(check=2))
+        notes.edit_backup(load=["sh", "-ec", "cd storage; cat >new; mv new db"])
+        self.c.text("apply", "logged", "-y")
+        self.assertIn("left storage/db-wal", notes.restore(check=3))
+        notes.edit_backup(load=["sh", "-ec", "cd storage; rm -f db db-*; cat >db"])
+        self.c.text("apply", "logged", "-y")
+        self.in_storage(notes, "sqlite3 db 'delete from t'")
+        notes.restore()
+        self.assertEqual(self.in_storage(notes, "sqlite3 db 'select * from t'"), "1\n")
 
     def test_a_file_that_a_sqlite_dump_has_too_is_restored(self):
         notes = Notes(self.c, "both")
