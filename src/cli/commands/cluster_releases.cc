@@ -16,6 +16,20 @@
 namespace cctl::cli {
 namespace {
 
+// The list is of use without a quorum too, so the first failure leaves the remaining logs empty.
+std::map<ServiceName, ops::CommitLog> commitsOfReleases(
+    ops::Operation& operation, const std::vector<ops::HostedRelease>& releases) {
+  std::map<ServiceName, ops::CommitLog> logs;
+  for (const ops::HostedRelease& one : releases) logs.try_emplace(one.service);
+  operation.fleet.begin(operation.inventory().registry_hosts, ops::Need::kShim);
+  for (auto& [service, log] : logs) {
+    Result<ops::CommitLog> read = ops::readCommits(operation.registers, service);
+    if (!read) break;
+    log = std::move(*read);
+  }
+  return logs;
+}
+
 Result<ops::ReleaseSource> fetchFromCluster(Context& context, const ServiceName& name,
                                             const Version& version, Error local) {
   if (context.lacksInventory() || isServerSet()) return fail(std::move(local));
@@ -55,26 +69,30 @@ Result<int> listClusterReleases(Context& context, const std::optional<ServiceNam
   ops::HostErrors missed;
   std::vector<ops::HostedRelease> releases = ops::surveyReleases(*operation, {}, hosts, missed);
   std::erase_if(missed, [](const auto& one) { return ops::hasNoShim(one.second); });
+  std::erase_if(releases, [&](const ops::HostedRelease& one) {
+    return application ? inventory.applicationOf(one.service) != *application
+                       : one.service.str() == kMasterService;
+  });
   std::ranges::stable_sort(releases, {}, &ops::HostedRelease::service);
   Json list = Json::array();
-  Table table({"SERVICE", "VERSION", "DIGEST", "ARRIVED", "LOCAL", "HOSTS"});
+  Table table({"SERVICE", "VERSION", "DIGEST", "ARRIVED", "LOCAL", "HOSTS", "COMMIT"});
+  const std::map<ServiceName, ops::CommitLog> commits = commitsOfReleases(*operation, releases);
   for (const ops::HostedRelease& one : releases) {
-    if (application ? inventory.applicationOf(one.service) != *application
-                    : one.service.str() == kMasterService)
-      continue;
+    const auto commit = commits.at(one.service).sourceOf(one.version);
     const Version version(one.version);
     const auto local = release::ReleaseStore(inventory.releases)
                            .load(ops::storedName(inventory, one.service, version), version);
     const bool in_store = local && local->digest == one.digest;
     table.add({one.service.str(), one.version, one.digest.substr(0, 16),
                one.arrived ? formatTime(*one.arrived) : "-", in_store ? "yes" : "no",
-               foldNames(one.hosts)});
+               foldNames(one.hosts), commit ? commit->subject : ""});
     Json& entry =
         list.emplace_back(Json{{"service", one.service.str()},
                                {"version", one.version},
                                {"digest", one.digest},
                                {"arrived", one.arrived ? Json(formatTime(*one.arrived)) : Json()},
-                               {"in_store", in_store}});
+                               {"in_store", in_store},
+                               {"commit", ops::commitJson(commit)}});
     for (const HostName& host : one.hosts) entry["hosts"].push_back(host.str());
   }
   for (const auto& [host, error] : missed) context.progress().warning("", error.message);

@@ -235,6 +235,8 @@ std::string entryText(const ops::HistoryEntry& entry, const ops::DeployCommits& 
     text += fmt::format("  {}\n", belowEachOther(printable(entry.end.detail)));
   if (!commits.settings.empty())
     text += printableLine(fmt::format("  settings: {}", fmt::join(commits.settings, ", "))) + "\n";
+  if (commits.source && !commits.source->subject.empty())
+    text += fmt::format("  subject: {}\n", commits.source->subject);
   if (commits.source) text += fmt::format("  source: commit {}\n", commits.source->text());
   if (commits.inventory) text += fmt::format("  inventory: commit {}\n", commits.inventory->text());
   if (!change.signed_by.empty())

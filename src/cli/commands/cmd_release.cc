@@ -108,11 +108,12 @@ Result<int> runList(Context& context, const ReleaseOptions& options) {
   if (options.of_cluster) return listClusterReleases(context, service);
   CCTL_TRY(const release::StoreListing listing, store.list(service));
   Json list = Json::array();
-  Table table({"SERVICE", "VERSION", "FILES", "SIZE", "DIGEST"});
+  Table table({"SERVICE", "VERSION", "FILES", "SIZE", "DIGEST", "COMMIT"});
   for (const ReleaseInfo& info : listing.releases) {
+    const std::optional<ops::GitCommit> commit = ops::readSourceCommit(store, info);
     table.add({info.service.str(), info.version.str(), std::to_string(info.files.size()),
-               humanSize(sizeOf(info)), info.digest.substr(0, 16)});
-    list.push_back(releaseJson(info));
+               humanSize(sizeOf(info)), info.digest.substr(0, 16), commit ? commit->subject : ""});
+    list.emplace_back(releaseJson(info))["commit"] = ops::commitJson(commit);
   }
   for (const Error& problem : listing.problems)
     context.progress().onEvent({ops::OpEventKind::kFailure, "", problem.message, {}});

@@ -1,7 +1,5 @@
 #include "cli/repository/work_tree.h"
 
-#include <sstream>
-
 #include "base/append.h"
 #include "base/file.h"
 #include "base/split.h"
@@ -97,7 +95,7 @@ Result<WorkTree> readWorkTree(const fs::path& context, const std::vector<std::st
         "build.context: {} is not a directory; check the application's repository out there",
         directory.string());
   const Repository around{directory, cancel};
-  const auto head = around.git({"log", "-1", "--no-show-signature", "--format=%H %ct"});
+  const auto head = around.git({"log", "-1", "--no-show-signature", ops::kGitCommitFormat});
   if (!head)
     return fail(head.error().code,
                 "{} has no git commit to build; commit its files, or run 'clusterctl deploy "
@@ -106,9 +104,7 @@ Result<WorkTree> readWorkTree(const fs::path& context, const std::vector<std::st
   CCTL_TRY(const std::string top, around.git({"rev-parse", "--show-toplevel"}));
   WorkTree tree{.top = top.substr(0, top.size() - 1)};
   tree.context = directory.lexically_relative(tree.top);
-  int64_t seconds = 0;
-  std::istringstream(*head) >> tree.head.id >> seconds;
-  tree.head.at = WallTime(std::chrono::seconds(seconds));
+  tree.head = ops::parseGitCommit(*head);
   for (const std::string& path : skipped)
     if (liesIn(path, tree.top) && !liesIn(directory, path))
       tree.skipped.push_back(realPathOf(path).lexically_relative(tree.top));
@@ -131,10 +127,19 @@ bool isSameProject(const fs::path& one, const fs::path& other, const CancelToken
          agree({"config", "--local", "remote.origin.url"});
 }
 
+bool isFullClone(const WorkTree& tree, const CancelToken& cancel) {
+  return Repository{tree.top, cancel}.git({"rev-parse", "--is-shallow-repository"}).value_or("") ==
+         "false\n";
+}
+
 bool lacksCommit(const WorkTree& tree, const std::string& commit, const CancelToken& cancel) {
-  const Repository repository{tree.top, cancel};
-  return !repository.git({"cat-file", "-e", commit}) &&
-         repository.git({"rev-parse", "--is-shallow-repository"}).value_or("") == "false\n";
+  return !Repository{tree.top, cancel}.git({"cat-file", "-e", commit}) && isFullClone(tree, cancel);
+}
+
+bool descendsFrom(const WorkTree& tree, const std::string& commit, const CancelToken& cancel) {
+  return Repository{tree.top, cancel}
+      .git({"merge-base", "--is-ancestor", commit, tree.head.id})
+      .has_value();
 }
 
 // `git archive` would drop submodules, and files with the attribute export-ignore.

@@ -36,6 +36,9 @@ bool liesIn(const std::filesystem::path& inner, const std::filesystem::path& out
 bool isSameProject(const std::filesystem::path& one, const std::filesystem::path& other,
                    const CancelToken& cancel);
 
+bool isFullClone(const WorkTree& tree, const CancelToken& cancel);
+// Whether its head is this commit, or has it in its history.
+bool descendsFrom(const WorkTree& tree, const std::string& commit, const CancelToken& cancel);
 // False for a shallow clone, which cannot know.
 bool lacksCommit(const WorkTree& tree, const std::string& commit, const CancelToken& cancel);
 

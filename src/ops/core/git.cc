@@ -46,12 +46,7 @@ struct Git {
     for (std::filesystem::path at = directory; at.empty() || !cctl::exists((at / ".git").string());
          at = at.parent_path())
       if (at == at.parent_path()) return fail(Code::kNotFound, "it is not in a git repository");
-    CCTL_TRY(const std::string line, run({"log", "-1", "--no-show-signature", "--format=%H %ct"}));
-    GitCommit commit;
-    int64_t seconds = 0;
-    std::istringstream(line) >> commit.id >> seconds;
-    commit.at = WallTime(std::chrono::seconds(seconds));
-    return commit;
+    return run({"log", "-1", "--no-show-signature", kGitCommitFormat}).map(parseGitCommit);
   }
 };
 

@@ -1,15 +1,19 @@
 #include "ops/state/commits.h"
 
+#include <sstream>
+
 #include <algorithm>
 #include <nlohmann/json.hpp>
 
 #include "base/stored_format.h"
+#include "model/core/utf8.h"
 
 namespace cctl::ops {
 namespace {
 
 constexpr int kCommitsFormat = 1;
 constexpr size_t kDeploysWithCommits = 100;
+constexpr size_t kLongestSubject = 120;
 
 JsonText encodeCommitLog(const CommitLog& log) {
   Json list = Json::array();
@@ -46,9 +50,22 @@ std::string GitCommit::text() const {
   return fmt::format("{:.12}{}", id, uncommitted ? " with uncommitted changes" : "");
 }
 
+GitCommit parseGitCommit(const std::string& line) {
+  GitCommit commit;
+  int64_t seconds = 0;
+  std::istringstream words(line);
+  std::getline(words >> commit.id >> seconds >> std::ws, commit.subject);
+  commit.at = WallTime(std::chrono::seconds(seconds));
+  commit.subject = printable(commit.subject, kLongestSubject);
+  return commit;
+}
+
 Json commitJson(const std::optional<GitCommit>& commit) {
   if (!commit) return {};
-  return {{"id", commit->id}, {"at", formatTime(commit->at)}, {"uncommitted", commit->uncommitted}};
+  return {{"id", commit->id},
+          {"at", formatTime(commit->at)},
+          {"uncommitted", commit->uncommitted},
+          {"subject", commit->subject}};
 }
 
 Json sourceJson(const std::optional<GitCommit>& commit) {
@@ -67,7 +84,8 @@ std::optional<GitCommit> commitFromJson(const Json& json) {
         json.at("id"),
         parseTime(json.at("at").get<std::string>()).value_or(WallTime()),
         json.at("uncommitted"),
-        {json.value("built_for", ""), json.value("bundled", std::map<std::string, std::string>())}};
+        {json.value("built_for", ""), json.value("bundled", std::map<std::string, std::string>())},
+        printable(json.value("subject", ""), kLongestSubject)};
     const bool is_hash = (commit.id.size() == 40 || commit.id.size() == 64) &&
                          commit.id.find_first_not_of("0123456789abcdef") == std::string::npos;
     return is_hash ? std::optional(std::move(commit)) : std::nullopt;

@@ -26,10 +26,15 @@ struct GitCommit {
   WallTime at{};
   bool uncommitted = false;  // the files had changes beyond it
   BundledValues bundled{};   // only as the source of a release
+  std::string subject{};     // printable, and short
 
   bool operator==(const GitCommit&) const = default;
   std::string text() const;
 };
+
+// Reads the output of `git log -1` with this option.
+inline constexpr char kGitCommitFormat[] = "--format=%H %ct %s";
+GitCommit parseGitCommit(const std::string& line);
 
 Json commitJson(const std::optional<GitCommit>& commit);  // null for none
 Json sourceJson(const std::optional<GitCommit>& commit);  // with `bundled`

@@ -188,6 +188,7 @@ export interface ServiceRoute {
 export interface GitCommit {
   id: string;
   uncommitted: boolean;
+  subject?: string;
 }
 
 export interface Release {

@@ -56,8 +56,8 @@ function FailedDeploy({ history }: { history?: History }) {
   );
 }
 
-function commitText({ id, uncommitted }: GitCommit): string {
-  return id.slice(0, 8) + (uncommitted ? " with uncommitted changes" : "");
+function commitText({ id, uncommitted, subject }: GitCommit): string {
+  return id.slice(0, 8) + (uncommitted ? " with uncommitted changes" : "") + (subject ? ` (${subject})` : "");
 }
 
 function HistoryRow({ entry }: { entry: HistoryEntry }) {
