@@ -5,6 +5,7 @@
 #include "ops/core/digest_keys.h"
 #include "ops/core/secret_values.h"
 #include "ops/core/value_keepers.h"
+#include "ops/plan/settings_marks.h"
 #include "ops/plan/targets.h"
 #include "ops/state/history.h"
 #include "ops/state/open_change.h"
@@ -50,12 +51,41 @@ Result<SecretValues> valuesInEffect(Operation& operation, const ServiceName& own
   return std::move(staged.secrets);
 }
 
+// Whether the process already runs with this manifest and these variables.
+Result<bool> runsAsWritten(Operation& operation, const Inventory& inventory,
+                           const Manifest& manifest) {
+  CCTL_TRY(const Desired desired, readDesired(operation.registers, manifest.service));
+  if (desired.spec_digest.empty()) return true;
+  if (!hasSettingsOf(inventory, manifest, deployedTarget(desired))) return false;
+  const std::vector<VariableSet> own = usedVariables(inventory, manifest);
+  if (own.empty()) return true;
+  const std::vector<HostName> hosts = hostsOf(placementOf(manifest.service, desired));
+  CCTL_TRY(const RolloutValues deployed, recordedValues(operation,
+                                                        {.inventory = &inventory,
+                                                         .manifest = &manifest,
+                                                         .values = deployedTarget(desired).values},
+                                                        hosts));
+  return std::ranges::all_of(hosts, [&](const HostName& host) {
+    const VariableSet* now = variablesOf(own, host);
+    const VariableSet* then = variablesOf(deployed.variables, host);
+    return now != nullptr && (then == nullptr || now->facts == then->facts);
+  });
+}
+
 // Only `apply SERVICE` goes back to a replaced secret, and only if it asks for nothing else: no
-// edit, no new secret, and no `--set`, which is the advice for a colleague's files.
+// edit or revert, no new secret, and no `--set`, which is the advice for a colleague's files.
 bool asksForEarlierSecrets(Operation& operation, const WantedService& wanted,
                            const SecretValues& local) {
+  const Inventory& inventory = *wanted.inventory;
   return wanted.may_restore_secrets && !wanted.yields_to_colleagues && !wanted.names_version &&
-         !hasNewSecrets(operation, wanted.service, local);
+         !hasNewSecrets(operation, wanted.service, local) &&
+         hasRecordedSettings(operation).value_or(false) &&
+         std::ranges::all_of(inventory.processesOf(inventory.applicationOf(wanted.service)),
+                             [&](const ServiceName& process) {
+                               return runsAsWritten(operation, inventory,
+                                                    inventory.services.at(process))
+                                   .value_or(false);
+                             });
 }
 
 }  // namespace
@@ -64,12 +94,13 @@ Result<SecretValues> keepRotatedSecrets(Operation& operation, const WantedServic
                                         const Desired& desired, const RunSetting& setting,
                                         SecretValues local) {
   if (local.empty() || !wanted.from_checkout || !operation.secrets.runs_sources) return local;
-  if (asksForEarlierSecrets(operation, wanted, local)) return local;
+
   const ServiceName application = wanted.inventory->applicationOf(wanted.service);
   CCTL_TRY(const auto groups, groupByHistory(operation, wanted, local));
   for (const auto& [owner, values] : groups) {
     CCTL_TRY(const ChangesOfOthers replaced, findReplacedSecrets(operation, owner, values));
     if (replaced.empty()) continue;
+    if (asksForEarlierSecrets(operation, wanted, local)) return local;
     CCTL_TRY(const SecretValues current, valuesInEffect(operation, owner, desired, setting));
     for (const auto& [name, change] : replaced) {
       if (!current.contains(name) && wanted.may_restore_secrets && wanted.names_version) continue;
