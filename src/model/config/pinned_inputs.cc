@@ -10,6 +10,7 @@ namespace {
 constexpr std::string_view kPinnedTemplate = "templates/";
 constexpr std::string_view kPinnedSecret = "secrets/";
 constexpr std::string_view kPinnedMember = "members/";
+constexpr std::string_view kPinnedGrant = "granted/";
 
 std::map<std::string, const Vars*> variableLayers(const Inventory& inventory) {
   static const Vars none;
@@ -80,8 +81,13 @@ std::set<std::string> templatesOf(const Inventory& inventory, const ServiceName&
 }
 
 PinnedInputs findPins(const Inventory& source, const Inventory& shared, const ServiceName& name) {
-  if (source.pinned.contains(name)) return findPins(withPins(source, name), shared, name);
   PinnedInputs pins;
+  if (source.pinned.contains(name)) {
+    pins = findPins(withPins(source, name), shared, name);
+    for (const auto& one : source.pinned.at(name))
+      if (one.first.starts_with(kPinnedGrant)) pins.insert(one);
+    return pins;
+  }
   for (const std::string& file : templatesOf(source, name))
     if (const std::string& text = source.templates.at(file).text;
         !shared.templates.contains(file) || shared.templates.at(file).text != text)
@@ -103,9 +109,35 @@ PinnedInputs findPins(const Inventory& source, const Inventory& shared, const Se
   return pins;
 }
 
+Grants grantsOf(const Inventory& inventory, const ServiceName& name) {
+  const Inventory seen = withPins(inventory, name);
+  const PinnedInputs pins =
+      inventory.pinned.contains(name) ? inventory.pinned.at(name) : PinnedInputs();
+  Grants grants;
+  for (const ServiceName& process : seen.processesOf(name)) {
+    grants[process] = valuesUsedBy(seen, seen.services.at(process)).names;
+    const std::string prefix = fmt::format("{}{}/", kPinnedGrant, process);
+    for (const auto& [key, text] : pins)
+      if (key.starts_with(prefix)) grants[process].insert(key.substr(prefix.size()));
+  }
+  return grants;
+}
+
+PinnedInputs pinGrants(const Inventory& inventory, const Grants& grants) {
+  PinnedInputs pins;
+  for (const auto& [process, granted] : grants) {
+    const ValueNames used = valuesUsedBy(inventory, inventory.services.at(process)).names;
+    for (const std::string& value : granted)
+      if (!used.contains(value))
+        pins[fmt::format("{}{}/{}", kPinnedGrant, process, value)] = std::nullopt;
+  }
+  return pins;
+}
+
 Inventory withPins(Inventory inventory, const ServiceName& name) {
   const PinnedInputs pins = std::exchange(inventory.pinned, {})[name];
   for (const auto& [key, text] : pins) {
+    if (key.starts_with(kPinnedGrant)) continue;
     if (key.starts_with(kPinnedTemplate)) {
       inventory.templates[key.substr(kPinnedTemplate.size())].text = text.value_or("");
     } else if (key.starts_with(kPinnedSecret)) {

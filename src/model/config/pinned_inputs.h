@@ -5,9 +5,12 @@
 // An input is named "templates/FILE", "vars/NAME", "groups/GROUP/NAME" or "hosts/HOST/NAME". Its
 // value is the file's text or the variable's YAML, and nullopt if the variable is not set there.
 // "secrets/NAME" keeps a variable hidden, and "members/GROUP/HOST" keeps a host in a group.
+// "granted/PROCESS/VALUE" is a value that the operator's manifest used, and that a job has dropped
+// since.
 #pragma once
 
 #include "model/config/inventory.h"
+#include "model/render/value_uses.h"
 
 namespace cctl {
 
@@ -16,6 +19,12 @@ namespace cctl {
 PinnedInputs findPins(const Inventory& source, const Inventory& shared, const ServiceName& name);
 // The inventory as this service or application sees it.
 Inventory withPins(Inventory inventory, const ServiceName& name);
+
+// What the last manifest from an operator gave each process of the application.
+using Grants = std::map<ServiceName, ValueNames>;
+Grants grantsOf(const Inventory& inventory, const ServiceName& name);
+// The pins that keep those of `grants` which `inventory` no longer uses.
+PinnedInputs pinGrants(const Inventory& inventory, const Grants& grants);
 
 // The files in templates/ that a service or application uses.
 std::set<std::string> templatesOf(const Inventory& inventory, const ServiceName& name);
