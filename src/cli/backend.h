@@ -13,8 +13,9 @@ struct ReleaseSource;
 }  // namespace cctl::ops
 
 namespace cctl::serve {
+struct CommandCall;
 struct Principal;
-}
+}  // namespace cctl::serve
 
 namespace cctl::cli {
 
@@ -38,8 +39,8 @@ class Backend {
   [[nodiscard]] virtual Result<void> onLocked(ops::Operation& /*operation*/) { return {}; }
   // For a dry run in a master: the release that the client would upload, if any.
   virtual const ops::ReleaseSource* offeredRelease() const { return nullptr; }
-  // In a master: what its client says of its checkout (remote/job_checkout.h).
-  virtual std::string jobCheckout() const { return ""; }
+  // In a master: the request of its client.
+  virtual const serve::CommandCall* call() const { return nullptr; }
   // In a master: the token of its client, if that prints advice.
   virtual const serve::Principal* reader() const { return nullptr; }
 };

@@ -24,7 +24,7 @@ class MasterBackend final : public Backend {
   ops::Identity identity() override { return serve::identityOfToken(token_, call_.ci_job); }
   bool isMaster() const override { return true; }
   const ops::ReleaseSource* offeredRelease() const override { return call_.release.get(); }
-  std::string jobCheckout() const override { return call_.checkout; }
+  const serve::CommandCall* call() const override { return &call_; }
   const serve::Principal* reader() const override { return call_.reader.get(); }
 
   // A command that has begun runs to its end. Only a deploy needs the current manifest, so the

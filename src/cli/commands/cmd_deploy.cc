@@ -93,7 +93,7 @@ Result<int> deployVersion(Context& context, const DeployOptions& options,
   const SystemClock clock;
   Timings timings(clock);
   CCTL_TRY(const Inventory* inventory, context.inventory());
-  if (context.inMaster()) adoptJobCheckout(context.backend()->jobCheckout(), request);
+  if (context.inMaster()) CCTL_CHECK(adoptJobCheckout(*context.backend()->call(), request));
   if (!context.inMaster() && !context.globals().yes && ::isatty(STDIN_FILENO) == 1 &&
       ::isatty(STDERR_FILENO) == 1)
     request.confirm = std::bind_front(&Context::confirm, &context);
@@ -130,9 +130,12 @@ Result<int> runDeploy(Context& context, DeployOptions options) {
   CCTL_TRY(const std::optional<CommitBuild> build, buildToDeploy(context, options));
   CCTL_CHECK(checkSourceIsNamed(context, options));
   options.from.unpack = namesArchive(options.from.source) || options.from.strip_components > 0;
-  if (Remote* remote = context.remote())
+  if (Remote* remote = context.remote()) {
+    if (!options.request.version_only)
+      CCTL_CHECK(addJobSettings(context, *remote, ServiceName(options.service)));
     return build ? deployCommitThroughMaster(context, *build, ServiceName(options.service))
                  : deployThroughMaster(context, *remote, options.from);
+  }
   CCTL_TRY(ops::DeployRequest request, deployRequest(context, options));
   CCTL_TRY(const Inventory* inventory, context.inventory());
   const Manifest& first = inventory->services.at(inventory->processesOf(request.service).front());

@@ -7,6 +7,7 @@
 #include "cli/command.h"
 #include "cli/exit_codes.h"
 #include "ops/masters/bundle_push.h"
+#include "ops/masters/job_settings.h"
 #include "ops/state/api_tokens.h"
 
 namespace cctl::cli {
@@ -18,16 +19,20 @@ struct TokenOptions {
   std::vector<std::string> services;
   std::string expires;
   bool allow_privileged = false;
+  bool settings = false;
 };
 
 Result<ops::TokenLimits> tokenLimits(const Inventory& inventory, const TokenOptions& options,
                                      WallTime now) {
   if (options.role != "deploy" && (!options.services.empty() || options.allow_privileged))
     return fail(Code::kUsage, "--service and --allow-privileged need --role deploy");
+  if (options.role != "deploy" && options.settings)
+    return fail(Code::kUsage, "--settings needs --role deploy");
   if (options.role == "deploy" && options.services.empty())
     return fail(Code::kUsage,
                 "--role deploy needs --service, with a service that the token may deploy");
-  ops::TokenLimits limits{.allow_privileged = options.allow_privileged};
+  ops::TokenLimits limits{.allow_privileged = options.allow_privileged,
+                          .settings = options.settings};
   for (const std::string& name : options.services) {
     CCTL_CHECK(inventory.processes(name));
     if (const ServiceName application = inventory.applicationOf(ServiceName(name));
@@ -48,7 +53,8 @@ Result<ops::TokenLimits> tokenLimits(const Inventory& inventory, const TokenOpti
 
 std::string tokenServicesText(const ops::TokenLimits& limits) {
   if (limits.services.empty()) return "all";
-  return fmt::format("{}{}", fmt::join(limits.services, ","),
+  return fmt::format("{}{}{}", fmt::join(limits.services, ","),
+                     limits.settings ? " (settings)" : "",
                      limits.allow_privileged ? " (privileged)" : "");
 }
 
@@ -68,6 +74,7 @@ Json tokenJson(const ops::ApiToken& token) {
           {"role", ops::tokenRoleName(token.role)},
           {"services", token.limits.services},
           {"allow_privileged", token.limits.allow_privileged},
+          {"settings", token.limits.settings},
           {"expires", token.limits.expires ? Json(formatTime(*token.limits.expires)) : Json()},
           {"created", formatTime(token.created)},
           {"created_by", token.created_by}};
@@ -91,6 +98,12 @@ Result<int> runTokenAdd(Context& context, const TokenOptions& options) {
     CCTL_CHECK(ops::checkMastersKnow(
         *operation,
         {{"token " + token.name, limits.services.empty() ? "expiry" : "role", "0.3.0"}}));
+  if (limits.settings) {
+    CCTL_CHECK(ops::checkMastersKnow(*operation, {{"token " + token.name, "--settings", "0.8.0"}}));
+    for (const std::string& name : limits.services)
+      if (const auto takes = ops::checkTakesSettings(*inventory, ServiceName(name)); !takes)
+        context.progress().warning(name, takes.error().message);
+  }
   CCTL_CHECK(ops::addApiToken(operation->registers, token, context.globals().dry_run));
   if (context.globals().dry_run) {
     context.printDryRun(fmt::format("add the token {} with the role {}", token.name, options.role));
@@ -141,6 +154,7 @@ Run defineTokenAdd(CLI::App& app) {
   app.add_option("--service", options->services)->allow_extra_args(false);
   app.add_option("--expires", options->expires);
   app.add_flag("--allow-privileged", options->allow_privileged);
+  app.add_flag("--settings", options->settings);
   return [options](Context& context) { return runTokenAdd(context, *options); };
 }
 

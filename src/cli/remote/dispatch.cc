@@ -113,7 +113,8 @@ Result<TokenSession> askTokenSession(Context& context) {
   if (!answer) return fail(answer.error());
   try {
     return TokenSession{.cluster = answer->at("cluster").get<std::string>(),
-                        .services = answer->value("services", std::set<std::string>())};
+                        .services = answer->value("services", std::set<std::string>()),
+                        .settings = answer->value("settings", false)};
   } catch (const Json::exception& error) {
     return fail(Code::kError, "the master's answer is invalid: {}", jsonProblem(error));
   }

@@ -15,6 +15,7 @@ bool isServerSet();
 struct TokenSession {
   std::string cluster{};
   std::set<std::string> services{};  // empty without a limit, and from a master before 0.7.0
+  bool settings = false;
 };
 [[nodiscard]] Result<TokenSession> askTokenSession(Context& context);
 

@@ -4,6 +4,8 @@
 
 #include "base/digest.h"
 #include "ops/core/checkout.h"
+#include "ops/masters/job_settings.h"
+#include "serve/api/authenticator.h"
 
 namespace cctl::cli {
 
@@ -18,16 +20,16 @@ std::string describeJobCheckout(const Inventory& inventory, const ServiceName& n
     json["manifest"] = manifestDigest(inventory, name);
     json["variables"] = ops::variablesDigest(inventory, name);
   }
-  return dumpJson(json);
+  return json.dump(-1, ' ', true, Json::error_handler_t::replace);  // ASCII, for a header
 }
 
-void adoptJobCheckout(const std::string& text, ops::DeployRequest& request) {
-  const Json json = parseJson(text).value_or(Json());
+Result<void> adoptJobCheckout(const serve::CommandCall& call, ops::DeployRequest& request) {
+  const Json json = parseJson(call.checkout).value_or(Json());
   if (json.contains("source")) request.source_commit = ops::commitFromJson(json.at("source"));
   if (json.contains("manifest") && json.at("manifest").is_string())
-    request.job_manifest = json.at("manifest");
+    request.job.manifest = json.at("manifest");
   if (json.contains("variables") && json.at("variables").is_string())
-    request.job_variables = json.at("variables");
+    request.job.variables = json.at("variables");
   try {
     request.procfile.lines = json.at("procfile").get<ops::ProcfileDigests>();
     request.procfile.unused = json.at("unused").get<std::vector<std::string>>();
@@ -35,6 +37,12 @@ void adoptJobCheckout(const std::string& text, ops::DeployRequest& request) {
   } catch (const Json::exception&) {
     request.procfile = {};  // an older client
   }
+  request.job.may_send_settings = call.reader && call.reader->limits.settings;
+  request.job.allows_privileged = call.reader && call.reader->limits.allow_privileged;
+  if (call.settings.empty()) return {};
+  CCTL_TRY(ops::JobSettings settings, ops::decodeJobSettings(call.settings));
+  request.job.settings = std::make_shared<const ops::JobSettings>(std::move(settings));
+  return {};
 }
 
 }  // namespace cctl::cli

@@ -7,6 +7,7 @@
 
 #include "model/config/inventory.h"
 #include "ops/commands/roll_out.h"
+#include "serve/api/command_runner.h"
 
 namespace cctl::cli {
 
@@ -15,7 +16,8 @@ std::string describeJobCheckout(const Inventory& inventory, const ServiceName& n
                                 const std::optional<ops::GitCommit>& source,
                                 const ops::ProcfileUse& procfile);
 
-// In the master: takes all of that into the request.
-void adoptJobCheckout(const std::string& text, ops::DeployRequest& request);
+// In the master: takes all of that, the job's settings and its token's rights into the request.
+[[nodiscard]] Result<void> adoptJobCheckout(const serve::CommandCall& call,
+                                            ops::DeployRequest& request);
 
 }  // namespace cctl::cli

@@ -13,6 +13,8 @@
 #include "cli/remote/upload_source.h"
 #include "ops/artifacts/release_source.h"
 #include "ops/artifacts/throttle.h"
+#include "ops/core/git.h"
+#include "ops/masters/job_settings.h"
 #include "release/automatic_builds.h"
 #include "release/store_users.h"
 #include "release/upload_format.h"
@@ -121,6 +123,28 @@ Result<std::string> digestInCluster(Context& context, MasterClient& masters,
     if (one.at("version") == version.str() && one.at("digest").is_string())
       return one.at("digest").get<std::string>();
   return "";
+}
+
+std::optional<ops::GitCommit> runningCommitInCluster(Context& context, MasterClient& masters,
+                                                     const ServiceName& name) {
+  if (const Result<Json> known = releasesInCluster(context, masters, name))
+    for (const Json& one : known->at("releases"))
+      if (one.value("current", false)) return ops::commitFromJson(one.value("commit", Json()));
+  return std::nullopt;
+}
+
+Result<void> addJobSettings(Context& context, Remote& remote, const ServiceName& name) {
+  const Inventory* inventory = context.inventory().value_or(nullptr);
+  if (inventory == nullptr || !inventory->hasService(name)) return {};
+  const Result<TokenSession> session = askTokenSession(context);
+  if (!session && session.error().code == Code::kUnreachable) return fail(session.error());
+  // After another error, the master refuses a deploy that needs the settings.
+  if (!session || !session->settings) return {};
+  ops::JobSettings settings = ops::jobSettingsOf(*inventory, inventory->applicationOf(name));
+  if (const auto commit = ops::gitCommitOf(*inventory, &context.cancel()))
+    settings.commit = *commit;
+  CCTL_TRY(remote.call.settings, ops::encodeJobSettings(settings));
+  return {};
 }
 
 Result<int> deployThroughMaster(Context& context, Remote& remote, SourceOptions from,

@@ -11,6 +11,14 @@ namespace cctl::cli {
 [[nodiscard]] Result<std::string> digestInCluster(Context& context, MasterClient& masters,
                                                   const ServiceName& name, const Version& version);
 
+// The source of the deployed version, if the master knows it.
+std::optional<ops::GitCommit> runningCommitInCluster(Context& context, MasterClient& masters,
+                                                     const ServiceName& name);
+
+// Adds the checkout's settings to the call, if the token deploys them.
+[[nodiscard]] Result<void> addJobSettings(Context& context, Remote& remote,
+                                          const ServiceName& name);
+
 // Sets `has_lost_upload` if the master accepted the upload at first, but did not store it, as when
 // two uploads collide.
 [[nodiscard]] Result<int> deployThroughMaster(Context& context, Remote& remote, SourceOptions from,

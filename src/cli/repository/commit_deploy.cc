@@ -70,14 +70,32 @@ std::string registeredDigest(ops::Operation& operation, const CommitBuild& build
 struct DeployedBeforeBuild {
   std::string digest{};  // see registeredDigest()
   bool has_ingress = false;
+  std::optional<ops::GitCommit> running{};
 };
+
+// A hotfix from somebody's branch would vanish in silence. A squashed merge of it looks the same,
+// so this is no reason to refuse.
+void warnOfLostCommit(Context& context, const CommitBuild& build,
+                      const std::function<std::optional<ops::GitCommit>()>& find_running) {
+  if (!isFullClone(build.tree, context.cancel())) return;
+  if (const auto running = find_running();
+      running && !descendsFrom(build.tree, running->id, context.cancel()))
+    context.progress().warning(
+        build.application.str(),
+        fmt::format("this checkout lacks the running commit {}{}; to keep its changes, merge it "
+                    "and deploy again",
+                    running->text(),
+                    running->subject.empty() ? "" : " (" + running->subject + ")"));
+}
 
 // Reads the registry once, and refuses to replace another application.
 Result<DeployedBeforeBuild> checkRegistryBeforeBuild(ops::Operation& operation,
                                                      const CommitBuild& build) {
   const Inventory& inventory = operation.inventory();
   const ServiceName ingress(kIngressService);
-  registry::ReadSet wanted{.keys = {"ingress", "desired/" + ingress.str()}};
+  const ServiceName first = inventory.processesOf(build.application).front();
+  registry::ReadSet wanted{.keys = {"ingress", "desired/" + ingress.str(), "desired/" + first.str(),
+                                    ops::commitsKey(first)}};
   for (const ServiceName& process : inventory.processesOf(build.application))
     wanted.keys.insert(ops::releaseKey(process, build.version));
   operation.fleet.begin(inventory.registry_hosts, ops::Need::kShim);
@@ -86,8 +104,13 @@ Result<DeployedBeforeBuild> checkRegistryBeforeBuild(ops::Operation& operation,
   ops::Operation& seen = (*snapshot)->operation();
   CCTL_CHECK(checkSameApplication(seen, build));
   const Result<ops::Desired> proxies = ops::readDesired(seen.registers, ingress);
-  return DeployedBeforeBuild{.digest = registeredDigest(seen, build),
-                             .has_ingress = proxies && !proxies->version.empty()};
+  const std::string running =
+      ops::readDesired(seen.registers, first).value_or(ops::Desired()).version;
+  return DeployedBeforeBuild{
+      .digest = registeredDigest(seen, build),
+      .has_ingress = proxies && !proxies->version.empty(),
+      .running =
+          ops::readCommits(seen.registers, first).value_or(ops::CommitLog()).sourceOf(running)};
 }
 
 // Whether the history has a deploy of it. Then its upload is over, and waiting for it is useless.
@@ -173,6 +196,7 @@ Result<int> deployCommit(Context& context, const CommitBuild& build, ops::Deploy
   request.orders_certificates = usesIngress(operation->inventory(), request.service);
   if (!context.globals().has_lock_wait) request.lock_wait = kOtherJobTime;
   CCTL_TRY(const DeployedBeforeBuild before, checkRegistryBeforeBuild(*operation, build));
+  warnOfLostCommit(context, build, [&] { return before.running; });
   const std::string& known = before.digest;
   if (known.empty()) warnOfBuildVariables(context, build);
   if (known.empty() && !build.isStored()) {
@@ -200,6 +224,8 @@ Result<int> deployCommitThroughMaster(Context& context, const CommitBuild& build
   if (!context.globals().has_lock_wait) remote.call.lock_wait = formatDuration(kOtherJobTime);
   const auto ask = [&] { return digestInCluster(context, remote.masters, service, build.version); };
   CCTL_TRY(std::string known, ask());
+  warnOfLostCommit(context, build,
+                   [&] { return runningCommitInCluster(context, remote.masters, service); });
   if (known.empty()) warnOfBuildVariables(context, build);
   if (known.empty() && !build.isStored()) {
     CCTL_CHECK(buildForDeploy(context, build));

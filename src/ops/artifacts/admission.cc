@@ -152,7 +152,7 @@ Result<void> publishUpload(Operation& operation, const ReleaseSource& release, N
 }  // namespace
 
 Result<ReleaseSource> checkUpload(Operation& operation, release::UploadHeader header,
-                                  bool allow_privileged) {
+                                  const TokenLimits& token) {
   const Inventory& inventory = operation.inventory();
   ReleaseInfo& info = header.release;
   info.service = inventory.applicationOf(info.service);
@@ -163,8 +163,9 @@ Result<ReleaseSource> checkUpload(Operation& operation, release::UploadHeader he
     if (!manifest.has_release)
       return fail(Code::kUsage, "{} has `release: none`, so it takes no upload", process);
     CCTL_TRY(const UploadHosts hosts, hostsForUpload(operation, manifest));
-    if (!allow_privileged) CCTL_CHECK(checkUnprivileged(manifest, hosts.own));
+    if (!token.allow_privileged) CCTL_CHECK(checkUnprivileged(manifest, hosts.own));
     CCTL_CHECK(checkReleaseDigest(operation.registers, process, info.version, info.digest));
+    if (token.settings) continue;  // its deploy may name other programs, and checks those
     CCTL_CHECK(checkProgram(manifest, info));
     CCTL_CHECK(checkHookPrograms(manifest, info));
     // One host shows a build for the wrong platform. The deploy checks the others.

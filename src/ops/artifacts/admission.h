@@ -2,6 +2,7 @@
 #pragma once
 
 #include "ops/artifacts/push.h"
+#include "ops/state/api_tokens.h"
 #include "release/upload_format.h"
 
 namespace cctl::ops {
@@ -9,7 +10,7 @@ namespace cctl::ops {
 // Checks all that the header shows: privileges, sign-off, the version's digest, and that the hosts
 // can run it. It writes nothing. The result has the name of the application, and suits a dry run.
 [[nodiscard]] Result<ReleaseSource> checkUpload(Operation& operation, release::UploadHeader header,
-                                                bool allow_privileged);
+                                                const TokenLimits& token);
 
 // Reads the files into a scratch directory of the store, and returns that. `known_files` is that of
 // the header.

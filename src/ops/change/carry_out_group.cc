@@ -25,6 +25,7 @@
 #include "ops/engine/one_off.h"
 #include "ops/engine/reconcile.h"
 #include "ops/ingress/ingress_steps.h"
+#include "ops/masters/checkout_push.h"
 #include "ops/plan/rollback_targets.h"
 
 namespace cctl::ops {
@@ -127,7 +128,11 @@ Result<void> recoverMoves(Operation& operation, const WantedService& wanted, con
 Result<void> renewWanted(GroupRun& run, Change& change) {
   if (!run.wanted.renew) return {};
   CCTL_TRY(auto renewed, run.wanted.renew(change.observer(), run.wanted.services));
-  if (renewed.front().inventory != run.wanted.services.front().inventory) run.staged.clear();
+  const auto has_same_spec = [](const WantedService& a, const WantedService& b) {
+    return a.inventory == b.inventory ||
+           manifestDigest(*a.inventory, a.service) == manifestDigest(*b.inventory, b.service);
+  };
+  if (!std::ranges::equal(renewed, run.wanted.services, has_same_spec)) run.staged.clear();
   run.wanted.services = std::move(renewed);
   return {};
 }
@@ -303,6 +308,9 @@ Result<void> executePlans(GroupRun& run, const Change& change, const std::vector
     if (wanted.from_checkout) committed.insert(wanted.service);
   }
   if (!committed.empty()) run.on_commit(committed, observer);
+  if (const WantedService& first = run.wanted.services.front();
+      first.from_job && !committed.empty())
+    sendJobSettings(operation, *first.inventory, *first.from_job);
   if (std::ranges::none_of(done,
                            [](const auto& one) { return one.error || !one.failures.empty(); }))
     runCommandsAfter(run, change, plans);

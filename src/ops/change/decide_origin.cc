@@ -43,10 +43,7 @@ void onlyVersionChanges(Check& c) {
   c.refuse(Code::kStalePlan,
            fmt::format("{}: nothing was changed: {}; {}, or deploy without --version-only",
                        c.wanted.service, text,
-                       c.cluster.in_master
-                           ? fmt::format("run 'clusterctl apply {}' or this deploy over SSH",
-                                         c.application())
-                           : "update your checkout"));
+                       c.cluster.in_master ? adviceToDeploy(c.wanted) : "update your checkout"));
 }
 
 // A line that the running version has too differs from the manifest on purpose. One that the
@@ -66,9 +63,10 @@ void procfileEditsTakeEffect(Check& c) {
       c.refuse(
           Code::kStalePlan,
           fmt::format("{}: nothing was changed: the Procfile has a new command for `{}`, which "
-                      "would not run; copy it into the manifest's `{}`, and deploy over SSH",
+                      "would not run; copy it into the manifest's `{}`{}",
                       c.application(), line.first,
-                      line.first == "release" ? "hooks.pre_deploy" : "run"),
+                      line.first == "release" ? "hooks.pre_deploy" : "run",
+                      c.wanted.from_job ? "" : ", and deploy over SSH"),
           commandStep("goes on without it",
                       fmt::format("deploy {} {}", c.application(), c.wanted.version)));
 }
@@ -97,16 +95,17 @@ void maintenanceIsUndisturbed(Check& c) {
     return desired.held.contains(one.first) &&
            desired.held.at(one.first).by != c.cluster.identity.text();
   };
-  if (c.cluster.in_master && c.wanted.options.version_only && !desired.placement.empty() &&
-      std::ranges::count(c.plan.hooks, DeployHook::kPreDeploy) > 0 &&
+  if (c.cluster.in_master && (c.wanted.options.version_only || c.wanted.from_job) &&
+      !desired.placement.empty() && std::ranges::count(c.plan.hooks, DeployHook::kPreDeploy) > 0 &&
       std::ranges::all_of(desired.placement, is_stopped_by_other))
     c.refuse(
         Code::kRefused,
         fmt::format(
             "{0}: nothing was changed: {1} has stopped it, and pre_deploy could change its data "
             "meanwhile; repeat this after 'clusterctl start {0}'; a job that is part of the "
-            "maintenance omits --version-only",
-            c.application(), desired.held.begin()->second.by));
+            "maintenance {2}",
+            c.application(), desired.held.begin()->second.by,
+            c.wanted.from_job ? "needs a token without --settings" : "omits --version-only"));
 }
 
 void releaseIsNewer(Check& c) {

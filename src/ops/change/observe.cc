@@ -110,7 +110,7 @@ Result<void> observeOrigin(Operation& operation, const Wanted& all, const Wanted
   const Desired& desired = seen.planned.snapshot.desired;
   seen.former_repository = findFormerRepository(operation, wanted, desired);
   if (wanted.names_version) {
-    seen.other_changes = changesBesideVersion(operation, wanted, intent);
+    if (!wanted.from_job) seen.other_changes = changesBesideVersion(operation, wanted, intent);
     CCTL_TRY(seen.is_older_release, isOlderThanDeployed(operation, wanted, desired));
     seen.foreign_values = findForeignValues(operation, wanted, desired);
   }

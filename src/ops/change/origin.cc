@@ -7,6 +7,7 @@
 #include "ops/artifacts/specs.h"
 #include "ops/core/observe.h"
 #include "ops/masters/inventory_commit.h"
+#include "ops/masters/job_settings.h"
 #include "ops/plan/release_order.h"
 #include "ops/state/history.h"
 
@@ -108,7 +109,10 @@ void recordDeployCommits(Operation& operation, const WantedService& wanted,
                         .procfile = wanted.options.procfile.lines};
   if (wanted.from_checkout) {
     commits.source = sourceCommitOf(wanted);
-    if (const Result<GitCommit>& own = inventoryCommit(operation)) commits.inventory = *own;
+    if (wanted.from_job)
+      commits.inventory = wanted.from_job->job.commit;
+    else if (const Result<GitCommit>& own = inventoryCommit(operation))
+      commits.inventory = *own;
   }
   if (!commits.inventory && !commits.source && commits.settings.empty()) return;
   if (const auto recorded = recordCommits(operation.registers, wanted.service, commits); !recorded)

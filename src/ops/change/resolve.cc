@@ -7,6 +7,7 @@
 #include "model/config/master_service.h"
 #include "model/config/pinned_inputs.h"
 #include "ops/change/resolve_in_master.h"
+#include "ops/change/resolve_job_settings.h"
 #include "ops/core/checkout.h"
 #include "ops/masters/inventory_commit.h"
 #include "ops/plan/remedies.h"
@@ -31,9 +32,10 @@ Result<std::vector<WantedService>> wantedProcesses(Operation& operation,
     one.names_source = request.sources.given != nullptr;
   }
   if (!operation.secrets.runs_sources) {
-    CCTL_CHECK(heedOperators(operation, request.service, request.job_manifest, all));
-    CCTL_CHECK(checkJobManifest(operation, request.service, request.job_manifest,
-                                request.job_variables, all));
+    CCTL_CHECK(heedOperators(operation, request.service, request.job, all));
+    CCTL_CHECK(request.job.settings
+                   ? admitJobSettings(operation, request.service, request.job, all)
+                   : checkJobManifest(operation, request.service, request.job, all));
   }
   for (WantedService& one : all) {
     one.has_canary = one.manifest().upgrade.canary.has_value();

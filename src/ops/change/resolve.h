@@ -3,6 +3,7 @@
 // ops/commands.
 #pragma once
 
+#include "ops/change/job_checkout.h"
 #include "ops/change/resolve_release.h"
 
 namespace cctl::ops {
@@ -11,8 +12,7 @@ struct DeployRequest : RolloutOptions {
   ServiceName service{};  // or application
   Version version{};
   ReleaseSources sources{};
-  std::string job_manifest{};   // in a master: the manifestDigest() of its client, if that has one
-  std::string job_variables{};  // the same for variablesDigest()
+  JobCheckout job{};  // in a master
 };
 // It contacts no host if the local store has the release.
 [[nodiscard]] Result<Wanted> resolve(Operation& operation, const DeployRequest& request);

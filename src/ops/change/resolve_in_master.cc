@@ -19,8 +19,17 @@ Result<bool> remainsRetired(Operation& operation, const ServiceName& service,
   return wasRetiredAfter(operation.registers, service, sending);
 }
 
+// A master in the foreground never gets the files of a job. For the next job that brings its own,
+// that makes no difference.
+Result<bool> lacksNewerManifest(Operation& operation, const JobCheckout& job,
+                                const WantedService& wanted) {
+  const ServiceName application = wanted.inventory->applicationOf(wanted.service);
+  CCTL_TRY(const bool by_job, wasReplacedByJob(operation, *wanted.inventory, application));
+  return by_job ? !job.settings : hasMissedManifest(operation, application);
+}
+
 Result<void> keepNewerSettings(Operation& operation, const Desired& desired,
-                               const std::string& sending,
+                               const std::string& sending, const JobCheckout& job,
                                const std::function<bool()>& job_has_them, WantedService& wanted) {
   const RolloutTarget decided = decidedSpec(desired);
   if (decided.spec.empty() || hasSettingsOf(*wanted.inventory, wanted.manifest(), decided))
@@ -30,7 +39,7 @@ Result<void> keepNewerSettings(Operation& operation, const Desired& desired,
   if (mark && wasLeftWithVersion(*wanted.inventory, wanted.manifest(), *mark) && !job_has_them())
     mark.reset();
   if (!mark) {
-    CCTL_TRY(const bool has_missed, hasMissedManifest(operation, application));
+    CCTL_TRY(const bool has_missed, lacksNewerManifest(operation, job, wanted));
     if (!has_missed) return {};
     mark = desired.settings;
   }
@@ -41,6 +50,7 @@ Result<void> keepNewerSettings(Operation& operation, const Desired& desired,
   wanted.overruled = WantedService::Overruled{wanted.inventory, *mark};
   wanted.inventory =
       std::make_shared<const Inventory>(withSpec(*wanted.inventory, std::move(spec)));
+  if (job.settings) return {};
   operation.warnOnce(
       application.str(),
       fmt::format("keeps its deployed settings, because the masters' manifest {}; 'clusterctl "
@@ -110,18 +120,19 @@ bool returnsToSettings(Operation& operation, const ServiceName& name, const std:
 
 }  // namespace
 
-Result<void> heedOperators(Operation& operation, const ServiceName& name, const std::string& digest,
+Result<void> heedOperators(Operation& operation, const ServiceName& name, const JobCheckout& job,
                            std::vector<WantedService>& processes) {
   const ServiceName application = operation.inventory().applicationOf(processes.front().service);
   const Version version = processes.front().version;
   operation.fleet.begin(operation.inventory().registry_hosts, Need::kShim);
   CCTL_TRY(const std::string sending, sendingMark(operation, application));
-  const auto job_has_them = [&] { return isDeployedManifest(operation, name, digest); };
+  const auto job_has_them = [&] { return isDeployedManifest(operation, name, job.manifest); };
   std::vector<WantedService> retired;
   for (WantedService& one : std::exchange(processes, {})) {
     CCTL_TRY(const Desired desired, readDesired(operation.registers, one.service));
     CCTL_TRY(const bool is_retired, remainsRetired(operation, one.service, desired, sending));
-    if (!is_retired) CCTL_CHECK(keepNewerSettings(operation, desired, sending, job_has_them, one));
+    if (!is_retired)
+      CCTL_CHECK(keepNewerSettings(operation, desired, sending, job, job_has_them, one));
     (is_retired ? retired : processes).push_back(std::move(one));
   }
   for (const WantedService& one : retired) {
@@ -142,18 +153,21 @@ Result<void> heedOperators(Operation& operation, const ServiceName& name, const 
   return {};
 }
 
-Result<void> checkJobManifest(Operation& operation, const ServiceName& name,
-                              const std::string& digest, const std::string& variables,
+Result<void> checkJobManifest(Operation& operation, const ServiceName& name, const JobCheckout& job,
                               const std::vector<WantedService>& processes) {
+  const std::string& digest = job.manifest;
+  const std::string& variables = job.variables;
   if (digest.empty()) return {};
   const ServiceName application = operation.inventory().applicationOf(name);
   const bool is_strict = processes.front().options.version_only;
   const auto refuse = [&](const char* what, const char* or_else) {
-    return fail(Code::kStalePlan,
-                "{}: nothing was changed: this job's manifest has {}; run 'clusterctl apply {}' "
-                "over SSH in this commit's checkout and repeat the job{}",
-                name, what, application, or_else);
+    return fail(Code::kStalePlan, "{}: nothing was changed: this job's manifest has {}; {}{}", name,
+                what, adviceToDeploy(processes.front()), or_else);
   };
+  if (job.may_send_settings && !is_strict &&
+      digest != manifestDigest(*processes.front().inventory, name))
+    return refuse("settings that its clusterctl has not sent",
+                  ", or give the job clusterctl 0.8.0 or newer");
   for (const WantedService& one : processes)
     if (is_strict && one.overruled && !one.overruled->mark.rolled_back.empty() &&
         digest == manifestDigest(*one.overruled->inventory, name))
@@ -169,13 +183,10 @@ Result<void> checkJobManifest(Operation& operation, const ServiceName& name,
   if (is_strict && wasRolledBack(operation, name, digest))
     return refuse("settings that were rolled back", ", or revert them");
   CCTL_TRY(const bool is_known, wasManifestSent(operation, name, digest));
-  if (is_strict && !is_known)
-    return refuse("an edit that the masters have never had",
-                  "; if the edit needs the new code, deploy over SSH instead");
+  if (is_strict && !is_known) return refuse("an edit that the masters have never had", "");
   if (is_strict && !processes.front().overruled &&
       returnsToSettings(operation, name, digest, processes.front().options.source_commit))
-    return refuse("settings that the masters no longer have",
-                  "; if they need the new code, deploy over SSH instead");
+    return refuse("settings that the masters no longer have", "");
   if (!is_known ||
       std::ranges::none_of(processes, [](const auto& one) { return one.overruled.has_value(); }))
     operation.warnOnce(

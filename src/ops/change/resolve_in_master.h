@@ -2,21 +2,21 @@
 // decision, and older than the job that asks for the deploy.
 #pragma once
 
+#include "ops/change/job_checkout.h"
 #include "ops/change/wanted.h"
 
 namespace cctl::ops {
 
 // Drops the processes that were retired, and gives the others the deployed settings where those are
-// newer. kRefused if no process remains, or if a hook would be skipped. `digest` is the job's
-// manifestDigest() of `name`, or empty.
+// newer. kRefused if no process remains, or if a hook would be skipped.
 [[nodiscard]] Result<void> heedOperators(Operation& operation, const ServiceName& name,
-                                         const std::string& digest,
+                                         const JobCheckout& job,
                                          std::vector<WantedService>& processes);
 
-// With `--version-only`, kStalePlan if
-// the job's code may need a setting that it would not get.
+// For a job that sends no settings. With `--version-only`, kStalePlan if its code may need a
+// setting that it would not get.
 [[nodiscard]] Result<void> checkJobManifest(Operation& operation, const ServiceName& name,
-                                            const std::string& digest, const std::string& variables,
+                                            const JobCheckout& job,
                                             const std::vector<WantedService>& processes);
 
 }  // namespace cctl::ops

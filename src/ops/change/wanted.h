@@ -22,6 +22,8 @@ struct RolloutOptions : ChangeOptions {
   std::function<Result<void>(const std::string& question)> confirm{};  // set only at a terminal
 };
 
+struct AdmittedSettings;
+
 enum class Goal {
   kRollOut,
   kRemove,
@@ -52,6 +54,7 @@ struct WantedService {
     SettingsMark mark;
   };
   std::optional<Overruled> overruled{};
+  std::shared_ptr<const AdmittedSettings> from_job{};  // set if it deploys those of its client
 
   // The release. Planning needs only its digest.
   std::string release_digest{};
@@ -79,6 +82,17 @@ struct WantedService {
     return names_version && (manifest().hooks.pre_deploy || manifest().hooks.post_deploy);
   }
 };
+
+// For a job that is refused. `apply` would give the running code the settings of the job's commit.
+inline std::string adviceToDeploy(const WantedService& wanted) {
+  const std::optional<GitCommit>& source = wanted.options.source_commit;
+  const bool needs_version =
+      wanted.manifest().has_release &&
+      !(source && wanted.version.str().starts_with("g" + source->id.substr(0, 12)));
+  return fmt::format("run 'clusterctl deploy {}{}' over SSH in this commit's checkout",
+                     wanted.inventory->applicationOf(wanted.service),
+                     needs_version ? " " + wanted.version.str() : "");
+}
 
 struct Wanted {
   std::vector<WantedService> services{};  // dependencies first

@@ -422,6 +422,26 @@ Result<std::set<std::string>> recordCheckout(Operation& operation, const Sent& s
   return names;
 }
 
+Result<void> recordJobFiles(Operation& operation, const Inventory& inventory,
+                            const ServiceName& application) {
+  const std::set<std::string> own = filesOfServices(inventory, {application});
+  const auto select = [&](const DigestKey& key, const ContentMemory&, ContentDigests& digests) {
+    std::erase_if(digests, [&](const auto& one) { return !own.contains(one.first); });
+    addSpecDigests(inventory, key, digests);
+  };
+  return recordContents(operation, {}, filesOfCheckout(inventory), select);
+}
+
+Result<bool> wasReplacedByJob(Operation& operation, const Inventory& inventory,
+                              const ServiceName& application) {
+  CCTL_TRY(ContentMemory memory, readContentMemory(operation.registers, {}));
+  const ContentHistory& known = memory.entries[specEntryOf(application)];
+  if (!known.by.starts_with("token:")) return false;
+  CCTL_TRY(const DigestKey key, findDigestKey(operation, memory.key_id));
+  return std::ranges::count(known.earlier, keyedDigest(key.secret, application.str(),
+                                                       manifestDigest(inventory, application))) > 0;
+}
+
 Result<void> recordSecrets(Operation& operation, const ServiceName& service,
                            const SecretValues& secrets) {
   if (!hasCheckout(operation) || secrets.empty()) return {};

@@ -61,6 +61,13 @@ bool checkoutApplies(Operation& operation, CheckoutUse use);
 [[nodiscard]] Result<std::set<std::string>> recordCheckout(Operation& operation, const Sent& sent,
                                                            const CheckoutFiles* for_masters);
 
+// In a master: records an application's files as the change of a token.
+[[nodiscard]] Result<void> recordJobFiles(Operation& operation, const Inventory& inventory,
+                                          const ServiceName& application);
+// Whether a token has replaced the files that `inventory` has for the application.
+[[nodiscard]] Result<bool> wasReplacedByJob(Operation& operation, const Inventory& inventory,
+                                            const ServiceName& application);
+
 [[nodiscard]] Result<void> recordSecrets(Operation& operation, const ServiceName& service,
                                          const SecretValues& secrets);
 // kRefused if one of these values has been superseded.

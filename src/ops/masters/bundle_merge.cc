@@ -2,7 +2,9 @@
 
 #include <algorithm>
 #include <nlohmann/json.hpp>
+#include "model/config/job_keys.h"
 #include "model/config/pinned_inputs.h"
+#include "model/parse/flatten.h"
 
 namespace cctl::ops {
 namespace {
@@ -27,6 +29,14 @@ Bundle mergeFiles(const Bundle& current, const BundleUpdate& update) {
   return merged;
 }
 
+void setBundledPins(const std::map<ServiceName, PinnedInputs>& all, Bundle& bundle) {
+  Json pinned;
+  for (const auto& [name, pins] : all)
+    for (const auto& [key, text] : pins) pinned[name.str()][key] = text ? Json(*text) : Json();
+  bundle.erase(kBundledPins);
+  if (!pinned.is_null()) bundle[kBundledPins] = dumpJson(pinned);
+}
+
 }  // namespace
 
 Result<Bundle> mergeBundles(const Bundle& current, const BundleUpdate& update) {
@@ -42,15 +52,25 @@ Result<Bundle> mergeBundles(const Bundle& current, const BundleUpdate& update) {
   if (!shared)
     return fail(Code::kRefused, "this command's files do not fit the others that they have: {}",
                 shared.error().message);
-  Json pinned;
+  std::map<ServiceName, PinnedInputs> pinned;
   for (const ServiceName& name : manifestNames(*shared)) {
     const Inventory& source = update.is_sent(manifestFileOf(name)) ? update.checkout : before;
-    if (!source.hasService(name)) continue;
-    for (const auto& [key, text] : findPins(source, *shared, name))
-      pinned[name.str()][key] = text ? Json(*text) : Json();
+    if (source.hasService(name)) pinned[name] = findPins(source, *shared, name);
   }
-  if (!pinned.is_null()) merged[kBundledPins] = dumpJson(pinned);
+  setBundledPins(pinned, merged);
   return merged;
+}
+
+Result<Bundle> withApplication(Bundle current, const Inventory& merged,
+                               const ServiceName& application, const Grants& grants) {
+  current[manifestFileOf(application)] = writeYaml(serviceFilesOf(merged, application).manifest);
+  Result<Inventory> shared = inventoryOfBundle(current);
+  // The reason may name the secrets of other services.
+  if (!shared) return fail(Code::kRefused, "this job's files do not fit the others that they have");
+  shared->pinned[application] = findPins(merged, *shared, application);
+  shared->pinned[application].merge(pinGrants(merged, grants));
+  setBundledPins(shared->pinned, current);
+  return current;
 }
 
 std::vector<std::string> changesBetween(const Bundle& before, const Bundle& after) {

@@ -15,6 +15,7 @@ namespace cctl::ops {
 namespace {
 
 constexpr char kFirstMasterWithPins[] = "0.5.0";
+constexpr int kMostBundleAttempts = 5;
 
 // The masters must keep watching a host that has instances.
 Result<void> checkNoHostIsDropped(Operation& operation, const MasterRoutes& routes) {
@@ -91,20 +92,15 @@ Result<Bundle> nextBundle(Operation& operation, const MasterRecord& record, cons
   return bundle;
 }
 
-Result<void> pushInventory(Operation& live, const MasterRecord& record, const Sent& sent) {
-  const ServiceName own_service(kMasterService);
-  CCTL_TRY(const auto snapshot,
-           CommandSnapshot::read(live, {.keys = {supersededKey({}), "desired/" + own_service.str(),
-                                                 commitsKey(own_service)}}));
-  Operation& operation = snapshot->operation();
+// Replaces the bundle of `record`, or fails with kConflict. `operation` may be a snapshot of
+// `live`.
+Result<void> publishBundle(Operation& live, Operation& operation, const MasterRecord& record,
+                           const Bundle& current, const Bundle& bundle) {
+  if (bundle == current) return {};
   HostErrors unreachable;
   const std::vector<HostConnection*> masters =
       connectedMasters(operation.fleet, record.keys, unreachable);
-  if (masters.empty()) return fail(Code::kUnreachable, "none of their hosts is reachable");
-  CCTL_CHECK(checkCommitted(operation));
-  CCTL_TRY(const Bundle current, fetchBundle(operation.fleet, record));
-  CCTL_TRY(const Bundle bundle, nextBundle(operation, record, current, sent));
-  if (bundle == current) return {};
+  if (masters.empty()) return fail(describeHostErrors(unreachable));
   // A master whose host misses the bundle fetches it from the others.
   const auto stored = doForEach(operation.fleet, masters, [&](HostConnection* host) {
     return storeBundle(*host, bundle, operation.caller(0));
@@ -118,6 +114,21 @@ Result<void> pushInventory(Operation& live, const MasterRecord& record, const Se
                                         changes.empty() ? "" : ": ", fmt::join(changes, ", ")));
   pruneMasterFiles(live, masters, digest);
   return awaitBundleLoaded(operation, namesOf(masters));
+}
+
+Result<void> pushInventory(Operation& live, const MasterRecord& record, const Sent& sent) {
+  const ServiceName own_service(kMasterService);
+  CCTL_TRY(const auto snapshot,
+           CommandSnapshot::read(live, {.keys = {supersededKey({}), "desired/" + own_service.str(),
+                                                 commitsKey(own_service)}}));
+  Operation& operation = snapshot->operation();
+  HostErrors unreachable;
+  if (connectedMasters(operation.fleet, record.keys, unreachable).empty())
+    return fail(Code::kUnreachable, "none of their hosts is reachable");
+  CCTL_CHECK(checkCommitted(operation));
+  CCTL_TRY(const Bundle current, fetchBundle(operation.fleet, record));
+  CCTL_TRY(const Bundle bundle, nextBundle(operation, record, current, sent));
+  return publishBundle(live, operation, record, current, bundle);
 }
 
 Result<void> sendOnce(Operation& operation, Operation& observer, const Sent& sent) {
@@ -135,18 +146,58 @@ Result<void> sendOnce(Operation& operation, Operation& observer, const Sent& sen
                   : fail(recorded.error().context("the inventory's changes were not recorded"));
 }
 
+// An operator's `sync` takes no lock, so the bundle may have changed since the job was admitted.
+Result<void> sendJobSettingsOnce(Operation& operation, const Inventory& deployed,
+                                 AdmittedSettings settings) {
+  const ServiceName& application = settings.application;
+  CCTL_TRY(const MasterRecord record, readMasterRecord(operation.registers));
+  if (record.keys.empty()) return recordJobFiles(operation, deployed, application);
+  CCTL_TRY(const Bundle current, fetchBundle(operation.fleet, record));
+  CCTL_TRY(const Inventory copy, inventoryOfBundle(current));
+  if (!copy.hasService(application) ||
+      copy.processesOf(application) != deployed.processesOf(application))
+    return fail(Code::kStalePlan, "an operator has changed its processes meanwhile");
+  for (const auto& [process, granted] : grantsOf(copy, application))
+    settings.limitGrant(process, granted);
+  CCTL_TRY(const Inventory merged, withJobSettings(copy, settings));
+  CCTL_TRY(const Bundle bundle, withApplication(current, merged, application, settings.grants));
+  CCTL_CHECK(recordJobFiles(operation, merged, application));
+  if (bundle != current)
+    CCTL_CHECK(recordBundleCommit(operation, bundleDigest(bundle), record.bundle));
+  operation.reached("replace bundle");
+  return publishBundle(operation, operation, record, current, bundle);
+}
+
 }  // namespace
 
 Result<void> sendCheckout(Operation& operation, Operation& observer, const Sent& sent) {
-  constexpr int kMostAttempts = 5;
   if (!operation.secrets.runs_sources) return {};
   Result<void> done = sendOnce(operation, observer, sent);
-  for (int i = 1; i < kMostAttempts && !done && done.error().code == Code::kConflict; ++i)
+  for (int i = 1; i < kMostBundleAttempts && !done && done.error().code == Code::kConflict; ++i)
     done = sendOnce(operation, operation, sent);
   if (!done && done.error().code == Code::kRefused && sent.settings != CheckoutUse::kNone &&
       !sent.services.empty())
     std::ignore = sendCheckout(operation, operation, {CheckoutUse::kNone, sent.services});
   return done;
+}
+
+void sendJobSettings(const Operation& operation, const Inventory& deployed,
+                     const AdmittedSettings& settings) {
+  if (deployed.isIngress(settings.application)) return;  // it has no manifest of its own
+  Operation job = operation;
+  job.checkout = std::make_shared<CheckoutState>();
+  job.checkout->commit = settings.job.commit
+                             ? Result<GitCommit>(*settings.job.commit)
+                             : fail(Code::kNotFound, "it is not in a git repository");
+  job.reached("send settings");
+  Result<void> done = sendJobSettingsOnce(job, deployed, settings);
+  for (int i = 1; i < kMostBundleAttempts && !done && done.error().code == Code::kConflict; ++i)
+    done = sendJobSettingsOnce(job, deployed, settings);
+  if (!done)
+    job.warnOnce(
+        settings.application.str(),
+        "runs with this job's settings, but the masters keep their manifest until the next job: " +
+            done.error().message);
 }
 
 void sendCheckoutOrWarn(Operation& operation, Operation& observer, const Sent& sent) {

@@ -3,6 +3,7 @@
 #pragma once
 
 #include "ops/core/checkout.h"
+#include "ops/masters/job_settings.h"
 
 namespace cctl::ops {
 
@@ -11,5 +12,9 @@ namespace cctl::ops {
 [[nodiscard]] Result<void> sendCheckout(Operation& operation, Operation& observer,
                                         const Sent& sent);
 void sendCheckoutOrWarn(Operation& operation, Operation& observer, const Sent& sent);
+
+// The same in a master, for the settings that a job has just deployed. A failure is a warning.
+void sendJobSettings(const Operation& operation, const Inventory& deployed,
+                     const AdmittedSettings& settings);
 
 }  // namespace cctl::ops

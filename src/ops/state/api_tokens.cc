@@ -16,17 +16,21 @@ constexpr int kTokensFormat = 1;
 constexpr size_t kMostTokens = 500;
 constexpr std::string_view kTokenPrefix = "cctl_";  // lets secret scanners recognize a token
 constexpr size_t kTokenBytes = 32;
+// Precedes the stored digest of a token with `--settings`. Older builds keep, list and revoke such
+// a token. Their masters match no secret with it, and so deploy no code without its settings.
+constexpr std::string_view kSettingsDigestPrefix = "settings:";
 
 using ApiTokens = std::vector<ApiToken>;
 
 JsonText encodeTokens(const ApiTokens& tokens) {
   Json list = Json::array();
   for (const ApiToken& token : tokens) {
-    list.push_back({{"name", token.name},
-                    {"role", tokenRoleName(token.role)},
-                    {"sha256", token.digest},
-                    {"created", formatTime(token.created)},
-                    {"created_by", token.created_by}});
+    list.push_back(
+        {{"name", token.name},
+         {"role", tokenRoleName(token.role)},
+         {"sha256", std::string(token.limits.settings ? kSettingsDigestPrefix : "") + token.digest},
+         {"created", formatTime(token.created)},
+         {"created_by", token.created_by}});
     if (!token.isLimited()) continue;
     const TokenLimits& limits = token.limits;
     list.back().update({{"expires", limits.expires ? Json(formatTime(*limits.expires)) : Json()},
@@ -60,6 +64,9 @@ Result<ApiTokens> decodeTokens(const std::string& key, const JsonText& value) {
                         parseTime(one.value("created", "")).value_or(WallTime{}),
                         one.value("created_by", ""),
                         are_limited ? decodeTokenLimits(one) : TokenLimits()});
+      ApiToken& token = tokens.back();
+      token.limits.settings = token.digest.starts_with(kSettingsDigestPrefix);
+      if (token.limits.settings) token.digest.erase(0, kSettingsDigestPrefix.size());
     }
   } catch (const std::exception& error) {
     return fail(Code::kCorrupt, "register {}: {}", key, jsonProblem(error));

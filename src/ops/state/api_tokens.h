@@ -23,6 +23,7 @@ struct TokenLimits {
   // For kDeploy.
   std::set<std::string> services{};  // or applications
   bool allow_privileged = false;
+  bool settings = false;  // its jobs deploy their own manifest
 
   bool hasExpired(WallTime now) const { return expires && *expires <= now; }
 };

@@ -46,6 +46,7 @@ struct CommandCall {
   std::string ci_job{};
   std::shared_ptr<const ops::ReleaseSource> release{};  // for a dry run, in place of the store's
   std::string checkout{};                               // the client's header kCheckoutHeader
+  std::string settings{};                               // see ops::encodeJobSettings(); empty: none
   // Checks the token again, for a command that may have waited for its lock.
   std::function<Result<void>(const Inventory&)> authorize{};
   std::shared_ptr<const Principal> reader{};  // of its advice

@@ -505,6 +505,17 @@ components:
         verbose: {type: boolean}
         ci_job: {type: string, maxLength: 500, description: For the history}
         idempotency_key: {type: string, maxLength: 200, description: It counts on all masters}
+        settings:
+          type: object
+          description: For a deploy with a token from `token add --settings`; at most 1 MiB
+          required: [format, cluster, manifest, templates, variables]
+          properties:
+            format: {type: integer, enum: [1]}
+            cluster: {type: string}
+            manifest: {type: string, description: YAML without `build`; at most 128 KiB}
+            templates: {type: object, additionalProperties: {type: string}}
+            variables: {type: object, additionalProperties: {type: string}, description: Digests of those of cluster.yaml}
+            commit: {type: [object, "null"]}
     UploadHeader:
       type: object
       required: [release, signatures, files_follow]
@@ -544,6 +555,7 @@ components:
         role: {enum: [read, operate, deploy]}
         cluster: {type: string}
         services: {type: array, items: {type: string}, description: Those of a token with the role deploy}
+        settings: {type: boolean, description: Whether its deploys may bring their own settings}
         token: {type: string, description: Only in the answer to POST}
     State: {enum: [stopped, starting, ready, unhealthy, stopping, backoff, failed]}
     Condition:
@@ -790,7 +802,7 @@ components:
               in_store: {type: boolean}
               hosts: {type: integer, description: How many hosts have it}
               added: {type: [string, "null"], description: "When it reached the store, or else the first host"}
-              commit: {type: [object, "null"], description: "The git commit of its source: id, at and uncommitted"}
+              commit: {type: [object, "null"], description: "The git commit of its source: id, at, uncommitted and subject"}
               current: {type: boolean}
               good: {type: boolean, description: "A rollout of it completed, so rollback accepts it"}
     Settings:

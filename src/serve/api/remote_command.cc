@@ -103,6 +103,9 @@ Result<CommandReach> checkRemoteCommand(const CommandCall& call) {
     return fail(Code::kUsage, "'{}' needs SSH, and does not work through a master",
                 fmt::join(call.words, " "));
   for (const std::string& option : call.options) CCTL_CHECK(checkRemoteOption(*shape, option));
+  if (!call.settings.empty() &&
+      (shape->name != "deploy" || std::ranges::count(call.options, "--version-only") > 0))
+    return fail(Code::kUsage, "only a deploy without --version-only takes settings");
   if (call.text().size() > kLongestRemoteCommand)
     return fail(Code::kUsage, "the command is longer than {} bytes", kLongestRemoteCommand);
   if (parseTypedDuration(call.lock_wait).value_or(Millis(0)) > kLongestLockWait)
@@ -114,7 +117,10 @@ Result<CommandReach> checkRemoteCommand(const CommandCall& call) {
 }
 
 std::string encodeRemoteCommand(const RemoteCommand& command) {
-  return dumpJson(remoteCommandJson(command)) + "\n";
+  Json json = remoteCommandJson(command);
+  // An older master rejects this key.
+  if (!command.call.settings.empty()) json["settings"] = Json::parse(command.call.settings);
+  return dumpJson(json) + "\n";
 }
 
 Result<RemoteCommand> decodeRemoteCommand(const std::string& line) {
@@ -123,6 +129,7 @@ Result<RemoteCommand> decodeRemoteCommand(const std::string& line) {
   CCTL_CHECK(refuseNewerFormat(given, kRemoteCommandFormat, "the command"));
   RemoteCommand command{CommandCall{{""}}};
   Json json = remoteCommandJson(command);
+  json["settings"] = nullptr;
   for (const auto& member : given.items()) {
     if (!json.contains(member.key())) return fail(Code::kUsage, "unknown key \"{}\"", member.key());
     json[member.key()] = member.value();
@@ -139,6 +146,7 @@ Result<RemoteCommand> decodeRemoteCommand(const std::string& line) {
     json.at("limit").get_to(call.limit);
     json.at("lock_wait").get_to(call.lock_wait);
     json.at("ci_job").get_to(call.ci_job);
+    if (!json.at("settings").is_null()) call.settings = dumpJson(json.at("settings"));
     json.at("output").get_to(terminal.output);
     json.at("color").get_to(terminal.colour);
     json.at("columns").get_to(terminal.columns);

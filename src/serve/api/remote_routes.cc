@@ -4,6 +4,7 @@
 #include "base/file.h"
 #include "ops/artifacts/admission.h"
 #include "ops/artifacts/upload_cleanup.h"
+#include "ops/masters/job_settings.h"
 #include "serve/api/remote_command.h"
 #include "serve/api/work_stream.h"
 
@@ -55,8 +56,8 @@ Result<CheckedUpload> checkUploadAs(const Call& call, release::UploadHeader head
   CCTL_TRY(header.release.version, parseVersion(names[1]));
   SilentSink silent;
   UploadOperation upload(call, silent, call.gone);
-  CCTL_TRY(ops::ReleaseSource checked, ops::checkUpload(upload.operation, std::move(header),
-                                                        call.principal.limits.allow_privileged));
+  CCTL_TRY(ops::ReleaseSource checked,
+           ops::checkUpload(upload.operation, std::move(header), call.principal.limits));
   return std::make_shared<const ops::ReleaseSource>(std::move(checked));
 }
 
@@ -116,7 +117,8 @@ Answer streamFollowedLogs(const Call& call, const CommandCall& command) {
 
 Result<Demand> readPostedCommand(Call& call) {
   release::UploadReader body(call.request.read_body);
-  CCTL_TRY(const std::string line, body.readLine(kLongestCommandLine));
+  const size_t settings_size = call.principal.limits.settings ? ops::kLargestJobSettings : 0;
+  CCTL_TRY(const std::string line, body.readLine(kLongestCommandLine + settings_size));
   CCTL_TRY(RemoteCommand command, decodeRemoteCommand(line));
   command.call.checkout = http::findHeader(call.request.headers, kCheckoutHeader).value_or("");
   CCTL_TRY(const CommandReach reach, checkRemoteCommand(command.call));
@@ -130,6 +132,8 @@ Result<Demand> readPostedCommand(Call& call) {
 Answer postCommand(const Call& call) {
   PostedCommand& posted = *call.posted;
   CommandCall& command = posted.command.call;
+  if (!command.settings.empty() && !call.principal.limits.settings)
+    return errorResponse(403, "this token was not created with --settings");
   command.reader = std::make_shared<Principal>(call.principal);
   CCTL_TRY(const bool has_upload, posted.rest.hasMore());
   if (has_upload) return streamDryRunOfUpload(call, command);

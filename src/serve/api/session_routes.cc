@@ -22,6 +22,7 @@ Json sessionJson(const Call& call, const Principal& principal) {
           {"name", principal.name},
           {"role", ops::tokenRoleName(principal.role)},
           {"services", principal.limits.services},
+          {"settings", principal.limits.settings},
           {"cluster", call.api.cluster.model().inventory()->cluster}};
 }
 

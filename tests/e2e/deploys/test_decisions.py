@@ -50,7 +50,7 @@ class Decisions(SharedCluster):
         self.assertIn("a value of `vars`", self.push("2", "--version-only", check=7))
         c.edit("../cluster", "large", "small")
         c.edit("shop", "good", "bad")
-        self.assertIn("'clusterctl apply shop' over SSH", self.push("2", "--version-only", check=7))
+        self.assertIn("'clusterctl deploy shop 2' over SSH", self.push("2", "--version-only", check=7))
         c.run("apply", "shop")
         c.run("rollback", "shop")
         c.edit("shop", "bad", "good")

@@ -32,7 +32,7 @@ CommandLine::CommandLine(const std::string& text) {
       words.push_back(one);
 }
 
-std::optional<Command> CommandLine::command() const {
+std::optional<Command> CommandLine::command(const Inventory* checkout) const {
   const bool skip = has("--skip-unreachable");
   // A command may call it after this line is gone.
   const auto common = [*this, skip](ops::ChangeOptions& request) {
@@ -53,6 +53,8 @@ std::optional<Command> CommandLine::command() const {
       common(request);
       request.repeat_hooks = has("--run-hooks");
       request.canary_only = has("--canary-only");
+      if (checkout != nullptr && has("--settings") && has("--pipeline"))
+        addJobSettings(*checkout, request);
     });
   if (name == "apply")
     return applyWith([&](ops::ApplyRequest& request) {

@@ -13,7 +13,8 @@ struct CommandLine {
   // Empty if there is none. The command's name is word 0.
   std::string word(size_t at) const { return at < words.size() ? words[at] : ""; }
   // nullopt if it changes nothing, or if the simulator does not have it.
-  std::optional<Command> command() const;
+  // `checkout` is that of a job with `--settings`.
+  std::optional<Command> command(const Inventory* checkout = nullptr) const;
 
   std::vector<std::string> words;
   std::set<std::string> options;

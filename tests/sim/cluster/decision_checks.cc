@@ -24,6 +24,7 @@ void DecisionChecks::end(const OpenRequest& request, const Outcome& outcome) {
   if (line.has("--pipeline") || line.has("--stale-secrets"))
     expect(token_, token, "a deploy has undone a rotation");
   if (line.has("--pipeline")) {
+    if (line.has("--settings")) setting_.clear();  // its commit says what runs
     expect(setting_, setting, "a pipeline has undone a rollback");
     // A retire also removes the stored secrets, which would stop only this service by chance.
     const bool lacks_secrets = !request.overlaps && !cluster_.registry_was_restored &&

@@ -213,7 +213,9 @@ void Stage::startCommand(CommandLine line) {
   if (cluster_.setup.masters != Masters::kInstalled) line.options.erase("--pipeline");
   const bool is_split =
       cluster_.mutant.splits_applications && line.word(0) == "deploy" && line.word(1) == "shop";
-  std::optional<Command> command = is_split ? deployEachProcess(line) : line.command();
+  std::optional<Command> command =
+      is_split ? deployEachProcess(line)
+               : line.command(cluster_.inventoryWith(cluster_.checkout).get());
   if (!command) throw std::invalid_argument("unknown command " + line.word(0));
   Checkout checkout = line.has("--colleague") ? Checkout() : cluster_.checkout;
   if (line.has("--branch")) checkout.setting = checkout.variable = 7;

@@ -51,6 +51,9 @@ constexpr Pattern kPatterns[] = {
     {1,
      "edit setting; $ apply web; wait 12000; $ rollback web; wait 12000; $ deploy web {v} "
      "--pipeline"},
+    {2, "edit setting; $ deploy web {v} --lock-wait --pipeline --settings"},
+    {1,
+     "edit setting; $ deploy web 2 --pipeline --settings; wait 12000; $ deploy web 1 --pipeline"},
     {1, "$ restart {t} --branch"},
     {1, "$ deploy front {v} --branch"},
     {1, "$ restart {t} --uncommitted"},

@@ -24,7 +24,7 @@ bool hasUncommittedText(const FakeHost& host) {
 
 bool maySendWeb(const CommandLine& line) {
   const bool deploys = line.word(0) == "deploy" || line.word(0) == "apply";
-  return !line.has("--pipeline") &&
+  return (!line.has("--pipeline") || line.has("--settings")) &&
          (line.word(0) == "sync" || (deploys && (line.word(1) == "web" || line.word(1).empty())));
 }
 

@@ -3,6 +3,7 @@
 // - Nothing uncommitted reaches a host under `require_committed`.
 // - A command about another service does not change what a pipeline gets for `web`.
 // - A pipeline deploys the settings that an operator has just deployed, also if it waited for that.
+// - A pipeline with `--settings` deploys those of its commit, and the next one keeps them.
 // - A revert on the main branch does not count as an outdated checkout.
 #pragma once
 

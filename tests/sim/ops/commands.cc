@@ -1,5 +1,6 @@
 #include "sim/ops/commands.h"
 
+#include "model/config/spec.h"
 #include "model/core/primary.h"
 #include "ops/artifacts/release_source.h"
 #include "ops/commands/apply_inventory.h"
@@ -9,6 +10,7 @@
 #include "ops/commands/rollback.h"
 #include "ops/commands/withdraw.h"
 #include "ops/engine/sync.h"
+#include "ops/masters/job_settings.h"
 #include "sim/ops/world.h"
 
 namespace cctl::opsim {
@@ -79,6 +81,16 @@ Command deploy(const std::string& service, const std::string& version,
               own.sources.given = [&](const ServiceName&, const Version&) { return *stored; };
             return reportOf(ops::deploy(operation, own).map(ops::combineOutcomes));
           }};
+}
+
+void addJobSettings(const Inventory& checkout, ops::DeployRequest& request) {
+  const auto sent =
+      ops::encodeJobSettings(ops::jobSettingsOf(checkout, checkout.applicationOf(request.service)))
+          .and_then(ops::decodeJobSettings);
+  request.job = {.manifest = manifestDigest(checkout, request.service),
+                 .settings = std::make_shared<const ops::JobSettings>(sent.value()),
+                 .may_send_settings = true,
+                 .allows_privileged = true};
 }
 
 Command rollback(const std::string& service, const std::string& version,

@@ -39,6 +39,8 @@ using Adjust = std::function<void(Request&)>;
 
 Command deploy(const std::string& service, const std::string& version,
                const Adjust<ops::DeployRequest>& adjust = {});
+// Makes the request that of a job in this checkout, whose token has `--settings`.
+void addJobSettings(const Inventory& checkout, ops::DeployRequest& request);
 Command rollback(const std::string& service, const std::string& version = "",
                  const Adjust<ops::DeployRequest>& adjust = {}, const std::string& change = "");
 Command apply(bool skip_unreachable = false);

@@ -201,7 +201,7 @@ TEST_CASE("team: a token keeps a rollback of settings, but gives a fixed version
     mustRun(world, deploy("web", row.bad_version));
     mustRun(world, rollback("web"));
     Command job = deploy("web", "3", [&](ops::DeployRequest& request) {
-      request.job_manifest =
+      request.job.manifest =
           manifestDigest(row.job_has_reverted ? *old : *world.inventory(), ServiceName("web"));
     });
     job.run = [as_person = job.run](ops::Operation& operation) {
@@ -222,6 +222,24 @@ TEST_CASE("team: an apply that brings an edit keeps a secret that somebody else 
   SUBCASE("in a variable") { world.editFile("cluster.yaml", "red", "blue"); }
   REQUIRE(run(world, applyWith([](auto&) {}), {.by_colleague = true}).done());
   CHECK(runningValue(world, "TOKEN") == "second-token");
+}
+
+TEST_CASE("team: an apply of a revert keeps a secret that somebody else has rotated") {
+  for (const std::string file : {"services/web.yaml", "cluster.yaml"}) {
+    World world = teamWorld();
+    const RunOptions reverted{.inventory = world.inventory(), .by_colleague = true};
+    world.editFile(file, file == "cluster.yaml" ? "color: red" : "MODE: old",
+                   file == "cluster.yaml" ? "color: blue" : "MODE: new");
+    ::setenv("TEAM_TOKEN", "second-token", 1);
+    mustRun(world, deploy("web", "1"));
+    ::setenv("TEAM_TOKEN", "first-token", 1);
+    REQUIRE(run(world, sync(), reverted).done());
+    REQUIRE(
+        run(world, applyWith([](auto& request) { request.service = ServiceName("web"); }), reverted)
+            .done());
+    CHECK(runningValue(world, "MODE") + runningValue(world, "COLOR") == "oldred");
+    CHECK(runningValue(world, "TOKEN") == "second-token");
+  }
 }
 
 TEST_CASE("team: a deploy does not undo the settings of somebody else") {
