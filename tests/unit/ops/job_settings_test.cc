@@ -125,9 +125,11 @@ TEST_CASE("job settings: a crash after the rollout loses none, and the next job 
     const auto copied = [&] {
       return team.mastersCopy()->services.at(ServiceName("web")).env.at("MODE").text;
     };
-    team.job("2", atStep(step, [](Process& process) { process.kill(); }));
+    team.job("2", atStep(step, [](Process& process) { process.kill(false); }));
+    team.world.now += std::chrono::minutes(2);  // its lock expires
     CHECK(copied() == "old");
-    REQUIRE(team.inMaster(deploy("web", "3")).done());
+    const Outcome next = team.inMaster(deploy("web", "3"));
+    REQUIRE_MESSAGE(next.done(), next.text());
     CHECK(team.running() == "3 new");
     team.pass("3");
     CHECK(copied() == "new");
