@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "base/digest.h"
+#include "model/core/address_host.h"
 #include "model/core/route.h"
 #include "protocol/define.h"
 
@@ -54,6 +55,7 @@ IngressListener listenerAfter(const IngressPutRequest& request, IngressListener 
 }
 
 int formatOfRoute(const IngressRoute& route) {
+  if (isAddressHost(route.host)) return 4;
   if (isWildcardHost(route.host) || !route.options.master.empty()) return 3;
   return route.options != RouteOptions() ? 2 : 1;
 }

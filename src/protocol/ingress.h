@@ -53,8 +53,8 @@ struct IngressTable {
 std::string digestOfTable(const IngressTable& table);
 
 // Format 2 has settings that version 0.3.0 must not ignore. Format 3 has wildcard hosts, and the
-// route to the masters.
-constexpr int kNewestTableFormat = 3;
+// route to the masters. Format 4 has IP addresses as hosts.
+constexpr int kNewestTableFormat = 4;
 int formatOfRoute(const IngressRoute& route);
 int formatOfTable(const IngressTable& table);
 

@@ -6,6 +6,7 @@
 #include <charconv>
 
 #include "base/split.h"
+#include "model/core/address_host.h"
 #include "model/core/utf8.h"
 
 namespace cctl {
@@ -36,6 +37,7 @@ Result<std::string> parseDnsName(std::string_view text) {
 }
 
 Result<std::string> parseRouteHost(std::string_view text) {
+  if (isAddressHost(text)) return parseAddressHost(text);
   if (text.find('*') == std::string_view::npos) return parseDnsName(text);
   if (isWildcardHost(text) && text.size() <= 253 && std::ranges::count(text, '.') > 1)
     if (const auto domain = parseDnsName(text.substr(2))) return "*." + *domain;

@@ -4,6 +4,7 @@
 
 #include "base/split.h"
 #include "base/url.h"
+#include "model/core/address_host.h"
 #include "model/parse/read_views.h"
 #include "model/parse/reader.h"
 #include "model/parse/schema.h"
@@ -167,6 +168,9 @@ void addRoutes(const Node& node, const Manifest& manifest, std::vector<HttpRoute
   if (const Node* from = node.find("redirect_from"); from && isWildcardHost(route.redirect_to))
     problems.add(from->where(), "route.redirect_from: it cannot redirect to a wildcard",
                  "put an exact name first in `host`");
+  if (const Node* from = node.find("redirect_from"); from && isAddressHost(route.redirect_to))
+    problems.add(from->where(), "route.redirect_from: it cannot redirect to an IP address",
+                 "put a DNS name first in `host`");
   addForEachHost(map.find("redirect_from"), "route.redirect_from", route, routes, problems);
   map.finish();
 }
@@ -315,6 +319,10 @@ void checkRoutes(const Inventory& inventory, Problems& problems, Problems& warni
       if (isWildcardHost(route.host))
         checkWildcardHasCertificate(inventory, route.host, where, problems);
       if (route.cert_secret.empty()) continue;
+      if (isAddressHost(route.host))
+        problems.add(where,
+                     fmt::format("route.tls: the IP address {} serves only plain HTTP", route.host),
+                     "give it a route of its own, without `tls`");
       const HttpRoute* first = with_certificate.emplace(route.host, &route).first->second;
       if (first->service != route.service || first->cert_secret != route.cert_secret)
         problems.add(where,

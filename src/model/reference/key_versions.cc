@@ -19,6 +19,7 @@ struct KeyVersion {
   const char* since;
 };
 constexpr KeyVersion kKeyVersions[] = {
+#include "model/core/address_host.h"
 #include "model/reference/since.inc"
 };
 
@@ -71,6 +72,10 @@ constexpr ValueVersion kValueVersions[] = {
     {"wildcard host", "0.6.0",
      [](const Inventory&, const Manifest& one) {
        return std::ranges::any_of(one.routes, isWildcardHost, &HttpRoute::host);
+     }},
+    {"IP address as a route's host", "0.8.0",
+     [](const Inventory&, const Manifest& one) {
+       return std::ranges::any_of(one.routes, isAddressHost, &HttpRoute::host);
      }},
     {"name of a real-time signal", "0.5.0",
      [](const Inventory&, const Manifest& one) {

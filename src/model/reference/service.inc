@@ -1145,7 +1145,7 @@ R"json({
      ],
      "properties": {
       "host": {
-       "description": "The DNS names. `\"*.example.com\"` matches one further label, and needs `tls`. An exact name wins over it.",
+       "description": "The DNS names or IP addresses. `\"*.example.com\"` matches one further label, and needs `tls`. An exact name wins over it.",
        "anyOf": [
         {
          "type": [
@@ -1279,7 +1279,7 @@ R"json({
       ],
       "properties": {
        "host": {
-        "description": "The DNS names. `\"*.example.com\"` matches one further label, and needs `tls`. An exact name wins over it.",
+        "description": "The DNS names or IP addresses. `\"*.example.com\"` matches one further label, and needs `tls`. An exact name wins over it.",
         "anyOf": [
          {
           "type": [

@@ -1,5 +1,6 @@
 #include "ops/commands/roll_out.h"
 
+#include "model/core/address_host.h"
 #include "ops/change/carry_out.h"
 #include "ops/change/decide.h"
 #include "ops/change/observe.h"
@@ -51,7 +52,9 @@ bool lacksCertificate(Operation& operation, const Wanted& wanted) {
   const Result<IngressRecord> record = readIngressRecord(operation.registers);
   for (const WantedService& one : wanted.services)
     for (const HttpRoute& route : one.manifest().routes)
-      if (record && servedCertificate(*record, route.host).secret.empty()) return true;
+      if (record && !isAddressHost(route.host) &&
+          servedCertificate(*record, route.host).secret.empty())
+        return true;
   return false;
 }
 

@@ -2,6 +2,7 @@
 
 #include <charconv>
 
+#include "model/core/address_host.h"
 #include "model/core/route_users.h"
 #include "model/reference/key_versions.h"
 #include "ops/acme/keys.h"
@@ -34,6 +35,8 @@ Result<void> checkOwnCertificate(const IngressRecord& record, WallTime now, cons
 // A key that a shim with an older format of the ingress table would ignore, or "", and the format
 // that has it.
 std::pair<std::string, int> keyOfNewestTable(const Inventory& inventory, const Manifest& manifest) {
+  for (const HttpRoute& route : manifest.routes)
+    if (isAddressHost(route.host)) return {"host: " + route.host, 4};
   for (const HttpRoute& route : manifest.routes)
     if (route.isHttpsOnly()) return {route.master.empty() ? route.host : "serve.route", 3};
   for (const VersionedUse& use : inventory.isIngress(manifest.service)

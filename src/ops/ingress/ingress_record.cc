@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "base/stored_format.h"
+#include "model/core/address_host.h"
 #include "protocol/define.h"
 
 namespace cctl {
@@ -41,7 +42,7 @@ CCTL_DESCRIBE(IngressRecord) {
 namespace {
 
 constexpr char kIngressKey[] = "ingress";
-constexpr int kIngressFormat = 3;
+constexpr int kIngressFormat = 4;
 constexpr int kMostIngressEdits = 20;
 
 // Whether version 0.3.0 would publish the routes without some of their settings.
@@ -54,6 +55,7 @@ bool hasSettingsAfter030(const IngressRecord& record) {
 }
 
 int formatOfRecord(const IngressRecord& record) {
+  if (std::ranges::any_of(record.routes, isAddressHost, &HttpRoute::host)) return 4;
   if (std::ranges::any_of(record.routes, &HttpRoute::isHttpsOnly)) return 3;
   return hasSettingsAfter030(record) ? 2 : 1;
 }

@@ -1,4 +1,5 @@
 #include "ops/ingress/ingress_rules.h"
+#include "model/core/address_host.h"
 
 #include <algorithm>
 #include <set>
@@ -96,6 +97,7 @@ void dropSecret(IngressRecord& record, const std::string& secret) {
 }
 
 CertificateSource certificateSourceOf(const IngressRecord& record, const std::string& host) {
+  if (isAddressHost(host)) return CertificateSource::kNone;
   CertificateSource source = CertificateSource::kNone;
   for (const HttpRoute& route : record.routes) {
     if (route.host != host) continue;

@@ -102,7 +102,9 @@ protocol::IngressTable ingressTableOf(const IngressRecord& record) {
 
 protocol::IngressTable tableInFormat(protocol::IngressTable table, int format) {
   if (format >= protocol::kNewestTableFormat) return table;
-  std::erase_if(table.routes, [](const auto& route) { return formatOfRoute(route) > 2; });
+  std::erase_if(table.routes,
+                [&](const auto& route) { return formatOfRoute(route) > std::max(format, 2); });
+  if (format == 3) return table;
   std::erase_if(table.certificates, [](const auto& one) { return isWildcardHost(one.first); });
   if (format == 2) return table;
   std::set<std::string> closed;

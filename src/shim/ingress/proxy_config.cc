@@ -46,8 +46,11 @@ defaults
   timeout client-fin 30s
 )";
 
+// An IPv6 address keeps its brackets.
 constexpr char kReadHost[] =
-    "  http-request set-var(txn.host) req.fhdr(host),field(1,:),lower,rtrim(.)\n";
+    R"(  http-request set-var(txn.host) req.fhdr(host),field(1,:),lower,rtrim(.)
+  http-request set-var(txn.host) req.fhdr(host),field(1,]),lower,concat(]) if { var(txn.host) -m beg [ }
+)";
 
 constexpr char kForwardedHeaders[] =
     R"(  http-request del-header '^(x[-_]forwarded[-_].*|forwarded|x[-_]real[-_]ip)$' -m reg unless trusted
@@ -122,6 +125,13 @@ std::string balancerRules(const IngressTable& table) {
   return text;
 }
 
+// That probe asks for the host 127.0.0.1 and expects 404, even if a route has that host.
+std::string ownProbeRules(const IngressTable& table) {
+  if (std::ranges::count(table.routes, "127.0.0.1", &IngressRoute::host) == 0) return "";
+  return "  http-request return status 404 if { req.fhdr(host) -m str 127.0.0.1 } "
+         "{ req.fhdr(user-agent) -m str clusterctl-shim }\n";
+}
+
 // Consul's API takes a token in the query, which the log must not get.
 std::string masterLogRules(const IngressTable& table) {
   for (const IngressRoute& route : table.routes)
@@ -163,8 +173,9 @@ frontend public
     if (route.https) https_only.insert(route.host);
   for (const std::string& host : https_only)
     text += fmt::format("  acl https_only {}\n", hostMatcher(host));
-  return text + balancerRules(table) + kReadHost + kAccessLog + kSetRequestId + kReadLogFields +
-         kForwardedHeaders + challengeRules(table.thumbprint) + masterRules(table) +
+  return text + balancerRules(table) + ownProbeRules(table) + kReadHost + kAccessLog +
+         kSetRequestId + kReadLogFields + kForwardedHeaders + challengeRules(table.thumbprint) +
+         masterRules(table) +
          "  http-request redirect code 308 location https://%[var(txn.host)]%[pathq] if https_only "
          "!secure\n" +
          routingRulesWithRelay(table, workers.most_files) +

@@ -62,6 +62,12 @@ TEST_CASE("ingress: serve.route and wildcards are refused where they would be un
       {acme, "route: {host: '*.a.test'}", "wildcard certificate"},
       {acme, "route: {host: '*.a.test', redirect_from: a.test}", "redirect to a wildcard"},
       {acme, "route: {host: a.test, redirect_from: '*.a.test'}", "not a DNS name"},
+      {acme, "route: {host: 192.0.2.7, redirect_from: a.test}", "redirect to an IP address"},
+      {acme,
+       "secrets: {c: {env: C}}\n"
+       "route: {host: 192.0.2.7, tls: {cert: '{{secret.c}}', key: '{{secret.c}}'}}",
+       "only plain HTTP"},
+      {acme + "serve: {route: 192.0.2.7}", "", "not a DNS name"},
       {acme, "domain: a.test", "`route: {host:"}};
   for (const auto& one : cases) {
     const std::string refusal = refusalOf(std::string(fixture::kCluster) + one[0], kWeb + one[1]);
@@ -84,9 +90,24 @@ TEST_CASE("ingress: a wildcard needs new masters, but `build` does not") {
           flattenInventory(fixture::mustLoad(kWithIngress, manifest)));
 }
 
+TEST_CASE("ingress: an IP address is a host in the form of a browser, and needs new masters") {
+  CHECK(parseRouteHost("192.0.2.7").value() == "192.0.2.7");
+  CHECK(parseRouteHost("192.0.2.7.a.test").value() == "192.0.2.7.a.test");
+  for (const char* host : {"2001:DB8:0::07", "[2001:db8::7]"})
+    CHECK(parseRouteHost(host).value() == "[2001:db8::7]");
+  for (const char* host :
+       {"192.0.2", "192.0.2.256", "192.0.2.07", "192.0.2.7:80", "192.0.2.0/24", "[192.0.2.7]",
+        "[::1]:80", "[", "[]", "fe80::1%eth0", "0.0.0.0", "::", "::ffff:192.0.2.7", "*.0.2.7"})
+    CHECK_FALSE(parseRouteHost(host));
+  const Inventory inventory = fixture::mustLoad(kWithIngress, kWeb + "route: {host: 192.0.2.7}");
+  const auto uses = versionedUsesOf(inventory, inventory.services.at(ServiceName("web")));
+  CHECK_FALSE(checkMastersAccept("0.7.0", uses));
+  CHECK(checkMastersAccept("0.8.0", uses));
+}
+
 TEST_CASE("ingress: names, paths and networks cannot leave their place in a config") {
   for (const char* host : {"", "a b", "a\nb", "*", "*.test", "a.*.test", "*a.b.test", "*.*.a.test",
-                           "*.a b.test", "a.test:80", "-i", "a..b", "10.0.0.1", "a#"})
+                           "*.a b.test", "a.test:80", "-i", "a..b", "a#"})
     CHECK_FALSE(parseRouteHost(host));
   for (const char* path :
        {"", "api", "//", "/a b", "/a\n", "/a/../b", "/$A", "/%[src]", "/a}", "/'"})

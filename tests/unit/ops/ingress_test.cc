@@ -155,6 +155,26 @@ TEST_CASE("ingress: wildcards and the masters' route never use HTTP, and reach n
   }
 }
 
+TEST_CASE("ingress: an IP address gets no certificate and no redirect, and reaches no older shim") {
+  for (const char* host : {"192.0.2.7", "[2001:db8::7]"}) {
+    test::MemoryRegisters registers;
+    const WallTime now{std::chrono::hours(1)};
+    const IngressRecord record = editIngressRecord(registers, [&](IngressRecord& stored) {
+                                   stored.routes = {HttpRoute{"*.shop.test"}, HttpRoute{host}};
+                                   stored.directory = "https://ca.test/";
+                                   trackCertificates(stored, now);
+                                   return Result<void>();
+                                 }).value();
+    CHECK(Json::parse(registers.read("ingress")->value.text)["format"] == 4);
+    CHECK(dueCertificates(record, now).empty());
+    CHECK(urlOf(record, record.routes.at(1)) == fmt::format("http://{}/", host));
+    const protocol::IngressTable table = ingressTableOf(record);
+    CHECK(formatOfTable(table) == 4);
+    CHECK_FALSE(table.routes.at(1).https);
+    CHECK(tableInFormat(table, 3).routes == std::vector{table.routes.at(0)});
+  }
+}
+
 TEST_CASE("ingress: a new password guards a name that a wildcard serves during the rollout") {
   IngressRecord record;
   record.routes = {{.host = "*.shop.test"}};
