@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <array>
 #include "base/build.h"
+#include "model/core/address_host.h"
 #include "model/core/schedule.h"
 #include "model/render/links.h"
 #include "model/render/render.h"
@@ -19,7 +20,6 @@ struct KeyVersion {
   const char* since;
 };
 constexpr KeyVersion kKeyVersions[] = {
-#include "model/core/address_host.h"
 #include "model/reference/since.inc"
 };
 
