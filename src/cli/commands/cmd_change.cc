@@ -11,6 +11,7 @@
 #include "model/core/signals.h"
 #include "ops/commands/job_run.h"
 #include "ops/commands/lifecycle.h"
+#include "ops/queries/unapplied_edits.h"
 
 namespace cctl::cli {
 namespace {
@@ -162,6 +163,9 @@ Result<int> runLifecycle(Context& context, ops::Action action, const LifecycleOp
                                   : ops::lifecycle(*operation, request));
   const int exit_code = withPropagation(outcome.propagation, lifecycleExitCode(outcome));
   warnMissed(context, outcome.propagation.missed);
+  if (action == ops::Action::kRestart && !options.without_quorum && !outcome.error &&
+      !context.inMaster())
+    ops::warnOfUnappliedEdits(*operation, outcome.selected, outcome.skipped);
   if (options.now && !request.dry_run && lifecycleExitCode(outcome) == kExitOk)
     return runJobs(context, *operation, outcome.selected,
                    lifecycleJson(request, outcome, exit_code));

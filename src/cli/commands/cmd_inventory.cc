@@ -20,7 +20,7 @@
 #include "model/render/render.h"
 #include "ops/core/difference.h"
 #include "ops/core/render.h"
-#include "ops/core/render_context.h"
+#include "ops/queries/unapplied_edits.h"
 #include "release/allowed_signers.h"
 #include "transport/ssh_config.h"
 
@@ -195,48 +195,10 @@ std::string specText(const protocol::GenerationSpec& spec) {
   return text;
 }
 
-// What runs of an instance, and what would be generated now with its ports.
-struct RenderedInstance {
-  InstanceId id;
-  protocol::GenerationSpec running, fresh;
-};
-
-Result<RenderedInstance> renderPlaced(ops::Operation& operation, const Manifest& manifest,
-                                      const Placed& placed, const RenderOptions& options) {
-  CCTL_TRY(const ops::EndpointsByService endpoints,
-           ops::endpointsFor(operation.registers, manifest));
-  CCTL_TRY(ops::HostConnection * host, operation.fleet.await(placed.host));
-  RenderedInstance rendered;
-  rendered.id = placed.instance;
-  CCTL_TRY(rendered.running, host->shim->call<protocol::GenerationSpec>(
-                                 protocol::GenerationRequest{operation.ref(rendered.id), 0},
-                                 Deadline::in(ops::kRequestTimeout), operation.cancel));
-  const protocol::GenerationSpec& running = rendered.running;
-  const Version version(options.version.empty() ? running.version : options.version);
-  ops::RenderContext outside;
-  CCTL_TRY(outside.secrets, ops::secretsFor(operation, operation.inventory(), manifest,
-                                            ops::SecretsFrom::kSources, DeployHooks::kSkip));
-  CCTL_TRY(const ops::Desired desired, ops::readDesired(operation.registers, manifest.service));
-  CCTL_TRY(outside.peers, ops::peersFor(operation, operation.inventory(), manifest,
-                                        ops::placementOf(manifest.service, desired)));
-  const ops::GenerationRequestInput input{&operation.inventory(),
-                                          &manifest,
-                                          rendered.id,
-                                          version,
-                                          running.release_digest,
-                                          0,
-                                          {},
-                                          &endpoints,
-                                          "",
-                                          &outside};
-  CCTL_TRY(rendered.fresh, ops::renderToday(*host, input, running));
-  return rendered;
-}
-
 // Of the instances that the target means; only the first one without --diff.
-Result<std::vector<RenderedInstance>> renderTarget(Context& context, const Manifest& manifest,
-                                                   const Target& target,
-                                                   const RenderOptions& options) {
+Result<std::vector<ops::RenderedInstance>> renderTarget(Context& context, const Manifest& manifest,
+                                                        const Target& target,
+                                                        const RenderOptions& options) {
   CCTL_TRY(ops::Operation * operation, context.operation());
   operation->fleet.begin(operation->inventory().registry_hosts, ops::Need::kShim);
   CCTL_TRY(const ops::Desired desired, ops::readDesired(operation->registers, manifest.service));
@@ -251,9 +213,10 @@ Result<std::vector<RenderedInstance>> renderTarget(Context& context, const Manif
   std::vector<HostName> hosts;
   for (const Placed& placed : placement) hosts.push_back(placed.host);
   operation->fleet.begin(hosts, ops::Need::kShim);
-  std::vector<RenderedInstance> all;
+  std::vector<ops::RenderedInstance> all;
   for (const Placed& placed : placement) {
-    CCTL_TRY(all.emplace_back(), renderPlaced(*operation, manifest, placed, options));
+    CCTL_TRY(all.emplace_back(),
+             ops::renderPlaced(*operation, manifest, placed, Version(options.version)));
   }
   return all;
 }
@@ -265,10 +228,10 @@ void printSpec(Context& context, const protocol::GenerationSpec& spec, bool show
   context.printJson({{"format", 1}, {"generation", protocol::encode(shown)}});
 }
 
-void printDifferences(Context& context, const std::vector<RenderedInstance>& all) {
+void printDifferences(Context& context, const std::vector<ops::RenderedInstance>& all) {
   std::vector<FileDiff> diffs;
   Json list = Json::array();
-  for (const RenderedInstance& one : all) {
+  for (const ops::RenderedInstance& one : all) {
     const Difference difference = ops::differenceOf(one.running, one.fresh);
     const auto files = diffsOf(one.id.text(), difference.files);
     diffs.insert(diffs.end(), files.begin(), files.end());
@@ -278,6 +241,13 @@ void printDifferences(Context& context, const std::vector<RenderedInstance>& all
   if (context.json()) return context.printJson({{"format", 1}, {"instances", list}});
   context.print(diffs.empty() ? "no generated file differs from its copy on the host\n"
                               : diffText(diffs, context.painter()));
+  for (ops::RenderedInstance one : all) {
+    one.running.config.clear();
+    one.fresh.config.clear();
+    if (const std::string text = ops::diffOf(one.running, one.fresh); !text.empty())
+      context.print(
+          fmt::format("{} has another command or other variables:\n{}", one.id, printable(text)));
+  }
 }
 
 Result<int> printManifest(Context& context, const Inventory& inventory, const Manifest& manifest,
@@ -316,6 +286,13 @@ Result<int> runRender(Context& context, const RenderOptions& options) {
     printDifferences(context, rendered);
   else
     printSpec(context, rendered.front().fresh, options.show_secrets);
+  const Difference edits = ops::differenceOf(rendered.front().running, rendered.front().fresh);
+  if (!diff && options.version.empty() && !edits.empty())
+    context.progress().warning(
+        target.text(),
+        fmt::format(
+            "the live values differ from these ({}); 'clusterctl render {} --diff' shows both",
+            fmt::join(edits.reasons, "; "), target.text()));
   return 0;
 }
 
