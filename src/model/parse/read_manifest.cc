@@ -304,7 +304,7 @@ class ManifestReader {
     if (hosts && count && !manifest_.isGuest())
       problems_.add(node.where(),
                     "place.count goes with a group; a list of hosts gets per_host each",
-                    "remove count, or name a group");
+                    "write per_host in place of count, or name a group");
     if (hosts && node.find("spread") != nullptr)
       problems_.add(node.where(), "place.spread goes with a group", "remove it");
     if (group && !count && !per_host) manifest_.place.count = 1;
