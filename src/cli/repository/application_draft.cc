@@ -1,10 +1,12 @@
 #include "cli/repository/application_draft.h"
 
+#include <algorithm>
 #include <nlohmann/json.hpp>
 #include <set>
 
 #include "base/append.h"
 #include "base/json.h"
+#include "cli/repository/secrets_file.h"
 #include "model/compose/words.h"
 #include "model/core/route.h"
 
@@ -31,8 +33,7 @@ std::string commandYaml(const ApplicationDraft& draft, const std::string& comman
       shellLineOf(command) == fmt::format("exec {}", fmt::join(looseWordsOf(command), " ")))
     appendTo(words, looseWordsOf(command));
   else
-    words.insert(words.end(),
-                 {"/bin/sh", "-c", searchPathLine(draft.program_dirs) + shellLineOf(command)});
+    words.insert(words.end(), {"/bin/sh", "-c", shellLineOf(command)});
   return yamlWords(words);
 }
 
@@ -63,16 +64,17 @@ std::vector<std::string> wrapperOfHooks(const ApplicationDraft& draft) {
 ManifestLines webLines(const ApplicationDraft& draft) {
   const std::string& domain = draft.options.domain;
   const std::string port = draft.port == 0 ? "auto" : std::to_string(draft.port);
+  const bool has_host_header = !domain.empty() && domain.find(':') == std::string::npos;
   const std::string check = draft.health_path.empty()
                                 ? "tcp: http"
                                 : fmt::format("http: \"http:{}\"{}", draft.health_path,
-                                              domain.empty() ? "" : ", host: " + domain);
+                                              has_host_header ? ", host: " + domain : "");
   ManifestLines lines{
       fmt::format("ports: {{http: {}}}", draft.image ? "{inside: " + port + "}" : port),
       fmt::format("health: {{ready: {{{}}}}}", check),
       // Servers such as gunicorn open their port before they load the application.
       fmt::format("upgrade: {{observe: 10s{}}}", draft.overlaps() ? ", order: start-first" : "")};
-  if (!domain.empty()) lines.push_back(fmt::format("route: {{host: {}}}", domain));
+  if (!domain.empty()) lines.push_back(fmt::format("route: {{host: {}}}", yamlWord(domain)));
   return lines;
 }
 
@@ -97,7 +99,9 @@ ManifestLines processLines(const ApplicationDraft& draft, const std::string& nam
   }
   if (name == "web")
     appendTo(lines, webLines(draft));
-  else if (draft.image && draft.image->has_health_check)
+  else
+    lines.emplace_back("upgrade: {observe: 10s}");
+  if (name != "web" && draft.image && draft.image->has_health_check)
     lines.emplace_back(
         R"(health: {ready: {exec: ["true"]}}   # HEALTHCHECK is for the web server)");
   if (draft.processes.size() == 1) appendTo(lines, storageLines(draft));
@@ -125,6 +129,28 @@ std::string ApplicationDraft::sharingLine() const {
   return "data_of: " + (processes.contains("web") ? "web" : processes.begin()->first);
 }
 
+// `env` comes last, so that the user can append to it.
+std::vector<std::string> settingLinesOf(const ApplicationDraft& draft) {
+  ManifestLines lines;
+  ManifestLines links;
+  for (const BackingService& one : draft.backing)
+    links.push_back(fmt::format("{}: {}", one.link, one.nameFor(draft.options.name)));
+  if (!links.empty()) lines.push_back(fmt::format("connect: {{{}}}", fmt::join(links, ", ")));
+  if (!draft.secrets.empty()) lines.push_back(secretsFromLine(draft.options.name));
+  if (!draft.env.empty()) lines.emplace_back("env:");
+  for (const auto& [name, value] : draft.env)
+    lines.push_back(fmt::format("  {}: {}", name, yamlWord(value)));
+  return lines;
+}
+
+std::string addedWorkerText(const ApplicationDraft& draft, const std::string& name) {
+  ManifestLines lines = processLines(draft, name);
+  for (const std::string key : {"health:", "ports:", "route:"})
+    if (std::ranges::none_of(lines, [&](const std::string& one) { return one.starts_with(key); }))
+      lines.push_back(key + " null");
+  return fmt::format("  {}:\n    {}", name, fmt::join(lines, "\n    "));
+}
+
 std::string manifestOfDraft(const ApplicationDraft& draft, const std::string& host,
                             const std::string& context) {
   ManifestLines lines{"service: " + draft.options.name, fmt::format("place: {{hosts: [{}]}}", host),
@@ -136,9 +162,7 @@ std::string manifestOfDraft(const ApplicationDraft& draft, const std::string& ho
     lines.push_back("hooks:\n  pre_deploy: " +
                     commandYaml(draft, draft.migration, wrapperOfHooks(draft)));
   appendTo(lines, allProcessLines(draft));
-  if (!draft.env.empty()) lines.emplace_back("env:");
-  for (const auto& [name, value] : draft.env)
-    lines.push_back(fmt::format("  {}: {}", name, yamlWord(value)));
+  appendTo(lines, settingLinesOf(draft));
   return fmt::format("{}\n", fmt::join(lines, "\n"));
 }
 

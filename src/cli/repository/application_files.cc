@@ -2,30 +2,37 @@
 
 #include <algorithm>
 
+#include "base/append.h"
 #include "base/file.h"
 #include "cli/repository/work_tree.h"
 #include "cli/terminal/escape.h"
+#include "model/core/address_host.h"
 #include "model/parse/disk_files.h"
 #include "model/parse/load.h"
+#include "model/plan/placement.h"
 
 namespace cctl::cli {
 namespace {
 
 constexpr char kInvalidInventory[] = "nothing was written, because the inventory would be invalid";
 
-// The disk as it would be with one more file.
-class DiskWithFile final : public FileSource {
+// The disk as it would be with more files in `dir`.
+class DiskWithFiles final : public FileSource {
  public:
-  DiskWithFile(const std::string& path, std::string content)
-      : path_(realPathOf(path)), content_(std::move(content)) {}
+  DiskWithFiles(const std::string& dir, const std::vector<InitFile>& files) {
+    for (const InitFile& file : files) added_[realPathOf(dir + "/" + file.path)] = file.content;
+  }
 
   Result<std::string> read(const std::string& path) const override {
-    return realPathOf(path) == path_ ? content_ : disk_.read(path);
+    const auto found = added_.find(realPathOf(path));
+    return found != added_.end() ? found->second : disk_.read(path);
   }
   Result<std::vector<std::string>> list(const std::string& dir) const override {
-    if (realPathOf(dir) / path_.filename() != path_) return disk_.list(dir);
-    auto names = disk_.list(dir).value_or(std::vector<std::string>());
-    names.push_back(path_.filename());
+    std::vector<std::string> names;
+    for (const auto& [path, content] : added_)
+      if (realPathOf(dir) / path.filename() == path) names.push_back(path.filename());
+    if (names.empty()) return disk_.list(dir);
+    appendTo(names, disk_.list(dir).value_or(std::vector<std::string>()));
     std::ranges::sort(names);
     return names;
   }
@@ -36,8 +43,7 @@ class DiskWithFile final : public FileSource {
 
  private:
   DiskFiles disk_;
-  std::filesystem::path path_;
-  std::string content_;
+  std::map<std::filesystem::path, std::string> added_;
 };
 
 Result<Inventory> loadInitFiles(const std::vector<InitFile>& files) {
@@ -49,6 +55,12 @@ Result<Inventory> loadInitFiles(const std::vector<InitFile>& files) {
 void addDomainNotes(const Inventory& inventory, const std::string& domain,
                     std::vector<std::string>& notes) {
   if (domain.empty()) return;
+  if (isAddressHost(domain)) {
+    notes.emplace_back(
+        "The site uses plain HTTP, because an IP address gets no certificate. For HTTPS, put a DNS "
+        "name into `route`.");
+    return;
+  }
   notes.push_back(fmt::format("In DNS, {} must lead to {}.", domain,
                               inventory.hosts.at(inventory.ingress->hosts.front()).address));
   if (!inventory.ingress->acme)
@@ -56,6 +68,34 @@ void addDomainNotes(const Inventory& inventory, const std::string& domain,
         "The site uses plain HTTP. For HTTPS, accept the terms of Let's Encrypt: set "
         "`acme: {accept_terms: true}` under `ingress` in cluster.yaml, and run 'clusterctl "
         "apply'.");
+}
+
+void addBackingFiles(const ApplicationDraft& draft, const std::string& dir, const std::string& host,
+                     bool has_backups, ApplicationFiles& made) {
+  for (const BackingService& one : draft.backing) {
+    const std::string name = one.nameFor(draft.options.name);
+    made.files.push_back(
+        {fmt::format("{}/{}.yaml", dir, name), one.manifest(draft.options.name, host)});
+    made.notes.push_back(fmt::format(
+        "{0} has no backup yet. {1} this to {0}.yaml:\nbackup: {2}", name,
+        has_backups ? "Add" : "Set `backups` in cluster.yaml (docs/recipes/backup.md), and add",
+        one.backup));
+  }
+}
+
+// Each file is a manifest with the name of its service.
+Result<void> checkJoinedFiles(const Inventory& inventory, const std::vector<InitFile>& files) {
+  for (const InitFile& file : files)
+    if (const std::string name = std::filesystem::path(file.path).stem();
+        inventory.hasService(ServiceName(name)) ||
+        cctl::exists(inventory.directory + "/" + file.path))
+      return fail(Code::kUsage,
+                  "{} has {} already; init never overwrites: choose another name with --app",
+                  inventory.directory, name);
+  const auto loaded =
+      loadInventoryOrError(DiskWithFiles(inventory.directory, files), inventory.directory);
+  if (!loaded) return fail(loaded.error().context(kInvalidInventory));
+  return {};
 }
 
 Result<HostName> hostToJoin(const Inventory& inventory, const std::optional<InitHost>& given) {
@@ -104,6 +144,7 @@ Result<ApplicationFiles> filesOfNewInventory(const std::string& dir, const Appli
   ApplicationFiles made{.files = {{"inventory/cluster.yaml", cluster},
                                   {fmt::format("inventory/services/{}.yaml", options.name),
                                    manifestOfDraft(draft, host.name, ".")}}};
+  addBackingFiles(draft, "inventory/services", host.name, false, made);
   const Result<Inventory> loaded = loadInitFiles(made.files);
   if (!loaded) return fail(loaded.error().context(kInvalidInventory));
   if (const auto files = DiskFiles().list(dir + "/inventory");
@@ -119,12 +160,6 @@ Result<ApplicationFiles> filesToJoin(const Inventory& inventory, const std::stri
                                      const ApplicationDraft& draft,
                                      const std::optional<InitHost>& host) {
   const ApplicationOptions& options = draft.options;
-  const std::string name = fmt::format("services/{}.yaml", options.name);
-  const std::string path = inventory.directory + "/" + name;
-  if (inventory.hasService(ServiceName(options.name)) || cctl::exists(path))
-    return fail(Code::kUsage,
-                "{} has {} already; init never overwrites: choose another name with --app",
-                inventory.directory, options.name);
   CCTL_TRY(const HostName place, hostToJoin(inventory, host));
   if (!options.domain.empty() && !inventory.ingress)
     return fail(Code::kUsage,
@@ -132,17 +167,35 @@ Result<ApplicationFiles> filesToJoin(const Inventory& inventory, const std::stri
                 place, inventory.directory);
   const std::string context =
       realPathOf(dir).lexically_relative(realPathOf(inventory.directory + "/.."));
-  const std::string manifest = manifestOfDraft(draft, place.str(), context);
-  if (const auto loaded = loadInventoryOrError(DiskWithFile(path, manifest), inventory.directory);
-      !loaded)
-    return fail(loaded.error().context(kInvalidInventory));
-  ApplicationFiles made{.files = {{name, manifest}}};
+  ApplicationFiles made{.files = {{fmt::format("services/{}.yaml", options.name),
+                                   manifestOfDraft(draft, place.str(), context)}}};
+  addBackingFiles(draft, "services", place.str(), inventory.backups.has_value(), made);
+  CCTL_CHECK(checkJoinedFiles(inventory, made.files));
   if (cctl::exists(dir + "/inventory/cluster.yaml") && !liesIn(inventory.directory, dir))
     made.notes.push_back(fmt::format(
         "Commands without -i still use {}/inventory. If nothing was deployed from it, copy your "
         "edits to the new manifest, and delete it.",
         dir));
   addDomainNotes(inventory, options.domain, made.notes);
+  return made;
+}
+
+Result<ApplicationFiles> filesToExtend(const Inventory& inventory, const ApplicationDraft& draft) {
+  const std::string& name = draft.options.name;
+  std::set<HostName> hosts;
+  for (const ServiceName& process : inventory.processesOf(ServiceName(name)))
+    for (const HostName& host : eligibleHosts(inventory, inventory.services.at(process)))
+      hosts.insert(host);
+  if (hosts.size() != 1)
+    return fail(Code::kUsage,
+                "--with writes a service that only its own host can reach, but {} may run on {} "
+                "hosts; write that manifest yourself, without `local: true`",
+                name, hosts.size());
+  ApplicationFiles made;
+  addBackingFiles(draft, "services", hosts.begin()->str(), inventory.backups.has_value(), made);
+  CCTL_CHECK(checkJoinedFiles(inventory, made.files));
+  made.notes.push_back(fmt::format("The manifest of {} is unchanged. Merge these keys into it:\n{}",
+                                   name, fmt::join(settingLinesOf(draft), "\n")));
   return made;
 }
 

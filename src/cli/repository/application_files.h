@@ -1,4 +1,4 @@
-// The files that `init` writes for an application: a new inventory, or one more manifest.
+// The files that `init` writes for an application: a new inventory, or more manifests.
 #pragma once
 
 #include <string>
@@ -22,15 +22,18 @@ struct ApplicationFiles {
   std::vector<std::string> notes{};
 };
 
-// For both, `dir` is the application's directory, and the result is a valid inventory.
+// For these, `dir` is the application's directory, and the result is a valid inventory.
 // The paths are relative to `dir`.
 [[nodiscard]] Result<ApplicationFiles> filesOfNewInventory(const std::string& dir,
                                                            const ApplicationDraft& draft,
                                                            const InitHost& host);
-// The path is relative to the inventory. The default host is the first one of the ingress.
+// The paths are relative to the inventory. The default host is the first one of the ingress.
 [[nodiscard]] Result<ApplicationFiles> filesToJoin(const Inventory& inventory,
                                                    const std::string& dir,
                                                    const ApplicationDraft& draft,
                                                    const std::optional<InitHost>& host);
+// Only the services of --with, on the host of an application that the inventory has.
+[[nodiscard]] Result<ApplicationFiles> filesToExtend(const Inventory& inventory,
+                                                     const ApplicationDraft& draft);
 
 }  // namespace cctl::cli

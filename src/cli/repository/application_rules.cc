@@ -6,23 +6,13 @@
 #include "base/json.h"
 #include "base/split.h"
 #include "cli/repository/rails_database.h"
+#include "cli/repository/secrets_file.h"
 #include "model/compose/words.h"
 #include "model/parse/schema.h"
+#include "transport/shell_quote.h"
 
 namespace cctl::cli {
 namespace {
-
-struct RepositoryFiles {
-  const FileSource& source;
-  const std::string& dir;
-
-  Result<std::string> read(const std::string& name) const { return source.read(dir + "/" + name); }
-  bool has(const std::string& name) const {
-    const auto text = read(name);
-    return text || text.error().code != Code::kNotFound;
-  }
-  bool isRails() const { return has("bin/rails") && has("config/application.rb"); }
-};
 
 // A rule edits the draft, and returns what it has decided and why. Empty: it does not apply.
 using Decision = Result<std::string>;
@@ -32,7 +22,7 @@ struct UsualBuild {
   std::string_view language;  // its first row that matches counts
   const char* command;
   const char* script_runner;  // for the script `build` of package.json
-  const char* programs;
+  const char* programs;       // directories for PATH, separated by blanks
 };
 constexpr UsualBuild kUsualBuilds[] = {
     {"pnpm-lock.yaml", "node", "pnpm install --frozen-lockfile", "pnpm", "node_modules/.bin"},
@@ -46,7 +36,9 @@ constexpr UsualBuild kUsualBuilds[] = {
     {"poetry.lock", "python",
      "/usr/bin/python3 -m venv venv && . venv/bin/activate && poetry install --only main --no-root",
      "", "venv/bin"},
-    {"Gemfile.lock", "ruby", "bundle config set --local deployment true && bundle install", "", ""},
+    {"Gemfile.lock", "ruby",
+     "bundle config set --local deployment true && BUNDLE_BIN=vendor/bundle/bin bundle install", "",
+     "bin vendor/bundle/bin"},
     {"composer.lock", "php", "composer install --no-dev", "", ""},
     {"go.sum", "go", "go build -o bin/ ./...", "", "bin"},
     {"Cargo.lock", "rust", "cargo build --release --locked", "", ""},
@@ -72,6 +64,8 @@ constexpr KnownBase kKnownBases[] = {
 };
 
 constexpr int kPortForAnyProgram = 8080;
+constexpr char kSearchPathOfHosts[] =
+    "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
 
 KnownBase knownBaseOf(const FinalStage& image) {
   const std::string reference = compose::baseName(image.base);
@@ -110,6 +104,19 @@ int portInEnvironment(const FinalStage& image) {
                            "UVICORN_PORT", "ASPNETCORE_HTTP_PORTS", "ASPNETCORE_URLS"})
     if (image.env.contains(name)) return portAtEndOf(image.env.at(name));
   return 0;
+}
+
+// The port of EXPOSE that most likely speaks plain HTTP, as 3000 of "22 3000". 0 if there is none.
+int likeliestExposedPort(const FinalStage& image) {
+  std::vector<int> ports;
+  for (const std::string& word : image.exposed)
+    if (const int port = portAtEndOf(word); port != 0) ports.push_back(port);
+  const auto rank = [](int port) {
+    const bool is_usual = compose::isOneOf(std::to_string(port), "80 3000 4000 5000 8000 8080");
+    const bool is_for_tls = port % 1000 == 443;
+    return std::tuple(!is_usual, is_for_tls, port / 1000 != 8, port < 1024, port);
+  };
+  return ports.empty() ? 0 : std::ranges::min(ports, {}, rank);
 }
 
 // Empty unless ENTRYPOINT names a shell script of the repository.
@@ -169,6 +176,7 @@ Decision decideBuild(const RepositoryFiles& files, ApplicationDraft& draft) {
   std::set<std::string_view> languages;
   std::vector<std::string> steps;
   std::vector<std::string> sources;
+  std::string search_path;
   for (const UsualBuild& one : kUsualBuilds) {
     if (!files.has(one.file) || !languages.insert(one.language).second) continue;
     sources.push_back(fmt::format("`{}`, for {}", one.command, one.file));
@@ -178,12 +186,16 @@ Decision decideBuild(const RepositoryFiles& files, ApplicationDraft& draft) {
       sources.push_back(fmt::format("`{}`", steps.back()));
     }
     // Scripts such as gunicorn name the interpreter in the build's temporary directory.
-    if (one.language == "python")
+    if (one.language == "python") {
+      draft.python = fmt::format("{}/python", one.programs);
       steps.push_back(fmt::format(
           "find {} -type f -exec sed -i '1s|^#!.*/python.*|#!/usr/bin/env python3|' {{}} +",
           one.programs));
-    if (*one.programs != 0) draft.program_dirs.emplace_back(one.programs);
+    }
+    for (const std::string& dir : looseWordsOf(one.programs))
+      search_path += "{{release_dir}}/" + dir + ":";
   }
+  if (!search_path.empty()) draft.env["PATH"] = search_path + kSearchPathOfHosts;
   if (steps.empty()) return "none, because there is no known lock file; `build.run` sets one";
   draft.build = fmt::to_string(fmt::join(steps, " && "));
   return fmt::to_string(fmt::join(sources, "; "));
@@ -225,9 +237,16 @@ Decision decidePort(const RepositoryFiles& /*files*/, ApplicationDraft& draft) {
     draft.port = port;
     return fmt::format("{}, {}", port, source);
   }
-  return fail(Code::kUsage,
-              "the Dockerfile names {} in EXPOSE, ENV or CMD; pass the application's with --port",
-              image.exposed.size() > 1 ? "several ports" : "no port");
+  const int exposed = likeliestExposedPort(image);
+  draft.port = exposed != 0 ? exposed : kPortForAnyProgram;
+  draft.notes.push_back(
+      fmt::format("If the application ignores $PORT and serves HTTP on another port than {}, write "
+                  "that one as `inside` in the manifest.",
+                  draft.port));
+  return fmt::format("{}, passed in $PORT; {}", draft.port,
+                     exposed != 0
+                         ? fmt::format("picked from EXPOSE {}", fmt::join(image.exposed, " "))
+                         : "picked because the Dockerfile names none");
 }
 
 Decision decideReadiness(const RepositoryFiles& files, ApplicationDraft& draft) {
@@ -259,6 +278,18 @@ Decision decideUser(const RepositoryFiles& /*files*/, ApplicationDraft& draft) {
                       : "root, from USER";
 }
 
+Decision decideBacking(const RepositoryFiles& /*files*/, ApplicationDraft& draft) {
+  CCTL_TRY(draft.backing, backingServicesNamed(draft.options.with));
+  std::vector<std::string> added;
+  for (const BackingService& one : draft.backing) {
+    draft.env[one.variable] = one.urlTemplate(draft.options.name);
+    draft.stand_ins[one.variable] = fmt::format("{}://build:build@127.0.0.1:1/0", one.image);
+    draft.secrets.emplace_back(one.password);
+    added.push_back(fmt::format("{}, in ${}", one.nameFor(draft.options.name), one.variable));
+  }
+  return fmt::to_string(fmt::join(added, "; "));
+}
+
 Decision decideDatabase(const RepositoryFiles& files, ApplicationDraft& draft) {
   auto databases = productionDatabasesOfRails(files.read("config/database.yml").value_or(""));
   if (databases.empty()) return "";
@@ -286,12 +317,12 @@ Decision decideDatabase(const RepositoryFiles& files, ApplicationDraft& draft) {
                   one.file.empty() ? "a database" : one.file);
     }
   }
-  if (needs_other_file) draft.env["DATABASE_URL"] = "sqlite3:storage/production.sqlite3";
-  if (!draft.image) {
-    dirs.insert({"log", "tmp"});
-    draft.env["RAILS_ENV"] = "production";
-  }
+  const bool has_server = draft.env.contains("DATABASE_URL");
+  if (needs_other_file) draft.env.emplace("DATABASE_URL", "sqlite3:storage/production.sqlite3");
+  if (!draft.image) dirs.insert({"log", "tmp"});
   draft.kept_dirs.assign(dirs.begin(), dirs.end());
+  if (has_server)
+    return "config/database.yml names SQLite; change it to PostgreSQL, and add the gem pg";
   return fmt::format("SQLite, from config/database.yml{}",
                      needs_other_file ? "; DATABASE_URL puts it into storage/" : "");
 }
@@ -360,15 +391,66 @@ Decision decideMigration(const RepositoryFiles& files, ApplicationDraft& draft) 
   return fmt::format("`{}`, as usual for Rails", draft.migration);
 }
 
+Decision decideSettings(const RepositoryFiles& files, ApplicationDraft& draft) {
+  if ((draft.is_rails || files.isRails()) && !draft.image) {
+    draft.env["RAILS_ENV"] = "production";
+    return "RAILS_ENV=production";
+  }
+  if (!draft.django) return "";
+  std::vector<std::string> names;
+  const auto offer = [&](const char* setting, const std::string& value,
+                         const std::string& in_build) {
+    for (const std::string& name : draft.django->variablesFor(setting)) {
+      draft.env[name] = value;
+      draft.stand_ins[name] = in_build;
+      names.push_back(name);
+    }
+  };
+  if (!draft.options.domain.empty()) offer("ALLOWED_HOSTS", draft.options.domain, "localhost");
+  if (draft.env.contains("REDIS_URL"))
+    offer("CELERY_BROKER_URL", draft.env.at("REDIS_URL"), draft.stand_ins.at("REDIS_URL"));
+  return names.empty() ? ""
+                       : fmt::format("{}, which Django's settings read", fmt::join(names, ", "));
+}
+
+// Empty if the application needs none.
+std::string secretKeyOf(const RepositoryFiles& files, const ApplicationDraft& draft) {
+  if (files.isRails())
+    return files.has("config/credentials.yml.enc") ? "RAILS_MASTER_KEY" : "SECRET_KEY_BASE";
+  const auto names = draft.django.value_or(DjangoProject()).variablesFor("SECRET_KEY");
+  return names.empty() ? "" : names.back();
+}
+
 Decision decideSecrets(const RepositoryFiles& files, ApplicationDraft& draft) {
-  if (!files.isRails()) return "";
-  const char* name =
-      files.has("config/credentials.yml.enc") ? "RAILS_MASTER_KEY" : "SECRET_KEY_BASE";
-  draft.notes.push_back(
-      fmt::format("Write {0}=... into ~/{1}.env, and add this to the end of the manifest:\n{2}  "
-                  "{0}: \"{{{{secret.{0}}}}}\"\nsecrets_from: {{file: ~/{1}.env}}",
-                  name, draft.options.name, draft.env.empty() ? "env:\n" : ""));
-  return fmt::format("Rails needs {}", name);
+  const std::string name = secretKeyOf(files, draft);
+  if (name.empty()) return "";
+  const std::string value = fmt::format("{{{{secret.{}}}}}", name);
+  const bool writes_file = !draft.secrets.empty();
+  draft.stand_ins[name] = "build";
+  if (writes_file && name != "RAILS_MASTER_KEY") {  // which must fit the credentials
+    draft.env[name] = value;
+    draft.secrets.push_back(name);
+  } else {
+    draft.notes.push_back(fmt::format(
+        "Write {0}=... into {1}, and add this to the end of the manifest:\n{2}  {0}: \"{3}\"{4}",
+        name, secretsFileOf(draft.options.name), draft.env.empty() ? "env:\n" : "", value,
+        writes_file ? "" : "\n" + secretsFromLine(draft.options.name)));
+  }
+  return fmt::format("{} needs {}", files.isRails() ? "Rails" : "Django", name);
+}
+
+// A project without static files has no STATIC_ROOT, so a failure must not end the build.
+Decision decideAssets(const RepositoryFiles& /*files*/, ApplicationDraft& draft) {
+  if (!draft.django || draft.image) return "";
+  if (!draft.options.build.empty()) return "left to --build, which should run `collectstatic`";
+  std::string command;
+  for (const auto& [name, value] : draft.stand_ins) command += fmt::format("{}={} ", name, value);
+  command += ssh::shellJoin({draft.python, draft.django->manage, "collectstatic", "--noinput"});
+  draft.build += fmt::format(
+      "{}{{ {} || echo 'warning: collectstatic failed, so the release lacks its static files; "
+      "correct the error above, or remove that step from build.run' >&2; }}",
+      draft.build.empty() ? "" : " && ", command);
+  return fmt::format("`{} collectstatic` in the build, as usual for Django", draft.django->manage);
 }
 
 // A rule sees the decisions of those above it.
@@ -384,23 +466,47 @@ constexpr InitRule kInitRules[] = {
     {"port",       decidePort},
     {"ready",      decideReadiness},
     {"user",       decideUser},
+    {"services",   decideBacking},
     {"database",   decideDatabase},
     {"files",      decideFiles},
     {"workers",    decideWorkers},
     {"migration",  decideMigration},
+    {"settings",   decideSettings},
     {"secrets",    decideSecrets},
+    {"assets",     decideAssets},
 };
 // clang-format on
 
 }  // namespace
 
-Result<ApplicationDraft> draftApplication(const FileSource& source, const std::string& dir,
+Result<ApplicationDraft> draftApplication(const RepositoryFiles& files,
+                                          const AskVersion& ask_version,
                                           const ApplicationOptions& options) {
-  ApplicationDraft draft{.options = options};
+  ApplicationDraft draft{.options = options, .django = findDjangoProject(files)};
   for (const InitRule& rule : kInitRules) {
-    CCTL_TRY(const std::string decision, rule.decide({source, dir}, draft));
+    CCTL_TRY(const std::string decision, rule.decide(files, draft));
     if (!decision.empty()) draft.decisions.emplace_back(rule.subject, decision);
   }
+  if (draft.image) return draft;
+  for (const std::string& pin : findUnmetPins(files, ask_version))
+    draft.notes.push_back(pin +
+                          ". The build and the host use the runtime that they have installed. For "
+                          "that version, install it on both, or add a Dockerfile.");
+  return draft;
+}
+
+Result<ApplicationDraft> draftProcesses(const RepositoryFiles& files, bool has_image) {
+  ApplicationDraft draft;
+  CCTL_CHECK(decideProgram(files, draft));
+  if (!has_image) draft.image.reset();
+  return draft;
+}
+
+Result<ApplicationDraft> draftBackingServices(const RepositoryFiles& files,
+                                              const ApplicationOptions& options) {
+  ApplicationDraft draft{.options = options};
+  CCTL_TRY(const std::string decision, decideBacking(files, draft));
+  draft.decisions.emplace_back("services", decision);
   return draft;
 }
 

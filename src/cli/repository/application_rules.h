@@ -3,13 +3,20 @@
 #pragma once
 
 #include "cli/repository/application_draft.h"
-#include "model/parse/file_source.h"
+#include "cli/repository/runtime_pins.h"
 
 namespace cctl::cli {
 
 // An error says which option or file is needed.
-[[nodiscard]] Result<ApplicationDraft> draftApplication(const FileSource& source,
-                                                        const std::string& dir,
+[[nodiscard]] Result<ApplicationDraft> draftApplication(const RepositoryFiles& files,
+                                                        const AskVersion& ask_version,
                                                         const ApplicationOptions& options);
+
+// Only the commands, for an application that has its manifest.
+[[nodiscard]] Result<ApplicationDraft> draftProcesses(const RepositoryFiles& files, bool has_image);
+
+// Only what --with adds, for an application that has its manifest.
+[[nodiscard]] Result<ApplicationDraft> draftBackingServices(const RepositoryFiles& files,
+                                                            const ApplicationOptions& options);
 
 }  // namespace cctl::cli

@@ -18,13 +18,6 @@ void preferBuilds(BuildContexts& builds, const Matches& matches) {
   if (std::ranges::any_of(builds, matches)) std::erase_if(builds, std::not_fn(matches));
 }
 
-// Empty if the directory is missing, or in no repository.
-std::filesystem::path repositoryAround(std::filesystem::path dir) {
-  for (; isDirectory(dir) && dir.has_relative_path(); dir = dir.parent_path())
-    if (cctl::exists((dir / ".git").string())) return dir;
-  return {};
-}
-
 void preferCurrentRepository(BuildContexts& builds) {
   const std::filesystem::path here = realPathOf(".");
   const std::filesystem::path top = repositoryAround(here);
@@ -35,6 +28,12 @@ void preferCurrentRepository(BuildContexts& builds) {
 }
 
 }  // namespace
+
+std::filesystem::path repositoryAround(std::filesystem::path dir) {
+  for (; isDirectory(dir) && dir.has_relative_path(); dir = dir.parent_path())
+    if (cctl::exists((dir / ".git").string())) return dir;
+  return {};
+}
 
 std::filesystem::path directoryToBuild(const Inventory& inventory, const BuildSettings& settings,
                                        const CancelToken& cancel) {

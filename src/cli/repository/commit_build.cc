@@ -14,6 +14,7 @@
 #include "cli/repository/builders.h"
 #include "cli/repository/built_service.h"
 #include "cli/repository/procfile.h"
+#include "cli/repository/worker_advice.h"
 #include "model/parse/disk_files.h"
 #include "model/parse/load.h"
 #include "ops/artifacts/source_commit.h"
@@ -188,8 +189,10 @@ Result<CommitBuild> planBuild(Context& context, const ServiceName& name) {
     context.progress().warning(
         application.str(),
         fmt::format("the manifest lacks these commands of the Procfile, so they do not run: {}; "
-                    "copy them into the manifest, or delete them",
-                    fmt::join(procfile.unused, ", ")));
+                    "copy them into the manifest, or delete them{}",
+                    fmt::join(procfile.unused, ", "),
+                    adviseOnNewWorkers({DiskFiles(), (tree.top / tree.context).string()},
+                                       *inventory, application, procfile.unused)));
   const BuildSettings whole = withBundledVariables(*inventory, name);
   return CommitBuild{application,
                      versionOfBuild(tree, whole),

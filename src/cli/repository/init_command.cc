@@ -5,17 +5,22 @@
 #include <nlohmann/json.hpp>
 
 #include "base/file.h"
+#include "base/subprocess.h"
 #include "cli/exit_codes.h"
 #include "cli/format/report.h"
 #include "cli/repository/application_files.h"
 #include "cli/repository/application_rules.h"
+#include "cli/repository/secrets_file.h"
 #include "cli/repository/work_tree.h"
+#include "model/core/address_host.h"
 #include "model/parse/disk_files.h"
 #include "model/parse/schema.h"
 #include "transport/shell_quote.h"
 
 namespace cctl::cli {
 namespace {
+
+constexpr Millis kVersionQueryTime{30'000};
 
 struct InitOptions {
   std::string dir = ".";
@@ -30,16 +35,26 @@ struct InitOptions {
 
 Result<int> writeInitFiles(Context& context, const std::string& dir,
                            const std::vector<InitFile>& files, const std::string& decisions,
-                           const std::string& next_steps) {
+                           const std::string& next_steps, const SecretsAddition& secrets = {}) {
   for (const InitFile& file : files)
     if (cctl::exists(dir + "/" + file.path))
       return fail(Code::kUsage,
-                  "{}/{} exists already; init never overwrites: name another directory, or add an "
-                  "application to an inventory with -i",
+                  "{}/{} exists already; init never overwrites: name another directory, or add to "
+                  "an inventory with -i",
                   dir, file.path);
   const bool dry_run = context.globals().dry_run;
   std::string text;
   Json written = Json::array();
+  // The secrets come first: after a failure here, the same command can run again.
+  if (!dry_run) CCTL_CHECK(appendSecrets(secrets));
+  if (!secrets.missing.empty()) {
+    text += fmt::format("{} {} to {}, which only you can read; keep a copy of it\n",
+                        dry_run ? "would add" : "added", fmt::join(secrets.missing, ", "),
+                        secrets.path);
+    written.push_back(secrets.path);
+  }
+  if (!secrets.present.empty())
+    text += fmt::format("kept {} in {}\n", fmt::join(secrets.present, ", "), secrets.path);
   for (const InitFile& file : files) {
     const std::string path = dir + "/" + file.path;
     text += fmt::format("{} {}\n", dry_run ? "would write" : "wrote", path);
@@ -92,6 +107,29 @@ std::string decisionsText(const ApplicationDraft& draft, const ApplicationFiles&
   return printable(text);
 }
 
+std::string nextStepsText(const ApplicationDraft& draft, const std::string& cd_line,
+                          const std::string& deploy) {
+  std::string text =
+      fmt::format("\nTo {}build the current git commit and roll it out:\n{}",
+                  draft.backing.empty() ? "" : "start what the application needs, ", cd_line);
+  for (const BackingService& one : draft.backing)
+    text += fmt::format("  clusterctl deploy {} {}{}\n", one.nameFor(draft.options.name), one.tag,
+                        &one == &draft.backing.front() ? " --install-packages" : "");
+  return fmt::format("{}  clusterctl {}\n", text, deploy);
+}
+
+std::string askInstalledVersion(const std::string& program) {
+  const auto done = runSubprocess({{program, "--version"}, ""}, Deadline::in(kVersionQueryTime));
+  return done && done->exit_status == 0 ? done->out : "";
+}
+
+// Whether the command only adds the services of --with to an application of the inventory.
+bool extendsApplication(const Inventory* joined, const ApplicationOptions& options) {
+  return joined != nullptr && joined->hasService(ServiceName(options.name)) &&
+         !options.with.empty() &&
+         options == ApplicationOptions{.name = options.name, .with = options.with};
+}
+
 Result<int> initApplication(Context& context, const InitOptions& options, const InitHost& host) {
   ApplicationOptions application = options.application;
   if (application.name.empty()) application.name = nameOfDirectory(options.dir);
@@ -99,24 +137,32 @@ Result<int> initApplication(Context& context, const InitOptions& options, const 
     return fail(Code::kUsage, "{}; name the application with --app", name.error().message);
   CCTL_TRY(const Inventory* joined, inventoryToJoin(context, options));
   if (!application.domain.empty()) {
-    CCTL_TRY(application.domain, asUsage(parseDnsName(application.domain)));
-    if (joined == nullptr && !application.accept_terms)
+    const auto parse = isAddressHost(application.domain) ? parseAddressHost : parseDnsName;
+    CCTL_TRY(application.domain, asUsage(parse(application.domain)));
+    if (joined == nullptr && !application.accept_terms && !isAddressHost(application.domain))
       application.accept_terms = asksForTerms(context);
   }
   if (context.cancel().cancelled()) return fail(Code::kCancelled, "interrupted");
-  CCTL_TRY(const ApplicationDraft draft, draftApplication(DiskFiles(), options.dir, application));
+  const DiskFiles disk;
+  const RepositoryFiles files{disk, options.dir};
+  const bool extends = !options.host && extendsApplication(joined, application);
+  CCTL_TRY(const ApplicationDraft draft,
+           extends ? draftBackingServices(files, application)
+                   : draftApplication(files, askInstalledVersion, application));
   CCTL_TRY(const ApplicationFiles made,
            joined == nullptr ? filesOfNewInventory(options.dir, draft, host)
+           : extends         ? filesToExtend(*joined, draft)
                              : filesToJoin(*joined, options.dir, draft,
-                                           options.host ? std::optional(host) : std::nullopt));
+                                   options.host ? std::optional(host) : std::nullopt));
+  CCTL_TRY(const SecretsAddition secrets,
+           planSecretsAddition(application.name, draft.secrets, options.dir));
   const std::string text = decisionsText(draft, made);
-  const std::string next = "\nTo build the current git commit and roll it out:\n";
   if (joined == nullptr)
     return writeInitFiles(context, options.dir, made.files, text,
-                          next + options.cdLine() + "  clusterctl deploy\n");
-  return writeInitFiles(
-      context, joined->directory, made.files, context.advice().in(text),
-      context.advice().in(fmt::format("{}  clusterctl deploy {}\n", next, application.name)));
+                          nextStepsText(draft, options.cdLine(), "deploy"), secrets);
+  return writeInitFiles(context, joined->directory, made.files, context.advice().in(text),
+                        context.advice().in(nextStepsText(draft, "", "deploy " + application.name)),
+                        secrets);
 }
 
 Result<int> runInit(Context& context, const InitOptions& options) {
@@ -150,6 +196,7 @@ Run defineInit(CLI::App& app) {
   app.add_option("--build", application.build);
   app.add_option("--run", application.run);
   app.add_option("--port", application.port)->check(CLI::Range(1, 65535));
+  app.add_option("--with", application.with)->allow_extra_args(false)->delimiter(',');
   app.callback(
       [options, &app] { options->names_inventory = app.get_parent()->count("--inventory") > 0; });
   return [options](Context& context) { return runInit(context, *options); };

@@ -15,6 +15,7 @@ namespace {
 std::string shellLineOfRun(const std::vector<TemplateText>& run) {
   if (run.size() == 3 && run[1].text == "-c") {
     const std::string& script = run[2].text;
+    // Up to 0.7.0, `init` set PATH in each command.
     const size_t after_path = script.starts_with("PATH=$PWD/") ? script.find(';') + 1 : 0;
     return shellLineOf(std::string(withoutBlanks(script.substr(after_path))));
   }
@@ -57,10 +58,6 @@ std::string shellLineOf(const std::string& command) {
       command.find_first_of(";&|(\n") == std::string::npos && first != "exec" && first != ".";
   const char* prefix = first.find('=') == std::string::npos ? "exec " : "exec env ";
   return is_simple ? prefix + command : command;
-}
-
-std::string searchPathLine(const std::vector<std::string>& dirs) {
-  return dirs.empty() ? "" : fmt::format("PATH=$PWD/{}:$PATH; ", fmt::join(dirs, ":$PWD/"));
 }
 
 ops::ProcfileUse compareProcfile(const Procfile& procfile, const Inventory& inventory,

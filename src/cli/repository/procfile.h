@@ -22,9 +22,6 @@ std::string_view withoutBlanks(std::string_view text);
 // The argument of `sh -c` for one of its commands.
 std::string shellLineOf(const std::string& command);
 
-// What precedes that, so that the shell finds programs in these directories of the release.
-std::string searchPathLine(const std::vector<std::string>& dirs);
-
 // A line is unused if its command is neither a `run` of the application nor its `pre_deploy`.
 ops::ProcfileUse compareProcfile(const Procfile& procfile, const Inventory& inventory,
                                  const ServiceName& application);

@@ -60,9 +60,7 @@ class InitTest(BuildCase):
         for files, code, text in (({"compose.yaml": ""}, 64, "clusterctl import"),
                                   ({"Procfile": "\nweb"}, 65, "Procfile:2"),
                                   ({"Procfile": "web: a\nweb: b"}, 65, "twice"),
-                                  ({"Procfile": "worker: a"}, 65, "no process `web`"),
-                                  ({"Dockerfile": "EXPOSE $PORT"}, 64, "--port"),
-                                  ({"Dockerfile": "EXPOSE 80 443"}, 64, "--port")):
+                                  ({"Procfile": "worker: a"}, 65, "no process `web`")):
             self.repo.write(files)
             self.assertIn(text, self.repo.run("init", "--domain=shop.test", check=code).stderr)
             self.assertFalse((self.repo.path / "inventory").exists())

@@ -2,6 +2,7 @@
 
 import json
 import os
+import re
 import shutil
 import tempfile
 import unittest
@@ -34,9 +35,9 @@ class InitCase(unittest.TestCase):
         repo.commit(files)
         return repo
 
-    def init(self, files, *options):
+    def init(self, files, *options, domain="shop.test"):
         self.shop = self.repository("shop", files)
-        self.said = self.shop.run("init", "--domain=shop.test", *options).stdout
+        self.said = self.shop.run("init", f"--domain={domain}", *options).stdout
         return self.read("services/shop.yaml")
 
     def read(self, name):
@@ -55,12 +56,23 @@ class RulesTest(InitCase):
                 self.assertEqual("--build-arg" in self.said, name == "nextjs")
                 self.assertRegex(self.said, f"(?s)port +{port}, .*files vanish.*\nstateful: true\nvolumes: ")
 
-    def test_the_other_two_ask_for_their_port(self):
+    def test_the_other_two_get_a_port(self):
         for name, tmpfs in ("spring", ["/tmp"]), ("phoenix", None):
-            repo = self.repository("shop", dockerfile(name))
-            self.assertIn("--port", repo.run("init", "--app=shop", check=64).stderr)
+            self.assertEqual(self.init(dockerfile(name))["ports"], {"http": {"inside": 8080}})
+            self.assertIn("8080, passed in $PORT; picked because", self.said)
             manifest = self.init(dockerfile(name), "--port=4000")
             self.assertEqual((manifest["user"], manifest.get("tmpfs")), ("auto", tmpfs))
+
+    def test_it_picks_one_of_several_ports(self):
+        for exposed, port in {"80 443": 80, "22 3000": 3000, "1025 8025": 8025, "8443 9000": 9000, "$P": 8080}.items():
+            self.assertEqual(self.init({"Dockerfile": f"FROM x\nEXPOSE {exposed}"})["ports"]["http"]["inside"], port)
+            self.assertIn("picked", self.said)
+
+    def test_an_address_in_place_of_a_domain(self):
+        for given, host in ("192.0.2.7", "192.0.2.7"), ("2001:DB8::7", "[2001:db8::7]"):
+            self.assertEqual(self.init(rails("<<: *default"), domain=given)["route"], {"host": host})
+            self.assertNotRegex(self.said, "In DNS|accept_terms")
+        self.shop.run("init", "new", "--run=a", "--domain=192.0.2.777", check=64)
 
     def test_ports_in_commands(self):
         for lines in ("CMD pg_isready -p 5432 && serve --port=81", "CMD serve -p ${PORT:-81}",
@@ -73,7 +85,8 @@ class RulesTest(InitCase):
         for name, more in dict(rails={}, go={"entrypoint": []}, django=own_check).items():
             manifest = self.init({**dockerfile(name), "Procfile": PROCFILE})
             self.assertNotIn("run", manifest["processes"]["web"])
-            self.assertEqual(manifest["processes"]["worker"], {"run": ["bin/jobs", "--all"], **more})
+            self.assertEqual(manifest["processes"]["worker"],
+                             {"run": ["bin/jobs", "--all"], "upgrade": {"observe": "10s"}, **more})
             self.assertEqual(manifest["hooks"]["pre_deploy"], ["/bin/sh", "-c", 'exec bin/migrate "$DATABASE_URL"'])
             self.assertNotIn("Procfile", self.shop.run("release", "build", "--dry-run").stderr)
 
@@ -163,6 +176,129 @@ class RulesTest(InitCase):
             self.assertEqual(self.read("cluster.yaml")["hosts"], hosts)
         for host in "@a", "ann@", "a b@c", "a:22":
             self.assertIn("USER@", self.shop.run("init", "new", "--host", host, check=64).stderr)
+
+
+class RuntimeTest(InitCase):
+    def test_the_search_path_is_that_of_the_service(self):
+        for name, programs in {"requirements.txt": "venv/bin", "uv.lock": ".venv/bin", "yarn.lock": "node_modules/.bin",
+                               "Gemfile.lock": "vendor/bundle/bin"}.items():
+            manifest = self.init({"Procfile": "web: serve", name: ""})
+            self.assertIn("{{release_dir}}/%s:/usr/" % programs, manifest["env"]["PATH"])
+            self.assertEqual(manifest["run"][2], "exec serve")
+
+    def test_a_command_with_its_own_search_path_still_matches_the_procfile(self):
+        self.init({"Procfile": "web: serve"})
+        self.shop.edit("services/shop.yaml", "exec serve", "PATH=$PWD/venv/bin:$PATH; exec serve")
+        self.assertNotIn("Procfile", self.shop.run("release", "build", "--dry-run").stderr)
+
+    def test_static_files_are_collected_or_the_build_warns(self):
+        manage = "import os, sys  # django\nos.environ['DATABASE_URL']\nopen(sys.argv[1], 'w')"
+        for options in [], ["--with=postgres"]:
+            self.init({"Procfile": "web: serve", "my site/manage.py": manage}, *options)
+            self.assertEqual("warning: collectstatic failed" in self.shop.run("release", "build").stderr, not options)
+            self.assertEqual(len(list(self.shop.path.rglob("collectstatic"))), len(options))
+        self.assertEqual(self.init({"Procfile": "web: serve", "manage.py": "import flask"})["build"], {})
+
+    def test_a_pin_of_another_runtime_is_reported(self):
+        for files, is_reported in (({"runtime.txt": "python-2.7.18"}, True), ({".python-version": "3"}, False),
+                                   ({"runtime.txt": "python-2.7.18", **dockerfile("go")}, False)):
+            self.init({"Procfile": "web: serve", **files})
+            self.assertEqual("but this machine's /usr/bin/python3 is 3." in self.said, is_reported)
+
+
+class AdviceTest(InitCase):
+    def test_the_lines_for_a_new_worker_fit_the_manifest(self):
+        for files in {}, dockerfile("django"), dockerfile("go"), rails("<<: *default"):
+            procfile = "web: serve\n"
+            before = self.init({**files, "Procfile": procfile})
+            for name in "worker", "clock":
+                procfile += f"{name}: bin/{name}\n"
+                self.shop.commit({"Procfile": procfile})
+                said = self.shop.run("release", "build", "--dry-run").stderr
+                self.shop.edit("services/shop.yaml", r"\Z", re.search(r"Add .*?:\n(.*route: null\n)", said, re.S)[1])
+                self.assertNotIn("Procfile", self.shop.run("release", "build", "--dry-run").stderr)
+                web, added = (yaml.safe_load(self.shop.run("render", f"shop-{one}", "--manifest").stdout)
+                              for one in ("web", name))
+                self.assertEqual(web["route"], before["route"])
+                self.assertEqual(added.keys() & {"ports", "route", "stateful"}, set())
+
+    def test_the_hint_for_replicas_fits_the_manifest(self):
+        self.init(dockerfile("go"))
+        self.shop.edit("services/shop.yaml", "place: {", "place: {replicas: 3, ")
+        hint = re.search("write like `(.*?)`", self.shop.run("validate", check=65).stderr)[1]
+        self.shop.edit("services/shop.yaml", "replicas: 3", hint)
+        self.shop.run("validate")
+        self.assertIn("per_host", self.shop.run("scale", "shop=3", check=64).stderr)
+
+
+class WithTest(InitCase):
+    def setUp(self):
+        super().setUp()
+        self.secrets = self.top / "shop.env"
+
+    def test_both_servers(self):
+        manifest = self.init({"Procfile": PROCFILE}, "--with", "redis", "--with=postgres,redis")
+        self.assertEqual(manifest["connect"], {"db": "shop-db", "redis": "shop-redis"})
+        self.assertEqual(manifest["env"].keys(), {"DATABASE_URL", "REDIS_URL"})
+        for name in manifest["connect"].values():
+            self.assertTrue(self.read(f"services/{name}.yaml")["ports"]["main"]["local"])
+            self.assertRegex(self.said, rf"clusterctl deploy {name} \d+\.\d+")
+            self.shop.edit(f"services/{name}.yaml", r"\Z", re.search(f"{name}.yaml:\n(backup: .*\n)", self.said)[1])
+        self.shop.add_settings(secrets={"key": {"env": "KEY"}},
+                               backups={"repository": "sftp:vault:/a", "env": {"RESTIC_PASSWORD": "{{secret.key}}"}})
+        self.assertEqual(self.shop.run("validate").stderr, "")
+        passwords = re.fullmatch(r"DB_PASSWORD=(\w{64})\nREDIS_PASSWORD=(\w{64})\n", self.secrets.read_text()).groups()
+        self.assertNotEqual(*passwords)
+        self.shop.commit()
+        self.assertNotRegex(self.said + self.shop.git("show"), "|".join(passwords))
+        self.assertEqual(self.secrets.stat().st_mode & 0o777, 0o600)
+
+    def test_it_replaces_nothing(self):
+        own = "# mine\nexport DB_PASSWORD='correct horse'"
+        self.secrets.symlink_to("vault.env")
+        self.secrets.write_text(own)
+        self.init({"Procfile": PROCFILE}, "--with=postgres,redis")
+        self.assertRegex((self.top / "vault.env").read_text(), rf"^{own}\nREDIS_PASSWORD=\w+\n$")
+        self.assertIn("kept DB_PASSWORD", self.said)
+
+    def test_mistakes_and_dry_runs_write_nothing(self):
+        repo = self.repository("shop", {"Procfile": "web: a\nredis: b"})
+        self.assertIn("postgres or redis", repo.run("init", "--with=mysql", check=64).stderr)
+        self.assertIn("shop-redis", repo.run("init", "--with=redis", check=65).stderr)
+        self.assertIn("inside", repo.run("init", "--with=postgres", check=65, HOME=repo.path).stderr)
+        self.assertIn("HOME", repo.run("init", "--with=postgres", check=65, HOME="").stderr)
+        self.assertIn("would add", repo.run("init", "--with=postgres", "--dry-run").stdout)
+        self.assertFalse(self.secrets.exists())
+        for text in "A='open", "DB_PASSWORD=":
+            self.secrets.write_text(text)
+            self.assertIn("shop.env", repo.run("init", "--with=postgres", check=65).stderr)
+            self.assertEqual(self.secrets.read_text(), text)
+        self.assertEqual(repo.git("status", "--porcelain"), "")
+
+    def test_a_later_server_and_staging(self):
+        before = self.init({"Procfile": PROCFILE})
+        command = "-i", "inventory", "init", "--with=postgres"
+        said = self.shop.run(*command).stdout
+        self.assertEqual(self.read("services/shop.yaml"), before)
+        self.shop.edit("services/shop.yaml", r"\Z", re.search(r"Merge these.*\n((.+\n)+)", said)[1])
+        self.assertIn("DATABASE_URL=postgres://shop:", self.shop.run("render", "shop", "--sample").stdout)
+        self.assertIn("has shop-db already", self.shop.run(*command, check=64).stderr)
+        self.shop.run(*command, "--app=staging")
+        self.assertEqual(self.read("services/staging.yaml")["connect"], {"db": "staging-db"})
+        self.assertNotEqual((self.top / "staging.env").read_text(), self.secrets.read_text())
+
+    def test_frameworks_get_the_variables_that_they_read(self):
+        files = {"Procfile": PROCFILE, "manage.py": "import django", "config/settings/base.py":
+                 "env('DJANGO_SECRET_KEY'), env(\"ALLOWED_HOSTS\")\n# env('CELERY_BROKER_URL')"}
+        self.assertEqual(self.init(files)["env"], {"ALLOWED_HOSTS": "shop.test"})
+        self.assertIn("Write DJANGO_SECRET_KEY=", self.said)
+        self.assertEqual(self.init(files, "--with=redis")["env"].keys(),
+                         {"ALLOWED_HOSTS", "DJANGO_SECRET_KEY", "REDIS_URL"})
+        self.assertIn("\nDJANGO_SECRET_KEY=", self.secrets.read_text())
+        manifest = self.init({**rails("<<: *default"), "config/credentials.yml.enc": ""}, "--with=postgres")
+        self.assertRegex(manifest["env"]["DATABASE_URL"], "^postgres:")
+        self.shop.edit("services/shop.yaml", r"\Z", re.search(r"Write RAILS_MASTER_KEY.*\n((.+\n)+)", self.said)[1])
+        self.shop.run("validate")
 
 
 class JoinTest(InitCase):
