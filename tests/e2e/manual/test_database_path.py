@@ -141,7 +141,7 @@ class PathTest(GuideCase):
         files = PYTHON_FILES
         self.repo.commit({**files, "wsgi.py": files["wsgi.py"] + WRITER, "text": "one"})
         self.token = self.follow_steps()
-        self.service, self.dropped = "postgres", set()
+        self.service, self.dropped = "shop-db", set()
         self.query(SCHEMA)
         self.description = self.query(DESCRIPTION)
         self.assertIn("Asia/Tokyo", "".join(self.description))
@@ -173,7 +173,8 @@ class PathTest(GuideCase):
         self.install_programs()
         self.start_with_the_guide()
         for heading in sections_of(read_recipe("../database.md")):
-            self.follow("../database.md", heading)
+            if heading != "Load a dump":  # it replaces rows; see test_first_site.py
+                self.follow("../database.md", heading)
         self.assertRegex(self.query("SELECT current_setting('max_connections'), version()")[0], r"^200\|\w+ 18")
         self.follow("production.md")
         self.follow("patroni.md", "Prepare the hosts")

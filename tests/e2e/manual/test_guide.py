@@ -1,6 +1,5 @@
 """Follows docs/production.md with a Procfile, a Dockerfile, a second application and staging."""
 
-import re
 import shutil
 import subprocess
 import unittest
@@ -42,7 +41,6 @@ class SharedHostTest(GuideCase):
         shop = self.repo
         shop.commit({**PYTHON_FILES, "text": "one"})
         shop_token = self.follow_steps()
-        image = re.search("image: .*\nmounts: .*\n", self.page)[0]
 
         self.repo, self.page = Repository(self.home / "blog", shop.environment), SECOND_APPLICATION
         self.repo.commit({"Procfile": "web: /usr/bin/python3 -m http.server $PORT", "index.html": "first"})
@@ -52,7 +50,7 @@ class SharedHostTest(GuideCase):
         self.push_with_inventory(shop, {"index.html": "second"}, blog_token)
         shutil.rmtree(self.repo.path)
 
-        self.repo, self.page = shop, STAGING.replace("image: postgres\n", image)
+        self.repo, self.page = shop, STAGING
         self.push({"text": "next"}, self.follow_steps())
         self.assertEqual((self.visit(), self.visit("staging")), ("one 2", "next 1"))
         self.push({"text": "two"}, shop_token)

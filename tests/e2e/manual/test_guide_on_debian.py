@@ -10,17 +10,13 @@ from harness import wait_for
 
 class BareDebian(GuideCase):
     OPTIONS = {"systemd": [1], "fast": False}
+    PROGRAMS = "/mnt/machine-usr"  # the host lacks this machine's programs
 
     def test_node(self):
         self.follow_with_dockerfile()
 
     def as_root(self, script):
         return self.c.bed.ssh(1, script, user="root", timeout=600).stdout
-
-    def replace_image(self):
-        """The stand-in for PostgreSQL's image needs this machine's programs, and not those of the host."""
-        super().replace_image()
-        self.replace("host: /usr,", "host: /mnt/machine-usr,")
 
     def shell(self, script, *arguments, **options):
         if "--install-packages" not in script:

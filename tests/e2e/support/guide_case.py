@@ -67,6 +67,7 @@ process.on('SIGTERM', () => process.exit());
 
 class GuideCase(ImageTest):
     HOSTS = 2  # the last one has the backups and the webhook
+    PROGRAMS = "/usr"  # on the host, for the stand-in of PostgreSQL's image
 
     def setUp(self):
         self.home = Path(self.c.directory)
@@ -111,8 +112,10 @@ class GuideCase(ImageTest):
         self.tool("skopeo", "login", "--authfile", self.home / ".config/containers/auth.json", "-uci", "-psesame",
                   registry)
         self.publish_image("18.6-trixie")
-        self.replace("image: postgres\n",
-                     f"image: {registry}/postgres\nmounts: [{{host: /usr, inside: /usr, read_only: true}}]\n")
+
+    def use_stand_in(self, application):
+        self.repo.edit(f"services/{application}-db.yaml", "image: postgres", f"image: {self.registry}/postgres\n"
+                       f"mounts: [{{host: {self.PROGRAMS}, inside: /usr, read_only: true}}]")
 
     def shell(self, script, directory=None, check=0, typed="", **variables):
         """In this shell, the DNS names lead to the host."""
@@ -157,6 +160,9 @@ class GuideCase(ImageTest):
                 last_line = self.shell(block).splitlines()[-1]
                 if block.startswith("clusterctl init"):
                     self.repo.edit("cluster.yaml", "acme: .*", f"acme: {json.dumps(self.authority.settings())}")
+                if found := re.search(r"init --app (\w+) .*--with postgres", block):
+                    self.use_stand_in(found[1])
+                    self.repo.commit()
         return last_line
 
     def push(self, files, token, check=0):
@@ -165,7 +171,7 @@ class GuideCase(ImageTest):
         self.elsewhere(step["run"], token, job.path, check=check, RUNNER_TEMP=self.home / "runner", **step["env"])
 
     def change_password(self):
-        self.shell("script -qec 'clusterctl run --inside --tty postgres -- psql' /dev/null",
+        self.shell("script -qec 'clusterctl run --inside --tty shop-db -- psql' /dev/null",
                    typed="ALTER ROLE shop PASSWORD 'a-newer-password';\n\\q\n")
         self.shell("sed -i 's/^DB_PASSWORD=.*/DB_PASSWORD=a-newer-password/' ~/shop.env; clusterctl apply --yes")
 
@@ -180,6 +186,7 @@ class GuideCase(ImageTest):
         hour = time.gmtime().tm_hour
         token = self.follow_steps()
         self.assertEqual(self.warnings, [], "\n".join(self.warnings))
+        self.assertNotIn("not applied", self.shell("clusterctl restart --host host1 --dry-run 2>&1"))
         self.assertIn("[shop]", self.c.bed.exec(self.HOSTS, "cat /opt/alerts").stdout)
 
         self.change_password()  # the restore below must not bring back the old one
@@ -201,7 +208,7 @@ class GuideCase(ImageTest):
         modules = [images.file(str(path), path.read_bytes())
                    for name in ("acorn", "acorn-walk", "cjs-module-lexer", "minimatch", "undici")
                    for path in Path("/usr/share/nodejs", name).rglob("*js") if path.is_file()]
-        layers = [images.programs("sh", "id", "node", str(psql)),
+        layers = [images.programs("sh", "id", "env", "node", str(psql)),
                   images.layer(*modules, images.link("bin", "usr/bin"), images.link("usr/bin/psql", f".{psql}"))]
         (self.repo.path / "base").mkdir()
         for number, layer in enumerate(layers):

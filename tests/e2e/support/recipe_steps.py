@@ -3,6 +3,7 @@
 import re
 import shlex
 import subprocess
+import tempfile
 from pathlib import Path
 
 import yaml
@@ -14,7 +15,12 @@ def read_recipe(name):
 
 
 def manifest_of_the_guide():
-    return yaml.safe_load(re.search(r"^service: postgres\n.*?(?=```)", read_recipe("../production.md"), re.M | re.S)[0])
+    """The manifest that `init` writes for its database, with the added lines."""
+    added = re.search(r"# Add to (\S+/shop-db.yaml)\n.*?(?=```)", read_recipe("../production.md"), re.S)
+    with tempfile.TemporaryDirectory() as home:
+        subprocess.run([CLUSTERCTL, "init", "shop", "--run=serve", "--with=postgres"], cwd=home, env={"HOME": home},
+                       check=True, capture_output=True)
+        return yaml.safe_load(Path(home, "shop", added[1]).read_text() + added[0])
 
 
 def sections_of(page):
