@@ -11,6 +11,7 @@
 #include <cstdio>
 #include <tuple>
 
+#include "base/append.h"
 #include "base/file.h"
 #include "model/core/host_paths.h"
 #include "shim/container/image_mount.h"
@@ -42,14 +43,24 @@ std::string readAccounts(const char* path) {  // it may be a FIFO
   return readAll(file.get(), kMostAccountBytes).value_or("");
 }
 
-// An image in which that path can be no file runs without the entry.
+// An image in which that path can be no file runs without the change.
+Result<void> writeAccounts(const char* path, int flags, std::string_view text) {
+  const auto file = openFile(path, O_WRONLY | O_CREAT | O_NONBLOCK | flags, 0644);
+  if (file) return writeAll(file->get(), text);
+  return file.error().code == Code::kNoSpace ? fail(file.error()) : Result<void>();
+}
+
 Result<void> addAccount(const char* path, const std::string& name, uint32_t id,
                         std::string_view rest) {
   ::mkdir("/etc", 0755);
-  const std::string line = missingAccountLine(readAccounts(path), name, id, rest);
-  const auto file = openFile(path, O_WRONLY | O_APPEND | O_CREAT | O_NONBLOCK, 0644);
-  if (file) return writeAll(file->get(), line);
-  return file.error().code == Code::kNoSpace ? fail(file.error()) : Result<void>();
+  return writeAccounts(path, O_APPEND, missingAccountLine(readAccounts(path), name, id, rest));
+}
+
+Result<void> addAliases(const char* path, uint32_t from, uint32_t to,
+                        std::optional<uint32_t> group = std::nullopt) {
+  const std::string before = readAccounts(path);
+  const std::string after = withAliases(before, from, to, group);
+  return after == before ? Result<void>() : writeAccounts(path, O_TRUNC, after);
 }
 
 // Programs look for /.dockerenv to learn that they are in a container. An image that was exported
@@ -230,11 +241,16 @@ Result<User> findContainerUser(const ContainerOrder& order) {
     CCTL_TRY(User user,
              resolveImageUser(order.user, readAccounts("/etc/passwd"), readAccounts("/etc/group")));
     if (order.account_name.empty()) return user;
-    if (const auto change = findOwnerChange(order); change && !storesInTopDirectory(order))
-      user.home = change->from.home;
+    const std::optional<OwnerChange> change = findOwnerChange(order);
+    if (change && !storesInTopDirectory(order)) user.home = change->from.home;
     CCTL_CHECK(addAccount("/etc/passwd", order.account_name, user.uid,
                           fmt::format("{}::{}:/bin/sh", user.gid, user.home)));
     CCTL_CHECK(addAccount("/etc/group", order.account_name, user.gid, ""));
+    if (!change) return user;
+    CCTL_CHECK(addAliases("/etc/passwd", change->from.uid, user.uid, user.gid));
+    CCTL_CHECK(addAliases("/etc/group", change->from.gid, user.gid));
+    if (order.inherits_groups)
+      appendTo(user.groups, groupsToInherit(change->from, readAccounts("/etc/group")));
     return user;
   });
 }

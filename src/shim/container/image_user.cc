@@ -1,5 +1,7 @@
 #include "shim/container/image_user.h"
 
+#include <fmt/ranges.h>
+
 #include <algorithm>
 
 #include "base/split.h"
@@ -64,6 +66,35 @@ std::string missingAccountLine(std::string_view text, const std::string& name, u
   }
   return fmt::format("{}{}:x:{}:{}\n", text.empty() || text.ends_with('\n') ? "" : "\n", unique, id,
                      rest);
+}
+
+std::string withAliases(std::string_view text, uint32_t from, uint32_t to,
+                        std::optional<uint32_t> group) {
+  const std::string id = std::to_string(to), group_id = std::to_string(group.value_or(0));
+  std::string others, aliases;
+  for (const std::string_view line : splitAt(text, "\n")) {
+    AccountFields fields = splitAt(line, ":");
+    const bool is_alias = fields.size() > 2 && parseAccountId(fields[2]) == from;
+    if (is_alias) fields[2] = id;
+    if (is_alias && group && fields.size() > 3) fields[3] = group_id;
+    if (!line.empty()) (is_alias ? aliases : others) += fmt::format("{}\n", fmt::join(fields, ":"));
+  }
+  return from == 0 || aliases.empty() ? std::string(text) : others + aliases;
+}
+
+std::vector<gid_t> groupsToInherit(const User& image_user, std::string_view groups) {
+  std::vector<gid_t> ids = image_user.groups;
+  std::erase_if(ids, [&](gid_t id) { return id == 0 || id == image_user.gid; });
+  // runc also looks a number up as a name, so the line "2000:x:0:" would turn 2000 into 0.
+  for (const std::string_view line : splitAt(groups, "\n")) {
+    AccountFields fields = splitAt(line, ":");
+    fields.resize(3);
+    const auto first =
+        std::ranges::find_if(fields[0], [](unsigned char c) { return c > ' ' && c < 0x7F; });
+    const std::optional<uint32_t> named = parseAccountId(std::string_view(first, fields[0].end()));
+    if (named && named != parseAccountId(fields[2])) std::erase(ids, *named);
+  }
+  return ids;
 }
 
 }  // namespace cctl::shim

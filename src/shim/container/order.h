@@ -46,7 +46,8 @@ struct ContainerOrder {
   std::string user;
   bool user_owns_volumes = false;  // of new ones; otherwise they keep the image's owners
   std::string account_name;        // if set, the user gets entries in /etc/passwd and /etc/group
-  std::string image_user;          // if set, the user gets its files and its home directory
+  std::string image_user;          // if set, the user gets its name, files and home directory
+  bool inherits_groups = false;    // also its groups
   bool setuid = false;
   bool has_shim_init = false;  // see init_process.h
   std::string assets;          // a directory in the container

@@ -203,6 +203,8 @@ Result<Launch> planContainer(const Host& host, const protocol::GenerationSpec& s
   if (spec.user == kAutoUser) {
     order.account_name = account;
     order.image_user = image.user;
+    // An image must not choose the IDs with which it opens the host's files.
+    order.inherits_groups = settings.mounts.empty();
   }
   order.setuid = settings.setuid;
   order.workdir = spec.workdir.empty() ? image.workdir : spec.workdir;

@@ -24,9 +24,10 @@ class AutoUserCase(ImageTest):
         self.manifest("site", user="auto", hooks={"pre_deploy": ["sh", "-c", "echo hook >>/data/page"]})
         self.deploy("site", image("redis"))
         self.assertEqual(self.writable("site"), ["/data", "/data/page"])
-        uid, *rest = self.inside("site", "id -u; id -G; echo new >>~/page; cat /data/page")
+        uid, *rest = self.inside("site", "id -u; id -G; id -u redis; id -g redis; id -un; id -gn;"
+                                         "echo new >>~/page; cat /data/page")
         self.assertGreater(int(uid), 1 << 30)
-        self.assertEqual(rest, [uid, "old", "new"])
+        self.assertEqual(rest, [uid, "50", uid, uid, "site", "site", "old", "new"])
         self.c.run("verify", "site")
 
 
@@ -44,6 +45,13 @@ class MappedTest(AutoUserCase):
         for process in "shop-web", "shop-worker":
             self.assertEqual(self.inside(process, f"echo {process} >>/data/page; cat /data/page"), ["old", process])
         self.c.run("verify", "shop")
+
+    def test_mounts_leave_it_the_name_but_no_group_of_the_image(self):
+        self.c.bed.exec(1, "mkdir -p /opt/media")
+        self.manifest("redis", user="auto", mounts=[{"host": "/opt/media", "inside": "/media"}])
+        self.deploy("redis", image("999"))
+        uid, *rest = self.inside("redis", "id -u; id -G; id -u redis; id -un")
+        self.assertEqual(rest, [uid, uid, f"redis-{uid}"])
 
     def test_the_image_chooses_neither_the_ids_nor_the_files_of_root(self):
         self.manifest("other", user="auto")

@@ -49,6 +49,26 @@ TEST_CASE("a missing account is added under a name that is free") {
   CHECK(missingAccountLine("app:x:9:\n", "web", 9, "").empty());
 }
 
+TEST_CASE("the image's names resolve to the ID of `auto`, which keeps its own name") {
+  CHECK(withAliases("root:x:0:0::/:\napp:x:7:0::/app:\nweb:x:9:9::/:\n", 7, 9, 9) ==
+        "root:x:0:0::/:\nweb:x:9:9::/:\napp:x:9:9::/app:\n");
+  CHECK(withAliases("app:x:7:a,b\n# note\nweb:x:9:", 7, 9) == "# note\nweb:x:9:\napp:x:9:a,b\n");
+  for (const uint32_t id : {0U, 8U})
+    CHECK(withAliases("root:x:0:\n\nodd", id, 9) == "root:x:0:\n\nodd");
+}
+
+TEST_CASE("`auto` inherits the groups of the image's user, but never group 0") {
+  const char* groups =
+      "root:x:0:app\nwheel:x:0:app\napp:x:7:\nmedia:x:20:a,app\nother:x:21:a\n"
+      "renamed:x:22:app\n 22:x:0:\n23:x:23:app\n";
+  const auto inherited = [&](const char* user) {
+    return groupsToInherit(resolveImageUser(user, "app:x:7:7::/:\n", groups).value(), groups);
+  };
+  CHECK(inherited("app") == std::vector<gid_t>{20, 23});
+  CHECK(inherited("7") == inherited("app"));
+  CHECK(inherited("app:0").empty());
+}
+
 TEST_CASE("a mount below a directory keeps its restrictions and its odd name") {
   CHECK(mountPointsBelow("/a", "1 0 0:1 / /ab rw - x\n2 1 0:2 / /a/b\\040c rw,noexec - x\n") ==
         std::vector<MountPoint>{{"/a/b c", MS_NOEXEC}});
