@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "ops/core/probe.h"
+#include "ops/engine/port_watch.h"
 #include "ops/plan/exposure.h"
 #include "protocol/diagnostics.h"
 
@@ -41,6 +42,15 @@ bool mayReach(Operation& operation, const HostName& proxy, const Endpoint& endpo
   return false;
 }
 
+std::string explainSilentPort(Operation& operation, const Manifest& manifest,
+                              const Endpoint& endpoint, const std::string& port) {
+  const PortHints hints = PortWatch(operation, manifest, endpoint).observe();
+  if (hints.contains(port)) return hints.at(port);
+  const Result<HostConnection*> host = operation.fleet.await(endpoint.host);
+  return adviseOnSilentPort(endpoint.address,
+                            host ? (*host)->hello.addresses : std::vector<std::string>());
+}
+
 }  // namespace
 
 std::set<std::string> answeringPorts(Operation& operation, const std::vector<Endpoint>& published) {
@@ -62,28 +72,32 @@ std::map<Placed, std::string> checkReachable(Operation& operation, const Manifes
                               ? manifest.health.start_timeout
                               : kOpenWithin;
   const auto silent = forEachOf<std::set<std::string>>(operation.fleet, fresh, [&](Endpoint one) {
+    PortWatch ports(operation, manifest, one);
     for (const Port& port : manifest.ports)
       if (port.local || port.socket || port.udp) one.ports.erase(port.name);
     const Timer timer(operation.runtime(), patience);
     auto names = silentPorts(operation, one);
     while (names && std::ranges::any_of(*names, answered) && !timer.passed() &&
-           operation.runtime().sleep(kRetryEvery, operation.cancel))
+           operation.runtime().sleep(kRetryEvery, operation.cancel)) {
+      ports.poll();
       names = silentPorts(operation, one);
+    }
     return names;
   });
   std::map<Placed, std::string> problems;
   for (size_t i = 0; i < fresh.size(); ++i) {
     // The rollout notices a lost host by itself.
     for (const std::string& name : silent[i].value_or(std::set<std::string>())) {
-      const Result<HostConnection*> host = operation.fleet.await(fresh[i].host);
+      if (!answered(name) &&
+          !operation.reported->isNew(fmt::format("{} port {}", manifest.service, name)))
+        continue;
       const std::string text =
           fmt::format("port {} accepts no connection at the published address {}:{}; {}", name,
                       fresh[i].address, fresh[i].ports.at(name),
-                      adviseOnSilentPort(fresh[i].address, host ? (*host)->hello.addresses
-                                                                : std::vector<std::string>()));
+                      explainSilentPort(operation, manifest, fresh[i], name));
       if (answered(name))
         problems.try_emplace({fresh[i].instance, fresh[i].host}, text);
-      else if (operation.reported->isNew(fmt::format("{} port {}", manifest.service, name)))
+      else
         operation.events.warning(fresh[i].instance.text(), text);
     }
   }

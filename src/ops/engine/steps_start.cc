@@ -8,6 +8,7 @@
 #include "ops/engine/container_network.h"
 #include "ops/engine/data_presence.h"
 #include "ops/engine/job_runs.h"
+#include "ops/engine/port_watch.h"
 #include "ops/engine/reachability.h"
 #include "ops/engine/replica_set.h"
 #include "ops/engine/steps.h"
@@ -52,8 +53,17 @@ Result<protocol::StartReply> startNew(const Execution& run, const Placed& where,
   attempt.running = {where.host, allocated.generation, run.setting.version,   allocated.ports,
                      0,          allocated.current,    run.manifest().isJob()};
   attempt.running->primary_probe = run.manifest().primary_probe;
+  CCTL_TRY(const HostConnection* host, run.operation.fleet.await(where.host));
+  PortWatch ports(
+      run.operation, run.manifest(),
+      readyEndpoint(where, host->published_address, run.setting.version, allocated.ports));
+  const Effects::Guard standbys = guardOfStandbys(run, progress);
+  const Effects::Guard both = [&] {
+    ports.poll();
+    return standbys ? standbys() : Result<void>();
+  };
   return run.effects.start(where, allocated.generation, run.operation.cancel, in_handover,
-                           guardOfStandbys(run, progress));
+                           ports.isPossible() ? both : standbys);
 }
 
 // Another process may take a port between its allocation and the start.

@@ -7,18 +7,19 @@
 
 namespace cctl::shim {
 
-// Sends an empty item every 10 s until the request is answered. A start or stop can outlast the
-// manifest's timeouts: the service may send EXTEND_TIMEOUT_USEC, or the release may be large.
+// Sends an empty item at each interval until the request is answered. A start or stop can outlast
+// the manifest's timeouts: the service may send EXTEND_TIMEOUT_USEC, or the release may be large.
 class Heartbeat final : public Request {
  public:
   // `loop` must outlive it.
-  Heartbeat(EventLoop& loop, Responder responder) : loop_(loop), responder_(std::move(responder)) {
+  Heartbeat(EventLoop& loop, Responder responder, Millis interval = Millis(10'000))
+      : loop_(loop), responder_(std::move(responder)), interval_(interval) {
     schedule();
   }
 
  private:
   void schedule() {
-    timer_ = loop_.after(Millis(10'000), [this] {
+    timer_ = loop_.after(interval_, [this] {
       schedule();
       responder_.item(protocol::encodeReply(protocol::Empty{}));
     });
@@ -26,6 +27,7 @@ class Heartbeat final : public Request {
 
   EventLoop& loop_;
   Responder responder_;
+  const Millis interval_;
   Timer timer_;
 };
 

@@ -2,6 +2,8 @@
 
 #include "base/append.h"
 #include "protocol/generation_spec.h"
+#include "protocol/listeners.h"
+#include "shim/container/processes.h"
 #include "shim/control/backup_requests.h"
 #include "shim/control/heartbeat.h"
 #include "shim/control/log_search.h"
@@ -9,6 +11,7 @@
 #include "shim/control/streams.h"
 #include "shim/host.h"
 #include "shim/logs/past_secrets.h"
+#include "shim/os/connections.h"
 #include "shim/os/nss.h"
 #include "shim/storage/owner_pass.h"
 #include "shim/storage/presence.h"
@@ -42,7 +45,33 @@ KeptRequest onGeneration(const Parts& parts, const GenerationRequest& request,
 KeptRequest onStart(const Parts& parts, const StartRequest& request, const Responder& responder) {
   refreshNssAnswers();
   parts.supervisor.start(request, answer<StartReply>(responder));
-  return std::make_shared<Heartbeat>(parts.host.loop, responder);
+  // A rollout asks for the instance's listeners at each heartbeat.
+  return std::make_shared<Heartbeat>(parts.host.loop, responder, Millis(2'000));
+}
+
+// Only its own processes count, because the helpers of a container listen in the same network.
+ListenersReply listenersOfProgram(int pid) {
+  constexpr size_t kMostListeners = 256;
+  std::vector<TcpSocket> sockets = tcpSockets(fmt::format("/proc/{}/net", pid));
+  std::erase_if(sockets, [](const TcpSocket& one) { return one.state != TcpState::kListen; });
+  std::set<uint64_t> own = socketsHeldBy(pid, sockets);
+  for (const int member : descendantsOf(pid)) own.merge(socketsHeldBy(member, sockets));
+  ListenersReply reply;
+  for (const TcpSocket& one : sockets)
+    if (own.contains(one.inode) && reply.listeners.size() < kMostListeners)
+      reply.listeners.push_back({one.local_address, one.local_port});
+  return reply;
+}
+
+KeptRequest onListeners(const Parts& parts, const ListenersRequest& request,
+                        const Responder& responder) {
+  ListenersReply reply;
+  for (const Supervisor::Running& one : parts.supervisor.running())
+    if (one.ref == InstanceRef{request.service, request.index} && one.ports == request.ports &&
+        one.program_pid > 0)
+      reply = listenersOfProgram(one.program_pid);
+  responder.reply(encodeReply(reply));
+  return nullptr;
 }
 
 // The older container that has kept running beside a generation which is now rolled back.
@@ -167,6 +196,7 @@ void addInstanceRequests(Router& router, const Parts& parts, Restores& restores)
   router.add(parts, onPrepare);
   router.add(parts, onGeneration);
   addAfterRestore(router, parts, restores, onStart);
+  router.add(parts, onListeners);
   router.add(parts, onStop);
   addAfterRestore(router, parts, restores, onRestart);
   router.add(parts, onSignal);

@@ -1,0 +1,54 @@
+#include "ops/engine/port_watch.h"
+
+#include "ops/core/probe.h"
+#include "protocol/features.h"
+
+namespace cctl::ops {
+namespace {
+
+// A little less than the time between the heartbeats of a start.
+constexpr Millis kPollPortsEvery{1'500};
+
+}  // namespace
+
+PortWatch::PortWatch(Operation& operation, const Manifest& manifest, Endpoint endpoint)
+    : operation_(operation),
+      manifest_(manifest),
+      endpoint_(std::move(endpoint)),
+      timer_(operation.runtime()) {}
+
+bool PortWatch::isPossible() const {
+  if (endpoint_.ports.empty()) return false;
+  const Result<HostConnection*> host = operation_.fleet.await(endpoint_.host);
+  return host && protocol::hasFeature((*host)->hello, protocol::kListenersFeature);
+}
+
+PortHints PortWatch::observe() const {
+  if (!isPossible()) return {};
+  const protocol::ListenersRequest request{
+      .service = endpoint_.instance.service.str(),
+      .index = endpoint_.instance.index,
+      .ports = {endpoint_.ports.begin(), endpoint_.ports.end()}};
+  const auto reply = askHost<protocol::ListenersReply>(operation_.fleet, endpoint_.host, request,
+                                                       operation_.cancel);
+  return reply ? hintsAtPorts(manifest_, endpoint_, reply->listeners) : PortHints();
+}
+
+void PortWatch::poll() {
+  if (timer_.elapsed() - polled_at_ < kPollPortsEvery) return;
+  const PortHints before = std::exchange(hints_, observe());
+  polled_at_ = timer_.elapsed();
+  for (const auto& [port, hint] : hints_)
+    if (before.contains(port) && before.at(port) == hint && isNews(port, hint))
+      operation_.events.warning(endpoint_.instance.text(), "so far, " + hint);
+}
+
+// All instances of a service would say the same, so only the first one reports a port.
+bool PortWatch::isNews(const std::string& port, const std::string& hint) {
+  if (!reported_.contains(port) &&
+      !operation_.reported->isNew(fmt::format("{} listens {}", manifest_.service, port)))
+    return false;
+  return std::exchange(reported_[port], hint) != hint;
+}
+
+}  // namespace cctl::ops
