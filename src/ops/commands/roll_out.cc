@@ -7,6 +7,7 @@
 #include "ops/engine/deploy_hooks.h"
 #include "ops/ingress/ingress_rules.h"
 #include "ops/ingress/ingress_steps.h"
+#include "ops/ingress/page_visits.h"
 #include "ops/plan/siblings.h"
 
 namespace cctl::ops {
@@ -82,17 +83,13 @@ void warnOfRemovedProcesses(Operation& operation, const ServiceName& application
                       service));
 }
 
-std::vector<std::string> deployedUrls(Operation& operation, const DeployOutcome& outcome) {
+std::vector<std::string> visitDeployedUrls(Operation& operation, const DeployOutcome& outcome) {
   const ServiceName& service = outcome.service;
   const Manifest* manifest = operation.inventory().findService(service);
   if (!operation.inventory().ingress || manifest == nullptr || manifest->routes.empty()) return {};
   const Result<IngressRecord> record = ingressAfter(operation, outcome.propagation);
   if (!record) return {};  // the deploy's result stands
-  std::vector<std::string> urls;
-  for (const HttpRoute& route : record->routes)
-    if (route.service == service.str() && route.redirect_to.empty())
-      urls.push_back(urlOf(*record, route));
-  return urls;
+  return visitPages(operation, *record, service);
 }
 
 }  // namespace
@@ -118,7 +115,7 @@ Result<DeployOutcomes> deploy(Operation& operation, const DeployRequest& request
   if (operation.inventory().applications.contains(request.service))
     warnOfRemovedProcesses(operation, request.service);
   if (!request.dry_run && !combineOutcomes(outcomes).error)
-    for (DeployOutcome& one : outcomes) one.urls = deployedUrls(operation, one);
+    for (DeployOutcome& one : outcomes) one.urls = visitDeployedUrls(operation, one);
   return outcomes;
 }
 

@@ -11,7 +11,9 @@
 #include "protocol/data_copy.h"
 #include "protocol/features.h"
 #include "protocol/layer_files.h"
+#include "protocol/listeners.h"
 #include "protocol/stored_secrets.h"
+#include "protocol/visit.h"
 #include "shim/control/backup_requests.h"
 #include "shim/control/boot_check.h"
 #include "shim/control/container_requests.h"
@@ -169,7 +171,8 @@ Kept Ops::hello(const HelloRequest& request, const Responder& responder) {
       reply.features.end(),
       {kWatchFeature, kRunFeature, kSecretsFeature, kDataCopyFeature, kHandoverFeature,
        kCompressedCopyFeature, kNamesPatchFeature, kLogSearchFeature, kRunInputFeature,
-       kJobRunFeature, kIngressFeature, kStorageFeature, kRecordsFeature, kLayerFilesFeature});
+       kJobRunFeature, kIngressFeature, kStorageFeature, kRecordsFeature, kLayerFilesFeature,
+       kListenersFeature, kVisitFeature});
   if (hasChosenIpv4(host_.root)) reply.features.emplace_back(kChoseIpv4Feature);
   reply.watched = monitor_.isWatched();
   reply.pid = ::getpid();

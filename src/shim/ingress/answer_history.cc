@@ -11,6 +11,17 @@ uint64_t countOf(const std::map<std::string, uint64_t>& counts, const std::strin
   return found == counts.end() ? 0 : found->second;
 }
 
+// What `answers` does not have yet stays in `discount`.
+void applyDiscount(protocol::Answers& answers, protocol::Answers& discount) {
+  using protocol::Answers;
+  for (const auto count :
+       {&Answers::total, &Answers::errors, &Answers::succeeded, &Answers::rejected}) {
+    const uint64_t common = std::min(answers.*count, discount.*count);
+    answers.*count -= common;
+    discount.*count -= common;
+  }
+}
+
 }  // namespace
 
 void AnswerWindows::add(const protocol::Answers& answers, WallTime now) {
@@ -73,14 +84,26 @@ void ServerHistory::record(const ServerCounters& before, const ServerCounters& c
     const uint64_t count = countOf(counters.unavailable, address);
     const uint64_t old = countOf(before.unavailable, address);
     answers.unavailable = count - (old <= count ? old : 0);
+    applyDiscount(answers, discounts_[address]);
     servers_[address].total += answers;
     servers_[address].windows.add(answers, now);
   }
+  // A new worker will never count what its predecessor has answered.
+  std::erase_if(discounts_, [&](const auto& one) {
+    return before.answers.empty() || !added.contains(one.first);
+  });
   std::erase_if(servers_, [&](const auto& one) {
     return !added.contains(one.first) && one.second.windows.recent(now).empty();
   });
   for (auto& [service, windows] : replaced_) windows.add({}, now);
   std::erase_if(replaced_, [&](const auto& one) { return one.second.recent(now).empty(); });
+}
+
+void ServerHistory::discount(const std::string& address, int status) {
+  protocol::Answers& answers = discounts_[address];
+  ++answers.total;
+  ++(status >= 500 ? answers.errors : answers.succeeded);
+  if (status / 100 == 4) ++answers.rejected;
 }
 
 void ServerHistory::renew(const std::vector<std::string>& addresses) {

@@ -34,6 +34,8 @@ class ServerHistory {
   // `before` is the previous reading of the same worker, or else empty.
   void record(const ServerCounters& before, const ServerCounters& counters, WallTime now);
   void renew(const std::vector<std::string>& addresses);
+  // Skips one answer of this server in the next readings, because no visitor has asked for it.
+  void discount(const std::string& address, int status);
   std::vector<protocol::ServerTraffic> report(const protocol::TrafficRequest& request,
                                               WallTime now) const;
 
@@ -43,9 +45,10 @@ class ServerHistory {
     protocol::Answers total;
     AnswerWindows windows;
   };
-  std::map<std::string, Server> servers_;           // by address
-  std::map<std::string, AnswerWindows> replaced_;   // by service
-  std::map<std::string, uint64_t> most_abandoned_;  // by BACKEND/SERVER
+  std::map<std::string, Server> servers_;               // by address
+  std::map<std::string, protocol::Answers> discounts_;  // by address
+  std::map<std::string, AnswerWindows> replaced_;       // by service
+  std::map<std::string, uint64_t> most_abandoned_;      // by BACKEND/SERVER
 };
 
 }  // namespace cctl::shim

@@ -5,6 +5,7 @@
 
 #include "model/core/host_paths.h"
 #include "model/core/route.h"
+#include "shim/ingress/page_visit.h"
 #include "shim/os/sealed_file.h"
 #include "shim/supervise/supervisor.h"
 
@@ -63,6 +64,13 @@ Ingress::Ingress(Router& router, const Parts& parts, Names& names, ReachWatch& r
         };
         proxy_&& request.is_fresh ? proxy_->whenCounted(send) : send();
         return KeptRequest();
+      });
+  router.add<protocol::VisitRequest>(
+      [this](const protocol::VisitRequest& request, const Responder& responder) {
+        if (mainPid() == 0) return reject(responder, {Code::kFailed, "the proxy does not run"});
+        return beginVisit(parts_.host.loop,
+                          paths::join(paths::ingressDir(parts_.host.root), kVisitSocket), request,
+                          std::bind_front(&Ingress::onPageAnswer, this), responder);
       });
   router.add<protocol::IngressPutRequest>(
       [this](const protocol::IngressPutRequest& request, const Responder& responder) {
@@ -129,6 +137,21 @@ Result<void> Ingress::storeListener(protocol::IngressListener listener) {
   CCTL_CHECK(writeSealed(path, kListenerFileKind, json, Sync::kYes));
   listener_ = std::move(listener);
   return {};
+}
+
+void Ingress::onPageAnswer(const std::string& server, protocol::PageAnswer& page) {
+  const std::string service = server.substr(0, server.find(':'));
+  const std::string address = server.substr(server.find('/') + 1);
+  if (proxy_) proxy_->discount(address, page.status);
+  const std::string* shown = names_.shown(service);
+  if (shown == nullptr) return;
+  for (const Endpoint& one : parseShownEndpoints(*shown))
+    for (const auto& [name, port] : one.ports)
+      if (address == fmt::format("{}:{}", one.address, port)) {
+        page.service = service;
+        page.index = one.instance.index;
+        page.host = one.host.str();
+      }
 }
 
 protocol::IngressStatus Ingress::status() const {

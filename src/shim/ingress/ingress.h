@@ -1,6 +1,7 @@
 // This host's part of the ingress: it stores the table, and keeps the proxy if the host has one.
 #pragma once
 
+#include "protocol/visit.h"
 #include "shim/control/router.h"
 #include "shim/ingress/proxy_keeper.h"
 #include "shim/links/reach_watch.h"
@@ -24,6 +25,7 @@ class Ingress {
  private:
   [[nodiscard]] Result<protocol::Empty> put(const protocol::IngressPutRequest& request);
   [[nodiscard]] Result<void> storeListener(protocol::IngressListener listener);
+  void onPageAnswer(const std::string& server, protocol::PageAnswer& page);
   protocol::IngressStatus status() const;
   std::string tableDigest() const;
   int mainPid() const;

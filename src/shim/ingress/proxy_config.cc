@@ -182,6 +182,20 @@ frontend public
          "  use_backend successor if { stopping } { var(proc.replaced) -m found }\n" + kUseRoute;
 }
 
+// It needs no certificate, and its requests do not count for their routes.
+std::string visitFrontend(const IngressTable& table) {
+  return fmt::format(R"(
+frontend visits
+  bind unix@{} mode 600
+  acl trusted always_true
+  http-request set-src ipv4(127.0.0.1)
+  http-after-response set-header {} %b/%s
+)",
+                     kVisitSocket, kVisitedServerHeader) +
+         kReadHost + kAccessLog + kSetRequestId + kReadLogFields + kForwardedHeaders +
+         routeChoiceRules(table.routes) + kUseRoute;
+}
+
 // As a worker sees it.
 std::string successorAddress(ProxyAccount workers,
                              const std::string& name = paths::kIngressSuccessorSocket) {
@@ -288,7 +302,7 @@ ProxyConfig proxyConfig(const IngressTable& table, const ProxyServers& servers,
   std::string text = globalSection(workers) + kProxyDefaults + clientTimeout(table) +
                      publicFrontend(table, listener, workers) +
                      relaySections(relayParts(table, workers)) + successorSections(table, workers) +
-                     kRoutingSections;
+                     visitFrontend(table) + kRoutingSections;
   std::string stamped = text;
   std::map<std::string, const IngressRoute*> backends;
   for (const IngressRoute& route : table.routes) backends.emplace(proxyBackendName(route), &route);

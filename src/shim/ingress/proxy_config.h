@@ -33,6 +33,11 @@ struct RouteTargets {
 RouteTargets targetsOfRoute(const protocol::IngressRoute& route,
                             const std::vector<Endpoint>& endpoints);
 
+// The entrance for the shim's own requests, in paths::ingressDir(). Its answers have a header with
+// BACKEND/SERVER.
+inline constexpr char kVisitSocket[] = "get.sock";
+inline constexpr char kVisitedServerHeader[] = "X-Clusterctl-Server";
+
 struct ProxyConfig {
   std::string text;
   // A digest of everything but the servers and the node. Configs with the same stamp need no

@@ -37,6 +37,8 @@ class ProxyKeeper {
   std::map<std::string, std::string> flaws() const;  // see flawsOfProxy()
   protocol::TrafficReply traffic(const protocol::TrafficRequest& request) const;
   void renew(const std::vector<std::string>& addresses);
+  // See ServerHistory::discount().
+  void discount(const std::string& address, int status) { traffic_.discount(address, status); }
   // Calls `done` once the counters have been read again, or the proxy has failed to answer.
   void whenCounted(std::function<void()> done);
   // A rollout treats the proxy as a view of each service with a route.

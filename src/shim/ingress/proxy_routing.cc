@@ -75,8 +75,7 @@ std::string hostMatcher(const std::string& host) {
 }
 
 // The last matching rule wins, so exact names and longer paths come last. '*' sorts first.
-std::string routingRules(std::vector<protocol::IngressRoute> routes,
-                         const std::string& once_chosen) {
+std::string routeChoiceRules(std::vector<protocol::IngressRoute> routes) {
   std::ranges::sort(routes, {}, [](const protocol::IngressRoute& one) {
     return std::tuple(one.host, one.path.size(), one.options.basic_auth, one.path);
   });
@@ -85,7 +84,12 @@ std::string routingRules(std::vector<protocol::IngressRoute> routes,
     text += fmt::format("  http-request set-var(txn.route) str({}/{}) if {{ {} }}{}\n",
                         proxyBackendName(route), proxyRouteKey(route), hostMatcher(route.host),
                         pathCondition(route));
-  return text + once_chosen + kCountTraffic + kCountStreams;
+  return text;
+}
+
+std::string routingRules(std::vector<protocol::IngressRoute> routes,
+                         const std::string& once_chosen) {
+  return routeChoiceRules(std::move(routes)) + once_chosen + kCountTraffic + kCountStreams;
 }
 
 }  // namespace cctl::shim

@@ -12,7 +12,8 @@ namespace cctl::shim {
 std::string hostMatcher(const std::string& host);
 
 // They need the variable txn.host, and set txn.route to BACKEND/KEY.
-// `once_chosen` are rules that apply before the request is counted.
+std::string routeChoiceRules(std::vector<protocol::IngressRoute> routes);
+// The same, and they count the request. `once_chosen` are rules that apply before that.
 std::string routingRules(std::vector<protocol::IngressRoute> routes,
                          const std::string& once_chosen = "");
 

@@ -32,6 +32,7 @@ class TrafficHistory {
   Growth record(const std::string& worker, const CountersByRoute& counters, WallTime now,
                 const ServerCounters& servers = {});
   void renew(const std::vector<std::string>& addresses) { servers_.renew(addresses); }
+  void discount(const std::string& address, int status) { servers_.discount(address, status); }
   // The errors of a stopped service say nothing about its next start.
   void forgetAnswers(const std::string& key) { recent_.erase(key); }
   protocol::TrafficReply report(const protocol::IngressTable& table,

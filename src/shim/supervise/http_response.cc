@@ -75,6 +75,7 @@ bool readHttpChunks(std::string_view text, std::string& body) {
 HttpResponse parseHttpResponse(std::string_view received) {
   while (const auto line = takeHttpLine(received)) {
     const int status = httpStatusOf(*line);
+    const std::string_view rest = received;
     const auto framing = takeHttpHeaders(received);
     if (status / 100 == 1 && status != 101) {  // 101 Switching Protocols is final
       if (framing) continue;
@@ -82,6 +83,7 @@ HttpResponse parseHttpResponse(std::string_view received) {
     }
     HttpResponse response{std::string(*line), status, {}, false};
     if (!framing) return response;
+    response.head = rest.substr(0, rest.size() - received.size());
     if (status == 101 || status == 204 || status == 304) {
       response.complete = true;
     } else if (framing->chunked) {
@@ -93,6 +95,12 @@ HttpResponse parseHttpResponse(std::string_view received) {
     return response;
   }
   return {};
+}
+
+std::string httpHeaderOf(std::string_view head, const std::string& name) {
+  while (auto line = takeHttpLine(head))
+    if (skipHttpToken(*line, name + ":")) return std::string(*line);
+  return "";
 }
 
 bool isAcceptedStatus(int status, const std::vector<int>& accepted) {

@@ -6,8 +6,10 @@
 
 #include "ops/queries/status_feed.h"
 #include "ops/queries/status_snapshots.h"
+#include "protocol/listeners.h"
 #include "protocol/runs.h"
 #include "protocol/traffic.h"
+#include "protocol/visit.h"
 #include "sim/ops/fake_release.h"
 #include "sim/ops/installed_masters.h"
 #include "sim/ops/scenarios.h"
@@ -89,7 +91,11 @@ TEST_CASE_FIXTURE(WithImageReleases,
   World world(1, "keep_releases: 10\ningress: {hosts: host1}\n");
   FakeHost& host = world.host(1);
   host.features = currentFeatures();
-  host.features.insert(host.features.end(), {protocol::kRunFeature, protocol::kIngressFeature});
+  host.features.insert(host.features.end(), {protocol::kRunFeature, protocol::kIngressFeature,
+                                             protocol::kVisitFeature, protocol::kListenersFeature});
+  host.answerWith<protocol::VisitRequest>([](auto&, const auto&) {
+    return Result<protocol::VisitReply>(protocol::VisitReply{{{.status = 200}}});
+  });
   host.answerWith<protocol::TrafficRequest>(
       [](auto&, const auto&) { return Result<protocol::TrafficReply>(); });
   world.putService("guide", "{hosts: [host1]}",
