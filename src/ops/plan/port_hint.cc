@@ -57,6 +57,12 @@ std::string hintAtPort(const Manifest& manifest, const Endpoint& endpoint, const
                        const PortNumbers& open, const PortNumbers& closed) {
   const int number = numberForProgram(manifest, endpoint, port.name);
   if (open.contains(number) || (open.empty() && closed.empty())) return "";
+  // An image may have a web server in front of its program.
+  if (closed.contains(number) && !open.empty())
+    return fmt::format(
+        "it listens on port {} only on loopback; {}; to use its port {} instead, write {}", number,
+        adviceOnLoopback(manifest, endpoint, port), *open.begin(),
+        entryWithNumber(manifest, port, *open.begin()));
   if (closed.contains(number)) {
     const bool may_be_local = !manifest.hasPrivateNetwork() &&
                               std::ranges::count(manifest.routes, port.name, &HttpRoute::port) == 0;

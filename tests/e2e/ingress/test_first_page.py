@@ -55,12 +55,14 @@ class PageTest(PageCase):
         self.assertEqual(self.get(host="127.0.0.1", **{"User-Agent": "clusterctl-shim"}).status, 404)
 
 
-class OtherPagesTest(PageCase):
+class CountsTest(PageCase):
     def test_its_requests_cause_no_problem(self):
         self.deploy("broken", {"host": [f"s{i}.test" for i in range(12)], "path": "/500"})
         self.deploy("later", {"host": "later.test"})  # new routes make the shim read the counters
         self.assertEqual(self.c.json("status", "broken")["problems"], [])
 
+
+class OtherPagesTest(PageCase):
     def test_https_passwords_redirects_and_silence(self):
         cert, key = self_signed(self.c.directory, "DNS:*.example.test")
         secrets = {"cert": {"file": str(cert)}, "key": {"file": str(key)}, **self.users("right")}
@@ -82,6 +84,8 @@ class ProcessHintTest(PageCase):
             self.assertEqual(done.stderr.count("so far, it listens on port 3000 instead of"), 1, done.stderr)
             self.assertIn("`ports: {http: {port: 3000}}`", done.stderr)
 
+
+class LoopbackHintTest(PageCase):
     def test_loopback(self):
         done = self.deploy("web", {"host": SHOP}, check=3, env={"HOST": "127.0.0.1"})
         self.assertIn("only on loopback; make it listen on 0.0.0.0:$PORT", done.stdout)

@@ -232,7 +232,7 @@ TEST_CASE("ingress: the register keeps unknown fields, and a newer format is ref
   REQUIRE(registers.write("ingress", 1, {dumpJson(stored)})->swapped);
   REQUIRE(write("x"));
   CHECK(Json::parse(registers.read("ingress")->value.text).contains("later"));
-  REQUIRE(registers.write("ingress", 3, {R"({"format":4})"})->swapped);
+  REQUIRE(registers.write("ingress", 3, {R"({"format":5})"})->swapped);
   CHECK(write("y").error().code == Code::kRefused);
 }
 

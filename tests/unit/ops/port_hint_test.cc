@@ -34,6 +34,7 @@ TEST_CASE("port hints: they follow from the sockets, and have the line to write"
       {image + "{http: {inside: 80}}",
        {{"::", 3000}, {"::1", 25}},
        "`ports: {http: {inside: 3000}}`"},
+      {image + "{http: {inside: 3000}}", {{"::1", 3000}, {"::", 80}}, "{inside: 80}"},
       {image + "{http: {port: 81, local: true}}",
        {{"::", 3000}},
        "{port: 81, inside: 3000, local: true}"},
