@@ -206,6 +206,7 @@ inline constexpr char kIngressRenewal[] = "renewal.cfg";
 inline constexpr char kIngressCertificates[] = "certs";
 inline constexpr char kIngressCertificateList[] = "certs.list";
 inline constexpr char kIngressSocket[] = "api.sock";
+inline constexpr char kIngressVisitSocket[] = "get.sock";  // for the shim's own requests of pages
 inline constexpr char kIngressJail[] = "jail";
 inline constexpr char kIngressRelaySocket[] = "relay.sock";          // in kIngressJail
 inline constexpr char kIngressSuccessorSocket[] = "successor.sock";  // in kIngressJail

@@ -65,13 +65,13 @@ Ingress::Ingress(Router& router, const Parts& parts, Names& names, ReachWatch& r
         proxy_&& request.is_fresh ? proxy_->whenCounted(send) : send();
         return KeptRequest();
       });
-  router.add<protocol::VisitRequest>(
-      [this](const protocol::VisitRequest& request, const Responder& responder) {
-        if (mainPid() == 0) return reject(responder, {Code::kFailed, "the proxy does not run"});
-        return beginVisit(parts_.host.loop,
-                          paths::join(paths::ingressDir(parts_.host.root), kVisitSocket), request,
-                          std::bind_front(&Ingress::onPageAnswer, this), responder);
-      });
+  router.add<protocol::VisitRequest>([this](const protocol::VisitRequest& request,
+                                            const Responder& responder) {
+    if (mainPid() == 0) return reject(responder, {Code::kFailed, "the proxy does not run"});
+    return beginVisit(parts_.host.loop,
+                      paths::join(paths::ingressDir(parts_.host.root), paths::kIngressVisitSocket),
+                      request, std::bind_front(&Ingress::onPageAnswer, this), responder);
+  });
   router.add<protocol::IngressPutRequest>(
       [this](const protocol::IngressPutRequest& request, const Responder& responder) {
         answer<protocol::Empty>(responder)(put(request));

@@ -191,7 +191,7 @@ frontend visits
   http-request set-src ipv4(127.0.0.1)
   http-after-response set-header {} %b/%s
 )",
-                     kVisitSocket, kVisitedServerHeader) +
+                     paths::kIngressVisitSocket, kVisitedServerHeader) +
          kReadHost + kAccessLog + kSetRequestId + kReadLogFields + kForwardedHeaders +
          routeChoiceRules(table.routes) + kUseRoute;
 }

@@ -33,9 +33,7 @@ struct RouteTargets {
 RouteTargets targetsOfRoute(const protocol::IngressRoute& route,
                             const std::vector<Endpoint>& endpoints);
 
-// The entrance for the shim's own requests, in paths::ingressDir(). Its answers have a header with
-// BACKEND/SERVER.
-inline constexpr char kVisitSocket[] = "get.sock";
+// Has BACKEND/SERVER in each answer at paths::kIngressVisitSocket.
 inline constexpr char kVisitedServerHeader[] = "X-Clusterctl-Server";
 
 struct ProxyConfig {

@@ -94,6 +94,8 @@ void editShop(const Checkout& checkout, World& world) {
   if (checkout.renames_process) world.editFile("services/shop.yaml", "worker:", "mailer:");
   if (!checkout.moves_route && checkout.setting == 1)
     world.editFile("services/shop.yaml", "route: {", "route: {basic_auth: \"{{secret.staff}}\", ");
+  if (!checkout.moves_route && checkout.setting == 2)
+    world.editFile("services/shop.yaml", "shop.example.com", "[shop.example.com, 192.0.2.7]");
   if (!checkout.moves_route) return;
   world.editFile("services/shop.yaml", kSiteRoute, "");
   world.editFile("services/web.yaml", "env:", std::string(kSiteRoute) + "\nenv:");
