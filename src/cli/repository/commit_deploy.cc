@@ -11,6 +11,7 @@
 #include "cli/remote/remote_run.h"
 #include "cli/repository/build_preflight.h"
 #include "cli/repository/build_variables.h"
+#include "ops/artifacts/source_commit.h"
 #include "ops/core/command_snapshot.h"
 #include "ops/state/history.h"
 #include "ops/state/records.h"
@@ -153,6 +154,9 @@ Result<void> takeClusterBuild(Context& context, const CommitBuild& build, Millis
   bool was_deployed = false;
   for (int attempt = 0;; ++attempt) {
     const auto found = ops::resolveRelease(*operation, build.application, build.version, {}, false);
+    // The cluster has no record of the commit if the job that uploaded it was refused.
+    if (found && build.isStored())
+      CCTL_CHECK(ops::writeSourceCommit(build.store, found->asStored(), build.tree.head));
     if (found && is_automatic && build.isStored()) return markForTrimming(context, build);
     if (found) return {};
     if (found.error().code != Code::kNotFound) return fail(found.error());

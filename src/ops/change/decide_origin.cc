@@ -11,12 +11,18 @@ namespace cctl::ops {
 void colleaguesChangesStay(Check& c) {
   if (!c.seen.plan->newcomers_secrets.empty())
     c.warn(c.application().str(), c.seen.plan->newcomers_secrets);
-  for (const auto& [file, change] : c.seen.plan->undone)
+  const auto refuse = [&](const std::string& why) {
     c.refuse(
-        Code::kStalePlan,
-        fmt::format("{}: nothing was changed: this checkout lacks {}", c.application(), change),
+        Code::kStalePlan, fmt::format("{}: nothing was changed: {}", c.application(), why),
         commandStep("applies your files as they are",
                     fmt::format("apply {0} --set {0}={1}", c.application(), c.wanted.version)));
+  };
+  for (const auto& [file, change] : c.seen.plan->undone) refuse("this checkout lacks " + change);
+  if (c.seen.plan->mixes_commits)
+    refuse(
+        fmt::format("a job deploys its settings, and yours belong to another commit than the "
+                    "running {}; pull, or after a rollback, check out that version's commit",
+                    c.wanted.version));
 }
 
 // An upload was admitted for the masters' manifest, and a token can roll back to any earlier one.

@@ -110,7 +110,7 @@ Result<void> observeOrigin(Operation& operation, const Wanted& all, const Wanted
   const Desired& desired = seen.planned.snapshot.desired;
   seen.former_repository = findFormerRepository(operation, wanted, desired);
   if (wanted.names_version) {
-    if (!wanted.from_job) seen.other_changes = changesBesideVersion(operation, wanted, intent);
+    seen.other_changes = changesBesideVersion(operation, wanted, intent);
     CCTL_TRY(seen.is_older_release, isOlderThanDeployed(operation, wanted, desired));
     seen.foreign_values = findForeignValues(operation, wanted, desired);
   }
@@ -126,7 +126,8 @@ Result<void> observeOrigin(Operation& operation, const Wanted& all, const Wanted
   if ((wanted.yields_to_colleagues || costs_outage) &&
       (!wanted.names_version || !seen.other_changes || !seen.other_changes->empty()))
     seen.undone = findReplacedFiles(operation, wanted.manifest()).value_or(ChangesOfOthers());
-  if (!seen.undone.empty()) return {};
+  seen.mixes_commits = seen.undone.empty() && hasSettingsOfOtherCommit(operation, wanted, desired);
+  if (!seen.undone.empty() || seen.mixes_commits) return {};
   if (!wanted.yields_to_colleagues)
     seen.restores_secret =
         !findReplacedSecrets(operation, wanted.service, intent.setting.context->secrets)

@@ -9,6 +9,7 @@
 #include "ops/masters/inventory_commit.h"
 #include "ops/masters/job_settings.h"
 #include "ops/plan/release_order.h"
+#include "ops/plan/settings_marks.h"
 #include "ops/state/history.h"
 
 namespace cctl::ops {
@@ -50,6 +51,7 @@ Result<Texts> changesBesideVersion(Operation& operation, const WantedService& wa
   if (desired.spec_digest.empty()) return Texts();
   CCTL_TRY(const auto edited,
            fetchEditedSpecs(operation, intent, desired, hostsToAsk(inventory, desired)));
+  if (edited && wanted.from_job) return differingSettings(edited->deployed, edited->desired);
   if (edited) return describeSettingChanges(edited->deployed, edited->desired);
   RunSetting setting{&inventory, &wanted.manifest(), Version(desired.version), "",
                      intent.setting.context};
@@ -70,6 +72,20 @@ Result<Texts> changesBesideVersion(Operation& operation, const WantedService& wa
     changes.push_back(fmt::format("{} instances instead of {}", intent.instances.size(),
                                   desired.placement.size()));
   return changes;
+}
+
+bool hasSettingsOfOtherCommit(Operation& operation, const WantedService& wanted,
+                              const Desired& desired) {
+  const Inventory& inventory = *wanted.inventory;
+  if (wanted.names_version || desired.spec_digest.empty() ||
+      hasSettingsOf(inventory, wanted.manifest(), decidedSpec(desired)))
+    return false;
+  const JobFiles files =
+      compareWithLastJob(operation, inventory, inventory.applicationOf(wanted.service))
+          .value_or(JobFiles::kUnrelated);
+  return files == JobFiles::kReplaced ||
+         (files == JobFiles::kSame &&
+          wasLeftWithVersion(inventory, wanted.manifest(), desired.settings));
 }
 
 BundledValues findForeignValues(Operation& operation, const WantedService& wanted,

@@ -12,6 +12,11 @@ namespace cctl::ops {
 [[nodiscard]] Result<bool> isOlderThanDeployed(Operation& operation, const WantedService& wanted,
                                                const Desired& desired);
 
+// Whether `apply` would give the running version settings that a job has replaced, or those of a
+// job that was rolled back. A new edit is neither.
+bool hasSettingsOfOtherCommit(Operation& operation, const WantedService& wanted,
+                              const Desired& desired);
+
 // The values that the release was built with, and that the manifest does not have. Empty if this
 // cluster has run the version before.
 BundledValues findForeignValues(Operation& operation, const WantedService& wanted,

@@ -24,8 +24,8 @@ Result<bool> remainsRetired(Operation& operation, const ServiceName& service,
 Result<bool> lacksNewerManifest(Operation& operation, const JobCheckout& job,
                                 const WantedService& wanted) {
   const ServiceName application = wanted.inventory->applicationOf(wanted.service);
-  CCTL_TRY(const bool by_job, wasReplacedByJob(operation, *wanted.inventory, application));
-  return by_job ? !job.settings : hasMissedManifest(operation, application);
+  CCTL_TRY(const JobFiles files, compareWithLastJob(operation, *wanted.inventory, application));
+  return files == JobFiles::kReplaced ? !job.settings : hasMissedManifest(operation, application);
 }
 
 Result<void> keepNewerSettings(Operation& operation, const Desired& desired,
@@ -192,7 +192,8 @@ Result<void> checkJobManifest(Operation& operation, const ServiceName& name, con
     operation.warnOnce(
         name.str(),
         fmt::format("the manifest or a template in this job's inventory differs from the masters', "
-                    "and is not deployed; 'clusterctl apply {}' over SSH puts it into effect",
+                    "and is not deployed; 'clusterctl apply {}' over SSH puts it into effect, and "
+                    "so does a job whose token has --settings",
                     application));
   return {};
 }

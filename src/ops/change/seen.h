@@ -59,6 +59,7 @@ struct SeenPlan {
   ChangesOfOthers undone{};                          // by those changes
   std::string former_repository{};  // of the deployed image, if the manifest now names another
   bool restores_secret = false;     // to a value that somebody else has replaced
+  bool mixes_commits = false;       // see hasSettingsOfOtherCommit()
   std::string newcomers_secrets{};
   BundledValues foreign_values{};
   bool is_older_release = false;

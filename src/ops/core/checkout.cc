@@ -432,14 +432,16 @@ Result<void> recordJobFiles(Operation& operation, const Inventory& inventory,
   return recordContents(operation, {}, filesOfCheckout(inventory), select);
 }
 
-Result<bool> wasReplacedByJob(Operation& operation, const Inventory& inventory,
-                              const ServiceName& application) {
+Result<JobFiles> compareWithLastJob(Operation& operation, const Inventory& inventory,
+                                    const ServiceName& application) {
   CCTL_TRY(ContentMemory memory, readContentMemory(operation.registers, {}));
   const ContentHistory& known = memory.entries[specEntryOf(application)];
-  if (!known.by.starts_with("token:")) return false;
+  if (!known.by.starts_with("token:")) return JobFiles::kUnrelated;
   CCTL_TRY(const DigestKey key, findDigestKey(operation, memory.key_id));
-  return std::ranges::count(known.earlier, keyedDigest(key.secret, application.str(),
-                                                       manifestDigest(inventory, application))) > 0;
+  const std::string own =
+      keyedDigest(key.secret, application.str(), manifestDigest(inventory, application));
+  if (isNewContent(known, own)) return JobFiles::kUnrelated;
+  return own == known.digest ? JobFiles::kSame : JobFiles::kReplaced;
 }
 
 Result<void> recordSecrets(Operation& operation, const ServiceName& service,

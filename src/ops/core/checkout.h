@@ -64,9 +64,14 @@ bool checkoutApplies(Operation& operation, CheckoutUse use);
 // In a master: records an application's files as the change of a token.
 [[nodiscard]] Result<void> recordJobFiles(Operation& operation, const Inventory& inventory,
                                           const ServiceName& application);
-// Whether a token has replaced the files that `inventory` has for the application.
-[[nodiscard]] Result<bool> wasReplacedByJob(Operation& operation, const Inventory& inventory,
-                                            const ServiceName& application);
+// How the application's files in `inventory` relate to those of the last job.
+enum class JobFiles {
+  kUnrelated,  // they are new, or an operator has sent the latest ones
+  kSame,
+  kReplaced,
+};
+[[nodiscard]] Result<JobFiles> compareWithLastJob(Operation& operation, const Inventory& inventory,
+                                                  const ServiceName& application);
 
 [[nodiscard]] Result<void> recordSecrets(Operation& operation, const ServiceName& service,
                                          const SecretValues& secrets);

@@ -92,7 +92,8 @@ Result<Inventory> withJobSettings(const Inventory& inventory, const AdmittedSett
     for (const std::string& name : valuesUsedBy(merged, merged.services.at(process)).names)
       if (!settings.grants.contains(process) || !settings.grants.at(process).contains(name))
         return fail(Code::kStalePlan,
-                    "this job's settings use `{}`, which no operator has given to {}",
+                    "this job's settings use `{}`, which {} does not have in the last manifest "
+                    "from an operator",
                     printable(name), process);
   CCTL_CHECK(checkNoNewProblem(before, merged));
   return merged;

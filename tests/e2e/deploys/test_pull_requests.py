@@ -101,6 +101,7 @@ class Month(SharedCluster):
         larger = self.merge("Raise a limit", "MAIL_HTML", limits={"nofile": 500})
         self.assertRegex(larger.run("deploy", check=7).stderr, "`limits`.*'clusterctl deploy shop' over SSH")
         self.assertNotIn("lacks", main.run("deploy", MAIL_KEY="a-long-key").stderr)
+        self.assertIn("Raise a limit", main.run("release", "list").stdout)
         larger.run("deploy")
 
 

@@ -109,6 +109,23 @@ TEST_CASE("job settings: the commit says what runs, and nobody else undoes it in
   }
 }
 
+TEST_CASE("job settings: apply takes a new edit, but not the settings of another commit") {
+  JobTeam team;
+  team.repository.editFile(kJobsManifest, "MODE: old", "MODE: new");
+  const RunOptions pulled{.inventory = team.repository.inventory()};
+  team.pass("2");
+  ::setenv("JOBS_SECRET", "second-token", 1);
+  CHECK(run(team.world, apply()).error.value().code == Code::kStalePlan);
+  CHECK(run(team.world, apply(), pulled).done());
+  CHECK(team.running("TOKEN") == "2 second-token");
+  mustRun(team.world, rollback("web", "1"));
+  CHECK(run(team.world, apply(), pulled).error.value().code == Code::kStalePlan);
+  CHECK(team.running() == "1 old");
+  team.world.editFile(kJobsManifest, "MODE: old", "MODE: old, PAUSED: yes");
+  mustRun(team.world, apply());
+  CHECK(team.job("3").warned("env.PAUSED"));
+}
+
 TEST_CASE("job settings: a failed rollout leaves the masters' copy") {
   JobTeam team;
   const std::string before = team.mastersCopy()->bundle;
