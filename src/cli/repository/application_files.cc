@@ -56,9 +56,13 @@ void addDomainNotes(const Inventory& inventory, const std::string& domain,
                     std::vector<std::string>& notes) {
   if (domain.empty()) return;
   if (isAddressHost(domain)) {
-    notes.emplace_back(
-        "The site uses plain HTTP, because an IP address gets no certificate. For HTTPS, put a DNS "
-        "name into `route`.");
+    notes.push_back(fmt::format(
+        "The site uses plain HTTP, because an IP address gets no certificate. For HTTPS, replace "
+        "{} with a DNS name everywhere in the manifest except in `place`{}.",
+        domain,
+        inventory.ingress->acme
+            ? ""
+            : ", and set `acme: {accept_terms: true}` under `ingress` in cluster.yaml"));
     return;
   }
   notes.push_back(fmt::format("In DNS, {} must lead to {}.", domain,

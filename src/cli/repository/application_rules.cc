@@ -22,7 +22,7 @@ struct UsualBuild {
   std::string_view language;  // its first row that matches counts
   const char* command;
   const char* script_runner;  // for the script `build` of package.json
-  const char* programs;       // directories for PATH, separated by blanks
+  const char* programs;       // a directory for PATH
 };
 constexpr UsualBuild kUsualBuilds[] = {
     {"pnpm-lock.yaml", "node", "pnpm install --frozen-lockfile", "pnpm", "node_modules/.bin"},
@@ -36,9 +36,11 @@ constexpr UsualBuild kUsualBuilds[] = {
     {"poetry.lock", "python",
      "/usr/bin/python3 -m venv venv && . venv/bin/activate && poetry install --only main --no-root",
      "", "venv/bin"},
+    // A binstub of `bundle`, here or in bin/, would demand the lock file's Bundler from the host.
     {"Gemfile.lock", "ruby",
-     "bundle config set --local deployment true && BUNDLE_BIN=vendor/bundle/bin bundle install", "",
-     "bin vendor/bundle/bin"},
+     "bundle config set --local deployment true && BUNDLE_BIN=vendor/bundle/bin bundle install && "
+     "rm -f vendor/bundle/bin/bundle",
+     "", "vendor/bundle/bin"},
     {"composer.lock", "php", "composer install --no-dev", "", ""},
     {"go.sum", "go", "go build -o bin/ ./...", "", "bin"},
     {"Cargo.lock", "rust", "cargo build --release --locked", "", ""},
@@ -192,8 +194,7 @@ Decision decideBuild(const RepositoryFiles& files, ApplicationDraft& draft) {
           "find {} -type f -exec sed -i '1s|^#!.*/python.*|#!/usr/bin/env python3|' {{}} +",
           one.programs));
     }
-    for (const std::string& dir : looseWordsOf(one.programs))
-      search_path += "{{release_dir}}/" + dir + ":";
+    if (*one.programs != 0) search_path += fmt::format("{{{{release_dir}}}}/{}:", one.programs);
   }
   if (!search_path.empty()) draft.env["PATH"] = search_path + kSearchPathOfHosts;
   if (steps.empty()) return "none, because there is no known lock file; `build.run` sets one";
@@ -431,10 +432,11 @@ Decision decideSecrets(const RepositoryFiles& files, ApplicationDraft& draft) {
     draft.env[name] = value;
     draft.secrets.push_back(name);
   } else {
-    draft.notes.push_back(fmt::format(
-        "Write {0}=... into {1}, and add this to the end of the manifest:\n{2}  {0}: \"{3}\"{4}",
-        name, secretsFileOf(draft.options.name), draft.env.empty() ? "env:\n" : "", value,
-        writes_file ? "" : "\n" + secretsFromLine(draft.options.name)));
+    draft.notes.push_back(
+        fmt::format("Write {0}=... into {1}, and add this to the end of {5}:\n{2}  {0}: \"{3}\"{4}",
+                    name, secretsFileOf(draft.options.name), draft.env.empty() ? "env:\n" : "",
+                    value, writes_file ? "" : "\n" + secretsFromLine(draft.options.name),
+                    draft.env.empty() ? "the manifest" : "`env` in the manifest"));
   }
   return fmt::format("{} needs {}", files.isRails() ? "Rails" : "Django", name);
 }

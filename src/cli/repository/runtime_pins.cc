@@ -112,7 +112,8 @@ std::vector<std::string> findUnmetPins(const RepositoryFiles& files, const AskVe
   std::set<std::string> reported;
   for (const PinPlace& place : kPinPlaces) {
     const std::string pin = pinIn(files.read(place.file).value_or(""), place.key);
-    if (pin.empty() || reported.contains(place.program)) continue;
+    // An alias, such as lts/iron, does not show its version.
+    if (versionNumbersIn(pin).empty() || reported.contains(place.program)) continue;
     const std::string version =
         fmt::to_string(fmt::join(versionNumbersIn(ask(place.program)), "."));
     if (!version.empty() && isInVersionRange(version, pin)) continue;

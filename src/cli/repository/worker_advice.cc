@@ -18,10 +18,17 @@ std::string adviseOnNewWorkers(const RepositoryFiles& files, const Inventory& in
   std::string entries;
   for (const std::string& name : unused) entries += "\n" + addedWorkerText(*draft, name);
   if (has_processes) return "\nAdd this to `processes`, and deploy again:" + entries;
+  // A fixed port must pass to the new name within one command.
+  const std::string steps = std::ranges::all_of(first.ports, &Port::isAuto)
+                                ? "deploy again, and run 'clusterctl apply'"
+                                : fmt::format(
+                                      "run 'clusterctl release build {0}', and then 'clusterctl "
+                                      "apply --set {0}=VERSION' with that version",
+                                      application);
   return fmt::format(
-      "\nAdd this to the manifest, deploy again, and run 'clusterctl apply', because {0} "
-      "becomes {0}-web:\n{1}processes:\n  web: {{}}{2}",
-      application, first.stateful ? "data_of: web\n" : "", entries);
+      "\nAdd this to the manifest, {3}, because {0} becomes {0}-web:\n{1}processes:\n  web: "
+      "{{}}{2}",
+      application, first.stateful ? "data_of: web\n" : "", entries, steps);
 }
 
 }  // namespace cctl::cli

@@ -33,6 +33,8 @@ std::string describePageAnswer(const VisitedPage& page) {
   // The query of a login page may have a token.
   if (answer.status / 100 == 3 && !answer.location.empty())
     text += ", a redirect to " + answer.location.substr(0, answer.location.find_first_of("?#"));
+  if (answer.status == 400)
+    text += "; the program may not accept this host name, as with Django's ALLOWED_HOSTS";
   if (page.is_stopped) text += ", and the service is stopped";
   return text;
 }

@@ -75,11 +75,15 @@ std::string hintAtPort(const Manifest& manifest, const Endpoint& endpoint, const
       fmt::format("it listens on port{} {} instead of {}", others.size() > 1 ? "s" : "",
                   fmt::join(others, ", "), number);
   const std::string entry = entryWithNumber(manifest, port, *others.begin());
+  const char* cost =
+      port.isAuto() && !manifest.hasPrivateNetwork()
+          ? "; with a fixed port, a host has one instance, which stops before each upgrade"
+          : "";
   if (open.empty())
-    return fmt::format("{}, and only on loopback; {}; to keep its port, also write {}", seen,
-                       adviceOnLoopback(manifest, endpoint, port), entry);
-  return fmt::format("{}; make it listen on {}, or write {} in its manifest", seen,
-                     numberInCommand(manifest, port), entry);
+    return fmt::format("{}, and only on loopback; {}; to keep its port, also write {}{}", seen,
+                       adviceOnLoopback(manifest, endpoint, port), entry, cost);
+  return fmt::format("{}; make it listen on {}, or write {} in its manifest{}", seen,
+                     numberInCommand(manifest, port), entry, cost);
 }
 
 }  // namespace

@@ -133,15 +133,21 @@ class DjangoTest(FirstSiteCase):
 
 class EverydayTest(FirstSiteCase):
     def test_ruby_at_an_address_gets_a_worker_and_more_instances(self):
-        address, procfile = self.c.bed.addr(1), "web: serve\n"
+        address, procfile = self.c.bed.addr(1), "web: bundle exec serve\n"
         self.repo.write({
             "Procfile": procfile, "Gemfile": "gem 'site', path: 'site'",
             "site/site.gemspec": "Gem::Specification.new('site', '1') { |s| s.summary = s.author = 'a'; "
                                  "s.executables = ['serve'] }",
             "site/bin/serve": "ARGV.empty? ? exec('python3 -m http.server $PORT') : puts('from the bundle')"})
         self.paste("bundle lock --local")
+        # The host has an older Bundler than the lock file, and the repository has a binstub that insists on that.
+        lock = (self.repo.path / "Gemfile.lock").read_text()
+        self.repo.environment["BUNDLER_VERSION"] = own = lock.split()[-1]
+        self.repo.write({"Gemfile.lock": lock.replace(own, "2.99.0"), "bin/bundle": "#!/bin/sh\nexit 42"})
+        (self.repo.path / "bin/bundle").chmod(0o755)
         self.repo.commit()
-        self.repo.run("init", "--host=host1", f"--domain={address}")
+        said = self.repo.run("init", "--host=host1", f"--domain={address}")
+        self.assertRegex(said.stdout + said.stderr, "(?s)For HTTPS.*everywhere.*acme")
         self.repo.edit("services/shop.yaml", "10s", "0s")
         self.assertEqual(self.repo.run("deploy").stdout.splitlines()[-1], f"http://{address}/")
         self.assertEqual(self.repo.run("run", "shop", "--", "serve", "once").stdout, "from the bundle\n")
@@ -155,6 +161,23 @@ class EverydayTest(FirstSiteCase):
         self.assertEqual(re.findall(r"^shop\S+", self.repo.run("status", "--strict").stdout, re.M),
                          ["shop-web/0", "shop-web/1", "shop-worker/0"])
         self.assertEqual(fetch_plain(address, address).status, 200)
+
+
+class FixedPortTest(FirstSiteCase):
+    def test_the_first_worker_starts_from_its_own_commit(self):
+        procfile = "web: python3 -m http.server 3000\n"
+        self.repo.commit({"Procfile": procfile})
+        self.repo.run("init", "--host=host1", "--domain=shop.example.com", "--port=3000")
+        self.repo.edit("services/shop.yaml", "10s", "0s")
+        self.repo.run("deploy")
+        self.repo.commit({"Procfile": procfile + "worker: sh work", "work": "exec sleep 100000"})
+        said = self.repo.run("deploy", "--dry-run").stderr
+        self.repo.edit("services/shop.yaml", r"\Z", re.search(r"^processes:\n( .*\n)+", said, re.M)[0])
+        build, apply = re.findall("'(clusterctl .*?)'", said.partition("Add this")[2])
+        self.paste(apply.replace("VERSION", re.search(r"g\w{12}-\w+", self.paste(build))[0]) + " --yes")
+        self.assertEqual(re.findall(r"^shop\S+", self.repo.run("status", "--strict").stdout, re.M),
+                         ["shop-web/0", "shop-worker/0"])
+        self.assertEqual(fetch_plain(self.c.bed.addr(1), "shop.example.com").status, 200)
 
 
 if __name__ == "__main__":

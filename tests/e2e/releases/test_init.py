@@ -165,7 +165,7 @@ class RulesTest(InitCase):
         self.assertEqual(self.init(files)["build"], {"run": "npm ci"})
         self.assertNotIn("Procfile", self.shop.run("release", "build", "--dry-run").stderr)
         files.update({"package.json": '{"scripts": {"build": "vite"}}', "Gemfile.lock": ""})
-        self.assertRegex(self.init(files)["build"]["run"], "^npm ci && npm run build && .*bundle install$")
+        self.assertRegex(self.init(files)["build"]["run"], "^npm ci && npm run build && .*bundle install ")
         self.assertEqual(self.init(files, "--build=make")["build"], {"run": "make"})
 
     def test_a_host_with_its_login(self):

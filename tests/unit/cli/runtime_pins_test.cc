@@ -19,6 +19,12 @@ TEST_CASE("a runtime's version is compared with the ranges of npm, pip and Bundl
   }
 }
 
+TEST_CASE("an alias is no unmet pin") {
+  MemoryFiles files;
+  files.put("app/.nvmrc", "lts/iron");
+  CHECK(findUnmetPins({files, "app"}, [](const std::string&) { return "v20.1.0"; }).empty());
+}
+
 TEST_CASE("each kind of pin is read") {
   const std::map<std::string, std::string> pins = {
       {".python-version", "# why\r\n7.1\r\n"},

@@ -26,6 +26,7 @@ TEST_CASE("port hints: they follow from the sockets, and have the line to write"
       {image + "{http: {inside: 80}}", {{"0.0.0.0", 80}}, ""},
       {image + "{http: {inside: 80, optional: true}}", {{"::", 3000}}, ""},
       {plain + "{http: auto}", {{"::", 3000}}, "on $PORT, or write `ports: {http: {port: 3000}}`"},
+      {plain + "{http: auto}", {{"::", 3000}}, "stops before each upgrade"},
       {plain + "{http: auto}", {{"::1", 20000}}, "`local: true`"},
       {plain + "{http: auto}", {{"::1", 20000}}, "on [::]:$PORT", "fd00::1"},
       {plain + "{http: auto, admin: auto}",
