@@ -176,7 +176,9 @@ class Comparison:
     def fail_over_with_old_masters(self, release):
         """Masters of the old build supervise the new shims and what the new build deploys, and are then upgraded."""
         say("== old masters beside the new command and shims")
+        token = self.run("new", "token add ci --role deploy --service web --settings").stdout.strip()
         self.run("old", "serve --install")
+        self.check_settings_token(release, token)
         if release < "0.4.0":
             self.check_new_keys_are_refused()
         c = self.using("new")
@@ -200,6 +202,20 @@ class Comparison:
         version = surface.version_of(self.binaries["new"])
         expect("the masters are upgraded",
                [one["version"].startswith(version) for one in c.instances("clusterctl-master").values()], [True] * 3)
+        expect("the token's right", self.session_of(token)["settings"], True)
+
+    def session_of(self, token):
+        return json.loads(self.c.bed.exec(1, "curl", "--noproxy", "*", "--oauth2-bearer", token,
+                                          "http://127.0.0.1:8470/api/v1/session").stdout)
+
+    def check_settings_token(self, release, token):
+        """Old masters refuse it, and the old build rewrites its register."""
+        wait_for(lambda: "unknown" in self.session_of(token)["error"], what="the old master's refusal")
+        refused = self.run("new", "token add more --role deploy --service web --settings", check=77)
+        expect(f"the remedy in {refused.stderr}", "serve --install" in refused.stderr, True)
+        if release >= "0.3.0":
+            self.run("old", "token add other --role deploy --service web")
+            self.run("old", "token revoke other")
 
     def fail_over_after_old_rotation(self):
         """What the new build has recorded must not undo a later deploy or rotation by the old one."""
