@@ -1,5 +1,7 @@
 #include "model/render/value_uses.h"
 
+#include <nlohmann/json.hpp>
+
 #include "base/json.h"
 #include "model/plan/placement.h"
 #include "model/render/member_uses.h"

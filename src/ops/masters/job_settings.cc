@@ -1,5 +1,7 @@
 #include "ops/masters/job_settings.h"
 
+#include <nlohmann/json.hpp>
+
 #include "base/digest.h"
 #include "base/json.h"
 #include "model/config/master_service.h"
