@@ -4,16 +4,17 @@
 import argparse
 import subprocess
 import sys
+import tempfile
 from collections.abc import Sequence
 from pathlib import Path
 
 sys.dont_write_bytecode = True
 
 from linting import exempt, sources, tidy  # noqa: E402
-from linting.sources import C, CXX, PYTHON, SHELL, TYPESCRIPT  # noqa: E402
+from linting.sources import C, CXX, JAVA, PYTHON, SHELL, TYPESCRIPT  # noqa: E402
 
 LANGUAGES = {"clang-format": (CXX, C), "flake8": (PYTHON,), "mypy": (PYTHON,), "shellcheck": (SHELL,),
-             "clang-tidy": (CXX,), "eslint": (TYPESCRIPT,)}
+             "clang-tidy": (CXX,), "eslint": (TYPESCRIPT,), "javac": (JAVA,)}
 
 
 def findings_of(root: Path, *command: str) -> str:
@@ -38,6 +39,10 @@ def run_linter(linter: str, root: Path, files: Sequence[str], builds: Sequence[P
                                    *(name for name in files if project_of(name) == folder)) for folder in folders)
     if linter == "eslint":  # together with tsc; both always check all of web/
         return findings_of(root, str(root / "web/run"), "lint")
+    if linter == "javac":
+        with tempfile.TemporaryDirectory() as classes:
+            return findings_of(root, linter, "-Xlint:all", "-Werror", "-d", classes, "-sourcepath",
+                               ":".join({str(Path(name).parent) for name in files}), *files)
     if linter == "flake8":
         return findings_of(root, sys.executable, "-m", linter, *files)
     return findings_of(root, linter, "--format=gcc", *files)

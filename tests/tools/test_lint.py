@@ -17,6 +17,7 @@ FAULTY = {
     "clang-format": ("src/a/spaces.cc", "int  spaces;\n"),
     "clang-tidy": ("src/a/same.h", "inline bool same(int a) { return a == a; }\n"),
     "flake8": ("tests/test_unused.py", "import os\n"),
+    "javac": ("examples/Raw.java", "class Raw { java.util.List list; }\n"),
     "mypy": ("tools/untyped.py", "def untyped(a):\n    return a\n"),
     "shellcheck": ("unquoted", "#!/bin/sh\nls $1\n"),
 }

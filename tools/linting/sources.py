@@ -5,8 +5,8 @@ import re
 import subprocess
 from pathlib import Path
 
-CXX, C, PYTHON, SHELL, TYPESCRIPT = "C++", "C", "Python", "shell", "TypeScript"
-SUFFIXES = {".cc": CXX, ".h": CXX, ".c": C, ".py": PYTHON, ".sh": SHELL,
+CXX, C, JAVA, PYTHON, SHELL, TYPESCRIPT = "C++", "C", "Java", "Python", "shell", "TypeScript"
+SUFFIXES = {".cc": CXX, ".h": CXX, ".c": C, ".java": JAVA, ".py": PYTHON, ".sh": SHELL,
             ".ts": TYPESCRIPT, ".tsx": TYPESCRIPT, ".js": TYPESCRIPT}
 NOT_SOURCES = {"build", "dist", ".git", ".cache", "__pycache__", "node_modules"}
 

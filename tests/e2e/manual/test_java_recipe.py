@@ -1,0 +1,73 @@
+"""Follows docs/recipes/java.md with a JVM, while the Java client of examples/naming sends requests."""
+
+import re
+import shutil
+import unittest
+from pathlib import Path
+
+from harness import TOP, wait_for
+from network_harness import GREETER, NetworkCase
+from recipe_steps import follow_steps, paste, read_recipe
+from testbed import TestbedError
+
+EXAMPLE = Path(TOP, "examples/naming")
+
+
+class JavaRecipeTest(NetworkCase):
+    def build(self, version):
+        paste(self.c, f"javac -d orders {Path(__file__).resolve().parent}/java/Orders.java && mkdir -p target &&"
+                      f"printf {version} >orders/version &&"
+                      "jar --create --file target/orders.jar --main-class Orders -C orders .")
+
+    def client_log(self):
+        return self.c.run("logs", "client", "--lines=10000").stdout
+
+    def await_answers(self, version):
+        """Waits until the client has had an answer from each process that runs now."""
+        running = {(version, one["host"], str(one["pid"])) for one in self.c.instances("orders").values()}
+        self.assertEqual(len(running), 2)
+        try:
+            wait_for(lambda: running <= set(re.findall(r" 200 (\S+) (\S+) (\d+)", self.client_log())))
+        except AssertionError:
+            self.fail(f"not all of {running} have answered:\n{self.client_log()[-2000:]}")
+
+    def test_sign_off_an_upgrade_a_crash_and_a_move(self):
+        c = self.cluster(3)
+        c.append("cluster.yaml", "groups: {apps: [host1, host2, host3]}\n")
+        self.service("postgres", 1, ["/usr/bin/python3", "-c", GREETER, "{{host.address}}"], ports={"main": 5432},
+                     health={"ready": {"tcp": "main"}})
+        c.run("deploy", "postgres")
+        self.build("1.0.0")
+        follow_steps(c, read_recipe("java.md"))
+        shutil.copytree(EXAMPLE / "java", Path(c.directory, "java"))
+        follow_steps(c, (EXAMPLE / "README.md").read_text())
+        self.await_answers("1.0.0")
+
+        paste(c, "ssh-keygen -q -t ed25519 -N '' -f qa && echo qa@example.com $(cat qa.pub) >inventory/signers")
+        c.append("cluster.yaml", "sign_off: {required: true, allowed_signers: signers}\n")
+        self.build("1.1.0")
+        c.run("release", "add", "orders", "1.1.0", f"{c.directory}/target/orders.jar")
+        c.run("deploy", "orders", "1.1.0", check=77)
+        c.run("release", "sign", "orders", "1.1.0", "--key", f"{c.directory}/qa")
+        c.run("deploy", "orders", "1.1.0")
+        self.await_answers("1.1.0")
+
+        crashing = c.endpoints("orders")[0]
+        with self.assertRaisesRegex(TestbedError, "closed connection"):
+            c.get({**crashing, "ports": {"main": crashing["ports"]["http"]}}, "/exhaust")
+        wait_for(lambda: [(one["state"], one["restarts"]) for one in c.instances("orders", check=None).values()] ==
+                 [("ready", 1), ("ready", 0)], what="the restart")
+        self.assertIn("OutOfMemoryError", str(c.events()))
+        self.await_answers("1.1.0")
+
+        c.kill_shim(1)  # the client must connect to its socket again
+        [free] = {"host1", "host2", "host3"} - {one["host"] for one in c.endpoints("orders")}
+        c.run("migrate", "orders/0", "--to", free)
+        self.await_answers("1.1.0")
+        self.assertIn(f" 200 1.1.0 {free} ", self.client_log())
+        self.assertNotIn("failed: ", self.client_log())
+        self.assertEqual(c.instances("client")["client/0"]["restarts"], 0)
+
+
+if __name__ == "__main__":
+    unittest.main()
