@@ -1,0 +1,17 @@
+name: Full tests
+on:
+  schedule: [{cron: "17 2 * * 6"}]
+  workflow_dispatch:
+permissions: {contents: read}
+jobs:
+  test:
+    runs-on: ubuntu-latest
+    timeout-minutes: 360
+    container:
+      image: debian:12
+      options: --privileged --init --cgroupns=host --volume /tmp   # the test hosts need namespaces, cgroups and overlays
+    steps:
+      - run: apt-get update && apt-get install -y git ca-certificates && git config --system safe.directory '*'
+      - uses: actions/checkout@v4
+        with: {fetch-depth: 0}
+      - run: ./dev test --full
