@@ -1887,7 +1887,7 @@ R"json({
      "pattern": "^[0-9]+(ms|s|m|h|d)$"
     },
     "drain": {
-     "description": "The longest wait for clients to leave an old instance, at most 1d. Default: `5s`.",
+     "description": "The longest wait for clients to leave an old instance, at most 1d. A written value is a hard limit, even `5s`. Default: 5 seconds, and up to a minute for open requests behind a route.",
      "type": "string",
      "pattern": "^[0-9]+(ms|s|m|h|d)$"
     },
