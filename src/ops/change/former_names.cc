@@ -26,6 +26,21 @@ bool takesPlaceOf(Operation& operation, const Manifest& fresh, const ServiceName
   return spec && program(spec->manifest) == program(fresh);
 }
 
+// An import keeps the times of files, so it differs once either side has written.
+bool differsFromImport(Operation& operation, FileSurvey& survey, const Placement& former,
+                       const ServiceName& fresh, const DataOwners& imported) {
+  const auto state_of = [&](const Placed& where) {
+    const protocol::DataInfo found =
+        survey.inspect(where, {.instance = operation.ref(where.instance), .whole = true});
+    return std::pair(found.written_at, found.bytes);
+  };
+  return std::ranges::any_of(former, [&](const Placed& one) {
+    const int index = one.instance.index;
+    return imported.contains(index) &&
+           state_of(one) != state_of({{fresh, index}, imported.at(index).host});
+  });
+}
+
 }  // namespace
 
 Result<std::map<ServiceName, bool>> findFormerNames(Operation& operation, FileSurvey& survey,
@@ -40,7 +55,9 @@ Result<std::map<ServiceName, bool>> findFormerNames(Operation& operation, FileSu
     CCTL_TRY(const DataOwners owners, readDataOwners(operation.registers, service));
     // An import lacks what the former service writes afterwards.
     if (!imported.empty() && (desired.held.size() == desired.placement.size() ||
-                              !takesPlaceOf(operation, fresh, service, desired)))
+                              !takesPlaceOf(operation, fresh, service, desired) ||
+                              !differsFromImport(operation, survey, placementOf(service, desired),
+                                                 fresh.service, imported)))
       continue;
     if (!owners.empty())
       names[service] = takesPlaceOf(operation, fresh, service, desired);
