@@ -24,10 +24,6 @@ constexpr Regression kRegressions[] = {
      "$ stop web/0; wait 4000; $ failover pause; wait 2000; power-off host4; boot-without-shim "
      "host4; wait 40000",
      "web", ""},
-    {"a pipeline keeps the settings of the job before it",
-     "with installed-masters; edit setting; $ deploy web 1 --pipeline --settings; wait 300; $ "
-     "deploy web 2 --lock-wait --pipeline; wait 30000",
-     "web", "host3 2, host4 2"},
     {"silence never withdraws the last endpoint",
      "$ stop web/0; wait 4000; $ failover pause; wait 2000; power-off host4; wait 40000", "web",
      "host4 1"},
@@ -92,6 +88,8 @@ constexpr Regression kRegressions[] = {
 
 // The oracle of the random schedules judges these.
 constexpr const char* kMustConverge[] = {
+    ("with installed-masters; edit setting; $ deploy web 1 --pipeline --settings; wait 300; $ "
+     "deploy web 2 --lock-wait --pipeline"),
     ("with no-masters shop; cut host4; $ stop shop-worker --skip-unreachable; "
      "break host4 shop-worker"),
     "with shop history; $ rollback web; wait 20000; $ rollback shop; wait 20000; $ rollback shop",

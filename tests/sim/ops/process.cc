@@ -276,6 +276,8 @@ class SimProcess final : public OpenProcess, public ops::EventSink {
   }
 
   Result<HostConnection*> connect(const HostName& host, Need need) {
+    if (inventory_->findHost(host) == nullptr)
+      return fail(Code::kBadInput, "{}: not a host of this inventory", host);
     CCTL_TRY(auto connection, connectAgain(host, nullptr, need));
     return connections_.emplace_back(std::move(connection)).get();
   }
