@@ -42,8 +42,9 @@ class StackTest(SharedCluster):
             self.assertEqual(self.versions(), {(name, "1.0.0") for name in processes})
         self.assertEqual({body["version"] for _, body in responses}, {"1.0.0", "1.1.0"})
 
-        wait_for(lambda: self.psql("select count(shipped_by) from orders") == str(len(responses)), what="the workers")
-        self.assertIn(f"{len(responses)} orders, {len(responses)} shipped", c.run("start", "shop", "--now").stdout)
+        orders = len(responses) + 1  # the deploy has asked for the page too
+        wait_for(lambda: self.psql("select count(shipped_by) from orders") == str(orders), what="the workers")
+        self.assertIn(f"{orders} orders, {orders} shipped", c.run("start", "shop", "--now").stdout)
         self.assertNotIn("8kP", c.run("render", "shop").stdout + c.run("run", "shop", "--", "env").stdout)
 
 

@@ -40,11 +40,15 @@ ALTER ROLE CURRENT_USER PASSWORD :'password';
 """
 
 # Both applications record each visit, and answer with the file `text` and the number of visits.
+# A deploy's own request is no visit.
 MIGRATE = 'psql "$DATABASE_URL" -c "create table if not exists visits ()"'
 VISIT = "insert into visits default values; select count(*) from visits"
 PYTHON_FILES = {"Procfile": f"web: /usr/bin/python3 -m gunicorn wsgi\nrelease: {MIGRATE}\n", "wsgi.py": f"""
 import os, psycopg2
-def application(_, start):
+def application(request, start):
+    if request.get("HTTP_USER_AGENT") == "clusterctl-deploy":
+        start("200 OK", [])
+        return []
     with psycopg2.connect(os.environ["DATABASE_URL"]) as database, database.cursor() as cursor:
         cursor.execute("{VISIT}")
         start("200 OK", [])
@@ -60,7 +64,8 @@ CMD ["node", "server.js"]
 """, "server.js": f"""
 const text = require('fs').readFileSync('text', 'utf8');
 const visit = () => require('child_process').execFileSync('psql', [process.env.DATABASE_URL, '-qAtc', '{VISIT}']);
-require('http').createServer((_, reply) => reply.end(text + ' ' + visit())).listen(3000);
+const page = (request) => request.headers['user-agent'] === 'clusterctl-deploy' ? '' : text + ' ' + visit();
+require('http').createServer((request, reply) => reply.end(page(request))).listen(3000);
 process.on('SIGTERM', () => process.exit());
 """}
 
