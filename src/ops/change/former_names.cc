@@ -26,13 +26,15 @@ bool takesPlaceOf(Operation& operation, const Manifest& fresh, const ServiceName
   return spec && program(spec->manifest) == program(fresh);
 }
 
-// An import keeps the times of files, so it differs once either side has written.
+// An import keeps the times of files to the second, so it differs once either side has written.
 bool differsFromImport(Operation& operation, FileSurvey& survey, const Placement& former,
                        const ServiceName& fresh, const DataOwners& imported) {
   const auto state_of = [&](const Placed& where) {
     const protocol::DataInfo found =
         survey.inspect(where, {.instance = operation.ref(where.instance), .whole = true});
-    return std::pair(found.written_at, found.bytes);
+    return std::pair(
+        std::chrono::floor<std::chrono::seconds>(found.written_at.value_or(WallTime())),
+        found.bytes);
   };
   return std::ranges::any_of(former, [&](const Placed& one) {
     const int index = one.instance.index;
