@@ -71,7 +71,8 @@ class RulesTest(InitCase):
     def test_an_address_in_place_of_a_domain(self):
         for given, host in ("192.0.2.7", "192.0.2.7"), ("2001:DB8::7", "[2001:db8::7]"):
             self.assertEqual(self.init(rails("<<: *default"), domain=given)["route"], {"host": host})
-            self.assertNotRegex(self.said, "In DNS|accept_terms")
+            self.assertNotRegex(self.said, "In DNS|accept the terms")
+            self.assertIn("an IP address gets no certificate", self.said)
         self.shop.run("init", "new", "--run=a", "--domain=192.0.2.777", check=64)
 
     def test_ports_in_commands(self):
