@@ -2,11 +2,13 @@
 
 import importlib
 import shutil
+import subprocess
 import tarfile
 from pathlib import Path
 from typing import Any
 
-MODULES = Path(__file__).parents[2] / "web/node_modules"  # the build installs them from a lock file
+WEB = Path(__file__).parents[2] / "web"
+MODULES = WEB / "node_modules"
 LEAST_FILES = 20_000
 SERVER = 'require("http").createServer((_, reply) => reply.end("%s")).listen(process.argv[2]);\n'
 
@@ -17,6 +19,7 @@ class Application:
         self.modules_layer = home / "modules.tar"
         self.images = importlib.import_module("images")
         self.version = 0
+        subprocess.run([WEB / "run", "node", "--version"], check=True, stdout=subprocess.DEVNULL)  # installs MODULES
         source = MODULES / "eslint" if quick else MODULES
         self.files = 0
         while self.files < (1 if quick else LEAST_FILES):
