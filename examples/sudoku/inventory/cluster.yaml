@@ -1,10 +1,11 @@
-# Where the example runs. Names are addresses unless `address` says otherwise; put your
-# own hosts here.
+# Where the example runs. Put the addresses of your own hosts here.
 cluster: sudoku
-root: /opt/clusterctl
+root: ~/sudoku
 releases: ../releases
 hosts:
-  host[1-3]: {}
+  hostA: {address: host1}
+  hostB: {address: host2}
+  hostC: {address: host3}
 groups:
-  solvers: "host[1-3]"
-  front: "host[1-2]"
+  solvers: [hostA, hostB, hostC]
+  front: [hostA, hostB]

@@ -74,14 +74,11 @@ class ManualTest(SharedCluster):
 
     def test_readme_first_screen(self):
         """Its output must match, apart from the numbers."""
+        (self.work / "build").mkdir()
+        (self.work / "build/debug").symlink_to(Path(BUILD_DIR).resolve())
+        self.work /= "examples/sudoku"
         shutil.copytree(Path(TOP, "examples/sudoku/inventory"), self.work / "inventory")
-        hosts = ", ".join(f"host{letter}: {{address: {name}}}" for letter, name in zip("ABC", HOSTS))
-        (self.work / "inventory/cluster.yaml").write_text(
-            f"cluster: sudoku\nroot: ~/sudoku\nreleases: ../releases\nhosts: {{{hosts}}}\n"
-            "groups: {solvers: [hostA, hostB, hostC], front: [hostA, hostB]}\n")
-        for name, version in ("sudoku-solver", "1.0.0"), ("sudoku-solver", "1.1.0"), ("web-server", "1.0.0"):
-            self.shell(f"clusterctl release add {name} {version} {BUILD_DIR}/examples/{name}-{version}")
-        self.shell("clusterctl apply --set sudoku-solver=1.0.0 --set web-server=1.0.0 2>&1")
+        self.shell("exec 2>&1\n" + dict(read_sections("examples/sudoku/README.md")["Deploying"])["sh"])
         [(_, screen)] = read_sections("README.md")[""]
         numbers = re.compile(r"[\d.]+ m?s|\d{5}")
         for command, *lines in map(str.splitlines, screen.replace("...\n", "").split("$ ")[1:]):

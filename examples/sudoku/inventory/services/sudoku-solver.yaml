@@ -10,4 +10,4 @@ health:
 restart: {policy: always, backoff: 100ms..30s, limit: "10 in 1m"}
 stop: {signal: TERM, grace: 10s}
 # The new solver is known to the web servers before the old one is stopped.
-upgrade: {batch: 1, order: start-first, drain: 2s}
+upgrade: {batch: 1, order: start-first, drain: 2s}   # a hard limit: omit drain if requests can be slow
