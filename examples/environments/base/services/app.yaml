@@ -20,7 +20,7 @@ processes:
     health:
       ready: {http: "http:/healthz"}
       start_timeout: 1m
-    upgrade: {order: start-first, drain: 10s}
+    upgrade: {order: start-first}
   report:
     run: [report.py]
     schedule: {cron: "30 2 * * *", timeout: 1h}

@@ -9,5 +9,4 @@ config: [{template: redis.conf.mustache, path: redis.conf}]
 vars: {maxmemory: 256mb}
 health:
   ready: {notify: true}   # Redis reports when it has loaded its data
-  start_timeout: 5m
 stop: {grace: 2m}
