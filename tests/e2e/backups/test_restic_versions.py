@@ -1,10 +1,10 @@
 """All that depends on restic's version or on the storage: Debian's restic and a current one, over SFTP and S3."""
 
 import shutil
-import subprocess
 import unittest
 
 from backups import PASSWORD, VAULT, BackupCluster, Notes
+from conda_forge import install_from_conda_forge
 from harness import wait_for
 
 
@@ -16,8 +16,7 @@ class DebianOverSftp(unittest.TestCase):
     def setUpClass(cls):
         c = cls.c = cls.enterClassContext(BackupCluster(2))
         tools = f"{c.directory}/tools"
-        subprocess.run(["micromamba", "create", "-qy", "-p", tools, "-c", "conda-forge", "rclone", "restic=0.18"],
-                       check=True)
+        install_from_conda_forge(tools, "rclone", "restic=0.18")
         if cls.IS_CURRENT:
             shutil.copy(f"{tools}/bin/restic", c.bed.live_root(2) / "opt")
         cls.url = f"sftp:vault:{VAULT}"

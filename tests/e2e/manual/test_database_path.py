@@ -13,6 +13,7 @@ import unittest
 from pathlib import Path
 
 from backups import trust_vault
+from conda_forge import install_from_conda_forge
 from guide_case import PYTHON_FILES, GuideCase
 from harness import wait_for
 from patroni_cluster import install_patroni, with_test_paths
@@ -82,8 +83,7 @@ class PathTest(GuideCase):
 
     def install_programs(self):
         newer, bed = self.home / "newer", self.c.bed
-        subprocess.run(["micromamba", "create", "-qy", "-p", newer, "--relocate-prefix", NEWER, "-c", "conda-forge",
-                        "postgresql=18"], check=True)
+        install_from_conda_forge(newer, "--relocate-prefix", NEWER, "postgresql=18")
         for host in HOSTS:
             subprocess.run(["cp", "-a", newer, bed.live_root(host) / "opt/newer"], check=True)
             bed.exec(host, f"mount --bind /opt/newer {NEWER}")

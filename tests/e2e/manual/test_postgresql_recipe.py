@@ -5,6 +5,7 @@ import subprocess
 import unittest
 
 from backups import BackupCluster
+from conda_forge import install_from_conda_forge
 from recipe_steps import follow_steps, read_recipe, sections_of
 
 PAGE = read_recipe("postgresql.md")
@@ -43,7 +44,7 @@ class RecipeTest(unittest.TestCase):
     def test_a_major_upgrade(self):
         c = self.c = self.enterContext(BackupCluster(2))
         newer = f"{c.directory}/newer"
-        subprocess.run(["micromamba", "create", "-qy", "-p", newer, "-c", "conda-forge", "postgresql=17"], check=True)
+        install_from_conda_forge(newer, "postgresql=17")
         subprocess.run(["cp", "-a", newer, c.bed.live_root(2) / "opt/17"], check=True)
         # It looks for its time zones where it was installed.
         c.bed.exec(2, f"mkdir -p {c.directory} /opt/both/15; ln -sT /opt/17 {newer}; ln -s /opt/17 /opt/both/17; "
