@@ -78,7 +78,8 @@ class ManualTest(SharedCluster):
         (self.work / "build/debug").symlink_to(Path(BUILD_DIR).resolve())
         self.work /= "examples/sudoku"
         shutil.copytree(Path(TOP, "examples/sudoku/inventory"), self.work / "inventory")
-        self.shell("exec 2>&1\n" + dict(read_sections("examples/sudoku/README.md")["Deploying"])["sh"])
+        steps = dict(read_sections("examples/sudoku/README.md")["Deploying"])["sh"]
+        self.shell(f"{steps.rstrip()} 2>&1")  # only the last command may warn
         [(_, screen)] = read_sections("README.md")[""]
         numbers = re.compile(r"[\d.]+ m?s|\d{5}")
         for command, *lines in map(str.splitlines, screen.replace("...\n", "").split("$ ")[1:]):
