@@ -14,6 +14,7 @@ if(NOT CLUSTERCTL_UNIT_ONLY)
   clusterctl_tune(ops_sim 1)
   add_test(NAME ops_sweep COMMAND ops_sim sweep --sample)
   add_test(NAME ops_mutants COMMAND ops_sim mutants)
+  set_tests_properties(ops_mutants PROPERTIES LABELS unit TIMEOUT 900)
   # The limit is for --full, which runs the whole sweep beside other tests.
-  set_tests_properties(ops_sweep ops_mutants PROPERTIES LABELS unit TIMEOUT 3600)
+  set_tests_properties(ops_sweep PROPERTIES LABELS unit TIMEOUT 3600)
 endif()
