@@ -21,7 +21,8 @@ struct MovedUploads {
   }
 
   World world{3};
-  Result<protocol::DataInfo> answer = protocol::DataInfo{.storage = {.filled = {"/data"}}};
+  Result<protocol::DataInfo> answer =
+      protocol::DataInfo{.written_at = std::nullopt, .storage = {.filled = {"/data"}}};
 };
 
 TEST_CASE_FIXTURE(MovedUploads, "file guards: a refusal and its override name the same findings") {

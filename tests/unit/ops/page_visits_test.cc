@@ -18,7 +18,8 @@ TEST_CASE("pages: only an answer that visitors cannot use is a warning") {
   for (const int status : {200, 302, 401, 404}) CHECK_FALSE(warns({.status = status}));
   for (const int status : {0, 500, 503}) CHECK(warns({.status = status}));
   CHECK_FALSE(warns({.status = 503}, /*is_stopped=*/true));
-  CHECK(ops::reportOfPage({.answer = {.status = 400}}).text.ends_with("ALLOWED_HOSTS"));
+  CHECK(ops::reportOfPage({.service = "web", .url = "https://a.test/", .answer = {.status = 400}})
+            .text.ends_with("ALLOWED_HOSTS"));
   CHECK(warns({.status = 301, .location = "https://a.test/"}));
   CHECK_FALSE(warns({.status = 302, .location = "https://login.test/"}));
 }
