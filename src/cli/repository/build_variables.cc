@@ -8,6 +8,7 @@
 #include "base/file.h"
 #include "base/split.h"
 #include "model/core/route.h"
+#include "model/parse/schema.h"
 #include "model/render/bundler_env.h"
 #include "transport/shell_quote.h"
 

@@ -1,5 +1,7 @@
 #include "cli/repository/worker_advice.h"
 
+#include <algorithm>
+
 #include "cli/repository/application_rules.h"
 
 namespace cctl::cli {
