@@ -16,6 +16,13 @@ constexpr Millis kAnswerLasts{3'000};
 constexpr size_t kMostTried = 2 * Detector::kWitnesses;
 constexpr int kPatienceWithoutWitness = 3;
 
+// Unproven witnesses are tried again in turns, and each gets at most one probe in a round. A probe
+// never logs in. Even so, none may reach an sshd five times in ten minutes, which is fail2ban's
+// default limit. The penalty of sshd itself ends after a second.
+constexpr Millis kFirstRetryRound{45'000};
+constexpr Millis kRetryRound{300'000};
+constexpr size_t kMostRetriesPerRound = 4;
+
 std::string answerText(HostState answer) {
   if (answer == HostState::kShimDown) return "its sshd answers, but its shim does not";
   if (answer == HostState::kSshdDown) return "it refuses SSH connections";
@@ -165,11 +172,35 @@ void Detector::qualify(const HostName& name, Watched& host, Millis now,
   const auto usable = static_cast<size_t>(
       std::count_if(host.proven.begin(), host.proven.end(),
                     [this](const HostName& one) { return state(one) == HostState::kUp; }));
-  if (usable >= kWitnesses || host.tried.size() >= host.proven.size() + kMostTried) return;
-  for (const HostName& witness : candidates(name, host.tried, kWitnesses - usable)) {
+  if (usable >= kWitnesses) {
+    host.retries = 0;
+    return host.next_retry.reset();
+  }
+  const std::vector<HostName> untried = host.tried.size() < host.proven.size() + kMostTried
+                                            ? candidates(name, host.tried, kWitnesses - usable)
+                                            : std::vector<HostName>();
+  if (untried.empty()) return retry(name, host, kWitnesses - usable, now, actions);
+  for (const HostName& witness : untried) {
     host.tried.insert(witness);
     actions.probes.push_back({name, witness, now});
   }
+}
+
+// The first call only sets the time.
+void Detector::retry(const HostName& name, Watched& host, size_t missing, Millis now,
+                     DetectorActions& actions) const {
+  if (host.next_retry > now) return;
+  const std::vector<HostName> unproven = candidates(name, host.proven, order_.size());
+  if (unproven.empty()) return host.next_retry.reset();
+  const size_t per_round = std::min(unproven.size(), kMostRetriesPerRound);
+  if (host.next_retry) {
+    const size_t count = std::min(missing, unproven.size() / per_round);
+    for (size_t i = 0; i < count; ++i)
+      actions.probes.push_back({name, unproven[(host.retries * count + i) % unproven.size()], now});
+    ++host.retries;
+  }
+  const Millis round = host.retries < per_round ? kFirstRetryRound : kRetryRound;
+  host.next_retry = now + round / static_cast<int>(per_round);
 }
 
 void Detector::question(const HostName& name, Watched& host, Millis now,

@@ -3,6 +3,7 @@
 
 #include <algorithm>
 #include <map>
+#include <optional>
 #include <set>
 #include <string>
 #include <vector>
@@ -74,6 +75,8 @@ class Detector {
     std::set<HostName> proven;  // witnesses whose probe worked while the host was healthy
     std::set<HostName> tried;
     std::set<HostName> found_silent;  // proven witnesses, since `quiet_from`
+    size_t retries = 0;               // of unproven witnesses, since it last had enough
+    std::optional<Millis> next_retry;
 
     Millis quietFor(Millis now) const { return now - std::max(quiet_from, next_login); }
   };
@@ -85,6 +88,8 @@ class Detector {
   std::vector<HostName> candidates(const HostName& suspect, const std::set<HostName>& but,
                                    size_t most) const;
   void qualify(const HostName& name, Watched& host, Millis now, DetectorActions& actions) const;
+  void retry(const HostName& name, Watched& host, size_t missing, Millis now,
+             DetectorActions& actions) const;
   void question(const HostName& name, Watched& host, Millis now, DetectorActions& actions) const;
 
   std::map<HostName, Watched> hosts_;

@@ -43,6 +43,7 @@ class DetectorWorld {
   Millis now{1'000'000};
   std::map<HostName, HostFault> faults;
   std::vector<HostVerdict> verdicts;
+  std::map<std::pair<HostName, HostName>, std::vector<Millis>> probed_at;  // by suspect and witness
   bool hosts_reach_each_other = true;
   protocol::WitnessResult blocked_result = protocol::WitnessResult::kSilent;
   double loss = 0;  // of a round trip
@@ -74,6 +75,7 @@ class DetectorWorld {
     const DetectorActions actions = detector.tick(now);
     verdicts.insert(verdicts.end(), actions.verdicts.begin(), actions.verdicts.end());
     for (const WitnessProbe& one : actions.probes) {
+      probed_at[{one.suspect, one.witness}].push_back(now);
       if (faults[one.witness] != HostFault::kNone) continue;
       if (const auto result = probe(one.suspect); result == protocol::WitnessResult::kSilent)
         timeouts_.push_back(one);
@@ -92,6 +94,35 @@ DetectorWorld healthyHosts(int count = 5) {
   world.run(Millis(5'000));
   REQUIRE(world.state(1) == HostState::kUp);
   return world;
+}
+
+TEST_CASE("detector: witnesses that failed at the start are tried again") {
+  for (const int count : {2, 4, 20}) {
+    CAPTURE(count);
+    DetectorWorld world(count);
+    world.hosts_reach_each_other = false;
+    world.run(Millis(8'000));
+    world.hosts_reach_each_other = true;
+    world.run(Millis(45'000));
+    world.faults[DetectorWorld::host(2)] = HostFault::kPowerOff;
+    CHECK(world.until(2, HostState::kDown) <= Millis(3'000));
+  }
+}
+
+TEST_CASE("detector: no witness probes a healthy host five times in ten minutes") {
+  for (const int count : {2, 3, 4, 5, 6, 9}) {
+    CAPTURE(count);
+    DetectorWorld world(count);
+    world.hosts_reach_each_other = false;
+    world.run(std::chrono::minutes(21));
+    CHECK(world.probed_at.size() == static_cast<size_t>(count * (count - 1)));
+    for (const auto& entry : world.probed_at) {
+      const std::vector<Millis>& times = entry.second;
+      CHECK(times.back() > world.now - std::chrono::minutes(10));
+      for (size_t i = 4; i < times.size(); ++i)
+        CHECK(times[i] - times[i - 4] > std::chrono::minutes(10));
+    }
+  }
 }
 
 TEST_CASE("detector: the pause after refused logins does not count as silence") {
