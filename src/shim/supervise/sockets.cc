@@ -35,6 +35,14 @@ void setReuse(int fd, bool allowed) {
   ::setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof on);
 }
 
+// shutdown(2) marks a socket that does not listen, and each connection that it accepts later
+// inherits the mark and ends at once. Connecting to AF_UNSPEC clears it, and keeps the port.
+void clearShutdown(int fd) {
+  sockaddr nowhere{};
+  nowhere.sa_family = AF_UNSPEC;
+  [[maybe_unused]] const int cleared = ::connect(fd, &nowhere, sizeof nowhere);
+}
+
 // Two sockets that both have SO_REUSEADDR may be bound to one port as long as neither listens. So
 // ours has it only while it is bound beside what is left of former connections (TIME_WAIT), and
 // while it listens, for the connections to have it.
@@ -106,7 +114,8 @@ Result<int> Sockets::listen(const Key& key, int port) {
   CCTL_CHECK(bind(key, port));
   Bound& bound = bound_[key];
   const int fd = bound.socket.get();
-  if (bound.listening) return fd;
+  if (isListening(fd)) return fd;
+  clearShutdown(fd);
   setReuse(fd, true);
   if (::listen(fd, kBacklog) != 0) {
     const int error = errno;

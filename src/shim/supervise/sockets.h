@@ -27,7 +27,8 @@ class Sockets {
   // Binds it, on all addresses of both families, without listening yet: clients are refused, and
   // nobody else gets the port. kFailed when somebody has it.
   [[nodiscard]] Result<void> bind(const Key& key, int port);
-  // Bound, and listening from now on; the descriptor stays this object's.
+  // Bound, and listening from now on, also if a process has called shutdown(2) on it; the
+  // descriptor stays this object's.
   [[nodiscard]] Result<int> listen(const Key& key, int port);
   // No process of the instance runs any more: clients are refused again, the port stays taken.
   void quiet(const Key& key);
