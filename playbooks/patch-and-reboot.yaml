@@ -2,7 +2,8 @@
 #   clusterctl play playbooks/patch-and-reboot.yaml -y                        (all hosts)
 #   clusterctl play playbooks/patch-and-reboot.yaml -y -e hosts='web[1-3]'
 #
-# It ends at the first failure, and that host stays drained. Repair it and run `clusterctl undrain HOST` before you go on.
+# It ends at the first failure, and that host stays drained. Repair it, and before you go on, run
+#   clusterctl undrain HOST --back --keep-data
 play: patch and reboot
 vars:
   hosts: {default: all, help: "hosts, groups or node sets"}

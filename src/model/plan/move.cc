@@ -57,20 +57,24 @@ Result<void> checkMovable(const MoveInput& input, const Placed& placed) {
 
 }  // namespace
 
-std::vector<Move> movesTowards(MoveInput input, const HostName& to, const std::set<int>& but) {
+std::vector<Move> movesTowards(MoveInput input, const HostName& to, const std::set<int>& but,
+                               const std::set<int>& returning) {
   std::vector<Move> moves;
   for (;;) {
     Placed* next = nullptr;
-    std::pair<int, int> fullest;
+    std::pair<bool, std::pair<int, int>> highest;
     for (Placed& placed : input.placement) {
       if (placed.host == to || but.count(placed.instance.index) != 0) continue;
       const Placement others = without(input.placement, placed);
       const auto here = crowdedness(*input.inventory, *input.manifest, others, placed.host);
       const auto there = crowdedness(*input.inventory, *input.manifest, others, to);
-      if (there >= here || here < fullest || !checkNewHost(input, placed, to)) continue;
+      const bool returns = returning.contains(placed.instance.index);
+      const std::pair rank(returns, here);
+      if (there > here || (there == here && !returns) || rank < highest) continue;
+      if (!checkNewHost(input, placed, to)) continue;
       if (!input.load.fits(to, *input.manifest, there.second + 1)) continue;
       next = &placed;
-      fullest = here;
+      highest = rank;
     }
     if (next == nullptr) return moves;
     moves.push_back({next->instance, next->host, to});

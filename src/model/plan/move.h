@@ -32,7 +32,8 @@ struct MoveInput {
 
 // Moves to a host that was away which spread the service better over labels and hosts, from the
 // fullest first; none when it is spread as well as it was. What may not go there, and those of
-// `but`, stay.
-std::vector<Move> movesTowards(MoveInput input, const HostName& to, const std::set<int>& but);
+// `but`, stay. Those of `returning` go first, and also if the spread only stays the same.
+std::vector<Move> movesTowards(MoveInput input, const HostName& to, const std::set<int>& but,
+                               const std::set<int>& returning = {});
 
 }  // namespace cctl

@@ -8,13 +8,6 @@
 namespace cctl {
 namespace {
 
-std::string labelOf(const Inventory& inventory, const HostName& host, const std::string& label) {
-  const Host* found = inventory.findHost(host);
-  if (label.empty() || found == nullptr) return {};
-  const auto value = found->labels.find(label);
-  return value == found->labels.end() ? std::string() : value->second;
-}
-
 // Fills hosts one instance at a time.
 class Placer {
  public:
@@ -124,6 +117,13 @@ class Placer {
 };
 
 }  // namespace
+
+std::string labelOf(const Inventory& inventory, const HostName& host, const std::string& label) {
+  const Host* found = inventory.findHost(host);
+  if (label.empty() || found == nullptr) return {};
+  const auto value = found->labels.find(label);
+  return value == found->labels.end() ? std::string() : value->second;
+}
 
 uint64_t HostLoad::reservedWith(const HostName& host, const Manifest& manifest, int count) const {
   const auto others = reserved.find(host);

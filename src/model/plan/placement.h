@@ -33,6 +33,9 @@ struct HostLoad {
   bool fits(const HostName& host, const Manifest& manifest, int count) const;
 };
 
+// Empty if the host does not have that label.
+std::string labelOf(const Inventory& inventory, const HostName& host, const std::string& label);
+
 // The hosts that a service may run on, in their order.
 std::vector<HostName> eligibleHosts(const Inventory& inventory, const Manifest& manifest);
 

@@ -1,6 +1,7 @@
 // `drain`: closes a host to new instances and moves or stops the ones that it has.
 #include <algorithm>
 
+#include "base/append.h"
 #include "model/config/master_service.h"
 #include "ops/change/finish.h"
 #include "ops/commands/migrate.h"
@@ -110,6 +111,21 @@ Result<void> checkStuckMayStop(Operation& operation, const DrainRequest& request
   return {};
 }
 
+// They are noted before they move, so that an interrupted drain loses none.
+Result<void> noteMoves(Operation& operation, const DrainRequest& request,
+                       const DrainOutcome& outcome) {
+  std::vector<InstanceId> moving;
+  for (const ServiceMoves& one : outcome.services)
+    if (!operation.inventory().services.at(one.service).stateful)
+      appendTo(moving, instancesOf(one.moves));
+  if (moving.empty() || request.dry_run) return {};
+  CCTL_CHECK(updateHostMark(operation.registers, request.host, [&](HostMark& mark) {
+    for (const InstanceId& id : moving)
+      if (std::ranges::count(mark.moved, id) == 0) mark.moved.push_back(id);
+  }));
+  return {};
+}
+
 // They are noted before they stop, so that an undrain starts what an interrupted drain had stopped.
 Result<void> stopStuck(Operation& operation, const DrainRequest& request, DrainOutcome& outcome) {
   LifecycleRequest stop{request, Action::kStop, {}, request.host, 0, true};
@@ -180,6 +196,7 @@ Result<DrainOutcome> drain(Operation& operation, const DrainRequest& request) {
       awaitArrivals(operation, request)
           .and_then([&] { return chooseAll(operation, request, before, outcome); })
           .and_then([&] { return checkStuckMayStop(operation, request, outcome); })
+          .and_then([&] { return noteMoves(operation, request, outcome); })
           .and_then([&] { return carryOutMoves(operation, settings, outcome); });
   if (!moved) return fail(unmark(operation, request.host, moved.error(), outcome));
   bool was_in_vain =

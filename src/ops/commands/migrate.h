@@ -50,7 +50,7 @@ struct DrainOutcome : MigrateOutcome {
 
 struct UndrainRequest : ChangeOptions {
   HostName host{};
-  bool back = false;  // moves instances there until their services are spread as well as can be
+  bool back = false;  // returns what the drain moved, and more if that spreads a service better
   bool keep_data = false;  // but no stateful ones
 };
 

@@ -1,5 +1,6 @@
 // `undrain`: starts the instances that a drain stopped and opens the host again.
 #include <algorithm>
+#include <utility>
 
 #include "ops/change/finish.h"
 #include "ops/commands/migrate.h"
@@ -90,8 +91,9 @@ Result<void> openHost(Operation& operation, const UndrainRequest& request,
   operation.starting.clear();
   if (!outcome.error && outcome.failures.size() == down) {
     operation.reached("unmark host");
-    const auto opened =
-        updateHostMark(operation.registers, request.host, [](HostMark& now) { now = {}; });
+    const auto opened = updateHostMark(operation.registers, request.host, [](HostMark& now) {
+      now.moved = std::exchange(now, {}).moved;
+    });
     outcome.opened = opened.has_value();
     if (!opened) outcome.error = opened.error();
     if (opened && !starts_any)
@@ -105,7 +107,7 @@ Result<void> openHost(Operation& operation, const UndrainRequest& request,
 
 // Of each service that is spread over hosts by number. What an operator stopped is left alone.
 Result<void> findMovesBack(Operation& operation, const UndrainRequest& request,
-                           MigrateOutcome& back) {
+                           const HostMark& mark, MigrateOutcome& back) {
   const HostName& host = request.host;
   const Inventory& inventory = operation.inventory();
   CCTL_TRY(std::set<HostName> closed, readDrained(operation.registers));
@@ -117,8 +119,12 @@ Result<void> findMovesBack(Operation& operation, const UndrainRequest& request,
     if (request.keep_data && inventory.services.at(service).stateful) continue;
     std::set<int> held;
     for (const auto& [index, hold] : all.at(service).held) held.insert(index);
-    auto moves = movesTowards(
-        moveInput(operation, inventory.services.at(service), placements, closed), host, held);
+    std::set<int> returning;
+    for (const InstanceId& id : mark.moved)
+      if (id.service == service) returning.insert(id.index);
+    auto moves =
+        movesTowards(moveInput(operation, inventory.services.at(service), placements, closed), host,
+                     held, returning);
     for (const Move& move : moves)
       placements[service] = withMoved(placements[service], {{move.id, move.to}});
     if (!moves.empty()) back.services.emplace_back(service, all.at(service), std::move(moves));
@@ -135,11 +141,15 @@ Result<UndrainOutcome> openAndRefill(Operation& operation, const UndrainRequest&
   outcome.was_drained = mark.drained;
   if (mark.drained) CCTL_CHECK(openHost(operation, request, settings, mark, outcome));
   if (outcome.error || !outcome.failures.empty() || !(mark.drained || request.back)) return outcome;
-  Result<void> back = findMovesBack(operation, request, outcome.back);
+  Result<void> back = findMovesBack(operation, request, mark, outcome.back);
   if (!request.back) return outcome;  // they are only named
   if (back) back = carryOutMoves(operation, settings, outcome.back);
   if (!back && !mark.drained) return fail(back.error());
   if (!back) outcome.back.error = back.error();
+  if (outcome.back.error || mark.moved.empty() || request.dry_run) return outcome;
+  const auto ended =
+      updateHostMark(operation.registers, request.host, [](HostMark& now) { now.moved.clear(); });
+  if (!ended) outcome.back.error = ended.error();
   return outcome;
 }
 

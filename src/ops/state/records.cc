@@ -411,12 +411,10 @@ std::string HostMark::unfinished(const HostName& host) const {
 JsonText encodeHostMark(const HostMark& mark) {
   Json stopped = Json::array();
   for (const InstanceId& id : mark.stopped) stopped.push_back(id.text());
-  return {dumpJson(Json{{"format", kRecordFormat},
-                        {"drained", mark.drained},
-                        {"by", mark.by},
-                        {"at", formatTime(mark.at)},
-                        {"stopped", stopped},
-                        {"draining", mark.draining}})};
+  Json json{{"format", kRecordFormat},   {"drained", mark.drained}, {"by", mark.by},
+            {"at", formatTime(mark.at)}, {"stopped", stopped},      {"draining", mark.draining}};
+  for (const InstanceId& id : mark.moved) json["moved"].push_back(id.text());
+  return {dumpJson(json)};
 }
 
 Result<HostMark> decodeHostMark(const protocol::RegisterValue& value) {
@@ -431,6 +429,10 @@ Result<HostMark> decodeHostMark(const protocol::RegisterValue& value) {
     for (const Json& text : json.at("stopped")) {
       CCTL_TRY(const InstanceId id, parseInstanceId(text.get<std::string>()));
       mark.stopped.push_back(id);
+    }
+    for (const Json& text : json.value("moved", Json::array())) {
+      CCTL_TRY(const InstanceId id, parseInstanceId(text.get<std::string>()));
+      mark.moved.push_back(id);
     }
     return mark;
   } catch (const std::exception& error) {

@@ -132,6 +132,9 @@ struct HostMark {
   WallTime at{};
   std::vector<InstanceId> stopped;  // by the drain, since they could not be moved
   bool draining = false;            // it has begun, and not come to its end
+  // The stateless instances that the last drain has moved away. It outlasts the drain until
+  // `undrain --back` has returned them.
+  std::vector<InstanceId> moved{};
 
   // That, and what can be done; empty: it did.
   std::string unfinished(const HostName& host) const;

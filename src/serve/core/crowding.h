@@ -1,4 +1,5 @@
-// Finds a service whose instances a failover has left on one host.
+// Finds a service whose instances a failover has left on one host, or on hosts with one value of
+// its `spread` label.
 #pragma once
 
 #include "serve/core/problems.h"

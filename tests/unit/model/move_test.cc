@@ -111,6 +111,9 @@ TEST_CASE("a host that was away gets back what spreads a service better, from th
   world.input.placement = {at(0, "a"), at(1, "b")};
   world.inventory.services.at(ServiceName("s")).place.count = 2;
   CHECK(moves().empty());
+  // What a drain has moved returns all the same, unless that is worse.
+  CHECK(movesTowards(world.input, c, {}, {0}) == std::vector<Move>{{id(0), HostName("a"), c}});
+  CHECK(movesTowards(world.input, c, {}, {0, 1}).size() == 1);
   world.input.closed = {c};
   world.input.placement = {at(0, "a"), at(1, "a")};
   CHECK(moves().empty());
