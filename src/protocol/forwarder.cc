@@ -8,7 +8,7 @@ CCTL_DESCRIBE(TcpAddress) { v("ip", m.ip), v("port", m.port), v.maybe("source", 
 CCTL_DESCRIBE(SuspectMessage) { v("address", m.address); }
 CCTL_DESCRIBE(RouteMessage) {
   v("link", m.link), v("ready", m.ready), v.maybe("stopped", m.stopped);
-  v.maybe("resets_others", m.resets_others);
+  v.maybe("resets_others", m.resets_others), v.maybe("silent", m.silent);
 }
 CCTL_DESCRIBE(UnrouteMessage) { v("local_port", m.local_port); }
 CCTL_DESCRIBE(EntranceMessage) { v("local_port", m.local_port); }

@@ -27,8 +27,9 @@ struct TcpAddress {
 struct RouteMessage {
   Link link;
   std::vector<TcpAddress> ready{};
-  bool stopped = false;        // no endpoint is to be expected, so no connection waits
-  bool resets_others = false;  // the open connections to any other address
+  bool stopped = false;              // no endpoint is to be expected, so no connection waits
+  bool resets_others = false;        // the open connections to any other address
+  std::vector<TcpAddress> silent{};  // those of `ready` whose host is down
   bool operator==(const RouteMessage&) const = default;
 };
 

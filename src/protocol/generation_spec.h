@@ -21,12 +21,13 @@ namespace cctl::protocol {
 enum class ProbeKind { kNone, kTcp, kHttp, kExec, kNotify };
 struct Probe {
   ProbeKind kind = ProbeKind::kNone;
-  std::string port;                 // name, for tcp and http
-  std::string path;                 // for http
-  std::vector<std::string> argv;    // for exec
-  std::string host{};               // for http: the Host header; empty: the default
-  std::vector<int> statuses{};      // for http: the accepted statuses; empty: the default
-  std::optional<Millis> timeout{};  // of one readiness attempt; nullopt: the default
+  std::string port;                  // name, for tcp and http
+  std::string path;                  // for http
+  std::vector<std::string> argv;     // for exec
+  std::string host{};                // for http: the Host header; empty: the default
+  std::vector<int> statuses{};       // for http: the accepted statuses; empty: the default
+  std::optional<Millis> timeout{};   // of one readiness attempt; nullopt: the default
+  std::optional<Millis> interval{};  // at which a ready instance repeats it; nullopt: never
   bool operator==(const Probe&) const = default;
 };
 

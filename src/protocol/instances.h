@@ -174,6 +174,26 @@ struct MemberStatus {
   bool operator==(const MemberStatus&) const = default;
 };
 
+// A ready instance has failed its latest check under `health.ready.interval`. Three failures in a
+// row are a lapse, for which the leader may withdraw it.
+struct FailingCheck {
+  static constexpr int kFailuresOfLapse = 3;
+  int failures = 0;      // in a row; it stops counting at a lapse
+  std::string answer{};  // of the last one that was counted
+  WallTime since{};      // of the first
+  Millis interval{0};
+
+  bool isLapse() const { return failures >= kFailuresOfLapse; }
+  bool operator==(const FailingCheck&) const = default;
+};
+
+// How far a restart for `restart.memory` has come, while its process still runs.
+enum class RestartTurn {
+  kNone,
+  kAwaited,  // the restart is due, and waits until the leader withdraws the instance
+  kGranted,  // it was withdrawn, and its clients are leaving
+};
+
 struct InstanceStatus {
   std::string service;
   int index = 0;
@@ -223,9 +243,15 @@ struct InstanceStatus {
   LayerDatabases layer_databases{};  // a few
   std::string data_of{};             // as in its spec
   bool awaits_owner = false;  // it was stopped with the owner of its data, and is not ready yet
+  std::optional<FailingCheck> failing_check{};
+  RestartTurn restart_turn = RestartTurn::kNone;
 
   bool isPrimary() const { return member && member->is_primary; }
-  bool hasLapsed() const { return member && !member->lapse.empty(); }
+  bool hasLapsed() const { return failsRepeatedCheck() || (member && !member->lapse.empty()); }
+  bool failsRepeatedCheck() const { return failing_check && failing_check->isLapse(); }
+  bool isRestartDue() const { return restart_turn != RestartTurn::kNone; }
+  // Its state is `ready`, and the leader alone decides whether it gets clients.
+  bool isImpaired() const { return failsRepeatedCheck() || isRestartDue(); }
   // Quick restarts have not helped.
   bool keepsFailing() const {
     return state == InstanceState::kFailed || (crash_loop && state != InstanceState::kReady);

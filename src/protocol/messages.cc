@@ -42,6 +42,12 @@ static auto enumNames(InstanceState) {
                     EnumName<S>{S::kFailed, "failed"}};
 }
 
+static auto enumNames(RestartTurn) {
+  using T = RestartTurn;
+  return std::array{EnumName<T>{T::kNone, "none"}, EnumName<T>{T::kAwaited, "awaited"},
+                    EnumName<T>{T::kGranted, "granted"}};
+}
+
 static auto enumNames(EventKind) {
   using K = EventKind;
   return std::array{EnumName<K>{K::kShimStart, "shim-start"},
@@ -146,6 +152,7 @@ CCTL_FIELDS(SpecText) { v("text", m.text); }
 CCTL_FIELDS(Probe) {
   v("kind", m.kind), v.maybe("port", m.port), v.maybe("path", m.path), v.maybe("argv", m.argv);
   v.maybe("host", m.host), v.maybe("statuses", m.statuses), v.maybe("timeout", m.timeout);
+  v.maybe("interval", m.interval);
 }
 CCTL_FIELDS(Liveness) {
   v("probe", m.probe), v("interval", m.interval), v("timeout", m.timeout);
@@ -269,6 +276,9 @@ CCTL_DESCRIBE(MemberStatus) {
   v.maybe("silent", m.is_silent), v("since", m.since);
   v.maybe("lapse", m.lapse), v.maybe("lapsed_at", m.lapsed_at);
 }
+CCTL_DESCRIBE(FailingCheck) {
+  v("failures", m.failures), v("answer", m.answer), v("since", m.since), v("interval", m.interval);
+}
 CCTL_FIELDS(InstanceStatus) {
   v("service", m.service), v("index", m.index), v("generation", m.generation);
   v("version", m.version), v("release_digest", m.release_digest), v("spec_digest", m.spec_digest);
@@ -291,6 +301,7 @@ CCTL_FIELDS(InstanceStatus) {
   v.maybe("crash_loop", m.crash_loop), v.maybe("late", m.is_late);
   v.maybe("requested", m.is_requested), v.maybe("old_defaults", m.has_old_defaults);
   v.maybe("member", m.member), v.maybe("layer_databases", m.layer_databases);
+  v.maybe("failing_check", m.failing_check), v.maybe("restart_turn", m.restart_turn);
 }
 CCTL_FIELDS(LinkStatus) {
   v("service", m.service), v("name", m.name), v("target", m.target), v("local_port", m.local_port);

@@ -87,6 +87,7 @@ struct AnswerRequest {  // → Empty
 // Streams WatchItem until it is cancelled. The first item is complete; later ones have changes.
 struct WatchRequest {
   bool takes_questions = false;
+  bool gives_turns = false;  // as leader, it withdraws instances whose restart is due
 };
 struct WatchItem {
   std::string boot_id;

@@ -211,6 +211,7 @@ Daemon::Daemon(std::string root, Identity identity, Inherited inherited, std::st
       listeners_(loop_, [this](bool stands, const std::string& text) { onSocket(stands, text); }) {
   host_.socket_problems = [this] { return listeners_.problems(); };
   host_.names_revision = [this] { return names_.highestRevision(); };
+  host_.watchers_of = [this](const std::string& service) { return naming_.watchersOf(service); };
   naming_.recordIn(ops_.records(),
                    [this](int pid) { return clientNameOf(pid, supervisor_.running()); });
 }

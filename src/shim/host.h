@@ -6,6 +6,7 @@
 #include <string>
 
 #include "base/clock.h"
+#include "model/core/endpoint.h"
 #include "protocol/instances.h"
 #include "protocol/messages.h"
 #include "shim/handover/exit_log.h"
@@ -62,6 +63,10 @@ struct Host {
   // A container is about to start.
   std::function<void()> on_container = {};
   std::function<protocol::LayerDatabases(const protocol::GenerationSpec&)> layer_databases = {};
+  // A service's registered endpoints, while a master that gives turns for restarts watches.
+  std::function<std::vector<Endpoint>(const std::string& service)> endpoints_for_turns = {};
+  // The processes that watch a service on the naming socket.
+  std::function<std::set<int>(const std::string& service)> watchers_of = {};
   StorageWatch storage{loop, root};
   OomLog oom_log = OomLog();
 

@@ -24,11 +24,28 @@ namespace {
 // "web/0 (server, pid 7) on host1", "a process outside of the inventory at 10.0.0.7"
 std::string clientName(const ops::Client& client) {
   if (client.host.empty()) return fmt::format("a client at {}", printable(client.peer_address));
+  if (client.is_short) return fmt::format("short connections from {}", client.host);
   const std::string process =
       client.pid == 0 ? std::string("a process that may not be seen")
                       : fmt::format("{}, pid {}", printable(client.command), client.pid);
   return client.as ? fmt::format("{} ({}) on {}", client.as->text(), process, client.host)
                    : fmt::format("{} on {}", process, client.host);
+}
+
+std::string watcherName(const ops::Watcher& watcher) {
+  ops::Client client;
+  client.host = watcher.host;
+  client.pid = watcher.pid;
+  client.command = watcher.command;
+  client.as = watcher.as;
+  return clientName(client);
+}
+
+std::string watchersText(const std::vector<ops::Watcher>& watchers, std::string_view indent) {
+  std::string text;
+  for (const ops::Watcher& one : watchers)
+    text += fmt::format("{}watches it on the naming socket: {}\n", indent, watcherName(one));
+  return text;
 }
 
 Json clientJson(const ops::SeenClient& seen) {
@@ -51,7 +68,13 @@ Json clientsJson(const ops::ClientsOutcome& outcome) {
   for (const ops::SeenClient& seen : outcome.clients) clients.push_back(clientJson(seen));
   for (const auto& [host, error] : outcome.unknown)
     unknown.push_back({{"host", host.str()}, {"error", error.message}});
-  return {{"clients", clients}, {"unknown_hosts", unknown}};
+  Json watchers = Json::array();
+  for (const ops::Watcher& one : outcome.watchers)
+    watchers.push_back({{"host", one.host.str()},
+                        {"pid", one.pid},
+                        {"command", one.command},
+                        {"instance", one.as ? Json(one.as->text()) : Json()}});
+  return {{"clients", clients}, {"watchers", watchers}, {"unknown_hosts", unknown}};
 }
 
 std::string clientsTable(const std::vector<ops::SeenClient>& clients, const Painter& painter) {
@@ -62,7 +85,9 @@ std::string clientsTable(const std::vector<ops::SeenClient>& clients, const Pain
     const ops::Client& client = seen.client;
     table.add({client.host.empty() ? "-" : client.host.str(), printable(client.peer_address),
                client.pid == 0 ? "-" : std::to_string(client.pid),
-               client.command.empty() ? "-" : printable(client.command),
+               client.is_short          ? "(short connections)"
+               : client.command.empty() ? "-"
+                                        : printable(client.command),
                client.as ? client.as->text() : "-",
                fmt::format("{} on {}", printable(client.instance), client.server), client.port,
                std::to_string(seen.connections), formatTime(seen.last)},
@@ -146,7 +171,7 @@ Result<int> runClients(Context& context, const ClientsOptions& options) {
     context.printJson(json);
     return exit_code;
   }
-  context.print(clientsTable(outcome.clients, context.painter()) +
+  context.print(clientsTable(outcome.clients, context.painter()) + watchersText(outcome.watchers, "") +
                 clientsSummary(request, outcome));
   return exit_code;
 }
@@ -178,6 +203,7 @@ std::string obstaclesText(const ServiceName& service, const ops::RetireView& vie
   for (const ops::SeenClient& seen : view.clients.clients)
     text += fmt::format("  connected to {}: {}\n", printable(seen.client.instance),
                         clientName(seen.client));
+  text += watchersText(view.clients.watchers, "  ");
   for (const HttpRoute& route : view.borrowing_routes)
     text += fmt::format("  {} uses its certificate for {}; copy `tls` to that route\n",
                         route.service, route.host);
@@ -310,6 +336,7 @@ Result<int> retireProcesses(Context& context, RetireOptions options) {
     whole.placement.insert(whole.placement.end(), view.placement.begin(), view.placement.end());
     showPastClients(context, process, view);
     appendTo(whole.busy_routes, view.busy_routes);
+    if (view.exists()) appendTo(whole.clients.watchers, view.clients.watchers);
     for (const HttpRoute& route : view.borrowing_routes)
       if (!target.includes(ServiceName(route.service))) whole.borrowing_routes.push_back(route);
     for (const ServiceName& dependent : view.dependants)

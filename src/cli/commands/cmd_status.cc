@@ -629,7 +629,7 @@ Json topJson(const WatchedView& view, const std::optional<Target>& target) {
   Json instances = Json::array(), hosts = Json::array();
   for (const Usage& usage : usagesOf(view, target)) {
     Json json = protocol::encode(usage.instance.status);
-    json.erase("stopped_by");
+    for (const char* key : {"stopped_by", "failing_check", "restart_turn"}) json.erase(key);
     json["instance"] =
         fmt::format("{}/{}", usage.instance.status.service, usage.instance.status.index);
     json["host"] = usage.instance.host.str();

@@ -120,6 +120,8 @@ Json instanceStatusJson(const protocol::InstanceStatus& status, const HostName& 
   json.erase("stopped_by");  // `note` has it
   json.erase("blocked");     // `problems` has it
   json.erase("member");
+  json.erase("failing_check");
+  json.erase("restart_turn");
   if (json.contains("backup") && json["backup"].is_object()) json["backup"].erase("lineage");
   if (const char* role = roleName(status)) json["role"] = role;
   json["instance"] = fmt::format("{}/{}", status.service, status.index);

@@ -150,11 +150,16 @@ std::string changeText(const PlannedChange& change, const Painter& painter) {
          "\n";
 }
 
+std::vector<std::string> wordsOfSteps(const Wave& wave) {
+  std::vector<std::string> words;
+  for (const Step& step : wave.steps) words.push_back(std::visit(StepWords{}, step));
+  if (!wave.watched.empty())
+    words.push_back("watch until published for " + humanDuration(kFirstBatchWatch));
+  return words;
+}
+
 std::string stepsText(const Wave& wave) {
-  std::string text;
-  for (const Step& step : wave.steps)
-    text += (text.empty() ? "" : " → ") + std::visit(StepWords{}, step);
-  return text;
+  return fmt::format("{}", fmt::join(wordsOfSteps(wave), " → "));
 }
 
 std::string planText(const PlanInput& input, const Plan& plan, const Painter& painter) {
@@ -264,11 +269,8 @@ Json planJson(const PlanInput& input, const Plan& plan, bool diff) {
   Json changes = Json::array(), waves = Json::array(), kept = Json::array(), held = Json::array();
   for (const PlannedChange& change : changesOf(input, plan))
     changes.push_back(changeJson(change, diff));
-  for (const Wave& wave : plan.waves) {
-    Json steps = Json::array();
-    for (const Step& step : wave.steps) steps.push_back(std::visit(StepWords{}, step));
-    waves.push_back({{"title", wave.title}, {"steps", steps}});
-  }
+  for (const Wave& wave : plan.waves)
+    waves.push_back({{"title", wave.title}, {"steps", wordsOfSteps(wave)}});
   for (const InstanceId& id : plan.kept) kept.push_back(id.text());
   for (const InstanceId& id : plan.held) held.push_back(id.text());
   Json runs = Json::array();

@@ -101,6 +101,7 @@ struct Health {
   std::optional<Millis> ready_timeout;  // of one attempt; nullopt: the shim's default
   std::optional<Liveness> live;
   Millis start_timeout{30'000};
+  std::optional<Millis> ready_interval{};  // nullopt: `ready` is checked only at the start
 };
 
 enum class RestartPolicy { kAlways, kOnFailure, kNever };

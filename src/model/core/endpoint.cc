@@ -68,6 +68,7 @@ Json toJson(const Endpoint& endpoint) {
             {"address", endpoint.address},          {"ports", endpoint.ports},
             {"version", endpoint.version.str()},    {"state", endpointStateName(endpoint.state)}};
   if (!endpoint.primary_probe.empty()) json["primary_probe"] = endpoint.primary_probe;
+  if (endpoint.silent) json["silent"] = true;
   return json;
 }
 
@@ -96,6 +97,7 @@ Result<Endpoint> parseEndpoint(const Json& json) {
   endpoint.state = *known;
   if (json.contains("primary_probe"))
     endpoint.primary_probe = textMember(json, "primary_probe").value_or("");
+  endpoint.silent = json.contains("silent") && json["silent"] == true;
   return endpoint;
 }
 

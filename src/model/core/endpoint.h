@@ -30,6 +30,8 @@ struct Endpoint {
   Version version;
   EndpointState state = EndpointState::kReady;
   std::string primary_probe{};  // as in the manifest
+  // It is the service's last ready endpoint, and stays ready although its host is down.
+  bool silent = false;
 
   friend bool operator==(const Endpoint&, const Endpoint&) = default;
 };

@@ -15,6 +15,9 @@ void checkReplicaSetKeys(const Manifest& manifest, const Location& where, Proble
   require(!std::holds_alternative<NoProbe>(ready) && !std::holds_alternative<NotifyProbe>(ready),
           "primary needs `health.ready` with http, tcp or exec",
           "add a check that only the primary and a replicating standby pass");
+  require(!manifest.health.ready_interval,
+          "primary: health.ready.interval does not apply, because members are checked every second",
+          "remove it");
   require(port == nullptr || !port->local, "primary: other hosts cannot probe a `local` port",
           "remove `local` from that port");
   require(is_one(manifest.upgrade.batch) && is_one(manifest.upgrade.canary.value_or(Batch())),

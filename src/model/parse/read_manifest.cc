@@ -572,6 +572,13 @@ class ManifestReader {
         problems_.add(timeout->where(), "health.ready.timeout does not apply to a notify probe",
                       "remove it; health.start_timeout limits the wait for READY=1");
     }
+    if (const Node* interval = ready.find("interval")) {
+      manifest_.health.ready_interval =
+          readDuration(*interval, "health.ready.interval", Millis(50), kDay, problems_);
+      if (std::holds_alternative<NotifyProbe>(manifest_.health.ready))
+        problems_.add(interval->where(), "health.ready.interval does not apply to a notify probe",
+                      "remove it, or check readiness with tcp, http or exec");
+    }
     ready.finish();
   }
 

@@ -55,7 +55,8 @@ struct ObservedInstance {
   std::string bound_address{};      // see InstanceStatus
   std::string primary_probe{};
   bool is_primary = false;
-  bool has_lapsed = false;  // it is a member that no longer passes its readiness check
+  bool has_lapsed = false;   // it no longer passes its readiness check
+  bool is_impaired = false;  // see InstanceStatus
 
   StopTurn turn() const {
     if (is_primary) return StopTurn::kPrimary;

@@ -7,6 +7,8 @@
 #include <utility>
 
 #include "base/append.h"
+#include "model/config/master_service.h"
+#include "model/config/unset_keys.h"
 #include "model/core/auto_account.h"
 #include "model/core/node_set.h"
 #include "model/plan/classify.h"
@@ -101,9 +103,25 @@ std::string changeOf(const ObservedInstance* old, const Version& version) {
 
 // Its instances count as ready as soon as they have started.
 bool isUnchecked(const Manifest& manifest) {
-  const Node* upgrade = manifest.source.find("upgrade");
   return std::holds_alternative<NoProbe>(manifest.health.ready) && !manifest.isJob() &&
-         (upgrade == nullptr || upgrade->find("observe") == nullptr);
+         !setsKey(manifest, "upgrade.observe");
+}
+
+// A stateful service may have changed its data, and the built-in ones run no program of the user's.
+bool needsWatch(const PlanInput& input) {
+  const Manifest& manifest = *input.manifest;
+  return input.is_upgrade && !input.is_known_good && !input.stateful && !manifest.stateful &&
+         !std::holds_alternative<NoProbe>(manifest.health.ready) &&
+         !setsKey(manifest, "upgrade.observe") && manifest.service.str() != kMasterService &&
+         manifest.service.str() != kIngressService;
+}
+
+void watchFirstBatch(const PlanInput& input, Plan& plan) {
+  for (Wave& wave : plan.waves) {
+    wave.watched = itemsOf<PublishStep>(planOf(wave.steps));
+    std::erase_if(wave.watched, [&](const InstanceId& id) { return input.crashing.contains(id); });
+    if (!wave.watched.empty()) return;
+  }
 }
 
 constexpr Millis kUncheckedObserve{5'000};
@@ -148,6 +166,7 @@ class Planner {
     addWaves(replacements_, batch, &Planner::addReplacement);
     addWaves(reloads_, batch, &Planner::addReload);
     if (input_.is_upgrade && isUnchecked(*input_.manifest)) observeFirstBatch(plan_);
+    if (needsWatch(input_)) watchFirstBatch(input_, plan_);
     if (!canaries_left_) addRemovals();
     plan_.watches_answers = input_.is_upgrade && !input_.is_known_good &&
                             !input_.manifest->routes.empty() &&

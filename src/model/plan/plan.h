@@ -190,6 +190,8 @@ std::vector<InstanceId> instancesOf(const std::vector<Item>& items) {
 
 // Shortest drain after a withdrawal: what readers need to hear of it.
 constexpr Millis kLeastDrain{1'000};
+// For a service with a readiness check and without `upgrade.observe`.
+constexpr Millis kFirstBatchWatch{10'000};
 
 std::string_view stepName(const Step& step);  // "start"
 bool isEmpty(const Step& step);
@@ -201,6 +203,8 @@ struct Wave {
   std::string title;  // "sudoku-solver/[0-1] on host[1-2]: 1.0.0 → 1.1.0"
   std::vector<Step> steps;
   bool canary = false;
+  // The wave ends only once these have been published for kFirstBatchWatch. A crash fails them.
+  std::vector<InstanceId> watched{};
 };
 
 struct Plan {
@@ -246,6 +250,7 @@ struct PlanInput {
   std::optional<size_t> canary_only{};
   bool is_upgrade = false;     // a deploy that replaces instances with different ones
   bool is_known_good = false;  // new instances need only become ready
+  std::set<InstanceId> crashing{};  // already, so a further crash says nothing about the upgrade
 };
 
 // `upgrade.canary` first of all. Creates (all at once when nothing of the service runs, else batch

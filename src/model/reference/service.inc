@@ -1575,7 +1575,7 @@ R"json({
      "pattern": "^[0-9]+(ms|s|m|h|d)$"
     },
     "ready": {
-     "description": "The probe that decides when an instance has started. Default: the instance is ready once it has run briefly.",
+     "description": "The probe that decides when an instance has started. With `interval`, it also decides whether a running instance gets clients. Default: the instance is ready once it has run briefly.",
      "type": "object",
      "additionalProperties": false,
      "properties": {
@@ -1651,6 +1651,11 @@ R"json({
       },
       "timeout": {
        "description": "The time limit for one readiness attempt, from 10ms to 1h. It is not allowed with `notify`. Default: `2s`.",
+       "type": "string",
+       "pattern": "^[0-9]+(ms|s|m|h|d)$"
+      },
+      "interval": {
+       "description": "Repeats the readiness probe at this interval, from 50ms to 1d. After three failures in a row, the leading master marks the instance's endpoint `unhealthy`, and the process keeps running. Default: the probe runs only at the start.",
        "type": "string",
        "pattern": "^[0-9]+(ms|s|m|h|d)$"
       }
@@ -1882,7 +1887,7 @@ R"json({
      ]
     },
     "observe": {
-     "description": "The time that a new instance must stay ready, without a restart, before it is published. At most 1d. If the old one has stopped and no other serves, it is published first. Without this key and `health.ready`, an upgrade observes its first batch for 5s. Default: `0s`.",
+     "description": "The time that a new instance must stay ready, without a restart, before it is published. At most 1d. If the old one has stopped and no other serves, it is published first. Default: an upgrade watches only its first batch.",
      "type": "string",
      "pattern": "^[0-9]+(ms|s|m|h|d)$"
     },

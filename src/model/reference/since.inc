@@ -48,6 +48,7 @@
 {"service", "route.redirect_from", "0.4.0"},
 {"service", "route.basic_auth", "0.4.0"},
 {"service", "route.unavailable_page", "0.4.0"},
+{"service", "health.ready.interval", "0.9.0"},
 {"service", "upgrade.min_drain", "0.3.0"},
 {"service", "upgrade.errors", "0.5.0"},
 {"service", "secrets_from", "0.3.0"},

@@ -41,7 +41,7 @@ void addHost(const HostConnection& host, std::vector<protocol::InstanceStatus> i
     if (published != nullptr && published->state == EndpointState::kUnhealthy)
       snapshot.holds[{published->instance, host.name}] = kLongestLeaderHold;
   }
-  snapshot.hosts[host.name] = {host.published_address, std::move(instances)};
+  snapshot.hosts[host.name] = {host.published_address, std::move(instances), now + host.ahead};
 }
 
 // What only a guest or a service with an open move needs from other registers.

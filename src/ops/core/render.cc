@@ -246,6 +246,7 @@ static Result<OneOffRendering> renderWithHooks(const HostConnection& host,
     spec.config.push_back({file.path, fmt::format("{:04o}", file.mode), std::move(file.content)});
   spec.ready = encodeProbe(input.manifest->health.ready, rendered.ready_exec);
   spec.ready.timeout = input.manifest->health.ready_timeout;
+  spec.ready.interval = input.manifest->health.ready_interval;
   if (const auto& live = input.manifest->health.live)
     spec.live = protocol::Liveness{encodeProbe(live->probe, rendered.live_exec), live->interval,
                                    live->timeout, live->failures};

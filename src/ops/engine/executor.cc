@@ -88,14 +88,37 @@ Result<void> executeStep(const Execution& run, const Wave& wave, size_t index, P
                                                 : performAndAdvance(run, planned, progress);
 }
 
+// Failures within the budget leave the rest of the batch under watch.
+Result<void> finishWatch(const Execution& run, std::vector<InstanceId> ids,
+                         const Timer& since_published, Progress& progress) {
+  run.operation.reached("watch");
+  if (const Millis left = kFirstBatchWatch - since_published.elapsed(); left > Millis(0))
+    run.operation.events.phase(fmt::format("watching the first batch for {}", humanDuration(left)));
+  for (;;) {
+    const std::set<InstanceId> failed = progress.failed();
+    std::erase_if(ids, [&](const InstanceId& id) { return failed.contains(id); });
+    if (ids.empty()) return {};
+    const StepResult result = watchBatch(run, ids, since_published, progress);
+    advance(progress, result);
+    if (result.error) return fail(*result.error);
+    if (result.results.failures.empty()) return checkNotInterrupted(run, progress);
+    CCTL_CHECK(containFailures(run, result.results.failures, progress));
+  }
+}
+
+// The time of the watch passes during the drain, and while the answers to visitors are watched.
 Result<void> executeSteps(const Execution& run, const Wave& wave, AnswerWatch& answers,
                           Progress& progress) {
+  std::optional<Timer> since_published;
   for (size_t i = 0; i < wave.steps.size(); ++i) {
     answers.beforeStep(wave, i, progress);
     CCTL_CHECK(executeStep(run, wave, i, progress));
+    if (!wave.watched.empty() && std::holds_alternative<PublishStep>(wave.steps[i]))
+      since_published.emplace(run.operation.runtime());
     CCTL_CHECK(answers.afterStep(wave, i, progress));
   }
-  return {};
+  return since_published ? finishWatch(run, wave.watched, *since_published, progress)
+                         : Result<void>();
 }
 
 // A removal cannot be undone, so nothing is rolled back after one.

@@ -30,6 +30,10 @@ StepResult perform(const Execution& run, const RevertDataStep& step, const Progr
 
 // steps_observe.cc
 StepResult perform(const Execution& run, const ObserveStep& step, const Progress& progress);
+// Waits until a crash, or until these instances have been published for kFirstBatchWatch. It ends
+// early if a host of the service is lost, because a failover needs the lock.
+StepResult watchBatch(const Execution& run, const std::vector<InstanceId>& ids,
+                      const Timer& since_published, const Progress& progress);
 // The started instances, of any wave, that have crashed and are not known to have failed.
 // With `sample`, the number of a wave, it asks only a few of many hosts.
 std::vector<InstanceFailure> findCrashed(const Execution& run, const Progress& progress,

@@ -13,6 +13,7 @@ namespace {
 
 constexpr Millis kObserveEvery{250};
 constexpr Millis kCheckOthersEvery{2'000};
+constexpr Millis kLongestWatch{60'000};
 
 // A program without ports, a readiness check and `observe` may be meant to do its work and end.
 bool hasFinishedItsWork(const Manifest& manifest, const protocol::InstanceStatus& status) {
@@ -20,6 +21,23 @@ bool hasFinishedItsWork(const Manifest& manifest, const protocol::InstanceStatus
          manifest.upgrade.observe == Millis(0) &&
          status.state == protocol::InstanceState::kStopped && !heldBy(status) && status.last_exit &&
          status.last_exit->exit_status == 0 && status.last_exit->stopped_for.empty();
+}
+
+// As a worker does that recycles itself.
+bool hasOnlyExitedCleanly(const protocol::InstanceStatus& status) {
+  return status.last_exit && status.last_exit->exit_status == 0 &&
+         status.last_exit->stopped_for.empty() && !status.crashes && !status.keepsFailing() &&
+         status.state != protocol::InstanceState::kUnhealthy;
+}
+
+// A restart that is due counts as the crash that it would have been without turns.
+std::optional<InstanceFailure> findImpairment(const InstanceId& id, const Running& running,
+                                              const protocol::InstanceStatus& status) {
+  if (running.was_impaired || !status.isImpaired()) return std::nullopt;
+  if (status.isRestartDue())
+    return InstanceFailure{id, running.host, "was ready, and is above restart.memory", status.note};
+  return InstanceFailure{id, running.host, "was ready, and now fails its readiness check",
+                         status.failing_check->answer};
 }
 
 // A crash between two observations shows as a restart.
@@ -30,6 +48,8 @@ std::optional<InstanceFailure> verifyRunning(const Manifest& manifest, const Ins
   const auto* found = findGeneration(report->instances, id.index, running.generation);
   if (found == nullptr)
     return InstanceFailure{id, running.host, "was ready, and is not there any more"};
+  if (auto impaired = findImpairment(id, running, *found)) return impaired;
+  if (running.is_watched && hasOnlyExitedCleanly(*found)) return std::nullopt;
   const int restarts = found->restarts - running.restarts.value_or(found->restarts);
   if (restarts <= 0 &&
       (found->state == protocol::InstanceState::kReady || hasFinishedItsWork(manifest, *found)))
@@ -98,7 +118,68 @@ Result<void> checkOtherHosts(const Execution& run, const Progress& progress) {
   return {};
 }
 
+// A lost host, a boot and a stop without a quorum say nothing against the new generation.
+bool mayHaveCrashed(const protocol::InstanceStatus& status) {
+  return isFailing(status) || status.restarts > 0 || status.isRestartDue();
+}
+
+// What one look at the watched instances has found.
+struct WatchedBatch {
+  std::vector<InstanceFailure> failures{};
+  bool has_lost_host = false;
+  bool is_in_doubt = false;  // a check has failed, but not yet often enough for a lapse
+};
+
+WatchedBatch inspectBatch(const Execution& run, const std::map<InstanceId, Running>& batch) {
+  std::set<HostName> hosts;
+  for (const auto& [id, running] : batch) hosts.insert(running.host);
+  const auto reports = probeHosts(run.operation.fleet, {hosts.begin(), hosts.end()},
+                                  run.service().str(), run.operation.cancel);
+  WatchedBatch seen;
+  for (const auto& [id, running] : batch) {
+    const Result<HostReport>& report = reports.at(running.host);
+    seen.has_lost_host |= !report;
+    const auto* status =
+        report ? findGeneration(report->instances, id.index, running.generation) : nullptr;
+    if (status == nullptr) continue;
+    seen.is_in_doubt |= status->failing_check.has_value();
+    if (!mayHaveCrashed(*status) && !status->failsRepeatedCheck()) continue;
+    if (auto failure = verifyRunning(run.manifest(), id, running, report))
+      seen.failures.push_back(std::move(*failure));
+  }
+  return seen;
+}
+
+// Hosts that the command has skipped were down before.
+bool awaitsFailover(const Execution& run, const Progress& progress) {
+  const auto down = findKnownDown(run.operation.registers);
+  return std::ranges::any_of(progress.published, [&](const Endpoint& one) {
+    return down.contains(one.host) && std::ranges::count(run.limits.skipped, one.host) == 0;
+  });
+}
+
 }  // namespace
+
+StepResult watchBatch(const Execution& run, const std::vector<InstanceId>& ids,
+                      const Timer& since_published, const Progress& progress) {
+  StepResult result;
+  std::map<InstanceId, Running>& batch = result.results.started;
+  for (const InstanceId& id : ids) (batch[id] = progress.results.started.at(id)).is_watched = true;
+  for (Millis checked{0}; !result.error;) {
+    const WatchedBatch seen = inspectBatch(run, batch);
+    const Millis elapsed = since_published.elapsed();
+    result.results.failures = seen.failures;
+    if (!seen.failures.empty() || seen.has_lost_host ||
+        elapsed >= (seen.is_in_doubt ? kLongestWatch : kFirstBatchWatch))
+      break;
+    if (elapsed >= checked + kCheckOthersEvery) {
+      if (awaitsFailover(run, progress)) break;
+      checked = elapsed;
+    }
+    result.error = errorOf(run.operation.runtime().sleep(kObserveEvery, run.operation.cancel));
+  }
+  return result;
+}
 
 StepResult perform(const Execution& run, const ObserveStep& step, const Progress& progress) {
   const Timer end(run.operation.runtime(), step.duration);
@@ -126,7 +207,6 @@ StepResult perform(const Execution& run, const ObserveStep& step, const Progress
   return result;
 }
 
-// A lost host, a boot and a stop without a quorum say nothing against the new generation.
 std::vector<InstanceFailure> findCrashed(const Execution& run, const Progress& progress,
                                          std::optional<size_t> sample) {
   std::map<InstanceId, Running> started = progress.results.started;
@@ -144,7 +224,7 @@ std::vector<InstanceFailure> findCrashed(const Execution& run, const Progress& p
     const Result<HostReport>& report = reports.at(running.host);
     const auto* status =
         report ? findGeneration(report->instances, id.index, running.generation) : nullptr;
-    if (status == nullptr || (!isFailing(*status) && status->restarts == 0)) continue;
+    if (status == nullptr || !mayHaveCrashed(*status)) continue;
     if (auto failure = verifyRunning(run.manifest(), id, running, report))
       crashed.push_back(std::move(*failure));
   }

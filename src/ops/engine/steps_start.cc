@@ -305,6 +305,7 @@ StepResult perform(const Execution& run, const ReloadStep& step, const Progress&
     result.results.previous_configs[one.id] = *previous[i];
     result.results.started[one.id] = {one.host, one.generation, one.version, one.ports,
                                       one.restarts};
+    result.results.started[one.id].was_impaired = one.is_impaired;
   }
   return result;
 }

@@ -2,19 +2,14 @@
 
 #include <algorithm>
 
+#include "ops/plan/status_behind.h"
+#include "ops/plan/withdrawals.h"
+
 namespace cctl::ops {
 namespace {
 
-// Several generations may share the endpoint's ports, if those are fixed or passed.
-bool isGenerationOf(const Endpoint& endpoint, const protocol::InstanceStatus& status) {
-  const auto has_port = [&](const auto& port) {
-    const auto found = status.ports.find(port.first);
-    return found != status.ports.end() && found->second == port.second;
-  };
-  return status.index == endpoint.instance.index &&
-         status.service == endpoint.instance.service.str() &&
-         status.version == endpoint.version.str() && std::ranges::all_of(endpoint.ports, has_port);
-}
+// A shorter outage of a service's only host leaves its connections open.
+constexpr Millis kSilentAfter{10'000};
 
 Sight sightIn(const Snapshot& snapshot, const Endpoint& endpoint) {
   if (snapshot.lost.contains(endpoint.host)) return Sight::kHostDown;
@@ -31,6 +26,7 @@ bool mustNotReturn(const Desired& desired, const Endpoint& endpoint) {
 
 StateDifference switched(Endpoint endpoint, Sight because, Millis due_in = Millis(0)) {
   endpoint.state = because == Sight::kReady ? EndpointState::kReady : EndpointState::kUnhealthy;
+  endpoint.silent = false;
   return {.kind = Wrong::kHealth,
           .id = endpoint.instance,
           .host = endpoint.host,
@@ -38,6 +34,33 @@ StateDifference switched(Endpoint endpoint, Sight because, Millis due_in = Milli
           .due_in = due_in,
           .endpoint = endpoint,
           .because = because};
+}
+
+// Links end the connections to a silent endpoint, as they do for a withdrawn one.
+StateDifference silenced(const Endpoint& endpoint, const Loss& loss) {
+  StateDifference one =
+      switched(endpoint, Sight::kReady, std::max(Millis(0), kSilentAfter - loss.silence));
+  one.endpoint->silent = true;
+  one.repaired = fmt::format("{} silent", endpoint.instance);
+  return one;
+}
+
+Millis holdOf(const std::map<Placed, Millis>& holds, const Endpoint& endpoint) {
+  const auto hold = holds.find({endpoint.instance, endpoint.host});
+  return hold == holds.end() ? Millis(0) : hold->second;
+}
+
+// How long a withdrawn instance that is ready must wait; nullopt: it does not return.
+std::optional<Millis> returnsIn(const Snapshot& snapshot, const Endpoint& endpoint,
+                                const WithdrawalVerdict* withdrawal) {
+  if (mustNotReturn(snapshot.desired, endpoint)) return std::nullopt;
+  const Millis after_crash = holdOf(snapshot.holds, endpoint);
+  if (withdrawal != nullptr)
+    return withdrawal->because == Sight::kReady ? std::optional(after_crash) : std::nullopt;
+  const auto* status = statusBehind(endpoint, snapshot.hosts.at(endpoint.host).instances);
+  if (status->isImpaired()) return std::nullopt;
+  return std::max(after_crash,
+                  snapshot.lapses ? holdOf(snapshot.lapses->holds, endpoint) : Millis(0));
 }
 
 void addAddresses(const Snapshot& snapshot, std::vector<StateDifference>& found) {
@@ -67,13 +90,9 @@ bool isFailing(const protocol::InstanceStatus& status) {
 std::string desiredAddress(const Snapshot& snapshot, const Endpoint& endpoint) {
   const auto host = snapshot.hosts.find(endpoint.host);
   if (host == snapshot.hosts.end() || host->second.address.empty()) return endpoint.address;
-  std::string bound;
-  for (const protocol::InstanceStatus& status : host->second.instances) {
-    if (!isGenerationOf(endpoint, status)) continue;
-    bound = status.bound_address;
-    if (status.state == protocol::InstanceState::kReady) break;
-  }
-  return bound.empty() ? host->second.address : bound;
+  const protocol::InstanceStatus* status = statusBehind(endpoint, host->second.instances);
+  return status == nullptr || status->bound_address.empty() ? host->second.address
+                                                            : status->bound_address;
 }
 
 Sight sightOf(const Endpoint& endpoint, const std::vector<protocol::InstanceStatus>& report) {
@@ -94,29 +113,36 @@ std::vector<StateDifference> findHealthDifferences(const Snapshot& snapshot,
   std::vector<const Endpoint*> silent;
   std::vector<const Endpoint*> last_resort;
   size_t serving = 0;
+  const std::map<int, WithdrawalVerdict> withdrawals = decideWithdrawals(snapshot);
   for (const Endpoint& endpoint : snapshot.published) {
     const Sight sight = sightIn(snapshot, endpoint);
-    const auto hold = snapshot.holds.find({endpoint.instance, endpoint.host});
-    const Millis hold_left = hold == snapshot.holds.end() ? Millis(0) : hold->second;
+    const auto decided = withdrawals.find(endpoint.instance.index);
+    const WithdrawalVerdict* withdrawal = decided == withdrawals.end() ? nullptr : &decided->second;
     if (endpoint.state == EndpointState::kUnhealthy) {
-      if (sight != Sight::kReady || mustNotReturn(snapshot.desired, endpoint)) continue;
-      if (outdated.contains(endpoint.instance.index) && hold_left == Millis(0)) {
+      const std::optional<Millis> wait =
+          sight == Sight::kReady ? returnsIn(snapshot, endpoint, withdrawal) : std::nullopt;
+      if (!wait) continue;
+      if (outdated.contains(endpoint.instance.index) && *wait == Millis(0)) {
         last_resort.push_back(&endpoint);
         continue;
       }
-      found.push_back(switched(endpoint, sight, hold_left));
-      if (hold_left == Millis(0)) ++serving;
+      found.push_back(switched(endpoint, sight, *wait));
+      if (*wait == Millis(0)) ++serving;
     } else if (endpoint.state != EndpointState::kReady) {
       continue;
     } else if (sight == Sight::kHostDown && !snapshot.lost.at(endpoint.host).is_certain) {
       silent.push_back(&endpoint);
-    } else if (sight == Sight::kReady && hold_left > Millis(0)) {
+    } else if (sight == Sight::kReady && holdOf(snapshot.holds, endpoint) > Millis(0)) {
       // It was restarted faster than the leader could act.
       found.push_back(switched(endpoint, Sight::kFailing));
     } else if (sight == Sight::kFailing || sight == Sight::kHostDown ||
                (sight == Sight::kAbsent && snapshot.lock != LockStatus::kLive)) {
       found.push_back(switched(endpoint, sight));
+    } else if (withdrawal != nullptr && withdrawal->because != Sight::kReady) {
+      found.push_back(switched(endpoint, withdrawal->because, withdrawal->due_in));
     } else {
+      if (endpoint.silent && sight != Sight::kUnknown)
+        found.push_back(switched(endpoint, Sight::kReady));
       ++serving;
     }
   }
@@ -124,7 +150,11 @@ std::vector<StateDifference> findHealthDifferences(const Snapshot& snapshot,
     for (const Endpoint* endpoint : last_resort)
       found.push_back(switched(*endpoint, Sight::kReady));
   // Silence is no proof, so it never withdraws the last ready endpoint.
-  if (serving == 0 && last_resort.empty() && !silent.empty()) silent.pop_back();
+  if (serving == 0 && last_resort.empty() && !silent.empty()) {
+    const Endpoint& last = *silent.back();
+    silent.pop_back();
+    if (!last.silent) found.push_back(silenced(last, snapshot.lost.at(last.host)));
+  }
   for (const Endpoint* endpoint : silent) found.push_back(switched(*endpoint, Sight::kHostDown));
   addAddresses(snapshot, found);
   return found;

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "ops/plan/differences.h"
+#include "ops/plan/endpoint_health.h"
 #include "ops/plan/handovers.h"
 
 namespace cctl::ops {
@@ -133,6 +134,18 @@ Placement Intent::reachable() const {
   return rest;
 }
 
+// The instances that are failing, or have crashed in the last ten minutes.
+static std::set<InstanceId> findCrashing(const Snapshot& snapshot) {
+  std::set<InstanceId> crashing;
+  for (const auto& [host, state] : snapshot.hosts)
+    for (const protocol::InstanceStatus& status : state.instances) {
+      const bool is_recent = state.now - status.since < protocol::CrashSeries::kStableAfter;
+      if (status.current && (isFailing(status) || (status.restarts > 0 && is_recent)))
+        crashing.insert({snapshot.service, status.index});
+    }
+  return crashing;
+}
+
 PlanInput planInputOf(const Snapshot& snapshot, const Intent& intent) {
   if (!intent.isRollout())
     return {nullptr, Version(snapshot.desired.version), {}, snapshot.generations(), {}};
@@ -159,6 +172,7 @@ PlanInput planInputOf(const Snapshot& snapshot, const Intent& intent) {
         return one.current && !one.up_to_date;
       });
   input.is_known_good = intent.is_rollback;
+  input.crashing = findCrashing(snapshot);
   input.canary_only = intent.canary_only;
   if (input.canary_only && !intent.force && !snapshot.desired.rolling_to.empty())
     for (const ObservedInstance& one : snapshot.compared)

@@ -39,6 +39,8 @@ struct Running {
   bool is_job = false;
   std::string bound_address{};  // empty: it listens at its host's published address
   std::string primary_probe{};
+  bool was_impaired = false;  // before its reload, which is therefore not to blame
+  bool is_watched = false;    // see Wave::watched; an exit with status 0 is then no failure
 };
 
 // What a plan may tolerate, and what it does about the rest.

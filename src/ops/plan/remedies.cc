@@ -253,6 +253,13 @@ Remedies forFailure(const ServiceFacts& facts, std::optional<int> index) {
   return steps;
 }
 
+Remedies forCommonFailure(const ServiceFacts& facts, int index) {
+  Remedies steps = forFailure(facts, index);
+  std::stable_partition(steps.begin(), steps.end(),
+                        [](const NextStep& one) { return one.aim != Aim::kRepair; });
+  return steps;
+}
+
 // A guest follows whatever is done for its owner.
 static Remedies forOwnerOfData(const ServiceFacts& facts) {
   return {

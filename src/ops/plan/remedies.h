@@ -35,6 +35,8 @@ Remedies forBadChange(const ServiceFacts& facts);
 Remedies forOutdatedInstance(const ServiceFacts& facts);
 // Without an index, for the whole service.
 Remedies forFailure(const ServiceFacts& facts, std::optional<int> index);
+// For an instance that fails as all others do. A rollback comes before a restart.
+Remedies forCommonFailure(const ServiceFacts& facts, int index);
 // For a host that will not return. These may give up data, so the caller offers another step first.
 Remedies forLostHost(const ServiceFacts& facts, const HostName& host);
 NextStep restoreOnto(const InstanceId& lost, const HostName& host);

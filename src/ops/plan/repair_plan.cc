@@ -140,12 +140,14 @@ void repairEndpoints(const std::vector<StateDifference>& differences,
     if (one.withdraws) all.erase(one.id);
     if (!one.endpoint) continue;
     Endpoint& entry = all.try_emplace(one.id, *one.endpoint).first->second;
-    if (one.kind == Wrong::kHealth)
+    if (one.kind == Wrong::kHealth) {
       entry.state = one.endpoint->state;
-    else if (one.kind == Wrong::kAddress)
+      entry.silent = one.endpoint->silent;
+    } else if (one.kind == Wrong::kAddress) {
       entry.address = one.endpoint->address;
-    else
+    } else {
       entry = *one.endpoint;
+    }
   }
   endpoints.clear();
   for (auto& [id, one] : all) endpoints.push_back(std::move(one));

@@ -109,6 +109,7 @@ ObservedInstance observedFrom(const HostName& host, const protocol::InstanceStat
   if (status.member) observed.primary_probe = status.member->probe;
   observed.is_primary = status.isPrimary();
   observed.has_lapsed = status.hasLapsed();
+  observed.is_impaired = status.isImpaired();
   observed.runs = status.runs;
   return observed;
 }

@@ -16,6 +16,7 @@ namespace cctl::ops {
 struct HostState {
   std::string address;                              // to publish
   std::vector<protocol::InstanceStatus> instances;  // of this service
+  WallTime now{};                                   // by its clock; a master does not know it
 };
 
 enum class LockStatus {
@@ -28,6 +29,12 @@ enum class LockStatus {
 struct Loss {
   Millis silence{0};
   bool is_certain = false;  // it has booted without its shim; otherwise it is only silent
+};
+
+// What a master remembers of a service's lapses; see withdrawals.h.
+struct LapseHistory {
+  Millis pause{0};                   // until a lapse may withdraw an instance again
+  std::map<Placed, Millis> holds{};  // how long those that pass again stay withdrawn
 };
 
 struct Snapshot {
@@ -45,7 +52,8 @@ struct Snapshot {
   // For a deploy or a move: the generations against its rendering, and the files of new instances.
   std::vector<ObservedInstance> compared{};
   std::map<InstanceId, std::vector<FileDifference>> new_files{};
-  std::optional<HostName> data_host{};  // of a guest: where the owner of its data is placed
+  std::optional<HostName> data_host{};   // of a guest: where the owner of its data is placed
+  std::optional<LapseHistory> lapses{};  // known only to a master
 
   // The generation that a boot would start; null if there is none or the host did not answer.
   const protocol::InstanceStatus* current(const HostName& host, int index) const;

@@ -41,6 +41,9 @@ enum class Sight {
   kReady,
   kFailing,  // it crashed or fails its liveness check
   kAbsent,   // it is stopped, or stops or starts on request
+  // For a ready process; see withdrawals.h.
+  kLapsed,
+  kRestartDue,
 };
 
 struct StateDifference {

@@ -2,22 +2,13 @@
 
 #include <algorithm>
 
+#include "ops/queries/client_traces.h"
 #include "transport/fan_out.h"
 
 namespace cctl::ops {
 namespace {
 
 constexpr std::string_view kShimCommand = "clusterctl-shim";
-
-bool isLoopback(std::string_view end) {
-  return end.substr(0, 4) == "127." || end.substr(0, 6) == "[::1]:";
-}
-
-std::string addressOf(const std::string& end) {
-  std::string address = end.substr(0, end.rfind(':'));
-  if (address.size() > 2 && address.front() == '[') address = address.substr(1, address.size() - 2);
-  return address;
-}
 
 Result<std::vector<protocol::TcpConnection>> ask(HostConnection& host,
                                                  const protocol::ConnectionsRequest& request,
@@ -36,7 +27,7 @@ Result<std::vector<protocol::TcpConnection>> ask(HostConnection& host,
 
 // Both ends of one connection, as a key to find the other end by. Loopback is of one host only.
 std::string pairKey(const HostName& host, const std::string& client, const std::string& server) {
-  return fmt::format("{} {} {}", isLoopback(server) ? host.str() : "", client, server);
+  return fmt::format("{} {} {}", isLoopbackEnd(server) ? host.str() : "", client, server);
 }
 
 class Look {
@@ -81,7 +72,7 @@ class Look {
           protocol::ConnectionsRequest request;
           request.most = kMost;
           for (const std::string& end : ends)
-            if (!isLoopback(end) || local[host].count(end) != 0) request.to.push_back(end);
+            if (!isLoopbackEnd(end) || local[host].count(end) != 0) request.to.push_back(end);
           return request;
         },
         &HostConnections::from_here);
@@ -127,7 +118,9 @@ class Register {
     }
     for (const auto& [key, found] : counted) {
       const auto [at, fresh] = seen_.emplace(key, SeenClient{*found.first, found.second, now, now});
-      at->second.connections = std::max(at->second.connections, found.second);
+      int& connections = at->second.connections;
+      connections = found.first->is_short && !fresh ? connections + found.second
+                                                    : std::max(connections, found.second);
       at->second.last = now;
       if (fresh && on_new_) on_new_(at->second);
     }
@@ -141,9 +134,9 @@ class Register {
 
  private:
   static std::string keyOf(const Client& client) {
-    return fmt::format("{}\n{}\n{}\n{}\n{}\n{}\n{:010}", client.instance, client.server.str(),
+    return fmt::format("{}\n{}\n{}\n{}\n{}\n{}\n{:010}{}", client.instance, client.server.str(),
                        client.port, client.host.str(), client.command, client.peer_address,
-                       client.pid);
+                       client.pid, client.is_short);
   }
 
   const std::function<void(const SeenClient&)>& on_new_;
@@ -160,9 +153,9 @@ bool endedMeanwhile(const HostConnections& server, const protocol::TcpConnection
   };
   const auto& still_there = server.still_there;
   if (std::any_of(still_there.begin(), still_there.end(), is_same)) return false;
-  if (isLoopback(connection.peer)) return server.far_ends_known;
+  if (isLoopbackEnd(connection.peer)) return server.far_ends_known;
   return std::any_of(hosts.begin(), hosts.end(), [&](const HostConnections& host) {
-    return host.far_ends_known && host.address == addressOf(connection.peer);
+    return host.far_ends_known && host.address == addressOfEnd(connection.peer);
   });
 }
 
@@ -182,7 +175,7 @@ std::vector<Client> joinConnections(const ServiceName& service,
   for (const HostConnections& host : hosts) {
     for (const auto& connection : host.to_service) {
       Client client;
-      client.peer_address = addressOf(connection.peer);
+      client.peer_address = addressOfEnd(connection.peer);
       client.instance = fmt::format("{}/{}", connection.service, connection.index);
       client.port = connection.port;
       client.server = host.host;
@@ -211,6 +204,8 @@ Result<ClientsOutcome> findClients(Operation& operation, const ClientsRequest& r
   const auto hosts = connectedOf(operation.fleet, allHosts(operation.inventory()), outcome.unknown);
   if (hosts.empty()) return fail(describeHostErrors(outcome.unknown));
   Register seen(on_new);
+  std::optional<TraceReader> traces;
+  if (request.watch > Millis(0)) traces.emplace(operation, request.service, hosts);
   const Deadline end = Deadline::in(request.watch);
   const auto begun = std::chrono::steady_clock::now();
   for (;;) {
@@ -218,9 +213,13 @@ Result<ClientsOutcome> findClients(Operation& operation, const ClientsRequest& r
         Look(operation, request.service, hosts, outcome.unknown).look();
     outcome.interrupted = operation.cancel && operation.cancel->cancelled();
     if (!outcome.interrupted) seen.add(clients, SystemClock().wall());
+    if (!outcome.interrupted && traces) seen.add(traces->look(), SystemClock().wall());
     if (outcome.interrupted || end.passed()) break;
     (void)systemRuntime().sleep(std::min(kLookEvery, Millis(end.pollTimeout())), operation.cancel);
   }
+  if (!outcome.interrupted && traces) seen.add(traces->look(), SystemClock().wall());
+  if (!outcome.interrupted)
+    outcome.watchers = findWatchers(operation, request.service, hosts, outcome.unknown);
   // The last look, broken off, says nothing of the hosts.
   std::erase_if(outcome.unknown,
                 [](const auto& one) { return one.second.code == Code::kCancelled; });

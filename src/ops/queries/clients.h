@@ -8,26 +8,14 @@
 #include <vector>
 
 #include "ops/core/operation.h"
+#include "ops/queries/client.h"
 #include "protocol/diagnostics.h"
 
 namespace cctl::ops {
 
-// The process at the far end of connections to one instance.
-struct Client {
-  std::string peer_address;  // "10.0.0.7", as the instance's host sees it
-  // Where the process runs; empty when no host of the inventory has it (or could be asked).
-  HostName host;
-  int pid = 0;
-  std::string command;           // its name
-  std::optional<InstanceId> as;  // when it is an instance of a service itself
-  std::string instance;          // connected to: "web/0"
-  std::string port;              // by its name
-  HostName server;               // where that instance runs
-};
-
 struct SeenClient {
   Client client;
-  int connections = 0;  // the most at one time
+  int connections = 0;  // the most at one time; of short connections, all
   WallTime first{};
   WallTime last{};
 };
@@ -42,9 +30,10 @@ struct ClientsOutcome {
   HostErrors unknown;               // hosts that could not be asked
   bool interrupted = false;         // the watch was ended by Ctrl-C: what was seen until then
   Millis watched{0};
+  std::vector<Watcher> watchers{};  // at the end, and not of its own application
 };
 
-// Every two looks are `kLookEvery` apart: what connects for less is not seen for sure. `on_new` is
+// Every two looks are `kLookEvery` apart; see short_connections.h for the rest. `on_new` is
 // told of each client when it is first seen. Fails only when no host at all can be asked.
 constexpr Millis kLookEvery{500};
 [[nodiscard]] Result<ClientsOutcome> findClients(

@@ -166,6 +166,25 @@ class ServiceProblems {
            summary_.now < started + *manifest->schedule->timeout + std::chrono::minutes(1);
   }
 
+  bool areAllCrashing() const {
+    return std::ranges::all_of(service_.instances, [&](const InstanceRow& row) {
+      return service_.isStoppedByOperator(row.index) || row.keepsCrashing(summary_.now);
+    });
+  }
+
+  // While another instance serves, a short lapse is routine, as when a cache is reloaded.
+  void addLapse(const InstanceRow& row) {
+    const protocol::FailingCheck& check = *row.status->failing_check;
+    const bool none_serves = std::ranges::none_of(service_.instances, [](const InstanceRow& one) {
+      return one.condition == Condition::kReady && !one.status->hasLapsed();
+    });
+    found_.push_back({ProblemKind::kInstance, none_serves,
+                      "fails its readiness check: " + check.answer, std::string(row.host),
+                      name_.str(), row.index, check.since, ops::forFailure(facts(), row.index)});
+    if (!none_serves && summary_.now - check.since < kLongestPlannedOutage)
+      found_.back().alert.reset();
+  }
+
   void addInstance(const InstanceRow& row) {
     const auto add = [&](ProblemKind kind, std::string text, std::optional<WallTime> since,
                          std::vector<NextStep> next) {
@@ -185,7 +204,8 @@ class ServiceProblems {
           std::nullopt, {stepOf(Remedy::kFinishRetire, name_.str())});
     } else if (row.keepsCrashing(summary_.now)) {
       add(ProblemKind::kCrashing, crashText(*status), status->crashes->since,
-          ops::forFailure(facts(), row.index));
+          areAllCrashing() ? ops::forCommonFailure(facts(), row.index)
+                           : ops::forFailure(facts(), row.index));
       found_.back().critical =
           service_.desired == 1 || status->crash_loop;  // also between its crashes
     } else if (!trouble.empty() && status == nullptr) {
@@ -195,6 +215,8 @@ class ServiceProblems {
       add(ProblemKind::kInstance, trouble, status->since,
           status->waits ? std::vector{stepOf(Remedy::kConfirmInstance)}
                         : ops::forFailure(facts(), row.index));
+    } else if (status != nullptr && status->failsRepeatedCheck()) {
+      return addLapse(row);
     } else if (status != nullptr && !status->missing_disk.empty()) {
       add(ProblemKind::kData,
           fmt::format("was started without a disk: {}; mount it and restart the instance",

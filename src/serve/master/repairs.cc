@@ -4,6 +4,7 @@
 
 #include "base/digest.h"
 #include "ops/engine/dependants.h"
+#include "ops/plan/withdrawals.h"
 
 namespace cctl::serve {
 namespace {
@@ -36,13 +37,30 @@ Repairs::Again nextDue(const Differences& found, const std::set<Wrong>& kinds) {
   return again;
 }
 
+const char* reasonText(ops::Sight because) {
+  switch (because) {
+    case ops::Sight::kReady:
+      return "it is ready on";
+    case ops::Sight::kHostDown:
+      return "its host is down:";
+    case ops::Sight::kFailing:
+      return "it crashed or failed its check on";
+    case ops::Sight::kLapsed:
+      return "it fails its readiness check on";
+    case ops::Sight::kRestartDue:
+      return "it is to restart for its memory on";
+    default:
+      return "it does not run on";
+  }
+}
+
 std::string healthText(const StateDifference& change) {
-  const char* why = change.because == ops::Sight::kReady      ? "it is ready on"
-                    : change.because == ops::Sight::kHostDown ? "its host is down:"
-                    : change.because == ops::Sight::kFailing  ? "it crashed or failed its check on"
-                                                              : "it does not run on";
+  if (change.endpoint->silent)
+    return fmt::format("{}: stays published as the last endpoint, although {} is down", change.id,
+                       change.host);
   return fmt::format("{}: published as {}, because {} {}", change.id,
-                     endpointStateName(change.endpoint->state), why, change.host);
+                     endpointStateName(change.endpoint->state), reasonText(change.because),
+                     change.host);
 }
 
 bool isAnyAbsent(const ops::Snapshot& snapshot) {
@@ -88,11 +106,13 @@ ops::RepairScope Repairs::scopeOf(std::set<Wrong> kinds) const {
   return {std::move(kinds), true};
 }
 
-ops::Snapshot Repairs::snapshotOf(const ServiceName& name, const ServiceView& service) const {
+ops::Snapshot Repairs::snapshotOf(const ServiceName& name, const ServiceView& service) {
   ops::Snapshot snapshot = reports_.snapshotOf(name, service);
   if (!service.desired.data_of.empty())
     snapshot.data_host = dataHostIn(*context_.model.snapshot(), service.desired);
   snapshot.lost = hosts_.losses().hosts;
+  const std::lock_guard lock(mutex_);
+  snapshot.lapses = lapses_[name].observe(snapshot, context_.runtime.now());
   return snapshot;
 }
 
@@ -110,9 +130,10 @@ Result<Repairs::Again> Repairs::publishHealth(const ServiceName& name, const Ser
   const std::shared_ptr<Term> term = context_.campaign.term();
   if (!term) return Again();
   ops::Snapshot snapshot = snapshotOf(name, service);
-  // Only for an absent instance does the lock matter, so a crash is published without that read.
+  // The lock matters only for an absent instance and for a turn to restart, so a crash is
+  // published without that read.
   snapshot.lock = ops::LockStatus::kLive;
-  const bool needs_lock = isAnyAbsent(snapshot);
+  const bool needs_lock = isAnyAbsent(snapshot) || ops::awaitsTurn(snapshot);
   if (needs_lock) CCTL_CHECK(readLockInto(snapshot));
   const ops::RepairPolicy policy{scopeOf({Wrong::kHealth})};
   const Differences found = ops::findDifferences(snapshot, nullptr);

@@ -8,6 +8,7 @@
 #include <set>
 
 #include "ops/engine/reconcile.h"
+#include "serve/decide/lapse_memory.h"
 #include "serve/master/deployed_manifests.h"
 #include "serve/master/host_monitor.h"
 #include "serve/master/instance_reports.h"
@@ -63,7 +64,7 @@ class Repairs {
   };
 
   ops::RepairScope scopeOf(std::set<ops::Wrong> kinds) const;
-  ops::Snapshot snapshotOf(const ServiceName& name, const ServiceView& service) const;
+  ops::Snapshot snapshotOf(const ServiceName& name, const ServiceView& service);
   [[nodiscard]] Result<void> readLockInto(ops::Snapshot& snapshot) const;
   void maintain(const ServiceName& name);
   Again showLasting(const ServiceName& name, const std::vector<ops::StateDifference>& found,
@@ -89,6 +90,7 @@ class Repairs {
   std::mutex mutex_;
   std::map<ServiceName, Attempts> attempts_;
   std::map<ServiceName, Due> due_;
+  std::map<ServiceName, LapseMemory> lapses_;
   StagingSurvey::Suspects suspects_;
 };
 

@@ -100,7 +100,7 @@ void SessionPool::watch(const HostName& host, uint64_t epoch, ops::HostConnectio
     return {};
   };
   connection.shim->subscribe(
-      protocol::WatchRequest{.takes_questions = true}, on_item,
+      protocol::WatchRequest{.takes_questions = true, .gives_turns = true}, on_item,
       [this, host, epoch](const Error& why) { end(host, epoch, why, true); });
 }
 

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <deque>
 
+#include "shim/discovery/view_text.h"
 #include "shim/host.h"
 #include "shim/monitor/instance_tracker.h"
 #include "shim/monitor/witness.h"
@@ -52,11 +53,11 @@ void storeUsage(const protocol::UsageReply& usage, SeriesStore& series) {
 // the end of the turn. Changes therefore coalesce while the client is not reading.
 class MonitorRequests::Stream final : public Request, public std::enable_shared_from_this<Stream> {
  public:
-  Stream(MonitorRequests& owner, Responder responder, bool takes_questions)
+  Stream(MonitorRequests& owner, Responder responder, const protocol::WatchRequest& request)
       : owner_(owner),
         host_(owner.parts_.host),
         responder_(std::move(responder)),
-        takes_questions_(takes_questions),
+        request_(request),
         observer_(host_.journal.observe([this](const protocol::Event& event) { onEvent(event); })) {
     owner_.streams_.insert(this);
     owner_.sampler_.setRecording(true);
@@ -83,11 +84,12 @@ class MonitorRequests::Stream final : public Request, public std::enable_shared_
     onStateChange();
   }
   bool pass(const protocol::LeaderQuestion& question) {
-    if (!takes_questions_ || responder_.congested()) return false;
+    if (!request_.takes_questions || responder_.congested()) return false;
     questions_.push_back(question);
     sendAtTurnEnd();
     return true;
   }
+  bool givesTurns() const { return request_.gives_turns; }
   void onDrained() override { sendAtTurnEnd(); }
 
  private:
@@ -152,7 +154,7 @@ class MonitorRequests::Stream final : public Request, public std::enable_shared_
   MonitorRequests& owner_;
   Host& host_;
   const Responder responder_;
-  const bool takes_questions_;
+  const protocol::WatchRequest request_;
   const uint64_t observer_;
   const std::string boot_id_ = bootId();
 
@@ -201,7 +203,7 @@ MonitorRequests::MonitorRequests(Router& router, const Parts& parts, Names& name
       [this](const protocol::WatchRequest& request, const Responder& responder) {
         State& state = parts_.host.state;
         if (!std::exchange(state.data().watched, true)) state.touch();
-        auto stream = std::make_shared<Stream>(*this, responder, request.takes_questions);
+        auto stream = std::make_shared<Stream>(*this, responder, request);
         stream->onSample(sampler_.hostNow());
         return KeptRequest(stream);
       });
@@ -213,6 +215,11 @@ MonitorRequests::MonitorRequests(Router& router, const Parts& parts, Names& name
         });
         return KeptRequest();
       });
+}
+
+std::vector<Endpoint> MonitorRequests::endpointsForTurns(const std::string& service) const {
+  if (std::ranges::none_of(streams_, &Stream::givesTurns)) return {};
+  return parseShownEndpoints(std::string(names_.registeredList(service)));
 }
 
 void MonitorRequests::onStateChange() {

@@ -4,6 +4,7 @@
 #include <set>
 #include <string>
 
+#include "model/core/endpoint.h"
 #include "shim/control/leader_questions.h"
 #include "shim/control/router.h"
 #include "shim/discovery/names.h"
@@ -22,6 +23,8 @@ class MonitorRequests {
   // Reports that the status of an instance may have changed.
   void onStateChange();
   bool isWatched() const { return !streams_.empty(); }
+  // As registered. Empty unless a watching master gives turns for restarts.
+  std::vector<Endpoint> endpointsForTurns(const std::string& service) const;
 
  private:
   class Stream;

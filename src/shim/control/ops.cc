@@ -7,6 +7,7 @@
 
 #include "base/build.h"
 #include "base/version.h"
+#include "protocol/client_traces.h"
 #include "protocol/address_choice.h"
 #include "protocol/data_copy.h"
 #include "protocol/features.h"
@@ -16,6 +17,7 @@
 #include "protocol/visit.h"
 #include "shim/control/backup_requests.h"
 #include "shim/control/boot_check.h"
+#include "shim/control/client_requests.h"
 #include "shim/control/container_requests.h"
 #include "shim/control/data_requests.h"
 #include "shim/control/doctor.h"
@@ -75,6 +77,7 @@ Ops::Ops(Host& host, Supervisor& supervisor, Acceptor& acceptor, Names& names, S
       workers_(host.loop),
       restores_(host, supervisor) {
   host.blocked = std::bind_front(&ReachWatch::blocked, &reach_);
+  host.endpoints_for_turns = std::bind_front(&MonitorRequests::endpointsForTurns, &monitor_);
   host.state.onTouch([this] { onStateChange(); });
   add(&Ops::hello);
   add(&Ops::status);
@@ -98,6 +101,7 @@ Ops::Ops(Host& host, Supervisor& supervisor, Acceptor& acceptor, Names& names, S
   addRunRequests(router_, parts_, runs_, links_);
   addLinkRequests(router_, links_, primaries_);
   addRecordRequests(router_, parts_, records_, links_);
+  addClientRequests(router_, parts_);
   addContainerRequests(router_, parts_);
   addSecretRequests(router_, parts_);
   addDataRequests(router_, parts_, workers_);
@@ -172,7 +176,7 @@ Kept Ops::hello(const HelloRequest& request, const Responder& responder) {
       {kWatchFeature, kRunFeature, kSecretsFeature, kDataCopyFeature, kHandoverFeature,
        kCompressedCopyFeature, kNamesPatchFeature, kLogSearchFeature, kRunInputFeature,
        kJobRunFeature, kIngressFeature, kStorageFeature, kRecordsFeature, kLayerFilesFeature,
-       kListenersFeature, kVisitFeature});
+       kListenersFeature, kVisitFeature, kClientTracesFeature});
   if (hasChosenIpv4(host_.root)) reply.features.emplace_back(kChoseIpv4Feature);
   reply.watched = monitor_.isWatched();
   reply.pid = ::getpid();

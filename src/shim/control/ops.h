@@ -43,6 +43,7 @@ class Ops {
   ~Ops() {
     host_.state.onTouch({});
     host_.blocked = {};
+    host_.endpoints_for_turns = {};
   }
 
   std::shared_ptr<Request> begin(std::string_view payload, const Responder& responder);

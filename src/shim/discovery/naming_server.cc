@@ -34,15 +34,17 @@ class NamingServer::Client {
 
   const std::set<std::string>& watched() const { return watched_; }
 
+  int pid() const {
+    ucred peer{};
+    socklen_t size = sizeof peer;
+    ::getsockopt(fd_.get(), SOL_SOCKET, SO_PEERCRED, &peer, &size);
+    return peer.pid;
+  }
+
   // Anybody may ask for any name, so only known services count.
   void recordUse(const std::string& service, uint64_t lookups) {
     if (server_.records_ == nullptr || server_.names_.revisionOf(service) == 0) return;
-    if (name_.empty()) {
-      ucred peer{};
-      socklen_t size = sizeof peer;
-      ::getsockopt(fd_.get(), SOL_SOCKET, SO_PEERCRED, &peer, &size);
-      name_ = server_.name_of_(peer.pid);
-    }
+    if (name_.empty()) name_ = server_.name_of_(pid());
     server_.records_->addUse(service, protocol::kNamingUse, name_, lookups);
   }
 
@@ -174,6 +176,13 @@ void NamingServer::recordIn(Records& records, std::function<std::string(int pid)
     for (const auto& [service, watched] : watched_)
       for (Client* client : watched.clients) client->recordUse(service, 0);
   });
+}
+
+std::set<int> NamingServer::watchersOf(const std::string& service) const {
+  std::set<int> pids;
+  if (const auto watched = watched_.find(service); watched != watched_.end())
+    for (const Client* client : watched->second.clients) pids.insert(client->pid());
+  return pids;
 }
 
 void NamingServer::onAccept() {

@@ -27,6 +27,8 @@ class NamingServer {
   [[nodiscard]] Result<void> listen(const std::string& path);
   // Records the readers of each service, by the names that `name_of` gives their processes.
   void recordIn(Records& records, std::function<std::string(int pid)> name_of);
+  // The processes with an open watch.
+  std::set<int> watchersOf(const std::string& service) const;
 
  private:
   class Client;

@@ -5,7 +5,8 @@
 
 namespace cctl::shim {
 
-bool Balancer::setReady(const std::vector<protocol::TcpAddress>& addresses) {
+bool Balancer::setReady(const std::vector<protocol::TcpAddress>& addresses,
+                        const std::vector<protocol::TcpAddress>& on_down_hosts) {
   const bool has_new = std::ranges::any_of(addresses, [&](const protocol::TcpAddress& one) {
     return !known_.contains(one) || !known_.at(one)->ready;
   });
@@ -14,6 +15,7 @@ bool Balancer::setReady(const std::vector<protocol::TcpAddress>& addresses) {
   for (const protocol::TcpAddress& address : addresses) {
     std::shared_ptr<Backend>& backend = known_[address];
     if (!backend) backend = std::make_shared<Backend>(Backend{address});
+    backend->is_host_down = std::ranges::count(on_down_hosts, address) > 0;
     if (!std::exchange(backend->ready, true)) ready_.push_back(backend);
   }
   // An endpoint that is published again has passed a health check since it was silent.

@@ -22,6 +22,7 @@ struct Backend {
   uint64_t picked = 0;                      // the Balancer's mark at its last use
   uint64_t failed = 0;                      // the same at its last failed attempt
   std::optional<SteadyTime> avoid_until{};  // set from a silent attempt until one is answered
+  bool is_host_down = false;                // although it is ready
 };
 
 // Counts as one connection of a backend for as long as it lives.
@@ -56,8 +57,9 @@ class Balancer {
   using OnFailure = std::function<void(const protocol::TcpAddress&)>;
   explicit Balancer(OnFailure on_failure = {}) : on_failure_(std::move(on_failure)) {}
 
-  // Returns whether one of them was not ready before.
-  bool setReady(const std::vector<protocol::TcpAddress>& addresses);
+  // Returns whether one of them was not ready before. Their order breaks ties.
+  bool setReady(const std::vector<protocol::TcpAddress>& addresses,
+                const std::vector<protocol::TcpAddress>& on_down_hosts = {});
   bool hasReady() const { return !ready_.empty(); }
 
   // A point in the order of picks and failures.

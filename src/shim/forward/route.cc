@@ -16,7 +16,7 @@ constexpr Millis kAcceptPause{100};  // while the host has no descriptor or memo
 
 void Route::update(const protocol::RouteMessage& message) {
   link_ = message.link;
-  const bool has_new = balancer_.setReady(message.ready);
+  const bool has_new = balancer_.setReady(message.ready, message.silent);
   outage_.onEndpoints(balancer_.hasReady(), has_new, link_.wait, shared_.loop.now());
   resets_others_ = message.resets_others;
   is_stopped_ = message.stopped;

@@ -97,11 +97,12 @@ bool Tunnel::copy(Side& from, Side& to) {
 
 Tunnel::Health Tunnel::check(bool needs_ready) {
   if (isClientGone()) resume_ = loop_.after(Millis(0), [this] { pump(); });
-  const bool ready = backend_->ready;
-  if (std::exchange(was_ready_, ready) != ready)
-    keepAlive(server_.socket, ready ? kOrdinaryKeepalive : kUrgentKeepalive);
-  if (ready) return Health::kServed;
-  if (!needs_ready && !peerIgnoresData(server_.socket)) return Health::kSuspect;
+  const bool is_served = backend_->ready && !backend_->is_host_down;
+  if (std::exchange(was_served_, is_served) != is_served)
+    keepAlive(server_.socket, is_served ? kOrdinaryKeepalive : kUrgentKeepalive);
+  if (is_served) return Health::kServed;
+  if ((backend_->ready || !needs_ready) && !peerIgnoresData(server_.socket))
+    return Health::kSuspect;
   resetBoth();
   return Health::kDead;
 }

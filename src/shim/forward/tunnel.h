@@ -31,7 +31,7 @@ class Tunnel {
 
   enum class Health {
     kServed,   // its endpoint is ready; no check is needed until that changes
-    kSuspect,  // its endpoint is not ready, but has not been found silent; check again soon
+    kSuspect,  // its endpoint is not ready or its host is down, but it may answer; check again soon
     kDead,     // destroy it, which resets both sides
   };
   // Sets the keepalive that suits the state of the endpoint. The probes are no new connections, so
@@ -67,7 +67,7 @@ class Tunnel {
   Side server_;
   const BackendUse backend_;
   std::function<void()> on_end_;
-  std::optional<bool> was_ready_;  // at the last check
+  std::optional<bool> was_served_;  // at the last check
   bool aborted_ = false;
   Timer resume_;
 };

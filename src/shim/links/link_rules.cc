@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "base/digest.h"
 #include "model/render/links.h"
 
 namespace cctl::shim {
@@ -37,13 +38,22 @@ std::vector<Destination> readyDestinations(const protocol::Link& link, std::stri
     is_here |= one.host.str() == host;
     const auto port = one.ports.find(link.port);
     if (one.state == EndpointState::kReady && port != one.ports.end())
-      ready.push_back({one.instance, one.host, {one.address, port->second}});
+      ready.push_back({one.instance, one.host, {one.address, port->second}, one.silent});
   }
   // The target may have dropped `local` and moved, before this link's service is deployed again.
   if (!link.to_loopback || !is_here) return ready;
   std::erase_if(ready, [&](const Destination& one) { return one.host.str() != host; });
   for (Destination& one : ready) one.address.source = std::exchange(one.address.ip, kLinkHost);
   return ready;
+}
+
+void sortByPreference(const protocol::Link& link, std::string_view host,
+                      std::vector<Destination>& destinations) {
+  std::multimap<std::string, Destination> by_hash;
+  for (const Destination& one : destinations)
+    by_hash.emplace(sha256Hex(fmt::format("{} {} {}", host, link.service, one.instance)), one);
+  destinations.clear();
+  for (auto& [hash, one] : by_hash) destinations.push_back(std::move(one));
 }
 
 bool hasEndpoint(const protocol::Link& link, const std::vector<Endpoint>& endpoints) {

@@ -20,11 +20,17 @@ struct Destination {
   InstanceId instance;
   HostName host;
   protocol::TcpAddress address;
+  bool is_silent = false;  // see Endpoint::silent
 };
 
 // Where new connections of a link on `host` may go. For a replica set, `endpoints` is its primary.
 std::vector<Destination> readyDestinations(const protocol::Link& link, std::string_view host,
                                            const std::vector<Endpoint>& endpoints);
+
+// The order in which a link prefers destinations that have equally many of its connections. It
+// differs from host to host, so that clients with one connection each spread over the instances.
+void sortByPreference(const protocol::Link& link, std::string_view host,
+                      std::vector<Destination>& destinations);
 
 // Whether the list has an endpoint for this link, in any state.
 bool hasEndpoint(const protocol::Link& link, const std::vector<Endpoint>& endpoints);

@@ -183,7 +183,7 @@ void Links::refresh(Entry& entry) {
   const std::vector<Endpoint> all = parseShownEndpoints(endpoints != nullptr ? *endpoints : "[]");
   const auto& replica_set = entry.replica_set =
       link.instance ? nullptr : primaries_.follow(link.target);
-  const std::vector<Destination> ready =
+  std::vector<Destination> ready =
       readyDestinations(link, host_.identity.host, replica_set ? replica_set->chosen() : all);
   entry.served.route.resets_others = replica_set && replica_set->choice().is_confirmed;
   entry.probe_trials =
@@ -191,7 +191,12 @@ void Links::refresh(Entry& entry) {
                    ReachWatch::When::kOnSuspicion);
   entry.trials = reach_.watch(link.service, ready, ReachWatch::When::kOnSuspicion);
   entry.served.route.ready.clear();
-  for (const Destination& one : ready) entry.served.route.ready.push_back(one.address);
+  entry.served.route.silent.clear();
+  sortByPreference(link, host_.identity.host, ready);
+  for (const Destination& one : ready) {
+    entry.served.route.ready.push_back(one.address);
+    if (one.is_silent) entry.served.route.silent.push_back(one.address);
+  }
   entry.served.route.stopped = link.fails_if_stopped && endpoints != nullptr &&
                                stopped_at_[link.target] == names_.revisionOf(link.target) &&
                                !hasEndpoint(link, all);

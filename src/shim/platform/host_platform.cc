@@ -3,11 +3,22 @@
 #include <random>
 
 #include "shim/backup/host_tools.h"
+#include "shim/os/proc.h"
 #include "shim/platform/bound_addresses.h"
 #include "shim/platform/host_driver.h"
 #include "shim/platform/host_storage.h"
 
 namespace cctl::shim {
+namespace {
+
+TurnSituation turnSituationOn(const Host& host, const std::string& service) {
+  if (!host.endpoints_for_turns) return {};
+  const HostFigures figures = hostFigures(host.root);
+  return {.endpoints = host.endpoints_for_turns(service),
+          .is_host_short_of_memory = figures.memory_available < figures.memory_total / 10};
+}
+
+}  // namespace
 
 HostPlatform::HostPlatform(Host& host)
     : storage_(makeHostStorage(host)),
@@ -34,7 +45,8 @@ HostPlatform::HostPlatform(Host& host)
       .missing_disk = [&host](const auto& ref) { return host.storage.missingDisk(ref); },
       .add_address = BoundAddresses(),
       .layer_databases = [&host](const auto& spec) { return host.layer_databases(spec); },
-      .root = host.root});
+      .root = host.root,
+      .turn_situation = std::bind_front(turnSituationOn, std::cref(host))});
   for (const InstanceRecord& instance : host.state.data().instances)
     host.storage.follow(instance.ref);
 }

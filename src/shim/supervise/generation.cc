@@ -1,4 +1,5 @@
 #include "shim/supervise/generation.h"
+#include "shim/decide/redaction.h"
 #include "shim/decide/reports.h"
 
 #include <algorithm>
@@ -51,6 +52,15 @@ void Generation::rerender(protocol::GenerationSpec spec) {
   for (const std::string& secret : spec_.secrets)
     if (std::ranges::count(secrets_, secret) == 0) secrets_.push_back(secret);
   owner_.on_change(*this);
+}
+
+void Generation::addImpairments(protocol::InstanceStatus& status) const {
+  if (state_.phase != Phase::kReady) return;
+  status.failing_check = health_.failingCheck();
+  if (status.failing_check)
+    status.failing_check->answer = redact(status.failing_check->answer, secrets_);
+  status.restart_turn = health_.restartTurn();
+  if (status.isRestartDue()) status.note = describeTurn(spec_, status.restart_turn);
 }
 
 void Generation::pause() {

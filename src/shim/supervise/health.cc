@@ -13,6 +13,7 @@ using protocol::ProbeKind;
 
 constexpr Millis kLongestExtension = std::chrono::hours(24);  // by one EXTEND_TIMEOUT_USEC
 constexpr int kWatchdogParts = 3;
+constexpr Millis kCheckTurnEvery{500};
 
 // 0 if the text is not a number of this type.
 template <typename T>
@@ -29,11 +30,13 @@ Health::Health(const Platform& platform, const protocol::GenerationSpec& spec, P
     : platform_(platform), spec_(spec), tree_(tree), sink_(std::move(sink)) {
   if (spec.primary_probe.empty()) return;
   member_ = std::make_unique<MemberWatch>(platform.loop, spec.primary_probe,
-                                          [this](const std::string& news) {
-                                            platform_.on_state_change({spec_.service, spec_.index});
-                                            if (!news.empty())
-                                              sink_(on::Note{protocol::EventKind::kOrder, news});
-                                          });
+                                          std::bind_front(&Health::report, this));
+}
+
+// For a change of the status that is no change of the state.
+void Health::report(const std::string& news) {
+  platform_.on_state_change({spec_.service, spec_.index});
+  if (!news.empty()) sink_(on::Note{protocol::EventKind::kOrder, news});
 }
 
 void Health::followAddress() {
@@ -44,9 +47,12 @@ void Health::run(HealthChecks checks) {
   checks_ = checks;
   probe_problem_.clear();
   readiness_.reset();
+  repeated_.reset();
   liveness_.reset();
   default_liveness_.reset();
   memory_.reset();
+  due_restart_.reset();
+  turn_check_.reset();
   watchdog_.reset();
   if (member_) member_->stop();
   if (checks == HealthChecks::kNone) return;
@@ -54,6 +60,7 @@ void Health::run(HealthChecks checks) {
   if (checks == HealthChecks::kReadiness) return checkReadiness();
   checkMemory();
   if (member_) checkMember();
+  if (spec_.ready.interval) repeatReadiness();
   if (checks == HealthChecks::kLivenessAndMemory) checkLiveness();
 }
 
@@ -95,6 +102,14 @@ void Health::checkReadiness() {
                                                 [this] { sink_(on::Healthy{lastAnswer()}); });
 }
 
+void Health::repeatReadiness() {
+  auto target = targetOf(tree_.readinessProbe(spec_.ready));
+  if (!target) return sink_(on::Note{protocol::EventKind::kUnhealthy, target.error().message});
+  repeated_ =
+      std::make_unique<ReadinessWatch>(platform_.loop, std::move(*target), *spec_.ready.interval,
+                                       std::bind_front(&Health::report, this));
+}
+
 void Health::checkLiveness() {
   if (!spec_.live) return;
   if (hasWatchdog()) return armWatchdog(kWatchdogParts);
@@ -129,8 +144,20 @@ void Health::checkMemory() {
   if (!policy.memory_above) return;
   memory_ = std::make_unique<MemoryWatch>(
       platform_.loop, *policy.memory_above, policy.memory_for,
-      [this] { return tree_.residentBytes(); },
-      [this](uint64_t bytes) { sink_(on::MemoryExceeded{bytes}); });
+      [this] { return tree_.residentBytes(); }, std::bind_front(&Health::awaitTurn, this));
+}
+
+void Health::awaitTurn(uint64_t bytes) {
+  TurnSituation situation =
+      platform_.turn_situation ? platform_.turn_situation(spec_.service) : TurnSituation();
+  situation.resident = bytes;
+  situation.now = platform_.loop.now();
+  const protocol::RestartTurn before = restartTurn();
+  if (!due_restart_) due_restart_.emplace();
+  if (due_restart_->mustRestart(spec_, platform_.host, situation))
+    return sink_(on::MemoryExceeded{bytes});
+  turn_check_ = platform_.loop.after(kCheckTurnEvery, [this] { awaitTurn(tree_.residentBytes()); });
+  if (restartTurn() != before) report(describeTurn(spec_, restartTurn()));
 }
 
 bool Health::hasWatchdog() const {

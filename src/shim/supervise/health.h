@@ -8,6 +8,7 @@
 #include "shim/supervise/member_watch.h"
 #include "shim/supervise/memory_watch.h"
 #include "shim/supervise/platform.h"
+#include "shim/supervise/readiness_watch.h"
 
 namespace cctl::shim {
 
@@ -27,12 +28,21 @@ class Health {
   on::NotReady diagnose() const;
   // Null without `primary`.
   const protocol::MemberStatus* member() const { return member_ ? &member_->status() : nullptr; }
+  std::optional<protocol::FailingCheck> failingCheck() const {
+    return repeated_ ? repeated_->failing() : std::nullopt;
+  }
+  protocol::RestartTurn restartTurn() const {
+    return due_restart_ ? due_restart_->turn() : protocol::RestartTurn::kNone;
+  }
 
  private:
   [[nodiscard]] Result<ProbeTarget> targetOf(const protocol::Probe& probe) const;
   void checkReadiness();
+  void repeatReadiness();
   void checkLiveness();
   void checkMemory();
+  void awaitTurn(uint64_t bytes);
+  void report(const std::string& news);
   void checkMember();
   bool hasWatchdog() const;
   void armWatchdog(int parts);
@@ -46,9 +56,12 @@ class Health {
   std::string address_;        // {{host.address}} in the spec that is being checked
   std::string probe_problem_;  // why the readiness probe cannot run
   std::unique_ptr<ReadinessProbe> readiness_;
+  std::unique_ptr<ReadinessWatch> repeated_;
   std::unique_ptr<LivenessProbe> liveness_;
   std::unique_ptr<DefaultLiveness> default_liveness_;
   std::unique_ptr<MemoryWatch> memory_;
+  std::optional<DueRestart> due_restart_;
+  Timer turn_check_;
   std::unique_ptr<MemberWatch> member_;
   Timer watchdog_;
 };

@@ -6,6 +6,7 @@
 #include <functional>
 #include <memory>
 
+#include "shim/decide/due_restart.h"
 #include "shim/decide/recovery.h"
 #include "shim/launch/command.h"
 #include "shim/supervise/process_tree.h"
@@ -132,6 +133,8 @@ struct Platform {
   std::function<void(const protocol::GenerationSpec&, protocol::InstanceStatus&)> add_address{};
   std::function<protocol::LayerDatabases(const protocol::GenerationSpec&)> layer_databases{};
   std::string root{};
+  // The endpoints and the host's memory, for a restart that is due. Unset: it waits for no turn.
+  std::function<TurnSituation(const std::string& service)> turn_situation{};
 };
 
 }  // namespace cctl::shim

@@ -14,6 +14,7 @@
 #include <optional>
 #include <string_view>
 
+#include "shim/supervise/check_log.h"
 #include "shim/supervise/http_response.h"
 
 namespace cctl::shim {
@@ -158,6 +159,7 @@ class SocketAttempt final : public Attempt {
     refused_ |= error == ECONNREFUSED;
     if (error != 0) return connectNext(std::strerror(error) + detail_);
     watch_.reset();
+    checkLog().note(socket_.get(), loop_.now());
     if (target_.taker) return look();
     ask();
   }

@@ -11,6 +11,7 @@
 #include "shim/supervise/ordered_stop.h"
 #include "shim/supervise/port_allocator.h"
 #include "shim/supervise/renderings.h"
+#include "shim/supervise/socket_keeper.h"
 #include "shim/supervise/takeover.h"
 
 namespace cctl::shim {
@@ -62,8 +63,15 @@ bool keepsClientsWaiting(const Generation& generation) {
          spec.sockets.size() == spec.ports.size();
 }
 
+bool isImpaired(const Generation& generation) {
+  protocol::InstanceStatus status;
+  generation.addImpairments(status);
+  return status.isImpaired();
+}
+
 protocol::InstanceStatus statusIn(const InstanceRecord& instance, const Generation& generation) {
   protocol::InstanceStatus status = statusOf(generation.state(), generation.situation());
+  generation.addImpairments(status);
   status.remade = instance.remade;
   status.current = status.generation == instance.current;
   status.awaits_owner = generation.awaitsOwner();
@@ -102,13 +110,15 @@ Supervisor::Supervisor(const Platform& platform)
           [this](const Generation& changed) {
             backups_->onChange(changed);
             guests_->followSoon();
+            socket_keeper_->onChange(changed);
           },
           [this](const protocol::GenerationSpec& spec) { return guests_->accessOf(spec); })),
       guests_(std::make_unique<Guests>(platform, *generations_)),
       takeover_(std::make_unique<Takeover>(platform, *generations_)),
       ports_(std::make_unique<PortAllocator>(platform, *generations_)),
       renderings_(std::make_unique<Renderings>(platform, *generations_)),
-      backups_(std::make_unique<Backups>(platform, *generations_, *guests_)) {}
+      backups_(std::make_unique<Backups>(platform, *generations_, *guests_)),
+      socket_keeper_(std::make_unique<SocketKeeper>(platform, *generations_)) {}
 
 Supervisor::~Supervisor() = default;
 
@@ -378,12 +388,22 @@ void Supervisor::signal(const protocol::SignalRequest& request, Done<protocol::E
 }
 
 // The session identifies most senders, and is cheaper to read than the tag.
-void Supervisor::onNotification(int pid, const std::map<std::string, std::string>& said) {
+Generation* Supervisor::generationOf(int pid) const {
   for (const auto detail : {Driver::Detail::kIdentity, Driver::Detail::kWithMarks}) {
     const Sender sender = platform_.driver.sender(pid, detail);
     for (Generation* generation : generations_->all())
-      if (generation->tree().contains(sender)) return generation->onNotification(said);
+      if (generation->tree().contains(sender)) return generation;
   }
+  return nullptr;
+}
+
+void Supervisor::onNotification(int pid, const std::map<std::string, std::string>& said) {
+  if (Generation* sender = generationOf(pid)) sender->onNotification(said);
+}
+
+std::optional<InstanceRef> Supervisor::instanceOf(int pid) const {
+  const Generation* generation = generationOf(pid);
+  return generation ? std::optional(generation->id().ref) : std::nullopt;
 }
 
 // ---- Queries ----
@@ -435,7 +455,7 @@ std::optional<bool> Supervisor::isReady(const InstanceRef& ref,
   for (const GenerationRecord& record : instance->generations) {
     if (record.ports != ports) continue;
     const Generation* loaded = generations_->find({ref, record.generation});
-    if (loaded && keepsClientsWaiting(*loaded)) return std::nullopt;
+    if (loaded && (keepsClientsWaiting(*loaded) || isImpaired(*loaded))) return std::nullopt;
     ready = ready.value_or(false) || (loaded && loaded->state().phase == Phase::kReady);
   }
   return ready;
@@ -451,12 +471,21 @@ static std::set<int> ownPortsOf(const protocol::GenerationSpec& spec) {
   return ports;
 }
 
+// An image may have a HEALTHCHECK of its own.
+static bool isCheckedByCommand(const protocol::GenerationSpec& spec) {
+  using protocol::ProbeKind;
+  if (spec.container && !spec.container->host_network) return false;
+  return spec.container || spec.ready.kind == ProbeKind::kExec ||
+         (spec.live && spec.live->probe.kind == ProbeKind::kExec);
+}
+
 std::vector<Supervisor::Running> Supervisor::running() const {
   std::vector<Running> found;
   for (const Generation* one : generations_->all())
     if (const protocol::GenerationSpec& spec = one->spec(); one->hasProcess())
       found.push_back({one->id().ref, spec.version, one->record().process->pid, spec.generation,
-                       spec.ports, spec.sockets, one->tree().programPid(), ownPortsOf(spec)});
+                       spec.ports, spec.sockets, one->tree().programPid(), ownPortsOf(spec),
+                       isCheckedByCommand(spec)});
   return found;
 }
 

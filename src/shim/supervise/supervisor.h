@@ -25,6 +25,7 @@ class OrderedStop;
 struct Platform;
 class PortAllocator;
 class Renderings;
+class SocketKeeper;
 class Storage;
 class Takeover;
 
@@ -81,6 +82,8 @@ class Supervisor {
 
   // A process of a service told of itself by sd_notify(3).
   void onNotification(int pid, const std::map<std::string, std::string>& said);
+  // The instance that a process belongs to.
+  std::optional<protocol::InstanceRef> instanceOf(int pid) const;
 
   // The log of an instance that this host knows; null otherwise.
   std::shared_ptr<LogFile> logOf(const protocol::InstanceRef& ref);
@@ -88,7 +91,7 @@ class Supervisor {
   std::vector<std::string> secretsOf(const protocol::InstanceRef& ref);
 
   // Whether a process of the generation that has these ports is ready; nullopt when the instance
-  // has none such.
+  // has none such, or when only the registry can say whether it gets clients.
   std::optional<bool> isReady(const protocol::InstanceRef& ref,
                               const std::map<std::string, int>& ports) const;
 
@@ -101,6 +104,7 @@ class Supervisor {
     std::vector<std::string> sockets;  // those of the ports that all generations share
     int program_pid = 0;               // see ProcessTree::programPid()
     std::set<int> own_ports{};         // those that it binds itself, as its network has them
+    bool is_checked_by_command = false;  // which connects from the host's network
   };
   std::vector<Running> running() const;
 
@@ -110,6 +114,7 @@ class Supervisor {
   [[nodiscard]] Result<Generation*> admitStart(const protocol::StartRequest& request);
   [[nodiscard]] Result<void> setHandover(InstanceRecord& instance, bool in_handover);
   void clearHold(const GenerationId& id);
+  Generation* generationOf(int pid) const;  // may be null
 
   const Platform& platform_;
   Storage& storage_;
@@ -119,6 +124,7 @@ class Supervisor {
   const std::unique_ptr<PortAllocator> ports_;
   const std::unique_ptr<Renderings> renderings_;
   const std::unique_ptr<Backups> backups_;
+  const std::unique_ptr<SocketKeeper> socket_keeper_;
   std::vector<std::unique_ptr<OrderedStop>> shutdowns_;
 };
 

@@ -695,7 +695,7 @@ class ChangeTest(Scenarios):
         self.c.web("joint", place="{hosts: [host3]}",
                    more="depends_on: [east, west]\non_change: {east: restart, west: restart}\n")
         self.c.edit("joint", "template: app.conf", "template: joint.conf")
-        self.c.edit("joint", "drain: 1s", "drain: 1s, observe: 2s")
+        self.c.edit("joint", "observe: 0s", "observe: 2s")
         self.c.release("joint", "1.0.0")
         self.c.run("deploy", "joint", "1.0.0")
         before = self.c.instances("joint")["joint/0"]["pid"]
@@ -712,7 +712,7 @@ class ChangeTest(Scenarios):
 
     def test_what_serves_while_the_next_is_observed_follows_too(self):
         store, user = self.store_with_users("beside-next", "reload", "host2")
-        self.c.edit(user, "drain: 1s", "drain: 1s, observe: 12s")
+        self.c.edit(user, "observe: 0s", "observe: 12s")
         for service in (store, user):
             self.c.release(service, "1.1.0")
         rolling = self.c.start("deploy", user, "1.1.0")
@@ -934,7 +934,8 @@ class ChangeTest(Scenarios):
     def test_one_that_lives_some_seconds_with_new_endpoints_has_not_accepted_them(self):
         store, user = self.store_with_users("brief", "restart")
         self.c.append(f"templates/{user}.conf.mustache", f"{{{{#services.{store}}}}}v{{{{version}}}}\n{{{{/services.{store}}}}}")
-        self.c.edit(user, "batch: 100%", "batch: 1, observe: 4s")
+        self.c.edit(user, "batch: 100%", "batch: 1")
+        self.c.edit(user, "observe: 0s", "observe: 4s")
         self.c.edit(user, 'limit: "10 in 1m"', 'limit: "1000 in 1m"')  # however long this takes, it is not given up
         self.c.release(user, "1.0.1", dies_if="'v1.1.0' in conf", dies_after=2)
         self.c.run("deploy", user, "1.0.1")
@@ -1032,7 +1033,7 @@ class ChangeTest(Scenarios):
     def test_what_was_undone_does_not_start_at_the_next_boot(self):
         self.c.web("undone-boot", place="{hosts: [host1]}")
         self.c.edit("undone-boot", "10 in 1m", "2 in 1m")
-        self.c.edit("undone-boot", "drain: 1s", "drain: 1s, observe: 3s")
+        self.c.edit("undone-boot", "observe: 0s", "observe: 3s")
         self.breakable("undone-boot")
         self.c.run("deploy", "undone-boot", "1.0.0")
         self.given_up("undone-boot")

@@ -18,7 +18,8 @@ class RolloutTest(Scenarios):
         path = f"{self.c.inventory}/services/{service}.yaml"
         with open(path) as file:
             lines = [line for line in file if not line.startswith("upgrade:")]
-        self.c.manifest(service, "".join(lines) + f"upgrade: {{{upgrade}}}\n")
+        observe = "" if "observe" in upgrade else "observe: 0s, "
+        self.c.manifest(service, "".join(lines) + f"upgrade: {{{observe}{upgrade}}}\n")
 
     def deployed(self, service, upgrade, **more):
         self.web(service, upgrade, **more)
@@ -45,7 +46,7 @@ class RolloutTest(Scenarios):
     def test_a_canary_that_dies_while_it_is_observed_is_all_that_was_ever_tried(self):
         self.deployed("canary", "canary: 1, batch: 100%, drain: 1s")
         before, endpoints = self.running("canary"), self.c.endpoints("canary")
-        self.c.edit("canary", "drain: 1s", "observe: 60s, drain: 1s")
+        self.c.edit("canary", "observe: 0s", "observe: 60s")
         self.c.release("canary", "1.1.0", dies_if="True", dies_after=3)
         done = self.c.run("deploy", "canary", "1.1.0", check=3)
         self.assertIn("ended by itself", done.stdout)
@@ -923,7 +924,7 @@ class AfterAKillTest(Scenarios):
 
     def test_what_was_begun_is_observed_to_its_end(self):
         self.c.web("watched", place="{hosts: [host1, host2]}")
-        self.c.edit("watched", "drain: 1s", "drain: 1s, observe: 500ms")
+        self.c.edit("watched", "observe: 0s", "observe: 500ms")
         for version in ("1.0.0", "2.0.0"):
             self.c.release("watched", version)
         self.c.run("deploy", "watched", "1.0.0")

@@ -112,7 +112,7 @@ health:
   start_timeout: {start_timeout}
 restart: {{policy: always, backoff: 100ms..2s, limit: "10 in 1m"}}
 stop: {{signal: TERM, grace: 3s}}
-upgrade: {{batch: {batch}, order: {order}, drain: 1s}}
+upgrade: {{batch: {batch}, order: {order}, drain: 1s, observe: 0s}}
 """
 
 TEMPLATE = """name = {{instance.name}}

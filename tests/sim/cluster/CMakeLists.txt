@@ -3,7 +3,7 @@ add_executable(cluster_sim advice.cc checkout.cc cluster.cc command_line.cc cont
                            fibers.cc installed_bundle.cc main.cc master_link.cc mutants.cc oracle.cc regressions.cc
                            requests.cc schedule.cc sending_checks.cc sim_master.cc team_checks.cc twin_runs.cc
                            change_list.cc decision_checks.cc old_world.cc remedy_table.cc first_remedy.cc
-                           migration_checks.cc)
+                           migration_checks.cc health_rules.cc)
 target_link_libraries(cluster_sim PRIVATE layer_cli ops_world)
 clusterctl_tune(cluster_sim 1)
 clusterctl_unity(cluster_sim)
@@ -11,6 +11,8 @@ add_test(NAME cluster_schedules COMMAND cluster_sim run --seed 1 --schedules $<I
 add_test(NAME cluster_images COMMAND cluster_sim images run --seed 301 --schedules 40)
 add_test(NAME cluster_backups COMMAND cluster_sim backups run --seed 401 --schedules 30)
 add_test(NAME cluster_replica_set COMMAND cluster_sim replica-set run --seed 501 --schedules 30)
+add_test(NAME cluster_health COMMAND cluster_sim health run --seed 601 --schedules $<IF:$<CONFIG:Release>,30,2>)
+add_test(NAME cluster_health_rules COMMAND cluster_sim health-rules)
 string(REPEAT "$ restart db$<SEMICOLON> wait 9000$<SEMICOLON> " 20 LONG_HISTORY)
 string(JOIN "$<SEMICOLON> wait 30000$<SEMICOLON> " UNDONE_MIGRATION
        "$ deploy db 2" "$ rollback db" "$ data restore db/0" "$ deploy db 2")
@@ -19,4 +21,5 @@ add_test(NAME cluster_regressions COMMAND cluster_sim regressions)
 add_test(NAME cluster_remedies COMMAND cluster_sim backups remedies)
 add_test(NAME cluster_mutants COMMAND cluster_sim mutants)
 set_tests_properties(cluster_schedules cluster_images cluster_backups cluster_regressions cluster_mutants cluster_remedies
-                     cluster_replica_set cluster_undone_migration PROPERTIES LABELS unit TIMEOUT 900)
+                     cluster_replica_set cluster_undone_migration cluster_health cluster_health_rules
+                     PROPERTIES LABELS unit TIMEOUT 900)

@@ -51,6 +51,11 @@ World makeBasicWorld() {
     world.editFile("services/job.yaml", "30 2 * * *", "@deploy");
     for (auto& [name, host] : world.hosts) host.features.emplace_back(protocol::kRunFeature);
   }
+  if (webHasHealthRules()) {
+    world.editFile("services/web.yaml", "{tcp: main}", "{tcp: main, interval: 1s}");
+    world.editFile("services/web.yaml", "upgrade: {observe: 0s, ",
+                   "restart: {memory: 1G}\nupgrade: {");
+  }
   if (databaseHasBackups()) {
     world.editFile("cluster.yaml",
                    "vars:", "backups: {repository: /b, env: {RESTIC_PASSWORD_FILE: /p}}\nvars:");
@@ -111,6 +116,11 @@ bool& databaseHasBackups() {
 bool& clusterHasReplicaSet() {
   static bool has_replica_set = false;
   return has_replica_set;
+}
+
+bool& webHasHealthRules() {
+  static bool has_rules = false;
+  return has_rules;
 }
 
 void Checkout::edit(const std::string& subject) {

@@ -34,5 +34,7 @@ const std::shared_ptr<const Inventory>& inventoryOf(const Checkout& checkout, bo
 bool& databaseHasBackups();
 // The same for `pg`, a further service with `primary` on hosts 3 to 5. It needs the backups.
 bool& clusterHasReplicaSet();
+// Whether `web` repeats its readiness check, restarts for its memory, and has no `observe`.
+bool& webHasHealthRules();
 
 }  // namespace cctl::opsim

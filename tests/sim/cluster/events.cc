@@ -187,7 +187,14 @@ bool Stage::playOnHost(const Words& words) {
       cluster_.broken[{host.name, words.at(2)}] =
           verb == "break" ? Behavior::kCrashes : Behavior::kNeverReady;
     killProcesses(host, words.at(2), world.wall());
+  } else if (verb == "unready" || verb == "leak") {
+    for (auto& [ref, instance] : host.instances)
+      for (auto& [number, generation] : instance.generations)
+        if (ref.service == words.at(2))
+          (verb == "leak" ? generation.leaking_pid : generation.unready_pid) = generation.pid;
   } else if (verb == "heal") {
+    for (auto& [ref, instance] : host.instances)
+      for (auto& [number, generation] : instance.generations) generation.unready_pid = 0;
     host.cut = host.disk_full = host.frozen = false;
     std::erase_if(cluster_.cuts, [&](const auto& one) { return one.first.second == host.name; });
     std::erase_if(cluster_.broken, [&](const auto& one) { return one.first.first == host.name; });

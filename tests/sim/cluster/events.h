@@ -3,6 +3,7 @@
 //   wait MS | power-off HOST | shutdown HOST | boot HOST | boot-without-shim HOST
 //   cut HOST | cut HOST MASTER | cut-replies HOST MASTER | fill HOST | freeze HOST | heal HOST
 //   crash HOST SERVICE | break HOST SERVICE | hang HOST SERVICE | kill-shim HOST | wipe HOST
+//   unready HOST SERVICE | leak HOST SERVICE
 //   freeze MASTER | heal MASTER | restart-master MASTER | switchover
 //   back-up-registry | restore-registry | kill-command | interrupt-command | kill-waiter
 //   edit secret|variable|setting|more|fewer|route|process|alerts

@@ -8,6 +8,8 @@
 //   cluster_sim images ...      any of these, with every service as a container image
 //   cluster_sim backups ...     `run` or `play`, with backups of `db` and with restores
 //   cluster_sim replica-set ...       the same, with a service whose primary changes
+//   cluster_sim health ...      `run` or `play`, with lapses, leaks and `undrain --back`
+//   cluster_sim health-rules    the fixed schedules of health_rules.cc
 //   cluster_sim backups remedies   the table of remedy_table.cc
 #include <fmt/format.h>
 
@@ -17,6 +19,7 @@
 #include <map>
 
 #include "sim/cluster/checkout.h"
+#include "sim/cluster/health_rules.h"
 #include "sim/cluster/mutants.h"
 #include "sim/cluster/regressions.h"
 #include "sim/cluster/remedy_table.h"
@@ -43,6 +46,7 @@ int runSchedules(const Options& options) {
                                releasesAreImages() ? "images " : "",
                                clusterHasReplicaSet() ? "replica-set "
                                : databaseHasBackups() ? "backups "
+                               : webHasHealthRules()  ? "health "
                                                       : "",
                                fmt::join(shrink(schedule, found.front()), "; "));
     std::cout << std::flush;
@@ -67,9 +71,12 @@ int simulateCluster(std::vector<std::string> words) {
   clusterHasReplicaSet() = !words.empty() && words.front() == "replica-set";
   databaseHasBackups() = clusterHasReplicaSet() || (!words.empty() && words.front() == "backups");
   if (databaseHasBackups()) words.erase(words.begin());
+  webHasHealthRules() = !words.empty() && words.front() == "health";
+  if (webHasHealthRules()) words.erase(words.begin());
   const std::string mode = words.empty() ? "" : words.front();
   if (mode == "play" && words.size() == 2) return playEvents(words[1]);
   if (mode == "remedies") return runRemedyTable() == 0 ? 0 : 1;
+  if (mode == "health-rules") return checkHealthRules() == 0 ? 0 : 1;
   if (mode == "mutants") return catchRepairMutants() == 0 ? 0 : 1;
   if (mode == "regressions") return runRegressions() + catchCommandMutants() == 0 ? 0 : 1;
   Options options = {

@@ -25,6 +25,9 @@ size_t fingerprintOf(const FakeHost& host) {
     for (const auto& [number, generation] : instance.generations) {
       add(generation.state);
       add(generation.pid * 4 + (generation.up ? 1 : 0) + (generation.waits ? 2 : 0));
+      const auto& checks = generation.checks;
+      add(checks && checks->failing ? checks->failing->failures : 0);
+      add(checks && checks->due_restart ? checks->due_restart->turn() : protocol::RestartTurn());
     }
   }
   for (const auto& [name, service] : host.names) add(service.revision);
@@ -133,6 +136,7 @@ class MasterLink final : public ssh::Stream {
     if (op != opOf<protocol::WatchRequest>()) return reply(frame.id, handle(request));
     watch_ = frame.id;
     host_.watched = true;
+    host_.gets_turns |= protocol::decode<protocol::WatchRequest>(request).value().gives_turns;
     host_.watchers[master_] = [this, alive = std::weak_ptr(alive_)](const auto& question) {
       if (alive.expired()) return;
       later(kLinkLatency, [this, question] {

@@ -26,6 +26,7 @@ const std::map<std::string, std::vector<std::string>>& reportsByKind() {
       {"stopped-is-published", {"runs although", "was started without"}},
       {"stopped-runs", {"runs although", "was started without"}},
       {"given-up", {"instance", "crashing"}},
+      {"lapsed", {"instance", "crashing"}},
       {"missing", {"instance", "crashing", "is missing on", "rollout"}},
       {"outdated", {"the registry has", "has missed", "rollout"}},
       // An instance that has missed a change stays withdrawn for that reason.
@@ -259,6 +260,8 @@ class ServiceCheck {
     const std::string host = endpoint.host.str();
     const int index = endpoint.instance.index;
     if (endpoint.state != EndpointState::kReady) return;
+    if (endpoint.silent && see_.isUsable(host))
+      differs("dead-endpoint", index, host, "silent although its host answers", true);
     if (see_.isLost(host) && countReady() > 1)
       differs(
           see_.cluster.booted_without_shim.contains(host) ? "booted-without-shim" : "lost-endpoint",
@@ -297,8 +300,11 @@ class ServiceCheck {
           can_run && hasSecrets() && hasSpec() && desired_.left_on.contains(host) &&
               !desired_.version.ends_with("-crash"));
     const Endpoint* endpoint = endpointOf(index);
-    if (service_ != "job" && (endpoint == nullptr || endpoint->state != EndpointState::kReady ||
-                              world_.answering(*endpoint) != now))
+    const bool has_lapsed = now->unready_pid == now->pid;
+    if (has_lapsed) differs("lapsed", index, host, "it fails its readiness check", false);
+    if (service_ != "job" && !has_lapsed &&
+        (endpoint == nullptr || endpoint->state != EndpointState::kReady ||
+         world_.answering(*endpoint) != now))
       differs("unpublished", index, host, "ready, but not published", true);
     if (service_ == "front" &&
         now->spec->needs != ops::needsOf({{ServiceName("web"), world_.endpoints("web")}}))

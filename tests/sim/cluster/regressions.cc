@@ -259,7 +259,7 @@ int checkSurveyPastDamage() {
 int checkDeathDuringObservation() {
   Stage stage;
   World& world = stage.cluster().world;
-  world.editFile("services/web.yaml", "upgrade: {", "upgrade: {observe: 60s, ");
+  world.editFile("services/web.yaml", "observe: 0s", "observe: 60s");
   for (const char* event : {"$ deploy web 2", "wait 5000", "power-off host4", "wait 20000"})
     stage.play(event);
   return verdict(readyEndpoints(world, "web") == "host3 1, host5 1",

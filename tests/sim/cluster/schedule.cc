@@ -118,6 +118,17 @@ constexpr Pattern kReplicaSetPatterns[] = {
     {1, "$ data restore pg{o}"},
 };
 
+constexpr Pattern kHealthPatterns[] = {
+    {1, "unready {h} web"},
+    {1, "unready {b} web; wait 6000; heal {b}"},
+    {1, "unready host3 web; unready host4 web; unready host5 web"},
+    {1, "leak {b} web"},
+    {1, "leak host3 web; leak host4 web; leak host5 web"},
+    {1, "$ deploy web {v}{o}; wait 6000; crash host3 web"},
+    {1, "$ drain {h}{o}; wait 9000; $ undrain {h} --back"},
+    {1, "$ undrain {h} --back"},
+};
+
 class Dice {
  public:
   explicit Dice(uint64_t seed) : random_(seed) {}
@@ -135,6 +146,8 @@ class Dice {
       left -= pattern->weight;
     if (clusterHasReplicaSet() && below(3) == 0)
       pattern = &kReplicaSetPatterns[below(std::size(kReplicaSetPatterns))];
+    else if (webHasHealthRules() && below(3) == 0)
+      pattern = &kHealthPatterns[below(std::size(kHealthPatterns))];
     else if (databaseHasBackups() && !clusterHasReplicaSet() && below(4) == 0)
       pattern = &kRestorePatterns[below(std::size(kRestorePatterns))];
     const char* host = oneOf({"host1", "host2", "host3", "host4", "host4", "host5", "host5"});

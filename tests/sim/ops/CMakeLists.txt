@@ -1,6 +1,6 @@
 # The real operations on fake hosts, registers and time.
 add_library(ops_world STATIC commands.cc fake_connection.cc fake_host.cc fake_process.cc fake_release.cc
-                             election.cc
+                             election.cc fake_health.cc
                              installed_masters.cc invariants.cc process.cc round.cc scenarios.cc world.cc)
 target_include_directories(ops_world PUBLIC ${PROJECT_SOURCE_DIR}/tests)
 target_link_libraries(ops_world PUBLIC layer_ops PRIVATE layer_shim)

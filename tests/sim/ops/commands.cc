@@ -193,11 +193,13 @@ Command drain(const std::string& host, ops::OnStuck on_stuck, bool skip_unreacha
           }};
 }
 
-Command undrain(const std::string& host) {
+Command undrain(const std::string& host, bool back) {
   return {"undrain " + host, [=](ops::Operation& operation) {
-            const auto outcome = ops::undrain(operation, {{}, HostName(host)});
+            const auto outcome = ops::undrain(operation, {{}, HostName(host), back});
             if (!outcome) return refused(outcome.error());
-            return ended(outcome->propagation, outcome->error, outcome->failures.empty());
+            return ended(outcome->propagation,
+                         outcome->error ? outcome->error : outcome->back.error,
+                         outcome->failures.empty());
           }};
 }
 

@@ -62,7 +62,7 @@ Command restoreData(const std::string& instance, const std::string& to,
                     const Adjust<ops::ChangeOptions>& adjust);
 Command drain(const std::string& host, ops::OnStuck on_stuck = ops::OnStuck::kRefuse,
               bool skip_unreachable = false);
-Command undrain(const std::string& host);
+Command undrain(const std::string& host, bool back = false);
 // Withdraws the host's endpoints and calls `clear`, which stands for the remote uninstall.
 Command unbootstrap(const std::string& host, const std::function<bool()>& clear);
 Command sync();

@@ -703,6 +703,10 @@ std::vector<InstanceStatus> FakeHost::statuses(const std::string& service) const
       if (status.member && generation.spec->backup)
         status.backup = {.overdue_at = WallTime(std::chrono::years(200)),
                          .lineage = lineages.contains(ref) ? lineages.at(ref) : BackupLineage()};
+      if (const auto& checks = generation.checks) {
+        status.failing_check = checks->failing;
+        if (checks->due_restart) status.restart_turn = checks->due_restart->turn();
+      }
       status.has_data = data.contains(ref);
       all.push_back(std::move(status));
     }
@@ -735,7 +739,7 @@ void FakeHost::wipe() {
 }
 
 void FakeHost::powerOff() {
-  powered = false;
+  powered = gets_turns = false;
   ++sessions;
   for (auto& [ref, instance] : instances)
     for (auto& [number, generation] : instance.generations) {
@@ -744,6 +748,7 @@ void FakeHost::powerOff() {
       generation.pid = 0;
       generation.due = WallTime::max();
       generation.life.reset();
+      generation.checks.reset();
     }
 }
 

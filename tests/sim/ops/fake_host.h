@@ -16,6 +16,7 @@
 #include "protocol/names.h"
 #include "protocol/stored_secrets.h"
 #include "protocol/watch.h"
+#include "shim/decide/due_restart.h"
 
 namespace cctl::shim {
 struct Transition;
@@ -66,6 +67,16 @@ struct FakeGeneration {
 
   int primary_pid = 0;  // its process that was elected
   int lagging_pid = 0;  // the same for one that has stopped replicating
+  int unready_pid = 0;  // ... that fails its repeated readiness check
+  int leaking_pid = 0;  // ... that is above `restart.memory`
+
+  // What the shim has found since the process became ready (fake_health.cc).
+  struct Checks {
+    WallTime next_at{};
+    std::optional<protocol::FailingCheck> failing{};
+    std::optional<shim::DueRestart> due_restart{};
+  };
+  std::optional<Checks> checks;
 
   bool isPrimary() const { return ready() && primary_pid == pid; }
   bool ready() const { return state == protocol::InstanceState::kReady; }
@@ -132,6 +143,8 @@ struct FakeHost {
   // Makes the changes of state that are due: readiness, time-outs, exits and restarts.
   void supervise(WallTime now, const Programs& programs);
   WallTime nextDue() const;
+  // Repeats the readiness check if that is due, and returns whether it must restart for its memory.
+  bool checkHealth(FakeGeneration& generation, WallTime now) const;
   // Stops and starts the guests as their owners' states demand. The data of `closed` is closed too.
   void followOwners(WallTime now, const Programs& programs,
                     const protocol::InstanceRef& closed = {});
@@ -152,6 +165,7 @@ struct FakeHost {
   std::string boot_hook_problem;
   std::vector<std::string> features;
   bool watched = false;                   // by a master
+  bool gets_turns = false;                // from that master
   WallTime confirm_by = WallTime::max();  // then it starts what waits for the leader
   // By "op". Set one directly to stream items; otherwise use answerWith().
   std::map<std::string, std::function<Answer(FakeHost&, const Json& request)>> handlers;

@@ -38,6 +38,7 @@ WallTime nextChange(const shim::Lifecycle& state, const Program& program) {
 void reflect(FakeGeneration& generation, shim::Transition life) {
   const shim::GenerationRecord& record = life.record;
   generation.state = shim::reportedState(life.state, record);
+  if (!generation.ready()) generation.checks.reset();
   generation.up = record.up;
   generation.was_ready = record.was_ready;
   generation.pid = record.process ? record.process->pid : 0;
@@ -163,8 +164,11 @@ void FakeHost::supervise(WallTime now, const Programs& programs) {
   if (now >= confirm_by && powered && shim_runs) startUnconfirmed(*this, now, programs);
   followOwners(now, programs);
   for (auto& [ref, instance] : instances)
-    for (auto& [number, generation] : instance.generations)
+    for (auto& [number, generation] : instance.generations) {
+      if (checkHealth(generation, now))
+        sendEvents(*this, generation, now, {on::MemoryExceeded{1}, on::MainEnded{}, exitedWith(0)});
       catchUp(*this, instance, number, now, programs);
+    }
 }
 
 bool FakeHost::isDataOpen(const protocol::GenerationSpec& spec) const {

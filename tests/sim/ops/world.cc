@@ -89,7 +89,7 @@ void World::putService(const std::string& service, const std::string& place,
   putFile("services/" + service + ".yaml",
           fmt::format("service: {}\nplace: {}\nrun: [bin/server]\nports: {{main: auto}}\n"
                       "health: {{ready: {{tcp: main}}}}\n"
-                      "upgrade: {{batch: 1, order: start-first, drain: 1s}}\n{}",
+                      "upgrade: {{observe: 0s, batch: 1, order: start-first, drain: 1s}}\n{}",
                       service, place, more));
 }
 

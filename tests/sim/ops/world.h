@@ -34,7 +34,7 @@ class World {
   void putFile(const std::string& path, const std::string& text);
   void removeFile(const std::string& path);
   void editFile(const std::string& path, const std::string& old_text, const std::string& new_text);
-  // A manifest with one `auto` port and a readiness probe. `more` is appended to it.
+  // A manifest with one `auto` port, a readiness probe and `observe: 0s`, and then `more`.
   void putService(const std::string& service, const std::string& place,
                   const std::string& more = "");
   const std::shared_ptr<const Inventory>& inventory() const { return inventory_; }

@@ -109,6 +109,7 @@ struct Machine {
         tracing(traces),
         has_replica_set(seed % 4 == 0),
         has_guests(seed % 4 == 1),
+        has_turns(seed % 4 == 2),
         random(seed) {}
 
   WallTime now() const { return clock.wall(); }
@@ -133,6 +134,7 @@ struct Machine {
   const bool tracing;
   const bool has_replica_set;  // `db` has `primary`
   const bool has_guests;       // `job` and `web` use the data of `db`, whose deploys may overlap
+  const bool has_turns;        // restarts for memory wait, and readiness is repeated
   std::mt19937_64 random;
   ManualClock clock;
   Oracle oracle{*this};

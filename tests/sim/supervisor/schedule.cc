@@ -58,8 +58,23 @@ protocol::GenerationSpec randomSpec(Machine& machine, const GenerationId& id) {
   if (spec.stateful && machine.has_replica_set) {
     spec.primary_probe = "api:/primary";
     spec.ready = exec;
+  } else if (spec.ready.kind == ProbeKind::kExec && machine.has_turns) {
+    spec.ready.interval = Millis(500);
   }
   return spec;
+}
+
+// A master withdraws the instance at some time, and the host may run out of memory.
+TurnSituation randomTurnSituation(Machine& machine, const std::string& service) {
+  if (!machine.has_turns) return {};
+  TurnSituation situation{.is_host_short_of_memory = machine.oneIn(20)};
+  for (const int index : {0, 1}) {
+    Endpoint& one = situation.endpoints.emplace_back();
+    one.instance = {ServiceName(service), index};
+    one.host = HostName("host1");
+    if (machine.oneIn(3)) one.state = EndpointState::kUnhealthy;
+  }
+  return situation;
 }
 
 // One supervisor process, and the client that is connected to it.
@@ -238,7 +253,8 @@ class Session {
       .on_state_change = [](const InstanceRef&) {},
       .names_revision = [] { return uint64_t{0}; },
       .blocked = [](const std::string&) { return std::vector<protocol::BlockedEndpoint>(); },
-      .missing_disk = [](const InstanceRef&) { return std::string(); }};
+      .missing_disk = [](const InstanceRef&) { return std::string(); },
+      .turn_situation = std::bind_front(randomTurnSituation, std::ref(machine_))};
   Supervisor supervisor_{platform_};
   Guests::Hold copy_;
   WallTime copy_ends_at_ = kNever;

@@ -431,6 +431,8 @@ TEST_CASE("invalid local ports, log modes, probe options and copied files are re
       {"logs: {mode: '0755'}", "nobody execute"},
       {"logs: {mode: 0o}", "\"0o\" is not a file mode"},
       {"health: {ready: {notify: true, timeout: 1s}}", "does not apply to a notify probe"},
+      {"health: {ready: {notify: true, interval: 1s}}", "interval does not apply to a notify"},
+      {"health: {ready: {exec: [x], interval: 1ms}}", "health.ready.interval"},
       {"health: {ready: {exec: [x], host: a}}", "health.ready.host applies only to an http"},
       {"ports: {a: auto}\nhealth: {live: {tcp: a, status: 200}}", "applies only to an http"},
       {"ports: {a: auto}\nhealth: {ready: {http: 'a:/', status: []}}", "the list is empty"},

@@ -15,6 +15,7 @@ TEST_CASE("primary: keys that do not fit it are rejected") {
     rejects("", text);
   rejects("ports: {api: {port: 8008, local: true}}", "cannot probe");
   rejects("upgrade: {batch: 50%}", "one at a time");
+  rejects("health: {ready: {tcp: api, interval: 1s}}", "interval does not apply");
   rejects("backup: true", "must be a dump");
   rejects("backup: {dump: [a], load: [b], verify: \"@weekly\"}", "cannot run alone");
 }

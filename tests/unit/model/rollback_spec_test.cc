@@ -39,7 +39,7 @@ boot: start
 limits: {memory: 1G, cpu: 0.5, nofile: 1024, nproc: 100, core: unlimited, memlock: 1M, stack: 8M}
 health:
   start_timeout: 1m
-  ready: {http: "main:/", host: a.test, status: 200, timeout: 1s}
+  ready: {http: "main:/", host: a.test, status: 200, timeout: 1s, interval: 5s}
   live: {http: "main:/", host: a.test, status: 200, timeout: 1s, interval: 2s, failures: 2}
 restart: {policy: always, backoff: 1s..2s, limit: none, memory: {above: 500M, for: 1m}}
 stop: {signal: INT, target: main, grace: 1s}

@@ -78,7 +78,7 @@ TEST_CASE("change: a rollback needs neither a dead host nor another observation"
                    "env: {MODE: one}\nprocesses: {site: {}, report: {place: {hosts: [host4]}}}\n");
   mustRun(world, deploy("shop", "1"));
   world.editFile("services/shop.yaml", "MODE: one", "MODE: two");
-  world.editFile("services/shop.yaml", "batch: 1", "canary: 1, observe: 2m");
+  world.editFile("services/shop.yaml", "observe: 0s, batch: 1", "canary: 1, observe: 2m");
   mustRun(world, deploy("shop", "2"));
   world.editFile("services/shop.yaml", "MODE: two", "MODE: three");
   world.host(4).powerOff();

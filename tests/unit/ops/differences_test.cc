@@ -102,6 +102,38 @@ TEST_CASE("health: a recovery waits for its hold, and a replaced copy never retu
   CHECK(statesAfterRepair(moved) == "u");
 }
 
+TEST_CASE("health: one instance at a time gets its turn to restart, and a primary last") {
+  Snapshot snapshot = snapshotWith("rrr", "rrr");
+  for (const size_t host : {0U, 1U})
+    statusOn(snapshot, host).restart_turn = protocol::RestartTurn::kAwaited;
+  CHECK(statesAfterRepair(snapshot) == "rrr");
+  snapshot.lapses.emplace();
+  CHECK(statesAfterRepair(snapshot) == "urr");
+  SUBCASE("a primary") {
+    statusOn(snapshot, 0).member = {.is_known = true, .is_primary = true};
+    CHECK(statesAfterRepair(snapshot) == "rur");
+  }
+  SUBCASE("a rollout") {
+    snapshot.lock = LockStatus::kLive;
+    CHECK(statesAfterRepair(snapshot) == "rrr");
+  }
+  SUBCASE("another is restarting, or keeps failing") {
+    statusOn(snapshot, 2).state = protocol::InstanceState::kBackoff;
+    CHECK(statesAfterRepair(snapshot) == "rru");
+    statusOn(snapshot, 2).crash_loop = true;
+    CHECK(statesAfterRepair(snapshot) == "uru");
+  }
+  SUBCASE("an older command has published it during its turn") {
+    statusOn(snapshot, 1).restart_turn = protocol::RestartTurn::kGranted;
+    CHECK(statesAfterRepair(snapshot) == "rur");
+  }
+  SUBCASE("no other serves") {
+    for (const size_t host : {1U, 2U})
+      statusOn(snapshot, host).state = protocol::InstanceState::kFailed;
+    CHECK(statesAfterRepair(snapshot) == "ruu");
+  }
+}
+
 TEST_CASE("health: an endpoint is matched by instance, ports and version") {
   Snapshot snapshot = snapshotWith("r", "a");
   const Endpoint& endpoint = snapshot.published.front();

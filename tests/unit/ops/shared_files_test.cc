@@ -21,7 +21,8 @@ TEST_CASE("shared files: the only instance is published before it is observed") 
   World world;
   world.host(1).features = currentFeatures();
   world.putService("db", "{hosts: [host1]}", "stateful: true\n");
-  world.editFile("services/db.yaml", "order: start-first", "observe: 1m");
+  world.editFile("services/db.yaml", "observe: 0s, batch: 1, order: start-first",
+                 "observe: 1m, batch: 1");
   mustRun(world, deploy("db", "1"));
   const Millis begun = world.now;
   Millis last_gap{0};

@@ -235,6 +235,38 @@ TEST_CASE_FIXTURE(ThreeInstances, "a slow crash loop is a problem while the inst
   CHECK(first().next.front().command == "clusterctl logs web/0");
 }
 
+TEST_CASE_FIXTURE(ThreeInstances, "if all instances crash, a rollback comes before a restart") {
+  cluster.changeService("web", [](ServiceView& view) {
+    view.desired.good = {{"0.9.0", "earlier"}, {"1.0.0", "deployed"}};
+    view.desired.changes.last = {.id = "1a2b", .order = 1, .spec = "deployed"};
+  });
+  const auto advice_after_crashes_on = [&](const char* host) {
+    cluster.model().updateHost(HostName(host), [&](HostView& view) {
+      view.instances.front().since = SystemClock().wall();
+      view.instances.front().crashes = {3, WallTime(Millis(1'000))};
+    });
+    return first().next.at(1).command;
+  };
+  CHECK(advice_after_crashes_on("host1") == "clusterctl restart web/0");
+  CHECK(advice_after_crashes_on("host2") == "clusterctl restart web/0");
+  CHECK(advice_after_crashes_on("host3") == "clusterctl rollback web --change 1a2b");
+}
+
+TEST_CASE_FIXTURE(ThreeInstances, "a lapse alerts after a minute, or once no instance serves") {
+  const auto lapse = [&](const char* host, Millis age) {
+    cluster.model().updateHost(HostName(host), [&](HostView& view) {
+      view.instances.front().failing_check = {3, "503", SystemClock().wall() - age};
+    });
+  };
+  lapse("host1", Millis(0));
+  CHECK(problems() == "instance/host1/web/0 ");
+  CHECK_FALSE(first().alert);
+  lapse("host1", Millis(60'000));
+  CHECK(first().alert);
+  for (const char* host : {"host1", "host2", "host3"}) lapse(host, Millis(0));
+  CHECK((first().critical && first().alert));
+}
+
 TEST_CASE_FIXTURE(ThreeInstances, "a job's missed run is a problem") {
   cluster.model().updateHost(HostName("host2"), [](HostView& host) {
     host.instances.front().job.emplace().missed_run = WallTime(Millis(1'000));

@@ -100,6 +100,30 @@ TEST_CASE("links: only ready endpoints with the port and the instance are used")
   CHECK(ready_on("h9") == std::vector<TcpAddress>{{"10.0.0.4", 7}});
 }
 
+TEST_CASE("links: clients with one connection each spread over the instances") {
+  constexpr int kSeeds = 100;
+  int busiest_in_all = 0;
+  for (int seed = 0; seed < kSeeds; ++seed) {
+    std::map<int, int> clients;  // by port
+    for (int host = 0; host < 12; ++host) {
+      std::vector<Destination> destinations;
+      for (int index = 0; index < 4; ++index)
+        destinations.push_back({{ServiceName("api"), index}, HostName("h"), {"10.0.0.1", index}});
+      sortByPreference({"app", "api", "api", "main"}, fmt::format("dc{}-host{}", seed, host),
+                       destinations);
+      std::vector<TcpAddress> ready;
+      for (const Destination& one : destinations) ready.push_back(one.address);
+      Balancer balancer;
+      balancer.setReady(ready);
+      ++clients[(*pickFrom(balancer))->address.port];
+    }
+    int busiest = 0;
+    for (const auto& [port, count] : clients) busiest = std::max(busiest, count);
+    busiest_in_all += busiest;
+  }
+  CHECK(busiest_in_all <= 6 * kSeeds);
+}
+
 TEST_CASE("links: generations share a link with the longest wait, and bad links are refused") {
   const protocol::Link link{"app", "db", "db", "sql", {}, 5s, 21000};
   protocol::Link other = link;

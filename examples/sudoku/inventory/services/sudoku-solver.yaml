@@ -5,7 +5,7 @@ ports: {main: auto, admin: auto}
 config: [{template: solver.conf.mustache, path: solver.conf}]
 vars: {threads: "0", motd: "solves sudokus"}
 health:
-  ready: {http: "admin:/healthz"}
+  ready: {http: "admin:/healthz", interval: 2s}
   start_timeout: 30s
 restart: {policy: always, backoff: 100ms..30s, limit: "10 in 1m"}
 stop: {signal: TERM, grace: 10s}

@@ -6,7 +6,7 @@ config: [{template: web.conf.mustache, path: web.conf}]
 depends_on: [sudoku-solver]     # start order, and no retiring the solvers under it
 vars: {motd: "asks the solvers"}
 health:
-  ready: {http: "main:/readyz"}
+  ready: {http: "main:/readyz", interval: 2s}
   start_timeout: 30s
 restart: {policy: always, backoff: 100ms..30s, limit: "10 in 1m"}
 stop: {signal: TERM, grace: 10s}

@@ -1,0 +1,47 @@
+#include "shim/decide/due_restart.h"
+
+#include <algorithm>
+
+#include "protocol/generation_spec.h"
+
+namespace cctl::shim {
+namespace {
+
+// Instances that give up do so one by one, and the first one's restart prolongs the others' wait.
+constexpr Millis kGiveUpApart{2'000};
+constexpr int kGiveUpSlots = 15;
+
+bool isNearLimit(const protocol::GenerationSpec& spec, uint64_t resident) {
+  return spec.limit_memory && resident >= *spec.limit_memory / 10 * 9;
+}
+
+}  // namespace
+
+bool DueRestart::mustRestart(const protocol::GenerationSpec& spec, const std::string& host,
+                             const TurnSituation& situation) {
+  if (situation.is_host_short_of_memory || isNearLimit(spec, situation.resident)) return true;
+  const std::vector<Endpoint>& all = situation.endpoints;
+  const auto own = std::ranges::find_if(all, [&](const Endpoint& one) {
+    return one.instance.index == spec.index && one.host.str() == host &&
+           std::map<std::string, int>(one.ports.begin(), one.ports.end()) == spec.ports;
+  });
+  if (!granted_at_ && (own == all.end() || all.size() < 2)) return true;
+  if (!granted_at_ && own->state != EndpointState::kReady) granted_at_ = situation.now;
+  // The clients of a stateful instance have nowhere else to go.
+  if (granted_at_) return spec.stateful || situation.now >= *granted_at_ + kClientsLeaveWithin;
+
+  if (!waits_since_) waits_since_ = situation.now;
+  for (const Endpoint& peer : all)
+    if (peer.state != EndpointState::kReady && withdrawn_peers_.insert(peer.instance.index).second)
+      waits_since_ = situation.now;
+  return situation.now >= *waits_since_ + kPatience + kGiveUpApart * (spec.index % kGiveUpSlots);
+}
+
+std::string describeTurn(const protocol::GenerationSpec& spec, protocol::RestartTurn turn) {
+  return fmt::format(
+      "its memory stayed above {}; {}", humanSize(spec.restart.memory_above.value_or(0)),
+      turn == protocol::RestartTurn::kGranted ? "it restarts once its clients have left"
+                                              : "it waits for its turn to restart");
+}
+
+}  // namespace cctl::shim
