@@ -60,7 +60,10 @@ naming.send(json.dumps({"watch": sys.argv[1]}).encode() + b"\\n")
 endpoint = json.loads(naming.makefile().readline())["endpoints"][0]
 print("watching")
 while True:
-    if os.path.exists("/tmp/call"): socket.create_connection((endpoint["address"], endpoint["ports"]["main"])).close()
+    if os.path.exists("/tmp/call"):
+        with socket.create_connection((endpoint["address"], endpoint["ports"]["main"])) as server:
+            server.sendall(b"GET / HTTP/1.0\\r\\n\\r\\n")
+            while server.recv(999): pass
     time.sleep(0.1)
 """
 
