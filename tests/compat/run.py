@@ -209,10 +209,13 @@ class Comparison:
                                           "http://127.0.0.1:8470/api/v1/session").stdout)
 
     def check_settings_token(self, release, token):
-        """Old masters refuse it, and the old build rewrites its register."""
-        wait_for(lambda: "unknown" in self.session_of(token)["error"], what="the old master's refusal")
-        refused = self.run("new", "token add more --role deploy --service web --settings", check=77)
-        expect(f"the remedy in {refused.stderr}", "serve --install" in refused.stderr, True)
+        """Masters before 0.8.0 refuse it, and the old build rewrites its register."""
+        if release >= "0.8.0":
+            wait_for(lambda: self.session_of(token).get("settings"), what="the old master's acceptance")
+        else:
+            wait_for(lambda: "unknown" in self.session_of(token)["error"], what="the old master's refusal")
+            refused = self.run("new", "token add more --role deploy --service web --settings", check=77)
+            expect(f"the remedy in {refused.stderr}", "serve --install" in refused.stderr, True)
         if release >= "0.3.0":
             self.run("old", "token add other --role deploy --service web")
             self.run("old", "token revoke other")

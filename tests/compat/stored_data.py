@@ -145,6 +145,32 @@ DIARY_FILES = {"bin/idle": IDLE, "bin/dump": "#!/bin/sh\nexec sqlite3 diary.db .
                "bin/load": "#!/bin/sh\nexec sqlite3 diary.db\n"}
 ONE_PAGE = "create table pages(title); insert into pages values ('first page')"
 
+# Its route is an IP address, its backup copies a database without a stop, and `thumbs` is a guest of its data.
+GALLERY = """\
+service: gallery
+image: true
+place: {hosts: [host1]}
+stateful: true
+volumes: {files: /files}
+mounts: [{host: /usr, inside: /usr, read_only: true}]
+assets: /www
+ports: {http: {inside: 8000}}
+health: {ready: {http: "http:/"}, start_timeout: 60s}
+upgrade: {order: start-first, observe: 0s, drain: 0s}
+route: {host: 192.0.2.1}
+backup: {schedule: "0 0 29 2 *", live: true}
+"""
+THUMBS = """\
+service: thumbs
+release: none
+data_of: gallery
+run: [/bin/sleep, "100000"]
+upgrade: {observe: 0s}
+"""
+# A job replaces the variable.
+MAIL_OF_OPERATOR = 'env: {MAIL_KEY: "{{vars.token}}"}\n'
+MAIL_OF_JOB = "env: {MAIL_FORMAT: html}\n"
+
 # The first run writes enough to rotate and compress its log.
 WORKER_PROGRAM = """\
 #!/bin/sh
@@ -263,6 +289,41 @@ def populate_as_of_0_7(c):
     c.run("data", "backup", "diary")
 
 
+def populate_as_of_0_8(c):
+    """A guest, `assets`, a route by IP address, and a live backup of a SQLite database."""
+    c.manifest("gallery", GALLERY)
+    for version in "12":
+        files = layer(*(link(name, f"usr/{name}") for name in ("bin", "lib", "lib64")), directory("files"),
+                      directory("www"), file(f"www/{version}.js", f"script {version}"))
+        image = Image([files], Cmd=["/usr/bin/python3", "-m", "http.server", "--directory", "/www"])
+        (c.path / "gallery.tar").write_bytes(image.saved())
+        c.run("deploy", "gallery", version, "--image", "gallery.tar")
+    c.manifest("thumbs", THUMBS)
+    c.run("deploy", "thumbs")
+    c.run("run", "thumbs", "--", "sqlite3", "gallery.db", f"pragma journal_mode = wal; {ONE_PAGE}")
+    c.run("data", "backup", "gallery")
+    c.idle_service("mail", "{hosts: [host1]}", MAIL_OF_OPERATOR + "user: nobody\nupgrade: {observe: 0s}\n")
+    c.run("deploy", "mail", "1")
+
+
+def run_job(c, server, *words, prefix=()):
+    """Runs a command as a pipeline does, with the token that deploys settings."""
+    token = (c.path / "settings-token").read_text().strip()
+    done = c.execute([*prefix, "env", f"CLUSTERCTL_SERVER={server}", f"CLUSTERCTL_TOKEN={token}", *c.command(*words)],
+                     timeout=180)
+    if done.returncode != 0:
+        raise AssertionError(f"the job's {words}: exit {done.returncode}\n{done.stdout}\n{done.stderr}")
+
+
+def deploy_settings_of_job(c):
+    """Needs installed masters. They listen on loopback, so the job runs in the network of host1."""
+    token = c.run("token", "add", "pull-requests", "--role", "deploy", "--service", "mail", "--settings").stdout
+    (c.path / "settings-token").write_text(token)
+    c.edit("mail", MAIL_OF_OPERATOR, MAIL_OF_JOB)
+    c.release("mail", "2", {"bin/idle": IDLE})
+    run_job(c, "http://127.0.0.1:8470", "deploy", "mail", "2", prefix=("nsenter", "-n", "-t", str(c.bed.pid(1))))
+
+
 def populate(c, release):
     """Runs enough commands to create every kind of register and host file."""
     add_fixed_addresses(c)
@@ -302,8 +363,12 @@ def populate(c, release):
         populate_as_of_0_6(c)
     if release >= "0.7.0":
         populate_as_of_0_7(c)
+    if release >= "0.8.0":
+        populate_as_of_0_8(c)
     if release != "0.1.0":
         populate_as_of_0_2(c)
+    if release >= "0.8.0":
+        deploy_settings_of_job(c)
     c.run("drain", "host3", "--yes")
     if release >= "0.3.0":  # or they would recover the killed deploy while the answers are collected
         for master in c.instances("clusterctl-master").values():
@@ -353,6 +418,8 @@ def record(c, release):
     files, queries = ((), ()) if release == "0.1.0" else (("token",), ("token list",))
     if release >= "0.3.0":
         files += ("deploy-token",)
+    if release >= "0.8.0":
+        files += ("settings-token",)
     answers = collect_answers(c, QUERIES + queries, STREAMS)
     if not c.json("lock", "show")["locks"]:
         raise AssertionError("a restarted master has recovered the killed deploy; record again on an idle machine")

@@ -199,6 +199,39 @@ class StoredData(unittest.TestCase):
             self.assertEqual(inside("diary", "sh", "-c", "cat upload; sqlite3 diary.db 'select * from pages'"),
                              "photo\nfirst page\n")
 
+    @needs_containers
+    def test_all_of_0_8_0_opens_with_its_guest_assets_live_backup_and_settings_of_a_job(self):
+        def inside(service, *command):
+            return self.c.run("run", "--inside", service, "--", *command).stdout
+
+        def visit(path):
+            return self.c.bed.exec(1, "curl", "-sf", "--noproxy", "*", f"http://192.0.2.1/{path}", check=False).stdout
+
+        with CompatCluster(containers=True) as self.c:
+            self.open(stored_data.restore(self.c, HERE / "0.8.0/data.tar.gz"), "worker/0", "db/0", "nightly/0",
+                      "shop-site/0", "shop-site/1", "shop-mailer/0", "clusterctl-ingress/0", "box/0", "ledger/0",
+                      "billing/0", "tenants/0", "pair/0", "pair/1", "wiki-web/0", "wiki-reader/0", "diary/0",
+                      "gallery/0", "thumbs/0", "mail/0")
+            self.check_changes()
+            self.c.run("serve", "--uninstall")
+            for service in "gallery", "thumbs", "mail":
+                self.assertTrue(self.c.json("plan", service)["empty"], service)
+            self.assertEqual(wait_for(lambda: visit("2.js"), what="the route"), "script 2")
+            self.assertEqual(visit("1.js"), "script 1")
+
+            inside("gallery", "sqlite3", "/files/gallery.db", "delete from pages")
+            self.assertEqual(inside("thumbs", "sqlite3", "gallery.db", "select count(*) from pages"), "0\n")
+            self.c.run("data", "restore", "gallery/0", "--yes")
+            self.assertEqual(inside("thumbs", "sqlite3", "gallery.db", "select * from pages"), "first page\n")
+
+            self.assertEqual(inside("mail", "printenv", "MAIL_FORMAT"), "html\n")
+            with Master(self.c) as master:
+                token = (self.c.path / "settings-token").read_text().strip()
+                self.assertTrue(master.request("GET", "/api/v1/session", token=token, check=200).json["settings"])
+                stored_data.run_job(self.c, master.url, "rollback", "mail")
+            self.assertEqual(self.c.instances("mail")["mail/0"]["version"], "1")
+            self.assertEqual(inside("mail", "sh", "-c", "echo ${MAIL_KEY:+key}$MAIL_FORMAT"), "key\n")
+
     def test_the_etcd_engine_of_0_2_0_opens(self):
         with CompatCluster() as self.c, etcd_data.restored(self.c, "0.2.0") as answers:
             self.open(answers)
