@@ -21,6 +21,7 @@ include(cmake/warnings.cmake)
 include(cmake/hardening.cmake)
 include(cmake/speed.cmake)
 include(cmake/layer.cmake)
+include(cmake/embed.cmake)
 
 # One static library per layer; tests/check_layers.py holds the includes to the
 # table in ARCHITECTURE.md.

@@ -13,9 +13,7 @@ endif()
 # clusterctl with the shims for both x86-64 and aarch64. packaging/build.py copies the shim of the other
 # architecture into place, and builds this target.
 set(PACKAGE_DIR ${PROJECT_BINARY_DIR}/package)
-set(OTHER_SHIM ${PACKAGE_DIR}/other-shim)
-configure_file(${PROJECT_SOURCE_DIR}/packaging/other_shim.S.in ${PACKAGE_DIR}/other_shim.S @ONLY)
-set_source_files_properties(${PACKAGE_DIR}/other_shim.S PROPERTIES OBJECT_DEPENDS ${OTHER_SHIM})
+clusterctl_embed(${PACKAGE_DIR}/other_shim.S clusterctl_other_shim ${PACKAGE_DIR}/other-shim)
 add_executable(clusterctl_package EXCLUDE_FROM_ALL src/cli/main.cc ${PACKAGE_DIR}/other_shim.S)
 target_link_libraries(clusterctl_package PRIVATE layer_cli shim_embedded $<TARGET_NAME_IF_EXISTS:glibc_compat>)
 target_link_options(clusterctl_package PRIVATE -pie -static-libstdc++ -static-libgcc

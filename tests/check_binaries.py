@@ -6,6 +6,7 @@
 clusterctl needs no library but libc's family; the shim is fully static, small, contains no SSH, and
 its bytes are those inside clusterctl. Both are hardened. Prints what is wrong; exits 1 when anything is.
 """
+import hashlib
 import re
 import struct
 import sys
@@ -96,6 +97,8 @@ def check_clusterctl(elf, shim):
         yield f"{elf.path}: has a library search path {elf.strings(DT_RPATH, DT_RUNPATH)}"
     if shim.data not in elf.data:
         yield f"{elf.path}: does not carry the bytes of {shim.path}"
+    if shim.data + b"\0" + hashlib.sha256(shim.data).hexdigest().encode() + b"\0" not in elf.data:
+        yield f"{elf.path}: does not carry the digest of {shim.path}; the build computes it, so that no command has to"
     if elf.stack_is_executable():
         yield f"{elf.path}: its stack is executable; an assembly file lacks .note.GNU-stack"
 

@@ -7,7 +7,6 @@
 #include <csignal>
 #include <exception>
 
-#include "base/digest.h"
 #include "base/version.h"
 #include "cli/app.h"
 #include "cli/leave.h"
@@ -16,9 +15,11 @@
 extern "C" {
 extern const unsigned char clusterctl_shim_begin[];
 extern const unsigned char clusterctl_shim_end[];
+extern const char clusterctl_shim_sha256[];
 // The shim of the other architecture. Null except in packages (cmake/package.cmake).
 extern const char clusterctl_other_shim_begin[] __attribute__((weak));
 extern const char clusterctl_other_shim_end[] __attribute__((weak));
+extern const char clusterctl_other_shim_sha256[] __attribute__((weak));
 }
 
 namespace {
@@ -77,11 +78,10 @@ cctl::ops::ShimImage embeddedShim() {
   const char *first = clusterctl_other_shim_begin, *last = clusterctl_other_shim_end;
   const std::string_view other(first, last);
 #if defined(__aarch64__)
-  const std::string_view x86_64 = other, aarch64 = own;
+  return {other, other.empty() ? "" : clusterctl_other_shim_sha256, cctl::kVersion, own};
 #else
-  const std::string_view x86_64 = own, aarch64 = other;
+  return {own, clusterctl_shim_sha256, cctl::kVersion, other};
 #endif
-  return {x86_64, cctl::sha256Hex(x86_64), cctl::kVersion, aarch64};
 }
 
 }  // namespace

@@ -40,9 +40,8 @@ add_custom_target(shim_stripped ALL DEPENDS ${SHIM_STRIPPED})
 # Its bytes as the symbols clusterctl_shim_begin and clusterctl_shim_end (embedded.h). Link the
 # library's objects with $<TARGET_OBJECTS:shim_embedded> or by linking shim_embedded itself.
 set(SHIM_ASSEMBLY ${CMAKE_CURRENT_BINARY_DIR}/shim_embedded.S)
-configure_file(shim_embedded.S.in ${SHIM_ASSEMBLY} @ONLY)
+clusterctl_embed(${SHIM_ASSEMBLY} clusterctl_shim ${SHIM_STRIPPED})
 add_library(shim_embedded OBJECT ${SHIM_ASSEMBLY})
-set_source_files_properties(${SHIM_ASSEMBLY} PROPERTIES OBJECT_DEPENDS ${SHIM_STRIPPED})
 add_dependencies(shim_embedded shim_stripped)
 target_include_directories(shim_embedded PUBLIC ${PROJECT_SOURCE_DIR}/src)
 # ccache does not know what .incbin reads.
