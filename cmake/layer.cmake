@@ -2,16 +2,21 @@ add_library(fmt_archive STATIC ${PROJECT_SOURCE_DIR}/cmake/fmt_archive.cc)
 target_include_directories(fmt_archive SYSTEM PUBLIC ${FMT_INCLUDE})
 target_compile_options(fmt_archive PRIVATE -w)
 
-# clusterctl_layer(NAME OPTIMIZE level DEPS layer... LINK target...)
-# The static library `layer_NAME` of all .cc files below the current directory.
+# What clusterctl_tune is told about a layer and its unit tests.
+foreach(LAYER ops serve cli)
+  set(PART_OF_${LAYER} UPPER)
+endforeach()
+
+# clusterctl_layer(NAME OPTIMIZE level DEPS layer... LINK target... UNITS "folder folder..."...)
+# The static library `layer_NAME` of all .cc files below the current directory. clusterctl_unity explains UNITS.
 function(clusterctl_layer NAME)
-  cmake_parse_arguments(ARG "" "OPTIMIZE" "DEPS;LINK" ${ARGN})
+  cmake_parse_arguments(ARG "" "OPTIMIZE" "DEPS;LINK;UNITS" ${ARGN})
   file(GLOB_RECURSE SOURCES CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/*.cc)
   list(FILTER SOURCES EXCLUDE REGEX "/(main|gss_stubs)\\.cc$")
   add_library(layer_${NAME} STATIC ${SOURCES})
   target_include_directories(layer_${NAME} PUBLIC ${PROJECT_SOURCE_DIR}/src)
-  clusterctl_tune(layer_${NAME} ${ARG_OPTIMIZE})
-  clusterctl_unity(layer_${NAME})
+  clusterctl_tune(layer_${NAME} ${ARG_OPTIMIZE} ${PART_OF_${NAME}})
+  clusterctl_unity(layer_${NAME} ${ARG_UNITS})
   list(TRANSFORM ARG_DEPS PREPEND layer_)
   target_link_libraries(layer_${NAME} PUBLIC ${ARG_DEPS} ${ARG_LINK} fmt_archive
                                              nlohmann_json::nlohmann_json)
@@ -29,7 +34,7 @@ function(clusterctl_unit_test NAME)
   target_link_libraries(unit_${NAME} PRIVATE ${LAYERS} unit_main)
   target_include_directories(unit_${NAME} PRIVATE ${PROJECT_SOURCE_DIR}/tests)
   # Tests are compiled more often than they are run: no optimiser for them.
-  clusterctl_tune(unit_${NAME} 0)
+  clusterctl_tune(unit_${NAME} 0 ${PART_OF_${NAME}})
   # In the others names that one file alone sees would meet.
   if(NOT NAME MATCHES "^(model|release|sudoku)$")
     clusterctl_unity(unit_${NAME})

@@ -1,4 +1,6 @@
-clusterctl_layer(shim OPTIMIZE s DEPS base model protocol registry LINK ${ZLIB_ARCHIVE})
+clusterctl_layer(shim OPTIMIZE s DEPS base model protocol registry LINK ${ZLIB_ARCHIVE}
+                 UNITS "control install shim" "platform releases supervise" "backup data launch os storage"
+                       "container forward links monitor nat records" "decide handover ingress logs persist runs")
 # What these name for themselves alone would meet others' names in a unity build.
 set_source_files_properties(logs/log_archive.cc os/spawn.cc PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 
@@ -18,7 +20,7 @@ if(NOT CLUSTERCTL_SANITIZE)
   include(CheckSymbolExists)
   check_symbol_exists(DT_RELR elf.h LIBC_HAS_RELR)
   check_linker_flag(CXX LINKER:--fatal-warnings,-z,pack-relative-relocs LINKER_HAS_RELR)
-  if(LIBC_HAS_RELR AND LINKER_HAS_RELR AND CMAKE_SYSTEM_PROCESSOR STREQUAL "x86_64")
+  if(LIBC_HAS_RELR AND LINKER_HAS_RELR AND NOT HAS_LLD AND CMAKE_SYSTEM_PROCESSOR STREQUAL "x86_64")
     target_link_options(clusterctl-shim PRIVATE LINKER:-z,pack-relative-relocs)
   endif()
 endif()

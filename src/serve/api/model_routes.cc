@@ -222,23 +222,23 @@ bool isListed(const Filter& filter, const ServiceName& name, const ServiceSummar
          anyRow([&](const InstanceRow& row) { return filter.searchFinds({row.host}); });
 }
 
-struct HostLoad {
+struct HostUse {
   int instances = 0;
   int ready = 0;
 };
 
-std::map<std::string_view, HostLoad> hostLoads(const ClusterSummary& summary) {
-  std::map<std::string_view, HostLoad> loads;
+std::map<std::string_view, HostUse> hostLoads(const ClusterSummary& summary) {
+  std::map<std::string_view, HostUse> loads;
   for (const auto& [name, service] : summary.services)
     for (const InstanceRow& row : service.instances) {
-      HostLoad& load = loads[row.host];
+      HostUse& load = loads[row.host];
       ++load.instances;
       if (row.condition == Condition::kReady) ++load.ready;
     }
   return loads;
 }
 
-Json hostJson(const ClusterSnapshot& snapshot, const HostView& host, const HostLoad& load) {
+Json hostJson(const ClusterSnapshot& snapshot, const HostView& host, const HostUse& load) {
   const Host& configured = snapshot.inventory->hosts.at(host.name);
   const std::vector<HostName>& members = snapshot.master.registry_members;
   return {

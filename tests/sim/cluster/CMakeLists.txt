@@ -5,7 +5,7 @@ add_executable(cluster_sim advice.cc checkout.cc cluster.cc command_line.cc cont
                            change_list.cc decision_checks.cc old_world.cc remedy_table.cc first_remedy.cc
                            migration_checks.cc)
 target_link_libraries(cluster_sim PRIVATE layer_cli ops_world)
-clusterctl_tune(cluster_sim 1)
+clusterctl_tune(cluster_sim 1 UPPER)
 clusterctl_unity(cluster_sim)
 add_test(NAME cluster_schedules COMMAND cluster_sim run --seed 1 --schedules $<IF:$<CONFIG:Release>,300,3>)
 add_test(NAME cluster_images COMMAND cluster_sim images run --seed 301 --schedules 40)

@@ -122,11 +122,11 @@ TEST_CASE("exit codes are those of the manual") {
 }
 
 TEST_CASE("bytes from hosts cannot drive the terminal") {
-  CHECK(printable("a\x1b[2Jb\r\n\tc\x7f") == "a\\x1b[2Jb\\x0d\n\tc\\x7f");
+  CHECK(cli::printable("a\x1b[2Jb\r\n\tc\x7f") == "a\\x1b[2Jb\\x0d\n\tc\\x7f");
   // Those of eight bits, in UTF-8 and alone; what other characters are made of stays.
-  CHECK(printable("\xc2\x9b"
-                  "31mred \x9b") == "\\xc2\\x9b31mred \\x9b");
-  CHECK(printable("na\xc3\xafve \xe2\x80\x94 \xf0\x9f\x98\x80") ==
+  CHECK(cli::printable("\xc2\x9b"
+                       "31mred \x9b") == "\\xc2\\x9b31mred \\x9b");
+  CHECK(cli::printable("na\xc3\xafve \xe2\x80\x94 \xf0\x9f\x98\x80") ==
         "na\xc3\xafve \xe2\x80\x94 \xf0\x9f\x98\x80");
   CHECK(printableLine("a\nb\tc\x1b") == "a\\x0ab\\x09c\\x1b");
 }

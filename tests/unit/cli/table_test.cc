@@ -66,10 +66,10 @@ TEST_CASE("transfer: the bar sums all hosts and shows the average rate") {
 }
 
 TEST_CASE("escape: a C1 byte cannot hide in malformed UTF-8") {
-  CHECK(printable("\xe2\x9bm") == "\xe2\\x9bm");         // truncated
-  CHECK(printable("\xe0\x82\x9b") == "\xe0\\x82\\x9b");  // overlong
-  CHECK(printable("\xff\x9b") == "\xff\\x9b");
-  CHECK(printable("\xe2\x9b\x94") == "\xe2\x9b\x94");  // U+26D4
+  CHECK(cli::printable("\xe2\x9bm") == "\xe2\\x9bm");         // truncated
+  CHECK(cli::printable("\xe0\x82\x9b") == "\xe0\\x82\\x9b");  // overlong
+  CHECK(cli::printable("\xff\x9b") == "\xff\\x9b");
+  CHECK(cli::printable("\xe2\x9b\x94") == "\xe2\x9b\x94");  // U+26D4
 }
 
 TEST_CASE("escape: finished output keeps its colours, and JSON keeps its value") {
