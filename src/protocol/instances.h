@@ -48,6 +48,8 @@ enum class InstanceState { kStopped, kStarting, kReady, kUnhealthy, kStopping, k
 
 std::string stateName(InstanceState state);
 
+constexpr char kStoppedForMemory[] = "its memory stayed above";  // begins ExitReport::stopped_for
+
 struct ExitReport {
   int pid = 0;
   uint64_t start_ticks = 0;    // since boot: with the pid, which process it was
@@ -65,6 +67,11 @@ struct ExitReport {
   uint64_t max_rss = 0;
   std::vector<std::string> last_lines;  // of this run's output, oldest first, at most 50
   bool out_of_memory = false;           // the kernel has killed it
+
+  // The program has ended with status 0, or was restarted for `restart.memory`.
+  bool isRoutine() const {
+    return stopped_for.empty() ? exit_status == 0 : stopped_for.starts_with(kStoppedForMemory);
+  }
   bool operator==(const ExitReport&) const = default;
 };
 

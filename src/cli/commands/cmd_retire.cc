@@ -44,7 +44,7 @@ std::string watcherName(const ops::Watcher& watcher) {
 std::string watchersText(const std::vector<ops::Watcher>& watchers, std::string_view indent) {
   std::string text;
   for (const ops::Watcher& one : watchers)
-    text += fmt::format("{}watches it on the naming socket: {}\n", indent, watcherName(one));
+    text += fmt::format("{}watcher on the naming socket: {}\n", indent, watcherName(one));
   return text;
 }
 
@@ -132,6 +132,7 @@ std::string clientsSummary(const ops::ClientsRequest& request, const ops::Client
       fmt::format("{}: {}{}", request.service, counted(outcome.clients.size(), "client"),
                   request.watch == Millis(0) ? std::string(" now")
                                              : fmt::format(" in {}", humanDuration(watched)));
+  if (!outcome.watchers.empty()) text += ", " + counted(outcome.watchers.size(), "watcher");
   if (outcome.interrupted) text += " (interrupted)";
   if (!outcome.unknown.empty())
     text += fmt::format("; could not be asked: {}", foldHosts(outcome.unknown));
@@ -171,8 +172,8 @@ Result<int> runClients(Context& context, const ClientsOptions& options) {
     context.printJson(json);
     return exit_code;
   }
-  context.print(clientsTable(outcome.clients, context.painter()) + watchersText(outcome.watchers, "") +
-                clientsSummary(request, outcome));
+  context.print(clientsTable(outcome.clients, context.painter()) +
+                watchersText(outcome.watchers, "") + clientsSummary(request, outcome));
   return exit_code;
 }
 

@@ -69,6 +69,7 @@ Json toJson(const Endpoint& endpoint) {
             {"version", endpoint.version.str()},    {"state", endpointStateName(endpoint.state)}};
   if (!endpoint.primary_probe.empty()) json["primary_probe"] = endpoint.primary_probe;
   if (endpoint.silent) json["silent"] = true;
+  if (endpoint.degraded) json["degraded"] = true;
   return json;
 }
 
@@ -98,6 +99,7 @@ Result<Endpoint> parseEndpoint(const Json& json) {
   if (json.contains("primary_probe"))
     endpoint.primary_probe = textMember(json, "primary_probe").value_or("");
   endpoint.silent = json.contains("silent") && json["silent"] == true;
+  endpoint.degraded = json.contains("degraded") && json["degraded"] == true;
   return endpoint;
 }
 

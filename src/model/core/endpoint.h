@@ -32,6 +32,8 @@ struct Endpoint {
   std::string primary_probe{};  // as in the manifest
   // It is the service's last ready endpoint, and stays ready although its host is down.
   bool silent = false;
+  // It is unhealthy for a lapse or a due restart, so its process still accepts connections.
+  bool degraded = false;
 
   friend bool operator==(const Endpoint&, const Endpoint&) = default;
 };

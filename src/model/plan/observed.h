@@ -62,6 +62,10 @@ struct ObservedInstance {
     if (is_primary) return StopTurn::kPrimary;
     return ready && !has_lapsed ? StopTurn::kReady : StopTurn::kBroken;
   }
+  // Stateless instances go in their order, except that lapsed ones go while the others still serve.
+  StopTurn turnAmong(bool stateful) const {
+    return stateful || has_lapsed ? turn() : StopTurn::kReady;
+  }
 };
 
 }  // namespace cctl

@@ -119,8 +119,10 @@ bool needsWatch(const PlanInput& input) {
 void watchFirstBatch(const PlanInput& input, Plan& plan) {
   for (Wave& wave : plan.waves) {
     wave.watched = itemsOf<PublishStep>(planOf(wave.steps));
-    std::erase_if(wave.watched, [&](const InstanceId& id) { return input.crashing.contains(id); });
+    const size_t skipped = std::erase_if(
+        wave.watched, [&](const InstanceId& id) { return input.crashing.contains(id); });
     if (!wave.watched.empty()) return;
+    wave.skips_watch = skipped > 0;
   }
 }
 
@@ -160,7 +162,9 @@ class Planner {
     const auto batch = static_cast<size_t>(
         input_.manifest->upgrade.batch.of(static_cast<int>(input_.placement.size())));
     const auto turn = [&](const Change& one) { return principal(groups_.at(one.target))->turn(); };
-    if (input_.stateful) std::ranges::stable_sort(replacements_, {}, turn);
+    std::ranges::stable_sort(replacements_, {}, [&](const Change& one) {
+      return principal(groups_.at(one.target))->turnAmong(input_.stateful);
+    });
     std::ranges::stable_sort(reloads_, {}, turn);
     addWaves(creates_, serving ? batch : creates_.size(), &Planner::addCreate);
     addWaves(replacements_, batch, &Planner::addReplacement);
@@ -515,7 +519,9 @@ Plan planRestart(const RestartInput& input) {
   size_t canary = std::min(most, canaryOf(upgrade, input.total));
   const size_t batch = std::min(most, static_cast<size_t>(upgrade.batch.of(input.total)));
   std::vector<ObservedInstance> instances = input.instances;
-  if (input.manifest->stateful) std::ranges::stable_sort(instances, {}, &ObservedInstance::turn);
+  std::ranges::stable_sort(instances, {}, [&](const ObservedInstance& one) {
+    return one.turnAmong(input.manifest->stateful);
+  });
   addBatches(instances, canary, batch, std::bind_front(restartWave, std::cref(input)), plan);
   return plan;
 }

@@ -205,6 +205,7 @@ struct Wave {
   bool canary = false;
   // The wave ends only once these have been published for kFirstBatchWatch. A crash fails them.
   std::vector<InstanceId> watched{};
+  bool skips_watch = false;  // its instances were crashing already
 };
 
 struct Plan {

@@ -117,6 +117,9 @@ Result<void> executeSteps(const Execution& run, const Wave& wave, AnswerWatch& a
       since_published.emplace(run.operation.runtime());
     CCTL_CHECK(answers.afterStep(wave, i, progress));
   }
+  if (wave.skips_watch)
+    run.operation.events.phase(
+        "not watching this batch, because it crashed before the upgrade too");
   return since_published ? finishWatch(run, wave.watched, *since_published, progress)
                          : Result<void>();
 }

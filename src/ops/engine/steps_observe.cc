@@ -123,7 +123,7 @@ bool mayHaveCrashed(const protocol::InstanceStatus& status) {
   return isFailing(status) || status.restarts > 0 || status.isRestartDue();
 }
 
-// What one look at the watched instances has found.
+// The result of one check of the watched instances.
 struct WatchedBatch {
   std::vector<InstanceFailure> failures{};
   bool has_lost_host = false;

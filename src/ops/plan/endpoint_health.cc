@@ -27,6 +27,7 @@ bool mustNotReturn(const Desired& desired, const Endpoint& endpoint) {
 StateDifference switched(Endpoint endpoint, Sight because, Millis due_in = Millis(0)) {
   endpoint.state = because == Sight::kReady ? EndpointState::kReady : EndpointState::kUnhealthy;
   endpoint.silent = false;
+  endpoint.degraded = because == Sight::kLapsed || because == Sight::kRestartDue;
   return {.kind = Wrong::kHealth,
           .id = endpoint.instance,
           .host = endpoint.host,
@@ -118,7 +119,10 @@ std::vector<StateDifference> findHealthDifferences(const Snapshot& snapshot,
     const Sight sight = sightIn(snapshot, endpoint);
     const auto decided = withdrawals.find(endpoint.instance.index);
     const WithdrawalVerdict* withdrawal = decided == withdrawals.end() ? nullptr : &decided->second;
+    const bool is_gone = sight == Sight::kFailing || sight == Sight::kHostDown ||
+                         (sight == Sight::kAbsent && snapshot.lock != LockStatus::kLive);
     if (endpoint.state == EndpointState::kUnhealthy) {
+      if (endpoint.degraded && is_gone) found.push_back(switched(endpoint, sight));
       const std::optional<Millis> wait =
           sight == Sight::kReady ? returnsIn(snapshot, endpoint, withdrawal) : std::nullopt;
       if (!wait) continue;
@@ -135,8 +139,7 @@ std::vector<StateDifference> findHealthDifferences(const Snapshot& snapshot,
     } else if (sight == Sight::kReady && holdOf(snapshot.holds, endpoint) > Millis(0)) {
       // It was restarted faster than the leader could act.
       found.push_back(switched(endpoint, Sight::kFailing));
-    } else if (sight == Sight::kFailing || sight == Sight::kHostDown ||
-               (sight == Sight::kAbsent && snapshot.lock != LockStatus::kLive)) {
+    } else if (is_gone) {
       found.push_back(switched(endpoint, sight));
     } else if (withdrawal != nullptr && withdrawal->because != Sight::kReady) {
       found.push_back(switched(endpoint, withdrawal->because, withdrawal->due_in));

@@ -140,7 +140,9 @@ static std::set<InstanceId> findCrashing(const Snapshot& snapshot) {
   for (const auto& [host, state] : snapshot.hosts)
     for (const protocol::InstanceStatus& status : state.instances) {
       const bool is_recent = state.now - status.since < protocol::CrashSeries::kStableAfter;
-      if (status.current && (isFailing(status) || (status.restarts > 0 && is_recent)))
+      const bool has_crashed =
+          status.restarts > 0 && !(status.last_exit && status.last_exit->isRoutine());
+      if (status.current && (isFailing(status) || (has_crashed && is_recent)))
         crashing.insert({snapshot.service, status.index});
     }
   return crashing;

@@ -45,13 +45,16 @@ Replicas replicasOf(const Snapshot& snapshot) {
   return replicas;
 }
 
-// Of the instances that should run.
-bool halfOf(const Snapshot& snapshot, const Replicas& replicas, bool (Replica::*holds)() const) {
-  const auto desired = std::ranges::count_if(snapshot.desired.placement, [&](const auto& one) {
+std::ptrdiff_t countWanted(const Snapshot& snapshot) {
+  return std::ranges::count_if(snapshot.desired.placement, [&](const auto& one) {
     return !snapshot.desired.held.contains(one.first);
   });
+}
+
+// Of the instances that should run.
+bool halfOf(const Snapshot& snapshot, const Replicas& replicas, bool (Replica::*holds)() const) {
   const auto count = std::ranges::count_if(replicas, holds);
-  return count > 0 && 2 * count >= desired;
+  return count > 0 && 2 * count >= countWanted(snapshot);
 }
 
 void addLapses(const Snapshot& snapshot, const Replicas& replicas,
@@ -119,7 +122,8 @@ Millis pauseOfWithdrawals(const Snapshot& snapshot) {
   const Replicas replicas = replicasOf(snapshot);
   const auto lapsed = std::ranges::find_if(replicas, &Replica::hasLapsed);
   if (lapsed == replicas.end() || halfOf(snapshot, replicas, &Replica::passes)) return Millis(0);
-  if (!halfOf(snapshot, replicas, &Replica::mayServe)) return kPauseAfterSharedLapse;
+  if (2 * std::ranges::count_if(replicas, &Replica::hasLapsed) > countWanted(snapshot))
+    return kPauseAfterSharedLapse;
   return std::min(lapsed->status->failing_check->interval + kReportWithin, kPauseAfterSharedLapse);
 }
 

@@ -4,8 +4,8 @@
 // 1. A lapsed instance is withdrawn if at least half of the instances are published and have passed
 //    their latest check. So a single instance never is, and a shared cause withdraws none.
 // 2. It returns once it passes, after a hold that grows while it flaps.
-// 3. If fewer than half serve without a lapse, all lapsed instances return. Withdrawals then pause
-//    until half have served for a minute.
+// 3. If fewer than half serve without a lapse, all lapsed instances return. After most have lapsed
+//    together, withdrawals pause for a minute.
 //
 // A restart for `restart.memory` (shim/decide/due_restart.h):
 // 4. One instance at a time is withdrawn, while another serves, no operation has the lock, and no

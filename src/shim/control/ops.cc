@@ -7,8 +7,8 @@
 
 #include "base/build.h"
 #include "base/version.h"
-#include "protocol/client_traces.h"
 #include "protocol/address_choice.h"
+#include "protocol/client_traces.h"
 #include "protocol/data_copy.h"
 #include "protocol/features.h"
 #include "protocol/layer_files.h"

@@ -39,7 +39,7 @@ bool DueRestart::mustRestart(const protocol::GenerationSpec& spec, const std::st
 
 std::string describeTurn(const protocol::GenerationSpec& spec, protocol::RestartTurn turn) {
   return fmt::format(
-      "its memory stayed above {}; {}", humanSize(spec.restart.memory_above.value_or(0)),
+      "{} {}; {}", protocol::kStoppedForMemory, humanSize(spec.restart.memory_above.value_or(0)),
       turn == protocol::RestartTurn::kGranted ? "it restarts once its clients have left"
                                               : "it waits for its turn to restart");
 }

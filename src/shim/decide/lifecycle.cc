@@ -200,7 +200,7 @@ class LifecycleStep {
   void handle(const on::MemoryExceeded& seen) {
     if (!is(Phase::kReady, Phase::kUnhealthy)) return;
     const std::string problem =
-        fmt::format("its memory stayed above {} and is now {}",
+        fmt::format("{} {} and is now {}", protocol::kStoppedForMemory,
                     humanSize(spec_.restart.memory_above.value_or(0)), humanSize(seen.bytes));
     journal(EventKind::kUnhealthy, problem);
     countReadyTime();

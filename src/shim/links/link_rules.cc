@@ -30,21 +30,26 @@ std::map<int, protocol::Link> mergeLinks(const std::vector<protocol::Link>& link
 
 std::vector<Destination> readyDestinations(const protocol::Link& link, std::string_view host,
                                            const std::vector<Endpoint>& endpoints) {
-  std::vector<Destination> ready;
-  if (link.follows_primary && endpoints.size() > 1) return ready;  // they have no probe
-  bool is_here = false;
-  for (const Endpoint& one : endpoints) {
-    if (link.instance && *link.instance != one.instance.index) continue;
-    is_here |= one.host.str() == host;
-    const auto port = one.ports.find(link.port);
-    if (one.state == EndpointState::kReady && port != one.ports.end())
-      ready.push_back({one.instance, one.host, {one.address, port->second}, one.silent});
-  }
+  if (link.follows_primary && endpoints.size() > 1) return {};  // they have no probe
+  const auto is_meant = [&](const Endpoint& one) {
+    return !link.instance || *link.instance == one.instance.index;
+  };
   // The target may have dropped `local` and moved, before this link's service is deployed again.
-  if (!link.to_loopback || !is_here) return ready;
-  std::erase_if(ready, [&](const Destination& one) { return one.host.str() != host; });
-  for (Destination& one : ready) one.address.source = std::exchange(one.address.ip, kLinkHost);
-  return ready;
+  const bool is_local =
+      link.to_loopback && std::ranges::any_of(endpoints, [&](const Endpoint& one) {
+        return is_meant(one) && one.host.str() == host;
+      });
+  std::vector<Destination> ready;
+  std::vector<Destination> degraded;
+  for (const Endpoint& one : endpoints) {
+    const auto port = one.ports.find(link.port);
+    if (!is_meant(one) || port == one.ports.end() || (is_local && one.host.str() != host)) continue;
+    Destination to{one.instance, one.host, {one.address, port->second}, one.silent};
+    if (is_local) to.address.source = std::exchange(to.address.ip, kLinkHost);
+    if (one.state == EndpointState::kReady) ready.push_back(to);
+    if (one.state == EndpointState::kUnhealthy && one.degraded) degraded.push_back(to);
+  }
+  return ready.empty() ? degraded : ready;
 }
 
 void sortByPreference(const protocol::Link& link, std::string_view host,

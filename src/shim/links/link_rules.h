@@ -24,6 +24,7 @@ struct Destination {
 };
 
 // Where new connections of a link on `host` may go. For a replica set, `endpoints` is its primary.
+// A link that can reach no ready instance uses the degraded ones.
 std::vector<Destination> readyDestinations(const protocol::Link& link, std::string_view host,
                                            const std::vector<Endpoint>& endpoints);
 

@@ -163,7 +163,7 @@ class WithoutMaster(SharedCluster):
         wait_for(lambda: "watching" in c.run("logs", "caller").stdout, what="the watch")
         self.assertEqual(c.json("clients", "calc", "--for", "2s")["clients"], [])
         self.assertRegex(c.run("retire", "calc", "--yes", check=77).stderr,
-                         r"watches it on the naming socket: caller/0 \(\S+, pid \d+\) on host2")
+                         r"watcher on the naming socket: caller/0 \(\S+, pid \d+\) on host2")
 
         c.bed.exec(2, "touch", "/tmp/call")
         short = wait_for(lambda: [one for one in c.json("clients", "calc", "--for", "2s")["clients"] if not one["pid"]

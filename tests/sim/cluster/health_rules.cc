@@ -117,6 +117,16 @@ void checkLoneLapse(Rules& rules) {
   rules.emplace_back("but not for good", api.ready() == "host3 host4");
 }
 
+void checkCommandsBesideLapse(Rules& rules) {
+  Api api(3);
+  api.play("unready host5 api; wait 8000");
+  rules.emplace_back("a lapsed replica is degraded", api.shown().back().degraded);
+  api.play("$ restart api/0; wait 9000");
+  rules.emplace_back("a peer's restart is no shared lapse", api.ready() == "host3 host4");
+  api.play("power-off host5; wait 9000");
+  rules.emplace_back("it is not degraded once its host is down", !api.shown().back().degraded);
+}
+
 void checkSharedLapse(Rules& rules) {
   Api api(3);
   api.startCounting();
@@ -166,6 +176,7 @@ void checkTurns(Rules& rules) {
 void checkWatch(Rules& rules) {
   const std::vector<std::string> old_version = {"host3 1", "host4 1"};
   Api api(2, "restart: {memory: 1G}\n");
+  api.play("leak host3 api; leak host4 api; wait 30000");  // such restarts keep the watch
   for (const auto& [fault, rule] :
        {std::pair{"wait 9000; crash", "a crash within the watch restores the old version"},
         {"wait 9000; leak", "so does a restart that is due"},
@@ -213,8 +224,8 @@ void checkSilence(Rules& rules) {
 
 int checkHealthRules() {
   Rules rules;
-  for (const auto check :
-       {checkLoneLapse, checkSharedLapse, checkTurns, checkWatch, checkSpread, checkSilence})
+  for (const auto check : {checkLoneLapse, checkCommandsBesideLapse, checkSharedLapse, checkTurns,
+                           checkWatch, checkSpread, checkSilence})
     check(rules);
   for (const auto& [rule, holds] : rules)
     std::cout << fmt::format("{}: {}\n", holds ? "ok" : "FAILED", rule);

@@ -100,6 +100,30 @@ TEST_CASE("links: only ready endpoints with the port and the instance are used")
   CHECK(ready_on("h9") == std::vector<TcpAddress>{{"10.0.0.4", 7}});
 }
 
+TEST_CASE("links: a degraded instance keeps the clients that can reach no other") {
+  std::vector<Endpoint> list;
+  for (const int index : {0, 1})
+    list.push_back({{ServiceName("db"), index},
+                    HostName(fmt::format("h{}", index)),
+                    fmt::format("10.0.0.{}", index),
+                    {{"sql", 7}},
+                    Version("1")});
+  list[0].state = EndpointState::kUnhealthy;
+  list[0].degraded = true;
+  protocol::Link link{"app", "db", "db", "sql"};
+  const auto chosen = [&] {
+    std::string hosts;
+    for (const Destination& one : readyDestinations(link, "h0", list)) hosts += one.host.str();
+    return hosts;
+  };
+  CHECK(chosen() == "h1");
+  SUBCASE("a local port") { link.to_loopback = true; }
+  SUBCASE("one instance") { link.instance = 0; }
+  CHECK(chosen() == "h0");
+  list[0].degraded = false;
+  CHECK(chosen().empty());
+}
+
 TEST_CASE("links: clients with one connection each spread over the instances") {
   constexpr int kSeeds = 100;
   int busiest_in_all = 0;
