@@ -300,7 +300,7 @@ def populate_as_of_0_8(c):
         c.run("deploy", "gallery", version, "--image", "gallery.tar")
     c.manifest("thumbs", THUMBS)
     c.run("deploy", "thumbs")
-    c.run("run", "thumbs", "--", "sqlite3", "gallery.db", f"pragma journal_mode = wal; {ONE_PAGE}")
+    c.run("run", "thumbs", "--", "sqlite3", "files/gallery.db", f"pragma journal_mode = wal; {ONE_PAGE}")
     c.run("data", "backup", "gallery")
     c.idle_service("mail", "{hosts: [host1]}", MAIL_OF_OPERATOR + "user: nobody\nupgrade: {observe: 0s}\n")
     c.run("deploy", "mail", "1")

@@ -220,9 +220,9 @@ class StoredData(unittest.TestCase):
             self.assertEqual(visit("1.js"), "script 1")
 
             inside("gallery", "sqlite3", "/files/gallery.db", "delete from pages")
-            self.assertEqual(inside("thumbs", "sqlite3", "gallery.db", "select count(*) from pages"), "0\n")
+            self.assertEqual(inside("thumbs", "sqlite3", "files/gallery.db", "select count(*) from pages"), "0\n")
             self.c.run("data", "restore", "gallery/0", "--yes")
-            self.assertEqual(inside("thumbs", "sqlite3", "gallery.db", "select * from pages"), "first page\n")
+            self.assertEqual(inside("thumbs", "sqlite3", "files/gallery.db", "select * from pages"), "first page\n")
 
             self.assertEqual(inside("mail", "printenv", "MAIL_FORMAT"), "html\n")
             with Master(self.c) as master:
