@@ -5,6 +5,11 @@
 # builds share. The lists affect only the time: a unit generates for itself whatever they lack.
 if(CMAKE_BUILD_TYPE STREQUAL "Debug" AND CMAKE_CXX_COMPILER_ID STREQUAL "Clang" AND NOT CMAKE_DISABLE_PRECOMPILE_HEADERS)
   set(SHARE_INSTANCES ON)
+  # The largest units need almost 1 GB each, so a machine with many CPUs and little memory compiles fewer at once.
+  cmake_host_system_information(RESULT MEGABYTES QUERY TOTAL_PHYSICAL_MEMORY)
+  math(EXPR COMPILERS "${MEGABYTES} / 1400 + 1")
+  set_property(GLOBAL APPEND PROPERTY JOB_POOLS compilers=${COMPILERS})
+  set(CMAKE_JOB_POOL_COMPILE compilers)
 endif()
 
 # lld links an unoptimized program several times faster than GNU ld. The optimized program is shipped, and keeps the
@@ -69,7 +74,8 @@ endfunction()
 
 # clusterctl_unity(TARGET ["FOLDER FOLDER..."]...): compiles the files of each folder as one unit, so that they share
 # template instances. Where instances are shared, each list of folders is one unit too; an optimizer would need too much
-# memory for that. File-local names must differ within a unit, unless a file has SKIP_UNITY_BUILD_INCLUSION.
+# memory for that. Each edit recompiles its unit, so join a folder only to a unit that takes a few seconds longer.
+# File-local names must differ within a unit, unless a file has SKIP_UNITY_BUILD_INCLUSION.
 function(clusterctl_unity TARGET)
   if(NOT CLUSTERCTL_UNITY)
     return()

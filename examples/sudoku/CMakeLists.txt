@@ -1,14 +1,21 @@
 # Three example programs. They use the standard library and POSIX only, and the web server the
 # naming client that service authors link: this is what their own project could look like.
+function(sudoku_compile_quickly TARGET)
+  clusterctl_unity(${TARGET})
+  if(SHARE_INSTANCES)
+    clusterctl_share_instances(${TARGET} lower)
+  endif()
+endfunction()
+
 file(GLOB SUDOKU_CORE CONFIGURE_DEPENDS core/*.cc)
 add_library(sudoku_core STATIC ${SUDOKU_CORE})
-clusterctl_unity(sudoku_core)
+sudoku_compile_quickly(sudoku_core)
 target_include_directories(sudoku_core PUBLIC ${CMAKE_CURRENT_SOURCE_DIR})
 
 find_package(Threads REQUIRED)
 file(GLOB SUDOKU_NET CONFIGURE_DEPENDS net/*.cc)
 add_library(sudoku_net STATIC ${SUDOKU_NET})
-clusterctl_unity(sudoku_net)
+sudoku_compile_quickly(sudoku_net)
 target_link_libraries(sudoku_net PUBLIC sudoku_core Threads::Threads)
 
 # The page becomes a string of the web server.
@@ -26,7 +33,7 @@ function(sudoku_program TARGET OUTPUT DIRECTORY)
     return()
   endif()
   add_executable(${TARGET} ${SOURCES} ${ARGN})
-  clusterctl_unity(${TARGET})
+  sudoku_compile_quickly(${TARGET})
   target_link_libraries(${TARGET} PRIVATE sudoku_net)
   set_target_properties(${TARGET} PROPERTIES
     OUTPUT_NAME ${OUTPUT} RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/examples/${TARGET}/bin)

@@ -1,5 +1,5 @@
 clusterctl_layer(cli OPTIMIZE 1 DEPS base model protocol registry transport release ops serve LINK CLI11::CLI11
-                 UNITS "cli format help import remote repository terminal")
+                 UNITS "cli format import repository" "help remote terminal")
 
 # The prose of the help, as one string literal in a unit of its own.
 file(GLOB REFERENCE_FILES CONFIGURE_DEPENDS help/text/*.txt)

@@ -1,2 +1,3 @@
 clusterctl_layer(ops OPTIMIZE 1 DEPS base model protocol registry transport release http
-                 UNITS "change commands masters" "core queries" "acme engine guests ingress" "artifacts etcd fleet state")
+                 UNITS "change commands masters" "core queries" "engine ingress" "acme guests"
+                       "artifacts etcd fleet state")
