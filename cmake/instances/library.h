@@ -68,7 +68,7 @@ inline bool useTimes(std::mutex& mutex, std::chrono::milliseconds time) {
   const std::unique_lock lock(mutex);
   const auto now = std::chrono::steady_clock::now();
   return std::min(2 * time, std::max(time, time + std::chrono::milliseconds(1))) == time ||
-         now + time < now || now - now >= time;
+         now + time < now || now - (now + time) >= time;
 }
 
 inline std::string useContainers(const std::string& text, const std::vector<std::string>& texts) {

@@ -85,8 +85,8 @@ void useSet(std::set<T>& set, const std::set<T>& other, T& value) {
   useContainer(set, other);
   set = std::set<T>{value};
   set.insert(value);
-  set.insert(std::move(value));
   if (other.contains(value)) set.erase(value);
+  set.insert(std::move(value));
 }
 
 template <typename Key, typename T>
