@@ -28,3 +28,8 @@ endif()
 # __FILE__ is a relative path in some builds.
 set_source_files_properties(model/load_test.cc PROPERTIES COMPILE_DEFINITIONS
                             CLUSTERCTL_SOURCE_DIR="${PROJECT_SOURCE_DIR}")
+
+# The tests themselves are never optimized, so __OPTIMIZE__ says nothing about the layer.
+if(CMAKE_BUILD_TYPE STREQUAL "Debug" AND NOT CMAKE_CXX_FLAGS_DEBUG MATCHES "-O[1-3s]")
+  set_source_files_properties(model/hostile_test.cc PROPERTIES COMPILE_DEFINITIONS CLUSTERCTL_UNOPTIMIZED)
+endif()

@@ -16,8 +16,8 @@ using namespace cctl::fixture;
 
 namespace {
 
-// The sanitizers make each of these some 15 times slower.
-#ifdef __SANITIZE_ADDRESS__
+// Without the optimizer, and even more with the sanitizers, the large sizes take many times longer.
+#ifdef CLUSTERCTL_UNOPTIMIZED
 constexpr uint32_t kRounds = 400;
 constexpr int kManyKeys = 8'000;
 constexpr size_t kManyBytes = 50'000;
