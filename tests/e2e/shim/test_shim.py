@@ -249,7 +249,8 @@ class PowerLoss(ShimTest):
         relay = wait_until(lambda: (done := self.shim("relay", "--root", self.root, check=False)).returncode == 69 and done)
         self.assertIn("but nobody can talk to it: ", relay.stderr)
         os.kill(before["anchor"], signal.SIGSTOP)  # nor who runs by now
-        subprocess.run(["pkill", "-KILL", "-P", str(before["anchor"])], check=True)
+        # pkill exits 1 if the anchor is between two supervisors.
+        self.assertIn(subprocess.run(["pkill", "-KILL", "-P", str(before["anchor"])]).returncode, (0, 1))
         os.kill(before["anchor"], signal.SIGKILL)
 
 
