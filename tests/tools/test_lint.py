@@ -1,5 +1,6 @@
 """tools/lint.py with the real linters, on a small project in a temporary directory."""
 
+import json
 import shutil
 import subprocess
 import sys
@@ -10,7 +11,7 @@ from pathlib import Path
 TOP = Path(__file__).resolve().parents[2]
 sys.path.insert(0, str(TOP / "tools"))
 
-from linting import exempt  # noqa: E402
+from linting import exempt, tidy  # noqa: E402
 
 # For each linter, a file that only this linter rejects.
 FAULTY = {
@@ -67,6 +68,26 @@ class LintTest(Project):
 
     def test_a_file_that_is_no_source_is_an_error(self):
         self.assertIn("typo.cc is not a", self.lint("typo.cc", status=2))
+
+
+class TidyUnitsTest(Project):
+    def test_a_collision_divides_a_component_into_the_largest_units_of_a_build(self):
+        units = {"a": ["a"], "b": ["b"], "a_b": ["a", "b"], "c": ["c"]}
+        for unit, folders in units.items():
+            includes = [f'#include "{self.root}/src/x/{one}/f.cc"\n' for one in folders]
+            self.put(f"build/Unity/{unit}.cxx", "".join(includes))
+        self.put("build/compile_commands.json",
+                 json.dumps([{"file": f"{self.root}/build/Unity/{unit}.cxx"} for unit in units]))
+        files = ["src/x/a/f.cc", "src/x/a/f.h", "src/x/b/f.cc", "src/x/c/f.cc"]
+        joined = tidy.joined_folders([self.root / "build"])
+        self.assertEqual(tidy.split(self.root, files, joined, ""), [files[:3], files[3:]])
+        self.assertEqual(tidy.split(self.root, files[:3], joined, ""), [files[:2], files[2:3]])
+
+    def test_a_collision_in_a_folder_sets_apart_only_the_files_with_errors(self):
+        files = ["src/a.cc", "src/b.cc", "src/c.cc"]
+        for culprit, parts in ("src/b.cc", [files[::2], files[1:2]]), ("src/other.h", [[name] for name in files]):
+            output = f"{self.root}/{culprit}:1:12: error: redefinition of 'local' [clang-diagnostic-error]\n"
+            self.assertEqual(tidy.split(self.root, files, {}, output), parts)
 
 
 class ExemptionTest(Project):
