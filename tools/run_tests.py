@@ -13,6 +13,7 @@ from pathlib import Path
 
 sys.dont_write_bytecode = True
 
+import build_time  # noqa: E402
 from testrun import catalog, load, pool, schedule, skips  # noqa: E402
 from testrun.model import FAILED, PASSED, TOP, Job, Result, Test, UsageError  # noqa: E402
 from testrun.report import Report  # noqa: E402
@@ -43,7 +44,7 @@ def parse_arguments() -> argparse.Namespace:
     add("--unit-build", type=directory, action="append", default=[], metavar="DIR",
         help="also run the unit tests of this build; may be repeated")
     add("--part", choices=["quick", "rest"],
-        help="without a pattern: skip the tests in tests/release_only.txt, or run those and one of each other script")
+        help="without a pattern: the short selection of `./dev test` (tests/quick.txt), or the other tests")
     add("--compile", action="store_true", help="first build what the selected tests need")
     add("-j", "--jobs", type=positive, default=3 * CPUS, metavar="N",
         help="jobs at once (default: 3 per CPU, because end-to-end tests often wait)")
@@ -69,23 +70,21 @@ def find_tests(options: argparse.Namespace) -> list[Test]:
     return tests
 
 
-def choose_tests(everything: Sequence[Test], costs: schedule.Costs, options: argparse.Namespace) -> list[Test]:
+def choose_tests(everything: Sequence[Test], options: argparse.Namespace) -> list[Test]:
     if options.patterns or is_full_run():
         return catalog.select(everything, options.patterns)
-    tests = catalog.without_listed(everything, options.tests_dir / "full_only.txt")
-    if options.part is None:
-        return tests
-    quick = catalog.without_listed(tests, options.tests_dir / "release_only.txt")
-    return quick if options.part == "quick" else catalog.rest_after(quick, tests, costs)
+    return catalog.part_of_ci(everything, options.part, options.tests_dir)
 
 
 def build_step(build: Path, targets: Sequence[str]) -> Test:
     command = ("env", "GLIBC_TUNABLES=glibc.malloc.hugetlb=1", "ninja", "-C", str(build), f"-j{CPUS}", *targets)
-    return Test(f"build/{build.name}", command=command, background=True)
+    return Test(f"build/{build.name}", build, tuple(targets), command=command, background=True)
 
 
 def build_now(step: Test, report: Report) -> bool:
     print(f"\n== {step.name}", flush=True)
+    assert step.build
+    build_time.announce(step.build, step.targets)
     wall, cpu = time.monotonic(), sum(os.times()[2:4])
     with subprocess.Popen(step.command) as ninja:
         try:
@@ -99,7 +98,7 @@ def build_now(step: Test, report: Report) -> bool:
 
 def plan_builds(tests: Sequence[Test], jobs: list[Job], options: argparse.Namespace) -> tuple[list[Test], list[Job]]:
     """The builds that come first, and all jobs. A full run compiles the unit builds while the scripts run."""
-    if options.patterns:
+    if options.patterns or (options.part == "quick" and not is_full_run()):
         needed = {build: sorted({target for test in tests if test.build == build for target in test.targets})
                   for build in (options.build, *options.unit_build)}
         return [build_step(build, targets) for build, targets in needed.items() if targets], jobs
@@ -165,7 +164,7 @@ def main() -> int:
     costs_file, times_file = options.tests_dir / "costs.tsv", options.build / "test-times.tsv"
     everything = find_tests(options)
     costs = schedule.read_costs(costs_file)
-    tests = choose_tests(everything, costs, options)
+    tests = choose_tests(everything, options)
     if options.list:
         print("\n".join(test.name for test in tests))
     elif options.update_costs:

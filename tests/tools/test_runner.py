@@ -171,24 +171,30 @@ class RunnerTest(unittest.TestCase):
         (self.dir / "main/build.ninja").touch()
         options = ("--compile", "--unit-build", self.dir / "side")
         self.run_tests(*options, "unit_good", status=0, last_line="1 passed, 0 failed")
+        (self.dir / "release_only.txt").write_text("unit_broken\n")
+        with mock.patch.dict(os.environ, TEST_VARIANTS=""):
+            self.run_tests(*options, "--part", "quick", status=0, last_line="1 passed, 0 failed")
         self.assertIn("not run: see build/side", self.run_tests(*options, status=1, last_line="0 passed, 3 failed"))
 
-    def test_the_two_parts_have_all_tests_and_the_rest_has_one_of_each_script(self):
+    def test_each_test_of_a_script_is_in_exactly_one_part(self):
         def part(name):
             with mock.patch.dict(os.environ, TEST_VARIANTS=""):
                 return [test.rpartition("_")[2] for test in self.run_tests("--list", "--part", name, status=0).split()]
 
         self.script("""
-            PROGRAM = "clusterctl"
             class A(unittest.TestCase):
                 def test_one(self): pass
                 def test_two(self): pass
             """)
         (self.dir / "main/CTestTestfile.cmake").write_text("add_test(few_seeds true)\n")
-        (self.dir / "costs.tsv").write_text("e2e/test_a.A.test_two\t1\t1\n")
-        self.assertEqual((part("quick"), part("rest")), (["one", "two", "seeds"], ["two", "seeds"]))
-        (self.dir / "release_only.txt").write_text("test_one\n")
+        self.assertEqual((part("quick"), part("rest")), (["seeds"], ["one", "two", "seeds"]))
+        (self.dir / "quick.txt").write_text("test_two\n")
         self.assertEqual((part("quick"), part("rest")), (["two", "seeds"], ["one", "seeds"]))
+        (self.dir / "release_only.txt").write_text("few_seeds\ntest_two\n")
+        self.assertEqual((part("quick"), part("rest")), (["two"], ["one", "seeds"]))
+        (self.dir / "quick.txt").write_text("test_renamed\n")
+        with mock.patch.dict(os.environ, TEST_VARIANTS=""):
+            self.assertIn("quick.txt: no test matches 'test_renamed'", self.run_tests("--part", "quick", status=64))
 
     def test_new_costs_keep_those_of_another_build(self):
         (self.dir / "main/CTestTestfile.cmake").write_text("add_test(new true)\n")

@@ -9,7 +9,6 @@ from collections.abc import Iterable, Sequence
 from pathlib import Path
 
 from .model import SUPPORT, TOP, Test, UsageError
-from .schedule import Costs
 
 WORKER = Path(__file__).with_name("worker.py")
 SCRIPTS = ("*/test_*.py", "e2e/*/test_*.py", "check_naming_install.py")
@@ -89,37 +88,42 @@ def _ctest_folder(build: Path, folder: Path, unit_only: bool) -> Iterable[Test]:
 def select(tests: Sequence[Test], patterns: Sequence[str]) -> list[Test]:
     """The tests whose name contains a pattern; all of them if there is no pattern."""
     for pattern in patterns:
-        if not any(_matches(test.name, pattern) for test in tests):
+        if not any(matches(test.name, pattern) for test in tests):
             raise UsageError(f"no test matches '{pattern}'; --list prints the names of all tests")
-    return [test for test in tests if not patterns or any(_matches(test.name, one) for one in patterns)]
+    return [test for test in tests if not patterns or any(matches(test.name, one) for one in patterns)]
 
 
-def without_listed(tests: Sequence[Test], listing: Path) -> list[Test]:
-    """The tests that no pattern in the file selects. It has one pattern on each line, and may be missing."""
+def patterns_in(listing: Path) -> list[str]:
+    """The file has one pattern on each line, and may be missing."""
     lines = listing.read_text().splitlines() if listing.exists() else []
-    patterns = [line for line in lines if line and not line.startswith("#")]
+    return [line for line in lines if line and not line.startswith("#")]
+
+
+def listed(tests: Sequence[Test], listing: Path) -> set[Test]:
+    """The tests that the file's patterns select. Each pattern must select one."""
+    patterns = patterns_in(listing)
     try:
-        listed = {test.name for test in select(tests, patterns)} if patterns else set()
+        return set(select(tests, patterns)) if patterns else set()
     except UsageError as error:
         raise UsageError(f"{listing}: {error}") from None
-    return [test for test in tests if test.name not in listed]
 
 
-def rest_after(quick: Sequence[Test], tests: Sequence[Test], costs: Costs) -> list[Test]:
-    """What the optimized build runs: the tests that `quick` lacks, its ctest tests, and one of each other script.
+def part_of_ci(everything: Sequence[Test], part: str | None, lists: Path) -> list[Test]:
+    """The tests of a run without --full: all of them, or one part.
 
-    That one is the script's costliest, which does the most. A script that needs no built program is not repeated.
+    A test of a script belongs to one part: to `quick` if quick.txt lists it, and otherwise to `rest`. The ctest tests
+    differ from build to build, so `rest` has all of its build's, and `quick` those that release_only.txt lacks.
     """
-    chosen = set(tests) - {test for test in quick if test.script}
-    covered = {test.script for test in chosen}
-    for test in sorted(quick, key=lambda test: -costs.get(test.name, (0.0, 0.0))[1]):
-        if test.targets and test.script not in covered:
-            chosen.add(test)
-            covered.add(test.script)
-    return [test for test in tests if test in chosen]
+    left_out = listed(everything, lists / "full_only.txt")
+    if part is not None:
+        quick = listed(everything, lists / "quick.txt")
+        left_out |= {test for test in everything if test.script and (test in quick) != (part == "quick")}
+    if part == "quick":
+        left_out |= {test for test in listed(everything, lists / "release_only.txt") if not test.script}
+    return [test for test in everything if test not in left_out]
 
 
-def _matches(name: str, pattern: str) -> bool:
+def matches(name: str, pattern: str) -> bool:
     if pattern.endswith(".py"):  # the path of a script
         pattern = pattern.rpartition("tests/")[2].removesuffix("py")
     return fnmatch.fnmatchcase(name, f"*{pattern}*")
