@@ -173,7 +173,7 @@ class DocumentLoader {
     const Result<std::string> text = machine_.files.read(file);
     Node root;
     if (!text) reportFile(file, named_at, text.error().message);
-    if (!text || !parseYaml(withLineFeeds(*text), file, root, problems_, &tags_)) return {};
+    if (!text || !parseYaml(plainLines(*text), file, root, problems_, &tags_)) return {};
     if (!root.isMap())
       problems_.add(root.where(), "this is not a Compose file", "expected a map with `services`");
     return root;

@@ -107,6 +107,11 @@ Result<const Manifest*> Inventory::service(std::string_view name) const {
                 name);
   if (name == kIngressService)
     return fail(Code::kBadInput, "there is no service \"{}\"; add `ingress` to cluster.yaml", name);
+  if (is_partial)
+    return fail(Code::kBadInput,
+                "cannot look up \"{}\" while a manifest in {} has errors; 'clusterctl validate' "
+                "lists them",
+                printable(name), directory);
   std::vector<std::string> known;
   for (const auto& [other, application] : applications) known.push_back(other.str());
   for (const auto& [other, manifest] : services) known.push_back(other.str());

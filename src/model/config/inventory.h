@@ -139,6 +139,7 @@ struct Inventory {
   std::map<ServiceName, Manifest> services;  // with the processes of applications
   std::map<ServiceName, Application> applications;
   std::map<std::string, Template> templates;
+  bool is_partial = false;  // it lacks the services whose manifests have errors
 
   // Where views are written: any, or those that show this service. The ingress counts as a view of
   // each service that has a route.

@@ -138,9 +138,13 @@ std::string shellVariableIn(const std::string& text) {
 
 class ServiceChecker {
  public:
-  ServiceChecker(const Inventory& inventory, const Manifest& manifest, Problems& problems,
-                 Problems& warnings)
-      : inventory_(inventory), manifest_(manifest), problems_(problems), warnings_(warnings) {}
+  ServiceChecker(const Inventory& inventory, const Manifest& manifest, bool services_read,
+                 Problems& problems, Problems& warnings)
+      : inventory_(inventory),
+        manifest_(manifest),
+        services_read_(services_read),
+        problems_(problems),
+        warnings_(warnings) {}
 
   void check() {
     checkGroup();
@@ -148,7 +152,7 @@ class ServiceChecker {
     checkSpread();
     checkSchedule();
     checkDependencies();
-    checkLinkTargets(inventory_, manifest_, problems_, warnings_);
+    checkLinkTargets(inventory_, manifest_, services_read_, problems_, warnings_);
     checkConfigTemplates();
     checkPorts();
     checkSecrets();
@@ -206,7 +210,7 @@ class ServiceChecker {
         problems_.add(item.where(),
                       fmt::format("depends_on: {} is a job and has no endpoints", item.text()),
                       "remove it from depends_on");
-      if (other != nullptr || !item.isScalar()) continue;
+      if (other != nullptr || !item.isScalar() || !services_read_) continue;
       problems_.add(
           item.where(),
           fmt::format("depends_on: there is no service \"{}\"", printable(item.text())),
@@ -333,6 +337,7 @@ class ServiceChecker {
 
   const Inventory& inventory_;
   const Manifest& manifest_;
+  const bool services_read_;
   Problems& problems_;
   Problems& warnings_;
 };
@@ -405,13 +410,13 @@ void checkUnusedTemplates(const Inventory& inventory, Problems& warnings) {
 void checkInventory(const Inventory& inventory, bool services_read, Problems& problems,
                     Problems& warnings) {
   for (const auto& [name, manifest] : inventory.services)
-    ServiceChecker(inventory, manifest, problems, warnings).check();
+    ServiceChecker(inventory, manifest, services_read, problems, warnings).check();
   const Variables variables = variablesOf(inventory, nullptr);
   checkSecretVariables(inventory.secrets, variables, problems);
   checkCycles(inventory, problems);
   checkSharedPorts(inventory, warnings);
-  checkUnusedTemplates(inventory, warnings);
   if (!services_read) return;
+  checkUnusedTemplates(inventory, warnings);
   for (const auto& [name, manifest] : inventory.services)
     for (Problem& one : findShadowedSettings(inventory, manifest)) warnings.add(std::move(one));
   checkSecretNames(inventory.secrets, keysOf(variables), "variable", "add it to vars", problems);

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <map>
+#include <set>
 
 #include "base/digest.h"
 #include "model/core/node.h"
@@ -79,16 +80,27 @@ class Loader {
  private:
   // Nothing when what is wrong lies in cluster.yaml, whoever found it.
   std::optional<Inventory> usablePart(const std::vector<Problem>& problems) const {
-    Inventory usable = inventory_;
+    std::set<std::string> bad_files;
     for (const Problem& problem : problems) {
       const std::string& file = problem.where.file;
       if (isInFolder(file, "templates")) continue;
       if (!isInFolder(file, "services")) return std::nullopt;
-      std::erase_if(usable.services,
-                    [&](const auto& one) { return one.second.where.file == file; });
-      std::erase_if(usable.applications,
-                    [&](const auto& one) { return one.second.source.where().file == file; });
+      bad_files.insert(file);
     }
+    const auto is_missing = [&](const ServiceName& name) {
+      return !inventory_.services.contains(name);
+    };
+    for (const auto& [name, manifest] : inventory_.services)
+      if (std::ranges::any_of(manifest.depends_on, is_missing) ||
+          std::ranges::any_of(manifest.links, is_missing, &ServiceLink::target))
+        bad_files.insert(manifest.where.file);
+    Inventory usable = inventory_;
+    usable.is_partial = !bad_files.empty();
+    std::erase_if(usable.services,
+                  [&](const auto& one) { return bad_files.contains(one.second.where.file); });
+    std::erase_if(usable.applications, [&](const auto& one) {
+      return bad_files.contains(one.second.source.where().file);
+    });
     return usable;
   }
 

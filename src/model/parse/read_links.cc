@@ -102,10 +102,11 @@ std::vector<ServiceLink> readLinks(const Node& node, Problems& problems) {
   return links;
 }
 
-void checkLinkTargets(const Inventory& inventory, const Manifest& manifest, Problems& problems,
-                      Problems& warnings) {
+void checkLinkTargets(const Inventory& inventory, const Manifest& manifest, bool services_read,
+                      Problems& problems, Problems& warnings) {
   for (const ServiceLink& link : manifest.links) {
     const Manifest* target = inventory.findService(link.target);
+    if (target == nullptr && !services_read) continue;
     if (target == nullptr) {
       std::vector<std::string> services;
       for (const auto& [name, other] : inventory.services) services.push_back(name.str());

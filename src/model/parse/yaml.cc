@@ -356,6 +356,14 @@ void readDocuments(std::string_view bytes, const std::string& file, Node& root, 
   }
 }
 
+// YAML takes a CR without an LF for a line break too, but the library does not.
+std::string withoutBareReturns(std::string_view bytes) {
+  std::string text(bytes);
+  for (size_t at = text.find('\r'); at != std::string::npos; at = text.find('\r', at + 1))
+    if (text[at + 1] != '\n') text[at] = '\n';
+  return text;
+}
+
 }  // namespace
 
 bool parseYaml(std::string_view bytes, const std::string& file, Node& root, Problems& problems,
@@ -364,7 +372,8 @@ bool parseYaml(std::string_view bytes, const std::string& file, Node& root, Prob
   root = Node({file, 1, 1}, Node::Scalar{});
   constexpr std::string_view kByteOrderMark = "\xEF\xBB\xBF";
   while (bytes.starts_with(kByteOrderMark)) bytes.remove_prefix(kByteOrderMark.size());
-  if (checkBytes(bytes, file, problems)) readDocuments(bytes, file, root, problems, tags);
+  const std::string text = withoutBareReturns(bytes);
+  if (checkBytes(text, file, problems)) readDocuments(text, file, root, problems, tags);
   return problems.size() == before;
 }
 

@@ -100,6 +100,30 @@ TEST_CASE("a service that cannot be read makes no mistake of cluster.yaml, which
   CHECK(loadInventory(files, "inv").problems.size() == 2);
 }
 
+TEST_CASE("a manifest that cannot be read is reported alone") {
+  const std::string rest = "place: {group: spare}\nrun: [x]\n";
+  const std::string db =
+      "service: db\nports: {main: auto}\nconfig: [{template: t, path: p}]\n" + rest;
+  for (const std::string& wrong : {db + "env: {A: b\n", db + "\tuser: x\n", db + "user: \"x\n"}) {
+    const MemoryFiles files(
+        {{"inv/cluster.yaml", kCluster},
+         {"inv/templates/t", "text"},
+         {"inv/services/db.yaml", wrong},
+         {"inv/services/api.yaml",
+          "service: api\ndepends_on: [db]\nenv: {DB: '{{#services.db}}x{{/services.db}}'}\n" +
+              rest},
+         {"inv/services/web.yaml",
+          "service: web\nconnect: {db: db}\nenv: {DB: '{{connect.db.port}}'}\n" + rest}});
+    const LoadedInventory loaded = loadInventory(files, "inv");
+    for (const Problem& one : loaded.problems)
+      CHECK_MESSAGE(one.where.file == "inv/services/db.yaml", one.text());
+    CHECK(textOf(loaded.warnings).empty());
+    REQUIRE(loaded.usable);
+    CHECK(loaded.usable->services.empty());
+    CHECK(loaded.usable->service("db").error().message.find("has errors") != std::string::npos);
+  }
+}
+
 TEST_CASE("names that files refer to must exist, with the nearest suggested") {
   CHECK(manifestProblems("service: s\nplace: {group: solver}\nrun: [x]\n") ==
         "inv/services/s.yaml:2:16: place.group: there is no group \"solver\"; did you mean "

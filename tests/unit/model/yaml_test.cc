@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include <algorithm>
+
 #include "model/core/node.h"
 #include "model/core/utf8.h"
 
@@ -31,6 +33,17 @@ bool refused(std::string_view bytes, std::string_view with) {
 }
 
 }  // namespace
+
+TEST_CASE("a bare CR ends a line, as an LF does") {
+  for (const std::string lines :
+       {"# note\na: 1 # note\nb:\n  - x\n\n  - y\n", "a: |\n  x\n\n  y\nb: 1", "a: \"x\n  y\"\n",
+        "a: 1\na: 2\n", "a: 1\nb: \x01\n"}) {
+    std::string returns = lines;
+    std::ranges::replace(returns, '\n', '\r');
+    CHECK(read(returns) == read(lines));
+  }
+  CHECK(read("a: 1\rb: \"\\r\"\r\nc: 3\n") == R"({"a":"1","b":"\r","c":"3"})");
+}
 
 TEST_CASE("scalars keep their text") {
   CHECK(read("version: 1.10") == R"({"version":"1.10"})");
