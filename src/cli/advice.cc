@@ -8,6 +8,7 @@
 
 #include "cli/command.h"
 #include "cli/remote/dispatch.h"
+#include "cli/remote/token_session.h"
 #include "transport/shell_quote.h"
 
 namespace cctl::cli {

@@ -10,6 +10,7 @@
 #include "cli/help/reference.h"
 #include "cli/leave.h"
 #include "cli/remote/dispatch.h"
+#include "cli/remote/token_session.h"
 #include "cli/terminal/output.h"
 #include "cli/version_option.h"
 #include "model/core/habits.h"

@@ -5,7 +5,7 @@
 
 #include "base/file.h"
 #include "cli/format/report.h"
-#include "cli/remote/dispatch.h"
+#include "cli/remote/token_session.h"
 #include "model/config/master_service.h"
 #include "model/core/node_set.h"
 #include "ops/artifacts/host_releases.h"

@@ -1,21 +1,15 @@
 #include "cli/remote/dispatch.h"
 
-#include <cstdlib>
 #include <nlohmann/json.hpp>
 
 #include "base/typed_time.h"
 #include "cli/format/report.h"
 #include "cli/remote/remote_deploy.h"
 #include "cli/remote/remote_run.h"
-#include "ops/state/api_tokens.h"
+#include "cli/remote/token_session.h"
 
 namespace cctl::cli {
 namespace {
-
-std::string variableOrEmpty(const char* name) {
-  const char* value = std::getenv(name);
-  return value == nullptr ? "" : value;
-}
 
 bool needsOnlyStore(const std::string& command) {
   return command == "release add" || command == "release sign" || command == "release list" ||
@@ -27,16 +21,6 @@ bool contactsNoHost(const std::string& command) {
       "help", "version", "init", "validate", "hosts", "release verify", "release build"};
   return kCommands.contains(command) || command.starts_with("completion") ||
          needsOnlyStore(command);
-}
-
-Result<std::string> tokenOfEnvironment() {
-  std::string token = variableOrEmpty("CLUSTERCTL_TOKEN");
-  token.erase(token.find_last_not_of(" \r\n") + 1);
-  if (ops::looksLikeApiToken(token)) return token;
-  return fail(
-      Code::kUsage,
-      "CLUSTERCTL_SERVER is set, but CLUSTERCTL_TOKEN is {}; 'clusterctl token add' creates one",
-      token.empty() ? "empty" : "not a token");
 }
 
 serve::CommandCall callOfLine(const Context& context, const ParsedLine& line) {
@@ -94,7 +78,7 @@ Result<int> runThroughMaster(Context& context, const ParsedLine& line, Remote& r
 // With -i, the user means that inventory's cluster, and the master may serve another.
 Result<void> checkServerOfInventory(Context& context) {
   CCTL_TRY(const Inventory* inventory, asUsage(context.inventory()));
-  CCTL_TRY(const TokenSession session, askTokenSession(context));
+  CCTL_TRY(const TokenSession session, tokenSession(context));
   if (session.cluster == inventory->cluster) return {};
   return fail(Code::kUsage,
               "CLUSTERCTL_SERVER chooses the cluster \"{}\", but --inventory "
@@ -103,24 +87,6 @@ Result<void> checkServerOfInventory(Context& context) {
 }
 
 }  // namespace
-
-Result<TokenSession> askTokenSession(Context& context) {
-  CCTL_TRY(const auto urls, parseServerUrls(variableOrEmpty("CLUSTERCTL_SERVER")));
-  CCTL_TRY(const std::string token, tokenOfEnvironment());
-  MasterClient masters(urls, token, context.progress());
-  const auto make = [](bool /*again*/) { return http::ClientRequest{"GET", "session"}; };
-  const Result<Json> answer = masters.send({.make = make, .cancel = &context.cancel()});
-  if (!answer) return fail(answer.error());
-  try {
-    return TokenSession{.cluster = answer->at("cluster").get<std::string>(),
-                        .services = answer->value("services", std::set<std::string>()),
-                        .settings = answer->value("settings", false)};
-  } catch (const Json::exception& error) {
-    return fail(Code::kError, "the master's answer is invalid: {}", jsonProblem(error));
-  }
-}
-
-bool isServerSet() { return !variableOrEmpty("CLUSTERCTL_SERVER").empty(); }
 
 bool worksWithToken(const std::vector<std::string>& words) {
   const std::string command = fmt::format("{}", fmt::join(words, " "));
@@ -137,11 +103,10 @@ Result<int> runWithServer(Context& context, const ParsedLine& line) {
                 "deploy, rollback, restart, migrate, drain, data backup, release push, status, "
                 "logs and history",
                 command);
-  if (line.globals.inventory != Globals().inventory) CCTL_CHECK(checkServerOfInventory(context));
-  CCTL_TRY(const auto urls, parseServerUrls(variableOrEmpty("CLUSTERCTL_SERVER")));
-  CCTL_TRY(const std::string token, tokenOfEnvironment());
+  CCTL_TRY(const ServerLogin login, loginOfEnvironment());
   context.setRemote(std::shared_ptr<Remote>(
-      new Remote{{urls, token, context.progress()}, callOfLine(context, line)}));
+      new Remote{{login.urls, login.token, context.progress()}, callOfLine(context, line)}));
+  if (line.globals.inventory != Globals().inventory) CCTL_CHECK(checkServerOfInventory(context));
   try {
     return runThroughMaster(context, line, *context.remote());
   } catch (const Json::exception& error) {

@@ -7,9 +7,9 @@
 #include "cli/commands/release_image.h"
 #include "cli/exit_codes.h"
 #include "cli/format/report.h"
-#include "cli/remote/dispatch.h"
 #include "cli/remote/job_checkout.h"
 #include "cli/remote/remote_run.h"
+#include "cli/remote/token_session.h"
 #include "cli/remote/upload_source.h"
 #include "ops/artifacts/release_source.h"
 #include "ops/artifacts/throttle.h"
@@ -100,7 +100,7 @@ Result<void> trimOwnStore(Context& context, MasterClient& masters, const Invento
 Result<int> deployStored(Context& context, Remote& remote, const Inventory& inventory,
                          const ReleaseInfo& info) {
   // The master may serve another cluster than the inventory's.
-  const Result<TokenSession> session = askTokenSession(context);
+  const Result<TokenSession> session = tokenSession(context);
   if (!session) return changeThroughMaster(context, remote);
   std::ignore = release::recordStoreUses(inventory.releases, session->cluster, info.service,
                                          {info.version.str()}, release::EarlierUses::kKeep);
@@ -136,7 +136,7 @@ std::optional<ops::GitCommit> runningCommitInCluster(Context& context, MasterCli
 Result<void> addJobSettings(Context& context, Remote& remote, const ServiceName& name) {
   const Inventory* inventory = context.inventory().value_or(nullptr);
   if (inventory == nullptr || !inventory->hasService(name)) return {};
-  const Result<TokenSession> session = askTokenSession(context);
+  const Result<TokenSession> session = tokenSession(context);
   if (!session && session.error().code == Code::kUnreachable) return fail(session.error());
   // After another error, the master refuses a deploy that needs the settings.
   if (!session || !session->settings) return {};

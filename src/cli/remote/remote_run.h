@@ -1,8 +1,11 @@
 // Has a master run a command, and shows its progress and output as if it ran here.
 #pragma once
 
+#include <optional>
+
 #include "cli/context.h"
 #include "cli/remote/master_client.h"
+#include "cli/remote/token_session.h"
 #include "serve/api/remote_command.h"
 
 namespace cctl::cli {
@@ -10,6 +13,7 @@ namespace cctl::cli {
 struct Remote {
   MasterClient masters;
   serve::CommandCall call;
+  std::optional<TokenSession> session{};  // see tokenSession()
 };
 
 // A read or a dry run. `upload_header` is for a dry run of deploy.

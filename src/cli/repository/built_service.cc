@@ -4,7 +4,7 @@
 #include <map>
 
 #include "base/file.h"
-#include "cli/remote/dispatch.h"
+#include "cli/remote/token_session.h"
 #include "cli/repository/work_tree.h"
 
 namespace cctl::cli {
@@ -65,7 +65,7 @@ Result<std::string> chooseBuiltService(Context& context) {
   if (builds.empty())
     return fail(Code::kUsage, "SERVICE is required, because no manifest has `build`");
   if (builds.size() > 1 && isServerSet()) {
-    const Result<TokenSession> session = askTokenSession(context);
+    const Result<TokenSession> session = tokenSession(context);
     if (session)
       preferBuilds(builds, [&](const auto& one) { return session->services.contains(one.first); });
     else if (context.remote() != nullptr)  // `release build` needs neither a token nor a master
