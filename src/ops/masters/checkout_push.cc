@@ -1,6 +1,7 @@
 #include "ops/masters/checkout_push.h"
 
 #include <algorithm>
+#include <functional>
 #include "model/config/master_service.h"
 #include "ops/core/command_snapshot.h"
 #include "ops/masters/authorized_keys.h"
@@ -168,13 +169,21 @@ Result<void> sendJobSettingsOnce(Operation& operation, const Inventory& deployed
   return publishBundle(operation, operation, record, current, bundle);
 }
 
+// Repeats `send` while other commands replace the bundle. Its argument says whether it is the first
+// attempt.
+Result<void> sendUntilUncontested(const std::function<Result<void>(bool)>& send) {
+  Result<void> done = send(true);
+  for (int i = 1; i < kMostBundleAttempts && !done && done.error().code == Code::kConflict; ++i)
+    done = send(false);
+  return done;
+}
+
 }  // namespace
 
 Result<void> sendCheckout(Operation& operation, Operation& observer, const Sent& sent) {
   if (!operation.secrets.runs_sources) return {};
-  Result<void> done = sendOnce(operation, observer, sent);
-  for (int i = 1; i < kMostBundleAttempts && !done && done.error().code == Code::kConflict; ++i)
-    done = sendOnce(operation, operation, sent);
+  Result<void> done = sendUntilUncontested(
+      [&](bool is_first) { return sendOnce(operation, is_first ? observer : operation, sent); });
   if (!done && done.error().code == Code::kRefused && sent.settings != CheckoutUse::kNone &&
       !sent.services.empty())
     std::ignore = sendCheckout(operation, operation, {CheckoutUse::kNone, sent.services});
@@ -190,9 +199,8 @@ void sendJobSettings(const Operation& operation, const Inventory& deployed,
                              ? Result<GitCommit>(*settings.job.commit)
                              : fail(Code::kNotFound, "it is not in a git repository");
   job.reached("send settings");
-  Result<void> done = sendJobSettingsOnce(job, deployed, settings);
-  for (int i = 1; i < kMostBundleAttempts && !done && done.error().code == Code::kConflict; ++i)
-    done = sendJobSettingsOnce(job, deployed, settings);
+  const Result<void> done = sendUntilUncontested(
+      [&](bool /*is_first*/) { return sendJobSettingsOnce(job, deployed, settings); });
   if (!done)
     job.warnOnce(
         settings.application.str(),
