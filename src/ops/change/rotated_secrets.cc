@@ -1,11 +1,11 @@
 #include "ops/change/rotated_secrets.h"
 
 #include "model/render/secret_uses.h"
+#include "ops/core/as_written.h"
 #include "ops/core/checkout.h"
 #include "ops/core/digest_keys.h"
 #include "ops/core/secret_values.h"
 #include "ops/core/value_keepers.h"
-#include "ops/plan/settings_marks.h"
 #include "ops/plan/targets.h"
 #include "ops/state/history.h"
 #include "ops/state/open_change.h"
@@ -49,27 +49,6 @@ Result<SecretValues> valuesInEffect(Operation& operation, const ServiceName& own
   setting.values = stagedRevision(desired);
   CCTL_TRY(RolloutValues staged, recordedValues(operation, setting, {}, DeployHooks::kInclude));
   return std::move(staged.secrets);
-}
-
-// Whether the process already runs with this manifest and these variables.
-Result<bool> runsAsWritten(Operation& operation, const Inventory& inventory,
-                           const Manifest& manifest) {
-  CCTL_TRY(const Desired desired, readDesired(operation.registers, manifest.service));
-  if (desired.spec_digest.empty()) return true;
-  if (!hasSettingsOf(inventory, manifest, deployedTarget(desired))) return false;
-  const std::vector<VariableSet> own = usedVariables(inventory, manifest);
-  if (own.empty()) return true;
-  const std::vector<HostName> hosts = hostsOf(placementOf(manifest.service, desired));
-  CCTL_TRY(const RolloutValues deployed, recordedValues(operation,
-                                                        {.inventory = &inventory,
-                                                         .manifest = &manifest,
-                                                         .values = deployedTarget(desired).values},
-                                                        hosts));
-  return std::ranges::all_of(hosts, [&](const HostName& host) {
-    const VariableSet* now = variablesOf(own, host);
-    const VariableSet* then = variablesOf(deployed.variables, host);
-    return now != nullptr && (then == nullptr || now->facts == then->facts);
-  });
 }
 
 // Only `apply SERVICE` goes back to a replaced secret, and only if it asks for nothing else: no

@@ -4,6 +4,7 @@
 #include <unistd.h>
 
 #include <cstdlib>
+#include <filesystem>
 
 #include "base/file.h"
 #include "base/subprocess.h"
@@ -48,6 +49,7 @@ struct SourceReader {
   const CancelToken* cancel;
   const SecretAccess& access;
   std::function<void(const std::string&)> warn = [](const std::string&) {};
+  bool may_wait = true;  // for a command or a pipe
 
   Result<std::string> secret(const std::string& name, const SecretSource& source) const {
     const std::lock_guard lock(access.resolved->mutex);
@@ -104,10 +106,13 @@ struct SourceReader {
     } else if (!path.starts_with('/')) {
       path = directory + "/" + path;
     }
+    if (std::error_code ignored; !may_wait && !std::filesystem::is_regular_file(path, ignored))
+      return fail(Code::kBadInput, "it is not a regular file");
     return readFile(path, kLongestSecretSource);
   }
 
   Result<std::string> output(const std::vector<std::string>& command) const {
+    if (!may_wait) return fail(Code::kBadInput, "it is a command");
     SubprocessRequest request;
     request.argv = {"/bin/sh", "-c", R"(CDPATH= cd -- "$1" && shift && exec "$@")", "sh",
                     directory};
@@ -158,6 +163,16 @@ Result<std::string> readSecret(const std::string& name, const SecretSource& sour
                                const std::string& directory, const CancelToken* cancel) {
   const SecretAccess access;
   return SourceReader{directory.empty() ? "." : directory, cancel, access}.secret(name, source);
+}
+
+Result<std::string> readSecretAtHand(const std::string& name, const SecretSource& source,
+                                     const std::string& directory) {
+  const SecretAccess access;
+  const SourceReader reader{.directory = directory.empty() ? "." : directory,
+                            .cancel = nullptr,
+                            .access = access,
+                            .may_wait = false};
+  return reader.secret(name, source);
 }
 
 }  // namespace cctl::ops

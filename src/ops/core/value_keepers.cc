@@ -96,8 +96,8 @@ RolloutValues valuesOfDeploy(const RunSetting& setting) {
   return values;
 }
 
-Result<RolloutValues> recordedValues(Operation& operation, const RunSetting& setting,
-                                     const std::vector<HostName>& hosts, DeployHooks hooks) {
+Result<RolloutValues> valuesOnHosts(Operation& operation, const RunSetting& setting,
+                                    const std::vector<HostName>& hosts) {
   const Manifest& manifest = *setting.manifest;
   RolloutValues values{setting.values};
   const auto lacks_variables = [&] {
@@ -125,8 +125,14 @@ Result<RolloutValues> recordedValues(Operation& operation, const RunSetting& set
       if (!lacks_variables()) break;
     }
   }
-  CCTL_TRY(values.secrets, secretsFor(operation, *setting.inventory, manifest, SecretsFrom::kHosts,
-                                      hooks, values.secrets));
+  return values;
+}
+
+Result<RolloutValues> recordedValues(Operation& operation, const RunSetting& setting,
+                                     const std::vector<HostName>& hosts, DeployHooks hooks) {
+  CCTL_TRY(RolloutValues values, valuesOnHosts(operation, setting, hosts));
+  CCTL_TRY(values.secrets, secretsFor(operation, *setting.inventory, *setting.manifest,
+                                      SecretsFrom::kHosts, hooks, values.secrets));
   return values;
 }
 

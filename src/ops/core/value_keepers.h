@@ -16,6 +16,9 @@ RolloutValues valuesOfDeploy(const RunSetting& setting);
 [[nodiscard]] Result<RolloutValues> recordedValues(Operation& operation, const RunSetting& setting,
                                                    const std::vector<HostName>& hosts,
                                                    DeployHooks hooks = DeployHooks::kSkip);
+// The same with only what hosts have of that revision, so secrets may be missing.
+[[nodiscard]] Result<RolloutValues> valuesOnHosts(Operation& operation, const RunSetting& setting,
+                                                  const std::vector<HostName>& hosts);
 
 struct ValueSurvey {
   std::string revision{};   // for the deploy: a recorded one with the same values, or a new one

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "model/render/secret_uses.h"
+#include "ops/core/as_written.h"
 #include "ops/core/difference.h"
 #include "ops/core/render_context.h"
 #include "ops/core/secret_reader.h"
@@ -39,21 +40,15 @@ Result<protocol::GenerationSpec> renderInPlaceOf(Operation& operation, const Man
                      running);
 }
 
-bool needsCommand(const SecretSource& source) {
-  return source.kind == SecretSource::Kind::kCommand ||
-         std::ranges::any_of(source.collections, needsCommand);
-}
-
-// A secret keeps its running value if its source is absent, or may ask for a passphrase.
+// A secret keeps its running value if its source is absent, or may wait for a person.
 SecretValues secretsAtHand(const Operation& operation, const Manifest& manifest,
                            const protocol::GenerationSpec& running) {
   const Inventory& inventory = operation.inventory();
   SecretValues values = secretsInFacts(running.facts);
   const SecretSources needed = neededSecrets(inventory, manifest, DeployHooks::kSkip);
   for (const auto& [name, source] : needed)
-    if (!needsCommand(source))
-      if (const auto value = readSecret(name, source, inventory.directory, operation.cancel))
-        values[name] = *value;
+    if (const auto value = readSecretAtHand(name, source, inventory.directory))
+      values[name] = *value;
   values.merge(placeholderSecrets(needed));
   return values;
 }
@@ -67,10 +62,9 @@ Result<std::vector<std::string>> findUnappliedEdits(Operation& operation, const 
     if (const Difference found = differenceOf(running, *fresh); !found.empty())
       return found.reasons;
   // An edit of `place` or `route` changes no instance.
-  CCTL_TRY(const Desired desired, readDesired(operation.registers, manifest.service));
-  if (desired.spec_digest.empty() ||
-      desired.spec_digest == specDigest(operation.inventory(), manifest, Version(desired.version)))
-    return {};
+  CCTL_TRY(const bool is_applied,
+           runsAsWritten(operation, operation.inventory(), manifest, placed.host));
+  if (is_applied) return {};
   return std::vector<std::string>{"manifest"};
 }
 

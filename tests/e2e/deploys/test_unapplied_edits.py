@@ -1,6 +1,7 @@
 """`restart` and `render` say when the inventory differs from the running instance."""
 
 import json
+import os
 import unittest
 from pathlib import Path
 
@@ -41,6 +42,15 @@ class UnappliedEdits(Scenarios):
         self.key.with_name("asked").unlink()
         self.assertNotIn("warning", self.c.run("restart", "api").stderr)
         self.assertFalse(self.key.with_name("asked").exists())
+
+    @real_hosts
+    def test_a_restart_does_not_open_a_named_pipe(self):
+        self.deploy_with("piped", {"file": "../key"})
+        self.key.unlink()
+        self.addCleanup(self.key.unlink)
+        os.mkfifo(self.key)
+        self.c.edit("piped", "amber", "green")
+        self.assertIn("COLOR", self.c.run("restart", "piped").stderr)
 
 
 if __name__ == "__main__":
