@@ -6,35 +6,18 @@
 #include "base/digest.h"
 #include "model/config/pinned_inputs.h"
 #include "model/config/spec.h"
-#include "model/parse/flatten.h"
-#include "model/parse/merge.h"
 #include "model/render/render.h"
 #include "model/render/secret_uses.h"
 #include "ops/core/digest_keys.h"
 #include "ops/core/git.h"
-#include "ops/core/past_inventories.h"
 #include "ops/masters/inventory_commit.h"
 #include "ops/state/superseded.h"
+#include "ops/state/template_history.h"
 
 namespace cctl::ops {
 namespace {
 
-constexpr std::string_view kInventoryFolder = "inventory/";
-
 bool hasCheckout(const Operation& operation) { return operation.secrets.runs_sources; }
-
-// Each operator may have their own login and release store.
-Node::Map sharedSettings(const Inventory& inventory) {
-  return withoutKeys(inventory.source, {"ssh", "releases"}).members();
-}
-
-CheckoutFiles filesOfCheckout(const Inventory& inventory) {
-  CheckoutFiles files;
-  for (auto& [path, text] : flattenInventory(inventory))
-    files[std::string(kInventoryFolder) + path] = std::move(text);
-  files[kClusterFile] = writeYaml(Node(inventory.source.where(), sharedSettings(inventory)));
-  return files;
-}
 
 // A process may have had a manifest of its own.
 std::set<std::string> filesOfServices(const Inventory& inventory,
@@ -51,105 +34,11 @@ std::set<std::string> filesOfServices(const Inventory& inventory,
   return names;
 }
 
-bool isOwnChange(const Operation& operation, const ContentHistory& known) {
-  return known.isByPerson(operation.identity) || known.isByPipeline(operation.identity);
-}
-
 // The jobs of a pipeline get the same variables, but each runner has its own files and programs.
 bool isFromEnvironment(const SecretSource& source) {
   return source.kind == SecretSource::Kind::kEntry
              ? std::ranges::all_of(source.collections, isFromEnvironment)
              : source.kind == SecretSource::Kind::kEnv;
-}
-
-bool isNewContent(const ContentHistory& known, const std::string& digest) {
-  return known.digest != digest && std::ranges::count(known.earlier, digest) == 0;
-}
-
-// A checkout that descends from the commit of a change has reverted it on purpose.
-bool hasSeenChange(Operation& operation, const std::string& name, const ContentHistory& known) {
-  if (known.commit.empty() || !name.starts_with(kInventoryFolder)) return false;
-  const Result<GitCommit>& own = inventoryCommit(operation);
-  if (!own || own->id == known.commit) return own && own->uncommitted;
-  CheckoutState& state = *operation.checkout;
-  const std::lock_guard lock(state.mutex);
-  const auto [answer, is_new] = state.ancestors.try_emplace(known.commit);
-  if (is_new) answer->second = gitContains(operation.inventory(), known.commit, operation.cancel);
-  return answer->second;
-}
-
-struct CommittedVersion {
-  std::string digest;
-  WallTime at;
-};
-
-// The versions of a file in the checkout's latest commits, newest first. Empty if git cannot tell.
-std::vector<CommittedVersion> committedVersionsOf(Operation& operation, const DigestKey& key,
-                                                  const std::string& name) {
-  const Inventory& inventory = operation.inventory();
-  CheckoutState& state = *operation.checkout;
-  const std::lock_guard lock(state.mutex);
-  if (!state.logs.contains(name))
-    state.logs[name] = gitLogOf(inventory, name.substr(kInventoryFolder.size()), operation.cancel);
-  std::vector<CommittedVersion> versions;
-  for (const GitCommit& commit : state.logs.at(name)) {
-    if (!state.past.contains(commit.id))
-      state.past[commit.id] = loadPastInventory(inventory, commit.id, operation.cancel)
-                                  .map(filesOfCheckout)
-                                  .value_or(CheckoutFiles());
-    if (const CheckoutFiles& files = state.past.at(commit.id); !files.empty())
-      versions.push_back(
-          {files.contains(name) ? keyedDigest(key.secret, name, files.at(name)) : "", commit.at});
-  }
-  return versions;
-}
-
-// Whether git shows the checkout's version, then the cluster's, and then a return. That needs no
-// recorded commit, which a squashed merge loses. A return from before the cluster's change does
-// not count, because a colleague has made that change again.
-bool isProvenRevert(Operation& operation, const DigestKey& key, const std::string& name,
-                    const ContentHistory& known, const std::string& own) {
-  const auto changed = std::chrono::floor<std::chrono::seconds>(known.at);
-  if (!name.starts_with(kInventoryFolder)) return false;
-  const Result<GitCommit>& head = inventoryCommit(operation);
-  if (!head || (!head->uncommitted && head->at < changed)) return false;
-  const std::vector<CommittedVersion> versions = committedVersionsOf(operation, key, name);
-  const auto undone = std::ranges::find(versions, known.digest, &CommittedVersion::digest);
-  return std::ranges::count(undone, versions.end(), own, &CommittedVersion::digest) > 0 &&
-         (undone == versions.begin() || std::prev(undone)->at >= changed);
-}
-
-// Whether the checkout's edit of a file starts from another version than a colleague has applied. A
-// squashed merge brings that version without its commit. On one machine, people may share a
-// checkout.
-bool hasDiverged(Operation& operation, const DigestKey& key, const std::string& name,
-                 const ContentHistory& known) {
-  const std::string person = known.by.substr(0, known.by.find(" ("));
-  if (known.digest.empty() || !name.starts_with(kInventoryFolder) ||
-      isOwnChange(operation, known) ||
-      (known.commit.empty() && person.ends_with("@" + operation.identity.machine)) ||
-      !inventoryCommit(operation) || inventoryCommit(operation)->id == known.commit ||
-      hasSeenChange(operation, name, known))
-    return false;
-  const std::vector<CommittedVersion> versions = committedVersionsOf(operation, key, name);
-  return !versions.empty() &&
-         std::ranges::count(versions, known.digest, &CommittedVersion::digest) == 0;
-}
-
-ContentHistories findUnseenChanges(Operation& operation, const DigestKey& key,
-                                   const ContentMemory& memory, const ContentDigests& digests) {
-  ContentHistories found = findSuperseded(memory, digests);
-  std::erase_if(found, [&](const auto& one) {
-    const auto& [name, known] = one;
-    return hasSeenChange(operation, name, known) ||
-           isProvenRevert(operation, key, name, known, digests.at(name));
-  });
-  for (const auto& [name, known] : memory.entries)
-    if (const auto own = digests.find(name);
-        own != digests.end() && isNewContent(known, own->second) && !own->second.empty() &&
-        hasDiverged(operation, key, name, known))
-      found[name] = known;
-  return found;
 }
 
 std::string cleanCommit(Operation& operation) {
@@ -168,14 +57,48 @@ ContentDigests digestsOf(const CheckoutFiles& contents, const DigestKey& key,
   return digests;
 }
 
+TemplateDigests digestsOfTemplates(const Inventory& inventory, const ContentDigests& digests) {
+  TemplateDigests templates;
+  for (const auto& [service, manifest] : inventory.services)
+    for (const std::string& file : templatesOf(inventory, service))
+      if (const auto found = digests.find("inventory/templates/" + file); found != digests.end())
+        templates[inventory.applicationOf(service)].insert(*found);
+  return templates;
+}
+
+using ApplicationFilter = std::function<bool(const ServiceName&, const std::string& file)>;
+
+// A template that the checkout uses is compared with what each application that `counts` has had.
+ContentHistories findUnseenFiles(Operation& operation, const DigestKey& key,
+                                 const ContentMemory& memory, ContentDigests digests,
+                                 const ApplicationFilter& counts) {
+  ContentHistories found;
+  for (const auto& [application, templates] : digestsOfTemplates(operation.inventory(), digests)) {
+    ContentMemory own;
+    for (const auto& [file, digest] : templates) {
+      digests.erase(file);
+      if (counts(application, file))
+        own.entries[file] = historyOfTemplate(memory, application, file);
+    }
+    found.merge(findUnseenChanges(operation, key, own, templates));
+  }
+  found.merge(findUnseenChanges(operation, key, memory, digests));
+  return found;
+}
+
+// Only the templates of the application of `service` count.
 Result<ContentHistories> findOutdated(Operation& operation, const ServiceName& owner,
-                                      const CheckoutFiles& contents) {
+                                      const CheckoutFiles& contents,
+                                      const ServiceName& service = {}) {
   if (!hasCheckout(operation) || contents.empty()) return ContentHistories();
   CCTL_TRY(const ContentMemory memory, readContentMemory(operation.registers, owner));
   if (memory.key_id.empty()) return ContentHistories();
   CCTL_TRY(const DigestKey key, findDigestKey(operation, memory.key_id));
   if (key.id != memory.key_id) return ContentHistories();
-  return findUnseenChanges(operation, key, memory, digestsOf(contents, key, memory));
+  const ServiceName own = operation.inventory().applicationOf(service);
+  return findUnseenFiles(
+      operation, key, memory, digestsOf(contents, key, memory),
+      [&](const ServiceName& application, const std::string&) { return application == own; });
 }
 
 // False if the cluster cannot tell.
@@ -198,11 +121,15 @@ Result<void> recordContents(
   return updateContentMemory(
       operation.registers, owner, [&](ContentMemory& memory) -> Result<void> {
         CCTL_TRY(const DigestKey key, findDigestKey(operation, memory.key_id));
-        ContentMemory next = key.id == memory.key_id ? memory : ContentMemory{key.id};
-        ContentDigests digests = digestsOf(contents, key, next);
-        select(key, next, digests);
-        rememberContents(next, digests, operation.identity, operation.runtime().wall(),
-                         [&] { return owner.empty() ? cleanCommit(operation) : ""; });
+        const ContentMemory before = key.id == memory.key_id ? memory : ContentMemory{key.id};
+        ContentDigests digests = digestsOf(contents, key, before);
+        const TemplateDigests templates = digestsOfTemplates(operation.inventory(), digests);
+        select(key, before, digests);
+        const WallTime now = operation.runtime().wall();
+        const auto commit = [&] { return owner.empty() ? cleanCommit(operation) : ""; };
+        ContentMemory next = before;
+        rememberContents(next, digests, operation.identity, now, commit);
+        rememberTemplates(before, next, templates, digests, operation.identity, now, commit);
         if (next != memory && (storeDigestKey(operation, key) || key.id == memory.key_id))
           memory = std::move(next);
         return {};
@@ -229,8 +156,8 @@ std::vector<std::string> addSettingDigests(const Inventory& inventory, const Dig
   return changed;
 }
 
-// And one for each manifest with its templates, which a job can name without sending them.
-std::string specEntryOf(const ServiceName& name) { return "spec/" + name.str(); }
+// And one for each manifest with its templates, and for its variables. A job can name those without
+// sending them.
 std::string variablesEntryOf(const ServiceName& name) { return "vars/" + name.str(); }
 
 Result<bool> wasRecorded(Operation& operation, const std::string& entry, const ServiceName& name,
@@ -334,7 +261,8 @@ Result<void> warnOfUndoing(Operation& operation, const ServiceName& service,
   if (!hasCheckout(operation)) return {};
   const Inventory& inventory = operation.inventory();
   const std::set<std::string> own = filesOfServices(inventory, {service});
-  CCTL_TRY(const ContentHistories files, findOutdated(operation, {}, filesOfCheckout(inventory)));
+  CCTL_TRY(const ContentHistories files,
+           findOutdated(operation, {}, filesOfCheckout(inventory), service));
   for (const auto& [name, known] : files) {
     const Manifest* manifest = inventory.findService(service);
     if (own.contains(name) || (name == kClusterFile && use == CheckoutUse::kRestore))
@@ -400,7 +328,11 @@ Result<std::set<std::string>> recordCheckout(Operation& operation, const Sent& s
     if (for_masters == nullptr)
       std::erase_if(digests,
                     [&](const auto& one) { return isServiceFile(one.first) && stays(one); });
-    kept = outdated = findUnseenChanges(operation, key, memory, digests);
+    // A template that is sent stays as it is for the applications that are not.
+    const auto counts = [&](const ServiceName& application, const std::string& file) {
+      return is_sent(manifestFileOf(application)) || !is_sent(file);
+    };
+    kept = outdated = findUnseenFiles(operation, key, memory, digests, counts);
     std::erase_if(kept, std::not_fn(stays));
     std::erase_if(digests, stays);
     addSpecDigests(operation.inventory(), key, digests);
@@ -503,7 +435,8 @@ Result<bool> hasMissedManifest(Operation& operation, const ServiceName& applicat
 Result<ChangesOfOthers> findReplacedFiles(Operation& operation, const Manifest& manifest) {
   const Inventory& inventory = operation.inventory();
   std::set<std::string> used = filesOfServices(inventory, {manifest.service});
-  CCTL_TRY(ContentHistories outdated, findOutdated(operation, {}, filesOfCheckout(inventory)));
+  CCTL_TRY(ContentHistories outdated,
+           findOutdated(operation, {}, filesOfCheckout(inventory), manifest.service));
   if (outdated.contains(kClusterFile)) {
     CCTL_TRY(const bool matters, differsInSharedInputs(operation, manifest));
     if (matters) used.insert(kClusterFile);

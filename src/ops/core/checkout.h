@@ -9,12 +9,9 @@
 
 #include "model/core/secrets.h"
 #include "ops/core/operation.h"
+#include "ops/core/unseen_changes.h"
 
 namespace cctl::ops {
-
-// Contents by the names that a bundle gives them.
-using CheckoutFiles = std::map<std::string, std::string>;
-inline constexpr char kClusterFile[] = "inventory/cluster.yaml";
 
 // Whether it is a manifest or a template. All other files belong to cluster.yaml.
 bool isServiceFile(const std::string& name);

@@ -32,13 +32,15 @@ std::string unsealedField(const Json& entry, const char* field, const char* seal
 
 JsonText encodeContentMemory(const ContentMemory& memory) {
   Json entries = Json::object();
-  for (const auto& [name, one] : memory.entries)
+  for (const auto& [name, one] : memory.entries) {
     entries[name] = {{"digest", one.digest},
                      {"by", one.by},
                      {"at", formatTime(one.at)},
                      {"earlier", one.earlier},
                      {"commit", sealedWith(one.digest, one.commit)},
                      {"pipeline", sealedWith(formatTime(one.at), one.pipeline)}};
+    if (!one.spec.empty()) entries[name]["spec"] = one.spec;
+  }
   return {dumpJson({{"format", kSupersededFormat}, {"key", memory.key_id}, {"entries", entries}})};
 }
 
@@ -54,7 +56,8 @@ Result<ContentMemory> decodeContentMemory(const protocol::RegisterValue& stored)
                               parseTime(one.at("at").get<std::string>()).value_or(WallTime()),
                               one.at("earlier").get<std::vector<std::string>>(),
                               unsealedField(one, "commit", "digest"),
-                              unsealedField(one, "pipeline", "at")};
+                              unsealedField(one, "pipeline", "at"),
+                              one.value("spec", "")};
     return memory;
   } catch (const Json::exception& error) {
     return fail(Code::kCorrupt, "register superseded: {}", jsonProblem(error));
@@ -92,20 +95,25 @@ ContentHistories findSuperseded(const ContentMemory& memory, const ContentDigest
   return found;
 }
 
+void rememberContent(ContentHistory& known, const std::string& digest, const Identity& by,
+                     WallTime at, const std::function<std::string()>& commit) {
+  if (known.digest == digest) return;
+  std::erase(known.earlier, digest);
+  known.earlier.insert(known.earlier.begin(), std::exchange(known.digest, digest));
+  known.earlier.resize(std::min(known.earlier.size(), kMostEarlierContents));
+  known.commit = commit();
+  known.by = by.text();
+  known.pipeline = by.pipeline;
+  known.at = at;
+}
+
 void rememberContents(ContentMemory& memory, const ContentDigests& digests, const Identity& by,
                       WallTime at, const std::function<std::string()>& commit) {
-  for (const auto& [name, digest] : digests) {
-    ContentHistory& known = memory.entries[name];
-    if (known.digest == digest) continue;
-    std::erase(known.earlier, digest);
-    known.earlier.insert(known.earlier.begin(), std::exchange(known.digest, digest));
-    known.earlier.resize(std::min(known.earlier.size(), kMostEarlierContents));
-    known.commit = commit();
-    known.by = by.text();
-    known.pipeline = by.pipeline;
-    known.at = at;
-  }
+  for (const auto& [name, digest] : digests)
+    rememberContent(memory.entries[name], digest, by, at, commit);
 }
+
+std::string specEntryOf(const ServiceName& name) { return "spec/" + name.str(); }
 
 std::string supersededKey(const ServiceName& service) {
   return service.empty() ? "superseded" : "superseded/" + service.str();

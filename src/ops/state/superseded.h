@@ -20,6 +20,7 @@ struct ContentHistory {
   std::vector<std::string> earlier{};  // newest first
   std::string commit{};                // a git commit that has the current content, if one is known
   std::string pipeline{};              // see Identity
+  std::string spec{};                  // see template_history.h
 
   // The same login on the same machine, in any job.
   bool isByPerson(const Identity& who) const;
@@ -43,8 +44,13 @@ std::string keyedDigest(const std::string& key, const std::string& name,
 // Pure. Those of `digests` that the cluster has had, and has replaced.
 ContentHistories findSuperseded(const ContentMemory& memory, const ContentDigests& digests);
 // Pure. Makes them the current contents.
+void rememberContent(ContentHistory& known, const std::string& digest, const Identity& by,
+                     WallTime at, const std::function<std::string()>& commit);
 void rememberContents(ContentMemory& memory, const ContentDigests& digests, const Identity& by,
                       WallTime at, const std::function<std::string()>& commit);
+
+// The entry for the manifest of a service or an application together with its templates.
+std::string specEntryOf(const ServiceName& name);
 
 // The empty name stands for the inventory's files.
 std::string supersededKey(const ServiceName& service);

@@ -1,0 +1,126 @@
+#include "ops/core/unseen_changes.h"
+
+#include <algorithm>
+#include <chrono>
+#include <iterator>
+#include <mutex>
+#include <vector>
+
+#include "model/parse/flatten.h"
+#include "model/parse/merge.h"
+#include "ops/core/git.h"
+#include "ops/core/past_inventories.h"
+#include "ops/masters/inventory_commit.h"
+
+namespace cctl::ops {
+namespace {
+
+// A checkout that descends from the commit of a change has reverted it on purpose.
+bool hasSeenChange(Operation& operation, const std::string& name, const ContentHistory& known) {
+  if (known.commit.empty() || !name.starts_with(kInventoryFolder)) return false;
+  const Result<GitCommit>& own = inventoryCommit(operation);
+  if (!own || own->id == known.commit) return own && own->uncommitted;
+  CheckoutState& state = *operation.checkout;
+  const std::lock_guard lock(state.mutex);
+  const auto [answer, is_new] = state.ancestors.try_emplace(known.commit);
+  if (is_new) answer->second = gitContains(operation.inventory(), known.commit, operation.cancel);
+  return answer->second;
+}
+
+struct CommittedVersion {
+  std::string digest;
+  WallTime at;
+};
+
+// The versions of a file in the checkout's latest commits, newest first. Empty if git cannot tell.
+std::vector<CommittedVersion> committedVersionsOf(Operation& operation, const DigestKey& key,
+                                                  const std::string& name) {
+  const Inventory& inventory = operation.inventory();
+  CheckoutState& state = *operation.checkout;
+  const std::lock_guard lock(state.mutex);
+  if (!state.logs.contains(name))
+    state.logs[name] = gitLogOf(inventory, name.substr(kInventoryFolder.size()), operation.cancel);
+  std::vector<CommittedVersion> versions;
+  for (const GitCommit& commit : state.logs.at(name)) {
+    if (!state.past.contains(commit.id))
+      state.past[commit.id] = loadPastInventory(inventory, commit.id, operation.cancel)
+                                  .map(filesOfCheckout)
+                                  .value_or(CheckoutFiles());
+    if (const CheckoutFiles& files = state.past.at(commit.id); !files.empty())
+      versions.push_back(
+          {files.contains(name) ? keyedDigest(key.secret, name, files.at(name)) : "", commit.at});
+  }
+  return versions;
+}
+
+// Whether git shows the checkout's version, then the cluster's, and then a return. That needs no
+// recorded commit, which a squashed merge loses. A return from before the cluster's change does
+// not count, because a colleague has made that change again.
+bool isProvenRevert(Operation& operation, const DigestKey& key, const std::string& name,
+                    const ContentHistory& known, const std::string& own) {
+  const auto changed = std::chrono::floor<std::chrono::seconds>(known.at);
+  if (!name.starts_with(kInventoryFolder)) return false;
+  const Result<GitCommit>& head = inventoryCommit(operation);
+  if (!head || (!head->uncommitted && head->at < changed)) return false;
+  const std::vector<CommittedVersion> versions = committedVersionsOf(operation, key, name);
+  const auto undone = std::ranges::find(versions, known.digest, &CommittedVersion::digest);
+  return std::ranges::count(undone, versions.end(), own, &CommittedVersion::digest) > 0 &&
+         (undone == versions.begin() || std::prev(undone)->at >= changed);
+}
+
+// Whether the checkout's edit of a file starts from another version than a colleague has applied. A
+// squashed merge brings that version without its commit. On one machine, people may share a
+// checkout.
+bool hasDiverged(Operation& operation, const DigestKey& key, const std::string& name,
+                 const ContentHistory& known) {
+  const std::string person = known.by.substr(0, known.by.find(" ("));
+  if (known.digest.empty() || !name.starts_with(kInventoryFolder) ||
+      isOwnChange(operation, known) ||
+      (known.commit.empty() && person.ends_with("@" + operation.identity.machine)) ||
+      !inventoryCommit(operation) || inventoryCommit(operation)->id == known.commit ||
+      hasSeenChange(operation, name, known))
+    return false;
+  const std::vector<CommittedVersion> versions = committedVersionsOf(operation, key, name);
+  return !versions.empty() &&
+         std::ranges::count(versions, known.digest, &CommittedVersion::digest) == 0;
+}
+
+}  // namespace
+
+Node::Map sharedSettings(const Inventory& inventory) {
+  return withoutKeys(inventory.source, {"ssh", "releases"}).members();
+}
+
+CheckoutFiles filesOfCheckout(const Inventory& inventory) {
+  CheckoutFiles files;
+  for (auto& [path, text] : flattenInventory(inventory))
+    files[std::string(kInventoryFolder) + path] = std::move(text);
+  files[kClusterFile] = writeYaml(Node(inventory.source.where(), sharedSettings(inventory)));
+  return files;
+}
+
+bool isOwnChange(const Operation& operation, const ContentHistory& known) {
+  return known.isByPerson(operation.identity) || known.isByPipeline(operation.identity);
+}
+
+bool isNewContent(const ContentHistory& known, const std::string& digest) {
+  return known.digest != digest && std::ranges::count(known.earlier, digest) == 0;
+}
+
+ContentHistories findUnseenChanges(Operation& operation, const DigestKey& key,
+                                   const ContentMemory& memory, const ContentDigests& digests) {
+  ContentHistories found = findSuperseded(memory, digests);
+  std::erase_if(found, [&](const auto& one) {
+    const auto& [name, known] = one;
+    return hasSeenChange(operation, name, known) ||
+           isProvenRevert(operation, key, name, known, digests.at(name));
+  });
+  for (const auto& [name, known] : memory.entries)
+    if (const auto own = digests.find(name);
+        own != digests.end() && isNewContent(known, own->second) && !own->second.empty() &&
+        hasDiverged(operation, key, name, known))
+      found[name] = known;
+  return found;
+}
+
+}  // namespace cctl::ops

@@ -1,0 +1,31 @@
+// Finds the changes that the cluster has recorded and that a checkout lacks. The checkout's git
+// history tells an outdated file from a revert, and an edit from a fork.
+#pragma once
+
+#include <map>
+#include <string>
+#include <string_view>
+
+#include "ops/core/digest_keys.h"
+#include "ops/state/superseded.h"
+
+namespace cctl::ops {
+
+inline constexpr std::string_view kInventoryFolder = "inventory/";
+inline constexpr char kClusterFile[] = "inventory/cluster.yaml";
+
+// Contents by the names that a bundle gives them.
+using CheckoutFiles = std::map<std::string, std::string>;
+CheckoutFiles filesOfCheckout(const Inventory& inventory);
+// The keys of cluster.yaml that all operators share. Each may have their own login and release
+// store.
+Node::Map sharedSettings(const Inventory& inventory);
+
+bool isOwnChange(const Operation& operation, const ContentHistory& known);
+bool isNewContent(const ContentHistory& known, const std::string& digest);
+
+// `digests` are those of the checkout's contents.
+ContentHistories findUnseenChanges(Operation& operation, const DigestKey& key,
+                                   const ContentMemory& memory, const ContentDigests& digests);
+
+}  // namespace cctl::ops
