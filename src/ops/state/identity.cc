@@ -51,7 +51,7 @@ std::string ciJob(const Environment& env) {
   if (std::string job = azureJob(env); !job.empty()) return job;
   constexpr std::array kJobVariables = {"CI_JOB_URL",       "BUILD_URL",     "BUILDKITE_BUILD_URL",
                                         "CIRCLE_BUILD_URL", "CI_BUILD_LINK", "DRONE_BUILD_LINK",
-                                        "BUILD_NUMBER"};
+                                        "CI_PIPELINE_URL",  "BUILD_NUMBER"};
   for (const char* name : kJobVariables)
     if (auto value = env(name); value && !value->empty()) return *value;
   return "";
@@ -76,6 +76,8 @@ std::string ciRepository(const Environment& env, const std::string& job) {
                            "BUILDKITE_REPO", "CIRCLE_REPOSITORY_URL", "CI_REPO_URL", "CI_REPO",
                            "DRONE_REPO", "BITBUCKET_REPO_FULL_NAME", "TRAVIS_REPO_SLUG", "GIT_URL"})
     if (const auto value = env(name); value && !value->empty()) return withoutCredentials(*value);
+  // With its GitHub App or with GitLab, CircleCI sets no URL of the repository.
+  if (const auto id = env("CIRCLE_PROJECT_ID"); id && !id->empty()) return "circleci:" + *id;
   return "";
 }
 

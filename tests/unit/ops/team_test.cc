@@ -10,6 +10,7 @@
 #include "ops/state/lock.h"
 #include "ops/state/lock_queue.h"
 #include "ops/state/superseded.h"
+#include "ops/state/template_history.h"
 #include "protocol/runs.h"
 #include "registry/refused_login.h"
 #include "sim/ops/scenarios.h"
@@ -140,12 +141,54 @@ TEST_CASE("team: the variables of a CI job name its pipeline") {
         "https://lab.test/a/b");
   CHECK(identity_with({{"CI", "true"}, {"GIT_URL", "https://job:token@git.test/b"}}).pipeline ==
         "https://git.test/b");
+  CHECK(identity_with({{"CIRCLE_PROJECT_ID", "4f1c"}}).pipeline.empty());
+  CHECK(
+      identity_with({{"CI", "true"}, {"CIRCLE_PROJECT_ID", "4f1c"}, {"CIRCLE_REPOSITORY_URL", ""}})
+          .pipeline == "circleci:4f1c");
+  const ops::Identity woodpecker =
+      identity_with({{"CI_PIPELINE_URL", "https://ci.test/repos/7/pipeline/8"},
+                     {"CI_REPO_URL", "https://git.test/b"}});
+  CHECK(woodpecker.ci_job == "https://ci.test/repos/7/pipeline/8");
+  CHECK(woodpecker.pipeline == "https://git.test/b");
   const auto job_of = [&](const char* name) {
     return identity_with({{"GITHUB_REPOSITORY", name}, {"GITHUB_RUN_ID", "7"}});
   };
   const ops::ContentHistory of_older_build{.by = job_of("a/shop").text()};
   CHECK(of_older_build.isByPipeline(job_of("a/shop")));
   CHECK_FALSE(of_older_build.isByPipeline(job_of("a/sho")));
+}
+
+TEST_CASE("team: a colleague's template counts only where it was deployed") {
+  World world = teamWorld();
+  world.putFile("templates/app", "old\n");
+  for (const char* name : {"shop", "staging"}) {
+    world.putService(name, "{group: all, count: 1}", "config: [{template: app, path: app}]\n");
+    mustRun(world, deploy(name, "1"));
+  }
+  World branch = world;
+  branch.putFile("templates/app", "new\n");
+  REQUIRE(
+      run(world, deploy("staging", "2"), {.inventory = branch.inventory(), .by_colleague = true})
+          .done());
+  world.editFile("services/shop.yaml", "config:", "limits: {nofile: 600}\nconfig:");
+  mustRun(world, deploy("shop", "2"));
+  CHECK(run(world, deploy("staging", "3")).error.value().code == Code::kStalePlan);
+}
+
+TEST_CASE("team: an older build's change of a template counts for the application that it sends") {
+  const std::string file = "inventory/templates/app";
+  const ServiceName shop("shop");
+  const ServiceName staging("staging");
+  const auto no_commit = [] { return std::string(); };
+  const ops::ContentDigests first{{file, "old"}, {"spec/shop", "a"}, {"spec/staging", "b"}};
+  ops::ContentMemory memory;
+  ops::rememberContents(memory, first, {}, {}, no_commit);
+  ops::rememberTemplates({}, memory, {{shop, {{file, "old"}}}, {staging, {{file, "old"}}}}, first,
+                         {}, {}, no_commit);
+  ops::rememberContents(memory, {{file, "new"}, {"spec/staging", "c"}}, {}, {}, no_commit);
+  CHECK(ops::historyOfTemplate(memory, staging, file).digest == "new");
+  CHECK(ops::historyOfTemplate(memory, shop, file).digest == "old");
+  CHECK(ops::historyOfTemplate(memory, ServiceName("blog"), file).digest.empty());
 }
 
 TEST_CASE("team: overriding a colleague's file brings back no secret") {
