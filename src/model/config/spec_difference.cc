@@ -65,4 +65,12 @@ std::vector<std::string> differingSettings(const Spec& a, const Spec& b) {
   return names;
 }
 
+SettingValues editedSettings(const Spec& before, const Spec& after) {
+  const std::map<std::string, Json> now = settingsByName(after);
+  SettingValues edits;
+  for (const auto& [name, value] : findDifferingSettings(before, after))
+    edits[name] = now.contains(name) ? dumpJson(now.at(name)) : "";
+  return edits;
+}
+
 }  // namespace cctl

@@ -154,9 +154,11 @@ Result<Seen> observeUnderLock(GroupRun& run, Change& change) {
   Result<Seen> pushed;
   const auto record_commits = [&] {
     for (const WantedService& one : run.wanted.services) {
+      const Desired& desired = placed.desired.at(one.service);
       const SpecEdit& edit = run.edits[one.service] =
-          findSpecEdit(run.operation, intentOf(placed, one), placed.desired.at(one.service));
-      recordDeployCommits(change.observer(), one, change.lease(one.service).holder().id, edit);
+          findSpecEdit(run.operation, intentOf(placed, one), desired);
+      recordDeployCommits(change.observer(), one, desired, change.lease(one.service).holder().id,
+                          edit);
     }
   };
   const auto store_specs = [&] {

@@ -7,6 +7,26 @@
 #include "ops/artifacts/privilege.h"
 
 namespace cctl::ops {
+namespace {
+
+std::string describeOtherCommit(const Check& c, const OtherCommit& other) {
+  const std::string way =
+      fmt::format("check out {}, and run 'clusterctl apply {}' there",
+                  other.running_commit.empty() ? "that version's commit"
+                                               : "commit " + other.running_commit.substr(0, 12),
+                  c.application());
+  if (other.settings.empty())
+    return fmt::format(
+        "a job deploys its settings, and yours belong to another commit than the running {}; pull, "
+        "or after a rollback, {}",
+        c.wanted.version, way);
+  return fmt::format(
+      "your edits of {} belong to a job that has failed or was rolled back, and not to the running "
+      "{}; to change a secret or another setting until a job succeeds, {}",
+      fmt::join(other.settings, ", "), c.wanted.version, way);
+}
+
+}  // namespace
 
 void colleaguesChangesStay(Check& c) {
   if (!c.seen.plan->newcomers_secrets.empty())
@@ -18,11 +38,7 @@ void colleaguesChangesStay(Check& c) {
                     fmt::format("apply {0} --set {0}={1}", c.application(), c.wanted.version)));
   };
   for (const auto& [file, change] : c.seen.plan->undone) refuse("this checkout lacks " + change);
-  if (c.seen.plan->mixes_commits)
-    refuse(
-        fmt::format("a job deploys its settings, and yours belong to another commit than the "
-                    "running {}; pull, or after a rollback, check out that version's commit",
-                    c.wanted.version));
+  if (const auto& other = c.seen.plan->other_commit) refuse(describeOtherCommit(c, *other));
 }
 
 // An upload was admitted for the masters' manifest, and a token can roll back to any earlier one.

@@ -126,8 +126,8 @@ Result<void> observeOrigin(Operation& operation, const Wanted& all, const Wanted
   if ((wanted.yields_to_colleagues || costs_outage) &&
       (!wanted.names_version || !seen.other_changes || !seen.other_changes->empty()))
     seen.undone = findReplacedFiles(operation, wanted.manifest()).value_or(ChangesOfOthers());
-  seen.mixes_commits = seen.undone.empty() && hasSettingsOfOtherCommit(operation, wanted, desired);
-  if (!seen.undone.empty() || seen.mixes_commits) return {};
+  if (seen.undone.empty()) seen.other_commit = findOtherCommit(operation, wanted, intent, desired);
+  if (!seen.undone.empty() || seen.other_commit) return {};
   if (!wanted.yields_to_colleagues)
     seen.restores_secret =
         !findReplacedSecrets(operation, wanted.service, intent.setting.context->secrets)

@@ -5,11 +5,11 @@
 #include "model/render/bundler_env.h"
 #include "ops/artifacts/source_commit.h"
 #include "ops/artifacts/specs.h"
+#include "ops/change/other_commit.h"
 #include "ops/core/observe.h"
 #include "ops/masters/inventory_commit.h"
 #include "ops/masters/job_settings.h"
 #include "ops/plan/release_order.h"
-#include "ops/plan/settings_marks.h"
 #include "ops/state/history.h"
 
 namespace cctl::ops {
@@ -74,20 +74,6 @@ Result<Texts> changesBesideVersion(Operation& operation, const WantedService& wa
   return changes;
 }
 
-bool hasSettingsOfOtherCommit(Operation& operation, const WantedService& wanted,
-                              const Desired& desired) {
-  const Inventory& inventory = *wanted.inventory;
-  if (wanted.names_version || desired.spec_digest.empty() ||
-      hasSettingsOf(inventory, wanted.manifest(), decidedSpec(desired)))
-    return false;
-  const JobFiles files =
-      compareWithLastJob(operation, inventory, inventory.applicationOf(wanted.service))
-          .value_or(JobFiles::kUnrelated);
-  return files == JobFiles::kReplaced ||
-         (files == JobFiles::kSame &&
-          wasLeftWithVersion(inventory, wanted.manifest(), desired.settings));
-}
-
 BundledValues findForeignValues(Operation& operation, const WantedService& wanted,
                                 const Desired& desired) {
   const std::string& version = wanted.version.str();
@@ -114,15 +100,21 @@ SpecEdit findSpecEdit(Operation& operation, const Intent& intent, const Desired&
   if (!edited) return {};
   if (!*edited) return {.is_undoable = setting.version.str() != desired.version};
   const auto& [before, after] = **edited;
-  return {differingSettings(before, after), !runsTheSame(before, after)};
+  return {differingSettings(before, after), !runsTheSame(before, after),
+          editedSettings(before, after)};
 }
 
-void recordDeployCommits(Operation& operation, const WantedService& wanted,
+void recordDeployCommits(Operation& operation, const WantedService& wanted, const Desired& desired,
                          const std::string& operation_id, const SpecEdit& edit) {
   DeployCommits commits{.operation = operation_id,
                         .version = wanted.version.str(),
                         .settings = edit.settings,
-                        .procfile = wanted.options.procfile.lines};
+                        .procfile = wanted.options.procfile.lines,
+                        .spec = specDigest(*wanted.inventory, wanted.manifest(), wanted.version)};
+  if (wanted.from_job && !edit.values.empty()) {
+    commits.job_from = desired.version;
+    commits.job_edits = digestsOfJobEdits(operation, edit.values);
+  }
   if (wanted.from_checkout) {
     commits.source = sourceCommitOf(wanted);
     if (wanted.from_job)

@@ -1,6 +1,7 @@
 // Where a rollout comes from: its checkout and its commits, against those of earlier rollouts.
 #pragma once
 
+#include "model/config/spec_difference.h"
 #include "ops/change/wanted.h"
 
 namespace cctl::ops {
@@ -12,11 +13,6 @@ namespace cctl::ops {
 [[nodiscard]] Result<bool> isOlderThanDeployed(Operation& operation, const WantedService& wanted,
                                                const Desired& desired);
 
-// Whether `apply` would give the running version settings that a job has replaced, or those of a
-// job that was rolled back. A new edit is neither.
-bool hasSettingsOfOtherCommit(Operation& operation, const WantedService& wanted,
-                              const Desired& desired);
-
 // The values that the release was built with, and that the manifest does not have. Empty if this
 // cluster has run the version before.
 BundledValues findForeignValues(Operation& operation, const WantedService& wanted,
@@ -26,11 +22,12 @@ BundledValues findForeignValues(Operation& operation, const WantedService& wante
 struct SpecEdit {
   std::vector<std::string> settings{};  // empty also if no reachable host has that spec
   bool is_undoable = true;              // false: a rollback would keep all that differs
+  SettingValues values{};               // of those settings
 };
 SpecEdit findSpecEdit(Operation& operation, const Intent& intent, const Desired& desired);
 
 // Before the rollout, so that the history of a failed one has them too. A failure is a warning.
-void recordDeployCommits(Operation& operation, const WantedService& wanted,
+void recordDeployCommits(Operation& operation, const WantedService& wanted, const Desired& desired,
                          const std::string& operation_id, const SpecEdit& edit);
 // After the rollout. A failure is a warning.
 void recordDeployedSecrets(Operation& operation, const WantedService& wanted,

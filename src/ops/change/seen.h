@@ -1,6 +1,7 @@
 // The result of `observe`: all that `decide` knows of the cluster.
 #pragma once
 
+#include "ops/change/other_commit.h"
 #include "ops/change/storage_edits.h"
 #include "ops/change/wanted.h"
 #include "ops/core/checkout.h"
@@ -59,7 +60,7 @@ struct SeenPlan {
   ChangesOfOthers undone{};                          // by those changes
   std::string former_repository{};  // of the deployed image, if the manifest now names another
   bool restores_secret = false;     // to a value that somebody else has replaced
-  bool mixes_commits = false;       // see hasSettingsOfOtherCommit()
+  std::optional<OtherCommit> other_commit{};  // whose settings the checkout has
   std::string newcomers_secrets{};
   BundledValues foreign_values{};
   bool is_older_release = false;

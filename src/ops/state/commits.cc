@@ -23,7 +23,10 @@ JsonText encodeCommitLog(const CommitLog& log) {
                     {"inventory", commitJson(one.inventory)},
                     {"source", sourceJson(one.source)},
                     {"settings", one.settings},
-                    {"procfile", one.procfile}});
+                    {"procfile", one.procfile},
+                    {"spec", one.spec},
+                    {"job_from", one.job_from},
+                    {"job_edits", one.job_edits}});
   return {dumpJson({{"format", kCommitsFormat}, {"deploys", list}})};
 }
 
@@ -34,10 +37,11 @@ Result<CommitLog> decodeCommitLog(const protocol::RegisterValue& stored) {
   CCTL_CHECK(refuseNewerFormat(json, kCommitsFormat, "register commits"));
   try {
     for (const Json& one : json.at("deploys"))
-      log.deploys.push_back({one.at("operation"), one.at("version"),
-                             commitFromJson(one.at("inventory")), commitFromJson(one.at("source")),
-                             one.value("settings", std::vector<std::string>()),
-                             one.value("procfile", ProcfileDigests())});
+      log.deploys.push_back(
+          {one.at("operation"), one.at("version"), commitFromJson(one.at("inventory")),
+           commitFromJson(one.at("source")), one.value("settings", std::vector<std::string>()),
+           one.value("procfile", ProcfileDigests()), one.value("spec", ""),
+           one.value("job_from", ""), one.value("job_edits", std::vector<std::string>())});
   } catch (const Json::exception& error) {
     return fail(Code::kCorrupt, "register commits: {}", jsonProblem(error));
   }

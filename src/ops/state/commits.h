@@ -57,6 +57,10 @@ struct DeployCommits {
   std::optional<GitCommit> source{};    // of the release
   std::vector<std::string> settings{};  // see differingSettings()
   ProcfileDigests procfile{};
+  std::string spec{};  // its digest; empty from builds before 0.9.0
+  // Only for a job that has sent edited settings; see change/other_commit.h.
+  std::string job_from{};                // the version that was running
+  std::vector<std::string> job_edits{};  // a keyed digest of each edit
 };
 
 struct CommitLog {

@@ -2,6 +2,7 @@
 
 import copy
 import json
+import re
 import unittest
 from pathlib import Path
 
@@ -25,12 +26,13 @@ exec sleep 9999
 class Month(SharedCluster):
     HOSTS = 1
 
-    def write_commit(self, variable, program="run", text="plain", **keys):
+    def write_commit(self, variable, program="run", text="plain", crashes=False, **keys):
         manifest = {**SHOP, "build": {}, "run": [f"bin/{program}", "{{conf_dir}}/mail"],
                     "config": [{"template": "mail", "path": "mail"}],
                     "env": {variable or "KEY": "{{secret.key}}"}, **keys}
         self.main.git("rm", "-rq", "--ignore-unmatch", "bin")
-        self.main.write({f"bin/{program}": PROGRAM.format(variable, text), "inventory/templates/mail": text,
+        self.main.write({f"bin/{program}": "#!/bin/false\n" if crashes else PROGRAM.format(variable, text),
+                         "inventory/templates/mail": text,
                          "inventory/services/shop.yaml": json.dumps(manifest)})
         (self.main.path / "bin" / program).chmod(0o755)
         self.main.commit()
@@ -103,6 +105,40 @@ class Month(SharedCluster):
         self.assertNotIn("lacks", main.run("deploy", MAIL_KEY="a-long-key").stderr)
         self.assertIn("Raise a limit", main.run("release", "list").stdout)
         larger.run("deploy")
+
+        self.change_a_secret_after_a_failed_job()
+        self.deploy_beside_a_branch_on_staging()
+
+    def change_a_secret_after_a_failed_job(self):
+        main = self.main
+        running = main.git("rev-parse", "HEAD")[:12]
+        self.merge("Use a queue", "MAIL_QUEUE", crashes=True, limits={"nofile": 500}).run("deploy", check=3)
+        refusal = main.run("apply", check=7, MAIL_KEY="a-newer-key").stderr
+        self.assertIn("env.MAIL_QUEUE", refusal)
+        self.assertEqual(re.findall(r"check out commit (\w+)", refusal)[0], running)
+        main.git("switch", "--detach", running)
+        main.run("apply", "shop", MAIL_KEY="a-newer-key")
+        variables = main.run("run", "--inside", "shop-site", "--", "env").stdout
+        self.assertEqual(re.findall("^MAIL_.*", variables, re.M), ["MAIL_HTML=a-newer-key"])
+        main.git("switch", "main")
+        main.run("apply", check=7, MAIL_KEY="a-newer-key")
+        self.ship(self.merge("Fix the queue", "MAIL_QUEUE", limits={"nofile": 500}), "MAIL_QUEUE")
+
+    def deploy_beside_a_branch_on_staging(self):
+        main = self.main
+        staging = json.loads((main.path / "inventory/services/shop.yaml").read_text())
+        main.commit({"inventory/services/staging.yaml": json.dumps({**staging, "service": "staging"})})
+        main.run("deploy", "staging", MAIL_KEY="a-newer-key")
+        token = main.run("token", "add", "preview", "--role=deploy", "--service=staging", "--settings").stdout
+        main.git("switch", "-C", "topic")
+        main.commit({"inventory/templates/mail": "experiment"})
+        self.job().run("deploy", "staging", CLUSTERCTL_TOKEN=token)
+        main.git("switch", "main")
+        self.write_commit("MAIL_QUEUE", limits={"nofile": 600})
+        self.assertNotIn("templates/mail", main.run("deploy", "shop", MAIL_KEY="a-newer-key").stderr)
+        self.assertIn("templates/mail by token:preview@",
+                      main.run("deploy", "staging", check=7, MAIL_KEY="a-newer-key").stderr)
+        self.assertEqual([one for one in self.starts() if one[0] != one[1] or one[2] != one[3]], [])
 
 
 def key_paths(schema, path=()):

@@ -31,7 +31,9 @@ std::vector<std::string> quotedIn(const Cluster& cluster, std::string text) {
     std::string command = text.substr(at, text.find('\'', at) - at);
     if (command.ends_with("VERSION"))
       command.replace(command.rfind("VERSION"), std::string::npos, "1");
-    if (wouldRun(cluster, command)) commands.push_back(std::move(command));
+    // The simulated operator has no other checkout to run a command in.
+    const bool needs_checkout = text.find(command + "' there", at) == at;
+    if (!needs_checkout && wouldRun(cluster, command)) commands.push_back(std::move(command));
   }
   return commands;
 }

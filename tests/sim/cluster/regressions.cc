@@ -90,6 +90,9 @@ constexpr Regression kRegressions[] = {
 constexpr const char* kMustConverge[] = {
     ("with installed-masters; edit setting; $ deploy web 1 --pipeline --settings; wait 300; $ "
      "deploy web 2 --lock-wait --pipeline"),
+    ("with installed-masters; edit setting; $ deploy web 3-crash --pipeline --settings; wait "
+     "30000; "
+     "edit secret; $ apply web; wait 12000; $ deploy web 2 --pipeline --settings"),
     ("with no-masters shop; cut host4; $ stop shop-worker --skip-unreachable; "
      "break host4 shop-worker"),
     "with shop history; $ rollback web; wait 20000; $ rollback shop; wait 20000; $ rollback shop",

@@ -136,6 +136,71 @@ TEST_CASE("job settings: a failed rollout leaves the masters' copy") {
   CHECK(team.mastersCopy()->bundle == before);
 }
 
+TEST_CASE("job settings: those of a failed job never reach the old code") {
+  const auto refuses = [](JobTeam& team, const std::string& name) {
+    const Outcome outcome = run(team.world, apply(), {.inventory = team.repository.inventory()});
+    INFO(outcome.text());
+    REQUIRE(outcome.error);
+    CHECK(outcome.error->code == Code::kStalePlan);
+    CHECK(outcome.error->message.find("your edits of " + name + " belong") != std::string::npos);
+    CHECK(team.running() == "1 old");
+  };
+  for (const bool is_installed : {true, false}) {
+    JobTeam team(is_installed);
+    team.repository.editFile(kJobsManifest, "MODE: old", "MODE: new");
+    REQUIRE(team.job("2-crash").verdict == Verdict::kRolledBack);
+    ::setenv("JOBS_SECRET", "second-token", 1);
+    refuses(team, "env.MODE");
+    mustRun(team.world, apply());  // from the running commit
+    CHECK(team.running("TOKEN") == "1 second-token");
+    team.repository.editFile(kJobsManifest, "MODE: new", "MODE: new, PAUSED: yes");
+    refuses(team, "env.MODE");
+    team.repository = team.world;
+    team.repository.putFile("templates/app", "new\n");
+    REQUIRE(team.job("3-crash").verdict == Verdict::kRolledBack);
+    refuses(team, "template app");
+    team.world.editFile(kJobsManifest, "MODE: old", "MODE: other");
+    mustRun(team.world, apply());
+    CHECK(team.running() == "1 other");
+  }
+}
+
+TEST_CASE("job settings: those of a failed job can be applied on purpose, or to a later version") {
+  JobTeam team;
+  const World before = team.world;
+  team.repository.editFile(kJobsManifest, "MODE: old", "MODE: new");
+  const RunOptions pulled{.inventory = team.repository.inventory()};
+  REQUIRE(team.job("2-crash").verdict == Verdict::kRolledBack);
+  SUBCASE("with --set") {
+    const auto set = [](ops::ApplyRequest& request) {
+      request.versions[ServiceName("web")] = Version("1");
+    };
+    REQUIRE(run(team.world, applyWith(set), pulled).done());
+    CHECK(team.running() == "1 new");
+  }
+  SUBCASE("after another job") {
+    team.repository = before;
+    team.pass("3");
+    REQUIRE(run(team.world, apply(), pulled).done());
+    CHECK(team.running() == "3 new");
+  }
+}
+
+TEST_CASE("job settings: a job's template blocks only the deploys of its own application") {
+  for (const bool is_installed : {true, false}) {
+    JobTeam team(is_installed);
+    team.repository.putFile("templates/app", "new\n");
+    team.pass("2");
+    team.world.editFile("services/api.yaml", "config:", "limits: {nofile: 600}\nconfig:");
+    const Outcome other = run(team.world, deploy("api", "2"));
+    REQUIRE_MESSAGE(other.done(), other.text());
+    CHECK_FALSE(other.warned("templates/app"));
+    const Outcome own = run(team.world, deploy("web", "3"));
+    REQUIRE(own.error);
+    CHECK(own.error->message.find("templates/app by token:ci@") != std::string::npos);
+  }
+}
+
 TEST_CASE("job settings: a crash after the rollout loses none, and the next job ends the work") {
   for (const char* step : {"send settings", "replace bundle"}) {
     JobTeam team;
