@@ -126,9 +126,9 @@ AnswerEvidence AnswerWatch::gatherEvidence() {
   AnswerEvidence evidence = tally_.evidence();
   if (rejectsAll(evidence) && !rejection_ && fresh_) {
     visitOld();
-    rejection_ = describeRejection(*old_statuses_, visitRoutes(run_, *fresh_));
+    rejection_ = findRejection(*old_statuses_, visitRoutes(run_, *fresh_));
   }
-  evidence.rejects_route = rejection_ && !rejection_->empty();
+  evidence.rejects_route = rejection_ && rejection_->is_fault;
   return evidence;
 }
 
@@ -157,14 +157,20 @@ Result<void> AnswerWatch::judge(Progress& progress) {
       hangs     ? fmt::format("a new instance has answered no request for {}, unlike the old ones",
                               humanDuration(evidence.hanging_for))
       : rejects ? fmt::format("all {} answers of the new instances had a 4xx status; {}",
-                              evidence.fresh.rejected, *rejection_)
+                              evidence.fresh.rejected, rejection_->text)
                 : sharesText(evidence.fresh, evidence.old);
   if (evidence.fresh.total > 0) progress.results.shares = shares;
   const std::string& service = run_.service().str();
   const std::string advice = fmt::format("see 'clusterctl logs {}'", service);
   if (is_worse && (!run_.manifest().stateful || run_.manifest().overlaps()))
     return fail(Code::kFailed, "{}: {}; {}", service, shares, advice);
-  if (!rejects && rejectsAll(evidence) && 4 * evidence.old.rejected < evidence.old.succeeded)
+  const bool asks_for_login = rejection_ && !rejection_->text.empty() && !rejection_->is_fault;
+  if (asks_for_login && rejectsAll(evidence))
+    operation.warnOnce(service,
+                       fmt::format("all answers of the new instances had a 4xx status; {}. "
+                                   "A new login can cause that, so the rollout goes on; {}",
+                                   rejection_->text, advice));
+  else if (!rejects && rejectsAll(evidence) && 4 * evidence.old.rejected < evidence.old.succeeded)
     operation.warnOnce(service,
                        "all answers of the new instances had a 4xx status. A scanner can cause "
                        "that, so the rollout goes on; " +

@@ -33,7 +33,7 @@ class AnswerWatch {
   std::optional<Running> old_;  // an instance of each version, for trial visits
   std::optional<Running> fresh_;
   std::optional<RouteStatuses> old_statuses_;
-  std::optional<std::string> rejection_;  // see describeRejection(); set once both were visited
+  std::optional<Rejection> rejection_;  // set once both were visited
   const Timer clock_;
   bool has_counted_ = false;
   bool has_warned_ = false;

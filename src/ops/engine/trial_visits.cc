@@ -63,13 +63,18 @@ RouteStatuses visitRoutes(const Execution& run, const Running& instance) {
   return statuses;
 }
 
-std::string describeRejection(const RouteStatuses& old, const RouteStatuses& fresh) {
-  for (const auto& [address, before] : old)
-    if (before >= 200 && before < 500 && fresh.contains(address) && fresh.at(address) / 100 == 4 &&
-        fresh.at(address) != before)
-      return fmt::format("a GET of {} gets {} from the new version, and {} from the old one",
-                         address, fresh.at(address), before);
-  return "";
+Rejection findRejection(const RouteStatuses& old, const RouteStatuses& fresh) {
+  Rejection found;
+  for (const auto& [address, before] : old) {
+    const int now = fresh.contains(address) ? fresh.at(address) : 0;
+    if (before < 200 || before >= 500 || now / 100 != 4 || now == before) continue;
+    found = {
+        .text = fmt::format("a GET of {} gets {} from the new version, and {} from the old one",
+                            address, now, before),
+        .is_fault = before < 400 || (now != 401 && now != 403)};
+    if (found.is_fault) break;
+  }
+  return found;
 }
 
 Result<void> checkPastRedirect(const Execution& run, const Running& instance,

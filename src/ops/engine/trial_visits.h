@@ -11,8 +11,13 @@ Running instanceAt(const Endpoint& endpoint);
 using RouteStatuses = std::map<std::string, int>;
 RouteStatuses visitRoutes(const Execution& run, const Running& instance);
 
-// Pure. Names a route that the old version accepts and the new one rejects, or is empty.
-std::string describeRejection(const RouteStatuses& old, const RouteStatuses& fresh);
+// A route to which the new version answers with a 4xx, and the old one does not, or with another.
+struct Rejection {
+  std::string text{};     // empty: there is none
+  bool is_fault = false;  // false: another 4xx has become 401 or 403, as when an API gains a login
+};
+// Pure. It prefers a fault.
+Rejection findRejection(const RouteStatuses& old, const RouteStatuses& fresh);
 
 // A framework may redirect to HTTPS before any of the application's code runs. If the readiness
 // check has passed with such an `answer`, this asks again with HTTPS and the site's name. It fails

@@ -137,6 +137,18 @@ class ScannerTest(TroubleCase):
             self.assertIn("A scanner can cause that", self.c.run("deploy", "web", "2").stderr)
 
 
+class LoginTest(TroubleCase):
+    def test_an_api_without_a_front_page_can_gain_a_login(self):
+        self.deploy(1)
+        for version, status in ("2", "404 if b' / ' in request"), ("3", "401 if b'/healthz' not in request"):
+            self.c.release("web", version, {"bin/echo": SERVER.replace("500 if is_bad", status)})
+        self.c.run("deploy", "web", "2")
+        with contextlib.closing(self.connect()) as connection:
+            self.assertEqual({fetch(connection, SHOP, "/orders").status for _ in range(30)}, {200})
+        with self.visitors("/orders"):
+            self.assertRegex(self.c.run("deploy", "web", "3").stderr, "gets 401 .* A new login can cause that")
+
+
 class RedirectTest(TroubleCase):
     def test_only_an_error_for_the_name_of_the_route_fails_a_rollout(self):
         self.deploy(1)

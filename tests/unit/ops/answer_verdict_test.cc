@@ -380,7 +380,18 @@ TEST_CASE("answers: a rejection counts only if the old version answers that requ
                                                                                   {404, 400, true},
                                                                                   {0, 400, false},
                                                                                   {200, 0, false}})
-    CHECK(describeRejection({{"shop/", old}}, {{"shop/", fresh}}).empty() != counts);
+    CHECK(findRejection({{"shop/", old}}, {{"shop/", fresh}}).is_fault == counts);
+}
+
+TEST_CASE("answers: a new login behind another 4xx is named, but is no fault") {
+  for (const auto& [old, fresh] : {std::pair{404, 401}, {404, 403}, {401, 403}}) {
+    const Rejection found = findRejection({{"api/", old}}, {{"api/", fresh}});
+    CHECK_FALSE(found.is_fault);
+    CHECK_FALSE(found.text.empty());
+  }
+  CHECK(findRejection({{"api/", 401}}, {{"api/", 404}}).is_fault);
+  for (const char* other : {"admin/", "shop/"})
+    CHECK(findRejection({{"api/", 404}, {other, 200}}, {{"api/", 401}, {other, 401}}).is_fault);
 }
 
 }  // namespace
