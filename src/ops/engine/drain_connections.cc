@@ -13,6 +13,7 @@ namespace {
 
 constexpr Millis kQuiet{500}, kEvery{50};
 constexpr Millis kEveryWhenOverdue{250};
+constexpr Millis kLongestSilentDrain{5'000};
 
 // nullopt when one of the hosts cannot tell.
 std::optional<protocol::ConnectionsReply> connectionsTo(Operation& operation,
@@ -101,6 +102,25 @@ std::string cutRequestsText(const protocol::OpenRequests& open) {
                      fmt::join(parts, " and "));
 }
 
+// `is_over`: the wait for mere connections has ended.
+std::string describeDrainWait(const std::optional<protocol::ConnectionsReply>& open,
+                              const protocol::OpenRequests& proxied, bool has_requests,
+                              bool is_over, const DrainTime& time) {
+  const auto text = [](Millis most, const std::string& what) {
+    return fmt::format("waiting up to {} for {}", formatDuration(most), what);
+  };
+  const auto count = [](auto number, const char* noun) {
+    return counted(static_cast<size_t>(number), noun);
+  };
+  if (!open) return text(time.most, "connections that a host cannot count");
+  if (!is_over) return text(time.most, count(open->total, "open connection"));
+  if (!has_requests || time.most_if_requested == Millis(0))
+    return text(time.most_if_queued, count(open->queued, "queued connection"));
+  return text(time.most_if_requested, proxied.requests > 0
+                                          ? count(proxied.requests, "open request")
+                                          : count(open->unanswered, "unanswered connection"));
+}
+
 }  // namespace
 
 Result<void> drainConnections(Operation& operation, const std::vector<OldGeneration>& items,
@@ -117,9 +137,13 @@ Result<void> drainConnections(Operation& operation, const std::vector<OldGenerat
   const Millis most = std::max(least, time.most);
   ProxiedRequests proxies(operation, items);
   protocol::OpenRequests proxied;
+  if (least > kLongestSilentDrain)
+    operation.events.phase(fmt::format("{}: waiting {} for clients that poll (`upgrade.min_drain`)",
+                                       manifest.service, formatDuration(least)));
   CCTL_CHECK(operation.runtime().sleep(least - kQuiet, cancel));
-  for (;;) {
-    const bool is_over = since(begun) >= most;
+  for (bool has_named_wait = false;;) {
+    const Millis asked_at = since(begun);
+    const bool is_over = asked_at >= most;
     open = connectionsTo(operation, items, is_over);
     if (!open || open->total > 0) busy = operation.runtime().steady();
     if (since(begun) >= least && since(busy) >= kQuiet) return {};
@@ -133,6 +157,11 @@ Result<void> drainConnections(Operation& operation, const std::vector<OldGenerat
     const bool has_work = (open && open->queued > 0 && waited < time.most_if_queued) ||
                           (has_requests && waited < time.most_if_requested);
     if (is_over && !has_work) break;
+    if (asked_at >= std::max(least, kLongestSilentDrain) && (!open || open->total > 0) &&
+        !std::exchange(has_named_wait, true))
+      operation.events.phase(
+          fmt::format("{}: {} (`upgrade.drain` sets the wait)", manifest.service,
+                      describeDrainWait(open, proxied, has_requests, is_over, time)));
     const Millis left = std::max(least - since(begun), kQuiet - since(busy));
     CCTL_CHECK(operation.runtime().sleep(std::min(asks_proxies ? kEveryWhenOverdue : kEvery, left),
                                          cancel));

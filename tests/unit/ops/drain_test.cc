@@ -61,6 +61,21 @@ TEST_CASE("drain: its length depends on what is open, and on who waits meanwhile
   }
 }
 
+TEST_CASE("drain: one that lasts over five seconds says what it waits for") {
+  const std::vector<std::pair<DrainExample, std::string>> rows = {
+      {{"order: start-first", {.requests = 1}, 60}, "web: waiting up to 1m for 1 open request"},
+      {{"order: start-first, drain: 20s", {}, 20}, "web: waiting up to 20s for 1 open connection"},
+      {{"order: start-first, min_drain: 8s", {}, 8}, "web: waiting 8s for clients that poll"},
+      {{"order: start-first", {.streams = 1}, 5}, ""}};
+  for (const auto& [example, line] : rows) {
+    World world = worldWithLastingClient(example);
+    const std::string said = run(world, example.command).text();
+    INFO(said);
+    CHECK(said.find("web: waiting") == (line.empty() ? std::string::npos : said.rfind(line)));
+    CHECK(said.find(line) != std::string::npos);
+  }
+}
+
 TEST_CASE("drain: it waits for a request that has come through a link") {
   for (const DrainExample& example : std::vector<DrainExample>{
            {"order: start-first", {}, 60}, {"order: start-first", {.streams = 1}, 5}}) {
