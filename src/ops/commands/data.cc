@@ -12,6 +12,7 @@
 #include "ops/engine/intents.h"
 #include "ops/engine/renewals.h"
 #include "ops/guests/follow.h"
+#include "ops/guests/job_wait.h"
 #include "ops/plan/handovers.h"
 #include "ops/plan/storage_warnings.h"
 #include "ops/plan/work_in_progress.h"
@@ -182,6 +183,8 @@ Result<void> transferLocked(Operation& operation, const DataRequest& request, Di
   }
   if (request.dry_run) return checkUnlocked(operation, {request.id.service}, request.lock_wait);
   if (request.confirm) CCTL_CHECK(request.confirm(seen.host, outcome.stops));
+  // The instance still serves meanwhile, and no lock is held.
+  if (!imports) CCTL_CHECK(awaitRunsOnData(operation, seen));
   const auto work = [&](Change& change) -> Result<ChangeEnd> {
     Lease& lease = change.lease(request.id.service);
     CCTL_CHECK(recoverBeforeAction(operation, change, ServiceName(lease.service())));

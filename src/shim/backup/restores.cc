@@ -89,8 +89,8 @@ void Restores::watchClient(Restore& restore) {
 
 void Restores::stopGuests(Restore& restore, const protocol::StopReply& /*stopped*/) {
   restore.stage = "stopping the other users of its data";
-  restore.guests_stopped = supervisor_.guests().hold(restore.request.instance, DataAccess::kClosed,
-                                                     [this, &restore] { replace(restore); });
+  restore.guests_stopped = supervisor_.guests().hold(
+      restore.request.instance, DataAccess::kReplaced, [this, &restore] { replace(restore); });
 }
 
 void Restores::replace(Restore& restore) {

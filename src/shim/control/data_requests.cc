@@ -293,7 +293,7 @@ KeptRequest readWithoutGuests(const Parts& parts, Workers& workers,
                   {Code::kRefused,
                    fmt::format("{} uses this data with `data_of`, which needs clusterctl 0.8.0",
                                guests.front()->spec().service)});
-  return withoutGuests(parts, request.instance, responder, begin);
+  return withoutGuests(parts, request.instance, DataAccess::kClosed, responder, begin);
 }
 
 KeptRequest commitWithoutGuests(const Parts& parts, Workers& workers,
@@ -301,9 +301,10 @@ KeptRequest commitWithoutGuests(const Parts& parts, Workers& workers,
                                 const Responder& responder) {
   if (auto may = checkMayCopy(parts, request.instance, request.caller); !may)
     return reject(responder, may.error());
-  return withoutGuests(parts, request.instance, responder, [&parts, &workers, request, responder] {
-    return beginDataCommit(parts, workers, request, responder);
-  });
+  return withoutGuests(parts, request.instance, DataAccess::kReplaced, responder,
+                       [&parts, &workers, request, responder] {
+                         return beginDataCommit(parts, workers, request, responder);
+                       });
 }
 
 KeptRequest beginLayerFiles(const Parts& parts, Workers& workers,

@@ -19,12 +19,12 @@ struct RequestWithoutGuests final : Request {
 
 }  // namespace
 
-KeptRequest withoutGuests(const Parts& parts, const protocol::InstanceRef& owner,
+KeptRequest withoutGuests(const Parts& parts, const protocol::InstanceRef& owner, DataAccess access,
                           const Responder& responder, std::function<KeptRequest()> begin) {
   auto request = std::make_shared<RequestWithoutGuests>();
   request->inner = std::make_shared<Heartbeat>(parts.host.loop, responder);
   request->hold = parts.supervisor.guests().hold(
-      owner, DataAccess::kClosed, [weak = std::weak_ptr(request), begin = std::move(begin)] {
+      owner, access, [weak = std::weak_ptr(request), begin = std::move(begin)] {
         if (const auto live = weak.lock()) live->inner = begin();
       });
   return request;

@@ -17,9 +17,13 @@ std::vector<DataUse> dataUsesOf(const std::string& root, const protocol::Generat
 }
 
 DataAccess accessFor(const DataUse& use, const OwnerState& owner) {
+  if (owner.held >= DataAccess::kClosed) return DataAccess::kClosed;
   if (use.is_guest) return owner.in_handover || owner.waits ? DataAccess::kClosed : owner.held;
-  const bool is_closed = (owner.is_here && owner.in_handover) || owner.held == DataAccess::kClosed;
-  return is_closed ? DataAccess::kClosed : DataAccess::kOpen;
+  return owner.is_here && owner.in_handover ? DataAccess::kClosed : DataAccess::kOpen;
+}
+
+bool keepsRun(const DataUse& use, const OwnerState& owner) {
+  return !use.is_guest && owner.held != DataAccess::kReplaced;
 }
 
 bool mayRunTogether(const protocol::GenerationSpec& a, const protocol::GenerationSpec& b) {

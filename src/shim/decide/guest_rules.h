@@ -14,8 +14,9 @@ namespace cctl::shim {
 // In rising order of strictness.
 enum class DataAccess {
   kOpen,
-  kPaused,  // for a moment, as for a backup: a guest counts as ready, and a job's run goes on
-  kClosed,  // the data is being copied or replaced, or may belong to another host
+  kPaused,    // for a moment, as for a backup: a guest counts as ready, and a job's run goes on
+  kClosed,    // the data is being copied or replaced, or may belong to another host
+  kReplaced,  // only for a hold: the data is closed, and other files take its place
 };
 
 struct DataUse {
@@ -31,6 +32,9 @@ struct OwnerState {
   DataAccess held = DataAccess::kOpen;  // by a backup or a copy in progress
 };
 DataAccess accessFor(const DataUse& use, const OwnerState& owner);
+// Whether a job's run goes on although the data is closed. That holds for a mount until the data is
+// replaced.
+bool keepsRun(const DataUse& use, const OwnerState& owner);
 
 // Whether two generations of one instance may have processes at the same time.
 bool mayRunTogether(const protocol::GenerationSpec& a, const protocol::GenerationSpec& b);

@@ -83,11 +83,19 @@ std::vector<const Generation*> Guests::of(const InstanceRef& owner) const {
   return guests;
 }
 
+bool Guests::endsRunOf(const protocol::GenerationSpec& spec) const {
+  return std::ranges::any_of(dataUsesOf(platform_.root, spec), [&](const DataUse& use) {
+    const OwnerState owner = stateOf(use.owner);
+    return accessFor(use, owner) == DataAccess::kClosed && !keepsRun(use, owner);
+  });
+}
+
 bool Guests::areStoppedFor(const HoldState& hold) const {
+  const OwnerState owner{.held = hold.access};
   for (const Generation* one : generations_.all())
     for (const DataUse& use : dataUsesOf(platform_.root, one->spec()))
-      if (use.owner == hold.owner && accessFor(use, {.held = hold.access}) != DataAccess::kOpen &&
-          isAtWorkOnData(*one))
+      if (use.owner == hold.owner && accessFor(use, owner) != DataAccess::kOpen &&
+          isAtWorkOnData(*one) && !(one->spec().schedule && keepsRun(use, owner)))
         return false;
   return true;
 }
@@ -104,7 +112,7 @@ void Guests::follow() {
     if (access == DataAccess::kOpen || one->isParked())
       one->unpark();
     else if (isAtWorkOnData(*one) && !one->state().isEnding() &&
-             (access == DataAccess::kClosed || !one->spec().schedule))
+             (!one->spec().schedule || endsRunOf(one->spec())))
       one->park();
   }
   for (const auto& weak : std::vector(holds_))

@@ -47,6 +47,7 @@ class Guests {
   };
 
   OwnerState stateOf(const protocol::InstanceRef& owner) const;
+  bool endsRunOf(const protocol::GenerationSpec& spec) const;
   bool areStoppedFor(const HoldState& hold) const;
   void follow();
 

@@ -2,19 +2,23 @@
 
 import json
 import re
+import subprocess
 import tempfile
 import unittest
+from pathlib import Path
 
 import images
 from backup_case import WithRepository
 from backups import ROOT, Notes
-from harness import wait_for
+from harness import CLUSTERCTL, wait_for
 from recipe_steps import paste
 
 ANY_HOST = {"group": "database", "count": 1}
 QUICK = {"observe": "0s", "drain": "0s"}
 # It stays in the directory in which it has started, as a program with an open database does.
 ECHO = ["sh", "-c", "trap exit TERM; while sleep 0.1; do cat rows >echo; done"]
+
+UNTIL_FINISH = ["sh", "-c", "until grep -q finish rows; do cat rows >echo; sleep 0.1; done; echo whole >result"]
 
 
 class WithGuest(WithRepository):
@@ -35,6 +39,24 @@ class WithGuest(WithRepository):
         notes.write(text)
         wait_for(lambda: self.c.bed.exec(notes.host, f"cat {notes.data}/echo", check=False).stdout.strip() == text,
                  what="the guest's echo")
+
+    def start_run(self, notes, job):
+        run = self.enterContext(self.c.start("start", job, "--now"))
+        self.addCleanup(run.kill)
+        self.await_echo(notes, "running")
+        return run
+
+    def check_export_waits(self, notes, job):
+        run = self.start_run(notes, job)
+        archive = Path(self.c.directory, f"{job}.tar.zst")
+        export = self.enterContext(subprocess.Popen(
+            [CLUSTERCTL, "-i", self.c.inventory, "data", "export", f"{notes.service}/0", "--yes"],
+            stdout=self.enterContext(archive.open("wb")), stderr=subprocess.PIPE, text=True, env=self.c.environment()))
+        self.addCleanup(export.kill)
+        self.assertTrue(any(f"for the run of {job}" in line for line in export.stderr))
+        notes.write("finish")
+        self.assertEqual((run.wait(60), export.wait(60)), (0, 0))
+        self.assertIn("result", subprocess.check_output(["tar", "tf", archive], text=True))
 
 
 class Guests(WithGuest):
@@ -79,15 +101,16 @@ class Guests(WithGuest):
 class Conflicts(WithGuest):
     def test_a_stopping_backup_does_not_end_the_run_of_a_job(self):
         notes = self.owner("busy")
-        job = self.guest(notes, schedule="0 0 29 2 *",
-                         run=["sh", "-c", "until grep -q finish rows; do cat rows >echo; sleep 0.1; done"])
-        run = self.enterContext(self.c.start("start", job, "--now"))
-        self.addCleanup(run.kill)
-        self.await_echo(notes, "running")
+        job = self.guest(notes, schedule="0 0 29 2 *", run=UNTIL_FINISH)
+        run = self.start_run(notes, job)
         self.assertIn("has a run in progress", notes.back_up(check=None))
         notes.write("finish")
         self.assertEqual(run.wait(60), 0)
         notes.back_up()
+
+    def test_an_export_waits_for_the_run_of_a_job(self):
+        notes = self.owner("exported")
+        self.check_export_waits(notes, self.guest(notes, schedule="0 0 29 2 *", run=UNTIL_FINISH, upgrade={}))
 
     def test_a_job_that_runs_every_minute_does_not_hold_off_a_backup(self):
         notes = self.owner("often")
@@ -119,6 +142,26 @@ class Conflicts(WithGuest):
 @images.needs_containers
 class MountedByPath(WithGuest):
     OPTIONS = {"containers": True}
+
+    def test_an_export_never_ends_its_run_but_a_restore_does(self):
+        def deploy(**keys):
+            self.c.manifest("report", json.dumps({
+                "service": "report", "image": True, "network": "host", "user": "root", "place": {"hosts": ["host2"]},
+                "mounts": [{"host": notes.data, "inside": "/pages"}], "schedule": "0 0 29 2 *", "run": UNTIL_FINISH,
+                **keys}))
+            self.c.run("deploy", "report", "1", "--image", image)
+
+        notes = self.owner("orders")
+        image = images.shell(images.directory("pages"), WorkingDir="/pages").oci(tempfile.mkdtemp(dir=self.c.directory))
+        deploy()
+        self.check_export_waits(notes, "report")
+        deploy(upgrade=QUICK)
+        notes.write("again")
+        run = self.start_run(notes, "report")
+        paste(self.c, "clusterctl data export orders/0 >archive", "--yes")
+        self.await_echo(notes, "after the export")
+        notes.restore()
+        self.assertNotEqual(run.wait(60), 0)
 
     def test_it_stops_only_for_a_restore_and_blocks_a_move(self):
         def describe(**keys):

@@ -179,7 +179,7 @@ class Session {
   // As an import or a restore does.
   void replaceData() {
     machine_.trace("request", "replace the data");
-    copy_ = supervisor_.guests().hold({"db"}, DataAccess::kClosed,
+    copy_ = supervisor_.guests().hold({"db"}, DataAccess::kReplaced,
                                       [this] { copy_ends_at_ = machine_.within(1'500); });
   }
 

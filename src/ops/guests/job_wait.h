@@ -1,0 +1,14 @@
+// Lets the jobs that use an instance's data finish their runs before that data is exported.
+#pragma once
+
+#include "model/plan/placement.h"
+#include "ops/core/operation.h"
+
+namespace cctl::ops {
+
+// Waits for the runs that are in progress now: of guests, and of jobs that mount the data by its
+// path. The limit is each job's `upgrade.drain` if that is set, and otherwise ten minutes. A run
+// that lasts longer causes a warning.
+[[nodiscard]] Result<void> awaitRunsOnData(Operation& operation, const Placed& data);
+
+}  // namespace cctl::ops
