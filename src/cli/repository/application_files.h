@@ -6,6 +6,7 @@
 
 #include "cli/repository/application_draft.h"
 #include "model/parse/init_files.h"
+#include "model/reference/key_versions.h"
 
 namespace cctl::cli {
 
@@ -20,6 +21,7 @@ struct InitHost {
 struct ApplicationFiles {
   std::vector<InitFile> files{};
   std::vector<std::string> notes{};
+  VersionedUses uses{};  // of manifests that join an inventory
 };
 
 // For these, `dir` is the application's directory, and the result is a valid inventory.

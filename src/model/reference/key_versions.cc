@@ -124,6 +124,11 @@ void addFilterUses(const std::string& text, const std::string& subject, Versione
     if (usesFilter(text, one.filter)) uses.push_back({subject, one.name, one.since});
 }
 
+// The version of installed masters ends with the digest of their executable.
+Build releaseOfMasters(const std::string& masters) {
+  return {masters.substr(0, masters.find('-'))};
+}
+
 }  // namespace
 
 VersionedUses versionedUsesOf(const Inventory& inventory, const Manifest& manifest) {
@@ -154,7 +159,7 @@ VersionedUses versionedUsesOfCluster(const Inventory& inventory) {
 }
 
 Result<void> checkMastersAccept(const std::string& masters, const VersionedUses& uses) {
-  const Build installed{masters.substr(0, masters.find('-'))};
+  const Build installed = releaseOfMasters(masters);
   for (const VersionedUse& use : uses)
     if (!masters.empty() && installed < Build{use.since})
       return fail(Code::kRefused,
@@ -162,6 +167,10 @@ Result<void> checkMastersAccept(const std::string& masters, const VersionedUses&
                   "--install' first",
                   use.subject, masters, use.what);
   return {};
+}
+
+bool areMastersNewer(const std::string& masters, const std::string& own) {
+  return !masters.empty() && releaseOfMasters(own) < releaseOfMasters(masters);
 }
 
 }  // namespace cctl

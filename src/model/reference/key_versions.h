@@ -23,4 +23,7 @@ VersionedUses versionedUsesOfCluster(const Inventory& inventory);
 [[nodiscard]] Result<void> checkMastersAccept(const std::string& masters,
                                               const VersionedUses& uses);
 
+// Whether installed masters of this version are from a later release than `own`.
+bool areMastersNewer(const std::string& masters, const std::string& own);
+
 }  // namespace cctl

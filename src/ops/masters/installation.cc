@@ -206,6 +206,19 @@ Result<MasterRoutes> routesToKeep(Operation& operation, const MasterRecord& reco
   return MasterRoutes();
 }
 
+// Going back may be meant, so this is no refusal.
+Result<void> warnOfNewerMasters(Operation& operation, const Version& own) {
+  CCTL_TRY(const Desired installed, readDesired(operation.registers, ServiceName(kMasterService)));
+  if (areMastersNewer(installed.version, own.str()))
+    operation.events.warning(
+        "",
+        fmt::format("this replaces newer masters ({}) with {}, which rejects the keys and tokens "
+                    "of later releases; to keep or restore them, run this command with a newer "
+                    "clusterctl",
+                    installed.version, own));
+  return {};
+}
+
 // Of `bundle`'s certificate, so that a renewed one restarts the masters.
 std::string certificateDigest(const Bundle& bundle) {
   const auto found = bundle.find(std::string("files/") + kBundledTlsCert);
@@ -238,6 +251,7 @@ Result<MastersOutcome> installMasters(Operation& operation, const MastersRequest
   CCTL_TRY(Spec spec, masterSpec(inventory.serve, outcome.masters, outcome.version, as_root,
                                  certificateDigest(without_routes)));
   CCTL_TRY(const MasterRecord before, readMasterRecord(operation.registers));
+  CCTL_CHECK(warnOfNewerMasters(operation, outcome.version));
   CCTL_TRY(MasterRoutes routes, routesToKeep(operation, before, all.skipped));
   std::erase_if(routes, [&](const auto& one) {
     return operation.inventory().findHost(one.first) == nullptr;

@@ -39,6 +39,12 @@ TEST_CASE("version gate: each key, filter and value needs the release that broug
   }
 }
 
+TEST_CASE("version gate: masters are newer only by their release") {
+  CHECK(areMastersNewer("0.10.0-0123456789ab", "0.9.0-ba9876543210"));
+  for (const char* masters : {"", "0.8.0-ffffffffffff", "0.9.0-ffffffffffff"})
+    CHECK_FALSE(areMastersNewer(masters, "0.9.0-0123456789ab"));
+}
+
 TEST_CASE("version gate: masters of 0.4.0 know only two networks") {
   for (const std::string network : {"private", "nat", "pasta"}) {
     World world(1, "");
