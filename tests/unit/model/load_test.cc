@@ -205,7 +205,8 @@ TEST_CASE("files that should not be there") {
         "inv/cluster.json: inv/cluster.yaml is there too; remove one\n"
         "inv/services/t.yaml:1:10: service solver is in inv/services/s.yaml already; rename or "
         "remove one\n");
-  CHECK(textOf(loaded.warnings) ==
+  files.put("inv/services/t.yaml", "service: t\nplace: {group: spare}\nrun: [x]\n");
+  CHECK(textOf(loadInventory(files, "inv/").warnings) ==
         "inv/services/u.ymal: not read: its extension is not .yaml, .yml or .json; rename or "
         "remove it\n"
         "inv/templates/unused: no service uses this template; remove it, or name it in a config\n");
