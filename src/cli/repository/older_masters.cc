@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "base/append.h"
@@ -26,7 +27,11 @@ bool knowsKeyOfRegistryHost(const Inventory& inventory, const CancelToken& cance
   });
 }
 
-Result<std::string> askVersionOfMasters(Context& context) {
+// The progress of a connection is no part of what `init` reports.
+Result<std::string> askVersionOfMasters(Context& init) {
+  Globals globals = init.globals();
+  globals.quiet = true;
+  Context context(std::move(globals), init.typed(), init.shim(), init.cancel(), {}, init.backend());
   context.onlyLook();
   CCTL_TRY(ops::Operation * operation, context.operation());
   operation->fleet.begin(operation->inventory().registry_hosts, ops::Need::kShim);

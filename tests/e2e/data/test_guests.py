@@ -18,7 +18,7 @@ QUICK = {"observe": "0s", "drain": "0s"}
 # It stays in the directory in which it has started, as a program with an open database does.
 ECHO = ["sh", "-c", "trap exit TERM; while sleep 0.1; do cat rows >echo; done"]
 
-UNTIL_FINISH = ["sh", "-c", "until grep -q finish rows; do cat rows >echo; sleep 0.1; done; echo whole >result"]
+UNTIL_FINISH = ["sh", "-c", 'until [ "$(cat rows)" = finish ]; do cat rows >echo; sleep 0.1; done; echo whole >result']
 
 
 class WithGuest(WithRepository):

@@ -118,8 +118,7 @@ class Month(SharedCluster):
         self.assertEqual(re.findall(r"check out commit (\w+)", refusal)[0], running)
         main.git("switch", "--detach", running)
         main.run("apply", "shop", MAIL_KEY="a-newer-key")
-        variables = main.run("run", "--inside", "shop-site", "--", "env").stdout
-        self.assertEqual(re.findall("^MAIL_.*", variables, re.M), ["MAIL_HTML=a-newer-key"])
+        main.run("run", "--inside", "shop-site", "--", "sh", "-c", 'test "$MAIL_HTML|$MAIL_QUEUE" = "a-newer-key|"')
         main.git("switch", "main")
         main.run("apply", check=7, MAIL_KEY="a-newer-key")
         self.ship(self.merge("Fix the queue", "MAIL_QUEUE", limits={"nofile": 500}), "MAIL_QUEUE")
