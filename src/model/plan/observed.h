@@ -63,8 +63,8 @@ struct ObservedInstance {
     return ready && !has_lapsed ? StopTurn::kReady : StopTurn::kBroken;
   }
   // Stateless instances go in their order, except that lapsed ones go while the others still serve.
-  StopTurn turnAmong(bool has_data) const {
-    return has_data || has_lapsed ? turn() : StopTurn::kReady;
+  StopTurn turnAmong(bool stateful_peers) const {
+    return stateful_peers || has_lapsed ? turn() : StopTurn::kReady;
   }
 };
 
