@@ -16,6 +16,7 @@ using Differences = std::vector<StateDifference>;
 constexpr Millis kFirstBackoff{2'000};
 constexpr Millis kLongestBackoff{30'000};
 constexpr Millis kRetryLocked{500};
+constexpr Millis kRetryRestored{5'000};
 constexpr Millis kRetrySpec{5'000};
 constexpr Millis kSweepEvery{2'000};
 // The model may be a moment behind a command that has just ended.
@@ -140,6 +141,12 @@ Result<Repairs::Again> Repairs::publishHealth(const ServiceName& name, const Ser
   if (ops::dueRepairs(found, policy.scope).empty())
     return earlierOf(nextDue(found, policy.scope.kinds),
                      needs_lock ? Again(kRetryLocked) : Again());
+  // Hosts ignore the writes to a restored registry, and enough of them would hide that it is older.
+  if (const uint64_t on_hosts = context_.pusher.highestOnHosts(name);
+      on_hosts > snapshot.endpoints_revision) {
+    CCTL_TRY(const ServiceEndpoints stored, ops::readEndpoints(context_.registers, name));
+    return stored.revision < on_hosts ? kRetryRestored : Millis(0);
+  }
 
   MasterOperation operation(context_, term, "clusterctl serve");
   operation->deployed = std::make_shared<const ServiceMap>();  // health needs no manifest

@@ -38,6 +38,11 @@ Delivery EndpointPusher::deliveryTo(const HostName& host,
   return ledger_.deliveryTo(host, revisions);
 }
 
+uint64_t EndpointPusher::highestOnHosts(const ServiceName& service) {
+  const std::lock_guard lock(mutex_);
+  return ledger_.highestOnHosts(service.str());
+}
+
 void EndpointPusher::flush() {
   std::unique_lock lock(mutex_);
   const auto wait = std::chrono::floor<Millis>(next_round_ - now());

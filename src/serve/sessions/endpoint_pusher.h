@@ -27,6 +27,7 @@ class EndpointPusher {
                                          const std::map<std::string, uint64_t>& revisions,
                                          bool is_complete);
   Delivery deliveryTo(const HostName& host, const std::map<std::string, uint64_t>& revisions);
+  uint64_t highestOnHosts(const ServiceName& service);  // of the revisions of its endpoints
   // Schedules a round, which also retries the pushes that failed.
   void flush();
   void stop() { rounds_->stop(); }

@@ -60,6 +60,16 @@ uint64_t PushLedger::revisionOf(const std::string& service) const {
   return found == positions_.end() ? 0 : revisionAt(found->second);
 }
 
+uint64_t PushLedger::highestOnHosts(const std::string& service) const {
+  const auto position = positions_.find(service);
+  if (position == positions_.end()) return 0;
+  uint64_t highest = 0;
+  for (const auto& [host, receiver] : receivers_)
+    if (position->second < receiver.has.size())
+      highest = std::max(highest, receiver.has[position->second]);
+  return highest;
+}
+
 void PushLedger::offer(ops::EncodedEndpoints list) {
   const size_t position = positionOf(list.whole().service);
   if (list.whole().revision <= revisionAt(position)) return;

@@ -37,6 +37,7 @@ enum class Delivery { kDone, kPending, kFailed };
 class PushLedger {
  public:
   uint64_t revisionOf(const std::string& service) const;  // 0: never offered
+  uint64_t highestOnHosts(const std::string& service) const;
   // Does nothing for a revision that is not newer than the last one.
   void offer(ops::EncodedEndpoints list);
   // Records a host's report. Returns the services of which it has a revision that was not offered.

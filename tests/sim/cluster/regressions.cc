@@ -60,7 +60,7 @@ constexpr Regression kRegressions[] = {
     {"a failover starts no old version from a restored registry",
      "back-up-registry; $ deploy web 2; wait 20000; rewind-service web; power-off host4; wait "
      "20000",
-     "web", "host4 1"},
+     "web", "host3 1, host4 1"},
     {"a restored registry rolls nothing back",
      "back-up-registry; $ deploy db 2; wait 10000; restore-registry; wait 60000", "db", "host5 2"},
     {"a host that was given up does not start its stateful instance under a leader",
