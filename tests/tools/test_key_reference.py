@@ -65,7 +65,7 @@ class KeyReferenceTest(unittest.TestCase):
             "cluster": ["nope: 1", "cluster: Demo", "hosts: {h: {adress: x}}", "hosts: {h: {ssh: {port: 70000}}}",
                         "ssh: {engine: putty}", "alerts: [{on: [crash]}]", "ports: 80"],
             "service": ["run: bin/x", "stop: {grace: 5}", "ports: {main: {sockets: true}}", "ports: {main: any}",
-                        "health: {ready: {interval: 1s}}", "config: [{file: a}]", "logs: {mode: rw}"],
+                        "health: {ready: {period: 1s}}", "config: [{file: a}]", "logs: {mode: rw}"],
             "playbook": ["steps: [{deploy: {service: s}}]", "steps: [{check: {instances: all, timeout: 1s}}]",
                          "steps: [{sync: {}, on_failure: [{reboot: {}}]}]", "steps: [{wait: {state: up}}]"],
         }

@@ -143,6 +143,7 @@ void repairEndpoints(const std::vector<StateDifference>& differences,
     if (one.kind == Wrong::kHealth) {
       entry.state = one.endpoint->state;
       entry.silent = one.endpoint->silent;
+      entry.degraded = one.endpoint->degraded;
     } else if (one.kind == Wrong::kAddress) {
       entry.address = one.endpoint->address;
     } else {

@@ -314,7 +314,7 @@ class Documented(SharedCluster):
         self.keys("apply", "keys", like="plan", required=("services", "applied", "missed_hosts", *outcome))
         self.keys("migrate", "keys/0", "--to", "host3", required=("services", *outcome))
         self.keys("drain", "-y", "--leave", "host3", like="migrate", required=("host", "drained", "draining", "services", "stuck", *outcome))
-        self.keys("undrain", "host3", required=("host", "was_drained", "started", *outcome))
+        self.keys("undrain", "host3", like="migrate", required=("host", "was_drained", "started", *outcome))
         self.keys("retire", "-y", "keys", like="clients", required=("service", "dependants", "clients", "removed", *outcome))
         self.keys("sync", required=("settled", "health", "reconciled", "behind", "missed"))
 
