@@ -6,6 +6,7 @@ servers follow their solvers by name. Each operation prints what it cost in late
 """
 
 import contextlib
+import hashlib
 import json
 import os
 import shutil
@@ -67,8 +68,10 @@ class ZeroTest(SharedCluster):
         self.assertEqual(program.count(shim), 1)
         path = os.path.join(self.c.directory, f"clusterctl{self.programs}")
         other = (b"Knows", b"KNows")[self.programs % 2] + b" no such operation"
+        changed = shim.replace(b"knows no such operation", other)
+        old_digest, new_digest = (hashlib.sha256(one).hexdigest().encode() for one in (shim, changed))
         with open(path, "wb") as file:
-            file.write(program.replace(shim, shim.replace(b"knows no such operation", other)))
+            file.write(program.replace(shim, changed).replace(old_digest, new_digest))
         os.chmod(path, 0o755)
         return path
 
