@@ -1,8 +1,8 @@
 #include "ops/guests/job_wait.h"
 
+#include <algorithm>
 #include <chrono>
 #include <set>
-#include <utility>
 #include <vector>
 
 #include "model/config/unset_keys.h"
@@ -16,58 +16,64 @@ namespace {
 constexpr Millis kDefaultRunWait = std::chrono::minutes(10);
 constexpr Millis kAskForRunsEvery{250};
 
-using RunStarts = std::set<std::pair<int, WallTime>>;  // the instance's index, and since when
-
-Result<RunStarts> runsInProgress(Operation& operation, const HostName& host,
-                                 const ServiceName& job) {
-  CCTL_TRY(const auto report, reportOf(operation.fleet, host, job.str(), operation.cancel));
-  RunStarts runs;
-  for (const protocol::InstanceStatus& one : report.instances)
-    if (one.job && one.job->running_since) runs.emplace(one.index, *one.job->running_since);
-  return runs;
+Result<std::vector<const Manifest*>> findRunning(Operation& operation, const HostName& host,
+                                                 const std::vector<const Manifest*>& jobs) {
+  const auto has_run = [](const protocol::InstanceStatus& one) {
+    return one.job && one.job->running_since;
+  };
+  std::vector<const Manifest*> running;
+  for (const Manifest* job : jobs) {
+    CCTL_TRY(const auto report,
+             reportOf(operation.fleet, host, job->service.str(), operation.cancel));
+    if (std::ranges::any_of(report.instances, has_run)) running.push_back(job);
+  }
+  return running;
 }
 
-// A job that runs often may begin its next run at once, so only those of `runs` count.
-Result<void> awaitRunsOfJob(Operation& operation, const Placed& data, const Manifest& job,
-                            RunStarts runs, const Timer& waited) {
-  const Millis most = setsKey(job, "upgrade.drain") ? job.upgrade.drain : kDefaultRunWait;
-  if (most > Millis(0))
-    operation.events.phase(fmt::format("waiting up to {} for the run of {}, which uses the data",
-                                       formatDuration(most), job.service));
-  for (;;) {
-    CCTL_TRY(const RunStarts now, runsInProgress(operation, data.host, job.service));
-    std::erase_if(runs, [&](const auto& one) { return !now.contains(one); });
-    if (runs.empty()) return {};
-    if (waited.elapsed() >= most) break;
-    CCTL_CHECK(operation.runtime().sleep(kAskForRunsEvery, operation.cancel));
-  }
+Millis longestWaitFor(const Manifest& job) {
+  return setsKey(job, "upgrade.drain") ? job.upgrade.drain : kDefaultRunWait;
+}
+
+void warnOfRun(Operation& operation, const Placed& data, const Manifest& job) {
   operation.events.warning(
       job.service.str(),
       fmt::format("its run has not ended, and {}; its `upgrade.drain` sets the wait",
                   job.data_of == data.instance.service
                       ? "stops with the owner of the data"
-                      : "goes on, so the archive may have only a part of what it writes"));
-  return {};
+                      : "goes on, so its files in the archive may be incomplete"));
 }
 
 }  // namespace
 
+// Each round asks for all jobs again, because another run may begin during the wait.
 Result<void> awaitRunsOnData(Operation& operation, const Placed& data) {
   CCTL_TRY(const ServiceMap* services, servicesAsDeployed(operation));
   CCTL_TRY(const HostConnection* host, operation.fleet.await(data.host));
-  std::vector<std::pair<const Manifest*, RunStarts>> busy;
+  std::vector<const Manifest*> jobs;
   for (const auto& [service, manifest] : *services) {
     const bool is_guest = manifest.data_of == data.instance.service && data.instance.index == 0;
-    if (!manifest.isJob() ||
-        (!is_guest && linesInPlaceOfMounts(manifest, data.instance, host->root).empty()))
-      continue;
-    CCTL_TRY(RunStarts runs, runsInProgress(operation, data.host, service));
-    if (!runs.empty()) busy.emplace_back(&manifest, std::move(runs));
+    if (manifest.isJob() &&
+        (is_guest || !linesInPlaceOfMounts(manifest, data.instance, host->root).empty()))
+      jobs.push_back(&manifest);
   }
-  const Timer waited(operation.runtime());
-  for (const auto& [job, runs] : busy)
-    CCTL_CHECK(awaitRunsOfJob(operation, data, *job, runs, waited));
-  return {};
+  std::set<ServiceName> announced;
+  for (const Timer waited(operation.runtime());;) {
+    CCTL_TRY(const auto running, findRunning(operation, data.host, jobs));
+    bool waits = false;
+    for (const Manifest* job : running) {
+      if (waited.elapsed() >= longestWaitFor(*job)) continue;
+      waits = true;
+      if (announced.insert(job->service).second)
+        operation.events.phase(
+            fmt::format("waiting up to {} for the run of {}, which uses the data",
+                        formatDuration(longestWaitFor(*job)), job->service));
+    }
+    if (!waits) {
+      for (const Manifest* job : running) warnOfRun(operation, data, *job);
+      return {};
+    }
+    CCTL_CHECK(operation.runtime().sleep(kAskForRunsEvery, operation.cancel));
+  }
 }
 
 }  // namespace cctl::ops

@@ -46,7 +46,7 @@ class WithGuest(WithRepository):
         self.await_echo(notes, "running")
         return run
 
-    def check_export_waits(self, notes, job):
+    def check_export_waits(self, notes, job, meanwhile=lambda export: None):
         run = self.start_run(notes, job)
         archive = Path(self.c.directory, f"{job}.tar.zst")
         export = self.enterContext(subprocess.Popen(
@@ -54,6 +54,7 @@ class WithGuest(WithRepository):
             stdout=self.enterContext(archive.open("wb")), stderr=subprocess.PIPE, text=True, env=self.c.environment()))
         self.addCleanup(export.kill)
         self.assertTrue(any(f"for the run of {job}" in line for line in export.stderr))
+        meanwhile(export)
         notes.write("finish")
         self.assertEqual((run.wait(60), export.wait(60)), (0, 0))
         self.assertIn("result", subprocess.check_output(["tar", "tf", archive], text=True))
@@ -111,6 +112,17 @@ class Conflicts(WithGuest):
     def test_an_export_waits_for_the_run_of_a_job(self):
         notes = self.owner("exported")
         self.check_export_waits(notes, self.guest(notes, schedule="0 0 29 2 *", run=UNTIL_FINISH, upgrade={}))
+
+    def test_an_export_also_waits_for_a_run_that_begins_meanwhile(self):
+        def start_another(export):
+            self.addCleanup(self.enterContext(self.c.start("start", "late", "--now")).kill)
+            self.assertTrue(any("for the run of late" in line for line in export.stderr))
+
+        notes = self.owner("shared")
+        keys = {"schedule": "0 0 29 2 *", "run": UNTIL_FINISH, "upgrade": {}}
+        self.c.manifest("late", json.dumps({"service": "late", "release": "none", "data_of": "shared", **keys}))
+        self.c.run("deploy", "late")
+        self.check_export_waits(notes, self.guest(notes, **keys), start_another)
 
     def test_a_job_that_runs_every_minute_does_not_hold_off_a_backup(self):
         notes = self.owner("often")
