@@ -11,7 +11,7 @@ namespace {
 
 std::string describeOtherCommit(const Check& c, const OtherCommit& other) {
   const std::string way =
-      fmt::format("check out {}, and run 'clusterctl apply {}' there",
+      fmt::format("take its manifest and templates from {}, and run 'clusterctl apply {}'",
                   other.running_commit.empty() ? "that version's commit"
                                                : "commit " + other.running_commit.substr(0, 12),
                   c.application());
@@ -21,7 +21,7 @@ std::string describeOtherCommit(const Check& c, const OtherCommit& other) {
         "or after a rollback, {}",
         c.wanted.version, way);
   return fmt::format(
-      "your edits of {} belong to a job that has failed or was rolled back, and not to the running "
+      "the edits of {} belong to a job that has failed or was rolled back, and not to the running "
       "{}; to change a secret or another setting until a job succeeds, {}",
       fmt::join(other.settings, ", "), c.wanted.version, way);
 }

@@ -111,7 +111,8 @@ void recordDeployCommits(Operation& operation, const WantedService& wanted, cons
                         .settings = edit.settings,
                         .procfile = wanted.options.procfile.lines,
                         .spec = specDigest(*wanted.inventory, wanted.manifest(), wanted.version)};
-  if (wanted.from_job && !edit.values.empty()) {
+  const bool is_job = wanted.from_job || !operation.identity.ci_job.empty();
+  if (is_job && !edit.values.empty()) {
     commits.job_from = desired.version;
     commits.job_edits = digestsOfJobEdits(operation, edit.values);
   }

@@ -30,9 +30,12 @@ Result<EditDigests> digestEdits(Operation& operation, const SettingValues& edits
 
 std::set<std::string> editsForNextVersions(const CommitLog& log, const std::string& running) {
   std::set<std::string> digests;
-  for (const DeployCommits& one : log.deploys)
-    if (one.job_from == running && one.version != running)
+  bool is_later = false;
+  for (const DeployCommits& one : log.deploys) {
+    is_later |= one.version == running || one.job_from == running;
+    if (is_later && one.version != running)
       digests.insert(one.job_edits.begin(), one.job_edits.end());
+  }
   return digests;
 }
 

@@ -86,6 +86,14 @@ ContentHistories findUnseenFiles(Operation& operation, const DigestKey& key,
   return found;
 }
 
+// A template is no sign of an old checkout while some application has it as it is here.
+void eraseTemplatesInUse(const Inventory& inventory, const ContentMemory& memory,
+                         const ContentDigests& digests, ContentHistories& outdated) {
+  for (const auto& [application, templates] : digestsOfTemplates(inventory, digests))
+    for (const auto& [file, digest] : templates)
+      if (historyOfTemplate(memory, application, file).digest == digest) outdated.erase(file);
+}
+
 // Only the templates of the application of `service` count.
 Result<ContentHistories> findOutdated(Operation& operation, const ServiceName& owner,
                                       const CheckoutFiles& contents,
@@ -316,6 +324,7 @@ Result<std::set<std::string>> recordCheckout(Operation& operation, const Sent& s
       operation.inventory(), for_masters != nullptr ? sent : Sent{.services = sent.services});
   ContentHistories outdated;
   ContentHistories kept;
+  ContentHistories lacked;
   std::vector<std::string> changed;
   const auto select = [&](const DigestKey& key, const ContentMemory& memory,
                           ContentDigests& digests) {
@@ -328,12 +337,14 @@ Result<std::set<std::string>> recordCheckout(Operation& operation, const Sent& s
     if (for_masters == nullptr)
       std::erase_if(digests,
                     [&](const auto& one) { return isServiceFile(one.first) && stays(one); });
-    // A template that is sent stays as it is for the applications that are not.
+    // Sending a template changes only the copies of the applications that are sent.
     const auto counts = [&](const ServiceName& application, const std::string& file) {
       return is_sent(manifestFileOf(application)) || !is_sent(file);
     };
     kept = outdated = findUnseenFiles(operation, key, memory, digests, counts);
     std::erase_if(kept, std::not_fn(stays));
+    lacked = kept;
+    eraseTemplatesInUse(operation.inventory(), memory, digests, lacked);
     std::erase_if(digests, stays);
     addSpecDigests(operation.inventory(), key, digests);
     changed = digests.contains(kClusterFile)
@@ -350,7 +361,7 @@ Result<std::set<std::string>> recordCheckout(Operation& operation, const Sent& s
       names.insert(name);
     else
       warnOfUndone(operation, name, known);
-  if (sent.settings == CheckoutUse::kIfCurrent) warnOfOutdated(operation, kept);
+  if (sent.settings == CheckoutUse::kIfCurrent) warnOfOutdated(operation, lacked);
   return names;
 }
 

@@ -115,8 +115,10 @@ class Month(SharedCluster):
         self.merge("Use a queue", "MAIL_QUEUE", crashes=True, limits={"nofile": 500}).run("deploy", check=3)
         refusal = main.run("apply", check=7, MAIL_KEY="a-newer-key").stderr
         self.assertIn("env.MAIL_QUEUE", refusal)
-        self.assertEqual(re.findall(r"check out commit (\w+)", refusal)[0], running)
-        main.git("switch", "--detach", running)
+        self.assertEqual(re.findall(r"from commit (\w+)", refusal)[0], running)
+        main.git("switch", "-C", "rotation")
+        main.git("restore", "--source", running, "inventory/services", "inventory/templates")
+        main.commit()
         main.run("apply", "shop", MAIL_KEY="a-newer-key")
         main.run("run", "--inside", "shop-site", "--", "sh", "-c", 'test "$MAIL_HTML|$MAIL_QUEUE" = "a-newer-key|"')
         main.git("switch", "main")
@@ -133,11 +135,38 @@ class Month(SharedCluster):
         main.commit({"inventory/templates/mail": "experiment"})
         self.job().run("deploy", "staging", CLUSTERCTL_TOKEN=token)
         main.git("switch", "main")
+        self.assertNotIn("templates/mail", main.run("restart", "shop", MAIL_KEY="a-newer-key").stderr)
         self.write_commit("MAIL_QUEUE", limits={"nofile": 600})
         self.assertNotIn("templates/mail", main.run("deploy", "shop", MAIL_KEY="a-newer-key").stderr)
         self.assertIn("templates/mail by token:preview@",
                       main.run("deploy", "staging", check=7, MAIL_KEY="a-newer-key").stderr)
         self.assertEqual([one for one in self.starts() if one[0] != one[1] or one[2] != one[3]], [])
+
+
+class JobsOverSsh(SharedCluster):
+    HOSTS = 1
+
+    def test_a_failed_jobs_edit_stays_away_from_every_earlier_version(self):
+        c = self.c
+        main = Repository(Path(c.directory, "main"), c.environment())
+        main.write({"inventory/cluster.yaml": Path(c.inventory, "cluster.yaml").read_text(), ".gitignore": "releases\n"})
+        manifest = {"service": "mail", "place": SHOP["place"], "run": ["bin/run"], "upgrade": {"observe": "500ms"}}
+
+        def job(version, variable, program="exec sleep 9999", check=0):
+            main.commit({"inventory/services/mail.yaml": json.dumps({**manifest, "env": {variable: "set"}})})
+            release = Path(c.directory, version, "bin/run")
+            release.parent.mkdir(parents=True)
+            release.write_text(f"#!/bin/sh\n# {version}\n{program}\n")
+            release.chmod(0o755)
+            main.run("deploy", "mail", version, "--from", str(release.parents[1]), check=check,
+                     CI="true", GITHUB_RUN_ID=version, GITHUB_REPOSITORY="team/mail")
+
+        job("1", "OLD")
+        job("2", "OLD")
+        job("3", "NEW", "exit 1", check=3)
+        self.assertIn("env.NEW", main.run("apply", check=7).stderr)
+        main.run("rollback", "mail", "1")
+        self.assertIn("env.NEW", main.run("apply", check=7).stderr)
 
 
 def key_paths(schema, path=()):
