@@ -12,7 +12,7 @@ constexpr Millis kListenAgainEvery{100};
 void SocketKeeper::onChange(const Generation& changed) {
   if (changed.spec().sockets.empty()) return;
   if (changed.runsProgram() && !changed.state().isEnding()) return;
-  const GenerationId id = changed.id();
+  const GenerationId& id = changed.id();
   if (!changed.hasProcess())
     listenBeside(id);
   else if (!ending_.contains(id))

@@ -149,7 +149,8 @@ class JobsOverSsh(SharedCluster):
     def test_a_failed_jobs_edit_stays_away_from_every_earlier_version(self):
         c = self.c
         main = Repository(Path(c.directory, "main"), c.environment())
-        main.write({"inventory/cluster.yaml": Path(c.inventory, "cluster.yaml").read_text(), ".gitignore": "releases\n"})
+        main.write({"inventory/cluster.yaml": Path(c.inventory, "cluster.yaml").read_text(),
+                    ".gitignore": "releases\n"})
         manifest = {"service": "mail", "place": SHOP["place"], "run": ["bin/run"], "upgrade": {"observe": "500ms"}}
 
         def job(version, variable, program="exec sleep 9999", check=0):
