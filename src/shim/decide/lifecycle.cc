@@ -19,6 +19,9 @@ using protocol::ExitReport;
 using protocol::RestartWhen;
 
 constexpr Millis kClearWithin{2'000};  // what survives SIGKILL for this long hangs in the kernel
+constexpr Millis kAbortWithin{5'000};  // for a handler of SIGABRT, such as one that prints a trace
+constexpr Millis kDumpWithin{300'000};
+constexpr Millis kDumpPoll{1'000};
 constexpr Millis kLeastWaitAfterAdoption{1'000};
 constexpr Millis kWallClockPoll{20'000};  // deadlines use the steady clock, and schedules do not
 constexpr Millis kStandbyPoll{1'000};
@@ -34,6 +37,9 @@ class LifecycleStep {
   LifecycleStep(Transition& next, const Situation& situation) : next_(next), in_(situation) {}
 
   void apply(const LifecycleEvent& event) {
+    if (in_.signals.main_dumps_core && mayEndProcess(event) && process_ &&
+        is(Phase::kPreStart, Phase::kStarting, Phase::kReady, Phase::kUnhealthy))
+      return awaitCrash();
     std::visit([this](const auto& one) { handle(one); }, event);
   }
 
@@ -78,7 +84,9 @@ class LifecycleStep {
     if (is(Phase::kReady) && !spec_.schedule) return countReadyTime();
     if (is(Phase::kReady))
       return timeOut("timed out after " + formatDuration(*spec_.schedule->timeout));
+    if (is(Phase::kStopping, Phase::kDumping) && postponeKill()) return;
     if (is(Phase::kStopping)) return onGraceOver();
+    if (is(Phase::kDumping)) return onDumpOver();
     if (is(Phase::kClearing)) return attempt_.main_ended ? emit(act::Abandon{}) : killAll();
     if (is(Phase::kBackoff))
       return prepare(state_.awaits_data ? StartCause::kRequestOrBoot : StartCause::kCrash);
@@ -193,6 +201,7 @@ class LifecycleStep {
     journal(EventKind::kUnhealthy, seen.answer);
     if (spec_.restart.when == RestartWhen::kNever) return enter(Phase::kUnhealthy);
     countReadyTime();
+    attempt_.is_hung = spec_.limit_core.value_or(0) > 0 && !spec_.container;
     stopForFault("its liveness check failed: " + seen.answer);
     attempt_.problem = "unhealthy: " + seen.answer;
   }
@@ -255,18 +264,25 @@ class LifecycleStep {
 
   void stopFor(StopReason reason) {
     setStopReason(reason);
+    if (is(Phase::kDumping) && !attempt_.stop_limit) {
+      attempt_.stop_limit = in_.now + spec_.stop_grace;
+      state_.deadline = attempt_.stop_limit;
+    }
     if (state_.isEnding()) return;
     if (!process_) {
       emit(act::Close{.starts_again = true});
       return afterEnd();
     }
-    enter(Phase::kStopping, spec_.stop_grace);
     emit(act::Check{HealthChecks::kNone});
+    attempt_.skipped_grace = attempt_.is_hung && !in_.signals.handles_stop_signal;
+    if (attempt_.skipped_grace) return abortMain();
+    enter(Phase::kStopping, spec_.stop_grace);
     emit(act::Signal{.number = spec_.stop_signal, .main_only = stopsMainFirst()});
     emit(act::Signal{SIGCONT});  // a suspended process would not see the signal
   }
 
   void onGraceOver() {
+    if (attempt_.is_hung && !attempt_.main_ended && !isStopRequested()) return abortMain();
     attempt_.main_killed = !attempt_.main_ended;
     const char* what = attempt_.main_killed
                            ? "still running"
@@ -281,6 +297,45 @@ class LifecycleStep {
     attempt_.main_ended ? emit(act::Clear{SIGKILL}) : emit(act::Signal{SIGKILL});
   }
 
+  // ---- Cores ----
+
+  void abortMain() {
+    journal(EventKind::kStop, "sent SIGABRT, so that the hang leaves a core");
+    enter(Phase::kDumping, kAbortWithin);
+    emit(act::Signal{.number = SIGABRT, .main_only = true});
+    emit(act::Signal{SIGCONT});
+  }
+
+  // The process has crashed, and only seems to hang because the kernel writes its core.
+  void awaitCrash() {
+    if (is(Phase::kReady, Phase::kUnhealthy)) countReadyTime();
+    emit(act::Check{HealthChecks::kNone});
+    enter(Phase::kDumping);
+    postponeKill();
+  }
+
+  // SIGKILL would truncate a core. A requested stop keeps its deadline all the same.
+  bool postponeKill() {
+    if (!(in_.signals.main_dumps_core || in_.signals.any_dumps_core) || isStopRequested())
+      return false;
+    if (!attempt_.dump_limit) {
+      attempt_.dump_limit = in_.now + kDumpWithin;
+      journal(EventKind::kStop, "waits for the kernel to write a core");
+    }
+    if (in_.now >= *attempt_.dump_limit) return false;
+    state_.deadline = in_.now + kDumpPoll;
+    return true;
+  }
+
+  void onDumpOver() {
+    attempt_.main_killed = true;
+    if (in_.signals.main_dumps_core)
+      journal(EventKind::kStop, "killed while the kernel was still writing its core");
+    else if (!attempt_.dump_limit)
+      journal(EventKind::kStop, "still running after SIGABRT: killed");
+    killAll();
+  }
+
   // ---- Exits ----
 
   // During a stop, the other processes get the rest of the grace period: a shell ends long before
@@ -289,6 +344,11 @@ class LifecycleStep {
     if (!process_ || std::exchange(attempt_.main_ended, true)) return;
     if (is(Phase::kStopping))
       return emit(act::Clear{.signal = spec_.stop_signal, .group_has_it = !stopsMainFirst()});
+    if (is(Phase::kDumping) && attempt_.skipped_grace) {
+      enter(Phase::kStopping, spec_.stop_grace);
+      if (attempt_.stop_limit) state_.deadline = attempt_.stop_limit;
+      return emit(act::Clear{spec_.stop_signal});
+    }
     if (is(Phase::kStarting)) attempt_.probe_answer = ended.probe_answer;
     if (is(Phase::kReady, Phase::kUnhealthy)) countReadyTime();
     emit(act::Check{HealthChecks::kNone});
@@ -594,6 +654,9 @@ class LifecycleStep {
 
   bool is(auto... phases) const { return ((state_.phase == phases) || ...); }
   bool isIdle() const { return state_.atRest() || is(Phase::kBackoff, Phase::kScheduled); }
+  bool isStopRequested() const {
+    return state_.stop_reason == StopReason::kRequest || state_.stop_reason == StopReason::kRestart;
+  }
   bool stopsMainFirst() const { return spec_.stop_main_only && !process_->pre_start; }
   Millis hookTimeout() const {
     return spec_.pre_start ? spec_.pre_start->timeout : spec_.start_timeout;
@@ -710,6 +773,13 @@ Lifecycle::Lifecycle(const protocol::RestartPolicy& policy, const GenerationReco
   backoff.resume(record.backoff);
   if (record.last_exit.isNull()) return;
   if (auto report = protocol::decodeReply<ExitReport>(record.last_exit.text)) last_exit = *report;
+}
+
+bool mayEndProcess(const LifecycleEvent& event) {
+  return std::holds_alternative<on::Deadline>(event) ||
+         std::holds_alternative<on::Unhealthy>(event) ||
+         std::holds_alternative<on::NotReady>(event) ||
+         std::holds_alternative<on::MemoryExceeded>(event);
 }
 
 Transition step(Lifecycle state, const LifecycleEvent& event, const Situation& situation) {

@@ -19,6 +19,7 @@ enum class Phase {
   kReady,      // for a job: a run is in progress, until its timeout
   kUnhealthy,  // and `restart: never` keeps it running
   kStopping,   // it has the stop signal, until the grace period ends
+  kDumping,    // the main process has SIGABRT or writes its core, and is awaited
   kClearing,   // all that is left of it has been killed, and is awaited
   kBackoff,    // until the restart
   kScheduled,  // a job, until its next run
@@ -42,6 +43,10 @@ struct StartAttempt {
   SteadyTime ready_at{};
   bool may_have_notified = false;  // READY=1 may have been sent while no shim listened
   bool is_late = false;            // the start timeout has passed, and it may go on starting
+  bool is_hung = false;            // it is stopped for its liveness check, and should leave a core
+  bool skipped_grace = false;      // it got SIGABRT first, so its children still lack the stop signal
+  std::optional<SteadyTime> dump_limit;  // until when the shim postpones its kills
+  std::optional<SteadyTime> stop_limit;  // the end of a requested stop that found it dumping
   bool main_ended = false;
   bool main_killed = false;  // the grace period ran out
   bool exited = false;       // Lifecycle::last_exit belongs to this attempt
@@ -53,7 +58,7 @@ struct Lifecycle {
             unsigned seed);
 
   bool atRest() const { return phase == Phase::kStopped || phase == Phase::kFailed; }
-  bool isEnding() const { return phase == Phase::kStopping || phase == Phase::kClearing; }
+  bool isEnding() const { return phase == Phase::kStopping || phase == Phase::kDumping || phase == Phase::kClearing; }
 
   Phase phase = Phase::kStopped;
   WallTime since;
@@ -86,7 +91,11 @@ struct Situation {
   int other_live = 0;  // another generation of a stateful instance or a job that has a process
   bool on_standby =
       false;  // a job's runs belong to another generation, or may belong to another host
+  SignalState signals{};  // needed only for the events of mayEndProcess()
 };
+
+// Whether the shim may stop or kill a process on its own account after this event.
+bool mayEndProcess(const LifecycleEvent& event);
 
 // The caller stores the records, and then performs the actions in order.
 struct Transition {

@@ -21,6 +21,13 @@ struct ProcessExit {
   bool hasStatus() const { return report.exit_status || report.signal; }
 };
 
+// What a signal would do to the processes of a generation now.
+struct SignalState {
+  bool handles_stop_signal = true;  // the main process
+  bool main_dumps_core = false;
+  bool any_dumps_core = false;
+};
+
 enum class StartCause { kRequestOrBoot, kCrash, kJobRun };
 enum class HealthChecks { kNone, kReadiness, kLivenessAndMemory, kMemory };
 

@@ -39,6 +39,7 @@ InstanceState reportedState(const Lifecycle& state, const GenerationRecord& reco
       return InstanceState::kReady;
     case Phase::kUnhealthy:
       return InstanceState::kUnhealthy;
+    case Phase::kDumping:
     case Phase::kClearing:
       if (state.stop_reason == StopReason::kNone && !(record.process && record.process->ready))
         return InstanceState::kStarting;

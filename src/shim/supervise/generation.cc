@@ -146,7 +146,9 @@ void Generation::handle(LifecycleEvent event) {
       exited && exited->exit.adopted && hasProcess())
     exited->exit.journaled = platform_.storage.hasExitOf(*record().process);
   const Phase before = state_.phase;
-  Transition next = step(std::move(state_), event, situation());
+  Situation now = situation();
+  if (mayEndProcess(event) && hasProcess()) now.signals = tree_->signalState();
+  Transition next = step(std::move(state_), event, now);
   state_ = std::move(next.state);
   if (!state_.start_request) pause_ = Pause::kNone;
   if (state_.atRest() || state_.on_schedule || state_.phase == Phase::kReady ||

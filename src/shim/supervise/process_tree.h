@@ -39,6 +39,8 @@ class ProcessTree {
   // False if the process is gone.
   virtual bool signalMain(int signal) = 0;
   virtual void signalAll(int signal) = 0;
+  // A container leaves no cores, so it has the default.
+  virtual SignalState signalState() const { return {}; }
   // See the actions of the same names.
   virtual void clear(const act::Clear& how) = 0;
   virtual void abandon() = 0;
