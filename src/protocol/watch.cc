@@ -44,6 +44,7 @@ CCTL_DESCRIBE(LeaderAnswer) {
 CCTL_DESCRIBE(AnswerRequest) { v("id", m.id), v("answer", m.answer); }
 CCTL_DESCRIBE(WatchRequest) {
   v.maybe("takes_questions", m.takes_questions), v.maybe("gives_turns", m.gives_turns);
+  v.maybe("takes_lines", m.takes_lines);
 }
 CCTL_DESCRIBE(WatchItem) {
   v("boot_id", m.boot_id), v("seq", m.seq), v.maybe("complete", m.complete);

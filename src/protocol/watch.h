@@ -88,6 +88,7 @@ struct AnswerRequest {  // → Empty
 struct WatchRequest {
   bool takes_questions = false;
   bool gives_turns = false;  // as leader, it withdraws instances whose restart is due
+  bool takes_lines = false;  // events with an alert keep their output lines
 };
 struct WatchItem {
   std::string boot_id;

@@ -91,6 +91,7 @@ struct LeaderAlert {
   std::map<LeaderEvent, AlertThreshold> thresholds{};  // for each of kDisk, kMemory, kCpu in `on`
   std::variant<WebhookTarget, ExecTarget, EmailTarget> target{};
   Location where{};
+  int lines = 0;  // of the output before a crash
 };
 
 }  // namespace cctl

@@ -13,6 +13,7 @@ namespace {
 
 constexpr size_t kMaxAlerts = 64;
 constexpr size_t kMaxAlertArguments = 64;
+constexpr int kMostAlertLines = 50;  // as many as an exit report has
 constexpr LeaderEvent kThresholdEvents[] = {LeaderEvent::kDisk, LeaderEvent::kMemory,
                                             LeaderEvent::kCpu};
 
@@ -64,6 +65,9 @@ class AlertReader {
     const Node* exec = map_.find("exec");
     const Node* email = map_.find("email");
     if (const Node* thresholds = map_.find("thresholds")) readThresholds(*thresholds);
+    if (const Node* lines = map_.find("lines"))
+      readLines(*lines,
+                host_exec != nullptr && webhook == nullptr && exec == nullptr && email == nullptr);
     map_.finish();
     if (host_exec != nullptr) addHostAlert(*host_exec);
     if (webhook != nullptr) addLeaderAlert(*webhook, readWebhook(*webhook));
@@ -87,6 +91,20 @@ class AlertReader {
     }
     for (const LeaderEvent event : kThresholdEvents)
       if (common_.on.contains(event)) common_.thresholds[event] = AlertThreshold();
+  }
+
+  void readLines(const Node& node, bool has_only_host_exec) {
+    common_.lines = static_cast<int>(
+        readInteger(node, "alerts.lines", 0, kMostAlertLines, problems_).value_or(0));
+    const auto has = [&](LeaderEvent event) { return common_.on.contains(event); };
+    if (has_only_host_exec)
+      problems_.add(node.where(),
+                    "alerts.lines: host_exec always gets the lines, in exit.last_lines",
+                    "remove the key, or add webhook, exec or email");
+    else if (common_.lines > 0 && !has(LeaderEvent::kCrash) && !has(LeaderEvent::kCrashLoop) &&
+             !has(LeaderEvent::kProblem))
+      problems_.add(node.where(), "alerts.lines: no event in `on` has lines",
+                    "add crash or crash-loop to `on`, or remove the key");
   }
 
   void readThresholds(const Node& node) {

@@ -804,6 +804,16 @@ R"json({
        ]
       }
      },
+     "lines": {
+      "description": "The number of last lines of output that the alert of a crash or a crash loop carries to `webhook`, `exec` and `email`. Default: `0`.",
+      "type": [
+       "integer",
+       "string"
+      ],
+      "minimum": 0,
+      "maximum": 50,
+      "pattern": "^(0|[1-9][0-9]*)$"
+     },
      "thresholds": {
       "description": "The thresholds of the events `disk`, `memory` and `cpu`. Each event must also be listed in `on`.",
       "type": "object",

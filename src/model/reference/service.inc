@@ -1509,7 +1509,7 @@ R"json({
      "pattern": "^(0|[1-9][0-9]*)$"
     },
     "core": {
-     "description": "The size of a core dump. Default: inherited from the shim.",
+     "description": "The size of a core dump. With a size above 0, an instance that fails `health.live` leaves a core too. Default: inherited from the shim.",
      "anyOf": [
       {
        "type": [

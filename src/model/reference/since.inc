@@ -4,6 +4,7 @@
 {"cluster", "serve.route", "0.6.0"},
 {"cluster", "secrets_from", "0.3.0"},
 {"cluster", "secrets_from.format", "0.4.0"},
+{"cluster", "alerts.lines", "0.9.0"},
 {"cluster", "backups", "0.5.0"},
 {"cluster", "ingress", "0.3.0"},
 {"cluster", "ingress.health_path", "0.4.0"},

@@ -25,6 +25,7 @@ void describe(auto& field, Either<Alert> auto& alert) {
   field("text", alert.text);
   field("at", alert.at);
   field.maybe("resolved", alert.resolved);
+  field.maybe("lines", alert.lines);
 }
 
 void describe(auto& field, Either<OpenAlert> auto& open) {
@@ -124,6 +125,11 @@ Result<void> writeAlertState(registry::Registers& registers, AlertState state) {
   std::string text = protocol::encodeFields(stored);
   auto& outbox = stored.state.outbox;
   auto& open = stored.state.open;
+  if (text.size() > kMostStateBytes) {
+    for (PendingAlert& pending : outbox) pending.alert.lines.clear();
+    for (auto& [key, one] : open) one.alert.lines.clear();
+    text = protocol::encodeFields(stored);
+  }
   while (text.size() > kMostStateBytes && !(outbox.empty() && open.empty())) {
     if (outbox.empty())
       open.erase(std::next(open.begin(), std::ssize(open) / 2), open.end());

@@ -18,6 +18,7 @@ struct Alert {
   std::string text{};
   WallTime at{};
   bool resolved = false;
+  std::vector<std::string> lines{};  // the output before a crash; see alert_lines.h
   bool operator==(const Alert&) const = default;
 };
 
@@ -64,7 +65,7 @@ struct AlertState {
 [[nodiscard]] Result<AlertState> readAlertState(registry::Registers& registers, WallTime now);
 // With one view of the event kUndeliveredEvent for each failing target.
 std::vector<AlertView> openAlertsOf(const AlertState& state);
-// A state that exceeds a register loses the end of its outbox, and then open alerts.
+// A state that exceeds a register loses its lines, the end of its outbox, and then open alerts.
 [[nodiscard]] Result<void> writeAlertState(registry::Registers& registers, AlertState state);
 
 // An empty matcher matches everything.

@@ -4,6 +4,7 @@
 
 #include "base/append.h"
 #include "base/text.h"
+#include "serve/alerts/alert_lines.h"
 #include "serve/alerts/alert_targets.h"
 #include "serve/alerts/incidents.h"
 
@@ -177,6 +178,7 @@ void AlertLedger::takeEvent(const AlertInput& input, const ClusterEvent& event) 
                               : is_failover   ? instance
                                               : fmt::format("{} on {}", instance, event.host);
   const std::string name(leaderEventName(kind));
+  const std::vector<std::string> lines = linesToKeep(*input.cluster.inventory, event.last_lines);
   if (kind == LeaderEvent::kCrashLoop || kind == LeaderEvent::kUnhealthy)
     raise(input, fmt::format("{}/{}/{}", name, event.host, instance),
           {.event = kind,
@@ -185,12 +187,13 @@ void AlertLedger::takeEvent(const AlertInput& input, const ClusterEvent& event) 
            .instances = {instance},
            .service = event.service,
            .pages_after = std::nullopt,
-           .next = {firstStepForInstance(input, event.host, instance)}});
+           .next = {firstStepForInstance(input, event.host, instance)},
+           .lines = lines});
   else
-    send(
-        input,
-        {id, name, event.host, event.service, fmt::format("{}: {}", subject, event.text), event.at},
-        kind);
+    send(input,
+         {id, name, event.host, event.service, fmt::format("{}: {}", subject, event.text), event.at,
+          /*resolved=*/false, lines},
+         kind);
 }
 
 void AlertLedger::followInstances(const AlertInput& input) {
@@ -458,6 +461,7 @@ void AlertLedger::raise(const AlertInput& input, const std::string& key,
                   "",
                   input.now};
   }
+  if (!condition.lines.empty()) open.alert.lines = condition.lines;
   const bool turns_critical = followSeverity(input, key, condition) && !open.notified.empty();
   if (!condition.incident.empty()) open.incident = condition.incident;
   if (is_new && flaps_until_.contains(flapKeyOf(key, open))) open.stable_after = flapTimeOf(open);
@@ -502,6 +506,7 @@ void AlertLedger::resolve(const AlertInput& input, const std::string& key) {
   last_critical_.erase(key);
   Alert& alert = ended.mapped().alert;
   alert.resolved = true;
+  alert.lines.clear();
   alert.at = input.now;
   queue(alert, ended.mapped().notified);
 }

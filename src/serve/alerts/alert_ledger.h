@@ -49,6 +49,7 @@ class AlertLedger {
     std::string incident{};
     bool critical = false;
     ops::Remedies next{};
+    std::vector<std::string> lines{};  // none: those that the open alert has
   };
 
   void takeEvent(const AlertInput& input, const ClusterEvent& event);

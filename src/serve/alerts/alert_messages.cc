@@ -52,6 +52,20 @@ std::string chatCodeBlock(std::string text) {
   return fmt::format("```\n{}\n```", text);
 }
 
+// For a receiver that reads markup, the lines of output are in a code block.
+std::string textOfAlerts(const std::string& cluster, std::span<const Alert> alerts,
+                         bool reads_markup) {
+  std::string text;
+  for (const Alert& alert : alerts) {
+    text += fmt::format("{}[{}] {}{}: {}", text.empty() ? "" : "\n", cluster,
+                        alert.resolved ? "resolved " : "", alert.event, alert.text);
+    if (alert.lines.empty()) continue;
+    text += "\n" + (reads_markup ? chatCodeBlock(fmt::format("{}", fmt::join(alert.lines, "\n")))
+                                 : fmt::format("  | {}", fmt::join(alert.lines, "\n  | ")));
+  }
+  return text;
+}
+
 // Teams reads Markdown in a TextBlock, but not in a TextRun.
 Json teamsAttachment(const std::string& text) {
   Json lines = Json::array();
@@ -75,7 +89,8 @@ Json chatMessage(Chat chat, const std::string& cluster, std::span<const Alert> a
     return {{"content", chatCodeBlock(text)}, {"allowed_mentions", {{"parse", Json::array()}}}};
   if (chat == Chat::kGoogle) return {{"text", chatCodeBlock(withoutMentions(text, '<'))}};
   Json message = alertMessage(cluster, alerts);
-  if (chat == Chat::kDiscordAsSlack) message["text"] = withoutMentions(escapedForSlack(text), '@');
+  if (chat == Chat::kDiscordAsSlack)
+    message["text"] = withoutMentions(message.at("text").get<std::string>(), '@');
   // A workflow that reads the standard keys has the same kind of URL as one that posts a card.
   if (chat == Chat::kTeams) {
     message["type"] = "message";
@@ -115,16 +130,12 @@ std::string withConfirmation(std::string url) {
 }  // namespace
 
 std::string messageText(const std::string& cluster, std::span<const Alert> alerts) {
-  std::string text;
-  for (const Alert& alert : alerts)
-    text += fmt::format("{}[{}] {}{}: {}", text.empty() ? "" : "\n", cluster,
-                        alert.resolved ? "resolved " : "", alert.event, alert.text);
-  return text;
+  return textOfAlerts(cluster, alerts, /*reads_markup=*/false);
 }
 
 Json alertMessage(const std::string& cluster, std::span<const Alert> alerts) {
   Json list = Json::array();
-  for (const Alert& alert : alerts)
+  for (const Alert& alert : alerts) {
     list.push_back({{"id", alert.id},
                     {"status", alert.resolved ? "resolved" : "firing"},
                     {"event", alert.event},
@@ -132,9 +143,11 @@ Json alertMessage(const std::string& cluster, std::span<const Alert> alerts) {
                     {"service", alert.service.empty() ? Json() : Json(alert.service)},
                     {"text", alert.text},
                     {"at", formatTime(alert.at)}});
+    if (!alert.lines.empty()) list.back()["lines"] = alert.lines;
+  }
   return {{"format", 1},
           {"cluster", cluster},
-          {"text", escapedForSlack(messageText(cluster, alerts))},
+          {"text", escapedForSlack(textOfAlerts(cluster, alerts, /*reads_markup=*/true))},
           {"alerts", list}};
 }
 
@@ -144,6 +157,8 @@ WebhookPost webhookPost(const std::string& url, const std::string& cluster,
   std::vector<Alert> taken(alerts.begin(), alerts.end());
   const auto fits = [&] { return fitsChat(chat, chatMessage(chat, cluster, taken)); };
   while (taken.size() > 1 && !fits()) taken.pop_back();
+  while (!fits() && !taken.front().lines.empty())
+    taken.front().lines.erase(taken.front().lines.begin());
   // Escapes can make even a single alert too long.
   while (!fits() && !taken.front().text.empty())
     taken.front().text.resize(taken.front().text.size() * 3 / 4);

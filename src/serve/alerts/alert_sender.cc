@@ -5,6 +5,7 @@
 #include "base/append.h"
 #include "base/text.h"
 #include "model/render/secret_uses.h"
+#include "serve/alerts/alert_lines.h"
 #include "serve/alerts/alert_targets.h"
 
 namespace cctl::serve {
@@ -129,6 +130,7 @@ void AlertSender::deliver(const Inventory& inventory, const LeaderAlert& rule,
   std::unique_lock lock(mutex_);
   const SecretValues secrets = secrets_;
   lock.unlock();
+  limitLinesFor(inventory, rule, alerts);
   alerts.resize(countForOneMessage(rule, inventory.cluster, alerts, secrets));
   const Result<void> sent = deliverAlerts(rule, inventory.cluster, alerts, secrets, &stopping_);
   if (stopping_.cancelled()) return;

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <nlohmann/json.hpp>
+#include "model/core/utf8.h"
 
 namespace cctl::serve {
 
@@ -25,12 +26,40 @@ std::string_view hostStateName(HostState state) {
   return "down";
 }
 
+// The shim has masked them.
+static std::vector<std::string> linesBeforeCrash(const protocol::Event& event) {
+  constexpr size_t kLongestLine = 300;
+  constexpr size_t kMostBytes = 4'000;
+  std::vector<std::string> lines;
+  if (!event.exit || (event.alert != protocol::AlertKind::kCrash &&
+                      event.alert != protocol::AlertKind::kCrashLoop))
+    return lines;
+  size_t bytes = 0;
+  const std::vector<std::string>& all = event.exit->last_lines;
+  for (auto line = all.rbegin(); line != all.rend(); ++line) {
+    std::string text = *line;
+    std::ranges::replace(text, '\t', ' ');
+    text = printable(text, kLongestLine);
+    bytes += text.size() + 1;
+    if (bytes > kMostBytes) break;
+    lines.insert(lines.begin(), std::move(text));
+  }
+  return lines;
+}
+
 ClusterEvent journalEventOf(const HostName& host, const protocol::Event& event) {
   const std::string kind = event.alert ? protocol::encode(event).at("alert").get<std::string>()
                                        : protocol::eventName(event.kind);
-  return {0,          event.at,      kind,
-          host.str(), event.service, event.index,
-          event.text, event.seq,     event.alert.has_value()};
+  return {0,
+          event.at,
+          kind,
+          host.str(),
+          event.service,
+          event.index,
+          event.text,
+          event.seq,
+          event.alert.has_value(),
+          linesBeforeCrash(event)};
 }
 
 bool isProblem(const ops::StateDifference& difference) {

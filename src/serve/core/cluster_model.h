@@ -149,6 +149,7 @@ struct ClusterEvent {
   std::string text;
   uint64_t journal_seq = 0;  // its number in the host's journal; 0: the master's own event
   bool is_alert = false;     // the shim raised an alert with this journal entry
+  std::vector<std::string> last_lines{};  // before a crash, for its alert; masked and bounded
 };
 ClusterEvent journalEventOf(const HostName& host, const protocol::Event& event);
 

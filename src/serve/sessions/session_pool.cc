@@ -100,8 +100,8 @@ void SessionPool::watch(const HostName& host, uint64_t epoch, ops::HostConnectio
     return {};
   };
   connection.shim->subscribe(
-      protocol::WatchRequest{.takes_questions = true, .gives_turns = true}, on_item,
-      [this, host, epoch](const Error& why) { end(host, epoch, why, true); });
+      protocol::WatchRequest{.takes_questions = true, .gives_turns = true, .takes_lines = true},
+      on_item, [this, host, epoch](const Error& why) { end(host, epoch, why, true); });
 }
 
 bool SessionPool::noteItem(const HostName& host, uint64_t epoch) {

@@ -97,7 +97,7 @@ class MonitorRequests::Stream final : public Request, public std::enable_shared_
     if (events_.size() >= kMaxWaitingEvents && responder_.congested())
       return responder_.error({Code::kFailed, "the watch was not read in time; open a new one"});
     protocol::Event& copy = events_.emplace_back(event);
-    if (copy.exit) copy.exit->last_lines.clear();
+    if (copy.exit && !(copy.alert && request_.takes_lines)) copy.exit->last_lines.clear();
     // The revision has been sent, so its event waits for the next item. That halves what each
     // change of endpoints makes all hosts send to all masters.
     if (event.kind != protocol::EventKind::kNames) sendAtTurnEnd();
