@@ -1,11 +1,13 @@
 // logs, events, resolve
 #include <CLI/CLI.hpp>
 #include <algorithm>
+#include <atomic>
 #include <nlohmann/json.hpp>
 #include <thread>
 
 #include "base/append.h"
 #include "cli/command.h"
+#include "cli/commands/log_files.h"
 #include "cli/exit_codes.h"
 #include "cli/format/log_lines.h"
 #include "cli/format/outage_text.h"
@@ -37,6 +39,7 @@ struct LogsOptions {
   std::string until;
   std::string grep;
   int context = 0;
+  std::optional<std::string> file;
   std::optional<int> lines;
   bool follow = false;
 };
@@ -198,7 +201,18 @@ Result<void> followLines(const LogReader& log, const Since& since, int limit) {
   });
 }
 
+// A master does not read those files, so it does not name them either.
+void adviseOnLogFiles(Context& context, ops::Operation& operation, const Placement& placed) {
+  if (context.inMaster() || context.cancel().cancelled()) return;
+  if (const std::string names = namesOfLogFiles(operation, placed); !names.empty())
+    context.progress().warning("",
+                               fmt::format("nothing was found in the output, but the program has "
+                                           "its own log files: {}; read them with --file PATTERN",
+                                           names));
+}
+
 Result<int> runLogs(Context& context, const LogsOptions& options) {
+  if (options.file) CCTL_CHECK(checkLogFilePattern(*options.file));
   CCTL_TRY(const Since since, parseSince(options.since));
   CCTL_TRY(const Since until, parseSince(options.until, "--until"));
   if (since.time && until.time && *until.time < *since.time)
@@ -213,8 +227,22 @@ Result<int> runLogs(Context& context, const LogsOptions& options) {
   for (const Placed& one : placed) hosts.push_back(one.host);
   operation->fleet.begin(hosts, ops::Need::kShim);
   context.progress().finish();
+  if (options.file) {
+    const protocol::LogFilesRequest request{.pattern = *options.file,
+                                            .lines = limit,
+                                            .follow = options.follow,
+                                            .grep = options.grep,
+                                            .context = options.context};
+    CCTL_TRY(const auto read, printLogFiles(context, sources, request));
+    return reportStreams(context, hosts, read, options.follow);
+  }
 
+  std::atomic<bool> has_lines = false;
+  const auto advise = [&] {
+    if (!has_lines && limit > 0) adviseOnLogFiles(context, *operation, placed);
+  };
   LogMerger merger(placed.size(), [&](size_t i, const std::string& line) {
+    has_lines = true;
     if (context.json()) return context.printJsonLine(lineJson(placed[i], line));
     const std::string prefix = is_former(i)
                                    ? fmt::format("{}@{}: ", placed[i].instance, placed[i].host)
@@ -223,7 +251,11 @@ Result<int> runLogs(Context& context, const LogsOptions& options) {
     context.print(prefix + printable(line) + "\n");
   });
   std::jthread impatience;
-  if (options.follow) impatience = std::jthread([&] { merger.releaseWithin(kMergePatience); });
+  if (options.follow)
+    impatience = std::jthread([&] {
+      merger.releaseWithin(kMergePatience);
+      advise();
+    });
   ssh::FanOutOptions fan_out;
   fan_out.forks = options.follow ? placed.size() : operation->fleet.forks();
   const auto results = ssh::forEachHost<protocol::Empty>(
@@ -237,6 +269,7 @@ Result<int> runLogs(Context& context, const LogsOptions& options) {
         merger.caughtUp(i);
         return done.map([] { return protocol::Empty{}; });
       });
+  if (!options.follow) advise();
   return reportStreams(context, hosts, results, options.follow);
 }
 
@@ -245,13 +278,14 @@ Run defineLogs(CLI::App& app) {
   app.add_option("TARGET", options->target);
   app.add_option("--host", options->host);
   app.add_option("-n,--lines", options->lines)->check(CLI::Range(0, kMostLogLines));
-  app.add_option("--since", options->since);
+  CLI::Option* const since = app.add_option("--since", options->since);
   CLI::Option* const until = app.add_option("--until", options->until);
   CLI::Option* const grep = app.add_option("--grep", options->grep);
   app.add_option("-C,--context", options->context)
       ->check(CLI::Range(0, protocol::kMostContextLines))
       ->needs(grep);
   app.add_flag("-f,--follow", options->follow)->excludes(until);
+  app.add_option("--file", options->file)->excludes(since)->excludes(until);
   return [options](Context& context) { return runLogs(context, *options); };
 }
 

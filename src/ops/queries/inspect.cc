@@ -30,7 +30,9 @@ class Follower {
 
   // `request` is sent again as it has become meanwhile.
   template <typename Request>
-  Result<void> run(const Request& request, bool follow, const ShimClient::OnItem& on_item) {
+  Result<void> run(
+      const Request& request, bool follow, const ShimClient::OnItem& on_item,
+      const std::function<void()>& on_lost = [] {}) {
     auto connected = fleet_.await(host_);
     // It may just have been killed, or replaced by another.
     if (!connected && follow && connected.error().code == Code::kNotFound &&
@@ -39,13 +41,14 @@ class Follower {
       connected = again_.get();
     }
     if (!connected) return fail(connected.error());
-    const bool is_bulk = std::is_same_v<Request, protocol::LogsRequest> && !again_;
+    const bool is_bulk = !std::is_same_v<Request, protocol::EventsRequest> && !again_;
     CCTL_TRY(HostConnection * connection, is_bulk ? fleet_.bulk(**connected) : connected);
     for (;;) {
       auto done = ignoreReply(
           connection->shim->call<protocol::Empty>(request, deadlineFor(follow), fleet_.cancel(),
                                                   on_item, follow ? Millis(0) : kRequestTimeout));
       if (done || !follow || done.error().code != Code::kUnreachable || cancelled()) return done;
+      on_lost();
       tell(done.error().message + "; trying again");
       CCTL_TRY(again_, connectPatiently());
       connection = again_.get();
@@ -102,6 +105,25 @@ Result<void> streamLogs(HostPool& fleet, const HostName& host, protocol::LogsReq
     return lines.onFrame(frame);
   };
   return Follower(fleet, host).run(request, request.follow, on_item);
+}
+
+Result<void> streamLogFiles(HostPool& fleet, const HostName& host,
+                            protocol::LogFilesRequest request, const OnLogFilePart& on_part) {
+  constexpr size_t kMostPositions = 1'000;
+  std::string lines;
+  const auto on_item = [&](const protocol::Frame& frame, ShimClient::Upload&) -> Result<void> {
+    if (frame.kind != protocol::FrameKind::kItem) {
+      lines += frame.payload;
+      return {};
+    }
+    CCTL_TRY(const auto part, protocol::decodeReply<protocol::LogFilePart>(frame.payload));
+    std::erase_if(request.from, [&](const auto& one) { return one.inode == part.inode; });
+    if (request.from.size() >= kMostPositions) request.from.erase(request.from.begin());
+    request.from.push_back({.inode = part.inode, .offset = part.offset});
+    on_part(part, std::exchange(lines, {}));
+    return {};
+  };
+  return Follower(fleet, host).run(request, request.follow, on_item, [&] { lines.clear(); });
 }
 
 Result<void> streamEvents(HostPool& fleet, const HostName& host, protocol::EventsRequest request,

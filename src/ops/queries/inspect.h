@@ -5,6 +5,7 @@
 
 #include "ops/core/operation.h"
 #include "protocol/events.h"
+#include "protocol/log_files.h"
 #include "protocol/logs.h"
 #include "protocol/releases.h"
 
@@ -33,6 +34,12 @@ class PositionedLines {
 [[nodiscard]] Result<void> streamLogs(HostPool& fleet, const HostName& host,
                                       protocol::LogsRequest request,
                                       const std::function<void(std::string_view)>& on_bytes);
+
+// A program's own log files, by the same rules. `lines` are whole lines, and may be empty.
+using OnLogFilePart = std::function<void(const protocol::LogFilePart&, std::string_view lines)>;
+[[nodiscard]] Result<void> streamLogFiles(HostPool& fleet, const HostName& host,
+                                          protocol::LogFilesRequest request,
+                                          const OnLogFilePart& on_part);
 
 // Oldest first. The same rules.
 [[nodiscard]] Result<void> streamEvents(

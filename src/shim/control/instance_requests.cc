@@ -6,6 +6,7 @@
 #include "shim/container/processes.h"
 #include "shim/control/backup_requests.h"
 #include "shim/control/heartbeat.h"
+#include "shim/control/log_file_requests.h"
 #include "shim/control/log_search.h"
 #include "shim/control/record_requests.h"
 #include "shim/control/streams.h"
@@ -204,6 +205,7 @@ void addInstanceRequests(Router& router, const Parts& parts, Restores& restores)
   addAfterRestore(router, parts, restores, onForget);
   router.add(parts, onFence);
   router.add(parts, onLogs);
+  router.add(parts, onLogFiles);
   router.add(parts, onCores);
   router.add(parts, onCoreRead);
 }

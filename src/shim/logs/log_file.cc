@@ -139,6 +139,8 @@ std::string moveForeignAside(int dir, WallTime now) {
 
 }  // namespace
 
+bool isShimLogName(std::string_view name) { return name == kCurrent || isRotatedName(name); }
+
 LogFile::LogFile(std::string dir, LogLimits limits, const Clock& clock, Background* archiver)
     : dir_(std::move(dir)), limits_(limits), clock_(clock), archiver_(archiver) {
   // Nobody is to read what a power loss has left of a line.

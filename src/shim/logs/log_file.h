@@ -27,6 +27,9 @@ struct LogLimits {
   std::optional<int> mode{};      // of all files; without it, new files get 0644
 };
 
+// Whether the shim has given this name to a file in a log directory.
+bool isShimLogName(std::string_view name);
+
 // Not thread-safe. Never blocks but on the disk's cache.
 class LogFile {
  public:

@@ -28,6 +28,11 @@ LogFilter::LogFilter(const protocol::LogsRequest& request)
       grep_(request.grep),
       context_(static_cast<size_t>(std::clamp(request.context, 0, protocol::kMostContextLines))) {}
 
+LogFilter::LogFilter(std::string grep, int context)
+    : grep_(std::move(grep)),
+      context_(static_cast<size_t>(std::clamp(context, 0, protocol::kMostContextLines))),
+      is_plain_(true) {}
+
 void LogFilter::take(std::string line, bool matches, std::vector<std::string>& selected) {
   before_.push_back(std::move(line));
   if (!matches && after_ == 0) {
@@ -51,10 +56,10 @@ std::vector<std::string> LogFilter::feed(std::string_view bytes,
   for (size_t end = 0; !is_past_end_ && (end = rest.find('\n')) != std::string_view::npos;
        rest.remove_prefix(end + 1)) {
     const std::string_view line = rest.substr(0, end);
-    const std::string_view prefix = line.substr(0, prefixLength(line));
+    const std::string_view prefix = line.substr(0, is_plain_ ? 0 : prefixLength(line));
     const std::string_view stamp = prefix.substr(0, kStampShape.size());
     is_past_end_ = !until_.empty() && stamp > until_;
-    if (is_past_end_ || stamp < since_ || line.empty()) continue;
+    if (is_past_end_ || stamp < since_ || (line.empty() && !is_plain_)) continue;
     std::string_view text = line.substr(prefix.size());
     const std::string masked = secrets.empty() ? "" : mask_.apply(text);
     if (!secrets.empty()) text = masked;

@@ -14,11 +14,14 @@ namespace cctl::shim {
 class LogFilter {
  public:
   explicit LogFilter(const protocol::LogsRequest& request);
+  // For a program's own file, whose lines have no prefix and may be empty.
+  LogFilter(std::string grep, int context);
 
   // The matching lines and their context, with their newlines. An incomplete last line waits for
   // the next call. The search sees the masked text, so that it cannot be used to guess a secret.
   std::vector<std::string> feed(std::string_view bytes, const std::vector<std::string>& secrets);
   bool isPastEnd() const { return is_past_end_; }
+  size_t waitingBytes() const { return partial_.size(); }
 
  private:
   void take(std::string line, bool matches, std::vector<std::string>& selected);
@@ -27,6 +30,7 @@ class LogFilter {
   const std::string until_;
   const std::string grep_;
   const size_t context_;
+  const bool is_plain_ = false;
   std::deque<std::string> before_;  // the lines since the last one that was selected
   size_t after_ = 0;                // lines that are still selected because of the last match
   std::vector<std::string> secrets_;

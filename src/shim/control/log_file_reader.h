@@ -1,0 +1,62 @@
+// Reads one of a program's own log files, in steps that are short enough for the loop: first its
+// last lines, then whatever is appended.
+#pragma once
+
+#include <deque>
+#include <optional>
+#include <string>
+
+#include "protocol/log_files.h"
+#include "shim/control/log_directory.h"
+#include "shim/logs/log_archive.h"
+#include "shim/logs/log_filter.h"
+
+namespace cctl::shim {
+
+class LogFileReader {
+ public:
+  // With `from`, it reads every line behind that offset. `request` must outlive it.
+  LogFileReader(FoundLogFile found, const protocol::LogFilesRequest& request,
+                std::optional<uint64_t> from);
+
+  // Returns whole lines, or none.
+  std::string step();
+  // The last line, if it lacks its newline.
+  std::string finish();
+  // The last step has reached the end of the file.
+  bool isAtEnd() const { return is_at_end_; }
+  bool hasReadExistingLines() const { return stage_ == Stage::kAppended; }
+  // Its name and position, and a problem that has not been reported yet.
+  protocol::LogFilePart takePart();
+
+  uint64_t inode() const { return inode_; }
+  void rename(std::string name) { name_ = std::move(name); }
+
+ private:
+  enum class Stage { kSeeking, kExisting, kAppended };
+
+  void seekBack();
+  std::string readExisting();
+  std::string readAppended();
+  std::string readUpTo(uint64_t offset, size_t limit) const;
+  void hold(std::vector<std::string> lines);
+
+  const protocol::LogFilesRequest& request_;
+  const size_t wanted_;
+  std::string name_;
+  const uint64_t inode_;
+  const uint64_t first_size_;
+  Fd file_;  // invalid if it is binary, or `archive_` has it
+  std::optional<ArchiveReader> archive_;
+  LogFilter filter_;
+  Stage stage_ = Stage::kAppended;
+  uint64_t offset_ = 0;
+  size_t newlines_ = 0;  // that the backward search has passed
+  std::string head_;     // its first bytes, which change if it is truncated and grows again
+  std::deque<std::string> held_;
+  size_t held_bytes_ = 0;
+  std::string problem_;
+  bool is_at_end_ = false;
+};
+
+}  // namespace cctl::shim
