@@ -14,9 +14,15 @@ namespace cctl::protocol {
 
 // ---- cores -----------------------------------------------------------------------------------
 
+// The shim collects crash reports, and sends the last lines of a crash to a watch that takes them.
+constexpr char kCrashReportsFeature[] = "crash-reports";
+// The name that a JVM gives its crash report.
+inline std::string jvmReportName(int pid) { return "hs_err_pid" + std::to_string(pid) + ".log"; }
+
 // Items Core, newest first; reply Empty.
 struct CoresRequest {
-  std::string service;  // empty: all
+  std::string service;   // empty: all
+  bool reports = false;  // also list crash reports; needs kCrashReportsFeature
 };
 struct Core {
   std::string service;
@@ -30,6 +36,9 @@ struct Core {
   std::string release_digest;
   std::string executable;  // relative to the release, or absolute
   int signal = 0;
+  bool truncated = false;
+  uint64_t full_size = 0;  // of a truncated core, if it were whole
+  bool is_report = false;  // a JVM's crash report, and no core
 };
 
 // Data frames with the file's bytes; reply Empty.

@@ -336,11 +336,13 @@ CCTL_FIELDS(Event) {
 CCTL_FIELDS(EventsRequest) {
   v.maybe("after", m.after), v.maybe("since", m.since), v.maybe("follow", m.follow);
 }
-CCTL_FIELDS(CoresRequest) { v.maybe("service", m.service); }
+CCTL_FIELDS(CoresRequest) { v.maybe("service", m.service), v.maybe("reports", m.reports); }
 CCTL_FIELDS(Core) {
   v("service", m.service), v("index", m.index), v("name", m.name), v("size", m.size), v("at", m.at);
   v.maybe("pid", m.pid), v.maybe("version", m.version), v.maybe("release_digest", m.release_digest);
   v.maybe("executable", m.executable), v.maybe("signal", m.signal);
+  v.maybe("truncated", m.truncated), v.maybe("full_size", m.full_size);
+  v.maybe("is_report", m.is_report);
 }
 CCTL_FIELDS(CoreReadRequest) { v("instance", m.instance), v("name", m.name); }
 CCTL_FIELDS(DoctorRequest) {}

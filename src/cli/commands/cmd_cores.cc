@@ -30,7 +30,8 @@ struct FoundCore {
 
 struct CoresView {
   std::vector<HostName> hosts;
-  std::vector<FoundCore> cores;  // newest first
+  std::vector<FoundCore> cores;    // newest first
+  std::vector<FoundCore> reports;  // likewise
   ops::HostErrors errors;
 };
 
@@ -59,10 +60,11 @@ Result<CoresView> findCores(Context& context, const std::optional<Target>& targe
     }
     for (const protocol::Core& core : *results[i])
       if (!target || target->covers({ServiceName(core.service), core.index}))
-        view.cores.push_back({view.hosts[i], core});
+        (core.is_report ? view.reports : view.cores).push_back({view.hosts[i], core});
   }
-  std::stable_sort(view.cores.begin(), view.cores.end(),
-                   [](const FoundCore& a, const FoundCore& b) { return a.core.at > b.core.at; });
+  for (std::vector<FoundCore>* list : {&view.cores, &view.reports})
+    std::stable_sort(list->begin(), list->end(),
+                     [](const FoundCore& a, const FoundCore& b) { return a.core.at > b.core.at; });
   return view;
 }
 
@@ -80,32 +82,38 @@ int exitCodeOfView(Context& context, const CoresView& view) {
 
 Json coreJson(const FoundCore& found) {
   Json json = protocol::encode(found.core);
+  json.erase("is_report");
   json["instance"] = instanceOf(found.core), json["host"] = found.host.str();
   return json;
 }
 
 void printJson(Context& context, const CoresView& view) {
-  Json cores = Json::array(), errors = Json::array();
+  Json cores = Json::array(), reports = Json::array(), errors = Json::array();
+  for (const FoundCore& found : view.reports) reports.push_back(coreJson(found));
   for (const FoundCore& found : view.cores) cores.push_back(coreJson(found));
   for (const auto& [host, error] : view.errors)
     errors.push_back({{"host", host.str()}, {"error", error.message}});
-  context.printJson({{"format", 1}, {"cores", cores}, {"errors", errors}});
+  context.printJson(
+      {{"format", 1}, {"cores", cores}, {"crash_reports", reports}, {"errors", errors}});
 }
 
 void printTable(Context& context, const CoresView& view) {
   Table table({"INSTANCE", "HOST", "TIME", "VERSION", "SIGNAL", "SIZE", "FILE"},
               {"SIZE", "VERSION"});
-  for (const auto& [host, core] : view.cores)
-    table.add({instanceOf(core), host.str(), formatTime(core.at),
-               core.version.empty() ? "-" : core.version,
-               core.signal > 0 ? signalName(core.signal) : "-", humanSize(core.size),
-               printable(core.name)});
+  for (const std::vector<FoundCore>* list : {&view.cores, &view.reports})
+    for (const auto& [host, core] : *list)
+      table.add({instanceOf(core), host.str(), formatTime(core.at),
+                 core.version.empty() ? "-" : core.version,
+                 core.signal > 0 ? signalName(core.signal) : "-", humanSize(core.size),
+                 printable(core.name) + (core.truncated ? " (truncated)" : "")});
   std::string text = table.empty() ? "" : table.text(context.painter());
   for (const auto& [host, error] : view.errors)
     text += context.painter().paint(Style::kBad, printable(error.message)) + "\n";
-  context.print(text + fmt::format("{} on {} of {}\n", counted(view.cores.size(), "core"),
-                                   view.hosts.size() - view.errors.size(),
-                                   counted(view.hosts.size(), "host")));
+  context.print(
+      text + fmt::format(
+                 "{}{} on {} of {}\n", counted(view.cores.size(), "core"),
+                 view.reports.empty() ? "" : " and " + counted(view.reports.size(), "crash report"),
+                 view.hosts.size() - view.errors.size(), counted(view.hosts.size(), "host")));
 }
 
 Result<int> listAll(Context& context, const std::optional<Target>& target) {
@@ -155,6 +163,9 @@ std::string adviceFor(Context& context, ops::HostConnection& host,
       protocol::DoctorRequest{}, Deadline::in(ops::kRequestTimeout), &context.cancel());
   if (!reply || !reply->core_pattern.starts_with('|')) return {};
   const std::string& pattern = reply->core_pattern;
+  if (pattern.find("apport") != std::string::npos)
+    return fmt::format(
+        "\n  {}: core_pattern gives cores to apport: look in /var/lib/apport/coredump", host.name);
   if (pattern.find("systemd-coredump") == std::string::npos)
     return fmt::format("\n  {}: core_pattern gives cores to \"{}\": look there", host.name,
                        printable(pattern));
@@ -167,7 +178,7 @@ std::string adviceFor(Context& context, ops::HostConnection& host,
 
 Error nothingToFetch(Context& context, const CoresView& view, const CoresOptions& options,
                      const Target& target) {
-  if (!options.core.empty() && !view.cores.empty())
+  if (!options.core.empty() && !(view.cores.empty() && view.reports.empty()))
     return {Code::kNotFound, fmt::format("{}: no core {}; `clusterctl cores {}` lists them",
                                          target.text(), options.core, target.text())};
   std::vector<HostName> looked_at;
@@ -214,33 +225,62 @@ std::string gdbLine(const ops::FetchedCore& fetched) {
   std::string line = "gdb";
   if (!fetched.program.empty()) line += " " + ssh::shellQuote(fetched.program);
   line += (fetched.program.empty() ? " -c " : " ") + ssh::shellQuote(fetched.core);
-  if (!fetched.lib_dir.empty())
-    line += " -ex " + ssh::shellQuote("set solib-search-path " + fetched.lib_dir);
+  if (!fetched.library_path.empty())
+    line += " -iex " + ssh::shellQuote(fmt::format("set solib-search-path {}",
+                                                   fmt::join(fetched.library_path, ":")));
+  if (!fetched.debug_dir.empty())
+    line += " -iex " + ssh::shellQuote(fmt::format("set debug-file-directory {}:/usr/lib/debug",
+                                                   fetched.debug_dir));
   return line;
 }
 
-int reportFetched(Context& context, const FoundCore& found, const ops::FetchedCore& fetched) {
+// The named file, or else the newest core, or else the newest crash report. May be null.
+const FoundCore* fileToFetch(const CoresView& view, const std::string& name) {
+  for (const std::vector<FoundCore>* list : {&view.cores, &view.reports})
+    for (const FoundCore& one : *list)
+      if (name.empty() || one.core.name == name) return &one;
+  return nullptr;
+}
+
+// The crash report of the same process, which may be `found` itself. May be null.
+const FoundCore* reportOfCrash(const CoresView& view, const FoundCore& found) {
+  if (found.core.is_report) return &found;
+  for (const FoundCore& one : view.reports)
+    if (one.host == found.host && instanceOf(one.core) == instanceOf(found.core) &&
+        one.core.pid == found.core.pid && one.core.version == found.core.version)
+      return &one;
+  return nullptr;
+}
+
+int reportFetched(Context& context, const FoundCore& found, const ops::FetchedCore& fetched,
+                  const std::string& report) {
+  const std::string gdb = found.core.is_report ? "" : gdbLine(fetched);
+  if (found.core.truncated)
+    context.progress().warning(
+        instanceOf(found.core),
+        fmt::format("the core is truncated: it has {} of {}, so gdb may show no stack; check "
+                    "`limits.core` and the free space on {}",
+                    humanSize(found.core.size), humanSize(found.core.full_size), found.host));
   if (!fetched.trouble.empty()) context.progress().warning(instanceOf(found.core), fetched.trouble);
   if (context.json()) {
     Json json = coreJson(found);
     json["format"] = 1, json["core"] = fetched.core, json["program"] = fetched.program;
-    json["lib_dir"] = fetched.lib_dir, json["gdb"] = gdbLine(fetched);
+    json["lib_dir"] = fetched.lib_dir, json["gdb"] = gdb, json["crash_report"] = report;
     json["trouble"] = fetched.trouble;
     context.printJson(json);
   } else {
-    context.print(fmt::format("{} of {} on {}: {}\n{}\n", printable(found.core.name),
+    context.print(fmt::format("{} of {} on {}: {}\n{}{}", printable(found.core.name),
                               instanceOf(found.core), found.host, humanSize(found.core.size),
-                              gdbLine(fetched)));
+                              report.empty() ? "" : "crash report: " + report + "\n",
+                              gdb.empty() ? "" : gdb + "\n"));
   }
   return fetched.trouble.empty() ? kExitOk : kExitFailed;
 }
 
 Result<int> fetchOne(Context& context, const Target& target, const CoresOptions& options) {
   CCTL_TRY(const CoresView view, findCores(context, target));
-  const auto found = std::find_if(view.cores.begin(), view.cores.end(), [&](const FoundCore& one) {
-    return options.core.empty() || one.core.name == options.core;
-  });
-  if (found == view.cores.end()) return fail(nothingToFetch(context, view, options, target));
+  const FoundCore* found = fileToFetch(view, options.core);
+  if (found == nullptr) return fail(nothingToFetch(context, view, options, target));
   if (context.globals().dry_run) {
     context.printDryRun(fmt::format("fetch {} of {} from {}, {}", printable(found->core.name),
                                     instanceOf(found->core), found->host,
@@ -253,13 +293,24 @@ Result<int> fetchOne(Context& context, const Target& target, const CoresOptions&
   context.progress().phase(
       fmt::format("fetching {} from {}", humanSize(found->core.size), found->host));
   CCTL_TRY(ops::Operation * operation, context.operation());
+  std::string report;
+  if (const FoundCore* own = reportOfCrash(view, *found)) {
+    CCTL_TRY(report, ops::fetchCrashReport(*operation, *host, own->core, options.directory));
+  }
+  if (found->core.is_report) return reportFetched(context, *found, {}, report);
+  if (options.core.empty() && !view.reports.empty() &&
+      view.reports.front().core.at > found->core.at &&
+      &view.reports.front() != reportOfCrash(view, *found))
+    context.progress().warning(target.text(),
+                               "a newer crash has left a report; fetch it with --core " +
+                                   printable(view.reports.front().core.name));
   CCTL_TRY(ops::FetchedCore fetched,
            ops::fetchCore(*operation, *host, found->core, options.directory));
   if (const std::string missing =
           options.core.empty() ? missingNewest(context, view, target) : std::string();
       !missing.empty())
     fetched.trouble = missing + (fetched.trouble.empty() ? "" : "\n" + fetched.trouble);
-  return reportFetched(context, *found, fetched);
+  return reportFetched(context, *found, fetched, report);
 }
 
 Result<int> runCores(Context& context, const CoresOptions& options) {

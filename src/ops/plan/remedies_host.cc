@@ -53,7 +53,7 @@ Remedies forPipedCores(const Finding& finding) {
                         fmt::format("exec {} -- sudo coredumpctl dump PID -o FILE", finding.host))};
   if (finding.detail.find("apport") != std::string::npos)
     return byHand(
-        "look in /var/crash there, or: systemctl disable --now apport; sysctl -w "
+        "look in /var/lib/apport/coredump there, or: systemctl disable --now apport; sysctl -w "
         "kernel.core_pattern=core.%p");
   return byHand("look where that program puts them");
 }

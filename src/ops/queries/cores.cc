@@ -6,11 +6,17 @@
 
 #include <algorithm>
 #include <cerrno>
+#include <filesystem>
 
+#include "base/core_file.h"
 #include "base/digest.h"
 #include "base/file.h"
 #include "base/temp_dir.h"
+#include "model/core/mapped_path.h"
+#include "model/core/utf8.h"
 #include "ops/artifacts/specs.h"
+#include "ops/queries/debug_files.h"
+#include "protocol/features.h"
 #include "release/release_store.h"
 
 namespace cctl::ops {
@@ -57,7 +63,8 @@ Result<void> checkName(const std::string& name) {
 Result<std::string> download(HostConnection& host, const protocol::Core& core,
                              const std::string& directory, const CancelToken* cancel) {
   CCTL_CHECK(checkName(core.name));
-  const std::string path = directory + "/" + core.name;
+  const std::string path =
+      directory + "/" + (core.is_report ? protocol::jvmReportName(core.pid) : core.name);
   PartFile file(path);
   CCTL_CHECK(file.open());
   const auto on_data = [&](const protocol::Frame& frame, ShimClient::Upload&) {
@@ -89,8 +96,7 @@ Result<void> copyChecked(int from, const FileEntry& entry, const std::string& pa
 }
 
 Result<void> bringEntry(const release::ReleaseStore& store, const ReleaseInfo& release,
-                        const FileEntry& entry, const std::string& directory) {
-  const std::string path = directory + "/" + entry.path;
+                        const FileEntry& entry, const std::string& path) {
   CCTL_CHECK(makeDirs(path.substr(0, path.rfind('/'))));
   if (!entry.isLink()) {
     CCTL_TRY(const Fd file, store.openFile(release, entry));
@@ -103,8 +109,8 @@ Result<void> bringEntry(const release::ReleaseStore& store, const ReleaseInfo& r
 
 // The release that ran, as far as the local store still has it.
 Result<ReleaseInfo> releaseOf(const release::ReleaseStore& store, const protocol::Core& core) {
-  if (core.version.empty() || core.executable.empty())
-    return fail(Code::kNotFound, "the host no longer knows which program made this core");
+  if (core.version.empty())
+    return fail(Code::kNotFound, "the host no longer knows which release made this core");
   CCTL_TRY(const ServiceName service, parseServiceName(core.service));
   CCTL_TRY(const Version version, parseVersion(core.version));
   CCTL_TRY(ReleaseInfo release, store.load(service, version));
@@ -116,68 +122,82 @@ Result<ReleaseInfo> releaseOf(const release::ReleaseStore& store, const protocol
   return release;
 }
 
-Result<void> bringProgram(const release::ReleaseStore& store, const protocol::Core& core,
-                          const std::string& directory, FetchedCore& fetched) {
-  if (core.executable.starts_with('/')) {
-    fetched.program = core.executable;
-    return fail(Code::kNotFound, "{} is the host's own program, not of the release",
-                core.executable);
+// The files that a core lists.
+struct CoreContents {
+  std::string program;             // relative to the release, or absolute; may be empty
+  std::set<std::string> mapped{};  // relative to the release
+  std::string release_dir{};       // on the host
+};
+
+CoreContents contentsOfCore(const protocol::Core& core, const std::string& path) {
+  const auto file = openFile(path, O_RDONLY);
+  const MappedFiles mapped = file ? readMappedFiles(file->get()) : MappedFiles{};
+  CoreContents contents{mapped.program.empty() ? core.executable : mapped.program};
+  for (const std::string& one : mapped.all) {
+    const std::string inside = pathInRelease(one, core.service, core.version);
+    if (inside.empty()) continue;
+    contents.mapped.insert(inside);
+    contents.release_dir = one.substr(0, one.size() - inside.size() - 1);
+    if (one == mapped.program) contents.program = inside;
   }
+  // The path ends up in a command for a terminal.
+  if (cctl::printable(contents.program, contents.program.size()) != contents.program)
+    contents.program.clear();
+  return contents;
+}
+
+// gdb tries a library's whole path below each directory of its search path, before the file name
+// alone. So it tells libraries of the same name apart, given a directory in which the host's path
+// leads to the copy. Returns that directory.
+Result<std::string> mirrorHostPath(const std::string& copy, const std::string& on_host) {
+  const std::filesystem::path path(on_host);
+  if (path.lexically_normal().string() != on_host)
+    return fail(Code::kRefused, "the core has a path that the kernel would not write");
+  std::string top = fmt::format("{}/{}/{}", copy, kDebugFileDir, sha256Hex(on_host).substr(0, 16));
+  CCTL_CHECK(makeDirs(top + path.parent_path().string()));
+  std::string back = "..";
+  for (auto depth = std::ranges::count(on_host, '/'); depth > 0; --depth) back += "/..";
+  if (::symlink(back.c_str(), (top + on_host).c_str()) != 0 && errno != EEXIST)
+    return failErrno(errno, top);
+  return top;
+}
+
+Result<void> bringProgram(const release::ReleaseStore& store, const protocol::Core& core,
+                          const CoreContents& contents, const std::string& directory,
+                          FetchedCore& fetched) {
   CCTL_TRY(const ReleaseInfo release, releaseOf(store, core));
   const std::string below = fmt::format("{}/{}-{}", directory, core.service, core.version);
-  bool found = false;
-  for (const FileEntry& entry : release.files) {
-    const bool library = entry.path.starts_with("lib/");
-    const bool program = entry.path == core.executable;
-    // What a linked program links to is one of those beside it.
-    const bool beside = entry.path.starts_with("bin/") && !entry.isLink();
-    if (!library && !program && !beside) continue;
-    CCTL_CHECK(bringEntry(store, release, entry, below));
-    if (library) fetched.lib_dir = below + "/lib";
-    found |= program;
+  const DebugFiles chosen =
+      chooseDebugFiles(release, contents.mapped, contents.program, [&](const FileEntry& entry) {
+        const auto file = store.openFile(release, entry);
+        return file ? release::readDebugLink(file->get()) : release::DebugLink{};
+      });
+  for (const auto& [path, entry] : chosen.files) {
+    CCTL_CHECK(bringEntry(store, release, *entry, fmt::format("{}/{}", below, path)));
+    if (path.starts_with("lib/")) fetched.lib_dir = below + "/lib";
   }
-  if (!found)
-    return fail(Code::kNotFound, "{} {} has no file {}", core.service, core.version,
-                core.executable);
-  fetched.program = below + "/" + core.executable;
+  if (chosen.has_namesakes) {
+    CCTL_TRY(const std::string mirror, mirrorHostPath(below, contents.release_dir));
+    fetched.library_path = {mirror, below};
+  }
+  for (const std::string& dir : chosen.library_dirs)
+    fetched.library_path.push_back(dir.empty() ? below : fmt::format("{}/{}", below, dir));
+  if (contents.mapped.empty() && !fetched.lib_dir.empty()) fetched.library_path = {fetched.lib_dir};
+  if (chosen.has_build_ids) fetched.debug_dir = fmt::format("{}/{}", below, kDebugFileDir);
+  if (chosen.files.contains(contents.program)) fetched.program = below + "/" + contents.program;
   return {};
 }
 
 // A host keeps the releases of its cores.
 Result<void> bringProgramFrom(Operation& operation, const HostConnection& host,
-                              const protocol::Core& core, const std::string& directory,
-                              FetchedCore& fetched) {
+                              const protocol::Core& core, const CoreContents& contents,
+                              const std::string& directory, FetchedCore& fetched) {
   CCTL_TRY(const ServiceName service, parseServiceName(core.service));
   CCTL_TRY(const Version version, parseVersion(core.version));
   CCTL_TRY(const TempDir temporary, TempDir::create("clusterctl-core"));
   const release::ReleaseStore store(temporary.path());
   CCTL_CHECK(fetchRelease(operation, store, service, version, core.release_digest, {host.name}));
-  return bringProgram(store, core, directory, fetched);
-}
-
-// Of a script its first line without the mark; empty: it is none.
-std::string interpreterOf(const std::string& program) {
-  const auto fd = openFile(program, O_RDONLY);
-  if (!fd) return {};
-  char line[256];  // as much as the kernel looks at
-  const ssize_t got = ::read(fd->get(), line, sizeof line);
-  const std::string_view text(line, static_cast<size_t>(std::max<ssize_t>(got, 0)));
-  if (!text.starts_with("#!")) return {};
-  const size_t begin = text.find_first_not_of(" \t", 2);
-  if (begin == std::string_view::npos) return "#!";
-  return std::string(text.substr(begin, text.find('\n', begin) - begin));
-}
-
-// The core is of the interpreter then, or of what the script executed in its own place: which one,
-// the core itself tells gdb.
-void noteScript(FetchedCore& fetched) {
-  const std::string interpreter = interpreterOf(fetched.program);
-  if (interpreter.empty()) return;
-  fetched.trouble = fmt::format(
-      "{} is a script: the core is of its interpreter ({}) or of a program that it executed, as "
-      "gdb says of the core; that program is the host's own",
-      fetched.program, interpreter);
-  fetched.program.clear();
+  return bringProgram(store, core, contents, directory, fetched);
 }
 
 }  // namespace
@@ -191,8 +211,10 @@ Result<std::vector<protocol::Core>> listCores(HostConnection& host, const std::s
     return {};
   };
   CCTL_TRY([[maybe_unused]] const auto reply,
-           host.shim->call<protocol::Empty>(protocol::CoresRequest{service},
-                                            Deadline::in(kRequestTimeout), cancel, on_item));
+           host.shim->call<protocol::Empty>(
+               protocol::CoresRequest{
+                   service, protocol::hasFeature(host.hello, protocol::kCrashReportsFeature)},
+               Deadline::in(kRequestTimeout), cancel, on_item));
   return cores;
 }
 
@@ -204,14 +226,30 @@ Result<FetchedCore> fetchCore(Operation& operation, HostConnection& host,
   const release::ReleaseStore store(operation.inventory().releases);
   protocol::Core stored = core;
   stored.service = operation.inventory().applicationOf(ServiceName(core.service)).str();
-  auto brought = bringProgram(store, stored, directory, fetched);
-  if (!brought && fetched.program.empty() && !core.release_digest.empty())
-    brought = bringProgramFrom(operation, host, core, directory, fetched);
+  const CoreContents contents = contentsOfCore(core, fetched.core);
+  const bool is_of_host = contents.program.starts_with('/');
+  Result<void> brought;
+  if (!is_of_host || !contents.mapped.empty())
+    brought = bringProgram(store, stored, contents, directory, fetched);
+  if (!brought && !core.release_digest.empty())
+    brought = bringProgramFrom(operation, host, core, contents, directory, fetched);
+  if (is_of_host) fetched.program = contents.program;
   if (!brought)
     fetched.trouble = brought.error().message;
-  else
-    noteScript(fetched);
+  else if (is_of_host)
+    fetched.trouble = contents.program + " is the host's own program, not of the release";
+  else if (contents.program.empty())
+    fetched.trouble = "the core does not name its program";
+  else if (fetched.program.empty())
+    fetched.trouble =
+        fmt::format("{} {} has no file {}", core.service, core.version, contents.program);
   return fetched;
+}
+
+Result<std::string> fetchCrashReport(Operation& operation, HostConnection& host,
+                                     const protocol::Core& report, const std::string& directory) {
+  CCTL_CHECK(makeDirs(directory));
+  return download(host, report, directory, operation.cancel);
 }
 
 }  // namespace cctl::ops

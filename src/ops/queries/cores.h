@@ -10,7 +10,7 @@
 
 namespace cctl::ops {
 
-// Of one service, or of all when empty; newest first.
+// Of one service, or of all when empty; newest first. Crash reports are among them.
 [[nodiscard]] Result<std::vector<protocol::Core>> listCores(HostConnection& host,
                                                             const std::string& service,
                                                             const CancelToken* cancel);
@@ -20,7 +20,9 @@ struct FetchedCore {
   std::string core;     // where it is by now
   std::string program;  // the exact file that ran, or a path of the host's own; may be empty
   std::string lib_dir;  // the release's libraries; empty when it has none
-  std::string trouble;  // why `program` is not the exact file; empty when it is
+  std::vector<std::string> library_path;  // the directories of those that the core lists
+  std::string debug_dir;                  // of the separate debug files; empty when there are none
+  std::string trouble;                    // why `program` is not the exact file; empty when it is
 };
 
 // Brings the core into `directory` (made when missing) under its own name, and beside it, in
@@ -30,5 +32,10 @@ struct FetchedCore {
 [[nodiscard]] Result<FetchedCore> fetchCore(Operation& operation, HostConnection& host,
                                             const protocol::Core& core,
                                             const std::string& directory);
+
+// Brings a crash report into `directory`, under the name that the JVM gave it. Returns its path.
+[[nodiscard]] Result<std::string> fetchCrashReport(Operation& operation, HostConnection& host,
+                                                   const protocol::Core& report,
+                                                   const std::string& directory);
 
 }  // namespace cctl::ops

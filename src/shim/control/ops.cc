@@ -13,6 +13,7 @@
 #include "protocol/features.h"
 #include "protocol/layer_files.h"
 #include "protocol/listeners.h"
+#include "protocol/log_files.h"
 #include "protocol/stored_secrets.h"
 #include "protocol/visit.h"
 #include "shim/control/backup_requests.h"
@@ -176,7 +177,8 @@ Kept Ops::hello(const HelloRequest& request, const Responder& responder) {
       {kWatchFeature, kRunFeature, kSecretsFeature, kDataCopyFeature, kHandoverFeature,
        kCompressedCopyFeature, kNamesPatchFeature, kLogSearchFeature, kRunInputFeature,
        kJobRunFeature, kIngressFeature, kStorageFeature, kRecordsFeature, kLayerFilesFeature,
-       kListenersFeature, kVisitFeature, kClientTracesFeature});
+       kListenersFeature, kVisitFeature, kClientTracesFeature, kCrashReportsFeature,
+       kLogFilesFeature});
   if (hasChosenIpv4(host_.root)) reply.features.emplace_back(kChoseIpv4Feature);
   reply.watched = monitor_.isWatched();
   reply.pid = ::getpid();

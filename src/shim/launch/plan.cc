@@ -75,12 +75,6 @@ Result<void> chooseProgram(const GenerationSpec& spec, const LaunchFacts& facts,
               spec.service, spec.version, name, search_path);
 }
 
-std::string workingDirectory(const GenerationSpec& spec, const LaunchFacts& facts) {
-  if (spec.workdir.empty()) return usedDataDir(facts.root, spec);
-  if (spec.workdir == ".") return facts.release_dir;
-  return spec.workdir.front() == '/' ? spec.workdir : paths::join(facts.release_dir, spec.workdir);
-}
-
 void addInstanceVariables(const GenerationSpec& spec, const std::string& root,
                           const std::string& host, Environment& env) {
   env["CLUSTERCTL_SERVICE"] = spec.service;
@@ -163,12 +157,19 @@ Result<Launch> planLaunch(const GenerationSpec& spec, const Invocation& invocati
   launch.argv = invocation.argv;
   launch.env = serviceEnvironment(spec, facts);
   CCTL_CHECK(chooseProgram(spec, facts, launch));
-  launch.cwd = workingDirectory(spec, facts);
+  launch.cwd = workingDirectory(spec, facts.root, facts.release_dir);
   if (facts.changes_user) launch.user = facts.user;
   launch.capabilities = facts.capabilities;
   applyLimits(spec, launch);
   applyPurpose(spec, invocation, facts.root, launch);
   return launch;
+}
+
+std::string workingDirectory(const GenerationSpec& spec, const std::string& root,
+                             const std::string& release_dir) {
+  if (spec.workdir.empty()) return usedDataDir(root, spec);
+  if (spec.workdir == ".") return release_dir;
+  return spec.workdir.front() == '/' ? spec.workdir : paths::join(release_dir, spec.workdir);
 }
 
 Launch planHolder(const GenerationSpec& spec, const Invocation& invocation, const std::string& root,

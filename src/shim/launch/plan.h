@@ -70,6 +70,9 @@ struct Invocation {
 [[nodiscard]] Result<Launch> planLaunch(const protocol::GenerationSpec& spec,
                                         const Invocation& invocation, const LaunchFacts& facts);
 
+std::string workingDirectory(const protocol::GenerationSpec& spec, const std::string& root,
+                             const std::string& release_dir);
+
 // The limits and marks of a container's holder. container_plan.h adds the rest.
 Launch planHolder(const protocol::GenerationSpec& spec, const Invocation& invocation,
                   const std::string& root, const std::string& host);

@@ -4,20 +4,22 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <array>
+#include <climits>
 #include <csignal>
 #include <set>
 
-#include "shim/decide/guest_rules.h"
 #include "shim/launch/child.h"
 #include "shim/launch/host_plans.h"
 #include "shim/os/connections.h"
 #include "shim/os/listener_owner.h"
 #include "shim/os/oom_kill.h"
 #include "shim/os/proc.h"
+#include "shim/os/signal_state.h"
 #include "shim/platform/generation_output.h"
 #include "shim/platform/tree_members.h"
 #include "shim/releases/generation_files.h"
-#include "shim/supervise/cores.h"
+#include "shim/supervise/crash_files.h"
 
 namespace cctl::shim {
 namespace {
@@ -28,6 +30,8 @@ using protocol::ExitReport;
 constexpr Millis kExitPoll{50};  // where nothing reports the exit
 constexpr Millis kKilledPoll{5};
 constexpr Millis kGracePoll{20};
+constexpr Millis kFirstDirPoll{50};
+constexpr Millis kLongestDirPoll{2'000};
 constexpr int kMostExitLogChecks = 40;  // a live anchor logs an exit at once
 
 // linux/pidfd.h of Linux 6.15, which older headers lack.
@@ -128,10 +132,20 @@ class HostTree final : public ProcessTree {
   }
 
   bool signalMain(int signal) override {
+    noteWorkingDir();
     return main_.pid > 0 && signalProcess(main_.pidfd, main_.pid, signal);
   }
   void signalAll(int signal) override {
     if (main_.pid > 0) members_.signalMainGroup(signal);
+  }
+
+  SignalState signalState() const override {
+    if (main_.pid == 0) return {};
+    const bool is_alive = aliveProcess(main_.pid, main_.start_ticks).has_value();
+    return {.handles_stop_signal = !is_alive || handlesSignal(main_.pid, spec_.stop_signal),
+            .main_dumps_core = is_alive && isDumpingCore(main_.pid),
+            .any_dumps_core =
+                std::ranges::any_of(sessionMembers(main_.pid, main_.start_ticks), isDumpingCore)};
   }
 
   void clear(const act::Clear& how) override {
@@ -214,6 +228,8 @@ class HostTree final : public ProcessTree {
     std::unique_ptr<Child> first_main;  // after MAINPID has named another
     Watch watch;
     Timer poll;
+    Timer dir_poll;
+    std::string working_dir;                       // of the main process, when it was last seen
     std::set<std::pair<int, uint64_t>> signalled;  // one by one: PID and start time
     int exit_log_checks = 0;
     bool left_processes = false;
@@ -221,6 +237,7 @@ class HostTree final : public ProcessTree {
 
   GenerationId id() const { return GenerationId::of(spec_); }
   bool hasCgroup() const { return spec_.limit_memory || spec_.limit_cpu; }
+  bool leavesCores() const { return spec_.limit_core.value_or(0) > 0 && !spec_.container; }
   uint64_t oomKills() const {
     return spec_.limit_memory || spec_.container ? host_.cgroups.killedForMemory(id().name()) : 0;
   }
@@ -271,12 +288,30 @@ class HostTree final : public ProcessTree {
     watchExit(false);
     ProcessRecord process{main_.pid, main_.start_ticks, run_.started};
     process.not_limited = std::move(launched.not_limited);
+    if (std::string why = leavesCores() ? whyNoCore(readCorePattern(), plan) : ""; !why.empty())
+      process.not_limited.push_back(std::move(why));
     output_.recordPipes(process);
     return process;
   }
 
+  // A program may change its directory, and /proc no longer shows that once it has crashed.
+  void followWorkingDir(Millis delay) {
+    run_.dir_poll = host_.loop.after(delay, [this, delay] {
+      noteWorkingDir();
+      followWorkingDir(std::min(delay * 2, kLongestDirPoll));
+    });
+  }
+
+  void noteWorkingDir() {
+    std::array<char, PATH_MAX> path{};
+    if (leavesCores() && ::readlink(fmt::format("/proc/{}/cwd", main_.pid).c_str(), path.data(),
+                                    path.size() - 1) > 0)
+      run_.working_dir = path.data();
+  }
+
   // Without a pidfd, SIGCHLD reports only the children of the supervisor and of the anchor.
   void watchExit(bool has_other_parent) {
+    if (leavesCores()) followWorkingDir(kFirstDirPoll);
     const auto on_event = [this](uint32_t) { checkExit(); };
     if (main_.pidfd) run_.watch = host_.loop.watch(main_.pidfd.get(), EPOLLIN, on_event);
     if (run_.watch) return;
@@ -297,6 +332,7 @@ class HostTree final : public ProcessTree {
       return;
     run_.watch.reset();
     run_.poll.reset();
+    run_.dir_poll.reset();
     sink_(on::MainEnded{});
   }
 
@@ -365,16 +401,20 @@ class HostTree final : public ProcessTree {
     if (report.signal == SIGKILL || report.exit_status == 128 + SIGKILL)
       report.out_of_memory = oomKills() > run_.earlier_oom_kills ||
                              host_.oom_log.hasKilled(main_.pid, main_.start_ticks);
-    if (exit.hasStatus() && !report.core) return exit;
-    report.core_file = collectCore(host_.root, readCorePattern(),
-                                   {.ref = id().ref,
-                                    .version = spec_.version,
-                                    .pid = main_.pid,
-                                    .signal = report.signal.value_or(0),
-                                    .started = run_.started,
-                                    .ended = host_.loop.clock().wall(),
-                                    .executable = programOf(host_.root, spec_),
-                                    .data_dir = usedDataDir(host_.root, spec_)});
+    if (report.exit_status == 0) return exit;
+    CrashedProcess process{.ref = id().ref,
+                           .version = spec_.version,
+                           .pid = main_.pid,
+                           .signal = report.signal.value_or(0),
+                           .started = run_.started,
+                           .ended = host_.loop.clock().wall(),
+                           .working_dirs = {startDirOf(host_.root, spec_)}};
+    if (!run_.working_dir.empty()) process.working_dirs.insert(run_.working_dir);
+    if (!spec_.container) collectCrashReport(host_.root, process, &host_.loop);
+    // The kernel may not report a dump that it could not finish.
+    if (report.core || !exit.hasStatus() ||
+        (report.signal && report.signal != SIGKILL && leavesCores()))
+      report.core_file = collectCore(host_.root, readCorePattern(), process, &host_.loop);
     report.core = report.core || !report.core_file.empty();
     return exit;
   }

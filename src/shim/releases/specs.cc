@@ -15,7 +15,7 @@
 #include "shim/releases/generation_files.h"
 #include "shim/releases/inode_room.h"
 #include "shim/runs/in_progress.h"
-#include "shim/supervise/cores.h"
+#include "shim/supervise/crash_files.h"
 
 namespace cctl::shim {
 namespace {

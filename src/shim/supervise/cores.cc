@@ -1,23 +1,22 @@
 #include "shim/supervise/cores.h"
 
-#include <elf.h>
 #include <fcntl.h>
-#include <sys/procfs.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #include <algorithm>
-#include <array>
+#include <cerrno>
 #include <charconv>
-#include <climits>
-#include <cstdio>
-#include <cstring>
+#include <csignal>
 #include <map>
 
+#include "base/core_file.h"
 #include "base/file.h"
 #include "model/core/host_paths.h"
+#include "model/core/mapped_path.h"
 #include "shim/releases/generation_files.h"
 #include "shim/releases/linked_release.h"
+#include "shim/supervise/crash_files.h"
 
 namespace cctl::shim {
 namespace {
@@ -27,6 +26,8 @@ using protocol::Event;
 using protocol::EventKind;
 
 constexpr std::string_view kPrefix = "core.";
+constexpr std::string_view kReportPrefix = "hs_err_pid";
+constexpr std::string_view kReportSuffix = ".log";
 constexpr Millis kSlack{2'000};  // between a file's time and the shim's own clock readings
 constexpr size_t kJournalBatch = 256;
 constexpr size_t kMostNote = 4096;
@@ -34,16 +35,6 @@ constexpr size_t kMostNote = 4096;
 std::string firstLineOf(const std::string& path) {
   const auto text = readFile(path, 4096);
   return text ? text->substr(0, text->find('\n')) : std::string();
-}
-
-WallTime timeOf(const struct stat& info) {
-  return WallTime(Millis(int64_t{info.st_mtim.tv_sec} * 1000 + info.st_mtim.tv_nsec / 1'000'000));
-}
-
-// A name has seconds; which of two within one is the newer, the files tell.
-WallTime timeOf(const CoreName& name, const struct stat& info) {
-  const WallTime written = timeOf(info);
-  return std::chrono::floor<std::chrono::seconds>(written) == name.at ? written : name.at;
 }
 
 std::optional<int> parseNumber(std::string_view text, int least) {
@@ -129,140 +120,16 @@ bool matches(const Glob& glob, std::string_view name) {
   return at == glob.size();
 }
 
-// An ELF file of type core, and not somebody's data of that name.
-bool isCoreFile(int fd) {
-  std::array<char, 18> head{};
-  if (::pread(fd, head.data(), head.size(), 0) != static_cast<ssize_t>(head.size())) return false;
-  uint16_t type = 0;
-  std::memcpy(&type, &head[16], sizeof type);  // e_type; cores are of this machine's byte order
-  return std::memcmp(head.data(), ELFMAG, SELFMAG) == 0 && type == ET_CORE;
-}
-
-template <typename T>
-std::optional<T> readValue(int fd, uint64_t offset) {
-  T value{};
-  if (::pread(fd, &value, sizeof value, static_cast<off_t>(offset)) != sizeof value)
-    return std::nullopt;
-  return value;
-}
-
-// Where the content of the first note of this type begins. Those of the process follow the first
-// one of the thread that crashed.
-std::optional<uint64_t> findNote(int fd, uint32_t type) {
-  static constexpr int kMostNotes = 16;
-  const auto padded = [](uint64_t size) { return (size + 3) / 4 * 4; };
-  const auto file = readValue<Elf64_Ehdr>(fd, 0);
-  const auto part = file ? readValue<Elf64_Phdr>(fd, file->e_phoff) : std::nullopt;
-  if (!part || part->p_type != PT_NOTE) return std::nullopt;
-  uint64_t at = part->p_offset;
-  for (int i = 0; i < kMostNotes && at - part->p_offset < part->p_filesz; ++i) {
-    const auto note = readValue<Elf64_Nhdr>(fd, at);
-    if (!note) break;
-    at += sizeof *note + padded(note->n_namesz);
-    if (note->n_type == type) return at;
-    at += padded(note->n_descsz);
+// Relative to the release, or absolute. Empty if the core does not name it.
+std::string executableOfCore(const std::string& dir, const Core& core, int file) {
+  const std::string program = readMappedFiles(file).program;
+  if (!program.empty()) {
+    const std::string inside = pathInRelease(program, core.service, core.version);
+    return inside.empty() ? program : inside;
   }
-  return std::nullopt;
-}
-
-// NT_FILE: a count, the size of a page, three words for each mapping, then their paths.
-std::string firstMappedFile(int fd) {
-  const auto at = findNote(fd, NT_FILE);
-  const auto count = at ? readValue<uint64_t>(fd, *at) : std::nullopt;
-  if (!count || *count == 0) return {};
-  std::array<char, PATH_MAX> path{};
-  const auto paths = static_cast<off_t>(*at + (2 + 3 * *count) * sizeof(uint64_t));
-  const ssize_t got = ::pread(fd, path.data(), path.size() - 1, paths);
-  const std::string_view first = path.data();
-  return first.starts_with('/') && std::ssize(first) < got ? std::string(first) : std::string();
-}
-
-// Not a link, not a device: the service may write in these directories.
-Result<Fd> openRegular(const std::string& path, struct stat& info) {
-  CCTL_TRY(Fd fd, openFile(path, O_RDONLY | O_NOFOLLOW | O_NONBLOCK));
-  if (::fstat(fd.get(), &info) != 0) return failErrno(errno, path);
-  if (!S_ISREG(info.st_mode) || info.st_nlink != 1)
-    return fail(Code::kRefused, "{} is not a plain file", path);
-  return fd;
-}
-
-bool isOfLife(WallTime at, WallTime started, WallTime ended) {
-  return at + kSlack >= started && at <= ended + kSlack;
-}
-
-struct FoundCore {
-  std::string path;
-  WallTime at{};
-};
-
-std::optional<FoundCore> findCore(const std::string& dir, std::string_view pattern, bool uses_pid,
-                                  const CrashedProcess& process) {
-  std::optional<FoundCore> newest;
-  const auto names = listDir(dir);
-  if (!names) return std::nullopt;
-  for (const std::string& name : *names) {
-    if (!matchesCorePattern(pattern, uses_pid, process, name)) continue;
-    struct stat info {};
-    const std::string path = paths::join(dir, name);
-    const auto file = openRegular(path, info);
-    if (!file || !isCoreFile(file->get())) continue;
-    const WallTime at = timeOf(info);
-    if (!isOfLife(at, process.started, process.ended)) continue;
-    if (!newest || newest->at <= at) newest = {path, at};
-  }
-  return newest;
-}
-
-// Oldest first; names that are not ours are left alone.
-std::vector<std::string> keptCores(const std::string& dir) {
-  std::vector<std::pair<WallTime, std::string>> kept;
-  const auto names = listDir(dir);
-  for (const std::string& name : names ? *names : std::vector<std::string>()) {
-    struct stat info {};
-    const auto parsed = parseCoreFileName(name);
-    if (parsed && ::lstat(paths::join(dir, name).c_str(), &info) == 0)
-      kept.emplace_back(timeOf(*parsed, info), name);
-  }
-  std::sort(kept.begin(), kept.end());
-  std::vector<std::string> sorted;
-  for (auto& [at, name] : kept) sorted.push_back(std::move(name));
-  return sorted;
-}
-
-// Where the executable of a core is noted; no core itself, by its first character.
-std::string notePath(const std::string& core) {
-  const size_t name = core.rfind('/') + 1;
-  return core.substr(0, name) + "." + core.substr(name) + ".executable";
-}
-
-std::string readNote(const std::string& core) {
   struct stat info {};
-  const auto file = openRegular(notePath(core), info);
-  const auto text = file ? readAll(file->get(), kMostNote) : Result<std::string>(std::string());
-  return text.value_or(std::string());
-}
-
-void keepNewest(const std::string& dir) {
-  const auto kept = keptCores(dir);
-  for (size_t i = 0; i + kMaxCores < kept.size(); ++i) {
-    const std::string path = paths::join(dir, kept[i]);
-    ::unlink(notePath(path).c_str());
-    ::unlink(path.c_str());  // one that stays goes next time
-  }
-}
-
-// Returns where it lies afterwards.
-std::string keepCore(const std::string& root, const FoundCore& found,
-                     const CrashedProcess& process) {
-  const std::string kept_in = paths::coreDir(root, process.ref.service, process.ref.index);
-  std::string path = paths::join(kept_in, coreFileName({process.version, process.pid, found.at}));
-  if (::rename(found.path.c_str(), path.c_str()) != 0) return found.path;
-  // Without it the generations that are still here tell.
-  if (!process.executable.empty()) {
-    [[maybe_unused]] const auto noted = replaceFile(notePath(path), process.executable, 0600);
-  }
-  keepNewest(kept_in);
-  return path;
+  const auto note = openPlainFile(AT_FDCWD, paths::join(dir, executableNoteOf(core.name)), info);
+  return note ? readAll(note->get(), kMostNote).value_or("") : "";
 }
 
 }  // namespace
@@ -284,13 +151,6 @@ std::string programOf(const std::string& root, const protocol::GenerationSpec& s
   return program.starts_with(release) ? program.substr(release.size()) : program;
 }
 
-std::optional<CoreNotes> readCoreNotes(int fd) {
-  const auto at = isCoreFile(fd) ? findNote(fd, NT_PRSTATUS) : std::nullopt;
-  const auto status = at ? readValue<elf_prstatus>(fd, *at) : std::nullopt;
-  if (!status || status->pr_pid <= 0) return std::nullopt;
-  return CoreNotes{status->pr_pid, status->pr_cursig, firstMappedFile(fd)};
-}
-
 std::string coreFileName(const CoreName& name) {
   return fmt::format("{}{}.{}.{}", kPrefix, name.version, name.pid, compactTime(name.at));
 }
@@ -308,10 +168,49 @@ std::optional<CoreName> parseCoreFileName(std::string_view name) {
   return CoreName{std::string(name.substr(0, pid)), *number, *at};
 }
 
+std::string reportFileName(const CoreName& name) {
+  return fmt::format("{}{}.{}.{}{}", kReportPrefix, name.pid, name.version, compactTime(name.at),
+                     kReportSuffix);
+}
+
+std::optional<CoreName> parseReportFileName(std::string_view name) {
+  if (!name.starts_with(kReportPrefix) || !name.ends_with(kReportSuffix)) return std::nullopt;
+  name.remove_prefix(kReportPrefix.size());
+  name.remove_suffix(kReportSuffix.size());
+  const size_t version = name.find('.'), time = name.rfind('.');
+  if (version == std::string_view::npos || version + 1 >= time) return std::nullopt;
+  const auto at = parseCompactTime(name.substr(time + 1));
+  const auto pid = parseNumber(name.substr(0, version), 1);
+  if (!at || !pid) return std::nullopt;
+  return CoreName{std::string(name.substr(version + 1, time - version - 1)), *pid, *at};
+}
+
+std::string executableNoteOf(const std::string& core) { return "." + core + ".executable"; }
+
+// A name has seconds; which of two within one is the newer, the files tell.
+WallTime timeOfKeptFile(const std::optional<CoreName>& name, const struct stat& info) {
+  const WallTime written(
+      Millis(int64_t{info.st_mtim.tv_sec} * 1000 + info.st_mtim.tv_nsec / 1'000'000));
+  return !name || std::chrono::floor<std::chrono::seconds>(written) == name->at ? written
+                                                                                : name->at;
+}
+
+bool isInLifetime(WallTime at, WallTime started, WallTime ended) {
+  return at + kSlack >= started && at <= ended + kSlack;
+}
+
+Result<Fd> openPlainFile(int dir, const std::string& name, struct stat& info) {
+  Fd fd(::openat(dir, name.c_str(), O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_NOCTTY | O_CLOEXEC));
+  if (!fd || ::fstat(fd.get(), &info) != 0) return failErrno(errno, name);
+  if (!S_ISREG(info.st_mode) || info.st_nlink != 1)
+    return fail(Code::kRefused, "{} is not a plain file", name);
+  return fd;
+}
+
 bool isCoreOf(const CoreName& name, const Event& exit) {
   const protocol::ExitReport& report = *exit.exit;
   return name.pid == report.pid && name.version == exit.version &&
-         isOfLife(name.at, report.at - report.uptime, report.at);
+         isInLifetime(name.at, report.at - report.uptime, report.at);
 }
 
 std::vector<protocol::InstanceRef> withCoreDirs(const std::string& root,
@@ -329,67 +228,6 @@ std::vector<protocol::InstanceRef> withCoreDirs(const std::string& root,
   return found;
 }
 
-std::string collectCore(const std::string& root, const CorePattern& pattern,
-                        const CrashedProcess& process) {
-  if (pattern.piped() || !pattern.writes()) return {};
-  const auto& [service, index] = process.ref;
-  std::string dir =
-      process.data_dir.empty() ? paths::dataDir(root, service, index) : process.data_dir;
-  std::string name = pattern.text;
-  if (const size_t slash = name.rfind('/'); slash != std::string::npos) {
-    dir = name.front() == '/' ? name.substr(0, std::max<size_t>(slash, 1))
-                              : paths::join(dir, name.substr(0, slash));
-    name.erase(0, slash + 1);
-  }
-  const auto found = findCore(dir, name, pattern.uses_pid, process);
-  return found ? keepCore(root, *found, process) : std::string();
-}
-
-// Of those that run now the newest that did so then; else what runs next.
-static int generationAt(const InstanceRecord& record, WallTime at) {
-  int generation = record.current;
-  for (const GenerationRecord& one : record.generations)
-    if (one.process && one.process->started <= at) generation = one.generation;
-  return generation;
-}
-
-// The path of its program tells the release, whatever was deployed since. Where that is the host's
-// own, an interpreter say, only the time does.
-static std::optional<CrashedProcess> workerOf(const Host& host, const protocol::InstanceRef& ref,
-                                              const CoreNotes& notes, WallTime at) {
-  CrashedProcess worker{ref, "", notes.pid, notes.signal, at, at, notes.program};
-  for (const ReleaseManifest* release : host.store.releases(ref.service)) {
-    // Without the root: the kernel names that with its links resolved.
-    const std::string dir = paths::releaseDir("", ref.service, release->version) + "/";
-    const size_t found = notes.program.find(dir);
-    if (found == std::string::npos) continue;
-    worker.version = release->version;
-    worker.executable = notes.program.substr(found + dir.size());
-    return worker;
-  }
-  const InstanceRecord* record = host.state.find(ref);
-  if (record == nullptr) return std::nullopt;
-  const auto spec = readGeneration(host.root, ref, generationAt(*record, at));
-  if (!spec) return std::nullopt;
-  worker.version = spec->version;
-  return worker;
-}
-
-void collectCoresOfWorkers(const Host& host, const protocol::InstanceRef& ref) {
-  const CorePattern pattern = readCorePattern();
-  if (pattern.piped() || !pattern.writes() || pattern.text.find('/') != std::string::npos) return;
-  const std::string dir = paths::dataDir(host.root, ref.service, ref.index);
-  const auto names = listDir(dir);
-  for (const std::string& name : names ? *names : std::vector<std::string>()) {
-    if (!matchesCorePattern(pattern.text, pattern.uses_pid, {}, name)) continue;
-    struct stat info {};
-    const auto file = openRegular(paths::join(dir, name), info);
-    const auto notes = file ? readCoreNotes(file->get()) : std::nullopt;
-    const auto worker = notes ? workerOf(host, ref, *notes, timeOf(info)) : std::nullopt;
-    if (worker) keepCore(host.root, {paths::join(dir, name), timeOf(info)}, *worker);
-  }
-}
-
 Result<Fd> openCore(const std::string& root, const protocol::CoreReadRequest& request) {
   const std::string& name = request.name;
   if (name.empty() || name.front() == '.' || name.find('/') != std::string::npos ||
@@ -397,7 +235,8 @@ Result<Fd> openCore(const std::string& root, const protocol::CoreReadRequest& re
     return fail(Code::kBadInput, "\"{}\" is not the name of a core", name);
   struct stat info {};
   const auto& [service, index] = request.instance;
-  auto file = openRegular(paths::join(paths::coreDir(root, service, index), name), info);
+  auto file =
+      openPlainFile(AT_FDCWD, paths::join(paths::coreDir(root, service, index), name), info);
   if (!file && file.error().code == Code::kNotFound)
     return fail(Code::kNotFound, "{}/{} has no core {}", service, index, name);
   return file;
@@ -432,7 +271,7 @@ class Cores final : public Request, public std::enable_shared_from_this<Cores> {
   }
 
   void remember(const Event& event) {
-    if (!event.exit || !event.exit->core) return;
+    if (!event.exit || (!event.exit->core && event.exit->signal != SIGABRT)) return;
     if (request_.service.empty() || request_.service == event.service)
       exits_[{event.service, event.index}].push_back(event);
   }
@@ -441,13 +280,18 @@ class Cores final : public Request, public std::enable_shared_from_this<Cores> {
   void collectLeft() {
     const CorePattern pattern = readCorePattern();
     for (const auto& [ref, events] : exits_)
-      for (auto event = events.rbegin(); event != events.rend(); ++event) {
-        const protocol::ExitReport& exit = *event->exit;
-        if (exit.core_file.empty())
-          collectCore(
-              host_.root, pattern,
-              {ref, event->version, exit.pid, exit.signal.value_or(0), exit.at - exit.uptime,
-               exit.at, executableOf(ref, event->version, event->generation)});
+      for (size_t age = 0; age < std::min(events.size(), kMaxCores); ++age) {
+        const Event& event = events[events.size() - 1 - age];
+        const protocol::ExitReport& exit = *event.exit;
+        if (exit.core_file.starts_with(paths::coreDir(host_.root, ref.service, ref.index)) &&
+            exists(exit.core_file))
+          continue;
+        CrashedProcess process{
+            ref, event.version, exit.pid, exit.signal.value_or(0), exit.at - exit.uptime, exit.at};
+        if (const auto spec = readGeneration(host_.root, ref, event.generation))
+          process.working_dirs = {startDirOf(host_.root, *spec)};
+        collectCrashReport(host_.root, process, &host_.loop);
+        if (exit.core) collectCore(host_.root, pattern, process, &host_.loop);
       }
   }
 
@@ -470,27 +314,34 @@ class Cores final : public Request, public std::enable_shared_from_this<Cores> {
     for (const std::string& name : *names) {
       if (name.front() == '.') continue;  // a note
       struct stat info {};
-      const auto file = openRegular(paths::join(dir, name), info);
-      if (!file) continue;
+      const auto file = openPlainFile(AT_FDCWD, paths::join(dir, name), info);
       Core core;
+      core.is_report = parseReportFileName(name).has_value();
+      if (!file || (core.is_report && !request_.reports)) continue;
       core.service = ref.service;
       core.index = ref.index;
       core.name = name;
       core.size = static_cast<uint64_t>(info.st_size);
-      core.at = timeOf(info);
       if (const auto notes = readCoreNotes(file->get())) core.signal = notes->signal;
       describe(ref, info, core);
+      if (!core.is_report) {
+        core.executable = executableOfCore(dir, core, file->get());
+        const uint64_t full_size = fullCoreSize(file->get());
+        core.truncated = full_size > core.size;
+        if (core.truncated) core.full_size = full_size;
+      }
       cores.push_back(std::move(core));
     }
   }
 
   // From its name, then from the exit that made it.
   void describe(const protocol::InstanceRef& ref, const struct stat& info, Core& core) {
-    const auto parsed = parseCoreFileName(core.name);
+    const auto parsed =
+        core.is_report ? parseReportFileName(core.name) : parseCoreFileName(core.name);
+    core.at = timeOfKeptFile(parsed, info);
     if (parsed) {
       core.version = parsed->version;
       core.pid = parsed->pid;
-      core.at = timeOf(*parsed, info);
     }
     const Event* exit = exitOf(ref, core.name, parsed);
     if (exit) {
@@ -500,10 +351,6 @@ class Cores final : public Request, public std::enable_shared_from_this<Cores> {
     }
     if (const ReleaseManifest* release = host_.store.find(ref.service, core.version))
       core.release_digest = release->digest;
-    core.executable =
-        readNote(paths::join(paths::coreDir(host_.root, ref.service, ref.index), core.name));
-    if (core.executable.empty())
-      core.executable = executableOf(ref, core.version, exit ? exit->generation : 0);
   }
 
   // The newest exit that a name of ours is of, or whose pid is among the numbers of another's.
@@ -525,27 +372,6 @@ class Cores final : public Request, public std::enable_shared_from_this<Cores> {
          at = name.find(wanted, at + 1))
       if (!(at > 0 && digit(at - 1)) && !digit(at + wanted.size())) return true;
     return false;
-  }
-
-  // What that generation runs; when it is gone, what another one runs: of that version, or of any,
-  // where its release has such a program.
-  std::string executableOf(const protocol::InstanceRef& ref, const std::string& version,
-                           int generation) const {
-    if (const auto spec = readGeneration(host_.root, ref, generation); generation > 0 && spec)
-      return programOf(host_.root, *spec);
-    const InstanceRecord* record = host_.state.find(ref);
-    if (record == nullptr) return {};
-    for (const GenerationRecord& one : record->generations) {
-      const auto spec = readGeneration(host_.root, ref, one.generation);
-      if (spec && spec->version == version) return programOf(host_.root, *spec);
-    }
-    const ReleaseManifest* release = host_.store.find(ref.service, version);
-    for (const GenerationRecord& one : record->generations) {
-      const auto spec = readGeneration(host_.root, ref, one.generation);
-      if (release && spec && release->find(programOf(host_.root, *spec)))
-        return programOf(host_.root, *spec);
-    }
-    return {};
   }
 
   Host& host_;

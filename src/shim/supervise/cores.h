@@ -1,9 +1,12 @@
-// Core files: found where the kernel puts them, kept beside the instance, listed and read.
-// core_pattern is the machine's own: read, never changed (core(5)).
+// The cores and crash reports beside an instance: named, listed and read. crash_files.h collects
+// them. core_pattern is the machine's own: read, never changed (core(5)).
 #pragma once
+
+#include <sys/stat.h>
 
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -25,7 +28,7 @@ struct CorePattern {
 };
 CorePattern readCorePattern(const std::string& proc = "/proc");
 
-// A process that ended with WCOREDUMP.
+// A process that may have left a core or a crash report.
 struct CrashedProcess {
   protocol::InstanceRef ref;
   std::string version;
@@ -33,25 +36,15 @@ struct CrashedProcess {
   int signal = 0;
   WallTime started{};
   WallTime ended{};
-  std::string executable{};  // relative to the release, or absolute
-  std::string data_dir{};    // empty: that of `ref`
+  std::set<std::string> working_dirs{};  // that it may have had; none: the data directory of `ref`
 };
-// What this generation runs, as a core tells it.
+// What this generation runs: relative to the release, or absolute.
 std::string programOf(const std::string& root, const protocol::GenerationSpec& spec);
 
 // Whether `name` is what `pattern` (its part after the last '/') makes of this process. What cannot
 // be known from here (the name of a thread, ids in another namespace) stands for anything.
 bool matchesCorePattern(std::string_view pattern, bool uses_pid, const CrashedProcess& process,
                         std::string_view name);
-
-// What a core says of itself (elf(5), fs/binfmt_elf.c of Linux).
-struct CoreNotes {
-  int pid = 0;  // of the thread that crashed
-  int signal = 0;
-  std::string program;  // the file that is mapped lowest, absolute; empty: not told
-};
-// A few reads, whatever is in the file. Nothing: it is no core of 64 bits, or is cut short.
-std::optional<CoreNotes> readCoreNotes(int fd);
 
 // "core.VERSION.PID.TIME", and back; nothing for another name.
 struct CoreName {
@@ -61,6 +54,19 @@ struct CoreName {
 };
 std::string coreFileName(const CoreName& name);
 std::optional<CoreName> parseCoreFileName(std::string_view name);
+// The same for a crash report: "hs_err_pidPID.VERSION.TIME.log".
+std::string reportFileName(const CoreName& name);
+std::optional<CoreName> parseReportFileName(std::string_view name);
+// The file in which shims before 0.9.0 have noted the program of this core.
+std::string executableNoteOf(const std::string& core);
+
+// The time of its last write. A name, if it has one of ours, overrides that.
+WallTime timeOfKeptFile(const std::optional<CoreName>& name, const struct stat& info);
+bool isInLifetime(WallTime at, WallTime started, WallTime ended);
+
+// Refuses links and devices, because the service may write in the directory. `dir` is as for
+// openat(2).
+[[nodiscard]] Result<Fd> openPlainFile(int dir, const std::string& name, struct stat& info);
 
 // Whether the core of that name may be what this exit left: a pid comes again.
 bool isCoreOf(const CoreName& name, const protocol::Event& exit);
@@ -69,21 +75,6 @@ bool isCoreOf(const CoreName& name, const protocol::Event& exit);
 // another host left its cores behind.
 std::vector<protocol::InstanceRef> withCoreDirs(const std::string& root,
                                                 const std::string& service);
-
-constexpr size_t kMaxCores = 5;  // of one instance; the oldest goes
-
-// Moves the core that the process left (in the instance's data directory, or where an absolute
-// pattern says) to ROOT/services/S/instances/I/core/, and returns its path there. Where it lies on
-// another file system it stays, and that path is returned. Empty: none was found. A rename and a
-// few reads, whatever the size of the core. Its executable is noted beside it, for the time when
-// the instance has left this host.
-std::string collectCore(const std::string& root, const CorePattern& pattern,
-                        const CrashedProcess& process);
-
-// The same for processes that the service began and looks after itself, the workers of a server
-// say: nobody tells the shim of their ends. Looked for in the instance's data directory only, which
-// nobody else's cores go to.
-void collectCoresOfWorkers(const Host& host, const protocol::InstanceRef& ref);
 
 // A regular file of the instance's core directory. kBadInput for a name that leaves it; kNotFound.
 [[nodiscard]] Result<Fd> openCore(const std::string& root,
