@@ -152,6 +152,7 @@ class Deploy(ThroughMaster):
                CLUSTERCTL_TOKEN=self.token("mighty", "rooted", "--allow-privileged"))
         self.assertIn("name a service", ci.run("status", check=77).stderr)
         self.assertIn("needs SSH", ci.run("apply", check=64).stderr)
+        self.assertIn("needs SSH", ci.run("logs", "guarded", "--file", "*", check=64).stderr)
 
         stored = ci.home / "releases/guarded/9"
         header = json.dumps({"release": json.loads((stored / "release.json").read_text()), "files_follow": True,

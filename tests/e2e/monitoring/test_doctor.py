@@ -677,9 +677,9 @@ class CoresTest(ClusterTest):
         core = c.json("cores", "aborts")["cores"][0]
         fetched = os.path.join(c.directory, "fetched")
         done = c.run("cores", "aborts/0", "--fetch", fetched, check=2)
-        self.assertIn(f"\ngdb -c {os.path.join(fetched, core['name'])}\n", done.stdout)
-        self.assertIn("aborts-1/bin/aborts is a script: the core is of its interpreter (/bin/sh -e)", done.stderr)
-        self.assertTrue(os.path.exists(os.path.join(fetched, "aborts-1/bin/aborts")))
+        self.assertRegex(core["executable"], "^/.*sh$")
+        self.assertIn(f"\ngdb {core['executable']} {os.path.join(fetched, core['name'])}\n", done.stdout)
+        self.assertIn("is the host's own program", done.stderr)
 
     def test_an_older_core_is_not_passed_off_as_that_of_the_newest_crash(self):
         c = self.cluster(2)

@@ -8,8 +8,11 @@
 
 #include <cstring>
 
+#include "base/core_file.h"
 #include "model/core/host_paths.h"
+#include "model/core/mapped_path.h"
 #include "shim/control/doctor.h"
+#include "shim/supervise/crash_files.h"
 #include "support.h"
 
 namespace cctl::shim {
@@ -66,16 +69,20 @@ TEST_CASE(
     REQUIRE(::pwrite(file.get(), bytes.data(), bytes.size(), 0) == std::ssize(bytes));
     return readCoreNotes(file.get()).value_or(CoreNotes{});
   };
+  const auto programOfCore = [&](const std::string& bytes) {
+    notesOf(bytes);
+    return readMappedFiles(file.get()).program;
+  };
   const std::string whole = coreWithNotes();
   CHECK(notesOf(whole).pid == 42);
   CHECK(notesOf(whole).signal == 6);
-  CHECK(notesOf(whole).program == "/bin/worker");
+  CHECK(programOfCore(whole) == "/bin/worker");
   for (size_t size = 0; size < whole.size(); ++size)
-    CHECK(notesOf(whole.substr(0, size)).program.empty());
+    CHECK(programOfCore(whole.substr(0, size)).empty());
   for (size_t at = 0; at < whole.find("/bin/worker"); ++at) {
     std::string damaged = whole;
     damaged[at] = '\xff';
-    const std::string program = notesOf(damaged).program;
+    const std::string program = programOfCore(damaged);
     CHECK((program.empty() || program == "/bin/worker"));
   }
 }
@@ -192,18 +199,50 @@ TEST_CASE("what is no core of this process stays where it is") {
   CHECK(instance.collect("").empty());
 }
 
+TEST_CASE("in a shared working directory, the core of another process stays") {
+  Instance instance;
+  put(instance.dir / "core", coreWithNotes(), kEnded);
+  for (const int pid : {43, 42}) {
+    CrashedProcess process = crashed(pid);
+    process.working_dirs = {instance.dir.path()};
+    CHECK(instance.collect("core", process).empty() == (pid != 42));
+  }
+}
+
+TEST_CASE(
+    "a crash report is kept under a name of ours, unless it is a link or of an earlier life") {
+  Instance instance;
+  const std::string path = instance.data + "/hs_err_pid42.log";
+  put(instance.dir / "elsewhere", "text", kEnded);
+  REQUIRE(::symlink((instance.dir / "elsewhere").c_str(), path.c_str()) == 0);
+  CHECK(collectCrashReport(instance.dir.path(), crashed()).empty());
+  put(path, "text", kEnded - Millis(100'000));
+  CHECK(collectCrashReport(instance.dir.path(), crashed()).empty());
+  put(path, "text", kEnded);
+  const std::string name = "hs_err_pid42.1.0.0-rc.1.20231114T221320Z.log";
+  CHECK(collectCrashReport(instance.dir.path(), crashed()) == instance.kept + "/" + name);
+  CHECK(parseReportFileName(name).value_or(CoreName{}).version == "1.0.0-rc.1");
+}
+
+TEST_CASE("a mapped file is in the installed release, in a linked tree, or of the host") {
+  CHECK(pathInRelease("/r/services/web/1.0/lib/a.so", "web", "1.0") == "lib/a.so");
+  CHECK(pathInRelease("/r/services/web/instances/0/generations/3/release/a/b", "web", "1.0") ==
+        "a/b");
+  CHECK(pathInRelease("/r/services/web/instances/0/data/a", "web", "1.0").empty());
+  CHECK(pathInRelease("/r/services/web/1.0.1/lib/a.so", "web", "1.0").empty());
+}
+
 TEST_CASE("the newest cores are kept, and nothing else is removed") {
   Instance instance;
   put(instance.kept + "/notes", "mine", kEnded - Millis(1'000'000));
   for (int i = 0; i < 8; ++i) {
     CrashedProcess process = crashed(100 + i);
     process.ended += Millis(i * 10'000);
-    process.executable = "bin/web";  // noted beside each
     put(instance.data + "/core", coreBytes(), process.ended);
     CHECK_FALSE(instance.collect("core", process).empty());
   }
   const auto names = *listDir(instance.kept);
-  CHECK(names.size() == 2 * kMaxCores + 1);
+  CHECK(names.size() == kMaxCores + 1);
   CHECK(names.back() == "notes");
   CHECK(names.front().find(".103.") != std::string::npos);
 }

@@ -23,8 +23,9 @@ struct Stepper {
   void send(const LifecycleEvent& event) {
     if (std::holds_alternative<on::Deadline>(event) && last.state.deadline)
       clock.advance(std::chrono::ceil<Millis>(*last.state.deadline - clock.steady()));
-    last = step(last.state, event,
-                {*spec, spec->secrets, last.record, last.job, clock.steady(), clock.wall()});
+    Situation situation{*spec, spec->secrets, last.record, last.job, clock.steady(), clock.wall()};
+    situation.signals = signals;
+    last = step(last.state, event, situation);
   }
   void sendAll(std::initializer_list<LifecycleEvent> events) {
     for (const LifecycleEvent& event : events) send(event);
@@ -49,6 +50,7 @@ struct Stepper {
   const protocol::GenerationSpec* spec;
   ManualClock clock;
   Transition last;
+  SignalState signals{};
   bool start_waits = false;
   bool stop_waits = false;
 };
@@ -101,7 +103,7 @@ auto keyOf(const Stepper& one) {
   const Lifecycle& state = one.last.state;
   const GenerationRecord& record = one.last.record;
   return std::tuple(state.phase, state.stop_reason, state.on_schedule, state.attempt.main_ended,
-                    record.up, record.was_ready, record.process.has_value(),
+                    state.attempt.is_hung, record.up, record.was_ready, record.process.has_value(),
                     record.process && record.process->pre_start, one.start_waits, one.stop_waits);
 }
 
@@ -137,6 +139,7 @@ void sendAndCheck(Stepper& one, const LifecycleEvent& event) {
 TEST_CASE("lifecycle: in every phase, each request gets one answer and each wait has a deadline") {
   std::vector<protocol::GenerationSpec> specs(4);
   specs[3].unset = std::vector<std::string>{"health.start_timeout", "restart.limit"};
+  specs[0].limit_core = 1;
   specs[0].pre_start = protocol::TimedCommand{{"hook"}};
   specs[1].restart.when = protocol::RestartWhen::kNever;
   specs[2].schedule = {.cron = "* * * * * *", .timeout = Millis(5'000)};
@@ -155,6 +158,56 @@ TEST_CASE("lifecycle: in every phase, each request gets one answer and each wait
   }
   CHECK(visited.size() ==
         (static_cast<size_t>(Phase::kFailed) + 1) * std::variant_size_v<LifecycleEvent>);
+}
+
+TEST_CASE("lifecycle: a hang leaves a core, and a dump may finish") {
+  protocol::GenerationSpec spec;
+  spec.limit_core = 1;
+  Stepper one(spec);
+  one.sendAll({on::Start{}, on::Prepared{}, on::Spawned{kSomeProcess}, on::Healthy{}});
+  const auto signalAfter = [&](const LifecycleEvent& event) {
+    one.send(event);
+    for (const LifecycleAction& action : one.last.actions)
+      if (const auto* signal = std::get_if<act::Signal>(&action)) return signal->number;
+    return 0;
+  };
+  const auto timeUntilKill = [&] {
+    const SteadyTime began = one.clock.steady();
+    for (int polls = 0; polls < 1'000 && signalAfter(on::Deadline{}) != SIGKILL;) ++polls;
+    return one.clock.steady() - began;
+  };
+
+  SUBCASE("a handler gets the stop signal first") {
+    CHECK(signalAfter(on::Unhealthy{"500"}) == SIGTERM);
+    CHECK(signalAfter(on::Deadline{}) == SIGABRT);
+    CHECK(timeUntilKill() == Millis(5'000));
+  }
+  SUBCASE("without a handler, only the children get it") {
+    one.signals.handles_stop_signal = false;
+    CHECK(signalAfter(on::Unhealthy{"500"}) == SIGABRT);
+    one.send(on::MainEnded{});
+    CHECK(std::get<act::Clear>(one.last.actions.at(0)).signal == SIGTERM);
+  }
+  SUBCASE("no SIGABRT without cores") {
+    spec.limit_core = 0;
+    one.signals.handles_stop_signal = false;
+    CHECK(signalAfter(on::Unhealthy{"500"}) == SIGTERM);
+    CHECK(signalAfter(on::Deadline{}) == SIGKILL);
+  }
+  SUBCASE("a process that dumps its core has crashed") {
+    one.signals.main_dumps_core = true;
+    CHECK(signalAfter(on::Unhealthy{"500"}) == 0);
+    CHECK(one.alerts(protocol::AlertKind::kUnhealthy) == 0);
+    SUBCASE("and is recorded so") {
+      one.sendAll({on::Deadline{}, on::MainEnded{}, on::Exited{exitWith(1)}});
+      CHECK(one.alerts(protocol::AlertKind::kCrash) == 1);
+    }
+    SUBCASE("and has five minutes") { CHECK(timeUntilKill() == Millis(300'000)); }
+    SUBCASE("but a requested stop keeps its deadline") {
+      one.send(on::Stop{});
+      CHECK(timeUntilKill() == spec.stop_grace);
+    }
+  }
 }
 
 TEST_CASE("lifecycle: what follows the end of a ready process") {

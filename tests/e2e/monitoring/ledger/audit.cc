@@ -1,0 +1,1 @@
+extern "C" void auditEntry(int* entry) { *entry = 1; }

@@ -1,0 +1,7 @@
+#include <mutex>
+
+void closeBooks() {
+  static std::mutex mutex;
+  mutex.lock();
+  mutex.lock();
+}
