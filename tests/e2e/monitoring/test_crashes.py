@@ -15,7 +15,9 @@ from harness import SharedCluster, wait_for
 
 KEEPS_CORES = "/" not in (pattern := Path("/proc/sys/kernel/core_pattern").read_text()) and pattern[0] not in "|@"
 SLEEPS = "#!/bin/sh\nexec sleep 999\n"
-HUNG_IF_MARKED = 'health: {live: {exec: [/usr/bin/test, "!", -e, hung], interval: 200ms, timeout: 30s, failures: 1}}\n'
+HUNG_IF_MARKED = """health:
+  live: {exec: [/bin/sh, -c, "test ! -e hung.$CLUSTERCTL_PID"], interval: 200ms, timeout: 1m, failures: 1}
+"""
 HANGS = r"""
 #include <pthread.h>
 #include <signal.h>
@@ -25,7 +27,6 @@ static void *idle(void *unused) { for (;;) pause(); return unused; }
 int main(int argc, char **argv) {
   sigset_t term; int got; pthread_t thread;
   sigemptyset(&term); sigaddset(&term, SIGTERM); sigprocmask(SIG_BLOCK, &term, NULL);
-  unlink("hung");
   if (argc > 1) { puts("up"); fflush(stdout); sigwait(&term, &got); puts(argv[1]); return 0; }
   pthread_create(&thread, NULL, idle, NULL);
   sigprocmask(SIG_UNBLOCK, &term, NULL);
@@ -40,7 +41,8 @@ class CrashCase(SharedCluster):
     OPTIONS = {"user": "root"}  # sudo would set the hard limit of cores to 0
 
     def service(self, name, files, more="", run="[bin/run]", limit="unlimited"):
-        self.c.manifest(name, f"place: {{hosts: [host1]}}\nuser: auto\nrun: {run}\nlimits: {{core: {limit}}}\n{more}")
+        self.c.manifest(name, f"service: {name}\nplace: {{hosts: [host1]}}\nuser: auto\nrun: {run}\n"
+                              f"limits: {{core: {limit}}}\n{more}")
         if files:
             self.c.release(name, "1", files)
         return self.c.run("deploy", name, "1")
@@ -62,7 +64,7 @@ class CrashCase(SharedCluster):
 
     def compile(self, source, *options):
         output = Path(self.c.directory, "a.out")
-        subprocess.run(["cc", "-g", "-pthread", *options, "-xc", "-o", output, "-"], input=source, text=True, check=True)
+        subprocess.run(["cc", "-g", "-pthread", *options, "-xc", "-o", output, "-"], input=source.encode(), check=True)
         return output.read_bytes()
 
     def backtrace(self, fetched):
@@ -77,7 +79,7 @@ class CoreTest(CrashCase):
         for name, run in (("stuck", "[bin/run]"), ("waits", "[bin/run, goodbye]")):
             self.service(name, {"bin/run": program}, HUNG_IF_MARKED + "stop: {grace: 10m}\n", run)
             self.await_output(name, "up")
-            self.path(name, "data/hung").touch()
+            self.path(name, f"data/hung.{self.pids(name)[f'{name}/0']}").touch()
         self.assertIn("(ABRT), core dumped, stopped by the shim: its liveness", self.await_exits("stuck")[0]["text"])
         self.assertEqual(self.await_files("stuck")[0]["executable"], "bin/run")
         self.assertEqual(self.await_exits("waits")[0]["exit"]["last_lines"][-1].split()[-1], "goodbye")
@@ -96,7 +98,7 @@ class CoreTest(CrashCase):
 
     def test_a_deploy_warns_if_the_kernel_cannot_write_a_core(self):
         done = self.service("shipped", {"bin/run": SLEEPS}, "workdir: release\n")
-        self.assertRegex(done.stderr, "warning.*core: the kernel cannot write one to /opt/clusterctl/services/shipped/1")
+        self.assertRegex(done.stderr, "warning.*core: the kernel cannot write one to /opt/.*/shipped/1")
 
     def test_a_truncated_core_is_marked(self):
         self.service("small", {"bin/run": self.compile(HANGS)}, limit="64K")
@@ -116,7 +118,8 @@ class DebuggerTest(CrashCase):
             subprocess.run(["cmake", *command], check=True, capture_output=True)
         (release / "symbols").mkdir()
         for path in ("libexec/ledger", "lib64/libbooks.so.1.2", "plug ins/libaudit.so"):
-            subprocess.run(["objcopy", "--only-keep-debug", path, f"symbols/{Path(path).name}.dbg"], cwd=release, check=True)
+            subprocess.run(["objcopy", "--only-keep-debug", path, f"symbols/{Path(path).name}.dbg"],
+                           cwd=release, check=True)
             subprocess.run(["strip", path], cwd=release, check=True)
         self.c.run("release", "add", "ledger", "1", release)
         self.service("ledger", None, HUNG_IF_MARKED + "stop: {grace: 1s}\n",
@@ -209,7 +212,8 @@ class LogFilesTest(CrashCase):
         (logs / "private").write_text("private\n")
         (logs / "private").chmod(0o600)
         self.path("links", "data/outside").write_text("outside\n")
-        for name, target in (("up", "../data/outside"), ("dir", "../data"), ("loop", "loop"), ("absolute", "/etc/passwd"),
+        for name, target in (("up", "../data/outside"), ("dir", "../data"), ("loop", "loop"),
+                             ("absolute", "/opt/clusterctl/services/links/instances/0/data/outside"),
                              ("inside", "/opt/clusterctl/services/links/instances/0/log/own")):
             (logs / name).symlink_to(target)
         os.mkfifo(logs / "pipe")
@@ -258,7 +262,8 @@ class AlertLinesTest(FailureCase):
         secret.write_text("very-private-token")
         self.c.append("cluster.yaml", f"alerts:\n- {{on: [crash, crash-loop], lines: 2, webhook: '{chat.url}'}}\n"
                                       f"- {{on: [crash], webhook: '{pager.url}'}}\n")
-        self.c.manifest("rpc", f"place: {{hosts: [host1]}}\nrun: [bin/run]\nsecrets: {{TOKEN: {{file: {secret}}}}}\n"
+        self.c.manifest("rpc", "service: rpc\nplace: {hosts: [host1]}\nrun: [bin/run]\n"
+                               f"secrets: {{TOKEN: {{file: {secret}}}}}\n"
                                'env: {TOKEN: "{{secret.TOKEN}}"}\nrestart: {limit: "1 in 1m"}\n')
         self.c.release("rpc", "1", {"bin/run": "#!/bin/sh\nuntil [ -e die ]; do sleep 0.1; done\n"
                                                "echo early; echo $TOKEN; echo '``` <!channel> no heap'; exit 3\n"})

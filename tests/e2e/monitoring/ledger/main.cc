@@ -5,6 +5,7 @@
 
 #include <csignal>
 #include <cstdio>
+#include <string>
 
 void closeBooks();
 
@@ -16,11 +17,11 @@ int main(int /*argc*/, char** argv) {
   google::InitGoogleLogging(argv[0]);
   google::InstallFailureSignalHandler();
   std::signal(SIGTERM, [](int) { is_stopping = 1; });
-  ::unlink("hung");
+  const std::string hung = "hung." + std::to_string(::getpid());
   LOG(INFO) << "opened the books as " << ::getpid();
   for (; is_stopping == 0; ::usleep(20'000)) {
     if (::unlink("crash") == 0)
       reinterpret_cast<void (*)(int*)>(::dlsym(::dlopen(argv[2], RTLD_NOW), "auditEntry"))(nullptr);
-    if (::rename("hang", "hung") == 0) closeBooks();
+    if (::rename("hang", hung.c_str()) == 0) closeBooks();
   }
 }
