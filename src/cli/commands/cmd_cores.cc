@@ -225,6 +225,8 @@ std::string gdbLine(const ops::FetchedCore& fetched) {
   std::string line = "gdb";
   if (!fetched.program.empty()) line += " " + ssh::shellQuote(fetched.program);
   line += (fetched.program.empty() ? " -c " : " ") + ssh::shellQuote(fetched.core);
+  if (!fetched.sysroot.empty())
+    line += " -iex " + ssh::shellQuote("set sysroot " + fetched.sysroot);
   if (!fetched.library_path.empty())
     line += " -iex " + ssh::shellQuote(fmt::format("set solib-search-path {}",
                                                    fmt::join(fetched.library_path, ":")));

@@ -124,10 +124,14 @@ Result<ReleaseInfo> releaseOf(const release::ReleaseStore& store, const protocol
 
 // The files that a core lists.
 struct CoreContents {
-  std::string program;             // relative to the release, or absolute; may be empty
-  std::set<std::string> mapped{};  // relative to the release
-  std::string release_dir{};       // on the host
+  std::string program;                  // relative to the release, or absolute; may be empty
+  std::set<std::string> mapped{};       // relative to the release
+  std::string release_dir{};            // on the host
+  std::set<std::string> system_dirs{};  // of the host's own libraries
 };
+
+// The paths of a core end up in a command for a terminal.
+bool isPrintablePath(const std::string& path) { return cctl::printable(path, path.size()) == path; }
 
 CoreContents contentsOfCore(const protocol::Core& core, const std::string& path) {
   const auto file = openFile(path, O_RDONLY);
@@ -135,20 +139,19 @@ CoreContents contentsOfCore(const protocol::Core& core, const std::string& path)
   CoreContents contents{mapped.program.empty() ? core.executable : mapped.program};
   for (const std::string& one : mapped.all) {
     const std::string inside = pathInRelease(one, core.service, core.version);
+    if (inside.empty() && one.find(".so") != std::string::npos && isPrintablePath(one))
+      contents.system_dirs.insert(one.substr(0, one.rfind('/')));
     if (inside.empty()) continue;
     contents.mapped.insert(inside);
     contents.release_dir = one.substr(0, one.size() - inside.size() - 1);
     if (one == mapped.program) contents.program = inside;
   }
-  // The path ends up in a command for a terminal.
-  if (cctl::printable(contents.program, contents.program.size()) != contents.program)
-    contents.program.clear();
+  if (!isPrintablePath(contents.program)) contents.program.clear();
   return contents;
 }
 
-// gdb tries a library's whole path below each directory of its search path, before the file name
-// alone. So it tells libraries of the same name apart, given a directory in which the host's path
-// leads to the copy. Returns that directory.
+// In its search path, gdb goes by the file name alone. To tell libraries of the same name apart, it
+// needs a sysroot in which the host's path leads to the copy. Returns that directory.
 Result<std::string> mirrorHostPath(const std::string& copy, const std::string& on_host) {
   const std::filesystem::path path(on_host);
   if (path.lexically_normal().string() != on_host)
@@ -176,12 +179,12 @@ Result<void> bringProgram(const release::ReleaseStore& store, const protocol::Co
     CCTL_CHECK(bringEntry(store, release, *entry, fmt::format("{}/{}", below, path)));
     if (path.starts_with("lib/")) fetched.lib_dir = below + "/lib";
   }
-  if (chosen.has_namesakes) {
-    CCTL_TRY(const std::string mirror, mirrorHostPath(below, contents.release_dir));
-    fetched.library_path = {mirror, below};
-  }
   for (const std::string& dir : chosen.library_dirs)
     fetched.library_path.push_back(dir.empty() ? below : fmt::format("{}/{}", below, dir));
+  if (chosen.has_namesakes) {
+    CCTL_TRY(fetched.sysroot, mirrorHostPath(below, contents.release_dir));
+    for (const std::string& dir : contents.system_dirs) fetched.library_path.push_back(dir);
+  }
   if (contents.mapped.empty() && !fetched.lib_dir.empty()) fetched.library_path = {fetched.lib_dir};
   if (chosen.has_build_ids) fetched.debug_dir = fmt::format("{}/{}", below, kDebugFileDir);
   if (chosen.files.contains(contents.program)) fetched.program = below + "/" + contents.program;

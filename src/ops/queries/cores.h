@@ -21,6 +21,7 @@ struct FetchedCore {
   std::string program;  // the exact file that ran, or a path of the host's own; may be empty
   std::string lib_dir;  // the release's libraries; empty when it has none
   std::vector<std::string> library_path;  // the directories of those that the core lists
+  std::string sysroot;                    // empty unless two libraries have the same file name
   std::string debug_dir;                  // of the separate debug files; empty when there are none
   std::string trouble;                    // why `program` is not the exact file; empty when it is
 };
