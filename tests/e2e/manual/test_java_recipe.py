@@ -38,7 +38,8 @@ class JavaRecipeTest(NetworkCase):
                      health={"ready": {"tcp": "main"}})
         c.run("deploy", "postgres")
         self.build("1.0.0")
-        follow_steps(c, read_recipe("java.md"))
+        steps, dumps = read_recipe("java.md").split("## Thread dumps and heap dumps")
+        follow_steps(c, steps)
         shutil.copytree(EXAMPLE / "java", Path(c.directory, "java"))
         follow_steps(c, (EXAMPLE / "README.md").read_text())
         self.await_answers("1.0.0")
@@ -59,6 +60,10 @@ class JavaRecipeTest(NetworkCase):
                  [("ready", 1), ("ready", 0)], what="the restart")
         self.assertIn("OutOfMemoryError", str(c.events()))
         self.await_answers("1.1.0")
+        for command in re.findall(r"^\$ (.*)", dumps, re.MULTILINE):
+            paste(c, command)
+        self.assertTrue(Path(c.directory, "oom.hprof").read_bytes().startswith(b"JAVA PROFILE"))
+        wait_for(lambda: "Full thread dump" in c.run("logs", "orders/0", "--grep", "thread dump").stdout)
 
         c.kill_shim(1)  # the client must connect to its socket again
         [free] = {"host1", "host2", "host3"} - {one["host"] for one in c.endpoints("orders")}
