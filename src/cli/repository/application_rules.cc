@@ -38,8 +38,8 @@ constexpr UsualBuild kUsualBuilds[] = {
      "", "venv/bin"},
     // A binstub of `bundle`, here or in bin/, would demand the lock file's Bundler from the host.
     {"Gemfile.lock", "ruby",
-     "bundle config set --local deployment true && BUNDLE_BIN=vendor/bundle/bin bundle install && "
-     "rm -f vendor/bundle/bin/bundle",
+     "bundle config set --local deployment true && bundle install && "
+     "BUNDLE_BIN=vendor/bundle/bin bundle binstubs --all && rm -f vendor/bundle/bin/bundle",
      "", "vendor/bundle/bin"},
     {"composer.lock", "php", "composer install --no-dev", "", ""},
     {"go.sum", "go", "go build -o bin/ ./...", "", "bin"},
@@ -284,7 +284,7 @@ Decision decideBacking(const RepositoryFiles& /*files*/, ApplicationDraft& draft
   std::vector<std::string> added;
   for (const BackingService& one : draft.backing) {
     draft.env[one.variable] = one.urlTemplate(draft.options.name);
-    draft.stand_ins[one.variable] = fmt::format("{}://build:build@127.0.0.1:1/0", one.image);
+    draft.stand_ins[one.variable] = fmt::format("{}://build:build@127.0.0.1:1/0", one.scheme);
     draft.secrets.emplace_back(one.password);
     added.push_back(fmt::format("{}, in ${}", one.nameFor(draft.options.name), one.variable));
   }

@@ -29,6 +29,7 @@ constexpr BackingService kBackingServices[] = {
      .tag = "18.6-trixie",
      .link = "db",
      .variable = "DATABASE_URL",
+     .scheme = "postgresql",  // SQLAlchemy rejects postgres://
      .password = "DB_PASSWORD",
      .has_accounts = true,
      .keys = kPostgresKeys,
@@ -37,6 +38,7 @@ constexpr BackingService kBackingServices[] = {
      .tag = "8.10.0-trixie",
      .link = "redis",
      .variable = "REDIS_URL",
+     .scheme = "redis",
      .password = "REDIS_PASSWORD",
      .has_accounts = false,
      .keys = kRedisKeys,
@@ -49,7 +51,7 @@ std::string BackingService::urlTemplate(const std::string& application) const {
   return fmt::format(
       "{0}://{1}:{{{{secret.{2} | "
       "urlencode}}}}@{{{{connect.{3}.host}}}}:{{{{connect.{3}.port}}}}{4}",
-      image, has_accounts ? application : "", password, link,
+      scheme, has_accounts ? application : "", password, link,
       has_accounts ? "/" + application : "");
 }
 

@@ -13,6 +13,7 @@ struct BackingService {
   const char* tag;
   const char* link;      // also the end of the service's name
   const char* variable;  // gives the application its URL
+  const char* scheme;    // of that URL
   const char* password;  // the name of the secret
   bool has_accounts;     // then the application has a user and a database of its own name
   const char* keys;      // of its manifest; $APP stands for the application

@@ -166,7 +166,8 @@ class RulesTest(InitCase):
         self.assertEqual(self.init(files)["build"], {"run": "npm ci"})
         self.assertNotIn("Procfile", self.shop.run("release", "build", "--dry-run").stderr)
         files.update({"package.json": '{"scripts": {"build": "vite"}}', "Gemfile.lock": ""})
-        self.assertRegex(self.init(files)["build"]["run"], "^npm ci && npm run build && .*bundle install ")
+        self.assertRegex(self.init(files)["build"]["run"],
+                         "^npm ci && npm run build && .*bundle install && BUNDLE_BIN=[a-z/]+ bundle binstubs --all ")
         self.assertEqual(self.init(files, "--build=make")["build"], {"run": "make"})
 
     def test_a_host_with_its_login(self):
@@ -282,7 +283,7 @@ class WithTest(InitCase):
         said = self.shop.run(*command).stdout
         self.assertEqual(self.read("services/shop.yaml"), before)
         self.shop.edit("services/shop.yaml", r"\Z", re.search(r"Merge these.*\n((.+\n)+)", said)[1])
-        self.assertIn("DATABASE_URL=postgres://shop:", self.shop.run("render", "shop", "--sample").stdout)
+        self.assertIn("DATABASE_URL=postgresql://shop:", self.shop.run("render", "shop", "--sample").stdout)
         self.assertIn("has shop-db already", self.shop.run(*command, check=64).stderr)
         self.shop.run(*command, "--app=staging")
         self.assertEqual(self.read("services/staging.yaml")["connect"], {"db": "staging-db"})
