@@ -17,6 +17,7 @@ namespace cctl::shim {
 namespace {
 
 constexpr size_t kMostCopiedDatabases = 2'000;  // their journals must fit into restic's arguments
+constexpr size_t kMostBlockedNotes = 8;
 
 struct DatabaseToSave {
   std::string path;
@@ -57,9 +58,17 @@ class FilePass {
   // Before restic reads any upload, so that no row names a file that the snapshot lacks.
   void copyDatabases(const ScratchDir& scratch) {
     const Result<void> prepared = databases_.empty() ? Result<void>() : prepareForSqlite();
-    for (size_t i = 0; i < std::min(databases_.size(), kMostCopiedDatabases); ++i)
-      databases_[i].copied = prepared.and_then(
-          [&] { return coverWithCopy(data_, databases_[i].path, scratch, deadline_); });
+    for (size_t i = 0; i < std::min(databases_.size(), kMostCopiedDatabases); ++i) {
+      DatabaseToSave& one = databases_[i];
+      const DatabaseCopy copy =
+          prepared ? coverWithCopy(data_, one.path, scratch, deadline_) : DatabaseCopy{prepared};
+      one.copied = copy.covered;
+      if (copy.has_blocked_writers && notes_.size() < kMostBlockedNotes)
+        notes_.push_back(fmt::format(
+            "the backup had to block the writes to the database {}, which then fail unless they "
+            "have a busy timeout; to avoid that, put it into WAL mode: `pragma journal_mode = wal`",
+            printable(one.path.substr(1))));
+    }
   }
 
   Result<BackupFindings> save() {
@@ -68,7 +77,8 @@ class FilePass {
     snapshot.is_empty = snapshot.is_empty && !hasAnyFile(data_);  // Redis writes at the stop
     CCTL_TRY(const SavedSnapshot saved,
              restic_.saveFiles(instance_dir_, snapshot, step_.rereads, excludedPaths()));
-    return BackupFindings{.saved = saved.id, .bytes = saved.bytes, .gap = findChangedDatabase()};
+    return BackupFindings{
+        .saved = saved.id, .bytes = saved.bytes, .notes = notes_, .gap = findChangedDatabase()};
   }
 
  private:
@@ -106,6 +116,7 @@ class FilePass {
   const Restic& restic_;
   const Deadline deadline_ = Deadline::in(step_.timeout);
   std::vector<DatabaseToSave> databases_;
+  std::vector<std::string> notes_;
 };
 
 }  // namespace

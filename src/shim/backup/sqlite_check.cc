@@ -1,9 +1,13 @@
 #include "shim/backup/sqlite_check.h"
 
+#include <fmt/ranges.h>
 #include <unistd.h>
 
-#include <algorithm>
+#include <cstdint>
+#include <limits>
+#include <string_view>
 
+#include "base/split.h"
 #include "model/core/utf8.h"
 #include "shim/backup/sqlite_jail.h"
 #include "shim/container/layer_scan.h"
@@ -12,28 +16,51 @@
 namespace cctl::shim {
 namespace {
 
-// kCorrupt for damage. Any other error means that the check could not run.
-Result<void> runIntegrityPragma(const OpenDatabase& database, const char* pragma,
-                                Deadline deadline) {
-  Result<std::string> said = runSqlite(
-      database,
-      {.commands = {"pragma ignore_check_constraints = on", pragma}, .deadline = deadline});
+// SQLite 3.40 and 3.45 report this for some sound REAL columns: of a table without rowid, and of
+// rows that are older than the column.
+bool isDoubtfulFinding(std::string_view line) { return line.starts_with("NULL value in "); }
+
+// Returns the first doubtful finding, or nothing. kCorrupt for any other finding. Any other error
+// means that the check could not run.
+Result<std::string> runIntegrityPragma(const OpenDatabase& database, const char* pragma,
+                                       int most_findings, Deadline deadline) {
+  Result<std::string> said =
+      runSqlite(database, {.commands = {"pragma ignore_check_constraints = on",
+                                        fmt::format("pragma {}({})", pragma, most_findings)},
+                           .deadline = deadline});
   for (const char* words : {"disk image is malformed", "not a database"})
     if (!said && said.error().message.find(words) != std::string::npos)
       said.error().code = Code::kCorrupt;
-  CCTL_TRY(std::string text, std::move(said));
-  if (text == "ok\n") return {};
-  std::ranges::replace(text, '\n', ' ');
-  return fail(Code::kCorrupt, "{}", printable(text));
+  CCTL_TRY(const std::string text, std::move(said));
+  if (text == "ok\n") return "";
+  constexpr size_t kMostShownLines = 2;  // the first may only name the database
+  std::string doubtful;
+  std::vector<std::string> damage;
+  for (const std::string_view line : splitAt(text, "\n")) {
+    if (isDoubtfulFinding(line) && doubtful.empty()) doubtful = printable(line);
+    if (!isDoubtfulFinding(line) && !line.empty() && damage.size() < kMostShownLines)
+      damage.push_back(printable(line));
+  }
+  if (damage.empty() && !doubtful.empty()) return doubtful;
+  return fail(Code::kCorrupt, "{}", fmt::join(damage, " "));
+}
+
+// Real damage can come after any number of doubtful findings.
+Result<std::string> checkPastDoubts(const OpenDatabase& database, const char* pragma,
+                                    Deadline deadline) {
+  Result<std::string> first = runIntegrityPragma(database, pragma, 1, deadline);
+  if (!first || first->empty()) return first;
+  return runIntegrityPragma(database, pragma, std::numeric_limits<int32_t>::max(), deadline);
 }
 
 // quick_check does not compare indexes with their tables, so it needs none of the functions there.
-Result<void> checkRestoredDatabase(const Fd& top, const std::string& path, Deadline deadline) {
+Result<std::string> checkRestoredDatabase(const Fd& top, const std::string& path,
+                                          Deadline deadline) {
   CCTL_TRY(const OpenDatabase database, openDatabase(top, path));
   ::fchmod(database.dir.get(), 0777);  // for the journal; this is a scratch copy
-  Result<void> checked = runIntegrityPragma(database, "pragma integrity_check(1)", deadline);
+  Result<std::string> checked = checkPastDoubts(database, "integrity_check", deadline);
   if (checked || checked.error().code == Code::kCorrupt) return checked;
-  return runIntegrityPragma(database, "pragma quick_check(1)", deadline);
+  return checkPastDoubts(database, "quick_check", deadline);
 }
 
 }  // namespace
@@ -46,7 +73,7 @@ Result<std::vector<std::string>> checkDatabases(const ScratchDir& scratch, const
   CCTL_TRY(const FoundDatabases found, findAllDatabases(pathBelow(dir, below)));
   std::vector<std::string> notes;
   for (const FoundDatabase& one : found) {
-    const Result<void> checked = prepared.and_then(
+    const Result<std::string> checked = prepared.and_then(
         [&] { return checkRestoredDatabase(dir, "/" + below + one.path, deadline); });
     const std::string name = printable(one.path.substr(1));
     if (!checked && checked.error().code == Code::kCorrupt)
@@ -57,6 +84,11 @@ Result<std::vector<std::string>> checkDatabases(const ScratchDir& scratch, const
     if (!checked && notes.size() < kMostNotes)
       notes.push_back(
           fmt::format("the database {} was not checked: {}", name, checked.error().message));
+    if (checked && !checked->empty() && notes.size() < kMostNotes)
+      notes.push_back(fmt::format(
+          "the check of the database {} found only \"{}\", which SQLite 3.40 and 3.45 also report "
+          "for sound data",
+          name, *checked));
   }
   return notes;
 }

@@ -1,12 +1,16 @@
 #include "shim/backup/sqlite_jail.h"
 
+#include <fcntl.h>
 #include <linux/securebits.h>
 #include <sched.h>
 #include <sys/mount.h>
 #include <sys/prctl.h>
 #include <unistd.h>
 
+#include <array>
 #include <cctype>
+#include <set>
+#include <string_view>
 
 #include "base/file.h"
 #include "shim/backup/process.h"
@@ -62,6 +66,37 @@ Result<std::unique_ptr<BlockingProcess>> startInJail(const Launch& launch, const
   return process;
 }
 
+// The output of a running program, without repeated lines. A check can repeat a finding for each
+// row of a table, so the file keeps only what has not been read yet.
+class DistinctLines {
+ public:
+  explicit DistinctLines(const Fd& file) : file_(file) {}
+
+  void readMore() {
+    std::array<char, 64 << 10> buffer{};
+    for (ssize_t got = 0; (got = ::pread(file_.get(), buffer.data(), buffer.size(), read_)) > 0;) {
+      read_ += got;
+      for (const char letter : std::string_view(buffer.data(), static_cast<size_t>(got))) {
+        if (line_.size() < kMostBytes) line_ += letter;
+        if (letter != '\n') continue;
+        if (text_.size() < kMostBytes && seen_.insert(line_).second) text_ += line_;
+        line_.clear();
+      }
+    }
+    ::fallocate(file_.get(), FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE, 0, read_);
+  }
+
+  std::string text() const { return text_ + line_; }
+
+ private:
+  static constexpr size_t kMostBytes = 1U << 20;
+
+  const Fd& file_;
+  off_t read_ = 0;
+  std::string line_, text_;
+  std::set<std::string> seen_;
+};
+
 Result<std::string> runInJail(const OpenDatabase& database, const SqliteCall& call) {
   CCTL_CHECK(furnishJail(database, call.out_dir));
   Launch launch =
@@ -73,9 +108,10 @@ Result<std::string> runInJail(const OpenDatabase& database, const SqliteCall& ca
   CCTL_TRY(const Fd output, makeInputFile(""));
   CCTL_TRY(const auto sqlite, startInJail(launch, output));
   sqlite->guard(call.guard);
-  CCTL_CHECK(sqlite->wait(call.deadline));
-  ::lseek(output.get(), 0, SEEK_SET);
-  return readAll(output.get(), 1U << 20);
+  DistinctLines lines(output);
+  CCTL_CHECK(sqlite->wait(call.deadline, [&](int /*pid*/) { lines.readMore(); }));
+  lines.readMore();
+  return lines.text();
 }
 
 }  // namespace

@@ -35,7 +35,7 @@ struct SqliteCall {
   const Fd* out_dir = nullptr;            // the program sees it as /out
   std::function<Result<void>()> guard{};  // see BlockingProcess
 };
-// Returns its output. An error has its last words.
+// Returns its output, without repeated lines. An error has its last words.
 [[nodiscard]] Result<std::string> runSqlite(const OpenDatabase& database, const SqliteCall& call);
 
 }  // namespace cctl::shim

@@ -208,6 +208,7 @@ void BackupRun::onSaved(const BackupFindings& found) {
   resume();
   fresh_.id = found.saved;
   bytes_ = found.bytes;
+  appendTo(reply_.notes, found.notes);
   if (!found.gap.empty()) reply_.gap += (reply_.gap.empty() ? "" : "; ") + found.gap;
   reply_.on_same_disk = found.on_same_disk;
   if (!fresh_.is_dump)

@@ -5,9 +5,14 @@ import unittest
 
 from backup_case import WithRepository
 from backups import Notes
+from harness import wait_for
 
 # The first byte of the second page is the type of the table's root page.
 DAMAGE = "printf X | dd of={0} bs=1 seek=4096 conv=notrunc"
+# The small cache makes SQLite write uncommitted pages into the database.
+CRASH_IN_TRANSACTION = """sqlite3 app.db 'pragma cache_size = 1' begin "update t set text = 'lost'" \\
+  'insert into t select randomblob(4000) from generate_series(1, 200)' '.system kill -9 $PPID'
+test -s app.db-journal"""
 
 
 class SqliteFiles(WithRepository):
@@ -67,6 +72,41 @@ class SqliteFiles(WithRepository):
         self.c.bed.exec(2, DAMAGE.format(f"{notes.data}/app.db"))
         notes.back_up()
         self.assertIn("app.db in the snapshot is damaged", notes.verify(check=2))
+
+    def test_only_the_writers_of_a_busy_database_are_blocked(self):
+        notes = self.with_database("busy", mode="persist", live=True)
+        self.assertNotIn("WAL", notes.back_up())
+        writer = self.enterContext(self.c.start("run", "--inside", "busy", "--", "sqlite3", "app.db", "begin",
+                                                "update t set text = 'open'", ".system sleep 54321"))
+        self.addCleanup(writer.kill)
+        wait_for(lambda: self.c.processes(2, "^sleep 54321"), what="the open transaction")
+        self.assertRegex(notes.back_up(), "had to block the writes to the database app.db.* WAL")
+        self.c.bed.exec(2, f"kill {self.c.bed.exec(2, 'pgrep -fx sleep.54321').stdout.strip()}")
+        writer.wait(60)
+        notes.restore()
+        self.assertEqual(self.sql(notes, "select * from t"), "saved")
+
+    def test_the_hot_journal_of_a_crashed_writer_is_rolled_back_in_the_snapshot(self):
+        notes = self.with_database("crashed", mode="delete", live=True)
+        self.c.run("run", "--inside", "crashed", "--", "sh", "-c", CRASH_IN_TRANSACTION)
+        notes.back_up()
+        notes.restore()
+        self.assertEqual(self.sql(notes, "pragma integrity_check; select * from t"), "ok\nsaved")
+
+    def test_a_null_value_is_a_note_and_hides_no_later_damage(self):
+        def declare(name, text):
+            self.c.run("run", "--inside", "doubted", "--", "sqlite3", "app.db", ".dbconfig defensive off",
+                       f"pragma writable_schema = on; update sqlite_schema set sql = '{text}' where name = '{name}'")
+
+        notes = self.with_database("doubted", live=True)
+        self.sql(notes, "create table n (a, b); create index i on n (b);"
+                        "insert into n select null, value from generate_series(1, 100000)")
+        declare("n", "create table n (a not null, b)")
+        notes.back_up()
+        self.assertIn('found only "NULL value in n.a"', notes.verify())
+        declare("i", "create index i on n (min(b, 99999))")
+        notes.back_up()
+        self.assertIn("is damaged: row 100000 missing from index i", notes.verify(check=2))
 
     def test_a_host_without_sqlite3_deploys_and_reports_only_a_database_that_has_changed(self):
         notes = self.with_database("plain", live=True)
