@@ -1,5 +1,7 @@
 #include "model/config/database_commands.h"
 
+#include "model/config/mariadb_load.h"
+#include "model/config/postgres_load.h"
 #include "model/core/utf8.h"
 
 namespace cctl {
@@ -9,15 +11,13 @@ struct DatabaseKind {
   const char* name;
   const char* port_variable;
   const char* login_in_image;
-  const char* login;
+  const char* login;  // without an image
   const char* dump;
   const char* load;
 };
 
 // As process 1 of a container, the server restarts if it inherits a child that a signal has ended.
 // So a dump whose reader has gone must end by a write error, and not by SIGPIPE.
-// The role that is logged in cannot be dropped. All that a first start creates keep today's
-// passwords.
 constexpr DatabaseKind kPostgres{.name = "postgres",
                                  .port_variable = "PGPORT",
                                  .login_in_image = R"sh(
@@ -29,31 +29,24 @@ export PGUSER="${PGUSER:-$POSTGRES_USER}" PGPASSWORD="${PGPASSWORD:-$POSTGRES_PA
                                  .dump = R"sh(
 trap '' PIPE
 exec pg_dumpall --clean --if-exists)sh",
-                                 .load = R"sh(
-role=$(psql -XAtc 'select quote_ident(current_user)' postgres </dev/null)
-role=$(printf %s "$role" | sed 's/[][\\.*^$+?(){}|/]/\\&/g')
-passwords=$(psql -XAtc "select format('ALTER ROLE %I PASSWORD %L;', rolname, rolpassword)
-  from pg_authid where rolpassword is not null" postgres </dev/null)
-sed -E "1,/^.connect/{/^(DROP|CREATE|ALTER) ROLE (IF EXISTS )?$role(;| WITH )/d;}" |
-  psql -Xq -v ON_ERROR_STOP=1 postgres
-printf '%s\n' "$passwords" | psql -Xq -v ON_ERROR_STOP=1 postgres)sh"};
+                                 .load = kPostgresLoad};
 
-// The accounts that a first start creates keep today's passwords.
+// An image may have no root@127.0.0.1. TCP remains for a server whose socket is elsewhere.
 constexpr DatabaseKind kMariaDb{.name = "mariadb",
                                 .port_variable = "MYSQL_TCP_PORT",
                                 .login_in_image = R"sh(
 file=${MARIADB_ROOT_PASSWORD_FILE:-$MYSQL_ROOT_PASSWORD_FILE}
 [ -z "$file" ] || MARIADB_ROOT_PASSWORD=$(cat "$file")
 : "${MARIADB_ROOT_PASSWORD:=$MYSQL_ROOT_PASSWORD}"
-export MYSQL_PWD="${MYSQL_PWD:-$MARIADB_ROOT_PASSWORD}")sh",
+export MYSQL_PWD="${MYSQL_PWD:-$MARIADB_ROOT_PASSWORD}"
+set -- --protocol=socket -hlocalhost -uroot
+mariadb "$@" -e 'DO 0' </dev/null 2>/dev/null || set -- -h127.0.0.1 -P"${MYSQL_TCP_PORT:-3306}" -uroot)sh",
                                 .login = R"sh(
 set -- -h127.0.0.1 -P"${MYSQL_TCP_PORT:-3306}" -uroot)sh",
                                 .dump = R"sh(
-exec mariadb-dump "$@" --single-transaction --routines --events --add-drop-database \
-  --all-databases --flush-privileges)sh",
-                                .load = R"sh(
-accounts=$(mariadb-dump "$@" --replace --no-create-info mysql global_priv </dev/null)
-{ cat; printf 'USE mysql;\n%s\nFLUSH PRIVILEGES;\n' "$accounts"; } | mariadb "$@")sh"};
+exec mariadb-dump "$@" --max-allowed-packet=1G --single-transaction --routines --events \
+  --add-drop-database --all-databases --flush-privileges)sh",
+                                .load = kMariaDbLoad};
 
 // On the host's network, the default port may be another server's, which a load would overwrite.
 Result<std::string> portLineOf(const DatabaseKind& kind, const Manifest& manifest) {
@@ -73,8 +66,7 @@ Result<DatabaseScripts> scriptsOfDatabase(std::string_view database, const Manif
   for (const DatabaseKind& kind : {kPostgres, kMariaDb}) {
     if (database != kind.name) continue;
     CCTL_TRY(std::string login, portLineOf(kind, manifest));
-    if (manifest.container) login += kind.login_in_image;
-    login += kind.login;
+    login += manifest.container ? kind.login_in_image : kind.login;
     return DatabaseScripts{login + kind.dump, login + kind.load};
   }
   return fail(Code::kBadInput,

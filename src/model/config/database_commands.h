@@ -15,6 +15,10 @@ struct DatabaseScripts {
   std::string load;
 };
 
+// As one more word of the command, which sh takes as $0, this tells `load` that the dump is of
+// another service. postgres_load.h and mariadb_load.h describe the effect.
+inline constexpr char kLoadOfOtherService[] = "refresh";
+
 // kBadInput for an unknown `database`, or if the manifest does not show how to reach the server.
 [[nodiscard]] Result<DatabaseScripts> scriptsOfDatabase(std::string_view database,
                                                         const Manifest& manifest);

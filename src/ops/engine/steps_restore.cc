@@ -1,4 +1,5 @@
 // The step that restores a snapshot, and the one that undoes it.
+#include "model/config/database_commands.h"
 #include "ops/core/probe.h"
 #include "ops/engine/backups.h"
 #include "ops/engine/data_copy.h"
@@ -8,7 +9,8 @@
 namespace cctl::ops {
 namespace {
 
-Result<int> prepareForRestore(const Execution& run, const Placed& where) {
+Result<int> prepareForRestore(const Execution& run, const Placed& where,
+                              const RestoreSource& source) {
   const Manifest manifest = manifestForLoad(*run.setting.inventory, run.manifest());
   RunSetting setting = run.setting;
   setting.manifest = &manifest;
@@ -18,6 +20,8 @@ Result<int> prepareForRestore(const Execution& run, const Placed& where) {
                                 allocated.generation, allocated.ports, endpoints));
   if (!spec.backup) return fail(Code::kStalePlan, "it was deployed without `backup` meanwhile");
   spec.backup->only_restores = true;
+  if (spec.backup->is_built_in && source.repository)
+    spec.backup->load.emplace_back(kLoadOfOtherService);
   CCTL_CHECK(run.effects.prepare(where.host, std::move(spec)));
   return allocated.generation;
 }
@@ -25,7 +29,7 @@ Result<int> prepareForRestore(const Execution& run, const Placed& where) {
 Result<void> restoreOne(const Execution& run, const Placed& where, const RestoreSource& source) {
   Operation& operation = run.operation;
   const std::string name = where.instance.text();
-  CCTL_TRY(const int generation, prepareForRestore(run, where));
+  CCTL_TRY(const int generation, prepareForRestore(run, where, source));
   CCTL_TRY(const protocol::RestoreReply reply,
            restoreOnHost(operation, where,
                          {.instance = operation.ref(where.instance),

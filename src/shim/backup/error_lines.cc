@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "base/split.h"
+#include "model/core/utf8.h"
 
 namespace cctl::shim {
 namespace {
@@ -37,6 +38,16 @@ std::string chooseErrorLines(std::string_view errors) {
     if (++seen <= kShownLastLines || is_cause) chosen.insert(chosen.begin(), line);
   }
   return fmt::format("{}", fmt::join(chosen, " | "));
+}
+
+std::vector<std::string> warningsOfLoad(std::string_view errors) {
+  constexpr std::string_view kMark = "clusterctl: ";
+  constexpr size_t kMostWarnings = 8;
+  std::vector<std::string> warnings;
+  for (const std::string_view line : splitAt(errors, "\r\n"))
+    if (line.starts_with(kMark) && warnings.size() < kMostWarnings)
+      warnings.push_back(printable(line.substr(kMark.size()), kShownLineBytes));
+  return warnings;
 }
 
 }  // namespace cctl::shim

@@ -6,6 +6,7 @@ namespace cctl::shim {
 
 CCTL_DESCRIBE(LoadOutcome) {
   v("empty", m.is_empty), v("began", m.began), v("databases", m.databases);
+  v("warnings", m.warnings);
 }
 
 std::string encodeLoadOutcome(const LoadOutcome& outcome) {

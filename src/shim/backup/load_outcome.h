@@ -12,6 +12,7 @@ struct LoadOutcome {
   bool is_empty = false;  // the input was the dump of an empty instance
   WallTime began{};
   std::vector<std::string> databases{};  // the SQLite files that it wrote
+  std::vector<std::string> warnings{};   // of a built-in `load`
 };
 
 std::string encodeLoadOutcome(const LoadOutcome& outcome);

@@ -14,6 +14,7 @@
 #include "base/json.h"
 #include "model/core/host_paths.h"
 #include "shim/backup/disk_room.h"
+#include "shim/backup/error_lines.h"
 #include "shim/launch/host_plans.h"
 #include "shim/runs/run_input.h"
 #include "shim/storage/mount_table.h"
@@ -325,7 +326,8 @@ Result<void> Restic::writeDump(const std::string& id, const Fd& file) const {
   return restic->wait(deadline_, [&](int pid) { *counter_ = bytesMovedBy(pid, "wchar:"); });
 }
 
-Result<void> Restic::loadDump(const std::string& id, const InsideCommand& load) const {
+Result<std::vector<std::string>> Restic::loadDump(const std::string& id,
+                                                  const InsideCommand& load) const {
   CCTL_TRY(PipeEnds pipe, makePipe());
   CCTL_TRY(const auto restic,
            start({"dump", "--no-lock", "--quiet", id, "/dump"}, {.out = pipe.write.get()}));
@@ -333,8 +335,9 @@ Result<void> Restic::loadDump(const std::string& id, const InsideCommand& load) 
   return feedLoad(*restic, pipe.read, load, deadline_, counter_);
 }
 
-Result<void> feedLoad(BlockingProcess& writer, const Fd& pipe, const InsideCommand& load,
-                      Deadline deadline, const ByteCounter& counter) {
+Result<std::vector<std::string>> feedLoad(BlockingProcess& writer, const Fd& pipe,
+                                          const InsideCommand& load, Deadline deadline,
+                                          const ByteCounter& counter) {
   CCTL_TRY(InputEnds input, openInputPipe(load.launch.user));
   CCTL_TRY(const auto reader, BlockingProcess::start("load", load.launcher, load.launch,
                                                      {.in = input.command.get()}, load.secrets));
@@ -349,7 +352,7 @@ Result<void> feedLoad(BlockingProcess& writer, const Fd& pipe, const InsideComma
   CCTL_CHECK(fed);
   if (char byte = 0; ::read(input.command.get(), &byte, 1) > 0)
     return fail(Code::kFailed, "load exited before it had read all of its input");
-  return {};
+  return load.is_built_in ? warningsOfLoad(reader->keptErrors()) : std::vector<std::string>();
 }
 
 }  // namespace cctl::shim

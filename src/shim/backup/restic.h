@@ -16,10 +16,12 @@ struct InsideCommand {
   bool is_built_in = false;  // `load` is known to pass its input to the server
 };
 
-// Passes the output of `writer`, which arrives at `pipe`, to `load`.
-[[nodiscard]] Result<void> feedLoad(BlockingProcess& writer, const Fd& pipe,
-                                    const InsideCommand& load, Deadline deadline,
-                                    const ByteCounter& counter);
+// Passes the output of `writer`, which arrives at `pipe`, to `load`. Returns the warnings of a
+// built-in `load`.
+[[nodiscard]] Result<std::vector<std::string>> feedLoad(BlockingProcess& writer, const Fd& pipe,
+                                                        const InsideCommand& load,
+                                                        Deadline deadline,
+                                                        const ByteCounter& counter);
 
 class Restic {
  public:
@@ -67,7 +69,8 @@ class Restic {
   [[nodiscard]] Result<void> restoreFiles(const std::string& id, const std::string& volume,
                                           const std::string& target) const;
   [[nodiscard]] Result<void> writeDump(const std::string& id, const Fd& file) const;
-  [[nodiscard]] Result<void> loadDump(const std::string& id, const InsideCommand& load) const;
+  [[nodiscard]] Result<std::vector<std::string>> loadDump(const std::string& id,
+                                                          const InsideCommand& load) const;
 
  private:
   using Words = std::vector<std::string>;

@@ -1,5 +1,6 @@
 #include "shim/backup/restores.h"
 
+#include "base/append.h"
 #include "base/digest.h"
 #include "shim/backup/coverage.h"
 #include "shim/backup/host_tools.h"
@@ -146,11 +147,14 @@ void Restores::load(Restore& restore, const protocol::StartReply& started) {
                         Deadline::never(), restore.counter);
     CCTL_TRY(const InsideCommand dump,
              planInsideCommand(host_, restore.spec, backup.dump, started.pid));
+    std::vector<std::string> warnings;
     const auto feed = [&]() -> Result<uint64_t> {
-      CCTL_CHECK(restic.loadDump(restore.request.snapshot.id, command));
+      CCTL_TRY(warnings, restic.loadDump(restore.request.snapshot.id, command));
       return restore.counter->load();
     };
-    return loadAndCheck(dump, savedDirOf(host_.root, restore.spec), feed).map(encodeLoadOutcome);
+    CCTL_TRY(LoadOutcome outcome, loadAndCheck(dump, savedDirOf(host_.root, restore.spec), feed));
+    outcome.warnings = std::move(warnings);
+    return encodeLoadOutcome(outcome);
   };
   restore.worker = std::make_unique<Worker>(host_.loop, work, then(restore, &Restores::stopLoaded),
                                             Worker::Options());
@@ -178,8 +182,9 @@ void Restores::complete(Restore& restore, const protocol::StopReply& stopped) {
                                 .verify = before.verify};
   inheritOrigin(record, before, request.origin);
   const auto work = [&]() -> Result<std::string> {
+    LoadOutcome outcome;
     if (request.snapshot.is_dump) {
-      CCTL_TRY(const LoadOutcome outcome, decodeLoadOutcome(restore.load_outcome));
+      CCTL_TRY(outcome, decodeLoadOutcome(restore.load_outcome));
       const std::string dir = savedDirOf(host_.root, restore.spec) + "/.";
       if (const auto scope = scopeByLoad(restore.spec, dir, outcome, request.snapshot.time))
         CCTL_CHECK(supplementDump(host_.root, request.instance, *scope));
@@ -191,6 +196,7 @@ void Restores::complete(Restore& restore, const protocol::StopReply& stopped) {
     if (request.snapshot.is_dump && !reply.set_aside.empty())
       reply.notes =
           notesOnUnloadedFiles(reply.set_aside.front(), savedDirOf(host_.root, restore.spec));
+    appendTo(reply.notes, outcome.warnings);
     return protocol::encodeReply(reply);
   };
   restore.worker = std::make_unique<Worker>(host_.loop, work, then(restore, &Restores::answer),

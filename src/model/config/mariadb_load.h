@@ -1,0 +1,74 @@
+// The script that loads the output of `mariadb-dump --all-databases` after a first start. "$@" has
+// the options of the login.
+//
+// - A row can take twice its size in a dump, so the largest packets are allowed. The server is
+//   restarted after the load, which resets that.
+// - The first start's accounts keep today's passwords and global privileges.
+// - An error can quote a statement or a value. So only its first line is shown, and only up to the
+//   first quotation mark, unless that kind of error quotes nothing but names.
+//
+// With the dump of another service (kLoadOfOtherService), the first start's accounts also keep
+// their rights on databases. If the dump has one application database and lacks this server's, its
+// content and its grants move there. MariaDB cannot rename a database, so that takes a second load.
+#pragma once
+
+namespace cctl {
+
+inline constexpr char kMariaDbLoad[] = R"sh(
+export LC_ALL=C
+set -- "$@" --max-allowed-packet=1G
+nl='
+'
+has() { case "$nl$1$nl" in *"$nl$2$nl"*) ;; *) return 1 ;; esac; }
+of_application() { sed -E '/^(mysql|sys|information_schema|performance_schema|#mysql50#.*)$/d'; }
+literal() { printf "convert(x'%s' using utf8mb4)" "$(printf %s "$1" | od -An -v -tx1 | tr -d ' \n')"; }
+identifier() { printf '`%s`' "$(printf %s "$1" | sed 's/`/``/g')"; }
+load() {
+  said=$(mariadb "$@" --loose-skip-print-query-on-error -Nr 2>&1) && printf '%s\n' "$said" && return
+  printf '%s\n' "$said" | sed -nE "/^ERROR/{
+    /^ERROR (1044|1045|1049|1115|1146|1273|1286|1449|200[0-9]) /!s/['\"].*/.../;p;q;}" >&2
+  return 1
+}
+query() { mariadb "$@" --default-character-set=utf8mb4 -Nr </dev/null; }
+query "$@" -e 'SET GLOBAL max_allowed_packet = 1073741824'
+kept=global_priv
+[ "$0" != refresh ] || kept='global_priv db'
+accounts=$(mariadb-dump "$@" --replace --no-create-info mysql $kept </dev/null)
+with_accounts() { cat; printf 'USE mysql;\n%s\nFLUSH PRIVILEGES;\n' "$accounts"; }
+if [ "$0" != refresh ]; then
+  with_accounts | load "$@" >/dev/null
+  exit
+fi
+own=$(query "$@" -e 'SHOW DATABASES')
+own=$(printf '%s\n' "$own" | of_application)
+target=${MARIADB_DATABASE:-$MYSQL_DATABASE}
+target=${target:-$own}
+has "$own" "$target" || own=$own$nl$target
+loaded=$(sed '/^USE `.*`;$/a\
+SELECT CONCAT(0x3E, DATABASE());' | with_accounts | load "$@")
+loaded=$(printf '%s\n' "$loaded" | sed -n 's/^>//p' | of_application | sort -u)
+case $loaded$target in *"$nl"*) target= ;; esac
+if [ -n "$loaded" ] && [ -n "$target" ] && [ "$loaded" != "$target" ]; then
+  old=$(identifier "$loaded") new=$(identifier "$target")
+  collation=$(query "$@" -e "SELECT default_collation_name FROM information_schema.schemata
+    WHERE BINARY schema_name = $(literal "$loaded")")
+  {
+    printf 'SET NAMES utf8mb4; DROP DATABASE IF EXISTS %s; CREATE DATABASE %s COLLATE %s;\nUSE %s;\n' \
+      "$new" "$new" "$collation" "$new"
+    mariadb-dump "$@" --single-transaction --routines --events -- "$loaded" </dev/null ||
+      printf '\nDELIMITER ;\nthe dump has failed;\n'
+    for table in db tables_priv columns_priv procs_priv; do
+      printf '%s\n' "UPDATE IGNORE mysql.$table SET db = $(literal "$target")
+        WHERE BINARY REPLACE(db, x'5c', '') = $(literal "$loaded");"
+    done
+    printf 'SET NAMES utf8mb4; DROP DATABASE %s; FLUSH PRIVILEGES;\n' "$old"
+  } | load "$@" >/dev/null
+  echo "clusterctl: the snapshot's database $loaded was loaded as $target" >&2
+  loaded=$target
+fi
+printf '%s\n' "$own" | while IFS= read -r name; do
+  [ -z "$name" ] || has "$loaded" "$name" || echo "clusterctl: the snapshot has no database $name," \
+    "which therefore got no data; it has: $(printf %s "${loaded:-none}" | tr '\n' ' ')" >&2
+done)sh";
+
+}  // namespace cctl
