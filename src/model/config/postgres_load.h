@@ -12,7 +12,9 @@
 // - All of the first start's roles keep their attributes.
 // - Memberships lose their grantor. Since PostgreSQL 16, the other server's superuser cannot be it.
 // - If the dump has one application database and lacks this server's, that one gets the name. It
-//   and its objects pass to the role for which the first start had made the database.
+//   and its objects pass to the role for which the first start had made the database. Another
+//   ordinary role of the first start keeps its objects, if that heir is a superuser or has its own
+//   grants in the dump.
 #pragma once
 
 namespace cctl {
@@ -96,7 +98,9 @@ if [ -n "$source" ] && has "$missing" "$target"; then
       union all select 'pg_largeobject'::regclass, oid, lomowner from pg_largeobject_metadata
     ) objects (catalog, id, owner) join pg_roles on pg_roles.oid = owner, pg_identify_object(catalog, id, 0)
     where (id >= 16384 or type = 'large object') and rolname <> :'heir'
-      and (rolsuper or quote_ident(rolname) <> all(string_to_array(:'own_roles', chr(10))))
+      and (rolsuper or quote_ident(rolname) <> all(string_to_array(:'own_roles', chr(10)))
+        or not exists (select from pg_roles where rolname = :'heir'
+          and (rolsuper or quote_ident(rolname) = any(string_to_array(:'roles', chr(10))))))
       and not exists (select from pg_depend where (classid, objid, objsubid) = (catalog, id, 0)
         and deptype in ('e', 'i'))
     order by type = 'sequence' \gexec" "$target"
