@@ -9,7 +9,7 @@
 #include "cli/exit_codes.h"
 #include "cli/format/report.h"
 #include "cli/processes.h"
-#include "ops/commands/data.h"
+#include "ops/data/transfer.h"
 #include "ops/queries/data_copies.h"
 
 namespace cctl::cli {

@@ -201,6 +201,8 @@ std::string obstaclesText(const ServiceName& service, const ops::RetireView& vie
   std::string text;
   for (const ServiceName& dependant : view.dependants)
     text += fmt::format("  {} depends on it (depends_on or connect in its manifest)\n", dependant);
+  for (const ServiceName& guest : view.guests)
+    text += fmt::format("  {} uses its data (data_of in its manifest)\n", guest);
   for (const ops::SeenClient& seen : view.clients.clients)
     text += fmt::format("  connected to {}: {}\n", printable(seen.client.instance),
                         clientName(seen.client));
@@ -342,6 +344,8 @@ Result<int> retireProcesses(Context& context, RetireOptions options) {
       if (!target.includes(ServiceName(route.service))) whole.borrowing_routes.push_back(route);
     for (const ServiceName& dependent : view.dependants)
       if (!target.includes(dependent)) whole.dependants.push_back(dependent);
+    for (const ServiceName& guest : view.guests)
+      if (!target.includes(guest)) whole.guests.push_back(guest);
     for (const ops::SeenClient& seen : view.clients.clients)
       if (!seen.client.as || !target.includes(seen.client.as->service))
         whole.clients.clients.push_back(seen);

@@ -280,7 +280,7 @@ struct Manifest {
   std::optional<BackupSettings> backup;
   std::string primary_probe;  // "api:/primary"; see model/core/primary.h
   bool stateful = false;      // implies no failover, and stop-first unless `order` is written
-  ServiceName data_of;        // makes it a guest of that service; see ops/guests/rules.h
+  ServiceName data_of;        // makes it a guest of that service; see ops/data/guests.h
   bool has_release = true;    // false for `release: none`: see kSystemVersion
   // `release` is stored as "{{release_dir}}" and `data` as "{{data_dir}}", which is the default
   // without a release. nullopt: the shim's default.

@@ -1,6 +1,7 @@
-// Tells the `shared` paths with data from those that a program can do without.
+// The one list of the files and directories that are no data: a program can do without them.
 #pragma once
 
+#include <cstdint>
 #include <string>
 #include <vector>
 
@@ -8,6 +9,12 @@ namespace cctl {
 
 // Whether it is, or lies in, a directory for logs, caches or temporary files.
 bool isDispensablePath(const std::string& path);
+
+// A running program creates it beside its data, as a PID file or a journal.
+bool isTransientFile(const std::string& name);
+
+// By its own name, whatever its directory: it is transient, a log, or a placeholder as .gitkeep.
+bool isDispensableFile(const std::string& name, uint64_t size);
 
 // Without those for logs, caches and temporary files.
 std::vector<std::string> lastingPaths(std::vector<std::string> shared);

@@ -23,8 +23,10 @@ std::vector<Role> classify(const std::vector<ObservedInstance>& generations,
 
   const auto roleOf = [&](const ObservedInstance& one) {
     const Placed place{one.id, one.host};
-    // The source of a handover is stopped before it is removed, and must not stay startable.
-    const bool handed_over = (one.stateful || one.job) && one.current && !placed.contains(place);
+    // The source of a handover and its guests are stopped before they are removed, and must not
+    // stay startable.
+    const bool handed_over =
+        (one.stateful || one.job || one.is_guest) && one.current && !placed.contains(place);
     if (!one.running && !one.wanted && !handed_over) return Role::kStopped;
     if (!isPublished(one) && !placed.contains(place)) return Role::kMisplaced;
     if (!isPublished(one) && !one.current) return Role::kSuperseded;

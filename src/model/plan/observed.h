@@ -57,6 +57,8 @@ struct ObservedInstance {
   bool is_primary = false;
   bool has_lapsed = false;   // it no longer passes its readiness check
   bool is_impaired = false;  // see InstanceStatus
+  bool is_guest = false;
+  bool has_other_image_user = false;  // than the image that is to replace it
 
   StopTurn turn() const {
     if (is_primary) return StopTurn::kPrimary;

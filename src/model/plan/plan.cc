@@ -199,7 +199,7 @@ class Planner {
     const bool may_share_data = input_.manifest->overlaps() && old.primary_probe.empty();
     return ((input_.stateful || old.stateful) && !may_share_data) || old.job || holdsPort(old) ||
            !old.difference.new_volumes.empty() ||
-           (old.current && !matchesUser(old.user, input_.manifest->user));
+           changesUser(old, *input_.manifest);
   }
 
   bool isStartedOn(const HostName& host) const {
@@ -488,6 +488,10 @@ Plan planOf(std::vector<Step> steps, std::string title) {
   Plan plan;
   plan.waves.push_back({std::move(title), std::move(steps)});
   return plan;
+}
+
+bool changesUser(const ObservedInstance& old, const Manifest& manifest) {
+  return old.current && (old.has_other_image_user || !matchesUser(old.user, manifest.user));
 }
 
 Plan planRollout(const PlanInput& input) { return Planner(input).plan(); }

@@ -263,6 +263,9 @@ struct PlanInput {
 // config is a reload instead of a replacement. Jobs are never published.
 Plan planRollout(const PlanInput& input);
 
+// Whether the generation that replaces `old` runs as another user, by `user` or by its image.
+bool changesUser(const ObservedInstance& old, const Manifest& manifest);
+
 // The items of all steps of one kind.
 template <typename Kind>
 auto itemsOf(const Plan& plan) {

@@ -175,6 +175,13 @@ bool isSame(const PlannedChange& a, const PlannedChange& b) {
          a.host == b.host && a.version == b.version;
 }
 
+// A guest that has stopped for its owner's move is then started here, and removed there.
+bool isPartOfMove(const PlannedChange& move, const PlannedChange& part) {
+  if (move.kind != ChangeKind::kMove || move.id != part.id) return false;
+  if (part.kind == ChangeKind::kStray) return move.from == part.host;
+  return part.kind == ChangeKind::kStart && part.host == move.host && part.version == move.version;
+}
+
 }  // namespace
 
 std::string_view changeName(ChangeKind kind) {
@@ -203,7 +210,7 @@ std::vector<std::string> beyond(const PlanInput& actual_input, const Plan& actua
   std::vector<std::string> more;
   for (const PlannedChange& change : changesOf(actual_input, actual)) {
     const bool known = std::any_of(allowed.begin(), allowed.end(),
-                                   [&](const PlannedChange& one) { return isSame(one, change); });
+                                   [&](const PlannedChange& one) { return isSame(one, change) || isPartOfMove(one, change); });
     if (!known)
       more.push_back(fmt::format("{} {} on {}", changeName(change.kind), change.id, change.host));
   }

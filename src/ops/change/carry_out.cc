@@ -4,8 +4,9 @@
 #include "model/config/spec.h"
 #include "ops/artifacts/release_source.h"
 #include "ops/change/carry_out_group.h"
+#include "ops/data/data_change.h"
+#include "ops/data/start_guests.h"
 #include "ops/engine/reconcile.h"
-#include "ops/guests/follow.h"
 #include "ops/masters/checkout_push.h"
 #include "ops/state/master_record.h"
 
@@ -45,16 +46,10 @@ void storeForPipelines(Operation& operation, Operation& observer, const Wanted& 
   if (!stored && operation.isCancelled()) operation.warnOnce("", stored.error().message);
 }
 
-Result<Changed> runGroup(GroupRun& run, std::span<const Wanted> later) {
+Result<Changed> runGroup(GroupRun& run) {
   const WantedService& first = run.wanted.services.front();
   if (first.goal == Goal::kRollOut) return rollOutGroup(run);
-  if (first.goal == Goal::kRemove) {
-    std::set<ServiceName> coming;
-    for (const Wanted& group : later)
-      for (const WantedService& one : group.services)
-        if (one.goal == Goal::kRollOut) coming.insert(one.service);
-    return removeGroup(run, coming);
-  }
+  if (first.goal == Goal::kRemove) return removeGroup(run);
   // It has only a stale lock.
   CCTL_CHECK(lockAndReconcile(run.operation, first.service,
                               recoveryPolicy(first.action, first.options.lock_wait)));
@@ -62,18 +57,21 @@ Result<Changed> runGroup(GroupRun& run, std::span<const Wanted> later) {
   return Changed();
 }
 
-// It comes last, because a guest may have a group of its own. After a failure, the guests' hosts
-// start them again, or the reconciler moves them.
-void bringAllGuestsAlong(CarriedOut& done) {
+// A guest with a group of its own stays stopped until then. That group may have failed, or not
+// begun.
+void startRemainingGuests(const std::set<ServiceName>& owners, CarriedOut& done) {
+  Operation operation = *done.operation;
+  if (operation.isCancelled()) operation.cancel = nullptr;
   for (DeployOutcomes& group : done.groups)
     for (DeployOutcome& one : group)
-      if (!one.error && one.planned.stateful && !one.planned.handovers.empty())
-        if (const Result<void> brought = bringGuestsAlong(*done.operation, one.service); !brought)
-          one.error = brought.error();
+      if (owners.contains(one.service))
+        if (const Result<void> started = startGuests(operation, one.service); !started)
+          one.error = withGuestsDown(one.error, started.error());
 }
 
 // Returns whether the next group may follow.
-bool carryOutFirst(Operation& caller, std::span<const Wanted> groups, CarriedOut& done) {
+bool carryOutFirst(Operation& caller, std::span<const Wanted> groups, CarriedOut& done,
+                   std::set<ServiceName>& awaited_owners) {
   const std::optional<ReleaseSource>& release = groups.front().services.front().release;
   Timeline timeline(caller.events, caller.runtime().wall());
   Operation operation = caller.with(timeline, release ? signedOffText(*release) : "");
@@ -83,7 +81,11 @@ bool carryOutFirst(Operation& caller, std::span<const Wanted> groups, CarriedOut
                  sent.services.insert(services.begin(), services.end());
                  storeForPipelines(operation, observer, groups.front(), done.end);
                }};
-  const Result<Changed> changed = runGroup(run, groups.subspan(1));
+  for (const Wanted& group : groups.subspan(1))
+    for (const WantedService& one : group.services)
+      if (one.goal == Goal::kRollOut) run.later.insert(one.service);
+  const Result<Changed> changed = runGroup(run);
+  awaited_owners.merge(run.awaited_owners);
   for (const WantedService& one : run.wanted.services)
     if (sent.all_except && run.wanted.scope.contains(one.service) &&
         !sent.services.contains(one.service))
@@ -103,15 +105,16 @@ bool carryOutFirst(Operation& caller, std::span<const Wanted> groups, CarriedOut
 CarriedOut carryOutGroups(Operation& operation, const std::vector<Wanted>& groups,
                           const Sent& sent) {
   CarriedOut done{.needs_finish = groups.empty(), .operation = operation, .end = {.sent = sent}};
+  std::set<ServiceName> awaited_owners;
   for (size_t i = 0; i < groups.size(); ++i) {
     // The next group renders from the endpoints and routes of the one before.
     if (i > 0)
       done.end.so_far.add(syncAfterChange(*done.operation, *done.end.unsynced, sent.settings));
-    if (carryOutFirst(operation, std::span(groups).subspan(i), done)) continue;
+    if (carryOutFirst(operation, std::span(groups).subspan(i), done, awaited_owners)) continue;
     if (done.needs_finish) withholdOvertaken(*done.operation, groups[i], done.end.sent);
     break;
   }
-  bringAllGuestsAlong(done);
+  startRemainingGuests(awaited_owners, done);
   return done;
 }
 

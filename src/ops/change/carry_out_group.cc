@@ -18,6 +18,8 @@
 #include "ops/core/findings.h"
 #include "ops/core/host_settings.h"
 #include "ops/core/observe.h"
+#include "ops/data/data_change.h"
+#include "ops/data/guest_plans.h"
 #include "ops/engine/backups.h"
 #include "ops/engine/data_presence.h"
 #include "ops/engine/deploy_hooks.h"
@@ -286,7 +288,7 @@ void warnAfterRollout(Operation& operation, const WantedService& wanted, const P
 
 // `observer` is that of the snapshot that the plans were made from.
 Result<void> executePlans(GroupRun& run, const Change& change, const std::vector<Planned>& plans,
-                          Operation& observer) {
+                          const DataChange& data, Operation& observer) {
   Operation& operation = run.operation;
   const auto keep_evidence = [&](size_t i, const Progress& progress, const Error& cause) {
     const std::string& parent = run.wanted.services[i].options.evidence;
@@ -297,11 +299,18 @@ Result<void> executePlans(GroupRun& run, const Change& change, const std::vector
     else
       operation.events.warning("", "no evidence was kept: " + written.error().message);
   };
-  CCTL_TRY(const auto done, carryOutIntents(operation, change, plans, keep_evidence));
+  std::vector<PlanOutcome> done;
+  const auto work = [&]() -> Result<void> {
+    CCTL_TRY(done, carryOutIntents(operation, change, plans, keep_evidence));
+    return {};
+  };
+  CCTL_TRY(const std::optional<Error> guests_down, changeData(operation, data, work));
   std::set<ServiceName> committed;
   for (size_t i = 0; i < plans.size(); ++i) {
     const WantedService& wanted = run.wanted.services[i];
     run.outcomes[i].takeResult(plans[i], done[i]);
+    if (guests_down && wanted.service == data.owners.front().instance.service)
+      run.outcomes[i].error = withGuestsDown(done[i].error, *guests_down);
     if (!done[i].went_through) continue;
     for (const std::string& route : run.outcomes[i].routes)
       operation.events.step(wanted.service.str(), route);
@@ -333,10 +342,24 @@ Error withStorageFindings(const GroupRun& run, const Seen& seen, const Error& er
   return findings.result().error();
 }
 
+Result<DataChange> lockGuestsOfPlans(GroupRun& run, const std::vector<Planned>& plans) {
+  std::vector<Placed> owners;
+  for (const Planned& one : plans)
+    if (const std::optional<Placed> data = dataChangedBy(one)) owners.push_back(*data);
+  const WantedService& first = run.wanted.services.front();
+  CCTL_TRY(DataChange data,
+           lockGuests(run.operation, owners, first.action, first.options.lock_wait));
+  data.later = run.later;
+  for (const Placed& owner : data.owners)
+    if (!run.later.empty()) run.awaited_owners.insert(owner.instance.service);
+  return data;
+}
+
 Result<void> rollOutLocked(GroupRun& run, Change& change) {
   CCTL_TRY(const Seen seen, observeUnderLock(run, change));
   const auto completed = [&](const Error& error) { return withStorageFindings(run, seen, error); };
   CCTL_TRY(std::vector<Planned> plans, decideUnderLock(run, seen).map_error(completed));
+  CCTL_TRY(const DataChange data, lockGuestsOfPlans(run, plans));
   const std::vector<WantedService>& services = run.wanted.services;
   const ChangeMark mark =
       markOfRollout(plans, seen.desired, change.lease(services.front().service).holder());
@@ -361,7 +384,8 @@ Result<void> rollOutLocked(GroupRun& run, Change& change) {
     return {};
   }
   const ImagePins pins(run.operation, plans);
-  return executePlans(run, change, plans, observer);
+  for (const Placed& owner : data.owners) planForStoppedGuests(owner, plans);
+  return executePlans(run, change, plans, data, observer);
 }
 
 }  // namespace
@@ -376,11 +400,11 @@ Result<Changed> rollOutGroup(GroupRun& run) {
 }
 
 // A removal comes before a rollout only if it must free a fixed port for it.
-Result<Changed> removeGroup(GroupRun& run, const std::set<ServiceName>& later) {
+Result<Changed> removeGroup(GroupRun& run) {
   Operation& operation = run.operation;
   const WantedService wanted = run.wanted.services.front();
   CCTL_CHECK(reserveRoutes(operation, operation.inventory(), wanted.service));
-  CCTL_CHECK(checkRoutesPassed(operation, wanted.service, later));
+  CCTL_CHECK(checkRoutesPassed(operation, wanted.service, run.later));
   const auto work = [&](Change& change) -> Result<ChangeEnd> {
     CCTL_TRY(const Seen seen, observe(operation, run.wanted, Depth::kPlan));
     CCTL_TRY(const std::vector<Planned> plans, decideUnderLock(run, seen));

@@ -15,15 +15,17 @@ struct GroupRun {
   // Called under the locks, with the services that now run as the checkout says.
   std::function<void(const std::set<ServiceName>&, Operation& observer)> on_commit;
 
+  std::set<ServiceName> later{};  // the services that the following groups roll out
+
   DeployOutcomes outcomes{};
-  bool has_acted = false;                                        // it has passed all checks
+  std::set<ServiceName> awaited_owners{};  // whose guests in `later` it may have left stopped
+  bool has_acted = false;                  // it has passed all checks
   std::map<ServiceName, std::vector<HostConnection*>> staged{};  // the hosts that have each release
   std::map<ServiceName, SpecEdit> edits{};
 };
 
 // After an error, no instance was changed. What goes wrong later is in the outcomes.
 [[nodiscard]] Result<Changed> rollOutGroup(GroupRun& run);
-// `later` has the services of the groups that follow.
-[[nodiscard]] Result<Changed> removeGroup(GroupRun& run, const std::set<ServiceName>& later);
+[[nodiscard]] Result<Changed> removeGroup(GroupRun& run);
 
 }  // namespace cctl::ops

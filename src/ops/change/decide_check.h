@@ -4,6 +4,7 @@
 #include "ops/change/proposal.h"
 #include "ops/change/seen.h"
 #include "ops/core/findings.h"
+#include "ops/data/data_loss.h"
 #include "ops/plan/remedies.h"
 
 namespace cctl::ops {
@@ -50,8 +51,10 @@ struct Check : CheckInput {
   // Refuses, unless --without-data waives the finding.
   void protectData(const std::string& finding, std::string_view advice,
                    Code code = Code::kRefused) {
-    if (wanted.options.without_data) return waive("--without-data", finding);
-    refuse(code, fmt::format("nothing was changed: {}; {}", finding, advice));
+    const Result<std::string> accepted =
+        acceptDataLoss({finding, std::string(advice), code}, wanted.options.without_data);
+    if (accepted) warn("", *accepted);
+    require(accepted.map([](const std::string&) {}));
   }
   void require(const Result<void>& holds) {
     if (!holds) found.push_back({severity, "", holds.error()});

@@ -17,12 +17,13 @@
 #include "ops/core/contacts.h"
 #include "ops/core/findings.h"
 #include "ops/core/host_settings.h"
+#include "ops/data/image_user.h"
+#include "ops/data/observe_sharing.h"
 #include "ops/engine/backups.h"
 #include "ops/engine/data_copy.h"
 #include "ops/engine/data_presence.h"
 #include "ops/engine/intents.h"
 #include "ops/engine/predictions.h"
-#include "ops/guests/observe.h"
 #include "ops/ingress/ingress_checks.h"
 #include "ops/queries/past_clients.h"
 #include "ops/state/read_sets.h"
@@ -142,7 +143,8 @@ Result<void> observeOrigin(Operation& operation, const Wanted& all, const Wanted
 }
 
 // An override changes nothing here, because it must name what it waives.
-Result<void> observeFiles(Operation& operation, const WantedService& wanted, SeenPlan& seen) {
+Result<void> observeFiles(Operation& operation, const Wanted& all, const WantedService& wanted,
+                          SeenPlan& seen) {
   FileSurvey survey(operation);
   if (seen.planned.snapshot.desired.version.empty()) {
     CCTL_TRY(seen.possible_former_names, findFormerNames(operation, survey, wanted.manifest()));
@@ -152,7 +154,7 @@ Result<void> observeFiles(Operation& operation, const WantedService& wanted, See
     seen.storage_edits = observeStorageEdits(operation, survey, wanted, seen.planned);
     seen.split_files = findSplitFiles(survey, seen.planned);
   }
-  CCTL_TRY(seen.sharing, observeSharing(operation, survey, wanted, seen.planned));
+  CCTL_TRY(seen.sharing, observeSharing(operation, survey, wanted, seen.planned, all.scope));
   seen.uninspected = survey.failures();
   if (!seen.uninspected.empty() && operation.isCancelled())
     return fail(Code::kCancelled, "interrupted");
@@ -172,7 +174,8 @@ Result<SeenPlan> observeRollout(Operation& operation, const Wanted& all,
   CCTL_TRY(seen.planned.intent.awaiting_restore, findAwaitingRestore(operation, seen.planned));
   CCTL_TRY(const bool awaits_owner, awaitsOwner(operation, known, seen.planned));
   if (awaits_owner) seen.planned.intent.awaiting_restore = intent.instances;
-  if (!seen.planned.intent.awaiting_restore.empty())
+  if (markOtherImageUsers(operation, wanted, seen.planned.snapshot) ||
+      !seen.planned.intent.awaiting_restore.empty())
     seen.planned.plan = planChange(seen.planned.snapshot, seen.planned.intent);
   if (wanted.from_checkout) CCTL_CHECK(observeOrigin(operation, all, wanted, seen));
   const Plan& plan = seen.planned.plan;
@@ -182,7 +185,7 @@ Result<SeenPlan> observeRollout(Operation& operation, const Wanted& all,
     CCTL_TRY(copy.target, inspectData(operation, move.to, {operation.ref(move.id)}));
   }
   CCTL_TRY(seen.taken_ports, findTakenPorts(operation, wanted.manifest(), plan));
-  CCTL_CHECK(observeFiles(operation, wanted, seen));
+  CCTL_CHECK(observeFiles(operation, all, wanted, seen));
   if (wanted.isMove()) return seen;
   if (wanted.from_checkout) seen.unlisted_hosts = findUnlistedHosts(operation, seen.planned);
   CCTL_TRY(seen.replica_set_links, observeReplicaSetLinks(operation, seen.planned));

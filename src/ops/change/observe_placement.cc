@@ -2,10 +2,10 @@
 
 #include <algorithm>
 #include "base/append.h"
+#include "ops/data/guests.h"
 #include "ops/engine/data_copy.h"
 #include "ops/engine/host_memory.h"
 #include "ops/engine/port_holders.h"
-#include "ops/guests/rules.h"
 #include "ops/plan/handovers.h"
 #include "ops/plan/ownership.h"
 #include "ops/plan/scaling.h"

@@ -42,6 +42,7 @@ struct SeenSharing {
   std::vector<Mounter> mounters{};
   std::vector<ServiceName> guests{};       // that the plan stops
   std::vector<InstanceId> running_jobs{};  // among them
+  Result<void> guests_fit{};               // on the host that the plan moves their owner to
   std::string own_files{};                 // of a service that becomes a guest
   bool gets_separate_files = false;        // for the first time, in several instances of a route
 };

@@ -20,6 +20,7 @@
 #include "ops/plan/restore_plan.h"
 #include "ops/plan/rollback_targets.h"
 #include "ops/plan/targets.h"
+#include "ops/state/open_change.h"
 
 namespace cctl::ops {
 namespace {
@@ -143,6 +144,17 @@ Result<void> checkVersionCanReturn(const Desired& desired, const RestoreChoice& 
   CCTL_TRY(const Version version, parseVersion(choice.snapshot.version));
   CCTL_CHECK(chooseGood({move.id.service, desired}, version));
   return {};
+}
+
+// The processes of an application commit one after the other, so an interruption can leave any
+// open.
+Result<bool> hasOpenProcess(Operation& operation, const ServiceName& service) {
+  const Inventory& inventory = operation.inventory();
+  for (const ServiceName& process : inventory.processesOf(inventory.applicationOf(service))) {
+    CCTL_TRY(const Desired desired, readDesired(operation.registers, process));
+    if (isOpen(desired)) return true;
+  }
+  return false;
 }
 
 // One rollout changes both, so neither version sees the data of the other.
@@ -283,8 +295,10 @@ Result<RestoreOutcome> restoreData(Operation& operation, const RestoreDataReques
     found.error().message += "\n" + howToDeployEdits(id.service);
   CCTL_CHECK(found);
   choice.snapshot = found->source.snapshot;
-  choice.rolls_back = request.with_version && (choice.snapshot.version != setting.version.str() ||
-                                               !desired.rolling_to.empty());
+  if (request.with_version) {
+    CCTL_TRY(const bool is_open, hasOpenProcess(operation, id.service));
+    choice.rolls_back = is_open || choice.snapshot.version != setting.version.str();
+  }
   if (choice.rolls_back) CCTL_CHECK(checkVersionCanReturn(desired, choice));
   warnBeforeRestore(operation, setting, desired, request, choice);
   if (choice.abandons_host && request.snapshot.empty() && !request.from)

@@ -6,10 +6,10 @@
 #include "ops/change/finish.h"
 #include "ops/commands/migrate.h"
 #include "ops/core/observe.h"
+#include "ops/data/start_guests.h"
 #include "ops/engine/deployed.h"
 #include "ops/engine/effects.h"
 #include "ops/engine/intents.h"
-#include "ops/guests/follow.h"
 
 namespace cctl::ops {
 namespace {
@@ -49,7 +49,7 @@ Result<void> chooseAll(Operation& operation, const DrainRequest& request, const 
     if (std::ranges::count(placements[service], request.host, &Placed::host) == 0) continue;
     if (const ServiceName owner(all.at(service).data_of); all.contains(owner)) {
       if (!request.dry_run && dataHostOf(all.at(owner)) != request.host)  // an interrupted move
-        CCTL_CHECK(bringGuestsAlong(operation, owner));
+        CCTL_CHECK(startGuests(operation, owner));
       if (std::ranges::count(placements[owner], request.host, &Placed::host) == 0) continue;
     }
     MoveInput input = moveInput(operation, inventory.services.at(service), placements, closed);

@@ -2,7 +2,7 @@
 
 #include "ops/change/finish.h"
 #include "ops/core/contacts.h"
-#include "ops/guests/follow.h"
+#include "ops/data/start_guests.h"
 
 namespace cctl::ops {
 namespace {
@@ -77,7 +77,7 @@ Result<MigrateOutcome> migrate(Operation& operation, const MigrateRequest& reque
       if (inventory.findHost(HostName(host)))
         CCTL_CHECK(removeOrphansOn(operation, settings, HostName(host), manifest->service.str()));
     if (manifest->stateful && !request.dry_run)
-      CCTL_CHECK(bringGuestsAlong(operation, manifest->service));
+      CCTL_CHECK(startGuests(operation, manifest->service));
     if (!request.dry_run) outcome.propagation = finish(operation);
     return outcome;
   }

@@ -1,5 +1,6 @@
 #include "ops/commands/retire.h"
 
+#include "ops/data/guests.h"
 #include "ops/change/finish.h"
 #include "ops/core/observe.h"
 #include "ops/engine/deployed.h"
@@ -68,6 +69,7 @@ Result<RetireView> examineRetire(Operation& operation, const ServiceName& servic
   CCTL_TRY(const IngressRecord ingress,
            inventory.ingress ? readIngressRecord(operation.registers) : IngressRecord());
   std::vector<HttpRoute> borrowing = routesBorrowingFrom(ingress, service.str());
+  CCTL_TRY(const auto all, readAllDesired(operation.registers));
   return RetireView{
       known.desired.version,
       placementOf(service, known.desired),
@@ -77,7 +79,7 @@ Result<RetireView> examineRetire(Operation& operation, const ServiceName& servic
       std::move(clients),
       findBusyRoutes(operation, service),
       findPastClients(operation, service, operation.runtime().wall() - std::chrono::days(30)),
-      std::move(borrowing)};
+      std::move(borrowing), guestsOf(all, service)};
 }
 
 Result<Intent> removalOf(Operation& operation, const RetireRequest& request) {

@@ -19,6 +19,7 @@ struct RetireView {
   std::vector<std::string> busy_routes{};
   PastClients past{};                         // of the last 30 days
   std::vector<HttpRoute> borrowing_routes{};  // see routesBorrowingFrom()
+  std::vector<ServiceName> guests{};  // that are deployed with its data
 
   bool exists() const { return !placement.empty() || endpoints != 0 || !version.empty(); }
 };

@@ -47,8 +47,8 @@ void addHost(const HostConnection& host, std::vector<protocol::InstanceStatus> i
 // What only a guest or a service with an open move needs from other registers.
 Result<void> addRelatedRecords(Operation& operation, Snapshot& snapshot) {
   if (const std::string& owner = snapshot.desired.data_of; !owner.empty()) {
-    CCTL_TRY(snapshot.data_host,
-             readDesired(operation.registers, ServiceName(owner)).map(dataHostOf));
+    CCTL_TRY(const Desired desired, readDesired(operation.registers, ServiceName(owner)));
+    addOwnerOfData(desired, snapshot);
   }
   if (snapshot.desired.moving.empty()) return {};
   CCTL_TRY(snapshot.drained, readDrained(operation.registers));

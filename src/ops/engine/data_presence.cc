@@ -5,6 +5,7 @@
 #include "ops/core/findings.h"
 #include "ops/core/observe.h"
 #include "ops/core/probe.h"
+#include "ops/data/data_loss.h"
 #include "ops/engine/data_copy.h"
 #include "ops/engine/first_volumes.h"
 #include "ops/engine/layer_databases.h"
@@ -75,13 +76,12 @@ std::string renameCommand(const std::string& from, const std::string& to) {
   return fmt::format("mv -T {0} {0}.new && mkdir {0} && mv -T {0}.new {1}", from, to);
 }
 
-// Refuses, unless --without-data waives the finding.
 Result<void> protectFiles(const Operation& operation, const Intent& intent, const InstanceId& id,
                           const std::string& finding, const std::string& advice) {
-  if (!intent.without_data)
-    return fail(Code::kRefused, "{} was not {}, because {}\nto keep them, {}", id,
-                intent.handovers.contains(id) ? "moved" : "changed", finding, advice);
-  operation.warnOnce(id.text(), waivedBy("--without-data", finding));
+  CCTL_TRY(const std::string accepted,
+           acceptDataLoss({fmt::format("for {}, {}", id, finding), "to keep them, " + advice},
+                          intent.without_data));
+  operation.warnOnce("", accepted);
   return {};
 }
 

@@ -4,6 +4,7 @@
 
 #include "ops/core/findings.h"
 #include "ops/core/render.h"
+#include "ops/data/data_loss.h"
 #include "ops/engine/data_copy.h"
 #include "protocol/features.h"
 #include "protocol/layer_files.h"
@@ -37,11 +38,11 @@ Result<protocol::LayerFilesReply> askAboutLayer(Operation& operation, const Mani
 Result<void> refuseUnfilledVolume(const Operation& operation, const Intent& intent,
                                   const InstanceId& id, const std::string& files,
                                   const std::string& advice) {
-  const std::string finding = "its new volume would start without " + files;
-  if (!intent.without_data)
-    return fail(Code::kRefused, "{} was not changed, because {}; {}; --without-data goes on anyway",
-                id, finding, advice);
-  operation.warnOnce(id.text(), waivedBy("--without-data", finding));
+  CCTL_TRY(const std::string accepted,
+           acceptDataLoss({fmt::format("for {}, its new volume would start without {}", id, files),
+                           advice + "; --without-data goes on anyway"},
+                          intent.without_data));
+  operation.warnOnce("", accepted);
   return {};
 }
 

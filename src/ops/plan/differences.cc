@@ -110,6 +110,10 @@ void checkMissing(const Facts& facts, const Placed& placed, Differences& found) 
 
 void checkStarted(const Facts& facts, const Placed& placed, const InstanceStatus& status,
                   Differences& found) {
+  // The owner's open rollback is the problem that is reported.
+  if (const std::string& version = facts.snapshot.owner_returns_to;
+      !version.empty() && status.version != version)
+    return;
   const bool was_stopped_by_rollout =
       isOpen(facts.desired) && !status.wanted && facts.endpointOf(status.index) == nullptr;
   // An interrupted rollout may have moved a waiting instance elsewhere, but a handover records

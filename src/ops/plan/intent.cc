@@ -69,14 +69,19 @@ Plan planRemoval(const Snapshot& snapshot, Millis drain) {
   return steps.empty() ? Plan() : planOf(steps, fmt::format("remove all of {}", snapshot.service));
 }
 
-Plan planPause(const Snapshot& snapshot, const Placed& where, Millis drain) {
+Plan planPause(const Snapshot& snapshot, const Placement& instances, Millis drain) {
   StopStep stop{{}, true};
   for (const ObservedInstance& one : snapshot.generations())
-    if (Placed{one.id, one.host} == where && (one.running || one.wanted))
+    if (std::ranges::count(instances, Placed{one.id, one.host}) > 0 && (one.running || one.wanted))
       stop.items.push_back({one.id, one.host, one.generation, one.ready});
   if (stop.items.empty()) return {};
-  if (snapshot.endpointOf(where.instance.index) == nullptr) return planOf({stop});
-  return planOf({WithdrawStep{{where.instance}, true}, DrainStep{stop.items, drain}, stop});
+  WithdrawStep withdraw{{}, true};
+  for (const InstanceId& id : instancesOf(instances))
+    if (snapshot.endpointOf(id.index) != nullptr &&
+        std::ranges::count(stop.items, id, &OldGeneration::id) > 0)
+      withdraw.items.push_back(id);
+  if (withdraw.items.empty()) return planOf({stop});
+  return planOf({withdraw, DrainStep{stop.items, drain}, stop});
 }
 
 Plan planSteps(const Snapshot& snapshot, const Intent& intent) {
@@ -102,7 +107,7 @@ Plan planSteps(const Snapshot& snapshot, const Intent& intent) {
     case Action::kRemove:
       return planRemoval(snapshot, drain);
     case Action::kPause:
-      return planPause(snapshot, reachable.front(), drain);
+      return planPause(snapshot, reachable, drain);
     case Action::kDeploy:
     case Action::kMove:
       break;

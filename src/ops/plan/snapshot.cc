@@ -10,6 +10,13 @@ std::optional<HostName> dataHostOf(const Desired& owner) {
   return HostName(owner.placement.at(0));
 }
 
+void addOwnerOfData(const Desired& owner, Snapshot& guest) {
+  guest.data_host = dataHostOf(owner);
+  if (openKindOf(owner) == OpenKind::kRollback && !owner.application.value_or("").empty() &&
+      owner.application == guest.desired.application)
+    guest.owner_returns_to = owner.rolling_to;
+}
+
 bool isPlacedOn(const Desired& desired, int index, const HostName& host) {
   const auto placed = desired.placement.find(index);
   return placed != desired.placement.end() && placed->second == host.str();
@@ -102,6 +109,7 @@ ObservedInstance observedFrom(const HostName& host, const protocol::InstanceStat
   observed.ports = status.ports;
   observed.restarts = status.restarts;
   observed.stateful = status.stateful;
+  observed.is_guest = !status.data_of.empty();
   observed.job = status.job.has_value();
   observed.has_data = status.has_data;
   observed.job_runs = status.job && status.job->running_since;

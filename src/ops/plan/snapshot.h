@@ -54,6 +54,7 @@ struct Snapshot {
   std::map<InstanceId, std::vector<FileDifference>> new_files{};
   std::optional<HostName> data_host{};   // of a guest: where the owner of its data is placed
   std::optional<LapseHistory> lapses{};  // known only to a master
+  std::string owner_returns_to{};        // of a guest; see addOwnerOfData()
 
   // The generation that a boot would start; null if there is none or the host did not answer.
   const protocol::InstanceStatus* current(const HostName& host, int index) const;
@@ -73,6 +74,9 @@ const protocol::InstanceStatus* findGeneration(
 bool isPlacedOn(const Desired& desired, int index, const HostName& host);
 // Where the guests of this service belong.
 std::optional<HostName> dataHostOf(const Desired& owner);
+// Gives a guest's snapshot `data_host`, and `owner_returns_to`: the version of an open rollback of
+// an owner in the same application. That rollback may have restored the data of its version.
+void addOwnerOfData(const Desired& owner, Snapshot& guest);
 
 // The hosts on which the registry places, publishes or suspects an instance.
 std::set<HostName> recordedHosts(const Desired& desired, const std::vector<Endpoint>& published);

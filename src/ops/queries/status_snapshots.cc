@@ -47,7 +47,7 @@ Snapshot snapshotFrom(const WantedView& wanted, const HostReports& reports,
   snapshot.service = service;
   if (wanted.desired.contains(service)) snapshot.desired = wanted.desired.at(service);
   if (const ServiceName owner(snapshot.desired.data_of); wanted.desired.contains(owner))
-    snapshot.data_host = dataHostOf(wanted.desired.at(owner));
+    addOwnerOfData(wanted.desired.at(owner), snapshot);
   if (wanted.endpoints.contains(service))
     snapshot.published = wanted.endpoints.at(service).endpoints;
   if (wanted.locks.contains(service)) snapshot.lock = wanted.locks.at(service);

@@ -109,7 +109,8 @@ ops::RepairScope Repairs::scopeOf(std::set<Wrong> kinds) const {
 ops::Snapshot Repairs::snapshotOf(const ServiceName& name, const ServiceView& service) {
   ops::Snapshot snapshot = reports_.snapshotOf(name, service);
   if (!service.desired.data_of.empty())
-    snapshot.data_host = dataHostIn(*context_.model.snapshot(), service.desired);
+    if (const auto owner = context_.model.service(ServiceName(service.desired.data_of)))
+      ops::addOwnerOfData(owner->desired, snapshot);
   snapshot.lost = hosts_.losses().hosts;
   const std::lock_guard lock(mutex_);
   snapshot.lapses = lapses_[name].observe(snapshot, context_.runtime.now());
@@ -189,6 +190,8 @@ void Repairs::maintain(const ServiceName& name) {
   Again again = has_spec && !manifest ? Again(kRetrySpec) : Again();
 
   ops::Snapshot snapshot = snapshotOf(name, service);
+  // The end of the owner's rollback changes nothing of a guest that waits for it.
+  if (!snapshot.owner_returns_to.empty()) again = earlierOf(again, kRepairAfter);
   Differences found = ops::findDifferences(snapshot, manifest.get());
   const auto is_health = [](const StateDifference& one) {
     return one.kind == Wrong::kHealth || one.kind == Wrong::kAddress;

@@ -4,6 +4,7 @@
 
 #include "base/file.h"
 #include "model/core/host_paths.h"
+#include "model/core/lasting_paths.h"
 #include "model/core/sqlite_dump.h"
 #include "model/core/utf8.h"
 #include "shim/data/entries.h"

@@ -112,13 +112,8 @@ std::string findUndumpedFile(const protocol::BackupSpec& backup, const std::stri
 }
 
 bool isFileOfData(const std::string& path, uint64_t size) {
-  return size > 0 && path.find("/.") == std::string::npos && !isTransientFile(path) &&
-         !path.ends_with(".log") && !lastingPaths({path}).empty();
-}
-
-bool isTransientFile(const std::string& name) {
-  return std::ranges::any_of(std::array{".pid", ".lock", "-shm", "-wal", "-journal"},
-                             [&](const char* suffix) { return name.ends_with(suffix); });
+  return size > 0 && path.find("/.") == std::string::npos && !isDispensablePath(path) &&
+         !isDispensableFile(path.substr(path.rfind('/') + 1), size);
 }
 
 }  // namespace cctl::shim

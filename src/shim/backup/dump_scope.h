@@ -38,7 +38,5 @@ std::string findUndumpedFile(const protocol::BackupSpec& backup, const std::stri
 
 // It is not empty, hidden or transient, and no log or cache.
 bool isFileOfData(const std::string& path, uint64_t size);
-// A running program creates it beside its data.
-bool isTransientFile(const std::string& name);
 
 }  // namespace cctl::shim

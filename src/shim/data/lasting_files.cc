@@ -16,9 +16,8 @@ namespace {
 constexpr int kDeepestLastingFile = 64;
 
 bool isDispensableEntry(const std::string& name, const struct stat& info) {
-  if (S_ISDIR(info.st_mode)) return isDispensablePath(name);
-  return name.ends_with(".log") || name.ends_with(".pid") || name == ".gitignore" ||
-         (name.starts_with('.') && info.st_size == 0);
+  return S_ISDIR(info.st_mode) ? isDispensablePath(name)
+                               : isDispensableFile(name, static_cast<uint64_t>(info.st_size));
 }
 
 // The first file at or below `path`, or nothing. A directory that the request names always counts.

@@ -127,6 +127,44 @@ class Conflicts(WithGuest):
         second.edit(data_of="first")
         self.assertIn("its own files", self.c.text("apply", "second", check=77))
 
+    def test_the_owner_serves_while_a_worker_finishes_its_task(self):
+        notes = self.owner("patient")
+        finish = "trap 'touch asked; until [ -e /opt/finish ]; do sleep 0.1; done; exit' TERM; "
+        self.guest(notes, run=["sh", "-c", finish + "while sleep 0.1; do cat rows >echo; done"], stop={"grace": "5m"})
+        self.await_echo(notes, "working")
+        before = self.pids("patient")
+        restore = self.enterContext(self.c.start("data", "restore", "patient/0", "--yes"))
+        self.addCleanup(restore.kill)
+        wait_for(lambda: "asked" in self.c.bed.exec(2, f"ls {notes.data}").stdout, 120, "the worker's stop signal")
+        self.assertEqual((self.pids("patient"), len(self.c.endpoints("patient"))), (before, 1))
+        self.c.bed.exec(2, "touch /opt/finish")
+        self.assertEqual(restore.wait(120), 0)
+        self.await_echo(notes, "restored")
+
+    def test_a_guest_that_cannot_follow_blocks_the_move_and_any_guest_a_retire(self):
+        notes = self.owner("tied")
+        self.c.bed.exec(2, "cp /usr/bin/sleep /opt/only-here")
+        guest = self.guest(notes, run=["/opt/only-here", "100000"])
+        before = self.pids("tied"), self.pids(guest)
+        self.assertIn("cannot follow it to host3", self.c.text("migrate", "tied/0", "--to", "host3", check=77))
+        self.assertIn(f"{guest} uses its data", self.c.text("retire", "tied", "--yes", check=77))
+        self.assertEqual((self.pids("tied"), self.pids(guest)), before)
+        self.c.run("stop", guest, "--yes")
+        self.c.run("migrate", "tied/0", "--to", "host3")
+
+
+class OneApply(WithGuest):
+    def test_one_apply_moves_the_owner_and_changes_its_guest(self):
+        notes = self.owner("both")
+        guest = self.guest(notes)
+        notes.place_on(3)
+        self.c.edit(guest, ">echo", ">echo; touch edited")
+        self.c.run("apply", "--yes")
+        self.await_echo(notes, "moved")
+        self.assertEqual([one["host"] for one in self.c.json("status", guest)["instances"]], ["host3"])
+
+
+class LostHost(WithGuest):
     def test_the_guest_of_a_lost_host_follows_the_restore(self):
         notes = self.owner("lost")
         guest = self.guest(notes)
@@ -137,6 +175,30 @@ class Conflicts(WithGuest):
         self.boot(2)
         self.c.run("sync")
         self.assertEqual([one["host"] for one in self.c.json("status", guest)["instances"]], ["host3"])
+
+
+@images.needs_containers
+class NewUser(WithGuest):
+    HOSTS = 1
+    OPTIONS = {"containers": True}
+
+    def test_the_old_user_of_an_image_writes_nothing_after_the_change(self):
+        def deploy(version, uid):
+            passwd = images.file("etc/passwd", f"root:x:0:0::/:\napp:x:{uid}:{uid}::/:\n")
+            image = images.shell(images.directory("files", owner=uid), passwd, User="app" if uid else "")
+            self.c.run("deploy", "site", version, "--image", image.oci(tempfile.mkdtemp(dir=self.c.directory)))
+
+        write = 'echo >"/files/$CLUSTERCTL_SERVICE.$(id -u).$1"'
+        self.c.manifest("site", json.dumps({
+            "service": "site", "image": True, "place": {"hosts": ["host1"]}, "stateful": True, "data_of": "web",
+            "volumes": {"files": "/files"}, "upgrade": QUICK,
+            "run": ["sh", "-c", f"note() {{ {write}; }}; trap 'note last; exit' TERM; while sleep 0.1; do :; done"],
+            "processes": {"web": {"upgrade": {"order": "start-first"}}, "worker": {}}}))
+        for version, uid in ("1", 0), ("2", 1000), ("3", 1001):
+            deploy(version, uid)
+            owners = self.c.bed.exec(1, f"find {ROOT}/services/site-web/instances/0/data/files -printf '%U\\n'").stdout
+            self.assertEqual(set(owners.split()), {str(uid)})
+        self.assertEqual(len(owners.split()), 5)
 
 
 @images.needs_containers

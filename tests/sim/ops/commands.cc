@@ -182,6 +182,15 @@ Command restoreData(const std::string& instance, const std::string& to,
           }};
 }
 
+Command restoreWithVersion(const std::string& instance) {
+  ops::RestoreDataRequest request;
+  request.id = parseInstanceId(instance).value();
+  request.with_version = true;
+  return {fmt::format("data restore {} --with-version", instance), [=](ops::Operation& operation) {
+            return reportOf(Result<ops::MigrateOutcome>(ops::restoreData(operation, request)));
+          }};
+}
+
 Command drain(const std::string& host, ops::OnStuck on_stuck, bool skip_unreachable) {
   return {"drain " + host, [=](ops::Operation& operation) {
             const auto outcome =

@@ -60,6 +60,7 @@ Command migrate(const std::string& instance, const std::string& to,
 // `to` may be empty.
 Command restoreData(const std::string& instance, const std::string& to,
                     const Adjust<ops::ChangeOptions>& adjust);
+Command restoreWithVersion(const std::string& instance);
 Command drain(const std::string& host, ops::OnStuck on_stuck = ops::OnStuck::kRefuse,
               bool skip_unreachable = false);
 Command undrain(const std::string& host, bool back = false);

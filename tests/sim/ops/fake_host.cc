@@ -128,6 +128,9 @@ class Handler {
       return fail(Code::kRefused, "it waits for the data of its owner");
     instance.held = false;
     if (instance.generations.at(number).spec->stateful) host_.noted.insert(ref);
+    if (host_.replaced_versions.contains(ref) &&
+        host_.replaced_versions.at(ref) == instance.generations.at(number).spec->version)
+      host_.replaced_versions.erase(ref);
     host_.start(instance, number, now_, programs_);
     const std::optional<StartReply> reply = host_.startReply(ref, number);
     if (!reply) answer_.awaited = {ref, number};
@@ -221,6 +224,9 @@ class Handler {
       instance->held = true;
       instance->held_by = request.caller.by;
     }
+    for (const InstanceStatus& one : host_.statuses(""))
+      if (request.in_handover && one.data_of == request.instance.service && one.pid != 0)
+        host_.stopped_late.insert(one.service);
     StopReply reply;
     for (auto& [number, generation] : instance->generations) {
       if (holds) generation.waits = false;
@@ -501,6 +507,11 @@ class Handler {
     FakeHost::Restore& restore =
         host_.restores[ref] = {request.caller.token, {}, host_.noted.contains(ref)};
     if (host_.data.contains(ref)) restore.previous = host_.data.at(ref);
+    const FakeGeneration* replaced = host_.currentGeneration(ref);
+    if (replaced != nullptr && replaced->spec->version != request.snapshot.version &&
+        host_.instances.at(ref).generations.at(request.generation).spec->version ==
+            request.snapshot.version)
+      host_.replaced_versions[ref] = replaced->spec->version;
     beginNewCopy(ref);
     host_.data[ref] = kRestoredData;
     return RestoreReply();

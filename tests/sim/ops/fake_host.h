@@ -206,7 +206,11 @@ struct FakeHost {
   std::set<protocol::InstanceRef> noted;              // stateful instances that have started here
   std::map<protocol::InstanceRef, int> data_copies;   // how often each directory was replaced
   std::set<protocol::InstanceRef> moved_away;         // the handover marks of removed instances
-  bool ignores_guests = false;                        // for a mutant
+  std::set<std::string>
+      stopped_late;  // guests that still ran when their owner was stopped for its data
+  // The version that a restore with another one has replaced, until the owner runs it again.
+  std::map<protocol::InstanceRef, std::string> replaced_versions;
+  bool ignores_guests = false;  // for a mutant
   struct Restore {
     uint64_t token = 0;
     std::optional<std::string> previous;

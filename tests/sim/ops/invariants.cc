@@ -37,6 +37,16 @@ bool usesReplacedCopy(const World& world, const FakeHost& host, const FakeGenera
   });
 }
 
+void checkOrderOfGuests(const FakeHost& host, Violations& found) {
+  for (const std::string& guest : host.stopped_late)
+    found.push_back(fmt::format("{} still ran on {} when its owner stopped", guest, host.name));
+  for (const protocol::InstanceStatus& one : host.statuses(""))
+    if (const auto replaced = host.replaced_versions.find({one.data_of, 0});
+        one.pid != 0 && replaced != host.replaced_versions.end() && replaced->second == one.version)
+      found.push_back(fmt::format("{} runs the replaced version {} on restored data", one.service,
+                                  one.version));
+}
+
 void checkDependencies(const World& world, const Manifest& manifest, Violations& found) {
   ops::EndpointsByService current;
   for (const ServiceName& needed : manifest.depends_on)
@@ -96,6 +106,7 @@ Violations checkDataIsCurrent(const World& world) {
         if (generation.pid != 0 && usesReplacedCopy(world, host, generation))
           found.push_back(
               fmt::format("{}/{} runs on a replaced copy on {}", ref.service, ref.index, name));
+  for (const auto& [name, host] : world.hosts) checkOrderOfGuests(host, found);
   return found;
 }
 

@@ -21,7 +21,8 @@ Violations checkAvailability(const World& world, const std::string& service, siz
                              const std::set<std::string>& excused);
 
 // No process runs on a replaced copy of shared data: one that a restore or an import has set aside,
-// or one whose owner runs on another host.
+// or one whose owner runs on another host. Guests have stopped before their owner stops for a
+// change of its data, and none runs a version that a restore has replaced.
 Violations checkDataIsCurrent(const World& world);
 
 // Every endpoint that is published as ready on a powered host answers.

@@ -117,9 +117,17 @@ std::vector<Mutant> mutants() {
   const auto ignore_guests = [](Scenario& scenario) {
     scenario.world.host(2).ignores_guests = true;
   };
+  const auto keep_guests = [](const Json& request) {
+    return request["op"] != "stop" || request["instance"]["service"] != "shop-jobs";
+  };
   return {
-      {"restore under running guests", "guests-restore", "on a replaced copy", {}, ignore_guests},
-      {"move away from running guests", "guests-leave", "on a replaced copy", {}, ignore_guests},
+      {"restore under running guests", "guests-restore", "on a replaced copy", keep_guests,
+       ignore_guests},
+      {"move away from running guests", "guests-leave", "on a replaced copy", keep_guests,
+       ignore_guests},
+      {"stop the owner before its guests", "guests-restore", "when its owner stopped", keep_guests},
+      {"resume the guests of a replaced version", "guests-restore-version", "the replaced version",
+       keep_guests},
       {"stop before withdrawing", "deploy", "while it was published", stop_too_early},
       {"stop without a token", "deploy", "no fencing token", no_token},
       {"take over a lock without fencing", "restart", "after the lock was taken over",

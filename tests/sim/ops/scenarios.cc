@@ -144,6 +144,8 @@ std::vector<Scenario> scenarios() {
       {"guests-arrive", withGuests("host1"), migrate("shop-web/0", "host2"), shop_at("host2 1")},
       {"guests-restore", shop, restore_on(""), shop_at("host2 1")},
       {"guests-restore-elsewhere", shop, restore_on("host3"), shop_at("host3 1")},
+      {"guests-restore-version", after(shop, deploy("shop", "2")), restoreWithVersion("shop-web/0"),
+       shop_at("host2 1")},
       {"apply-removal", removed, apply(), gone},
       {"restart", base, restart("svc"), at_1, one_down},
       {"replica-set-deploy",

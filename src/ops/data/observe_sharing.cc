@@ -1,11 +1,13 @@
-#include "ops/guests/observe.h"
+#include "ops/data/observe_sharing.h"
 
 #include <algorithm>
 
 #include "ops/artifacts/specs.h"
 #include "ops/core/observe.h"
+#include "ops/data/guest_plans.h"
+#include "ops/data/guests.h"
+#include "ops/data/observe_guests.h"
 #include "ops/engine/deployed.h"
-#include "ops/guests/rules.h"
 #include "ops/plan/storage_warnings.h"
 
 namespace cctl::ops {
@@ -69,17 +71,22 @@ Result<bool> awaitsOwner(Operation& operation, const Seen& known, const Planned&
 }
 
 Result<SeenSharing> observeSharing(Operation& operation, FileSurvey& survey,
-                                   const WantedService& wanted, const Planned& planned) {
+                                   const WantedService& wanted, const Planned& planned,
+                                   const std::set<ServiceName>& scope) {
   const Intent& intent = planned.intent;
   const Manifest& manifest = intent.manifest();
   const Desired& desired = planned.snapshot.desired;
   SeenSharing seen;
-  for (const auto& [id, handover] : intent.handovers) {
-    const Placed data{id, handover.from};
-    if (intent.stateful)
-      CCTL_CHECK(
-          addUsersOfData(operation, data, std::ranges::count(intent.instances, data) == 0, seen));
-  }
+  std::set<Placed> changed;
+  for (const auto& [id, handover] : intent.handovers)
+    if (intent.stateful) changed.insert({id, handover.from});
+  if (const std::optional<Placed> data = dataChangedBy(planned)) changed.insert(*data);
+  for (const Placed& data : changed)
+    CCTL_CHECK(
+        addUsersOfData(operation, data, std::ranges::count(intent.instances, data) == 0, seen));
+  for (const Move& move : planned.moves())
+    if (move.id.index == 0 && !seen.guests.empty() && !intent.skips(move.to))
+      seen.guests_fit = checkGuestsFit(operation, {move.id, move.to}, scope);
   if (!wanted.from_checkout) return seen;
   if (manifest.isGuest() && desired.data_of.empty())
     seen.own_files = findOwnFiles(operation, survey, planned);

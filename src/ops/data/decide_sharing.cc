@@ -1,10 +1,10 @@
-#include "ops/guests/decide.h"
+#include "ops/data/decide_sharing.h"
 
 #include <fmt/ranges.h>
 
 #include <algorithm>
 
-#include "ops/guests/rules.h"
+#include "ops/data/guests.h"
 
 namespace cctl::ops {
 namespace {
@@ -30,11 +30,12 @@ void usersFollowData(Check& c) {
                                 one.where.instance, one.owner, one.where.host),
                     fmt::format("replace that mount with {}, and run 'clusterctl apply {}'",
                                 one.lines, one.where.instance.service));
+  c.require(sharing.guests_fit);
   if (!sharing.guests.empty())
     c.warnIfAny(fmt::format("the users of its data stop and start with it: {}",
                             fmt::join(sharing.guests, ", ")));
   for (const InstanceId& id : sharing.running_jobs)
-    c.warn(id.text(), "a run is in progress, and this stops it");
+    c.warn(id.text(), "a run is in progress, and this stops it after its `upgrade.drain`");
 }
 
 void guestLeavesNoFiles(Check& c) {

@@ -12,8 +12,10 @@ namespace cctl::ops {
 [[nodiscard]] Result<bool> awaitsOwner(Operation& operation, const Seen& known,
                                        const Planned& guest);
 
+// `scope` has all services that the command rolls out or removes.
 [[nodiscard]] Result<SeenSharing> observeSharing(Operation& operation, FileSurvey& survey,
                                                  const WantedService& wanted,
-                                                 const Planned& planned);
+                                                 const Planned& planned,
+                                                 const std::set<ServiceName>& scope);
 
 }  // namespace cctl::ops

@@ -1,4 +1,4 @@
-#include "ops/guests/rules.h"
+#include "ops/data/guests.h"
 
 #include <fmt/ranges.h>
 

@@ -1,4 +1,4 @@
-#include "ops/guests/job_wait.h"
+#include "ops/data/job_wait.h"
 
 #include <chrono>
 #include <set>
@@ -7,8 +7,8 @@
 
 #include "model/config/unset_keys.h"
 #include "ops/core/probe.h"
+#include "ops/data/guests.h"
 #include "ops/engine/deployed.h"
-#include "ops/guests/rules.h"
 
 namespace cctl::ops {
 namespace {

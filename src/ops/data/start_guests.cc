@@ -1,11 +1,12 @@
-#include "ops/guests/follow.h"
+#include "ops/data/start_guests.h"
 
 #include <algorithm>
 
 #include "ops/core/findings.h"
 #include "ops/core/probe.h"
+#include "ops/data/guests.h"
 #include "ops/engine/reconcile.h"
-#include "ops/guests/rules.h"
+#include "ops/state/open_change.h"
 
 namespace cctl::ops {
 namespace {
@@ -28,20 +29,18 @@ Result<void> repairGuest(Operation& operation, const ServiceName& guest, const D
   for (const StateDifference& one : done.repaired)
     if (one.kind == Wrong::kApart) operation.events.phase(one.repaired);
   if (done.locked_by) return fail(*done.locked_by);
-  if (!done.failures.empty()) return fail(Code::kFailed, "{}", done.failures.front().text());
+  // A program that was started and is not ready has had its warning. Its host keeps trying.
+  for (const InstanceFailure& one : done.failures)
+    if (one.unreachable || !one.cause.message.empty()) return fail(Code::kFailed, "{}", one.text());
   return {};
 }
 
-// The owner's host keeps the guests down until an interrupted move is confirmed to it. If that
-// fails, their start says so.
-void confirmOwner(Operation& operation, const ServiceName& owner, const HostName& home) {
+// The guests stay down until the owner's interrupted move is confirmed to its host, or its
+// interrupted rollback is closed. If that fails, their start says so.
+void recoverOwner(Operation& operation, const ServiceName& owner, const HostName& home) {
   if (operation.inventory().findHost(home) == nullptr) return;
   operation.fleet.begin({home}, Need::kPlaced);
-  const auto report = reportOf(operation.fleet, home, owner.str(), operation.cancel);
-  if (!report || std::ranges::none_of(report->instances, &protocol::InstanceStatus::waits)) return;
-  RepairPolicy policy = syncPolicy();
-  policy.action = "migrate";
-  std::ignore = observeAndReconcile(operation, owner, policy);
+  std::ignore = observeAndReconcile(operation, owner, recoveryPolicy("migrate"));
 }
 
 Result<void> awaitGuest(Operation& operation, const ServiceName& guest, const Desired& desired,
@@ -58,6 +57,7 @@ Result<void> awaitGuest(Operation& operation, const ServiceName& guest, const De
       const protocol::InstanceStatus* status = findGeneration(report.instances, index);
       if (desired.held.contains(index)) continue;
       if (status == nullptr) return fail(Code::kFailed, "it is missing on {}", home);
+      if (status->waits) return fail(Code::kFailed, "it still waits on {}", home);
       if (status->wanted && status->state != protocol::InstanceState::kReady)
         operation.events.warning(InstanceId{guest, index}.text(),
                                  fmt::format("is not ready; see 'clusterctl status {}'", guest));
@@ -68,29 +68,40 @@ Result<void> awaitGuest(Operation& operation, const ServiceName& guest, const De
 
 }  // namespace
 
-Result<void> bringGuestsAlong(Operation& operation, const ServiceName& owner) {
+Result<void> startGuests(Operation& caller, const ServiceName& owner,
+                         const std::set<ServiceName>& except) {
+  Operation operation = caller;
+  operation.deployed.reset();  // the command may have changed the guests' manifests
   const auto all = readAllDesired(operation.registers);
-  if (!all || !all->contains(owner)) return {};  // the end of the command reports a lost registry
-  const std::optional<HostName> home = dataHostOf(all->at(owner));
+  if (!all)
+    return fail(Code::kPartial, "the guests of {} may not run yet: {}", owner, all.error().message);
+  const std::optional<HostName> home =
+      all->contains(owner) ? dataHostOf(all->at(owner)) : std::nullopt;
+  const std::vector<ServiceName> guests = home ? guestsOf(*all, owner) : std::vector<ServiceName>();
+  if (guests.empty()) return {};
+  if (isOpen(all->at(owner)) && !restsAtCanary(all->at(owner)))
+    recoverOwner(operation, owner, *home);
   Findings failures;
-  for (const ServiceName& guest : home ? guestsOf(*all, owner) : std::vector<ServiceName>()) {
+  for (const ServiceName& guest : guests) {
+    if (except.contains(guest)) continue;
+    const Desired& desired = all->at(guest);
+    const auto start = [&]() -> Result<void> {
+      operation.reached("bring guest");
+      CCTL_CHECK(repairGuest(operation, guest, desired, *home));
+      return awaitGuest(operation, guest, desired, *home);
+    };
+    // A stopped owner has not taken its new data, or its new host, into use yet.
     if (all->at(owner).held.contains(0)) {
-      if (all->at(guest).held.empty())
+      if (desired.held.empty() && (dataHostOf(desired) != home || !start()))
         operation.warnOnce(
             guest.str(),
             fmt::format("may wait for 'clusterctl start {}' and 'clusterctl sync'", owner));
-      continue;
-    }
-    operation.reached("bring guest");
-    if (isOpen(all->at(owner))) confirmOwner(operation, owner, *home);
-    const Result<void> done = repairGuest(operation, guest, all->at(guest), *home).and_then([&] {
-      return awaitGuest(operation, guest, all->at(guest), *home);
-    });
-    if (!done)
+    } else if (const Result<void> done = start(); !done) {
       failures.add(
           fail(Code::kPartial,
                "{} does not run with the data of {} yet: {}; 'clusterctl sync' tries again", guest,
                owner, done.error().message));
+    }
   }
   return failures.result();
 }

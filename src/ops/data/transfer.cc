@@ -1,4 +1,4 @@
-#include "ops/commands/data.h"
+#include "ops/data/transfer.h"
 
 #include "ops/artifacts/data_to_tar.h"
 #include "ops/artifacts/tar_to_data.h"
@@ -6,13 +6,13 @@
 #include "ops/commands/service_action.h"
 #include "ops/core/contacts.h"
 #include "ops/core/observe.h"
+#include "ops/data/data_change.h"
+#include "ops/data/job_wait.h"
 #include "ops/engine/data_copy.h"
 #include "ops/engine/deployed.h"
 #include "ops/engine/executor.h"
 #include "ops/engine/intents.h"
 #include "ops/engine/renewals.h"
-#include "ops/guests/follow.h"
-#include "ops/guests/job_wait.h"
 #include "ops/plan/handovers.h"
 #include "ops/plan/storage_warnings.h"
 #include "ops/plan/work_in_progress.h"
@@ -173,6 +173,7 @@ enum class Direction { kExport, kImport };
 Result<void> transferLocked(Operation& operation, const DataRequest& request, Direction direction,
                             const Transfer& transfer, DataOutcome& outcome) {
   const bool imports = direction == Direction::kImport;
+  const std::string action = imports ? "import" : "export";
   CCTL_TRY(const Placed seen, findData(operation, request.id, imports));
   CCTL_TRY(const Planned planned, planPauseOf(operation, seen));
   outcome.host = seen.host;
@@ -195,28 +196,29 @@ Result<void> transferLocked(Operation& operation, const DataRequest& request, Di
       CCTL_TRY(outcome.skipped, whyNotNew(operation, request, where));
       if (!outcome.skipped.empty()) return ChangeEnd();
     }
+    CCTL_TRY(const DataChange data, lockGuests(operation, {where}, action, request.lock_wait));
     CCTL_TRY(const auto host, copyConnection(operation, where.host));
-    CCTL_CHECK(transfer(Effects(operation, lease), *host, [&](const auto& paused) {
-      return whilePaused(operation, lease, where, paused, outcome);
-    }));
-    if (const Result<void> started =
-            imports ? startIfMissing(operation, lease, where) : Result<void>();
-        !started)
-      outcome.error = {Code::kPartial,
-                       fmt::format("{} was not started: {}", request.id, started.error().message)};
-    if (!outcome.error)
-      if (const Result<void> brought = bringGuestsAlong(operation, request.id.service); !brought)
-        outcome.error = brought.error();
+    const Pause pause = [&](const std::function<Result<void>()>& paused) -> Result<void> {
+      const auto change_owner = [&]() -> Result<void> {
+        CCTL_CHECK(whilePaused(operation, lease, where, paused, outcome));
+        if (const Result<void> started =
+                imports ? startIfMissing(operation, lease, where) : Result<void>();
+            !started)
+          outcome.error = {Code::kPartial, fmt::format("{} was not started: {}", request.id,
+                                                       started.error().message)};
+        return {};
+      };
+      CCTL_TRY(const std::optional<Error> guests_down, changeData(operation, data, change_owner));
+      if (guests_down) outcome.error = withGuestsDown(outcome.error, *guests_down);
+      return {};
+    };
+    CCTL_CHECK(transfer(Effects(operation, lease), *host, pause));
     return ChangeEnd::of(outcome.error);
   };
-  CCTL_TRY(outcome.propagation, runChange(operation,
-                                          {imports ? "import" : "export",
-                                           {request.id.service},
-                                           request.lock_wait,
-                                           "",
-                                           false,
-                                           {seen.host}},
-                                          work));
+  CCTL_TRY(
+      outcome.propagation,
+      runChange(operation,
+                {action, {request.id.service}, request.lock_wait, "", false, {seen.host}}, work));
   return {};
 }
 

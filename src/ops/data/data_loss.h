@@ -1,0 +1,19 @@
+// The one form of "refuse, unless --without-data". Pure.
+#pragma once
+
+#include <string>
+
+#include "base/result.h"
+
+namespace cctl::ops {
+
+struct DataLoss {
+  std::string finding;  // a fact, as "blog/0 would move without its files"
+  std::string advice;   // how to keep the data
+  Code code = Code::kRefused;
+};
+
+// The refusal, or with `without_data` the warning that names what the option accepts.
+[[nodiscard]] Result<std::string> acceptDataLoss(const DataLoss& loss, bool without_data);
+
+}  // namespace cctl::ops

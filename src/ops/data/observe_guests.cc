@@ -1,0 +1,84 @@
+#include "ops/data/observe_guests.h"
+
+#include <string>
+#include <vector>
+
+#include "ops/artifacts/host_check.h"
+#include "ops/artifacts/release_source.h"
+#include "ops/artifacts/stage.h"
+#include "ops/core/findings.h"
+#include "ops/core/render_context.h"
+#include "ops/data/guests.h"
+#include "ops/engine/deployed.h"
+#include "ops/engine/port_holders.h"
+#include "ops/plan/targets.h"
+
+namespace cctl::ops {
+namespace {
+
+// A deploy finds this out by starting the program, but a move could not be undone by then.
+Result<void> checkProgramOfHost(Operation& operation, HostConnection& host,
+                                const Manifest& manifest) {
+  if (manifest.container) return {};
+  const std::string& program = manifest.run.front().text;
+  if (!program.starts_with('/') || program.find("{{") != std::string::npos) return {};
+  CCTL_TRY(const auto probed, askFacts(host, {program}, operation.cancel));
+  if (!probed.facts.interpreters || probed.facts.interpreters->contains(program)) return {};
+  return fail(Code::kRefused, "the host has no program {}", program);
+}
+
+Result<void> checkGuestFits(Operation& operation, const Desired& desired,
+                            const Placement& arriving) {
+  const Placed& first = arriving.front();
+  const ServiceName& guest = first.instance.service;
+  CCTL_TRY(HostConnection * host, operation.fleet.await(first.host));
+  CCTL_TRY(const RunSetting setting,
+           deployedSetting(operation, guest, targetOf(desired, first.instance.index)));
+  const Manifest& manifest = *setting.manifest;
+  if (!host->bare && !host->asleep)
+    CCTL_CHECK(checkFeatures(*host, featuresOf(*setting.inventory, manifest)));
+  CCTL_TRY(const ReleaseSource release,
+           bringRelease(operation, guest, setting.version, true, FetchFiles::kWhenNeeded));
+  const std::string spec = setting.spec();
+  const Staging staging{
+      .release = release, .manifest = manifest, .spec = spec, .has_new_hosts = true};
+  CCTL_TRY(const auto whole, downloadIfNeeded(operation, staging, {host}, true));
+  CCTL_CHECK(checkHostsFit(operation, (whole ? *whole : release).info, manifest, {host}));
+  CCTL_CHECK(checkProgramOfHost(operation, *host, manifest));
+  CCTL_TRY(const TakenPorts taken,
+           findTakenPorts(operation, manifest, planOf({StartStep{arriving}})));
+  if (!taken.empty()) return fail(taken.begin()->second);
+  CCTL_CHECK(withDeployedContext(operation, setting, arriving));
+  return {};
+}
+
+}  // namespace
+
+Result<void> checkGuestsFit(Operation& caller, const Placed& owner,
+                            const std::set<ServiceName>& except) {
+  Operation operation = caller;  // it caches the manifests, which this command may still change
+  CCTL_TRY(const auto all, readAllDesired(operation.registers));
+  Findings findings;
+  for (const ServiceName& guest : guestsOf(all, owner.instance.service)) {
+    const Desired& desired = all.at(guest);
+    Placement arriving;
+    for (const Placed& one : placementOf(guest, desired))
+      if (one.host != owner.host && !desired.held.contains(one.instance.index))
+        arriving.push_back({one.instance, owner.host});
+    if (arriving.empty() || except.contains(guest) || desired.spec_digest.empty() ||
+        !operation.inventory().hasService(guest))
+      continue;
+    const Result<void> fits = checkGuestFits(operation, desired, arriving);
+    if (fits) continue;
+    const Code code = fits.error().code;
+    if (code == Code::kCancelled || code == Code::kNoQuorum || code == Code::kUnreachable)
+      return fail(fits.error());
+    findings.add(fail(Code::kRefused,
+                      "nothing was changed: {0} uses the data of {1}, and cannot follow it to {2}: "
+                      "{3}\nrepair that, or go on without it after 'clusterctl stop {0}'",
+                      guest, owner.instance, owner.host, fits.error().message));
+  }
+  return findings.result();
+}
+
+}  // namespace cctl::ops

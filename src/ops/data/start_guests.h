@@ -1,0 +1,15 @@
+// Brings the guests of a service back to work after its data was moved, replaced or copied.
+#pragma once
+
+#include <set>
+
+#include "ops/core/operation.h"
+
+namespace cctl::ops {
+
+// Repairs each guest as `sync` would, so this also completes an interrupted change of the data.
+// kPartial if one is not at work afterwards.
+[[nodiscard]] Result<void> startGuests(Operation& caller, const ServiceName& owner,
+                                       const std::set<ServiceName>& except = {});
+
+}  // namespace cctl::ops
