@@ -3,6 +3,7 @@
 #include <string>
 #include <vector>
 
+#include "model/core/data_path.h"
 #include "ops/artifacts/host_check.h"
 #include "ops/artifacts/release_source.h"
 #include "ops/artifacts/stage.h"
@@ -27,6 +28,16 @@ Result<void> checkProgramOfHost(Operation& operation, HostConnection& host,
   return fail(Code::kRefused, "the host has no program {}", program);
 }
 
+// The paths in its owner's data arrive only with the move.
+Manifest withoutMountsOfData(Manifest guest, const std::string& root) {
+  if (guest.container)
+    std::erase_if(guest.container->mounts, [&](const HostMount& mount) {
+      const std::optional<DataPath> path = parseDataPath(root, mount.host);
+      return path && path->owner.service == guest.data_of;
+    });
+  return guest;
+}
+
 Result<void> checkGuestFits(Operation& operation, const Desired& desired,
                             const Placement& arriving) {
   const Placed& first = arriving.front();
@@ -43,7 +54,8 @@ Result<void> checkGuestFits(Operation& operation, const Desired& desired,
   const Staging staging{
       .release = release, .manifest = manifest, .spec = spec, .has_new_hosts = true};
   CCTL_TRY(const auto whole, downloadIfNeeded(operation, staging, {host}, true));
-  CCTL_CHECK(checkHostsFit(operation, (whole ? *whole : release).info, manifest, {host}));
+  CCTL_CHECK(checkHostsFit(operation, (whole ? *whole : release).info,
+                           withoutMountsOfData(manifest, host->root), {host}));
   CCTL_CHECK(checkProgramOfHost(operation, *host, manifest));
   CCTL_TRY(const TakenPorts taken,
            findTakenPorts(operation, manifest, planOf({StartStep{arriving}})));

@@ -427,8 +427,10 @@ std::vector<protocol::InstanceStatus> Supervisor::status(const std::string& serv
           is_current ? generations_->load(id).value_or(nullptr) : generations_->find(id);
       if (!loaded || (!is_current && loaded->state().phase == Phase::kStopped)) continue;
       protocol::InstanceStatus& status = found.emplace_back(statusIn(instance, *loaded));
-      if (loaded->isParked() && !loaded->isPaused())
-        status.note = guests_->whyClosed(loaded->spec());
+      // A guest waits if a command has stopped it for its owner.
+      if ((loaded->isParked() && !loaded->isPaused()) || (status.waits && !status.data_of.empty()))
+        if (std::string why = guests_->whyClosed(loaded->spec()); !why.empty())
+          status.note = std::move(why);
       if (status.pid != 0) status.network_problem = loaded->tree().networkProblem();
       if (platform_.add_address) platform_.add_address(loaded->spec(), status);
       if (!instance.held) status.blocked = platform_.blocked(status.service);

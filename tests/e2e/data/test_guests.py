@@ -78,7 +78,8 @@ class Guests(WithGuest):
         guest = self.guest(notes)
         self.c.run_faulty(1, "kill", "migrate", "moved/0", "--to", "host3", name="bring guest")
         self.power_cycle(2)
-        wait_for(lambda: "has left this host" in self.c.text("status", guest, check=None), what="the guest's wait")
+        # The power may fail before the host has recorded the owner's removal, so either reason can follow.
+        wait_for(lambda: "waits for the data of moved/0" in self.c.text("status", guest, check=None), what="its wait")
         self.assertFalse(self.c.instances(guest, check=None)[f"{guest}/0"]["pid"])
         self.c.run("sync")
         notes.host = 3
