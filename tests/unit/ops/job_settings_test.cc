@@ -142,7 +142,7 @@ TEST_CASE("job settings: those of a failed job never reach the old code") {
     INFO(outcome.text());
     REQUIRE(outcome.error);
     CHECK(outcome.error->code == Code::kStalePlan);
-    CHECK(outcome.error->message.find("your edits of " + name + " belong") != std::string::npos);
+    CHECK(outcome.error->message.find("the edits of " + name + " belong") != std::string::npos);
     CHECK(team.running() == "1 old");
   };
   for (const bool is_installed : {true, false}) {
