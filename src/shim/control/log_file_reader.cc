@@ -1,5 +1,6 @@
 #include "shim/control/log_file_reader.h"
 
+#include <fcntl.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -18,6 +19,13 @@ std::string joinedLines(const auto& lines) {
   return text;
 }
 
+std::string bytesOfLogFile(const Fd& file, uint64_t offset, size_t limit) {
+  std::string bytes(limit, '\0');
+  const ssize_t got = ::pread(file.get(), bytes.data(), limit, static_cast<off_t>(offset));
+  bytes.resize(static_cast<size_t>(std::max<ssize_t>(got, 0)));
+  return bytes;
+}
+
 }  // namespace
 
 LogFileReader::LogFileReader(FoundLogFile found, const protocol::LogFilesRequest& request,
@@ -34,11 +42,12 @@ LogFileReader::LogFileReader(FoundLogFile found, const protocol::LogFilesRequest
   const std::string tail = readUpTo(first_size_ - head_.size(), kLogFileSample);
   if (name_.ends_with(".gz") || head_.starts_with("\x1f\x8b")) {
     // One that appears later has only lines that were read before their rotation.
-    if (!from && archive_.emplace().open(std::move(file_))) stage_ = Stage::kExisting;
-    file_.reset();
+    if (!from && archive_.emplace().open(Fd(::fcntl(file_.get(), F_DUPFD_CLOEXEC, 0))))
+      stage_ = Stage::kExisting;
+    is_plain_text_ = false;
   } else if (head_.find('\0') != std::string::npos && tail.find('\0') != std::string::npos) {
     problem_ = "skipped: it is a binary file";
-    file_.reset();
+    is_plain_text_ = false;
   } else if (from) {
     offset_ = *from;
   } else if (request.grep.empty() || wanted_ == 0) {
@@ -98,19 +107,32 @@ void LogFileReader::hold(std::vector<std::string> lines) {
 
 std::string LogFileReader::readAppended() {
   is_at_end_ = true;
-  if (!file_) return {};
+  if (!is_plain_text_) return {};
   std::string lines;
   std::string head = readUpTo(0, kLogFileSample);
   if (!head.starts_with(head_) || (offset_ > 0 && readUpTo(offset_ - 1, 1).empty())) {
     lines = finish();
     offset_ = 0;
+    mark_at_truncation_ = std::exchange(mark_, {});
   }
   head_ = std::move(head);
   std::string bytes = readUpTo(offset_, kLogFileStep);
   offset_ += bytes.size();
   is_at_end_ = bytes.empty();
+  if (mark_.offset != offset_) {
+    const size_t size = std::min<uint64_t>(offset_, kLogFileSample);
+    mark_ = {offset_, readUpTo(offset_ - size, size)};
+  }
   std::erase(bytes, '\0');  // a program without O_APPEND leaves a hole after a truncation
   return lines + joinedLines(filter_.feed(bytes, {}));
+}
+
+std::optional<uint64_t> LogFileReader::offsetInCopy(const FoundLogFile& other) const {
+  for (const auto& [offset, before] : {mark_, mark_at_truncation_})
+    if (!before.empty() &&
+        bytesOfLogFile(other.file, offset - before.size(), before.size()) == before)
+      return offset;
+  return std::nullopt;
 }
 
 std::string LogFileReader::finish() {
@@ -125,10 +147,7 @@ protocol::LogFilePart LogFileReader::takePart() {
 }
 
 std::string LogFileReader::readUpTo(uint64_t offset, size_t limit) const {
-  std::string bytes(limit, '\0');
-  const ssize_t got = ::pread(file_.get(), bytes.data(), limit, static_cast<off_t>(offset));
-  bytes.resize(static_cast<size_t>(std::max<ssize_t>(got, 0)));
-  return bytes;
+  return bytesOfLogFile(file_, offset, limit);
 }
 
 }  // namespace cctl::shim

@@ -29,11 +29,20 @@ class LogFileReader {
   // Its name and position, and a problem that has not been reported yet.
   protocol::LogFilePart takePart();
 
+  // If `other` is a copy of this file, as `copytruncate` makes it: how much of it was read here.
+  std::optional<uint64_t> offsetInCopy(const FoundLogFile& other) const;
+
   uint64_t inode() const { return inode_; }
   void rename(std::string name) { name_ = std::move(name); }
 
  private:
   enum class Stage { kSeeking, kExisting, kAppended };
+
+  // Where the reading had come to, with the bytes before that place.
+  struct Mark {
+    uint64_t offset = 0;
+    std::string before;
+  };
 
   void seekBack();
   std::string readExisting();
@@ -46,13 +55,16 @@ class LogFileReader {
   std::string name_;
   const uint64_t inode_;
   const uint64_t first_size_;
-  Fd file_;  // invalid if it is binary, or `archive_` has it
+  const Fd file_;  // stays open, so that no new file gets its inode
+  bool is_plain_text_ = true;
   std::optional<ArchiveReader> archive_;
   LogFilter filter_;
   Stage stage_ = Stage::kAppended;
   uint64_t offset_ = 0;
   size_t newlines_ = 0;  // that the backward search has passed
   std::string head_;     // its first bytes, which change if it is truncated and grows again
+  Mark mark_;
+  Mark mark_at_truncation_;
   std::deque<std::string> held_;
   size_t held_bytes_ = 0;
   std::string problem_;

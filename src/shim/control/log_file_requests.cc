@@ -65,6 +65,8 @@ class LogFilesStream final : public Request {
     }
     std::optional<uint64_t> from;
     if (!is_first_scan_ || !request_.from.empty()) from = 0;
+    for (const Tracked& known : files_)
+      if (const auto offset = known.reader.offsetInCopy(found)) from = offset;
     for (const protocol::LogFilePart& part : request_.from)
       if (is_first_scan_ && part.inode == inode) from = part.offset;
     if (files_.size() >= 2 * LogDirectory::kMostFiles)

@@ -252,6 +252,30 @@ class LogFilesTest(CrashCase):
             file.write("resumed\n")
         expect("resumed")
 
+    def test_following_a_wildcard_repeats_no_copy_and_misses_no_file_after_an_archive(self):
+        logs = self.logs_of("rotates")
+        log, archive = logs / "app.log", logs / "app.log.2.gz"
+        log.write_text("first\n")
+        archive.write_bytes(gzip.compress(b"old\n"))
+        followed = Followed(self.c, "logs", "rotates", "--file", "app.log*", "-f")
+        self.addCleanup(followed.end)
+
+        def write(line, mode):
+            with open(log, mode) as file:
+                print(line, file=file)
+            wait_for(lambda: any(one.endswith(line) for one in followed.lines), what=line)
+
+        wait_for(lambda: len(followed.lines) == 2, what="the lines of both files")
+        write("second", "a")
+        (logs / "copy").write_bytes(log.read_bytes())
+        (logs / "copy").rename(logs / "app.log.1")
+        write("after the truncation", "w")
+        log.rename(logs / "app.log.0")
+        archive.unlink()
+        write("in a new file", "w")
+        write("last", "a")
+        self.assertEqual(len(followed.lines), 6, followed.lines)
+
 
 class AlertLinesTest(FailureCase):
     HOSTS = 1
