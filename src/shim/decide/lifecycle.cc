@@ -20,6 +20,7 @@ using protocol::RestartWhen;
 
 constexpr Millis kClearWithin{2'000};  // what survives SIGKILL for this long hangs in the kernel
 constexpr Millis kAbortWithin{5'000};  // for a handler of SIGABRT, such as one that prints a trace
+constexpr char kStoppedForLiveness[] = "its liveness check failed: ";
 constexpr Millis kDumpWithin{300'000};
 constexpr Millis kDumpPoll{1'000};
 constexpr Millis kLeastWaitAfterAdoption{1'000};
@@ -201,8 +202,8 @@ class LifecycleStep {
     journal(EventKind::kUnhealthy, seen.answer);
     if (spec_.restart.when == RestartWhen::kNever) return enter(Phase::kUnhealthy);
     countReadyTime();
-    attempt_.is_hung = spec_.limit_core.value_or(0) > 0 && !spec_.container;
-    stopForFault("its liveness check failed: " + seen.answer);
+    attempt_.is_hung = spec_.limit_core.value_or(0) > 0 && !spec_.container && !repeatsHang();
+    stopForFault(kStoppedForLiveness + seen.answer);
     attempt_.problem = "unhealthy: " + seen.answer;
   }
 
@@ -298,6 +299,12 @@ class LifecycleStep {
   }
 
   // ---- Cores ----
+
+  // A series of hangs leaves one core, so that it does not displace the cores of crashes.
+  bool repeatsHang() const {
+    return state_.last_exit && state_.last_exit->stopped_for.starts_with(kStoppedForLiveness) &&
+           in_.now - attempt_.ready_at < protocol::CrashSeries::kStableAfter;
+  }
 
   void abortMain() {
     journal(EventKind::kStop, "sent SIGABRT, so that the hang leaves a core");

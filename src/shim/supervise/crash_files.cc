@@ -277,6 +277,7 @@ std::string collectCrashReport(const std::string& root, const CrashedProcess& pr
                                EventLoop* loop) {
   std::set<std::string> dirs = workingDirsOf(root, process);
   dirs.insert(kJvmFallbackDir);
+  dirs.insert(paths::logDir(root, process.ref.service, process.ref.index));
   for (const std::string& dir : dirs) {
     const auto found = openCrashFile(dir, protocol::jvmReportName(process.pid));
     if (found && found->info.st_uid == uidOfInstance(root, process.ref) &&

@@ -96,6 +96,14 @@ class CoreTest(CrashCase):
             self.assertNotIn("truncated", self.await_files(name)[0])
         wait_for(lambda: not self.c.bed.exec(1, "find", "/srv/app", "/dev/shm/app", "-type", "f").stdout)
 
+    def test_a_crash_report_is_also_found_in_the_log_directory(self):
+        script = '#!/bin/sh\necho fatal >"$1/hs_err_pid$$.log"; echo up; exec sleep 999\n'
+        self.service("redirects", {"bin/run": script}, run='[bin/run, "{{log_dir}}"]', limit=0)
+        self.await_output("redirects", "up")
+        pid = self.pids("redirects")["redirects/0"]
+        self.c.run("signal", "ABRT", "redirects")
+        self.assertEqual(self.await_files("redirects", key="crash_reports")[0]["pid"], pid)
+
     def test_a_deploy_warns_if_the_kernel_cannot_write_a_core(self):
         done = self.service("shipped", {"bin/run": SLEEPS}, "workdir: release\n")
         self.assertRegex(done.stderr, "warning.*core: the kernel cannot write one to /opt/.*/shipped/1")

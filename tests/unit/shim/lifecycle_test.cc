@@ -188,6 +188,15 @@ TEST_CASE("lifecycle: a hang leaves a core, and a dump may finish") {
     one.send(on::MainEnded{});
     CHECK(std::get<act::Clear>(one.last.actions.at(0)).signal == SIGTERM);
   }
+  SUBCASE("a series of hangs leaves one core") {
+    one.signals.handles_stop_signal = false;
+    CHECK(signalAfter(on::Unhealthy{"500"}) == SIGABRT);
+    one.sendAll({on::MainEnded{}, on::Exited{exitWith(1)}});
+    if (one.phase() == Phase::kBackoff) one.send(on::Deadline{});
+    one.sendAll({on::Prepared{}, on::Spawned{kSomeProcess}, on::Healthy{}});
+    REQUIRE(one.phase() == Phase::kReady);
+    CHECK(signalAfter(on::Unhealthy{"500"}) == SIGTERM);
+  }
   SUBCASE("no SIGABRT without cores") {
     spec.limit_core = 0;
     one.signals.handles_stop_signal = false;
