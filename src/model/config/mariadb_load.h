@@ -3,6 +3,7 @@
 //
 // - A row can take twice its size in a dump, so the largest packets are allowed. The server is
 //   restarted after the load, which resets that.
+// - The dump's table locks are left out, because they do not cover a table's sequences.
 // - The first start's accounts keep today's passwords and global privileges.
 // - An error can quote a statement or a value. So only its first line is shown, and only up to the
 //   first quotation mark, unless that kind of error quotes nothing but names.
@@ -10,6 +11,7 @@
 // With the dump of another service (kLoadOfOtherService), the first start's accounts also keep
 // their rights on databases. If the dump has one application database and lacks this server's, its
 // content and its grants move there. MariaDB cannot rename a database, so that takes a second load.
+// The other service's accounts then lose their passwords.
 #pragma once
 
 namespace cctl {
@@ -24,9 +26,10 @@ of_application() { sed -E '/^(mysql|sys|information_schema|performance_schema|#m
 literal() { printf "convert(x'%s' using utf8mb4)" "$(printf %s "$1" | od -An -v -tx1 | tr -d ' \n')"; }
 identifier() { printf '`%s`' "$(printf %s "$1" | sed 's/`/``/g')"; }
 load() {
-  said=$(mariadb "$@" --loose-skip-print-query-on-error -Nr 2>&1) && printf '%s\n' "$said" && return
+  said=$({ sed '/^LOCK TABLES `.*` WRITE;$/d' || printf '\nDELIMITER ;\nsed has failed;\n'; } |
+    mariadb "$@" --loose-skip-print-query-on-error -Nr 2>&1) && printf '%s\n' "$said" && return
   printf '%s\n' "$said" | sed -nE "/^ERROR/{
-    /^ERROR (1044|1045|1049|1115|1146|1273|1286|1449|200[0-9]) /!s/['\"].*/.../;p;q;}" >&2
+    /^ERROR (1044|1045|1049|1100|1115|1146|1273|1286|1449|200[0-9]) /!s/['\"].*/.../;p;q;}" >&2
   return 1
 }
 query() { mariadb "$@" --default-character-set=utf8mb4 -Nr </dev/null; }
@@ -39,6 +42,8 @@ if [ "$0" != refresh ]; then
   with_accounts | load "$@" >/dev/null
   exit
 fi
+account="HEX(CONCAT(user, '@', host))"
+own_accounts=$(query "$@" -e "SELECT GROUP_CONCAT(QUOTE($account)) FROM mysql.global_priv")
 own=$(query "$@" -e 'SHOW DATABASES')
 own=$(printf '%s\n' "$own" | of_application)
 target=${MARIADB_DATABASE:-$MYSQL_DATABASE}
@@ -55,8 +60,14 @@ if [ -n "$loaded" ] && [ -n "$target" ] && [ "$loaded" != "$target" ]; then
   {
     printf 'SET NAMES utf8mb4; DROP DATABASE IF EXISTS %s; CREATE DATABASE %s COLLATE %s;\nUSE %s;\n' \
       "$new" "$new" "$collation" "$new"
-    mariadb-dump "$@" --single-transaction --routines --events -- "$loaded" </dev/null ||
-      printf '\nDELIMITER ;\nthe dump has failed;\n'
+    {
+      mariadb-dump "$@" --single-transaction --routines --events -- "$loaded" </dev/null ||
+        printf '\nDELIMITER ;\nthe dump has failed;\n'
+    } | sed -E '/^  `/s/(nextval|lastval|setval)\(`([^`]|``)*`\.`/\1(`/g' ||
+      printf '\nDELIMITER ;\nsed has failed;\n'
+    printf '%s\n' "UPDATE mysql.global_priv SET priv = JSON_REMOVE(JSON_SET(priv, '\$.plugin',
+      'mysql_native_password', '\$.authentication_string', 'invalid'), '\$.auth_or')
+      WHERE host <> '' AND $account NOT IN ($own_accounts);"
     for table in db tables_priv columns_priv procs_priv; do
       printf '%s\n' "UPDATE IGNORE mysql.$table SET db = $(literal "$target")
         WHERE BINARY REPLACE(db, x'5c', '') = $(literal "$loaded");"

@@ -14,7 +14,7 @@
 // - If the dump has one application database and lacks this server's, that one gets the name. It
 //   and its objects pass to the role for which the first start had made the database. Another
 //   ordinary role of the first start keeps its objects, if that heir is a superuser or has its own
-//   grants in the dump.
+//   grants in the dump. The other service's roles then lose their passwords.
 #pragma once
 
 namespace cctl {
@@ -88,7 +88,9 @@ if [ -n "$source" ] && has "$missing" "$target"; then
       where datname in (:'source', :'target');
     drop database if exists :\"target\";
     alter database :\"source\" rename to :\"target\";
-    alter database :\"target\" owner to :\"heir\"" >/dev/null
+    alter database :\"target\" owner to :\"heir\";
+    select format('ALTER ROLE %I PASSWORD NULL', rolname) from pg_authid where rolpassword is not null
+      and quote_ident(rolname) <> all(string_to_array(:'own_roles', chr(10))) \gexec" >/dev/null
   sql "select format('ALTER %s %s OWNER TO %I', type, identity, :'heir') from (
       select tableoid, oid, nspowner from pg_namespace where nspname !~ '^pg_'
       union all select tableoid, oid, relowner from pg_class

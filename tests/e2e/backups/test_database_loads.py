@@ -75,7 +75,8 @@ class Databases(WithRepository):
     def test_postgresql_refreshes_a_service_with_other_names(self):
         shop = self.postgres("shop", "create role web login superuser password 'production'")
         staging = self.postgres("staging", "create role web login password 'test'; alter database staging owner to web")
-        shop("create schema sales; create type sales.mood as enum ('glad');"
+        shop("create role reader login password 'production'; create schema sales;"
+             " create type sales.mood as enum ('glad');"
              "create table sales.orders (n serial, mood sales.mood); insert into sales.orders default values;"
              "create view total as select count(*) from sales.orders")
         shown = self.refresh("staging", "shop")
@@ -86,6 +87,7 @@ class Databases(WithRepository):
         theirs = shop("select rolpassword from pg_authid where rolname = 'web'")
         self.assertEqual(staging(f"select rolsuper, rolpassword = '{theirs}' from pg_authid where rolname = 'web'"),
                          "f|f")
+        self.assertEqual(staging("select rolpassword is null from pg_authid where rolname = 'reader'"), "t")
         shop("create database reports")
         self.assertIn("the snapshot has no database staging", self.refresh("staging", "shop"))
         self.assertEqual(self.inside("staging", "psql", "-At", "-d", "shop", "-c", "table total"), "1")
@@ -93,9 +95,13 @@ class Databases(WithRepository):
     def test_mariadb_with_a_large_row_and_without_a_login_by_tcp(self):
         store, trial = self.mariadb("store"), self.mariadb("trial")
         store("create table files (content longblob); insert into files values (repeat(x'00', 12000000));"
-              "create view sizes as select length(content) from files")
+              "create view sizes as select length(content) from files; create sequence numbers;"
+              "create table orders (n int default nextval(numbers)); insert into orders values ()")
         self.assertIn("database store was loaded as trial", self.refresh("trial", "store"))
         self.assertEqual(trial("select * from sizes"), "12000000")
+        self.assertEqual(trial("insert into orders values (); select count(n) from orders"), "2")
+        self.assertIn("Access denied", self.c.text("run", "--inside", "trial", "--", "mariadb", "-ustore", "-pof-store",
+                                                   "trial", "-e", "do 0", check=None))
         store("drop table files; create table people (name text check (name = '')); set check_constraint_checks = 0;"
               "drop view sizes; insert into people values ('Confidential')")
         self.c.text("data", "backup", "store")
