@@ -2,7 +2,7 @@ add_library(fmt_archive STATIC ${PROJECT_SOURCE_DIR}/cmake/fmt_archive.cc)
 target_include_directories(fmt_archive SYSTEM PUBLIC ${FMT_INCLUDE})
 target_compile_options(fmt_archive PRIVATE -w)
 
-# What clusterctl_tune is told about a layer and its unit tests.
+# These layers and their unit tests use instances/upper.h.
 foreach(LAYER ops serve cli)
   set(PART_OF_${LAYER} UPPER)
 endforeach()

@@ -54,7 +54,7 @@ def outdated_units(build: Path, targets: Sequence[str]) -> list[Unit]:
                                text=True).stdout
     outputs = set(re.findall(r"Building \w+ object (\S+)", steps))
     return [Unit(source_size(Path(entry["file"])), entry["command"]) for entry in json.loads(database.read_text())
-            if any(str(Path(entry["directory"], output).relative_to(build)) in outputs
+            if any(os.path.relpath(Path(entry["directory"], output).resolve(), build) in outputs
                    for output in re.findall(r" -o (\S+)", entry["command"]))]
 
 

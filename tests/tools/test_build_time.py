@@ -42,6 +42,8 @@ class BuildTimeTest(unittest.TestCase):
         (top / "small.c").write_text("int small;\n")
         for name in "large1", "large2":
             (top / f"{name}.c").write_text(f"int {name};" + " " * MINUTE)
+        (top / "other-disk").mkdir()
+        (top / "build").symlink_to("other-disk")
         output("cmake", "-G", "Ninja", "-B", "build/sample")
         announce = (sys.executable, TOOLS / "build_time.py", "build/sample")
         self.assertIn("Building large in build/sample. This takes about 2 minutes", output(*announce, "large"))

@@ -53,7 +53,7 @@ def _group(files: Sequence[str], key: Callable[[str], object]) -> list[list[str]
 
 
 def split(root: Path, files: Sequence[str], joined: Mapping[Path, str], output: str) -> list[list[str]]:
-    """Divides a unit that did not compile: as a build does, else by folder, by who has an error, or by file."""
+    """Divides a unit that did not compile: as a build does, else by folder, by files with errors, or by file."""
     blamed = re.findall(r"^(.*?):\d+:\d+: error: .*\[clang-diagnostic-error\]", output, re.M)
     keys: list[Callable[[str], object]] = [lambda name: joined.get((root / name).parent), os.path.dirname,
                                            lambda name: str(root / name) in blamed, str]

@@ -77,7 +77,8 @@ def _ctest_folder(build: Path, folder: Path, unit_only: bool) -> Iterable[Test]:
         labelled = rf'^set_tests_properties\((?:\[=\[)?{re.escape(name)}[\] ].*LABELS "[^"]*\bunit\b'
         if unit_only and not re.search(labelled, text, re.M):
             continue
-        targets = tuple(re.findall(rf'"{re.escape(str(build))}/([^"]+)"', arguments))
+        paths = [Path(one).resolve() for one in re.findall(r'"(/[^"]+)"', arguments)]
+        targets = tuple(str(one.relative_to(build)) for one in paths if build in one.parents)
         command = ("ctest", "--test-dir", str(folder), "--output-on-failure", "--no-tests=error", "-R",
                    f"^{re.escape(name)}$")
         yield Test(f"{build.name}/{name}", build, targets, command=command)
@@ -89,7 +90,7 @@ def select(tests: Sequence[Test], patterns: Sequence[str]) -> list[Test]:
     """The tests whose name contains a pattern; all of them if there is no pattern."""
     for pattern in patterns:
         if not any(matches(test.name, pattern) for test in tests):
-            raise UsageError(f"no test matches '{pattern}'; --list prints the names of all tests")
+            raise UsageError(f"no test matches '{pattern}'; --list '*' prints the names of all tests")
     return [test for test in tests if not patterns or any(matches(test.name, one) for one in patterns)]
 
 
