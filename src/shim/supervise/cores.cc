@@ -326,12 +326,23 @@ class Cores final : public Request, public std::enable_shared_from_this<Cores> {
       describe(ref, info, core);
       if (!core.is_report) {
         core.executable = executableOfCore(dir, core, file->get());
+        if (core.executable.empty()) core.executable = programOfVersion(ref, core.version);
         const uint64_t full_size = fullCoreSize(file->get());
         core.truncated = full_size > core.size;
         if (core.truncated) core.full_size = full_size;
       }
       cores.push_back(std::move(core));
     }
+  }
+
+  // For a core that is too short to name its program.
+  std::string programOfVersion(const protocol::InstanceRef& ref, const std::string& version) const {
+    if (const InstanceRecord* record = host_.state.find(ref))
+      for (const GenerationRecord& one : record->generations)
+        if (const auto spec = readGeneration(host_.root, ref, one.generation);
+            spec && spec->version == version)
+          return programOf(host_.root, *spec);
+    return {};
   }
 
   // From its name, then from the exit that made it.
