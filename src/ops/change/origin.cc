@@ -111,7 +111,7 @@ void recordDeployCommits(Operation& operation, const WantedService& wanted, cons
                         .settings = edit.settings,
                         .procfile = wanted.options.procfile.lines,
                         .spec = specDigest(*wanted.inventory, wanted.manifest(), wanted.version)};
-  const bool is_job = wanted.from_job || !operation.identity.ci_job.empty();
+  const bool is_job = wanted.from_job || !operation.identity.pipeline.empty();
   if (is_job && !edit.values.empty()) {
     commits.job_from = desired.version;
     commits.job_edits = digestsOfJobEdits(operation, edit.values);
