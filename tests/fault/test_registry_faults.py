@@ -200,7 +200,15 @@ class RealHistory(unittest.TestCase):
         time.sleep(faults.random.uniform(0.1, 1.0))
         first.kill()
         first.communicate()
-        cluster.run(*command)
+
+        def completes():
+            # On a busy machine, the rivals can win every ballot until the command gives up.
+            done = cluster.run(*command, check=None)
+            is_outvoted = done.returncode == 8 and "another writer was faster" in done.stderr
+            self.assertTrue(done.returncode == 0 or is_outvoted, done.stderr)
+            return not is_outvoted
+
+        wait_for(completes, 120, "the replacement")
         self.name_members(cluster, [1, 3, 4, 5, 6])
         cluster.run("sync")
         found = cluster.json("registry", "status")
