@@ -1,4 +1,4 @@
-// The one form of "refuse, unless --without-data". Pure.
+// Refuses a change that would leave files behind, unless --without-data accepts that. Pure.
 #pragma once
 
 #include <string>

@@ -6,9 +6,9 @@
 
 namespace cctl::ops {
 
-// Waits for the runs that are in progress now: of guests, and of jobs that mount the data by its
-// path. The limit is each job's `upgrade.drain` if that is set, and otherwise ten minutes. A run
-// that lasts longer causes a warning.
+// Waits until no guest has a run, and no job that mounts the data by its path. The limit is each
+// job's `upgrade.drain` if that is set, and otherwise ten minutes. A run that is still in progress
+// then causes a warning.
 [[nodiscard]] Result<void> awaitRunsOnData(Operation& operation, const Placed& data);
 
 }  // namespace cctl::ops
