@@ -68,7 +68,7 @@ std::vector<Problem> signerProblems(const Inventory& inventory) {
 
 Result<protocol::GenerationSpec> renderSample(const Inventory& inventory, const Manifest& manifest,
                                               int index, const std::string& version) {
-  const RenderInput sample = sampleInput(inventory, manifest);
+  const RenderInput sample = sampleInput(inventory, manifest, index);
   ops::HostConnection host;
   ops::GenerationRequestInput input{
       &inventory, &manifest, {manifest.service, index}, sample.version, "",

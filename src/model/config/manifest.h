@@ -7,6 +7,7 @@
 #include <cstdint>
 #include <map>
 #include <optional>
+#include <set>
 #include <string>
 #include <variant>
 #include <vector>
@@ -246,6 +247,18 @@ inline constexpr char kSystemVersion[] = "system";
 
 using Vars = std::map<std::string, Node>;
 
+// An entry of `vars_for`. Exactly one of `hosts` and `instances` is not empty.
+struct SelectedVars {
+  std::map<HostName, Location> hosts{};
+  std::set<int> instances{};
+  Vars vars{};
+  Location where{};
+
+  bool selects(const HostName& host, int index) const {
+    return hosts.contains(host) || instances.contains(index);
+  }
+};
+
 struct Manifest {
   ServiceName service;
   Place place;
@@ -267,6 +280,7 @@ struct Manifest {
   std::map<ServiceName, OnChange> on_change;
   LogLimits logs;
   Vars vars;
+  std::vector<SelectedVars> vars_for;  // they override `vars`, and later entries win
   // Names of variables and of `env` whose values nobody is to be shown.
   std::map<std::string, Location> secrets;
   SecretSources secret_sources;              // for {{secret.NAME}}; these win over the cluster's
@@ -307,6 +321,8 @@ struct Manifest {
   bool hasAutoAccount() const { return !container && user == kAutoUser; }
   // The account that its hosts must already have; empty if it needs none.
   std::string hostUser() const { return container || hasAutoAccount() ? "" : user; }
+  // Whether `vars` or any entry of `vars_for` has the variable.
+  bool setsVariable(const std::string& name) const;
   const Port* findPort(std::string_view name) const;
   bool allPortsShareable() const;
 };

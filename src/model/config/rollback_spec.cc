@@ -152,7 +152,7 @@ Result<Spec> withBackupOf(const Manifest& now, Spec then, const Json& keys) {
   for (const std::string& name : membersNamedIn(words, "port"))
     fits &= old.findPort(name) != nullptr;
   for (const std::string& name : membersNamedIn(words, "vars"))
-    fits &= old.vars.contains(name) || !now.vars.contains(name);
+    fits &= old.setsVariable(name) || !now.setsVariable(name);
   for (const std::string& name : membersNamedIn(words, "secret"))
     keepSecretSource(name, old, now, merged);
   then.manifest.backup = now.backup;  // for its repository

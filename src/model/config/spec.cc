@@ -34,14 +34,17 @@ Json manifestOf(const Manifest& manifest) {
   return Json::parse(manifest.source.canonical(), nullptr, false);
 }
 
-// Only those that decide a section: for any other, the spec and its digest do not depend on quotes.
+// Of `vars`, only those that decide a section: for any other, the spec and its digest do not depend
+// on quotes.
 VariablePaths falseVarsOf(const Manifest& manifest,
                           const std::map<std::string, Template>& templates) {
-  VariablePaths paths;
+  VariablePaths paths = falsePathsInVarsFor(manifest.source);
   const Node* vars = manifest.source.find("vars");
   if (vars == nullptr || !hasScalar(*vars, isCapitalizedFalse)) return paths;
   const Inventory empty;
   RenderInput input = sampleInput(empty, manifest);
+  input.host = HostName();  // so that no entry of `vars_for` hides a variable
+  input.index = -1;
   input.templates = &templates;
   for (const auto& [path, node] : sectionVariables(input))
     if (isCapitalizedFalse(*node)) paths.insert(path);

@@ -7,11 +7,21 @@ namespace {
 
 constexpr size_t kMostSettingNames = 12;
 
+// Each variable is one setting, "vars_for.NAME", with the entries that set it.
+void addSelectedVariables(const Json& entries, std::map<std::string, Json>& settings) {
+  for (const Json& entry : entries)
+    for (const auto& [name, value] : entry.at("vars").items())
+      settings["vars_for." + name].push_back(
+          Json::array({entry.value("hosts", Json()), entry.value("instances", Json()), value}));
+}
+
 std::map<std::string, Json> settingsByName(const Spec& spec) {
   std::map<std::string, Json> settings;
   const Json keys = Json::parse(spec.manifest.source.canonical());
   for (const auto& [key, value] : keys.items()) {
-    if (!value.is_object() || value.empty())
+    if (key == "vars_for")
+      addSelectedVariables(value, settings);
+    else if (!value.is_object() || value.empty())
       settings[key] = value;
     else
       for (const auto& [inner, part] : value.items())

@@ -1,9 +1,8 @@
 #include "model/core/output_mask.h"
 
 #include <algorithm>
-#include <nlohmann/json.hpp>
 
-#include "base/url.h"
+#include "base/escape.h"
 #include "model/core/secrets.h"
 
 namespace cctl {
@@ -22,10 +21,10 @@ std::vector<std::string> valueAndItsLines(const std::string& value) {
   return parts;
 }
 
-std::string jsonEscaped(const std::string& text, bool only_ascii, std::string_view also) {
-  const std::string quoted = Json(text).dump(-1, ' ', only_ascii, Json::error_handler_t::replace);
+// Some JSON writers escape more characters than they must.
+std::string alsoEscaped(const std::string& json, std::string_view also) {
   std::string escaped;
-  for (const char c : std::string_view(quoted).substr(1, quoted.size() - 2)) {
+  for (const char c : json) {
     if (also.find(c) == std::string_view::npos)
       escaped += c;
     else
@@ -35,12 +34,11 @@ std::string jsonEscaped(const std::string& text, bool only_ascii, std::string_vi
 }
 
 std::vector<std::string> encodingsOf(const std::string& text) {
-  return {text,
-          percentEncoded(text),
-          jsonEscaped(text, false, ""),
-          jsonEscaped(text, true, ""),      // Python
-          jsonEscaped(text, false, "<>&"),  // Go, Rails
-          jsonEscaped(text, true, "/")};    // PHP
+  std::vector<std::string> forms = withFilteredForms({text});
+  forms.push_back(jsonEscaped(text, true));                    // Python
+  forms.push_back(alsoEscaped(jsonEscaped(text), "<>&"));      // Go, Rails
+  forms.push_back(alsoEscaped(jsonEscaped(text, true), "/"));  // PHP
+  return forms;
 }
 
 Replacer::Labels formsToMask(const std::vector<std::string>& values, size_t longest_text) {

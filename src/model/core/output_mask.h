@@ -9,7 +9,7 @@
 
 namespace cctl {
 
-// Finds each value and each of its lines, also URL-encoded or quoted for JSON, and a start of one
+// Finds each value and each of its lines, also escaped for a URL, XML or JSON, and a start of one
 // that the end of the text cuts off.
 class OutputMask {
  public:

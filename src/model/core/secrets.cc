@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <nlohmann/json.hpp>
 
+#include "base/escape.h"
 #include "base/url.h"
 #include "model/core/replacer.h"
 
@@ -36,11 +37,17 @@ void addSecretValues(const Json& value, std::vector<std::string>& values) {
     addSecretText(value.dump(), values);
 }
 
+std::vector<std::string> withFilteredForms(std::vector<std::string> values) {
+  for (size_t i = 0, count = values.size(); i < count; ++i)
+    for (const std::string& form :
+         {percentEncoded(values[i]), xmlEscaped(values[i]), jsonEscaped(values[i])})
+      if (form != values[i]) values.push_back(form);
+  return values;
+}
+
 std::vector<std::string> secretsFoundIn(const std::vector<std::string_view>& texts,
                                         std::vector<std::string> values) {
-  for (size_t i = 0, count = values.size(); i < count; ++i)
-    if (std::string encoded = percentEncoded(values[i]); encoded != values[i])
-      values.push_back(std::move(encoded));
+  values = withFilteredForms(std::move(values));
   std::erase_if(values, [&](const std::string& value) {
     return std::none_of(texts.begin(), texts.end(), [&](std::string_view text) {
       return text.find(value) != std::string_view::npos;

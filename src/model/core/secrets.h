@@ -19,7 +19,10 @@ void addSecretValues(const Node& value, std::vector<std::string>& values);
 // The same of JSON.
 void addSecretValues(const Json& value, std::vector<std::string>& values);
 
-// Those of `values`, and of their URL-encoded forms, that occur in any of the texts.
+// Adds what each filter of a template makes of each value.
+std::vector<std::string> withFilteredForms(std::vector<std::string> values);
+
+// Those of `values`, and of their filtered forms, that occur in any of the texts.
 std::vector<std::string> secretsFoundIn(const std::vector<std::string_view>& texts,
                                         std::vector<std::string> values);
 

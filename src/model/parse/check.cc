@@ -11,14 +11,15 @@
 #include "model/core/schedule.h"
 #include "model/core/secrets.h"
 #include "model/core/utf8.h"
+#include "model/parse/check_templates.h"
 #include "model/parse/read_backup.h"
 #include "model/parse/read_guests.h"
 #include "model/parse/read_ingress.h"
 #include "model/parse/read_links.h"
+#include "model/parse/read_vars_for.h"
 #include "model/parse/read_views.h"
 #include "model/parse/reader.h"
 #include "model/plan/placement.h"
-#include "model/render/render.h"
 #include "model/render/shadowed.h"
 
 namespace cctl {
@@ -47,32 +48,6 @@ std::vector<std::string> keysOf(const Map& map) {
   return keys;
 }
 
-// What of a value matters to the names in a template, and not what it is.
-std::string shapeOf(const Node& node) {
-  if (node.isSequence()) return node.items().empty() ? "[]" : "[" + shapeOf(node.items()[0]) + "]";
-  if (!node.isMap()) return "s";
-  std::string shape = "{";
-  for (const Node::Member& member : node.members())
-    shape += member.key + ":" + shapeOf(member.value) + ",";
-  return shape + "}";
-}
-
-std::string shapeOfHost(const Inventory& inventory, const HostName& name) {
-  const Host& host = inventory.hosts.at(name);
-  std::string shape;
-  for (const auto& [label, value] : host.labels) shape += label + ",";
-  for (const std::string& group : host.groups)
-    if (inventory.group_vars.count(group) != 0) shape += ";" + group;
-  for (const auto& [var, value] : host.vars) shape += ";" + var + "=" + shapeOf(value);
-  return shape;
-}
-
-// A problem, and the hosts on which it shows.
-struct Failure {
-  std::string hint;
-  std::vector<std::string> hosts;
-};
-
 using Variables = std::map<std::string, std::vector<const Node*>>;
 
 // Every value of every variable: of cluster, groups, hosts, and of one service or all.
@@ -84,8 +59,11 @@ Variables variablesOf(const Inventory& inventory, const Manifest* only) {
   add(inventory.vars);
   for (const auto& [group, vars] : inventory.group_vars) add(vars);
   for (const auto& [host, value] : inventory.hosts) add(value.vars);
-  for (const auto& [service, manifest] : inventory.services)
-    if (only == nullptr || only == &manifest) add(manifest.vars);
+  for (const auto& [service, manifest] : inventory.services) {
+    if (only != nullptr && only != &manifest) continue;
+    add(manifest.vars);
+    for (const SelectedVars& entry : manifest.vars_for) add(entry.vars);
+  }
   return variables;
 }
 
@@ -119,13 +97,6 @@ void checkSecretVariables(const std::map<std::string, Location>& secrets,
   }
 }
 
-// YAML 1.1 and many people read these as false, but in a section they are texts and so true.
-bool looksFalse(const Node& node) {
-  constexpr std::string_view kWords[] = {"no", "No", "NO", "off", "Off", "OFF", "0"};
-  return !node.quoted() &&
-         std::find(std::begin(kWords), std::end(kWords), node.text()) != std::end(kWords);
-}
-
 // The NAME of the first ${NAME} or ${NAME:-default}; empty if there is none.
 std::string shellVariableIn(const std::string& text) {
   for (size_t at = text.find("${"); at != std::string::npos; at = text.find("${", at + 2)) {
@@ -157,8 +128,9 @@ class ServiceChecker {
     checkPorts();
     checkSecrets();
     checkEnvironment();
-    checkNames();
-    checkSectionValues();
+    checkVarsFor(inventory_, manifest_, problems_, warnings_);
+    checkTemplateNames(inventory_, manifest_, problems_);
+    checkSectionValues(inventory_, manifest_, warnings_);
     checkServiceLimits(inventory_, manifest_, problems_);
   }
 
@@ -268,73 +240,6 @@ class ServiceChecker {
         checkSecretLength(name, env->second.text, env->second.where, problems_);
   }
 
-  // The hosts that matter, by what names they define.
-  std::map<std::string, std::vector<std::string>> shapesOf(const std::vector<HostName>& hosts) {
-    std::map<std::string, std::vector<std::string>> shapes;
-    for (const HostName& host : hosts)
-      if (inventory_.findHost(host) != nullptr)
-        shapes[shapeOfHost(inventory_, host)].push_back(host.str());
-    return shapes;
-  }
-
-  // One host of each shape is looked at; what fails on some only is said with their names. With
-  // no host to run on (reported elsewhere), what fails on every host is still worth saying.
-  void checkNames() {
-    auto shapes = shapesOf(eligibleHosts(inventory_, manifest_));
-    const bool nowhere = shapes.empty();
-    if (nowhere) shapes = shapesOf(inventory_.host_order);
-    std::map<std::pair<Location, std::string>, Failure> failures;
-    size_t all = 0;
-    for (const auto& [shape, hosts] : shapes) {
-      all += hosts.size();
-      for (const Problem& problem : problemsOn(HostName(hosts[0]))) {
-        Failure& failure = failures[{problem.where, problem.message}];
-        failure.hint = problem.hint;
-        failure.hosts.insert(failure.hosts.end(), hosts.begin(), hosts.end());
-      }
-    }
-    for (const auto& [what, failure] : failures) {
-      if (failure.hosts.size() == all)
-        problems_.add(what.first, what.second, failure.hint);
-      else if (!nowhere)
-        problems_.add(what.first, fmt::format("{} on {}", what.second, foldNodeSet(failure.hosts)),
-                      failure.hint);
-    }
-  }
-
-  // Hosts of one shape give the same warnings, unless a variable of their own looks false.
-  void checkSectionValues() {
-    std::set<std::pair<std::string, Location>> checked;
-    std::set<const Node*> reported;
-    RenderInput input = sampleInput(inventory_, manifest_);
-    for (const HostName& name : eligibleHosts(inventory_, manifest_)) {
-      const Host* host = inventory_.findHost(name);
-      if (host == nullptr) continue;
-      const bool own = std::any_of(host->vars.begin(), host->vars.end(), [](const auto& var) {
-        return hasScalar(var.second, looksFalse);
-      });
-      if (!checked.emplace(shapeOfHost(inventory_, name), own ? host->where : Location()).second)
-        continue;
-      input.host = name;
-      for (const auto& [path, node] : sectionVariables(input))
-        if (looksFalse(*node) && reported.insert(node).second)
-          warnings_.add(node->where(),
-                        fmt::format("vars.{} decides a template section, where {} counts as true",
-                                    path, node->text()),
-                        "write false to hide the section, or quote the value to keep it");
-    }
-  }
-
-  std::vector<Problem> problemsOn(const HostName& host) {
-    Problems problems;
-    RenderInput input = sampleInput(inventory_, manifest_);
-    input.host = host;
-    const TemplateContext scope = buildScope(input);
-    for (const TemplateText& text : templateTexts(manifest_, inventory_.templates))
-      checkTemplate(text.text, text.where, scope, problems);
-    return problems.sorted();
-  }
-
   const Inventory& inventory_;
   const Manifest& manifest_;
   const bool services_read_;
@@ -417,8 +322,10 @@ void checkInventory(const Inventory& inventory, bool services_read, Problems& pr
   checkSharedPorts(inventory, warnings);
   if (!services_read) return;
   checkUnusedTemplates(inventory, warnings);
-  for (const auto& [name, manifest] : inventory.services)
+  for (const auto& [name, manifest] : inventory.services) {
     for (Problem& one : findShadowedSettings(inventory, manifest)) warnings.add(std::move(one));
+    for (Problem& one : findShadowedHostVars(inventory, manifest)) warnings.add(std::move(one));
+  }
   checkSecretNames(inventory.secrets, keysOf(variables), "variable", "add it to vars", problems);
   checkViews(inventory, problems);
   checkBackups(inventory, problems);

@@ -40,6 +40,26 @@ void addBlockYaml(const Node& map, size_t indent, const std::string* own_file, s
   }
 }
 
+// `map` is a manifest, or an entry of its `vars_for`.
+Node withSecretsHidden(const Node& map, const Inventory& inventory, const Manifest& manifest) {
+  Node::Map keys = map.members();
+  for (Node::Member& key : keys) {
+    if (key.key == "vars_for") {
+      Node::Sequence items = key.value.items();
+      for (Node& item : items) item = withSecretsHidden(item, inventory, manifest);
+      key.value = Node(key.value.where(), std::move(items));
+    }
+    if (key.key != "vars" && key.key != "env") continue;
+    Node::Map entries = key.value.members();
+    for (Node::Member& entry : entries)
+      if (manifest.secrets.contains(entry.key) ||
+          (key.key == "vars" && inventory.secrets.contains(entry.key)))
+        entry.value = Node(entry.value.where(), Node::Scalar{"(secret)", true});
+    key.value = Node(key.value.where(), std::move(entries));
+  }
+  return {map.where(), std::move(keys)};
+}
+
 }  // namespace
 
 std::string flowYaml(const Node& node) {
@@ -60,17 +80,7 @@ std::string writeYaml(const Node& root, bool origins) {
 }
 
 Node sourceWithoutSecrets(const Inventory& inventory, const Manifest& manifest) {
-  Node::Map keys = manifest.source.members();
-  for (Node::Member& key : keys) {
-    if (key.key != "vars" && key.key != "env") continue;
-    Node::Map entries = key.value.members();
-    for (Node::Member& entry : entries)
-      if (manifest.secrets.contains(entry.key) ||
-          (key.key == "vars" && inventory.secrets.contains(entry.key)))
-        entry.value = Node(entry.value.where(), Node::Scalar{"(secret)", true});
-    key.value = Node(key.value.where(), std::move(entries));
-  }
-  return {manifest.source.where(), std::move(keys)};
+  return withSecretsHidden(manifest.source, inventory, manifest);
 }
 
 std::map<std::string, std::string> flattenInventory(const Inventory& inventory) {

@@ -15,7 +15,7 @@ std::string flowYaml(const Node& node);
 // value that comes from another file than `root` does.
 std::string writeYaml(const Node& root, bool origins = false);
 
-// The manifest's source, with "(secret)" for the `vars` and `env` entries that `secrets` lists.
+// The manifest's source, with "(secret)" for the variables and `env` entries that `secrets` lists.
 Node sourceWithoutSecrets(const Inventory& inventory, const Manifest& manifest);
 
 // A copy of the inventory in one directory, without `extends` and `overrides`: the content of

@@ -13,6 +13,7 @@
 #include "model/parse/read_limits.h"
 #include "model/parse/read_links.h"
 #include "model/parse/read_secrets.h"
+#include "model/parse/read_vars_for.h"
 #include "model/parse/read_workload.h"
 #include "model/parse/reader.h"
 #include "model/parse/schema.h"
@@ -229,6 +230,8 @@ class ManifestReader {
     readOnChange();
     readLogs();
     if (const Node* vars = map_.find("vars")) manifest_.vars = readVars(*vars, "vars", problems_);
+    if (const Node* entries = map_.find("vars_for"))
+      manifest_.vars_for = readVarsFor(*entries, problems_);
     if (const Node* secrets = map_.find("secrets"))
       readSecrets(*secrets, manifest_.secrets, manifest_.secret_sources, problems_);
     if (const Node* from = map_.find("secrets_from"))

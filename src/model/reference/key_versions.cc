@@ -31,6 +31,8 @@ struct FilterVersion {
 constexpr FilterVersion kFilterVersions[] = {
     {TagFilter::kUrlEncode, "urlencode", "0.3.0"},
     {TagFilter::kUrlHost, "urlhost", "0.4.0"},
+    {TagFilter::kXml, "filter `xml`", "0.9.0"},
+    {TagFilter::kJson, "filter `json`", "0.9.0"},
 };
 
 std::string_view manifestTextAt(const Manifest& manifest,

@@ -1994,6 +1994,72 @@ R"json({
    "type": "object",
    "additionalProperties": {}
   },
+  "vars_for": {
+   "description": "Template variables for some hosts or instances. They override `vars`, and later entries win.",
+   "type": "array",
+   "items": {
+    "type": "object",
+    "additionalProperties": false,
+    "required": [
+     "vars"
+    ],
+    "properties": {
+     "hosts": {
+      "description": "The hosts whose instances get the variables.",
+      "anyOf": [
+       {
+        "type": [
+         "string",
+         "number",
+         "boolean"
+        ]
+       },
+       {
+        "type": "array",
+        "items": {
+         "type": [
+          "string",
+          "number",
+          "boolean"
+         ]
+        }
+       }
+      ]
+     },
+     "instances": {
+      "description": "The indexes of the instances that get the variables. The first instance has index 0.",
+      "anyOf": [
+       {
+        "type": [
+         "integer",
+         "string"
+        ],
+        "minimum": 0,
+        "maximum": 999999,
+        "pattern": "^(0|[1-9][0-9]*)$"
+       },
+       {
+        "type": "array",
+        "items": {
+         "type": [
+          "integer",
+          "string"
+         ],
+         "minimum": 0,
+         "maximum": 999999,
+         "pattern": "^(0|[1-9][0-9]*)$"
+        }
+       }
+      ]
+     },
+     "vars": {
+      "description": "The variables, as in `vars`.",
+      "type": "object",
+      "additionalProperties": {}
+     }
+    }
+   }
+  },
   "secrets": {
    "description": "A map defines secrets for this service, used as `{{secret.NAME}}`. A list names variables and `env` entries whose values are hidden. The rules are those of `secrets` in `cluster.yaml`.",
    "anyOf": [

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "base/digest.h"
+#include "model/core/secrets.h"
 #include "model/render/render.h"
 
 namespace cctl {
@@ -17,11 +18,8 @@ std::optional<std::string> valueForBuild(const Inventory& inventory, const Manif
                 [](const auto& one) { return one.first != "vars" && one.first != "cluster"; });
   Problems problems;
   std::string text = renderTemplate(value.text, value.where, scope, problems);
-  const auto is_in_text = [&](const std::string& secret) {
-    return text.find(secret) != std::string::npos;
-  };
   if (!problems.empty() ||
-      std::ranges::any_of(secretVariableValues(inventory, manifest, input.host), is_in_text))
+      !secretsFoundIn({text}, secretVariableValues(inventory, manifest, input.host)).empty())
     return std::nullopt;
   return text;
 }

@@ -34,16 +34,26 @@ std::vector<const Vars*> layersOfVars(const Inventory& inventory, const Manifest
   return layers;
 }
 
-std::map<std::string, const Node*> effectiveVars(const RenderInput& input) {
-  std::map<std::string, const Node*> vars;
+using VarNodes = std::map<std::string, const Node*>;
+
+// Those of all instances on the host, before `vars_for`.
+VarNodes sharedVars(const RenderInput& input) {
+  VarNodes vars;
   for (const Vars* layer : layersOfVars(*input.inventory, *input.manifest, input.host))
     for (const auto& [name, node] : *layer) vars[name] = &node;
   return vars;
 }
 
-Object mergedVars(const RenderInput& input) {
+VarNodes withSelectedVars(VarNodes vars, const RenderInput& input) {
+  for (const SelectedVars& entry : input.manifest->vars_for)
+    if (entry.selects(input.host, input.index))
+      for (const auto& [name, node] : entry.vars) vars[name] = &node;
+  return vars;
+}
+
+Object varsObject(const VarNodes& nodes) {
   Object vars;
-  for (const auto& [name, node] : effectiveVars(input)) vars[name] = templateValueOf(*node);
+  for (const auto& [name, node] : nodes) vars[name] = templateValueOf(*node);
   return vars;
 }
 
@@ -397,7 +407,7 @@ std::vector<PeerInstance> samplePeers(const Inventory& inventory, const Manifest
 
 }  // namespace
 
-TemplateContext buildScope(const RenderInput& input) {
+TemplateContext buildSharedScope(const RenderInput& input) {
   const Host* host = input.inventory->findHost(input.host);
   const InstanceId instance{input.manifest->service, input.index};
   Object scope{
@@ -408,7 +418,7 @@ TemplateContext buildScope(const RenderInput& input) {
       {"version", input.version.str()},
       {"instance", Object{{"name", instance.text()}, {"index", std::to_string(instance.index)}}},
       {"port", portsObject(programPorts(input))},
-      {"vars", mergedVars(input)},
+      {"vars", varsObject(sharedVars(input))},
       {"services", servicesObject(input)}};
   addPaths(input, scope);
   if (!input.link_ports.empty()) scope["connect"] = linksObject(input);
@@ -420,6 +430,14 @@ TemplateContext buildScope(const RenderInput& input) {
   secrets.insert(input.secrets.begin(), input.secrets.end());
   scope["secret"] = secretScope(secrets);
   scope["peers"] = peerList(*input.manifest, peersOf(input, facts));
+  return scope;
+}
+
+TemplateContext buildScope(const RenderInput& input) {
+  TemplateContext scope = buildSharedScope(input);
+  if (Object* vars = scope.object()->at("vars").object())
+    for (const auto& [name, node] : withSelectedVars({}, input))
+      (*vars)[name] = templateValueOf(*node);
   return scope;
 }
 
@@ -453,7 +471,7 @@ std::vector<SectionVariable> sectionVariables(const RenderInput& input) {
   const TemplateUses uses = usesOf(input, scope);
   const Object& vars = *scope.object()->at("vars").object();
   std::vector<SectionVariable> found;
-  for (const auto& [name, node] : effectiveVars(input))
+  for (const auto& [name, node] : withSelectedVars(sharedVars(input), input))
     addSectionVariables(*node, vars.at(name), name, uses, found);
   return found;
 }
@@ -462,7 +480,9 @@ std::vector<SectionVariable> sectionVariables(const RenderInput& input) {
 std::vector<std::string> secretVariableValues(const Inventory& inventory, const Manifest& manifest,
                                               const HostName& host) {
   std::vector<std::string> values;
-  for (const Vars* layer : layersOfVars(inventory, manifest, host))
+  std::vector<const Vars*> layers = layersOfVars(inventory, manifest, host);
+  for (const SelectedVars& entry : manifest.vars_for) layers.push_back(&entry.vars);
+  for (const Vars* layer : layers)
     for (const auto& [name, node] : *layer)
       if (inventory.secrets.count(name) != 0 || manifest.secrets.count(name) != 0)
         addSecretValues(node, values);
@@ -484,7 +504,7 @@ std::vector<VariableSet> usedVariables(const Inventory& inventory, const Manifes
   bool uses_inventory = false;
   for (auto& [layers, hosts] : by_layers) {
     input.host = *hosts.begin();
-    const TemplateContext scope = buildScope(input);
+    const TemplateContext scope = buildSharedScope(input);
     const Json stored = storeVariables(scope.object()->at("vars"), usesOf(input, scope));
     std::vector<std::string> hidden;
     for (const auto& [name, value] : stored.at("vars").items()) {
@@ -526,12 +546,16 @@ std::string renderedDigest(const Rendered& rendered) {
   return sha256Hex(dumpJson(json));
 }
 
-RenderInput sampleInput(const Inventory& inventory, const Manifest& manifest) {
+RenderInput sampleInput(const Inventory& inventory, const Manifest& manifest, int index) {
   RenderInput input;
   input.inventory = &inventory;
   input.manifest = &manifest;
   const auto hosts = eligibleHosts(inventory, manifest);
   if (!hosts.empty()) input.host = hosts[0];
+  input.index = index;
+  if (index > 0)
+    for (const Placed& one : placeInstances(inventory, manifest).value_or(Placement()))
+      if (one.instance.index == index) input.host = one.host;
   input.host_address = sampleAddress(inventory.findHost(input.host));
   input.root = inventory.root[0] == '~' ? "/home/user" + inventory.root.substr(1) : inventory.root;
   input.version = sampleVersion(manifest);

@@ -52,11 +52,14 @@ struct RenderInput {
 
 // The names in scope of `run`, `env`, exec probes and templates (interface.md §1): cluster, root,
 // host.{name,address,labels.*}, service, version, instance.{name,index}, port.*, release_dir,
-// instance_dir, conf_dir, log_dir, data_dir, vars.* (cluster < group < host < service; of several
-// groups the last by name wins) and services.NAME, a list of {instance, index, host, address,
-// port.*, version, last}; secret.*; and peers, a list of {instance, index, host, address, port.*
-// (fixed ports only), last}; and connect.NAME.{host,port}.
+// instance_dir, conf_dir, log_dir, data_dir, vars.* (cluster < group < host < service < `vars_for`;
+// of several groups the last by name wins) and services.NAME, a list of {instance, index, host,
+// address, port.*, version, last}; secret.*; and peers, a list of {instance, index, host, address,
+// port.* (fixed ports only), last}; and connect.NAME.{host,port}.
 TemplateContext buildScope(const RenderInput& input);
+// The same without `vars_for`, so its variables are those of every instance on the host. Hosts keep
+// these for later renderings, which take `vars_for` from their spec.
+TemplateContext buildSharedScope(const RenderInput& input);
 
 // Every text of the service that is rendered: `run`, `env`, `workdir`, exec probes, hooks,
 // `check`, `reload` and config templates.
@@ -76,7 +79,7 @@ std::vector<SectionVariable> sectionVariables(const RenderInput& input);
 std::vector<std::string> secretVariableValues(const Inventory& inventory, const Manifest& manifest,
                                               const HostName& host);
 
-// Hosts on which a service's generations use the same variables.
+// Hosts on which a service's generations use the same variables, apart from `vars_for`.
 struct VariableSet {
   std::set<HostName> hosts{};
   std::string facts{};                // for RenderInput::facts
@@ -125,7 +128,7 @@ struct Rendered {
 std::string renderedDigest(const Rendered& rendered);
 
 // A scope with made-up ports, addresses, endpoints, peers and secrets, for checking before anything
-// is contacted.
-RenderInput sampleInput(const Inventory& inventory, const Manifest& manifest);
+// is contacted. Its host is the one that a first deploy on empty hosts would give that instance.
+RenderInput sampleInput(const Inventory& inventory, const Manifest& manifest, int index = 0);
 
 }  // namespace cctl

@@ -1,6 +1,7 @@
 #include "model/render/repository.h"
 
-#include "base/append.h"
+#include <algorithm>
+
 #include "model/core/primary.h"
 #include "model/core/secrets.h"
 #include "model/render/member_uses.h"
@@ -37,7 +38,10 @@ Result<Repository> renderRepository(const RepositorySettings& settings, const st
   if (!problems.empty()) return fail(toError(problems.sorted()));
   for (const std::string& name : membersNamedIn(repositoryTexts(settings), "secret"))
     if (secrets.contains(name)) repository.secrets.push_back(secrets.at(name));
-  appendTo(repository.secrets, secretsFoundIn({base}, repository.secrets));
+  std::vector<std::string_view> texts{base};
+  for (const auto& [name, value] : repository.env) texts.emplace_back(value);
+  for (const std::string& form : secretsFoundIn(texts, repository.secrets))
+    if (std::ranges::count(repository.secrets, form) == 0) repository.secrets.push_back(form);
   return repository;
 }
 

@@ -2,6 +2,9 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
+
+#include "model/core/node_set.h"
 #include "model/plan/placement.h"
 
 namespace cctl {
@@ -30,6 +33,24 @@ std::vector<const Vars*> varsOfCluster(const Inventory& inventory, const Manifes
   return all;
 }
 
+// The host's own value, or else that of its last group. Null if neither has the variable.
+const Node* valueOfHost(const Inventory& inventory, const HostName& host_name,
+                        const std::string& name) {
+  const Host* host = inventory.findHost(host_name);
+  if (host == nullptr) return nullptr;
+  if (host->vars.contains(name)) return &host->vars.at(name);
+  const Node* value = nullptr;
+  for (const auto& [group, vars] : inventory.group_vars)
+    if (host->groups.contains(group) && vars.contains(name)) value = &vars.at(name);
+  return value;
+}
+
+bool hasEntryFor(const Manifest& manifest, const HostName& host, const std::string& name) {
+  return std::ranges::any_of(manifest.vars_for, [&](const SelectedVars& entry) {
+    return entry.hosts.contains(host) && entry.vars.contains(name);
+  });
+}
+
 }  // namespace
 
 std::vector<Problem> findShadowedSettings(const Inventory& inventory, const Manifest& manifest) {
@@ -56,6 +77,37 @@ std::vector<Problem> findShadowedSettings(const Inventory& inventory, const Mani
     for (const auto& [name, own] : manifest.vars)
       if (const auto set = vars->find(name); set != vars->end())
         compare("vars", name, own.where(), set->second.where());
+  for (const SelectedVars& entry : manifest.vars_for)
+    for (const auto& [name, own] : entry.vars)
+      if (const auto set = inventory.vars.find(name);
+          set != inventory.vars.end() && !manifest.vars.contains(name) &&
+          levelOf(inventory, set->second.where()) < levelOf(inventory, own.where()))
+        found.add(set->second.where(),
+                  fmt::format("some instances of {} ignore vars.{}, because of `vars_for` at {}",
+                              manifest.service, name, own.where().text()),
+                  fmt::format("to change it, set `overrides.{}.vars_for`", manifest.service));
+  return found.sorted();
+}
+
+std::vector<Problem> findShadowedHostVars(const Inventory& inventory, const Manifest& manifest) {
+  Problems found;
+  const std::vector<HostName> hosts =
+      manifest.vars.empty() ? std::vector<HostName>() : eligibleHosts(inventory, manifest);
+  for (const auto& [name, own] : manifest.vars) {
+    std::map<Location, std::vector<HostName>> ignored;
+    for (const HostName& host : hosts)
+      if (const Node* set = valueOfHost(inventory, host, name);
+          set != nullptr && set->canonical() != own.canonical() &&
+          !hasEntryFor(manifest, host, name) &&
+          levelOf(inventory, set->where()) >= levelOf(inventory, own.where()))
+        ignored[set->where()].push_back(host);
+    for (const auto& [where, on] : ignored)
+      found.add(where,
+                fmt::format("{} ignores vars.{} of {}, because its manifest has its own at {}",
+                            manifest.service, name, foldNames(on), own.where().text()),
+                "to use it, move it into the manifest's `vars_for`, or move the manifest's value "
+                "into `vars` of cluster.yaml");
+  }
   return found.sorted();
 }
 

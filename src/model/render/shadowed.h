@@ -1,5 +1,4 @@
-// Finds the secrets and variables that an environment sets in vain, because a manifest that it
-// inherits has its own.
+// Finds the secrets and variables that cluster.yaml sets in vain, because a manifest has its own.
 #pragma once
 
 #include <vector>
@@ -8,6 +7,10 @@
 
 namespace cctl {
 
+// Those of an environment, which a manifest that it inherits overrides.
 std::vector<Problem> findShadowedSettings(const Inventory& inventory, const Manifest& manifest);
+
+// The other variables of hosts and groups that the manifest's `vars` override with another value.
+std::vector<Problem> findShadowedHostVars(const Inventory& inventory, const Manifest& manifest);
 
 }  // namespace cctl

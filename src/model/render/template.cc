@@ -10,6 +10,7 @@
 #include <map>
 #include <memory>
 
+#include "base/escape.h"
 #include "base/url.h"
 #include "model/core/utf8.h"
 #include "model/render/template_tags.h"
@@ -159,6 +160,12 @@ class Context final : public mustache::basic_context<std::string> {
     std::string text = value.text() != nullptr ? *value.text() : value.flag()->text;
     charge(tag, text.size() + 1);
     if (tag.filter == TagFilter::kUrlEncode) text = percentEncoded(text);
+    if (tag.filter == TagFilter::kJson) text = jsonEscaped(text);
+    if (tag.filter == TagFilter::kXml) text = xmlEscaped(text);
+    if (tag.filter == TagFilter::kXml && findBadByte(text))
+      problems_.add(tag.where,
+                    fmt::format("{} has a control character, which XML cannot hold", tag.name),
+                    "remove it from the value, or encode the value, for example with base64");
     if (tag.filter == TagFilter::kUrlHost && text.find(':') != text.rfind(':') && text[0] != '[')
       text = fmt::format("[{}]", text);
     printed_ = std::make_unique<mustache::data>(text);

@@ -113,13 +113,20 @@ class TagScanner {
       const std::string_view filter = trimmed(content.substr(bar + 1));
       if (filter == "urlencode") tag.filter = TagFilter::kUrlEncode;
       if (filter == "urlhost") tag.filter = TagFilter::kUrlHost;
+      if (filter == "xml") tag.filter = TagFilter::kXml;
+      if (filter == "json") tag.filter = TagFilter::kJson;
       if (tag.filter != TagFilter::kNone) content = trimmed(content.substr(0, bar));
     }
     tag.name = std::string(content);
     if (!isName(content))
       return problems_.add(tag.where, fmt::format("\"{}\" is not a name", printable(content, 64)),
-                           "write like {{port.main}}; for a literal {{, switch delimiters with "
-                           "{{=<% %>=}} or copy the file with `file:`");
+                           fmt::format("write like {}; for a literal {}",
+                                       content.find('|') == std::string_view::npos
+                                           ? "{{port.main}}"
+                                           : "{{vars.name | xml}}, with one of the filters "
+                                             "urlencode, urlhost, xml and json",
+                                       "{{, switch delimiters with {{=<% %>=}} or copy the file "
+                                       "with `file:`"));
     link(std::move(tag));
   }
 

@@ -12,8 +12,8 @@ namespace cctl {
 
 enum class TagKind { kVariable, kSection, kInverted, kClose, kComment };
 
-// {{name | urlencode}} and {{name | urlhost}}
-enum class TagFilter { kNone, kUrlEncode, kUrlHost };
+// As in {{name | urlencode}}. withFilteredForms() must know each one that changes a secret's text.
+enum class TagFilter { kNone, kUrlEncode, kUrlHost, kXml, kJson };
 
 struct Tag {
   TagKind kind = TagKind::kVariable;

@@ -30,7 +30,7 @@ std::string scopeKeyOf(const Host& host) {
 
 void addUsesOnHost(const RenderInput& input, const std::vector<TemplateText>& texts,
                    ValueUses& all) {
-  const TemplateContext scope = buildScope(input);
+  const TemplateContext scope = buildSharedScope(input);
   TemplateUses uses;
   for (const TemplateText& text : texts) addTemplateUses(text.text, scope, uses);
   for (const auto& [name, value] : *scope.object()->at("secret").object())
@@ -53,8 +53,9 @@ ValueUses valuesUsedBy(const Inventory& inventory, Manifest manifest) {
   ValueUses all;
   for (const std::string& name : membersNamedIn(texts, "secret"))
     all.names.insert("secret." + name);
+  // A variable of `vars_for` still counts below if it overrides one of the inventory.
   for (const std::string& name : membersNamedIn(texts, "vars"))
-    if (!manifest.vars.contains(name)) all.names.insert("vars." + name);
+    if (!manifest.setsVariable(name)) all.names.insert("vars." + name);
   std::set<std::string> scopes;
   for (const HostName& host : eligibleHosts(inventory, manifest)) {
     input.host = host;

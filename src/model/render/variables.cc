@@ -72,6 +72,17 @@ Node unquoted(const Node& node, const std::string& path, const VariablePaths& pa
   return {node.where(), std::move(members)};
 }
 
+// No variable's name has a slash.
+constexpr char kPathOfVarsFor[] = "/vars_for";
+
+void addFalsePaths(const Node& node, const std::string& path, VariablePaths& paths) {
+  if (node.isScalar() && isCapitalizedFalse(node)) paths.insert(path);
+  for (size_t i = 0; i < node.items().size(); ++i)
+    addFalsePaths(node.items()[i], pathBelow(path, i), paths);
+  for (const Node::Member& member : node.members())
+    addFalsePaths(member.value, pathBelow(path, member.key), paths);
+}
+
 }  // namespace
 
 TemplateValue templateValueOf(const Node& node) {
@@ -146,10 +157,19 @@ void copyVariable(const Json& from, const std::string& name, Json& to) {
   if (!false_vars.empty()) to[kFalseVarsKey] = false_vars;
 }
 
+VariablePaths falsePathsInVarsFor(const Node& manifest) {
+  VariablePaths paths;
+  if (const Node* entries = manifest.find("vars_for"))
+    addFalsePaths(*entries, kPathOfVarsFor, paths);
+  return paths;
+}
+
 Node withFalseVars(const Node& manifest, const VariablePaths& false_vars) {
   Node::Map members = manifest.members();
-  for (Node::Member& member : members)
+  for (Node::Member& member : members) {
     if (member.key == "vars") member.value = unquoted(member.value, "", false_vars);
+    if (member.key == "vars_for") member.value = unquoted(member.value, kPathOfVarsFor, false_vars);
+  }
   return {manifest.where(), std::move(members)};
 }
 

@@ -48,6 +48,9 @@ TemplateValue restoreVariables(const Json& vars, const VariablePaths& false_vars
 // Between two results of storeVariables() that both have the variable.
 void copyVariable(const Json& from, const std::string& name, Json& to);
 
+// Those of every unquoted False or FALSE, such as "/vars_for.0.vars.tls".
+VariablePaths falsePathsInVarsFor(const Node& manifest);
+
 // A copy of a manifest that was read from JSON, with these variables unquoted again.
 Node withFalseVars(const Node& manifest, const VariablePaths& false_vars);
 

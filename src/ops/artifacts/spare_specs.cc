@@ -43,8 +43,9 @@ std::set<std::string> hiddenVariablesIn(const Inventory& inventory, const Manife
     return manifest.secrets.contains(name) || inventory.secrets.contains(name);
   };
   std::set<std::string> names;
-  for (const auto& [name, value] : manifest.vars)
-    if (is_hidden(name)) names.insert(name);
+  for (const auto* hidden : {&manifest.secrets, &inventory.secrets})
+    for (const auto& [name, where] : *hidden)
+      if (manifest.setsVariable(name)) names.insert(name);
   for (const auto& [name, value] : manifest.env)
     if (is_hidden(name) && !isOneTag(value.text)) names.insert(name);
   return names;

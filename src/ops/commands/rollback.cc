@@ -210,11 +210,12 @@ void addSettings(const Earlier& earlier, const WantedService& wanted, RollbackOu
 void warnOfHiddenValues(Operation& operation, const WantedService& wanted,
                         const std::vector<std::string>& settings) {
   for (const std::string& name : hiddenVariablesIn(*wanted.inventory, wanted.manifest()))
-    if (std::ranges::count(settings, "env." + name) + std::ranges::count(settings, "vars." + name) >
-        0)
-      operation.warnOnce(
-          wanted.service.str(),
-          fmt::format("the hidden variable {} gets its earlier value, which may be revoked", name));
+    for (const char* key : {"env.", "vars.", "vars_for."})
+      if (std::ranges::count(settings, key + name) > 0)
+        operation.warnOnce(
+            wanted.service.str(),
+            fmt::format("the hidden variable {} gets its earlier value, which may be revoked",
+                        name));
 }
 
 // When the first of the changes that the rollback undoes took place.

@@ -47,7 +47,7 @@ std::vector<std::string> secretsIn(const GenerationSpec& spec, const GenerationS
       if (entry != spec.env.end()) addSecretValues(Json(entry->second), values);
     }
   }
-  return values;
+  return withFilteredForms(std::move(values));
 }
 
 HiddenTexts hideSecretsOfBoth(const GenerationSpec& running, std::string_view before,

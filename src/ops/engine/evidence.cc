@@ -129,8 +129,10 @@ Result<void> describeInstance(Operation& operation, const Placed& where, int old
   CCTL_CHECK(makeDirs(own, 0700));
   // The log also has the output of the old generation, which may have had other values.
   const auto before = old == 0 ? protocol::GenerationSpec() : generationOn(operation, where, old);
-  if (before && !secrets.empty())
-    secrets.insert(secrets.end(), before->secrets.begin(), before->secrets.end());
+  const auto after =
+      fresh == 0 ? protocol::GenerationSpec() : generationOn(operation, where, fresh);
+  for (const auto* spec : {&before, &after})
+    if (*spec) secrets.insert(secrets.end(), (*spec)->secrets.begin(), (*spec)->secrets.end());
   const OutputMask mask(secrets);
   const auto status =
       itemsFrom<protocol::HostStatus>(**host, protocol::StatusRequest{id.service.str()});
@@ -156,11 +158,24 @@ Result<void> describeInstance(Operation& operation, const Placed& where, int old
                  mask));
   return put(own + "/config.diff", before.and_then([&](const auto& then) -> Result<std::string> {
     if (old == 0 || fresh == 0) return "there are no two generations to compare\n";
-    CCTL_TRY(const auto after, generationOn(operation, where, fresh));
-    const std::string text = diffOf(then, after);
+    CCTL_CHECK(after);
+    const std::string text = diffOf(then, *after);
     return text.empty() ? "no difference\n" : text;
   }),
              mask);
+}
+
+// The rollout's secrets, and the hidden variables of the hosts with a failure. An instance that
+// never started has no generation that would list them.
+std::vector<std::string> valuesToMask(const RunSetting& setting, const Results& results) {
+  std::set<std::string> values;
+  for (const auto& [name, value] : setting.context->secrets) values.insert(value);
+  for (const InstanceFailure& one : results.failures)
+    for (std::string& value : secretVariableValues(*setting.inventory, *setting.manifest, one.host))
+      values.insert(std::move(value));
+  for (const auto& [name, value] : setting.manifest->env)
+    if (setting.manifest->secrets.contains(name) && !value.text.empty()) values.insert(value.text);
+  return {values.begin(), values.end()};
 }
 
 }  // namespace
@@ -189,9 +204,7 @@ Result<std::string> writeEvidence(Operation& operation, const Planned& planned,
                                   const Results& results, const Error& cause,
                                   const Timeline& timeline, const std::string& parent) {
   CCTL_TRY(const std::string directory, makeDirectory(planned.intent, parent));
-  std::vector<std::string> secrets;
-  for (const auto& [name, value] : planned.intent.setting.context->secrets)
-    secrets.push_back(value);
+  const std::vector<std::string> secrets = valuesToMask(planned.intent.setting, results);
   const OutputMask mask(secrets);
   CCTL_CHECK(put(directory + "/summary.txt",
                  summary(operation, planned, timeline.begun, cause, results.failures), mask));

@@ -6,7 +6,7 @@
 //                           /HOST-S-I/        status.json, output.log, events.jsonl, config.diff
 //
 // Directories are 0700 and files 0600: what a service writes may hold secrets. Those that the
-// inventory names are hidden in config.diff.
+// inventory names are masked.
 #pragma once
 
 #include <map>

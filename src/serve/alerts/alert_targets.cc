@@ -33,7 +33,7 @@ std::string refusalReason(std::string_view body, const std::string& url,
     if (part.size() >= kShortestToken)
       hidden.insert(hidden.end(),
                     {std::string(part), percentDecoded(part).value_or(std::string(part))});
-  const std::string text = hideSecrets(body, hidden);
+  const std::string text = hideSecrets(body, withFilteredForms(hidden));
   std::vector<std::string_view> words = splitAt(text, " \t\r\n");
   std::erase(words, "");
   return printable(fmt::format("{}", fmt::join(words, " ")));

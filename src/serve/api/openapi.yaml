@@ -813,7 +813,7 @@ components:
         values: {type: object, description: "Keys of the manifest with their values, such as place and restart"}
         names:
           type: object
-          description: The keys within env, vars, health and hooks, and the paths of config
+          description: The keys within env, vars, vars_for, health and hooks, and the paths of config
           additionalProperties: {type: array, items: {type: string}}
         hidden: {type: array, items: {type: string}, description: "The manifest's other keys, such as run"}
     Host:

@@ -40,6 +40,11 @@ Json settingsJson(const Manifest& manifest) {
         json["names"][member.key].push_back(inner.key);
     } else if (member.key == "config") {
       for (const ConfigFile& file : manifest.config) json["names"]["config"].push_back(file.path);
+    } else if (member.key == "vars_for") {
+      std::set<std::string> names;
+      for (const SelectedVars& entry : manifest.vars_for)
+        for (const auto& [name, value] : entry.vars) names.insert(name);
+      json["names"]["vars_for"] = names;
     } else if (member.key != "service") {
       json["hidden"].push_back(member.key);
     }

@@ -13,7 +13,9 @@ namespace {
 constexpr int kClusterHosts = 5;
 constexpr int kValuesOfEach = 3;
 constexpr char kUsesValues[] =
-    "env: {TOKEN: \"{{secret.token}}\", COLOR: \"{{vars.color}}\", SETTING: value0}\n";
+    "env: {TOKEN: \"{{secret.token}}\", COLOR: \"{{vars.color}}\", SETTING: value0, "
+    "SPOT: \"{{vars.spot}}\"}\nvars: {spot: any}\n"
+    "vars_for: [{hosts: host4, vars: {spot: host4}}, {instances: 1, vars: {spot: second}}]\n";
 constexpr char kSiteRoute[] = "route: {host: shop.example.com}";
 
 void deployFirstVersion(World& world, const std::string& service) {

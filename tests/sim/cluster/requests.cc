@@ -226,6 +226,10 @@ bool Requests::isExcused(const std::string& service, const std::string& variable
 }
 
 std::string Requests::findUnasked(const protocol::GenerationSpec& spec) const {
+  if (const auto spot = spec.env.find("SPOT"); spot != spec.env.end()) {  // from `vars_for`
+    const bool is_on_host4 = spec.env.at("CLUSTERCTL_HOST") == "host4";
+    if (spot->second != (spec.index == 1 ? "second" : is_on_host4 ? "host4" : "any")) return "SPOT";
+  }
   const auto asked = asked_.find(spec.service);
   if (asked == asked_.end()) return "";
   const auto canary = asked->second.canaries.find(spec.index);

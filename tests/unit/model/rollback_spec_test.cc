@@ -32,6 +32,7 @@ secrets: {a: {env: A}, b: {file: b}, c: {command: [pass, c]}}
 secrets_from: {env: ALL, format: json}
 env: {TEXT: "ü \t \" \\ \n # ~", FLAG: "{{#vars.off}}on{{/vars.off}}"}
 vars: {off: False, none: null, list: [1, {"null": "null"}]}
+vars_for: [{hosts: [host1], vars: {off: FALSE}}, {instances: [0], vars: {none: 1}}]
 user: auto
 capabilities: [net_bind_service]
 umask: 027

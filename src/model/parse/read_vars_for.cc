@@ -1,0 +1,91 @@
+#include "model/parse/read_vars_for.h"
+
+#include "base/text.h"
+#include "model/core/node_set.h"
+#include "model/parse/reader.h"
+#include "model/parse/schema.h"
+#include "model/plan/placement.h"
+
+namespace cctl {
+namespace {
+
+constexpr int kHighestSelectedIndex = 999'999;
+
+SelectedVars readSelectedVars(const Node& node, Problems& problems) {
+  SelectedVars entry{.where = node.where()};
+  MapReader map(node, "service:vars_for", problems);
+  if (!map.ok()) return entry;
+  const size_t known_problems = problems.size();
+  const Node* hosts = map.find("hosts");
+  if (hosts != nullptr)
+    for (const auto& [name, where] : readNodeSets(*hosts, "vars_for.hosts", problems))
+      entry.hosts.emplace(HostName(name), where);
+  const Node* instances = map.find("instances");
+  if (instances != nullptr)
+    for (const Node* item : readOneOrMore(*instances, "vars_for.instances", problems))
+      if (const auto index =
+              readInteger(*item, "vars_for.instances", 0, kHighestSelectedIndex, problems))
+        entry.instances.insert(static_cast<int>(*index));
+  if (const Node* vars = map.require("vars", "`vars: {cache: 8G}`"))
+    entry.vars = readVars(*vars, "vars_for.vars", problems);
+  map.finish();
+  if (hosts != nullptr && instances != nullptr)
+    problems.add(node.where(), "vars_for: an entry cannot have both `hosts` and `instances`",
+                 "write one entry for each");
+  else if (entry.hosts.empty() && entry.instances.empty() && problems.size() == known_problems)
+    problems.add(node.where(), "vars_for: this entry selects no instance",
+                 "add `hosts: [host1]` or `instances: [0]`");
+  return entry;
+}
+
+std::vector<std::string> hostNamesOf(const Inventory& inventory) {
+  std::vector<std::string> names;
+  names.reserve(inventory.hosts.size());
+  for (const auto& [name, host] : inventory.hosts) names.push_back(name.str());
+  return names;
+}
+
+}  // namespace
+
+std::vector<SelectedVars> readVarsFor(const Node& node, Problems& problems) {
+  if (!node.isSequence())
+    problems.add(node.where(), "vars_for: expected a list of entries",
+                 "write like [{hosts: [host1], vars: {cache: 8G}}]");
+  std::vector<SelectedVars> entries;
+  entries.reserve(node.items().size());
+  for (const Node& item : node.items()) entries.push_back(readSelectedVars(item, problems));
+  return entries;
+}
+
+void checkVarsFor(const Inventory& inventory, const Manifest& manifest, Problems& problems,
+                  Problems& warnings) {
+  if (manifest.vars_for.empty()) return;
+  const std::vector<HostName> hosts = eligibleHosts(inventory, manifest);
+  const std::set<HostName> eligible(hosts.begin(), hosts.end());
+  const int count = instanceCount(inventory, manifest);
+  for (const SelectedVars& entry : manifest.vars_for) {
+    std::vector<HostName> outside;
+    for (const auto& [host, where] : entry.hosts) {
+      if (inventory.findHost(host) == nullptr)
+        problems.add(where,
+                     fmt::format("vars_for.hosts: there is no host \"{}\"", printable(host.str())),
+                     spellingHint(host.str(), hostNamesOf(inventory),
+                                  "name hosts of cluster.yaml, and no groups"));
+      else if (!eligible.contains(host))
+        outside.push_back(host);
+    }
+    if (!outside.empty() && outside.size() == entry.hosts.size())
+      warnings.add(entry.where,
+                   fmt::format("vars_for: `place` does not let {} run on {}", manifest.service,
+                               foldNames(outside)),
+                   "correct the entry's `hosts`, or remove it");
+    if (!entry.instances.empty() && *entry.instances.begin() >= count)
+      warnings.add(entry.where,
+                   fmt::format("vars_for: {} has {}, so there may be no {}", manifest.service,
+                               counted(static_cast<size_t>(count), "instance"),
+                               InstanceId{manifest.service, *entry.instances.begin()}),
+                   "indexes start at 0, and 'clusterctl status' shows them");
+  }
+}
+
+}  // namespace cctl
