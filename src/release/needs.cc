@@ -71,7 +71,8 @@ std::vector<std::string> dynamicWarnings(const ReleaseInfo& release) {
   return lines;
 }
 
-// ld.so looks into a release only where RUNPATH or LD_LIBRARY_PATH sends it.
+// ld.so looks into a release only where RUNPATH or LD_LIBRARY_PATH sends it. The shim points the
+// latter at lib/.
 std::vector<std::string> unreachedWarnings(const ReleaseInfo& release) {
   std::map<std::string, std::filesystem::path> own;  // by name
   std::set<std::string> needed;
@@ -79,6 +80,8 @@ std::vector<std::string> unreachedWarnings(const ReleaseInfo& release) {
   for (const FileEntry& file : release.files)
     if (std::string name = file.path.substr(file.path.rfind('/') + 1); needed.contains(name))
       own.emplace(std::move(name), file.path);
+  for (const FileEntry& file : release.files)
+    if (file.path.starts_with("lib/")) own.erase(file.path.substr(4));
   std::vector<std::string> lines;
   for (const ElfNeeds& elf : release.elf) {
     if (elf.interpreter.empty() || !elf.run_path.empty()) continue;
@@ -89,7 +92,7 @@ std::vector<std::string> unreachedWarnings(const ReleaseInfo& release) {
     const std::filesystem::path dir = library.parent_path();
     const auto from_program = dir.lexically_relative(std::filesystem::path(elf.path).parent_path());
     lines.push_back(fmt::format(
-        "{} needs {} of the release, and nothing leads it there: link it with "
+        "{} needs {} of the release, and nothing leads it there: move it into lib/, link with "
         "-Wl,-rpath,'$ORIGIN/{}', or set LD_LIBRARY_PATH: \"{{{{release_dir}}}}/{}\" in the "
         "service's env",
         elf.path, library.string(), from_program.string(), dir.string()));

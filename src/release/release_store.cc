@@ -299,8 +299,9 @@ tl::unexpected<Error> failDamaged(const std::string& directory, std::string_view
 
 tl::unexpected<Error> failOther(const ReleaseInfo& stored, const ReleaseInfo& ours) {
   return fail(Code::kRefused,
-              "{} is in the store already with other content ({}): a version never changes; give "
-              "this one a new version",
+              "{0} is in the store already with other content ({1}): a version never changes; give "
+              "this one a new version, or if {0} was never deployed or pushed, first run "
+              "'clusterctl release rm {0}'",
               nameOf(stored.service, stored.version),
               firstFew(compareLists(stored.files, ours.files)));
 }

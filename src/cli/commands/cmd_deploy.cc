@@ -98,14 +98,19 @@ Result<int> deployVersion(Context& context, const DeployOptions& options,
       ::isatty(STDERR_FILENO) == 1)
     request.confirm = std::bind_front(&Context::confirm, &context);
   const JobTimes jobs = jobTimesOf(context, *inventory, inventory->processesOf(request.service));
-  request.sources = releaseSources(context, options.from);
+  bool has_added = false;
+  request.sources = releaseSources(context, options.from, &has_added);
   request.sources.given = timedSource(timings, request.sources.given);
   request.sources.image = timedSource(timings, request.sources.image);
   CCTL_TRY(const ops::Operation* of_context, context.operation());
   ops::Operation operation = *of_context;  // the context's outlives `timings`
   if (options.timings) timings.follow(operation);
-  CCTL_TRY(const ops::DeployOutcomes outcomes, ops::deploy(operation, request));
-  return showDeploy(context, request, outcomes, &jobs, options.timings ? &timings : nullptr);
+  const Result<ops::DeployOutcomes> outcomes = ops::deploy(operation, request);
+  if (!outcomes)
+    return fail(has_added ? discardRefusedRelease(*inventory, request.service, request.version,
+                                                  outcomes.error())
+                          : outcomes.error());
+  return showDeploy(context, request, *outcomes, &jobs, options.timings ? &timings : nullptr);
 }
 
 // nullopt unless the command is to deploy the current commit.

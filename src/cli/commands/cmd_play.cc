@@ -85,14 +85,10 @@ Result<void> resolveSteps(Context& context, const Playbook& playbook) {
   Result<void> checked;
   forEachStep(playbook.steps, [&](const PlayStep& step) {
     if (!checked || !step.release_service || !step.release_version) return;
-    // A roll-back can bring from the hosts what the store lacks, the release or its signatures.
-    const Result<void> release =
-        step.operation == "rollback"
-            ? ops::checkLocalCopy(operation->inventory(), *step.release_service,
-                                  *step.release_version)
-            : ops::resolveRelease(*operation, *step.release_service, *step.release_version,
-                                  releaseSources(context), context.globals().dry_run)
-                  .map([](const auto&) {});
+    if (step.operation == "rollback") return;  // it needs only the hosts
+    const auto release =
+        ops::resolveRelease(*operation, *step.release_service, *step.release_version,
+                            releaseSources(context), context.globals().dry_run);
     if (!release) checked = fail(release.error().context(step.where.text()));
   });
   return checked;

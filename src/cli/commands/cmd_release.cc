@@ -13,6 +13,7 @@
 #include "cli/format/report.h"
 #include "cli/processes.h"
 #include "cli/repository/commit_build.h"
+#include "ops/artifacts/preflight.h"
 #include "ops/artifacts/release_source.h"
 #include "ops/artifacts/source_commit.h"
 #include "ops/commands/prune.h"
@@ -56,6 +57,19 @@ Json releaseJson(const ReleaseInfo& info) {
           {"size", sizeOf(info)},          {"static", info.isStatic()},     {"files", files}};
 }
 
+void warnOfTopFolder(Context& context, const Inventory& inventory, release::AddOutcome& added) {
+  const ReleaseInfo& info = added.release;
+  const Manifest* manifest = inventory.findService(inventory.processesOf(info.service).front());
+  if (manifest == nullptr || manifest->container || manifest->run.empty()) return;
+  const std::string& program = manifest->run.front().text;
+  const std::string advice = ops::adviceOnTopFolder(program, info);
+  if (advice.empty() || std::ranges::count(info.files, program, &FileEntry::path) > 0) return;
+  context.progress().warning(
+      "", added.warnings.emplace_back(fmt::format(
+              "{0} {1} has no {2}, which `run` names: {3}; first run 'clusterctl release rm {0} {1}'",
+              info.service, info.version, program, advice)));
+}
+
 Result<int> runAdd(Context& context, const ReleaseOptions& options) {
   CCTL_TRY(const ServiceName service, asUsage(parseServiceName(options.service)));
   CCTL_TRY(const Version version, asUsage(parseVersion(options.version)));
@@ -70,8 +84,9 @@ Result<int> runAdd(Context& context, const ReleaseOptions& options) {
   if (!inventory->hasService(service) && !context.lacksInventory())
     context.progress().warning(service.str(), "the inventory has no manifest of this service yet");
   const bool dry_run = context.globals().dry_run;
-  CCTL_TRY(const release::AddOutcome outcome,
+  CCTL_TRY(release::AddOutcome outcome,
            addRelease(context, store, service, version, from, dry_run));
+  warnOfTopFolder(context, *inventory, outcome);
   if (!dry_run) CCTL_CHECK(release::unmarkAutomatic(store, service, version));
   if (context.json()) {
     Json json = releaseJson(outcome.release);

@@ -8,6 +8,7 @@
 #include "cli/commands/cluster_releases.h"
 #include "cli/exit_codes.h"
 #include "cli/format/report.h"
+#include "cli/remote/token_session.h"
 #include "ops/artifacts/release_source.h"
 #include "transport/signer.h"
 
@@ -21,6 +22,7 @@ using release::SignOffVerdict;
 
 struct SignOptions {
   std::string service, version, key, signature;
+  bool fetch = false;
 };
 
 struct Named {
@@ -219,12 +221,22 @@ std::string signatureLine(const SignatureVerdict& one, bool nobody_allowed) {
                      one.name, one.key, one.problem);
 }
 
+Result<SignOffVerdict> judgeWithHosts(Context& context, const ReleaseInfo& info) {
+  CCTL_TRY(const std::vector<HostName> hosts, context.limitedHosts());
+  CCTL_TRY(ops::Operation * operation, context.operation());
+  return ops::fetchSignOff(*operation, info, hosts, context.globals().dry_run);
+}
+
 Result<int> runVerifyRelease(Context& context, const SignOptions& options) {
+  if (options.fetch && isServerSet())
+    return fail(Code::kUsage, "--fetch needs SSH and an inventory; unset CLUSTERCTL_SERVER");
   CCTL_TRY(const Named release, loadNamed(context, options));
   CCTL_TRY(const Inventory* inventory, context.inventory());
   CCTL_TRY(const std::vector<std::string> problems, release.store.check(release.info));
   CCTL_TRY(const SignOffVerdict verdict,
-           ops::judgeSignOff(*inventory, release.store, release.info, SystemClock().wall()));
+           options.fetch
+               ? judgeWithHosts(context, release.info)
+               : ops::judgeSignOff(*inventory, release.store, release.info, SystemClock().wall()));
   const SignOff& policy = inventory->sign_off;
   const auto allowed = release::checkSignOff(policy, release.info, verdict);
   const bool forged = std::any_of(verdict.signatures.begin(), verdict.signatures.end(),
@@ -259,6 +271,7 @@ Run defineVerifyRelease(CLI::App& app) {
   auto options = std::make_shared<SignOptions>();
   app.add_option("SERVICE", options->service)->required();
   app.add_option("VERSION", options->version)->required();
+  app.add_flag("--fetch", options->fetch);
   return [options](Context& context) { return runVerifyRelease(context, *options); };
 }
 

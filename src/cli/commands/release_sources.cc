@@ -1,5 +1,7 @@
 #include "cli/commands/release_sources.h"
 
+#include <algorithm>
+
 #include "base/text.h"
 #include "cli/commands/cluster_releases.h"
 #include "cli/commands/release_image.h"
@@ -9,7 +11,8 @@ namespace {
 
 // A dry run adds the release to a temporary store, and only compares it with the real one.
 Result<ops::ReleaseSource> releaseFromSource(Context& context, const SourceOptions& from,
-                                             const ServiceName& name, const Version& version) {
+                                             bool* has_added, const ServiceName& name,
+                                             const Version& version) {
   const bool dry_run = context.globals().dry_run;
   CCTL_TRY(const Inventory* own, context.inventory());
   if (version.str() == kSystemVersion)
@@ -32,8 +35,10 @@ Result<ops::ReleaseSource> releaseFromSource(Context& context, const SourceOptio
                                                      : "is added",
                                        counted(added.release.files.size(), "file")));
   // Adding has just checked every file.
-  if (!dry_run && !added.already)
+  if (!dry_run && !added.already) {
+    if (has_added != nullptr) *has_added = true;
     return ops::offeredRelease(inventory, added.release, {}, SystemClock().wall());
+  }
   if (!temporary) return obtainRelease(context, name, version);
   CCTL_TRY(ops::ReleaseSource release,
            ops::loadRelease(inventory, name, version, SystemClock().wall()));
@@ -45,7 +50,7 @@ Result<ops::ReleaseSource> releaseFromTag(Context& context, SourceOptions from,
                                           const ServiceName& name, const Version& version) {
   CCTL_TRY(const Inventory* inventory, context.inventory());
   from.image = imageOfManifest(*inventory, name, version);
-  if (from.isGiven()) return releaseFromSource(context, from, name, version);
+  if (from.isGiven()) return releaseFromSource(context, from, nullptr, name, version);
   return fail(
       Code::kNotFound,
       "{0} {1} is not in the store; add it with 'clusterctl release add {0} {1} --image IMAGE'",
@@ -54,15 +59,33 @@ Result<ops::ReleaseSource> releaseFromTag(Context& context, SourceOptions from,
 
 }  // namespace
 
-ops::ReleaseSources releaseSources(Context& context, const SourceOptions& from) {
+ops::ReleaseSources releaseSources(Context& context, const SourceOptions& from, bool* has_added) {
   if (context.inMaster()) {
     const ops::ReleaseSource* offered = context.backend()->offeredRelease();
     if (offered == nullptr) return {};
     return {.given = [offered](const ServiceName&, const Version&) { return *offered; }};
   }
-  if (from.isGiven()) return {.given = std::bind_front(releaseFromSource, std::ref(context), from)};
+  if (from.isGiven())
+    return {.given = std::bind_front(releaseFromSource, std::ref(context), from, has_added)};
   return {.image = std::bind_front(releaseFromTag, std::ref(context), from),
           .hosts_add_signatures = false};
+}
+
+Error discardRefusedRelease(const Inventory& inventory, const ServiceName& service,
+                            const Version& version, Error error) {
+  constexpr Code kRefusals[] = {Code::kRefused, Code::kBadInput, Code::kStalePlan, Code::kUsage};
+  if (std::ranges::count(kRefusals, error.code) == 0) return error;
+  const ServiceName application = inventory.applicationOf(service);
+  const release::ReleaseStore store(inventory.releases);
+  // Somebody may have signed it meanwhile.
+  const auto signatures = store.load(application, version).and_then([&](const ReleaseInfo& info) {
+    return store.signatures(info);
+  });
+  if (signatures && signatures->empty() && store.remove(application, version))
+    error.message += fmt::format(
+        "\n{} {} was not kept in the store; to inspect or sign it, add it with `release add`",
+        application, version);
+  return error;
 }
 
 }  // namespace cctl::cli

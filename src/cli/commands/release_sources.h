@@ -6,7 +6,14 @@
 
 namespace cctl::cli {
 
-// `from` has the options of `deploy`. `context` must outlive the result.
-ops::ReleaseSources releaseSources(Context& context, const SourceOptions& from = {});
+// `from` has the options of `deploy`. `context` and `has_added` must outlive the result, which sets
+// the latter if `from` gives the store a new version.
+ops::ReleaseSources releaseSources(Context& context, const SourceOptions& from = {},
+                                   bool* has_added = nullptr);
+
+// Removes that version again if `error` is a refusal, and says so in the result. After another
+// failure it stays, so that a repeated command resumes its upload.
+Error discardRefusedRelease(const Inventory& inventory, const ServiceName& service,
+                            const Version& version, Error error);
 
 }  // namespace cctl::cli

@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "ops/fleet/fleet.h"
+
 namespace cctl::ops {
 
 Result<InstalledReleases> askReleases(ShimClient& shim, const ServiceName& service,
@@ -41,6 +43,36 @@ std::vector<HostedRelease> surveyReleases(Operation& operation, const ServiceNam
     }
   }
   std::ranges::stable_sort(all, {}, &HostedRelease::arrived);
+  return all;
+}
+
+Result<HostSignatures> fetchSignatures(Operation& operation, const ServiceName& process,
+                                       const ReleaseInfo& info,
+                                       const std::vector<HostName>& hosts) {
+  operation.events.phase(fmt::format("asking hosts who signed {} {} off", process, info.version));
+  HostSignatures all;
+  const std::vector<HostConnection*> connected = connectedOf(operation.fleet, hosts, all.missed);
+  std::erase_if(all.missed, [](const auto& one) { return hasNoShim(one.second); });
+  const auto replies = forEachOf<protocol::ReleaseContents>(
+      operation.fleet, connected, [&](const HostConnection* host) {
+        auto reply = host->shim->call<protocol::ReleaseContents>(
+            protocol::ReleaseShowRequest{process.str(), info.version.str()},
+            Deadline::in(kRequestTimeout), operation.cancel);
+        if (reply)
+          reply->files = decltype(reply->files)();  // the lists of all hosts would fill the memory
+        return reply;
+      });
+  if (operation.isCancelled()) return fail(Code::kCancelled, "interrupted");
+  std::set<std::string> texts;
+  for (size_t i = 0; i < connected.size(); ++i) {
+    const HostName& name = connected[i]->name;
+    if (!replies[i] && replies[i].error().code != Code::kNotFound)
+      all.missed.emplace(name, replies[i].error());
+    if (!replies[i]) continue;
+    (replies[i]->digest == info.digest ? all.holders : all.with_other_content).insert(name);
+    for (const std::string& text : replies[i]->signatures)
+      if (texts.insert(text).second) all.found.push_back({"on " + name.str(), text});
+  }
   return all;
 }
 

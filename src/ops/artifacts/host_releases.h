@@ -3,11 +3,13 @@
 
 #include <map>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
 #include "ops/core/operation.h"
 #include "protocol/releases.h"
+#include "release/sign_off.h"
 
 namespace cctl::ops {
 
@@ -28,5 +30,18 @@ struct HostedRelease {
 // In the order of their arrival. The hosts that do not answer go to `missed`.
 std::vector<HostedRelease> surveyReleases(Operation& operation, const ServiceName& service,
                                           const std::vector<HostName>& hosts, HostErrors& missed);
+
+// A host that got a release before it was signed lacks that signature, so all are asked.
+struct HostSignatures {
+  std::vector<release::StoredSignature> found{};  // not verified yet
+  std::set<HostName> holders{};                   // of the release
+  std::set<HostName> with_other_content{};        // under its version
+  HostErrors missed{};
+};
+// The hosts know the release under the name of `process`. Their connections must have been begun.
+[[nodiscard]] Result<HostSignatures> fetchSignatures(Operation& operation,
+                                                     const ServiceName& process,
+                                                     const ReleaseInfo& info,
+                                                     const std::vector<HostName>& hosts);
 
 }  // namespace cctl::ops

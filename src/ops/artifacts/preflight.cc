@@ -35,13 +35,28 @@ Result<void> checkExecutable(const std::string& program, std::string_view key,
     if (is_it && file.isLink() && !leadsNowhere(file)) return {};
     if (file.isLink() && program.starts_with(file.path + "/")) return {};
   }
-  return fail(Code::kBadInput,
-              "{} {} has no executable {}, which `{}` names: nothing was changed; see 'clusterctl "
-              "release show {} {}'",
-              release.service, release.version, program, key, release.service, release.version);
+  std::string advice = adviceOnTopFolder(program, release);
+  if (advice.empty())
+    advice = fmt::format("see 'clusterctl release show {} {}'", release.service, release.version);
+  return fail(Code::kBadInput, "{} {} has no executable {}, which `{}` names: nothing was changed; {}",
+              release.service, release.version, program, key, advice);
 }
 
 }  // namespace
+
+std::string adviceOnTopFolder(const std::string& program, const ReleaseInfo& release) {
+  if (release.files.empty()) return "";
+  const std::string& first = release.files.front().path;
+  const std::string top = first.substr(0, first.find('/') + 1);
+  const auto is_below_top = [&](const FileEntry& file) { return file.path.starts_with(top); };
+  if (top.empty() || !std::ranges::all_of(release.files, is_below_top) ||
+      std::ranges::count(release.files, top + program, &FileEntry::path) == 0)
+    return "";
+  return fmt::format(
+      "its files are all below {}, so add that folder itself, or an archive of it with "
+      "--strip-components 1",
+      top);
+}
 
 Result<void> checkProgram(const Manifest& manifest, const ReleaseInfo& release) {
   CCTL_CHECK(checkReleaseKind(manifest, release));

@@ -13,4 +13,8 @@ namespace cctl::ops {
 // The same for the programs of pre_deploy and post_deploy.
 [[nodiscard]] Result<void> checkHookPrograms(const Manifest& manifest, const ReleaseInfo& release);
 
+// What to do if the release has `program` below its only top folder, as an archive from Gradle
+// does. Empty otherwise.
+std::string adviceOnTopFolder(const std::string& program, const ReleaseInfo& release);
+
 }  // namespace cctl::ops

@@ -5,13 +5,17 @@
 #include <algorithm>
 #include <memory>
 
+#include "base/append.h"
 #include "base/digest.h"
 #include "base/file.h"
 #include "base/temp_dir.h"
 #include "model/core/host_paths.h"
 #include "model/core/image_layout.h"
+#include "model/core/node_set.h"
+#include "ops/artifacts/host_releases.h"
 #include "ops/artifacts/source_commit.h"
 #include "ops/artifacts/specs.h"
+#include "ops/core/host_errors.h"
 #include "ops/state/records.h"
 #include "release/release_json.h"
 #include "release/release_store.h"
@@ -61,21 +65,27 @@ Result<ReleaseSource> signedOff(const Inventory& inventory, const Store& store,
 }
 
 // Those of the store and of the hosts; the store then has them all, unless this is a dry run.
-Result<Signatures> gatherSignatures(Operation& operation, const release::ReleaseStore& store,
-                                    const ReleaseInfo& info, const ServiceName& service,
-                                    const std::vector<HostName>& hosts, WallTime now,
-                                    bool dry_run) {
+Result<Signatures> mergeSignatures(const Inventory& inventory, const release::ReleaseStore& store,
+                                   const ReleaseInfo& info, const Signatures& there, WallTime now,
+                                   bool dry_run) {
   CCTL_TRY(const Signatures here, store.signatures(info));
-  CCTL_TRY(const Signatures there, fetchSignatures(operation, service, info.version, hosts));
   Signatures all = here;
   all.insert(all.end(), there.begin(), there.end());
-  CCTL_TRY(const release::SignOffVerdict verdict, judge(operation.inventory(), info, all, now));
+  CCTL_TRY(const release::SignOffVerdict verdict, judge(inventory, info, all, now));
   all = here;
   for (release::StoredSignature& one : release::worthKeeping(verdict, here.size())) {
     if (!dry_run) CCTL_CHECK(store.addSignature(info, one.text));
     all.push_back(std::move(one));
   }
   return all;
+}
+
+Result<Signatures> gatherSignatures(Operation& operation, const release::ReleaseStore& store,
+                                    const ReleaseInfo& info, const ServiceName& service,
+                                    const std::vector<HostName>& hosts, WallTime now,
+                                    bool dry_run) {
+  CCTL_TRY(const HostSignatures there, fetchSignatures(operation, service, info, hosts));
+  return mergeSignatures(operation.inventory(), store, info, there.found, now, dry_run);
 }
 
 // Stands in for the release of a service with `release: none`.
@@ -95,22 +105,21 @@ auto asReleaseOf(const ServiceName& service) {
   return [&service](const ReleaseSource& release) { return release.forService(service); };
 }
 
-// A temporary copy with `digest`, in place of the `stored` release, which stays as it is.
+// A temporary copy of the deployed release, in place of the store's, which stays as it is.
 Result<ReleaseSource> copyFromHosts(Operation& operation, const ServiceName& service,
-                                    const ReleaseInfo& stored, const std::string& digest) {
+                                    const Version& version, const std::string& digest) {
   const Inventory& inventory = operation.inventory();
   CCTL_TRY(const Desired desired, readDesired(operation.registers, service));
   const std::vector<HostName> hosts = hostsToAsk(inventory, desired);
   operation.fleet.begin(hosts, Need::kShim);
   CCTL_TRY(TempDir directory, TempDir::create("clusterctl-copy"));
   const release::ReleaseStore copy(directory.path());
-  CCTL_TRY(const ReleaseInfo info,
-           fetchRelease(operation, copy, service, stored.version, digest, hosts, stored.service));
-  const release::ReleaseStore own(inventory.releases);
+  CCTL_TRY(const ReleaseInfo info, fetchRelease(operation, copy, service, version, digest, hosts,
+                                                storedName(inventory, service, version)));
   const WallTime now = SystemClock().wall();
   CCTL_TRY(const Signatures signatures,
-           gatherSignatures(operation, digest == stored.digest ? own : copy, info, service, hosts,
-                            now, true));
+           gatherSignatures(operation, release::ReleaseStore(inventory.releases), info, service,
+                            hosts, now, true));
   const auto held =
       std::make_shared<std::pair<TempDir, release::ReleaseStore>>(std::move(directory), copy);
   return signedOff(inventory, Store(held, &held->second), info, signatures, now)
@@ -155,23 +164,39 @@ Result<ReleaseSource> releaseOnHosts(Operation& operation, const ServiceName& se
   return source.forService(service);
 }
 
-// The digest to ask the hosts for, if the stored release is not the deployed one through no fault
-// of the user: two builds of one commit may differ, and git may ignore files of a committed store.
-Result<std::optional<std::string>> digestOfStandIn(Operation& operation, const ServiceName& service,
-                                                   const ReleaseInfo& stored, bool is_intact) {
-  const Inventory& inventory = operation.inventory();
-  if (const Manifest* manifest = inventory.findService(service);
-      manifest != nullptr && manifest->build) {
-    CCTL_TRY(auto deployed, readReleaseDigest(operation.registers, service, stored.version));
-    if (deployed && *deployed != stored.digest) return deployed;
-  }
-  const std::string files =
-      release::ReleaseStore(inventory.releases).filesDirectory(stored.service, stored.version);
-  const auto is_missing = [&](const FileEntry& file) {
+// Git may ignore files of a committed store, which is no alteration.
+bool lacksFiles(const release::ReleaseStore& store, const ReleaseInfo& stored) {
+  const std::string files = store.filesDirectory(stored.service, stored.version);
+  return std::ranges::any_of(stored.files, [&](const FileEntry& file) {
     return !file.isLink() && !exists(paths::join(files, file.path));
-  };
-  if (is_intact || std::ranges::none_of(stored.files, is_missing)) return std::nullopt;
-  return stored.digest;
+  });
+}
+
+// The hosts' copy, if the store has something else under the version. Nullopt if the store's is
+// the deployed one, or its fault is to be reported. `exact` is the result of loadExact().
+Result<std::optional<ReleaseSource>> standInFor(Operation& operation, const ServiceName& service,
+                                                const Version& version,
+                                                const Result<ReleaseInfo>& exact,
+                                                AlteredCopy altered) {
+  if (!exact && exact.error().code == Code::kNotFound) return std::nullopt;
+  CCTL_TRY(const auto deployed, readReleaseDigest(operation.registers, service, version));
+  if (!deployed || (exact && exact->digest == *deployed)) return std::nullopt;
+  const Inventory& inventory = operation.inventory();
+  const release::ReleaseStore store(inventory.releases);
+  const auto stored = store.load(storedName(inventory, service, version), version);
+  const bool is_other = stored && stored->digest != *deployed;
+  const bool is_partial = stored && !is_other && lacksFiles(store, *stored);
+  if (!is_other && !is_partial && altered == AlteredCopy::kRefuse) return std::nullopt;
+  Result<ReleaseSource> copy = copyFromHosts(operation, service, version, *deployed);
+  if (!copy && !exact) return std::nullopt;
+  CCTL_CHECK(copy);
+  // Two builds of one commit may differ through no fault of the user.
+  const Manifest* manifest = inventory.findService(service);
+  if (!is_partial && !(is_other && manifest != nullptr && manifest->build))
+    operation.warnOnce(
+        "", fmt::format("the local store's {} {} is not what was deployed, so the hosts' copy is used",
+                        inventory.applicationOf(service), version));
+  return std::move(*copy);
 }
 
 }  // namespace
@@ -202,18 +227,16 @@ Result<void> checkLocalCopy(const Inventory& inventory, const ServiceName& servi
 }
 
 Result<ReleaseSource> bringRelease(Operation& operation, const ServiceName& service,
-                                   const Version& version, bool dry_run, FetchFiles fetch) {
+                                   const Version& version, bool dry_run, FetchFiles fetch,
+                                   AlteredCopy altered) {
   const Inventory& inventory = operation.inventory();
   if (hasNoRelease(inventory, service, version)) return noRelease(service);
   const WallTime now = SystemClock().wall();
   auto store = std::make_shared<const release::ReleaseStore>(inventory.releases);
   const ServiceName stored_as = storedName(inventory, service, version);
   auto info = loadExact(*store, stored_as, version);
-  if (const auto stored = info ? info : store->load(stored_as, version)) {
-    CCTL_TRY(const auto other, digestOfStandIn(operation, service, *stored, info.has_value()));
-    if (other)
-      if (auto copy = copyFromHosts(operation, service, *stored, *other); copy || info) return copy;
-  }
+  CCTL_TRY(auto stand_in, standInFor(operation, service, version, info, altered));
+  if (stand_in) return std::move(*stand_in);
   auto local = info ? signedOff(inventory, store, *info, now).map(asReleaseOf(service))
                     : Result<ReleaseSource>(fail(info.error()));
   if (local || local.error().code != (info ? Code::kRefused : Code::kNotFound)) return local;
@@ -221,7 +244,7 @@ Result<ReleaseSource> bringRelease(Operation& operation, const ServiceName& serv
            readReleaseDigest(operation.registers, service, version));
   // A rollback can return to a manifest that had no release.
   if (ReleaseSource none = noRelease(service); digest == none.info.digest) return none;
-  if (!digest || (info && info->digest != *digest)) return local;
+  if (!digest) return local;
   CCTL_TRY(const Desired desired, readDesired(operation.registers, service));
   const std::vector<HostName> hosts = hostsToAsk(inventory, desired);
   operation.fleet.begin(hosts, Need::kShim);
@@ -283,6 +306,36 @@ Result<release::SignOffVerdict> judgeSignOff(const Inventory& inventory,
                                              const ReleaseInfo& info, WallTime now) {
   CCTL_TRY(const Signatures signatures, store.signatures(info));
   return judge(inventory, info, signatures, now);
+}
+
+Result<release::SignOffVerdict> fetchSignOff(Operation& operation, const ReleaseInfo& info,
+                                             const std::vector<HostName>& hosts, bool dry_run) {
+  const Inventory& inventory = operation.inventory();
+  operation.fleet.begin(hosts, Need::kShim);
+  HostSignatures all;
+  for (const ServiceName& process : inventory.processesOf(info.service)) {
+    CCTL_TRY(HostSignatures one, fetchSignatures(operation, process, info, hosts));
+    appendTo(all.found, one.found);
+    all.holders.merge(one.holders);
+    all.with_other_content.merge(one.with_other_content);
+    all.missed.merge(one.missed);
+  }
+  if (!hosts.empty() && all.missed.size() == hosts.size())
+    return fail(describeHostErrors(all.missed).context("no signatures were fetched"));
+  for (const auto& [host, error] : all.missed)
+    operation.events.warning(host.str(), "its signatures were not fetched: " +
+                                             withoutHost(host, error.message));
+  if (!all.with_other_content.empty())
+    operation.events.warning(foldNames(all.with_other_content),
+                             fmt::format("{} {} has other content there than in the local store",
+                                         info.service, info.version));
+  else if (all.holders.empty())
+    operation.events.warning("", fmt::format("no reachable host of the cluster {} has {} {}",
+                                             inventory.cluster, info.service, info.version));
+  const release::ReleaseStore store(inventory.releases);
+  const WallTime now = SystemClock().wall();
+  CCTL_TRY(const Signatures merged, mergeSignatures(inventory, store, info, all.found, now, dry_run));
+  return dry_run ? judge(inventory, info, merged, now) : judgeSignOff(inventory, store, info, now);
 }
 
 std::string signedOffText(const ReleaseSource& release) {

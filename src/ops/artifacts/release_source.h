@@ -28,16 +28,19 @@ ServiceName storedName(const Inventory& inventory, const ServiceName& service,
 
 // When the files of a release that the store lacks are downloaded.
 enum class FetchFiles { kNow, kWhenNeeded };
+// What happens if a release in the store was edited after it was added.
+enum class AlteredCopy { kRefuse, kUseHosts };
 
 // The same for what was deployed under this version at some time: what the store lacks, the release
 // or only signatures that `sign_off` wants, is fetched into it from hosts that have it, and checked
 // by the digest in the registry. A dry run fetches the release to where it is gone again when this
 // returns: it has been judged as the real run would, and its files cannot be opened. With
 // kWhenNeeded, the result may be `on_hosts`, and the store then stays as it is. So it does if it
-// has another build of the deployed commit, or lacks files: the hosts' copy then stands in.
+// has other content under the version, or lacks files: the hosts' copy then stands in.
 [[nodiscard]] Result<ReleaseSource> bringRelease(Operation& operation, const ServiceName& service,
                                                  const Version& version, bool dry_run,
-                                                 FetchFiles fetch = FetchFiles::kNow);
+                                                 FetchFiles fetch = FetchFiles::kNow,
+                                                 AlteredCopy altered = AlteredCopy::kRefuse);
 
 // bringRelease() for a version that a user names. It finds every release that was deployed or
 // pushed, and the kNotFound error says how to push one.
@@ -58,6 +61,13 @@ Error releaseIsNowhere(const ServiceName& application, const Version& version);
 [[nodiscard]] Result<release::SignOffVerdict> judgeSignOff(const Inventory& inventory,
                                                            const release::ReleaseStore& store,
                                                            const ReleaseInfo& info, WallTime now);
+
+// The same, after it has added the hosts' signatures of a stored release to the store. A dry run
+// only counts them. It fails if no host answers, and warns of each one that does not.
+[[nodiscard]] Result<release::SignOffVerdict> fetchSignOff(Operation& operation,
+                                                           const ReleaseInfo& info,
+                                                           const std::vector<HostName>& hosts,
+                                                           bool dry_run);
 
 // The command line that deploys the service, for advice in messages.
 std::string deployCommandFor(const Inventory& inventory, const ServiceName& service);

@@ -175,25 +175,4 @@ Result<HostFileList> fetchFileList(Operation& operation, const protocol::OfferRe
   return fromAny<HostFileList>(operation, hosts, fmt::format("{} {}", service, version), ask);
 }
 
-Result<std::vector<release::StoredSignature>> fetchSignatures(Operation& operation,
-                                                              const ServiceName& service,
-                                                              const Version& version,
-                                                              const std::vector<HostName>& hosts) {
-  operation.events.phase(fmt::format("asking hosts who signed {} {} off", service, version));
-  std::vector<release::StoredSignature> found;
-  std::set<std::string> texts;
-  for (const HostName& name : hosts) {
-    auto host = operation.fleet.await(name);
-    if (!host) continue;
-    const auto contents = (*host)->shim->call<protocol::ReleaseContents>(
-        protocol::ReleaseShowRequest{service.str(), version.str()}, Deadline::in(kRequestTimeout),
-        operation.cancel);
-    if (!contents && contents.error().code == Code::kCancelled) return fail(contents.error());
-    if (!contents) continue;
-    for (const std::string& text : contents->signatures)
-      if (texts.insert(text).second) found.push_back({"on " + name.str(), text});
-  }
-  return found;
-}
-
 }  // namespace cctl::ops

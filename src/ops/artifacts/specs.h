@@ -58,10 +58,4 @@ struct HostFileList {
                                                  const std::vector<HostName>& hosts,
                                                  const std::string& directory);
 
-// What those of these hosts that can be reached call its signatures: one that got the release
-// earlier may have fewer. Nothing of it has been judged.
-[[nodiscard]] Result<std::vector<release::StoredSignature>> fetchSignatures(
-    Operation& operation, const ServiceName& service, const Version& version,
-    const std::vector<HostName>& hosts);
-
 }  // namespace cctl::ops

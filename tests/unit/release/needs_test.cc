@@ -79,13 +79,13 @@ TEST_CASE("warnings: not static, libraries nothing leads to, nothing to run") {
   release.files.push_back({"lib/libfoo.so.1", kReleaseFileMode, 0, sha256Hex(""), ""});
   const auto warnings = releaseWarnings(release);
   CHECK(mentions(warnings, "bin/x is not static: needs libfoo.so.1, libc.so.6 (glibc 2.34"));
-  CHECK(mentions(warnings, "LD_LIBRARY_PATH: \"{{release_dir}}/lib\""));
+  CHECK_FALSE(mentions(warnings, "LD_LIBRARY_PATH"));  // the shim points it at lib/
 
   ReleaseInfo reached;
   ElfRecipe recipe = dynamicProgram();
-  recipe.run_path = "$ORIGIN/../lib";
+  recipe.run_path = "$ORIGIN/../lib64";
   addElf(reached, "bin/x", recipe);
-  reached.files.push_back({"lib/libfoo.so.1", kReleaseFileMode, 0, sha256Hex(""), ""});
+  reached.files.push_back({"lib64/libfoo.so.1", kReleaseFileMode, 0, sha256Hex(""), ""});
   CHECK_FALSE(mentions(releaseWarnings(reached), "LD_LIBRARY_PATH"));
 
   ReleaseInfo beside;
@@ -93,6 +93,7 @@ TEST_CASE("warnings: not static, libraries nothing leads to, nothing to run") {
   beside.files.push_back({"app/lib/libfoo.so.1", kReleaseFileMode, 0, sha256Hex(""), ""});
   CHECK(mentions(releaseWarnings(beside), "needs app/lib/libfoo.so.1 of the release"));
   CHECK(mentions(releaseWarnings(beside), "'$ORIGIN/lib'"));
+  CHECK(mentions(releaseWarnings(beside), "LD_LIBRARY_PATH: \"{{release_dir}}/app/lib\""));
 
   ReleaseInfo data;
   data.files.push_back({"notes", kReleaseFileMode, 0, sha256Hex(""), ""});
