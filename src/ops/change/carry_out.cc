@@ -46,14 +46,11 @@ void storeForPipelines(Operation& operation, Operation& observer, const Wanted& 
   if (!stored && operation.isCancelled()) operation.warnOnce("", stored.error().message);
 }
 
-Result<Changed> runGroup(GroupRun& run) {
-  const WantedService& first = run.wanted.services.front();
-  if (first.goal == Goal::kRollOut) return rollOutGroup(run);
-  if (first.goal == Goal::kRemove) return removeGroup(run);
-  // It has only a stale lock.
-  CCTL_CHECK(lockAndReconcile(run.operation, first.service,
-                              recoveryPolicy(first.action, first.options.lock_wait)));
-  run.outcomes.emplace_back().service = first.service;
+Result<Changed> recoverStaleLock(GroupRun& run) {
+  const WantedService& wanted = run.wanted.services.front();
+  CCTL_CHECK(lockAndReconcile(run.operation, wanted.service,
+                              recoveryPolicy(wanted.action, wanted.options.lock_wait)));
+  run.outcomes.emplace_back().service = wanted.service;
   return Changed();
 }
 
@@ -69,22 +66,25 @@ void startRemainingGuests(const std::set<ServiceName>& owners, CarriedOut& done)
           one.error = withGuestsDown(one.error, started.error());
 }
 
-// Returns whether the next group may follow.
-bool carryOutFirst(Operation& caller, std::span<const Wanted> groups, CarriedOut& done,
-                   std::set<ServiceName>& awaited_owners) {
-  const std::optional<ReleaseSource>& release = groups.front().services.front().release;
+// Gives one group its timeline and the transaction for its goal, and adds the result to `done`.
+// Returns whether the `later` groups may follow.
+bool changeGroup(Operation& caller, const Wanted& group, std::span<const Wanted> later,
+                 CarriedOut& done, std::set<ServiceName>& awaited_owners) {
+  const WantedService& first = group.services.front();
   Timeline timeline(caller.events, caller.runtime().wall());
-  Operation operation = caller.with(timeline, release ? signedOffText(*release) : "");
+  Operation operation = caller.with(timeline, first.release ? signedOffText(*first.release) : "");
   Sent& sent = done.end.sent;
-  GroupRun run{operation, timeline, groups.front(),
+  GroupRun run{operation, timeline, group,
                [&](const std::set<ServiceName>& services, Operation& observer) {
                  sent.services.insert(services.begin(), services.end());
-                 storeForPipelines(operation, observer, groups.front(), done.end);
+                 storeForPipelines(operation, observer, group, done.end);
                }};
-  for (const Wanted& group : groups.subspan(1))
-    for (const WantedService& one : group.services)
+  for (const Wanted& other : later)
+    for (const WantedService& one : other.services)
       if (one.goal == Goal::kRollOut) run.later.insert(one.service);
-  const Result<Changed> changed = runGroup(run);
+  const Result<Changed> changed = first.goal == Goal::kRollOut  ? pushThenLock(run)
+                                  : first.goal == Goal::kRemove ? removeService(run)
+                                                                : recoverStaleLock(run);
   awaited_owners.merge(run.awaited_owners);
   for (const WantedService& one : run.wanted.services)
     if (sent.all_except && run.wanted.scope.contains(one.service) &&
@@ -102,15 +102,15 @@ bool carryOutFirst(Operation& caller, std::span<const Wanted> groups, CarriedOut
 
 }  // namespace
 
-CarriedOut carryOutGroups(Operation& operation, const std::vector<Wanted>& groups,
-                          const Sent& sent) {
+CarriedOut carryOut(Operation& operation, const std::vector<Wanted>& groups, const Sent& sent) {
   CarriedOut done{.needs_finish = groups.empty(), .operation = operation, .end = {.sent = sent}};
   std::set<ServiceName> awaited_owners;
   for (size_t i = 0; i < groups.size(); ++i) {
     // The next group renders from the endpoints and routes of the one before.
     if (i > 0)
       done.end.so_far.add(syncAfterChange(*done.operation, *done.end.unsynced, sent.settings));
-    if (carryOutFirst(operation, std::span(groups).subspan(i), done, awaited_owners)) continue;
+    const std::span<const Wanted> later = std::span(groups).subspan(i + 1);
+    if (changeGroup(operation, groups[i], later, done, awaited_owners)) continue;
     if (done.needs_finish) withholdOvertaken(*done.operation, groups[i], done.end.sent);
     break;
   }

@@ -18,7 +18,6 @@ struct CarriedOut {
 };
 
 // Stops at the first group that fails. `sent` is what the command sends whatever the groups do.
-CarriedOut carryOutGroups(Operation& operation, const std::vector<Wanted>& groups,
-                          const Sent& sent);
+CarriedOut carryOut(Operation& operation, const std::vector<Wanted>& groups, const Sent& sent);
 
 }  // namespace cctl::ops

@@ -286,9 +286,15 @@ void warnAfterRollout(Operation& operation, const WantedService& wanted, const P
                                          service));
 }
 
-// `observer` is that of the snapshot that the plans were made from.
-Result<void> executePlans(GroupRun& run, const Change& change, const std::vector<Planned>& plans,
-                          const DataChange& data, Operation& observer) {
+struct ExecutedPlans {
+  std::vector<PlanOutcome> outcomes{};  // in the order of the plans
+  std::optional<Error> guests_down{};   // why the guests did not start again
+};
+
+// The guests of data that the plans change are stopped meanwhile. Evidence is kept before an undo.
+Result<ExecutedPlans> executeWithGuestsStopped(GroupRun& run, const Change& change,
+                                               const std::vector<Planned>& plans,
+                                               const DataChange& data) {
   Operation& operation = run.operation;
   const auto keep_evidence = [&](size_t i, const Progress& progress, const Error& cause) {
     const std::string& parent = run.wanted.services[i].options.evidence;
@@ -299,12 +305,21 @@ Result<void> executePlans(GroupRun& run, const Change& change, const std::vector
     else
       operation.events.warning("", "no evidence was kept: " + written.error().message);
   };
-  std::vector<PlanOutcome> done;
+  ExecutedPlans executed;
   const auto work = [&]() -> Result<void> {
-    CCTL_TRY(done, carryOutIntents(operation, change, plans, keep_evidence));
+    CCTL_TRY(executed.outcomes, executeAndCommit(operation, change, plans, keep_evidence));
     return {};
   };
-  CCTL_TRY(const std::optional<Error> guests_down, changeData(operation, data, work));
+  CCTL_TRY(executed.guests_down, changeData(operation, data, work));
+  return executed;
+}
+
+// Fills in the outcomes, sends the committed files to the masters, and runs post_deploy and the
+// first backups. `observer` is that of the snapshot that the plans were made from.
+void followUpCommits(GroupRun& run, const Change& change, const std::vector<Planned>& plans,
+                     const DataChange& data, const ExecutedPlans& executed, Operation& observer) {
+  Operation& operation = run.operation;
+  const auto& [done, guests_down] = executed;
   std::set<ServiceName> committed;
   for (size_t i = 0; i < plans.size(); ++i) {
     const WantedService& wanted = run.wanted.services[i];
@@ -327,7 +342,6 @@ Result<void> executePlans(GroupRun& run, const Change& change, const std::vector
     runCommandsAfter(run, change, plans);
   for (size_t i = 0; i < plans.size(); ++i)
     run.outcomes[i].backups = makeFirstBackups(operation, plans[i], done[i]);
-  return {};
 }
 
 // Under the lock, the hosts' storage is examined last, and for one service at a time. An override
@@ -355,7 +369,8 @@ Result<DataChange> lockGuestsOfPlans(GroupRun& run, const std::vector<Planned>& 
   return data;
 }
 
-Result<void> rollOutLocked(GroupRun& run, Change& change) {
+// Observes and decides again, because only the lock keeps the result valid, and then acts on it.
+Result<void> changeUnderLock(GroupRun& run, Change& change) {
   CCTL_TRY(const Seen seen, observeUnderLock(run, change));
   const auto completed = [&](const Error& error) { return withStorageFindings(run, seen, error); };
   CCTL_TRY(std::vector<Planned> plans, decideUnderLock(run, seen).map_error(completed));
@@ -385,22 +400,24 @@ Result<void> rollOutLocked(GroupRun& run, Change& change) {
   }
   const ImagePins pins(run.operation, plans);
   for (const Placed& owner : data.owners) planForStoppedGuests(owner, plans);
-  return executePlans(run, change, plans, data, observer);
+  CCTL_TRY(const ExecutedPlans executed, executeWithGuestsStopped(run, change, plans, data));
+  followUpCommits(run, change, plans, data, executed, observer);
+  return {};
 }
 
 }  // namespace
 
-Result<Changed> rollOutGroup(GroupRun& run) {
+Result<Changed> pushThenLock(GroupRun& run) {
   CCTL_TRY(const ChangeRequest request, prepareBeforeLock(run));
   return runTransaction(run.operation, request, [&](Change& change) -> Result<ChangeEnd> {
-    CCTL_CHECK(rollOutLocked(run, change));
+    CCTL_CHECK(changeUnderLock(run, change));
     for (const DeployOutcome& one : run.outcomes) change.finish(one.service, one.end());
     return ChangeEnd();
   });
 }
 
 // A removal comes before a rollout only if it must free a fixed port for it.
-Result<Changed> removeGroup(GroupRun& run) {
+Result<Changed> removeService(GroupRun& run) {
   Operation& operation = run.operation;
   const WantedService wanted = run.wanted.services.front();
   CCTL_CHECK(reserveRoutes(operation, operation.inventory(), wanted.service));
@@ -409,7 +426,7 @@ Result<Changed> removeGroup(GroupRun& run) {
     CCTL_TRY(const Seen seen, observe(operation, run.wanted, Depth::kPlan));
     CCTL_TRY(const std::vector<Planned> plans, decideUnderLock(run, seen));
     change.note(wanted.service, {plans.front().snapshot.desired.version, "", {}});
-    CCTL_TRY(const PlanOutcome done, carryOutIntent(operation, change, plans.front()));
+    CCTL_TRY(const PlanOutcome done, executeAndCommit(operation, change, plans.front()));
     run.outcomes.front().takeResult(plans.front(), done);
     if (done.went_through) run.on_commit({wanted.service}, operation);
     return run.outcomes.front().end();

@@ -24,8 +24,11 @@ struct GroupRun {
   std::map<ServiceName, SpecEdit> edits{};
 };
 
-// After an error, no instance was changed. What goes wrong later is in the outcomes.
-[[nodiscard]] Result<Changed> rollOutGroup(GroupRun& run);
-[[nodiscard]] Result<Changed> removeGroup(GroupRun& run);
+// After an error of either, no instance was changed. What goes wrong later is in the outcomes.
+
+// Pushes the releases without a lock, and then rolls them out under the services' locks.
+[[nodiscard]] Result<Changed> pushThenLock(GroupRun& run);
+// Removes the group's only service, which has left the inventory.
+[[nodiscard]] Result<Changed> removeService(GroupRun& run);
 
 }  // namespace cctl::ops

@@ -47,36 +47,44 @@ struct SeenSharing {
   bool gets_separate_files = false;        // for the first time, in several instances of a route
 };
 
-// Most of these questions depend on the plan. A Result is the answer of a trial on the hosts.
+// One service's plan, and the answers of the hosts and registers that its checks need. Most
+// questions depend on the plan. A Result is the answer of a trial, and an empty field means that
+// there is nothing to report, or that the question does not apply to this command.
 struct SeenPlan {
-  Planned planned{};
-  HookRecord hooks{};
-  ValueSurvey values{};
-  std::vector<PlannedCopy> copies{};
-  TakenPorts taken_ports{};
-  Result<void> dependents_render{};  // without the ports that the plan drops
-  Result<void> proxies_fit{};
-  Result<void> chains_stay{};
-  Result<std::vector<std::string>> other_changes{};  // besides a named version
-  ChangesOfOthers undone{};                          // by those changes
-  std::string former_repository{};  // of the deployed image, if the manifest now names another
-  bool restores_secret = false;     // to a value that somebody else has replaced
-  std::optional<OtherCommit> other_commit{};  // whose settings the checkout has
-  std::string newcomers_secrets{};
-  BundledValues foreign_values{};
-  bool is_older_release = false;
-  ProcfileDigests deployed_procfile{};
+  Planned planned{};     // the intent, the snapshot and the steps
+  ValueSurvey values{};  // how the secrets and variables compare with those that the hosts keep
+  std::string advice{};  // for the user, on dependencies that are not deployed
+
+  // Whether the rest of the cluster can take the plan.
+  TakenPorts taken_ports{};             // fixed ports of new instances that are in use
+  Result<void> dependents_render{};     // dependent services render without the dropped ports
+  Result<void> proxies_fit{};           // the proxies' shims and HAProxy support the routes
+  Result<void> chains_stay{};           // no certificate of `route.tls` loses its chain
+  ReplicaSetLinks replica_set_links{};  // how links follow a primary
+  std::set<HostName> unlisted_hosts{};  // they have left the inventory, and may run an instance
+
+  // How the checkout and the release compare with what was deployed. See origin.h.
+  HookRecord hooks{};                                // the deploy hooks that have run, or are due
+  Result<std::vector<std::string>> other_changes{};  // what changes besides a named version
+  ChangesOfOthers undone{};                          // colleagues' changes that the checkout lacks
+  std::optional<OtherCommit> other_commit{};         // set if its settings belong to other code
+  bool restores_secret = false;         // a secret returns to a value that was replaced
+  std::string newcomers_secrets{};      // a warning if a person's first deploy replaces secrets
+  bool is_older_release = false;        // the named version is older than the running one
+  std::string former_repository{};      // of the deployed image, if the manifest now names another
+  BundledValues foreign_values{};       // built into the release, and different in the manifest
+  ProcfileDigests deployed_procfile{};  // the Procfile's lines in the running version
+
+  // What would happen to lasting files.
+  std::vector<PlannedCopy> copies{};  // both ends of each copy of a data directory
   // At the first deploy of a service that keeps data: those with data that have left the inventory,
   // and whether this one takes its place.
   std::map<ServiceName, bool> possible_former_names{};
-  std::string split_files{};
-  std::map<InstanceId, std::string> leaving_files{};
-  std::map<Placed, Error> uninspected{};  // instances whose files a guard needs to know
-  StorageEdits storage_edits{};
-  SeenSharing sharing{};
-  std::set<HostName> unlisted_hosts{};
-  std::string advice{};  // on dependencies that are not deployed
-  ReplicaSetLinks replica_set_links{};
+  std::string split_files{};  // files that a second instance behind the route would lack
+  std::map<InstanceId, std::string> leaving_files{};  // `shared` files that a move would not copy
+  StorageEdits storage_edits{};           // edits of the manifest that would hide or drop files
+  SeenSharing sharing{};                  // who else uses the data
+  std::map<Placed, Error> uninspected{};  // instances whose files a guard needs, and could not see
 };
 
 // Under the lock, `carry out` finds these out as it acts.

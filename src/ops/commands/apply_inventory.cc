@@ -99,8 +99,8 @@ Result<void> performApply(Operation& operation, const ApplyRequest& request, Dra
                           ApplyOutcome& outcome) {
   const Timer timer(operation.runtime());
   if (request.service == ServiceName(kIngressService)) CCTL_CHECK(retryOrdersNow(operation));
-  CarriedOut done = carryOutGroups(operation, approvedGroups(draft.wanted, draft.proposal),
-                                   sentWithoutWork(operation.inventory(), request, draft));
+  CarriedOut done = carryOut(operation, approvedGroups(draft.wanted, draft.proposal),
+                             sentWithoutWork(operation.inventory(), request, draft));
   for (DeployOutcomes& group : done.groups) addApplied(std::move(group), outcome);
   if (done.refusal) outcome.error = done.refusal;
   done.end.orders_certificates = !outcome.error;

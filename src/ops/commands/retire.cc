@@ -34,7 +34,7 @@ Result<ChangeEnd> retireLocked(Operation& operation, Change& change, const Inten
   CCTL_TRY(Planned planned, planIntent(operation, intent));
   change.note(service, {planned.snapshot.desired.version, "", {}});
   planned.snapshot.failed.merge(unknownButUp(operation, planned.snapshot.desired));
-  CCTL_TRY(const PlanOutcome done, carryOutIntent(operation, change, planned));
+  CCTL_TRY(const PlanOutcome done, executeAndCommit(operation, change, planned));
   outcome.removed = done.results.removed;
   outcome.failed = planned.snapshot.failed;
   for (const InstanceFailure& one : done.failures)

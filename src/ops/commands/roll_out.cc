@@ -23,7 +23,8 @@ Result<Seen> observeWithoutLock(Operation& operation, const Wanted& wanted) {
   return seen;
 }
 
-Result<DeployOutcomes> showRollout(Operation& operation, const Wanted& wanted) {
+// A dry run ends after `decide`.
+Result<DeployOutcomes> predictOutcomes(Operation& operation, const Wanted& wanted) {
   const RolloutOptions& options = wanted.services.front().options;
   CCTL_TRY(const Seen seen, observeWithoutLock(operation, wanted));
   const Proposal proposal = decide(wanted, seen);
@@ -59,17 +60,9 @@ bool lacksCertificate(Operation& operation, const Wanted& wanted) {
   return false;
 }
 
-Result<DeployOutcomes> performRollout(Operation& operation, const Wanted& wanted) {
-  CarriedOut done = carryOutGroups(operation, {wanted}, {wanted.settings});
-  done.end.orders_certificates =
-      !done.refusal && (wanted.services.front().options.orders_certificates ||
-                        lacksCertificate(*done.operation, wanted));
-  const Propagation propagation =
-      done.needs_finish ? finishOrSync(*done.operation, wanted.services.front().options, done.end)
-                        : Propagation();
-  if (done.refusal) return fail(*done.refusal);
-  for (DeployOutcome& one : done.groups.front()) one.propagation = propagation;
-  return std::move(done.groups.front());
+DeployOutcomes withDuration(DeployOutcomes outcomes, const Timer& timer) {
+  for (DeployOutcome& one : outcomes) one.took = timer.elapsed();
+  return outcomes;
 }
 
 void warnOfRemovedProcesses(Operation& operation, const ServiceName& application) {
@@ -96,12 +89,21 @@ std::vector<std::string> visitDeployedUrls(Operation& operation, const DeployOut
 
 Result<DeployOutcomes> rollOut(Operation& operation, const Wanted& wanted) {
   const Timer timer(operation.runtime());
+  const RolloutOptions& options = wanted.services.front().options;
   CCTL_CHECK(acceptProposal(operation, decide(wanted, Seen())));  // before any host is contacted
-  CCTL_TRY(DeployOutcomes outcomes, wanted.services.front().options.dry_run
-                                        ? showRollout(operation, wanted)
-                                        : performRollout(operation, wanted));
-  for (DeployOutcome& one : outcomes) one.took = timer.elapsed();
-  return outcomes;
+  if (options.dry_run) {
+    CCTL_TRY(DeployOutcomes predicted, predictOutcomes(operation, wanted));
+    return withDuration(std::move(predicted), timer);
+  }
+
+  CarriedOut done = carryOut(operation, {wanted}, {wanted.settings});
+  done.end.orders_certificates =
+      !done.refusal && (options.orders_certificates || lacksCertificate(*done.operation, wanted));
+  const Propagation propagation =
+      done.needs_finish ? finishOrSync(*done.operation, options, done.end) : Propagation();
+  if (done.refusal) return fail(*done.refusal);
+  for (DeployOutcome& one : done.groups.front()) one.propagation = propagation;
+  return withDuration(std::move(done.groups.front()), timer);
 }
 
 Result<void> checkRollout(Operation& operation, const Wanted& wanted) {

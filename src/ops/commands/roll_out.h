@@ -6,8 +6,8 @@
 
 namespace cctl::ops {
 
-// The services succeed or roll back together. An error means that no instance was changed; what
-// went wrong later is in the outcomes.
+// The four stages after `resolve`. The services succeed or roll back together. An error means that
+// no instance was changed; what went wrong later is in the outcomes.
 [[nodiscard]] Result<DeployOutcomes> rollOut(Operation& operation, const Wanted& wanted);
 // What a dry run of it would refuse. It changes nothing.
 [[nodiscard]] Result<void> checkRollout(Operation& operation, const Wanted& wanted);

@@ -116,7 +116,7 @@ Result<std::vector<InstanceFailure>> startOnOtherPorts(Operation& operation, Lea
   Plan plan = planOf({StopStep{{{where.instance, where.host}}}});
   plan.waves.push_back({"on other ports: others have taken theirs",
                         {StartStep{{where}}, PublishStep{{where.instance}}}});
-  PlanOutcome done = carryOut({operation, lease, intent.setting, intent.limits}, plan);
+  PlanOutcome done = executeOrUndo({operation, lease, intent.setting, intent.limits}, plan);
   if (done.error && done.failures.empty()) return fail(*done.error);
   results.started.merge(done.results.started);
   return done.failures;
@@ -177,7 +177,7 @@ Result<void> actOnService(Operation& operation, Change& change, const Intent& in
            startRenewed(operation, lease, planned.snapshot.desired, renewals, intent.without_data));
   addResults(renewed, outcome);
   CCTL_CHECK(checkOnlyInstancesFailed(renewed));
-  CCTL_TRY(PlanOutcome done, carryOutIntent(operation, change, planned));
+  CCTL_TRY(PlanOutcome done, executeAndCommit(operation, change, planned));
   Result<void> finished = finishAction(operation, change, planned, done, outcome.skipped);
   addResults(done, outcome);
   if (finished || !done.results.is_marked || finished.error().code == Code::kCancelled)

@@ -250,7 +250,7 @@ void undo(const Execution& run, Progress& progress) {
   executeUndo(run, plan, progress);
 }
 
-PlanOutcome carryOut(const Execution& run, const Plan& plan) {
+PlanOutcome executeOrUndo(const Execution& run, const Plan& plan) {
   Progress progress = execute(run, plan);
   undo(run, progress);
   return outcomeOf(progress, run.limits);

@@ -18,6 +18,6 @@ void undo(const Execution& run, Progress& progress);
 void executeUndo(const Execution& run, const Plan& plan, Progress& progress);
 
 // execute(), undo() and outcomeOf().
-PlanOutcome carryOut(const Execution& run, const Plan& plan);
+PlanOutcome executeOrUndo(const Execution& run, const Plan& plan);
 
 }  // namespace cctl::ops

@@ -298,9 +298,9 @@ Result<Planned> planIntent(Operation& operation, Intent intent,
   return planned;
 }
 
-Result<std::vector<PlanOutcome>> carryOutIntents(Operation& operation, const Change& change,
-                                                 std::span<const Planned> parts,
-                                                 const BeforeUndo& before_undo) {
+Result<std::vector<PlanOutcome>> executeAndCommit(Operation& operation, const Change& change,
+                                                  std::span<const Planned> parts,
+                                                  const BeforeUndo& before_undo) {
   std::deque<Execution> runs;
   for (const Planned& part : parts) {
     const size_t index = runs.size();

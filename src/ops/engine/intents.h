@@ -19,14 +19,15 @@ using BeforeUndo = std::function<void(size_t, const Progress&, const Error&)>;
 
 // The parts run in order. If one is rolled back, so are those before it, and the later ones do not
 // begin. An error means that no instance was changed.
-[[nodiscard]] Result<std::vector<PlanOutcome>> carryOutIntents(Operation& operation,
-                                                               const Change& change,
-                                                               std::span<const Planned> parts,
-                                                               const BeforeUndo& before_undo = {});
+[[nodiscard]] Result<std::vector<PlanOutcome>> executeAndCommit(Operation& operation,
+                                                                const Change& change,
+                                                                std::span<const Planned> parts,
+                                                                const BeforeUndo& before_undo = {});
 
-[[nodiscard]] inline Result<PlanOutcome> carryOutIntent(Operation& operation, const Change& change,
-                                                        const Planned& planned) {
-  return carryOutIntents(operation, change, {&planned, 1}).map([](auto all) {
+[[nodiscard]] inline Result<PlanOutcome> executeAndCommit(Operation& operation,
+                                                          const Change& change,
+                                                          const Planned& planned) {
+  return executeAndCommit(operation, change, {&planned, 1}).map([](auto all) {
     return all.front();
   });
 }

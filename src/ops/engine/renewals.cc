@@ -61,7 +61,8 @@ Result<PlanOutcome> renew(Operation& operation, Lease& lease, const Desired& des
   CCTL_TRY(intent.setting, withDeployedContext(operation, setting, intent.instances));
   CCTL_TRY(const Planned planned, planIntent(operation, intent));
   CCTL_CHECK(requireData(effects, planned));
-  PlanOutcome outcome = carryOut({operation, lease, intent.setting, intent.limits}, planned.plan);
+  PlanOutcome outcome =
+      executeOrUndo({operation, lease, intent.setting, intent.limits}, planned.plan);
   if (outcome.error) return outcome;
   for (const ObservedInstance& one : planned.plan.kept_running)
     outcome.results.started.try_emplace(one.id,

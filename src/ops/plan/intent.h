@@ -74,8 +74,7 @@ struct Planned {
   Plan plan;
 
   // Whether it records its target before it acts. Also without a plan, the commit of new values or
-  // of
-  // several services takes more than one write.
+  // of several services takes more than one write.
   bool opensRollout() const;
   // A move ends only the mark of another move.
   bool leavesRolloutOpen() const {
