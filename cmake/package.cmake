@@ -1,4 +1,5 @@
-# What `cmake --install` and the packages contain. packaging/build.py installs the component `clusterctl`.
+# What `cmake --install` and the packages contain. packaging/build.py installs the component `clusterctl`, and
+# `naming` of src/naming.
 if(NOT TARGET clusterctl)
   return()
 endif()

@@ -39,6 +39,14 @@ add_executable(user main.cc)
 target_link_libraries(user PRIVATE clusterctl::naming)
 """
 
+C_CMAKE = """cmake_minimum_required(VERSION 3.16)
+project(user LANGUAGES C)
+find_package(clusterctl-naming REQUIRED)
+add_library(user SHARED main.c)
+target_link_libraries(user PRIVATE clusterctl::naming)
+target_link_options(user PRIVATE LINKER:--no-undefined)
+"""
+
 
 class InstallTest(unittest.TestCase):
     def setUp(self):
@@ -73,6 +81,13 @@ class InstallTest(unittest.TestCase):
         program = os.path.join(self.dir, "user")
         self.run_("cc", "-std=c99", "-Wall", "-Wextra", "-pedantic", "-Werror", self.put("main.c", C), *flags, "-o", program)
         self.assertEqual(self.run_(program), "/nonexistent/run/naming.sock: No such file or directory\n")
+
+    def test_a_shared_library_of_a_c_project_by_find_package(self):
+        self.put("main.c", C)
+        self.put("CMakeLists.txt", C_CMAKE)
+        build = os.path.join(self.dir, "build")
+        self.run_("cmake", "-S", self.dir, "-B", build, "-G", "Ninja", f"-DCMAKE_PREFIX_PATH={self.prefix}")
+        self.run_("cmake", "--build", build)
 
     def test_a_cxx_program_by_find_package(self):
         self.put("main.cc", CXX)
