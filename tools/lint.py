@@ -15,6 +15,7 @@ from linting.sources import C, CXX, JAVA, PYTHON, SHELL, TYPESCRIPT  # noqa: E40
 
 LANGUAGES = {"clang-format": (CXX, C), "flake8": (PYTHON,), "mypy": (PYTHON,), "shellcheck": (SHELL,),
              "clang-tidy": (CXX,), "eslint": (TYPESCRIPT,), "javac": (JAVA,)}
+JAVA_LIBRARY = "java"  # the samples and the tests import it
 
 
 def findings_of(root: Path, *command: str) -> str:
@@ -42,7 +43,7 @@ def run_linter(linter: str, root: Path, files: Sequence[str], builds: Sequence[P
     if linter == "javac":
         with tempfile.TemporaryDirectory() as classes:
             return findings_of(root, linter, "-Xlint:all", "-Werror", "-d", classes, "-sourcepath",
-                               ":".join({str(Path(name).parent) for name in files}), *files)
+                               ":".join({JAVA_LIBRARY, *(str(Path(name).parent) for name in files)}), *files)
     if linter == "flake8":
         return findings_of(root, sys.executable, "-m", linter, *files)
     return findings_of(root, linter, "--format=gcc", *files)
