@@ -13,6 +13,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 import cross
+import naming_jar
 import notices
 from commands import TOP, PackagingError, output_of, run
 from system import needed_glibc, versioned
@@ -35,12 +36,15 @@ Description: deploy and supervise services on Linux hosts over SSH
  clusterctl copies immutable releases and generated configs to hosts, runs
  them under a small supervisor, and performs rolling upgrades with automatic
  rollback. The hosts need only sshd.
+ .
+ The package also has the naming library for C, C++ and Java clients.
 """
 
 
 @dataclass(frozen=True)
 class Program:
     path: Path
+    build: Path  # the build directory, which has the naming library for the same architecture
     architecture: str  # Debian's name, such as amd64
     is_cross: bool = False
 
@@ -74,8 +78,15 @@ def compile_target(build: Path, target: str) -> None:
     run("cmake", "--build", build, "--target", target, "-j", str(len(os.sched_getaffinity(0))))
 
 
+def install_naming_libraries(build: Path, prefix: Path) -> None:
+    """The C and C++ library of `build`, and the jar."""
+    output_of("cmake", "--install", build, "--component", "naming", "--prefix", prefix)
+    naming_jar.install(prefix)
+
+
 def stage(build: Path, prefix: Path, release: Release) -> None:
-    """Creates the tree that both archives contain: bin/, and share/ from the native build."""
+    """Creates the tree that both archives contain. The manual and the completions come from the native `build`."""
+    install_naming_libraries(release.program.build, prefix)
     output_of("cmake", "--install", build, "--component", "clusterctl", "--prefix", prefix)
     run(cross.STRIP if release.program.is_cross else "strip", "-o", prefix / "bin/clusterctl", release.program.path)
     for page in list(prefix.glob("share/man/man*/*")):
@@ -158,8 +169,10 @@ def native_build(given: Path | None) -> Path:
     if not given:
         output_of("cmake", "-S", TOP, "--preset", "release")
         compile_target(build, "clusterctl")
-    if not (build / "clusterctl").is_file():
-        raise PackagingError(f"{build}/clusterctl does not exist; build it first, or omit --build")
+        compile_target(build, "clusterctl_naming")
+    for product in "clusterctl", "src/naming/libclusterctl-naming.a":
+        if not (build / product).is_file():
+            raise PackagingError(f"{build}/{product} does not exist; build it first, or omit --build")
     return build
 
 
@@ -174,13 +187,15 @@ def link_with_both_shims(build: Path, other_build: Path) -> Path:
 def build_programs(options: argparse.Namespace, build: Path) -> list[Program]:
     architecture = output_of("dpkg", "--print-architecture")
     if not wants_aarch64(options, architecture):
-        return [Program(build / "clusterctl", architecture)]
+        return [Program(build / "clusterctl", build, architecture)]
     cross_build = cross.configure()
-    return [Program(link_with_both_shims(build, cross_build), architecture),
-            Program(link_with_both_shims(cross_build, build), "arm64", is_cross=True)]
+    compile_target(cross_build, "clusterctl_naming")
+    return [Program(link_with_both_shims(build, cross_build), build, architecture),
+            Program(link_with_both_shims(cross_build, build), cross_build, "arm64", is_cross=True)]
 
 
 def make_packages(options: argparse.Namespace) -> list[Path]:
+    naming_jar.require_jdk()  # before the long build
     build = native_build(options.build)
     version = output_of(build / "clusterctl", "--version").split()[1]
     out: Path = options.out.resolve()

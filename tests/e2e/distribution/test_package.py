@@ -3,10 +3,13 @@
 import gzip
 import json
 import platform
+import re
 import shutil
+import subprocess
 import sys
 import tempfile
 import unittest
+import zipfile
 from pathlib import Path
 
 from harness import BUILD_DIR, TOP, Cluster, namespaces_permitted
@@ -14,8 +17,13 @@ from package_checks import glibc_versions_after_2_34, output_of
 
 sys.path[:0] = f"{TOP}/packaging", f"{TOP}/tests"
 import cross  # noqa: E402
-from build import link_with_both_shims  # noqa: E402
+from build import compile_target, install_naming_libraries, link_with_both_shims  # noqa: E402
 from check_binaries import Elf, check_hardening  # noqa: E402
+
+NAMING_FILES = {"include/clusterctl/naming.h", "include/clusterctl/naming_c.h", "include/clusterctl/ready.h",
+                "lib/libclusterctl-naming.a", "lib/pkgconfig/clusterctl-naming.pc",
+                "lib/cmake/clusterctl-naming/clusterctl-naming-config.cmake", "share/java/clusterctl-naming.jar"}
+WATCHER = f"{TOP}/tests/e2e/naming/watchers/watcher.cc"
 
 
 def files_below(directory):
@@ -58,6 +66,28 @@ class PackageTest(unittest.TestCase):
                             ("zsh", "zsh/vendor-completions/_clusterctl"),
                             ("fish", "fish/vendor_completions.d/clusterctl.fish")):
             self.assertEqual((self.usr / "share" / path).read_text(), output_of(self.program, "completion", shell))
+
+    def test_the_naming_libraries_are_included_and_name_no_path_of_the_build(self):
+        self.assertLessEqual(NAMING_FILES, files_below(self.usr))
+        for path in [*self.usr.glob("lib/pkgconfig/*"), *self.usr.glob("lib/cmake/*/*")]:
+            for place in TOP, BUILD_DIR, "clusterctl-package-", "/usr/local":
+                self.assertNotIn(place, path.read_text(), path)
+
+    def test_the_jar_is_for_jdk_17_and_has_only_the_promised_classes(self):
+        jar = self.usr / "share/java/clusterctl-naming.jar"
+        with zipfile.ZipFile(jar) as archive:
+            classes = {name.removesuffix(".class"): archive.read(name) for name in archive.namelist()
+                       if name.endswith(".class")}
+        self.assertEqual({code[6:8] for code in classes.values()}, {bytes([0, 61])})
+        self.assertEqual(set(re.findall(r"(?m)^public .*?class (\S+)", output_of("javap", "-cp", jar, *classes))),
+                         {f"clusterctl.naming.{name}"
+                          for name in ("NamingThread", "Service", "Endpoint", "Endpoint$State")})
+
+    def test_no_package_is_written_without_a_jdk(self):
+        done = subprocess.run([sys.executable, "-B", f"{TOP}/packaging/build.py", "--build", BUILD_DIR, "--out",
+                               self.work / "none"], env={"PATH": str(self.work)}, capture_output=True, text=True)
+        self.assertEqual((done.returncode, (self.work / "none").exists()), (1, False))
+        self.assertIn("default-jdk-headless", done.stderr)
 
     def test_the_copyright_file_and_the_changelog(self):
         doc = self.usr / "share/doc/clusterctl"
@@ -117,6 +147,16 @@ class Aarch64Test(unittest.TestCase):
         version = output_of(program, "--version").split()[1]
         self.assertEqual(output_of("qemu-aarch64", shim, "version").split()[:2], ["clusterctl-shim", version])
 
+    def test_the_naming_library_links_and_runs_on_aarch64(self):
+        cross_build = cross.configure()
+        compile_target(cross_build, "clusterctl_naming")
+        prefix = Path(self.enterContext(tempfile.TemporaryDirectory(prefix="clusterctl-e2e-")))
+        install_naming_libraries(cross_build, prefix)
+        self.assertLessEqual(NAMING_FILES, files_below(prefix))
+        flags = output_of("pkg-config", "--cflags", "--libs", prefix / "lib/pkgconfig/clusterctl-naming.pc").split()
+        output_of("aarch64-linux-gnu-g++", "-static", WATCHER, *flags, "-o", prefix / "watcher")
+        self.assertEqual(output_of("sh", "-c", "echo find web | qemu-aarch64 ./watcher", cwd=prefix), "none\n")
+
 
 @unittest.skipUnless(Path(TOP, ".git").exists(), "needs a git checkout")
 class SourceInstallTest(unittest.TestCase):
@@ -126,8 +166,7 @@ class SourceInstallTest(unittest.TestCase):
             output_of("./dev", "install", f"{work}/prefix", cwd=f"{work}/clone")
             about = json.loads(output_of(f"{work}/prefix/bin/clusterctl", "version", "-o", "json"))
             self.assertEqual(about["commit"], output_of("git", "-C", TOP, "rev-parse", "HEAD").strip())
-            self.assertLessEqual({"share/man/man1/clusterctl.1", "include/clusterctl/naming.h"},
-                                 files_below(Path(work, "prefix")))
+            self.assertLessEqual({"share/man/man1/clusterctl.1", *NAMING_FILES}, files_below(Path(work, "prefix")))
 
 
 if __name__ == "__main__":
