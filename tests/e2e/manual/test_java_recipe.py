@@ -1,22 +1,23 @@
-"""Follows docs/recipes/java.md with a JVM, while the Java client of examples/naming sends requests."""
+"""Follows docs/recipes/java.md with a JVM and the PostgreSQL recipe, while the Java sample sends requests."""
 
 import re
-import shutil
 import unittest
 from pathlib import Path
 
-from harness import TOP, wait_for
-from network_harness import GREETER, NetworkCase
-from recipe_steps import follow_steps, paste, read_recipe
+from backups import BackupCluster
+from harness import namespaces_permitted, wait_for
+from naming_install import deploy_java_sample, install_libraries
+from recipe_steps import follow_steps, paste, read_recipe, sections_of
 from testbed import TestbedError
 
-EXAMPLE = Path(TOP, "examples/naming")
+DRIVER = "/usr/share/java/postgresql.jar"
 
 
-class JavaRecipeTest(NetworkCase):
+@unittest.skipUnless(namespaces_permitted(), "test hosts need root and namespaces")
+class JavaRecipeTest(unittest.TestCase):
     def build(self, version):
         paste(self.c, f"javac -d orders {Path(__file__).resolve().parent}/java/Orders.java && mkdir -p target &&"
-                      f"printf {version} >orders/version &&"
+                      f"printf {version} >orders/version && (cd orders && jar --extract --file {DRIVER}) &&"
                       "jar --create --file target/orders.jar --main-class Orders -C orders .")
 
     def client_log(self):
@@ -27,21 +28,19 @@ class JavaRecipeTest(NetworkCase):
         running = {(version, one["host"], str(one["pid"])) for one in self.c.instances("orders").values()}
         self.assertEqual(len(running), 2)
         try:
-            wait_for(lambda: running <= set(re.findall(r" 200 (\S+) (\S+) (\d+)", self.client_log())))
+            wait_for(lambda: running <= set(re.findall(r" 200 (\S+) (\S+) (\d+) web@shop", self.client_log())))
         except AssertionError:
             self.fail(f"not all of {running} have answered:\n{self.client_log()[-2000:]}")
 
     def test_sign_off_an_upgrade_a_crash_and_a_move(self):
-        c = self.cluster(3)
-        c.append("cluster.yaml", "groups: {apps: [host1, host2, host3]}\n")
-        self.service("postgres", 1, ["/usr/bin/python3", "-c", GREETER, "{{host.address}}"], ports={"main": 5432},
-                     health={"ready": {"tcp": "main"}})
-        c.run("deploy", "postgres")
+        c = self.c = self.enterContext(BackupCluster(3))
+        c.edit("../cluster", "groups: {", "groups: {apps: [host1, host2, host3], ")
+        c.edit("../cluster", ", db_password: {env: DB_PASSWORD}", "")  # each recipe must name the source itself
+        follow_steps(c, sections_of(read_recipe("postgresql.md"))["The server"])
         self.build("1.0.0")
         steps, dumps = read_recipe("java.md").split("## Thread dumps and heap dumps")
         follow_steps(c, steps)
-        shutil.copytree(EXAMPLE / "java", Path(c.directory, "java"))
-        follow_steps(c, (EXAMPLE / "README.md").read_text())
+        deploy_java_sample(c, install_libraries(c.directory))
         self.await_answers("1.0.0")
 
         paste(c, "ssh-keygen -q -t ed25519 -N '' -f qa && echo qa@example.com $(cat qa.pub) >inventory/signers")
