@@ -1,0 +1,6 @@
+cmake_minimum_required(VERSION 3.16)
+project(client LANGUAGES CXX)
+find_package(clusterctl-naming 0.8 REQUIRED)
+add_executable(client client.cc)
+target_link_libraries(client PRIVATE clusterctl::naming)
+install(TARGETS client)
