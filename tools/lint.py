@@ -15,7 +15,7 @@ from linting.sources import C, CXX, JAVA, PYTHON, SHELL, TYPESCRIPT  # noqa: E40
 
 LANGUAGES = {"clang-format": (CXX, C), "flake8": (PYTHON,), "mypy": (PYTHON,), "shellcheck": (SHELL,),
              "clang-tidy": (CXX,), "eslint": (TYPESCRIPT,), "javac": (JAVA,)}
-JAVA_LIBRARY = "java"  # the samples and the tests import it
+JAVA_LIBRARY = str(Path(__file__).resolve().parents[1] / "java")  # the samples and the tests import it
 
 
 def findings_of(root: Path, *command: str) -> str:
