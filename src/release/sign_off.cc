@@ -97,16 +97,15 @@ Result<void> checkSignOff(const SignOff& policy, const ReleaseInfo& release,
   if (!policy.required || verdict.signers.size() >= needed) return {};
   const std::string who = policy.by.empty() ? fmt::format("anyone in {}", policy.allowed_signers)
                                             : fmt::format("{}", fmt::join(policy.by, " or "));
-  return fail(Code::kRefused,
-              "{} {} is not signed off: {} of {} by {}{}{}\nsign it with `clusterctl release sign "
-              "{} {}`, or attach a signature with --signature FILE; `clusterctl release push {} "
-              "{}` then gives the signature to the cluster\nif it was signed for another cluster, such "
-              "as staging, run `release verify {} {} --fetch` with that cluster's inventory",
-              release.service, release.version, verdict.signers.size(),
-              counted(needed, "signature"), who,
-              verdict.signatures.empty() ? "; nobody has signed it" : ":", listed(verdict),
-              release.service, release.version, release.service, release.version, release.service,
-              release.version);
+  return fail(
+      Code::kRefused,
+      "{} {} is not signed off: {} of {} by {}{}{}\nsign it with `clusterctl release sign "
+      "{} {}`, or attach a signature with --signature FILE; `clusterctl release push {} "
+      "{}` then gives the signature to the cluster\nif it was signed for another cluster, such "
+      "as staging, run `release verify {} {} --fetch` with that cluster's inventory",
+      release.service, release.version, verdict.signers.size(), counted(needed, "signature"), who,
+      verdict.signatures.empty() ? "; nobody has signed it" : ":", listed(verdict), release.service,
+      release.version, release.service, release.version, release.service, release.version);
 }
 
 }  // namespace cctl::release

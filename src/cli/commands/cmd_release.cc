@@ -65,9 +65,10 @@ void warnOfTopFolder(Context& context, const Inventory& inventory, release::AddO
   const std::string advice = ops::adviceOnTopFolder(program, info);
   if (advice.empty() || std::ranges::count(info.files, program, &FileEntry::path) > 0) return;
   context.progress().warning(
-      "", added.warnings.emplace_back(fmt::format(
-              "{0} {1} has no {2}, which `run` names: {3}; first run 'clusterctl release rm {0} {1}'",
-              info.service, info.version, program, advice)));
+      "",
+      added.warnings.emplace_back(fmt::format(
+          "{0} {1} has no {2}, which `run` names: {3}; first run 'clusterctl release rm {0} {1}'",
+          info.service, info.version, program, advice)));
 }
 
 Result<int> runAdd(Context& context, const ReleaseOptions& options) {

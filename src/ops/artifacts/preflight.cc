@@ -38,7 +38,8 @@ Result<void> checkExecutable(const std::string& program, std::string_view key,
   std::string advice = adviceOnTopFolder(program, release);
   if (advice.empty())
     advice = fmt::format("see 'clusterctl release show {} {}'", release.service, release.version);
-  return fail(Code::kBadInput, "{} {} has no executable {}, which `{}` names: nothing was changed; {}",
+  return fail(Code::kBadInput,
+              "{} {} has no executable {}, which `{}` names: nothing was changed; {}",
               release.service, release.version, program, key, advice);
 }
 

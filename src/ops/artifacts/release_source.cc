@@ -194,8 +194,9 @@ Result<std::optional<ReleaseSource>> standInFor(Operation& operation, const Serv
   const Manifest* manifest = inventory.findService(service);
   if (!is_partial && !(is_other && manifest != nullptr && manifest->build))
     operation.warnOnce(
-        "", fmt::format("the local store's {} {} is not what was deployed, so the hosts' copy is used",
-                        inventory.applicationOf(service), version));
+        "",
+        fmt::format("the local store's {} {} is not what was deployed, so the hosts' copy is used",
+                    inventory.applicationOf(service), version));
   return std::move(*copy);
 }
 
@@ -323,8 +324,8 @@ Result<release::SignOffVerdict> fetchSignOff(Operation& operation, const Release
   if (!hosts.empty() && all.missed.size() == hosts.size())
     return fail(describeHostErrors(all.missed).context("no signatures were fetched"));
   for (const auto& [host, error] : all.missed)
-    operation.events.warning(host.str(), "its signatures were not fetched: " +
-                                             withoutHost(host, error.message));
+    operation.events.warning(
+        host.str(), "its signatures were not fetched: " + withoutHost(host, error.message));
   if (!all.with_other_content.empty())
     operation.events.warning(foldNames(all.with_other_content),
                              fmt::format("{} {} has other content there than in the local store",
@@ -334,7 +335,8 @@ Result<release::SignOffVerdict> fetchSignOff(Operation& operation, const Release
                                              inventory.cluster, info.service, info.version));
   const release::ReleaseStore store(inventory.releases);
   const WallTime now = SystemClock().wall();
-  CCTL_TRY(const Signatures merged, mergeSignatures(inventory, store, info, all.found, now, dry_run));
+  CCTL_TRY(const Signatures merged,
+           mergeSignatures(inventory, store, info, all.found, now, dry_run));
   return dry_run ? judge(inventory, info, merged, now) : judgeSignOff(inventory, store, info, now);
 }
 
