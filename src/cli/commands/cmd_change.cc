@@ -216,19 +216,19 @@ std::function<Run(CLI::App&)> defineLifecycle(ops::Action action) {
 std::vector<Command> changeCommands() {
   using ops::Action;
   return {
-      {"start", "Start stopped instances", "Changes", defineLifecycle(Action::kStart), {}},
+      {"start", "Start stopped instances", "Instances", defineLifecycle(Action::kStart), {}},
       {"stop",
        "Stop instances until they are started again",
-       "Changes",
+       "Instances",
        defineLifecycle(Action::kStop),
        {}},
-      {"restart", "Restart instances in batches", "Changes", defineLifecycle(Action::kRestart), {}},
+      {"restart", "Restart instances in batches", "Instances", defineLifecycle(Action::kRestart), {}},
       {"reload",
        "Make instances reload their config",
-       "Changes",
+       "Instances",
        defineLifecycle(Action::kReload),
        {}},
-      {"signal", "Send a signal to instances", "Changes", defineLifecycle(Action::kSignal), {}},
+      {"signal", "Send a signal to instances", "Instances", defineLifecycle(Action::kSignal), {}},
   };
 }
 

@@ -202,7 +202,7 @@ std::vector<Command> dataCommands() {
   return {
       {"data",
        "List, back up, restore, export and import the data of instances",
-       "Changes",
+       "Instances",
        {},
        {looking({"list", "List the copies and the snapshots of the data", "", defineDataList, {}}),
         {"backup", "Make a backup now", "", defineDataBackup, {}},

@@ -221,12 +221,12 @@ std::vector<Command> deployCommands() {
   return {
       {"deploy",
        "Roll out a version, and roll back automatically if it fails",
-       "Changes",
+       "Deploy",
        defineDeploy,
        {}},
       {"rollback",
        "Undo the last change of a service's version or settings",
-       "Changes",
+       "Deploy",
        defineRollback,
        {}},
   };

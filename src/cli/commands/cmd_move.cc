@@ -385,9 +385,9 @@ Run defineUndrain(CLI::App& app) {
 
 std::vector<Command> moveCommands() {
   return {
-      {"migrate", "Move instances to another host", "Changes", defineMigrate, {}},
-      {"drain", "Move all instances away from a host", "Changes", defineDrain, {}},
-      {"undrain", "Return a drained host to service", "Changes", defineUndrain, {}},
+      {"migrate", "Move instances to another host", "Instances", defineMigrate, {}},
+      {"drain", "Move all instances away from a host", "Instances", defineDrain, {}},
+      {"undrain", "Return a drained host to service", "Instances", defineUndrain, {}},
   };
 }
 

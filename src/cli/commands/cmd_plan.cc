@@ -472,10 +472,10 @@ Run defineApply(CLI::App& app) {
 
 std::vector<Command> planCommands() {
   return {
-      {"plan", "Show the changes that 'apply' would make", "Changes", definePlan, {}},
+      {"plan", "Show the changes that 'apply' would make", "Deploy", definePlan, {}},
       {"apply",
        "Make the cluster match the inventory, at the deployed versions",
-       "Changes",
+       "Deploy",
        defineApply,
        {}},
   };

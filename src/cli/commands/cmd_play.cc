@@ -301,7 +301,7 @@ Run definePlay(CLI::App& app) {
 }  // namespace
 
 std::vector<Command> playCommands() {
-  return {{"play", "Run a playbook", "Changes", definePlay, {}}};
+  return {{"play", "Run a playbook", "Deploy", definePlay, {}}};
 }
 
 }  // namespace cctl::cli

@@ -454,7 +454,7 @@ std::vector<Command> recordCommands() {
       looking({"history", "Show past changes and their outcomes", "Monitoring", defineHistory, {}}),
       {"lock",
        "Show or break the locks of running operations",
-       "Monitoring",
+       "Deploy",
        {},
        {looking({"show", "Show the current locks and their holders", "", defineLockShow, {}}),
         {"break", "Release a lock by force", "", defineLockBreak, {}}}},

@@ -407,7 +407,7 @@ std::vector<Command> registryCommands() {
         {"migrate", "Move the registry to etcd or back", "", defineRegistryMigrate, {}}}},
       {"sync",
        "Bring every host up to date and recover interrupted operations",
-       "Registry",
+       "Deploy",
        plain(runSync),
        {}},
   };

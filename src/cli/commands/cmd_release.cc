@@ -413,7 +413,7 @@ std::vector<Command> releaseCommands() {
   for (Command& command : releaseStagingCommands()) store.push_back(std::move(command));
   for (Command& command : signOffCommands()) store.push_back(std::move(command));
   return {
-      {"release", "Manage the local store of immutable releases", "Releases", {}, store},
+      {"release", "Add, sign and push releases", "Releases", {}, store},
       looking({"verify",
                "Check that the releases on hosts are unmodified",
                "Releases",

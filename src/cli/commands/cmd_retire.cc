@@ -378,7 +378,7 @@ std::vector<Command> retireCommands() {
                "Monitoring",
                defineClients,
                {}}),
-      {"retire", "Remove a service permanently", "Changes", defineRetire, {}},
+      {"retire", "Remove a service permanently", "Instances", defineRetire, {}},
   };
 }
 

@@ -136,7 +136,7 @@ Run defineOneOff(CLI::App& app) {
 std::vector<Command> runCommands() {
   return {{"run",
            "Run a one-off command with a service's release and config",
-           "Changes",
+           "Instances",
            defineOneOff,
            {},
            true}};

@@ -170,7 +170,7 @@ Run defineTokenRevoke(CLI::App& app) {
 
 std::vector<Command> tokenCommands() {
   return {{"token",
-           "Manage the access tokens of the HTTP API",
+           "Manage tokens for CI and the dashboard",
            "Masters",
            {},
            {looking({"add", "Create a token and print it", "", defineTokenAdd, {}}),

@@ -111,7 +111,7 @@ Run defineTunnel(CLI::App& app) {
 
 std::vector<Command> tunnelCommands() {
   return {looking(
-      {"tunnel", "Open a local port to a service, over SSH", "Monitoring", defineTunnel, {}})};
+      {"tunnel", "Open a local port to a service, over SSH", "Instances", defineTunnel, {}})};
 }
 
 }  // namespace cctl::cli
