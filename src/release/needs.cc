@@ -4,6 +4,7 @@
 #include <filesystem>
 #include <map>
 
+#include "base/append.h"
 #include "model/core/image_layout.h"
 #include "model/core/release_tree.h"
 
@@ -57,18 +58,22 @@ void addFew(const std::vector<std::string>& lines, std::string_view what,
     warnings.push_back(fmt::format("{} more {}", lines.size() - shown, what));
 }
 
-std::string dynamicWarning(const ElfNeeds& elf) {
-  std::string line = fmt::format("{} is not static", elf.path);
-  if (!elf.needed.empty()) line += fmt::format(": needs {}", fmt::join(elf.needed, ", "));
-  if (!elf.glibc.empty()) line += fmt::format(" (glibc {} or newer)", elf.glibc);
-  return line + " on every host";
-}
-
+// One line for the whole release, without the libraries that it brings along.
 std::vector<std::string> dynamicWarnings(const ReleaseInfo& release) {
-  std::vector<std::string> lines;
+  std::vector<std::string_view> paths;
   for (const ElfNeeds& elf : release.elf)
-    if (!elf.isStatic()) lines.push_back(dynamicWarning(elf));
-  return lines;
+    if (!elf.isStatic()) paths.push_back(elf.path);
+  if (paths.empty()) return {};
+  ReleaseNeeds needs;
+  const std::set<std::string> own = release.ownLibraries();
+  for (const ElfNeeds& elf : release.elf) addNeeds(elf, own, needs);
+  std::string line = paths.size() == 1 ? fmt::format("{} is not static", paths.front())
+                                       : fmt::format("{} and {} more are not static", paths.front(),
+                                                     paths.size() - 1);
+  if (!needs.libraries.empty())
+    line += fmt::format(": the release needs {}", fmt::join(needs.libraries, ", "));
+  if (!needs.glibc.empty()) line += fmt::format(" (glibc {} or newer)", needs.glibc);
+  return {needs.libraries.empty() && needs.glibc.empty() ? line : line + " on every host"};
 }
 
 // ld.so looks into a release only where RUNPATH or LD_LIBRARY_PATH sends it. The shim points the
@@ -137,7 +142,7 @@ std::vector<std::string> releaseWarnings(const ReleaseInfo& release) {
   std::vector<std::string> warnings;
   if (const auto same = checkOneMachine(release.elf); !same)
     warnings.emplace_back("it has ELF files for several machines: each host can run only its own");
-  addFew(dynamicWarnings(release), "files are not static", warnings);
+  appendTo(warnings, dynamicWarnings(release));
   addFew(unreachedWarnings(release), "programs do not reach their libraries", warnings);
   std::vector<std::string> dangling = danglingLinks(release.files);
   for (std::string& path : dangling) path += " is a symbolic link to something that is not there";

@@ -99,7 +99,8 @@ Result<void> checkSignOff(const SignOff& policy, const ReleaseInfo& release,
                                             : fmt::format("{}", fmt::join(policy.by, " or "));
   return fail(
       Code::kRefused,
-      "{} {} is not signed off: {} of {} by {}{}{}\nsign it with `clusterctl release sign "
+      "{} {} is not signed off: {} of {} by {}{}{}\nonce it is in the store, sign it with "
+      "`clusterctl release sign "
       "{} {}`, or attach a signature with --signature FILE; `clusterctl release push {} "
       "{}` then gives the signature to the cluster\nif it was signed for another cluster, such "
       "as staging, run `release verify {} {} --fetch` with that cluster's inventory",

@@ -11,7 +11,7 @@ namespace {
 
 // A dry run adds the release to a temporary store, and only compares it with the real one.
 Result<ops::ReleaseSource> releaseFromSource(Context& context, const SourceOptions& from,
-                                             bool* has_added, const ServiceName& name,
+                                             std::atomic<bool>* has_added, const ServiceName& name,
                                              const Version& version) {
   const bool dry_run = context.globals().dry_run;
   CCTL_TRY(const Inventory* own, context.inventory());
@@ -59,7 +59,8 @@ Result<ops::ReleaseSource> releaseFromTag(Context& context, SourceOptions from,
 
 }  // namespace
 
-ops::ReleaseSources releaseSources(Context& context, const SourceOptions& from, bool* has_added) {
+ops::ReleaseSources releaseSources(Context& context, const SourceOptions& from,
+                                   std::atomic<bool>* has_added) {
   if (context.inMaster()) {
     const ops::ReleaseSource* offered = context.backend()->offeredRelease();
     if (offered == nullptr) return {};
@@ -82,9 +83,9 @@ Error discardRefusedRelease(const Inventory& inventory, const ServiceName& servi
     return store.signatures(info);
   });
   if (signatures && signatures->empty() && store.remove(application, version))
-    error.message += fmt::format(
-        "\n{} {} was not kept in the store; to inspect or sign it, add it with `release add`",
-        application, version);
+    error.message +=
+        fmt::format("\n{} {} was not kept in the store; `release add` stores it without a deploy",
+                    application, version);
   return error;
 }
 

@@ -1,6 +1,8 @@
 // The sources of releases that a command has besides the store and the hosts.
 #pragma once
 
+#include <atomic>
+
 #include "cli/commands/release_add.h"
 #include "ops/change/resolve_release.h"
 
@@ -9,7 +11,7 @@ namespace cctl::cli {
 // `from` has the options of `deploy`. `context` and `has_added` must outlive the result, which sets
 // the latter if `from` gives the store a new version.
 ops::ReleaseSources releaseSources(Context& context, const SourceOptions& from = {},
-                                   bool* has_added = nullptr);
+                                   std::atomic<bool>* has_added = nullptr);
 
 // Removes that version again if `error` is a refusal, and says so in the result. After another
 // failure it stays, so that a repeated command resumes its upload.

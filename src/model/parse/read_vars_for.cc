@@ -66,7 +66,7 @@ void checkVarsFor(const Inventory& inventory, const Manifest& manifest, Problems
   for (const SelectedVars& entry : manifest.vars_for) {
     std::vector<HostName> outside;
     for (const auto& [host, where] : entry.hosts) {
-      if (inventory.findHost(host) == nullptr)
+      if (inventory.findHost(host) == nullptr && where.file.starts_with(inventory.directory + "/"))
         problems.add(where,
                      fmt::format("vars_for.hosts: there is no host \"{}\"", printable(host.str())),
                      spellingHint(host.str(), hostNamesOf(inventory),
@@ -78,7 +78,7 @@ void checkVarsFor(const Inventory& inventory, const Manifest& manifest, Problems
       warnings.add(entry.where,
                    fmt::format("vars_for: `place` does not let {} run on {}", manifest.service,
                                foldNames(outside)),
-                   "correct the entry's `hosts`, or remove it");
+                   "correct the entry's `hosts`, unless it is for another environment");
     if (!entry.instances.empty() && *entry.instances.begin() >= count)
       warnings.add(entry.where,
                    fmt::format("vars_for: {} has {}, so there may be no {}", manifest.service,

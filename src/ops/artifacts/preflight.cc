@@ -21,6 +21,18 @@ Result<void> checkSharedPaths(const Manifest& manifest, const ReleaseInfo& relea
   return {};
 }
 
+std::string describeExecutables(const ReleaseInfo& release) {
+  constexpr size_t kMostNamed = 5;
+  std::vector<std::string_view> paths;
+  for (const FileEntry& file : release.files)
+    if (file.isExecutable()) paths.push_back(file.path);
+  if (paths.empty()) return "it has no executable file at all; see --executable";
+  const bool has_more = paths.size() > kMostNamed;
+  paths.resize(std::min(paths.size(), kMostNamed));
+  return fmt::format("its executables are {}{}", fmt::join(paths, ", "),
+                     has_more ? " and more" : "");
+}
+
 Result<void> checkExecutable(const std::string& program, std::string_view key,
                              const ReleaseInfo& release) {
   if (program.starts_with('/') || program.find("{{") != std::string::npos) return {};
@@ -36,8 +48,7 @@ Result<void> checkExecutable(const std::string& program, std::string_view key,
     if (file.isLink() && program.starts_with(file.path + "/")) return {};
   }
   std::string advice = adviceOnTopFolder(program, release);
-  if (advice.empty())
-    advice = fmt::format("see 'clusterctl release show {} {}'", release.service, release.version);
+  if (advice.empty()) advice = describeExecutables(release);
   return fail(Code::kBadInput,
               "{} {} has no executable {}, which `{}` names: nothing was changed; {}",
               release.service, release.version, program, key, advice);

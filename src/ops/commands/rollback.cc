@@ -359,7 +359,6 @@ Result<WantedService> resolveProcess(Operation& operation, const DeployRequest& 
   keepKnownHosts(operation, spec.manifest);
   wanted.inventory =
       std::make_shared<const Inventory>(withSpec(*wanted.inventory, std::move(spec)));
-  CCTL_CHECK(resolveDeployedRelease(operation, wanted));
   return wanted;
 }
 
@@ -441,8 +440,18 @@ registry::ReadSet registersOfChoice(const std::vector<ServiceName>& services) {
   return wanted;
 }
 
-Result<void> returnToTargets(Operation& operation, Operation& seen, const DeployRequest& request,
-                             const std::vector<Earlier>& processes,
+// The digests of all releases that it could return to, which tell whether the store has those.
+registry::ReadSet registersOfReleases(const std::vector<Earlier>& processes) {
+  registry::ReadSet wanted;
+  for (const Earlier& one : processes)
+    for (const GoodSpec& good : one.desired.good)
+      wanted.keys.insert(releaseKey(one.service, Version(good.version)));
+  return wanted;
+}
+
+// `seen` and `releases` answer from the snapshots of those two sets.
+Result<void> returnToTargets(Operation& operation, Operation& seen, Operation& releases,
+                             const DeployRequest& request, const std::vector<Earlier>& processes,
                              const std::optional<Version>& version, const std::string& change,
                              RollbackOutcome& outcome) {
   const Inventory& inventory = operation.inventory();
@@ -456,6 +465,7 @@ Result<void> returnToTargets(Operation& operation, Operation& seen, const Deploy
     outcome.leaves_process |= !targets[i] && desired.placement.size() > desired.held.size();
     if (!targets[i]) continue;
     CCTL_TRY(WantedService one, resolveProcess(operation, request, processes[i], *targets[i]));
+    CCTL_CHECK(resolveDeployedRelease(releases, one));
     const std::string digest = specDigest(*one.inventory, one.manifest(), one.version);
     // While this waited for the lock, say, another version may have come to a good end.
     if (!version)
@@ -519,14 +529,24 @@ Result<RollbackOutcome> rollback(Operation& operation, const DeployRequest& requ
     }
   }
   if (!version && change.empty()) continuePartialRollback(newest, processes);
-  for (Earlier& one : processes)
-    CCTL_CHECK(findEarlier(seen, version.has_value(), !change.empty(), one));
+  const registry::ReadSet digests = registersOfReleases(processes);
+  Result<std::unique_ptr<CommandSnapshot>> releases;
+  Result<void> found;
+  const auto find_earlier = [&] {
+    for (Earlier& one : processes)
+      if (found) found = findEarlier(seen, version.has_value(), !change.empty(), one);
+  };
+  runTogether(operation,
+              {find_earlier, [&] { releases = CommandSnapshot::read(operation, digests); }});
+  CCTL_CHECK(found);
+  CCTL_CHECK(releases);
   if (!version && (openChangeOf(newest).changesSpec() ||
                    std::ranges::none_of(processes, &Earlier::is_unfinished))) {
     outcome.change = changeToUndo(newest);
     warnOfEarlierRollback(operation, request.service, newest);
   }
-  CCTL_CHECK(returnToTargets(operation, seen, request, processes, version, change, outcome));
+  CCTL_CHECK(returnToTargets(operation, seen, (*releases)->operation(), request, processes, version,
+                             change, outcome));
   return outcome;
 }
 

@@ -15,7 +15,7 @@ SECTIONS = sections_of(read_recipe("cpp.md"))
 
 
 class CppRecipeTest(SharedCluster):
-    OPTIONS = {"user": "root"}  # sudo would set the hard limit of cores to 0
+    OPTIONS = {"user": "root"}  # sudo lowers the limit of cores, and a test host may lack the right to raise it
 
     def write_project(self):
         shutil.copytree(Path(__file__).resolve().parent / "cpp", self.c.directory, dirs_exist_ok=True)

@@ -98,6 +98,13 @@ class OtherBytes(SharedCluster):
         self.assert_rollback_uses_hosts("rebuilt")
         self.assertEqual((self.store / "rebuilt/1/files/bin/run").read_text(), SLEEPS.format("again"))
 
+    def test_a_refusal_keeps_the_bytes_that_the_registry_has_recorded(self):
+        self.c.manifest("taken", MANIFEST.format("taken") + "ports: {main: 22}\n")
+        other = self.source("taken", "other", program="bin/other")
+        self.assertIn("its executables are bin/other", self.c.run("deploy", "taken", "1", "--from", other, check=65).stderr)
+        self.assertNotIn("not kept", self.c.run("deploy", "taken", "1", "--from", self.source("taken", 1), check=65).stderr)
+        self.assertEqual((self.store / "taken/1/files/bin/run").read_text(), SLEEPS.format(1))
+
     def test_a_rollback_ignores_an_edited_copy(self):
         self.deploy_twice("edited")
         program = self.store / "edited/1/files/bin/run"

@@ -88,7 +88,7 @@ TEST_CASE("vars_for: mistakes") {
   CHECK(rpcHasProblem(with("[host1]"), "map"));
   CHECK(rpcHasProblem(with("[{vars: {cache: 2G}}]"), "selects no instance"));
   CHECK(rpcHasProblem(with("[{hosts: [], vars: {cache: 2G}}]"), "selects no instance"));
-  CHECK(rpcHasProblem(with("[{hosts: [host1]}]"), "`vars` is missing"));
+  CHECK(rpcHasProblem(with("[{hosts: [host1]}]"), "vars_for.vars is missing"));
   CHECK(rpcHasProblem(with("[{hosts: host1, instances: 0, vars: {}}]"), "cannot have both"));
   CHECK(rpcHasProblem(with("[{hosts: [solvers], vars: {}}]"), "there is no host \"solvers\""));
   CHECK(rpcHasProblem(with("[{instances: [-1], vars: {}}]"), "vars_for.instances"));
@@ -99,6 +99,15 @@ TEST_CASE("vars_for: mistakes") {
   CHECK(rpcWarnings("service: rpc\nplace: {hosts: [host1]}\nrun: [rpc]\n"
                     "vars_for: [{hosts: host2, vars: {a: b}}]\n")
             .find("does not let rpc run on host2") != std::string::npos);
+}
+
+TEST_CASE("vars_for: a base manifest may name the hosts of another environment") {
+  const MemoryFiles files(
+      {{"base/services/rpc.yaml",
+        rpcWith("vars: {cache: 1G}\nvars_for: [{hosts: [big1, host2], vars: {cache: 8G}}]\n")},
+       {"staging/cluster.yaml", std::string(fixture::kCluster) + "extends: ../base\n"}});
+  const Inventory staging = fixture::mustLoad(files, "staging");
+  CHECK(argumentOf(staging, rpcOf(staging), "host2", 0) == "8G");
 }
 
 TEST_CASE("vars_for: every instance needs each variable on every host") {

@@ -78,7 +78,7 @@ TEST_CASE("warnings: not static, libraries nothing leads to, nothing to run") {
   addElf(release, "bin/x", dynamicProgram());
   release.files.push_back({"lib/libfoo.so.1", kReleaseFileMode, 0, sha256Hex(""), ""});
   const auto warnings = releaseWarnings(release);
-  CHECK(mentions(warnings, "bin/x is not static: needs libfoo.so.1, libc.so.6 (glibc 2.34"));
+  CHECK(mentions(warnings, "bin/x is not static: the release needs libc.so.6 (glibc 2.34"));
   CHECK_FALSE(mentions(warnings, "LD_LIBRARY_PATH"));  // the shim points it at lib/
 
   ReleaseInfo reached;
@@ -109,9 +109,11 @@ TEST_CASE("warnings: not static, libraries nothing leads to, nothing to run") {
 TEST_CASE("many of a kind are counted, not listed") {
   ReleaseInfo release;
   for (int i = 0; i < 50; ++i) addElf(release, fmt::format("bin/x{:02}", i), dynamicProgram());
+  release.files.push_back({"other/libfoo.so.1", kReleaseFileMode, 0, sha256Hex(""), ""});
   const auto warnings = releaseWarnings(release);
-  CHECK(warnings.size() == 4);
-  CHECK(mentions(warnings, "47 more"));
+  CHECK(warnings.size() == 5);
+  CHECK(mentions(warnings, "bin/x00 and 49 more are not static"));
+  CHECK(mentions(warnings, "47 more programs do not reach their libraries"));
 }
 
 TEST_CASE("scripts: interpreter and argument as execve splits them") {
