@@ -60,7 +60,7 @@ class Pipeline(unittest.TestCase):
             os.makedirs(os.path.join(work, "bin"))
             os.symlink(CLUSTERCTL, os.path.join(work, "bin", "clusterctl"))
             operator = dict(cluster.environment(), QA_KEY=key, PATH=f"{work}/bin:{os.environ['PATH']}")
-            download, check_sum, setup, *jobs, playbook = commands()
+            setup, download, check_sum, *jobs, playbook = commands()
 
             def pipeline(version, blocks, directory, environment):
                 server = os.path.join(directory, "build", "web", "bin", "server")
