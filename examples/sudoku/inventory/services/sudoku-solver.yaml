@@ -7,7 +7,6 @@ vars: {threads: "0", motd: "solves sudokus"}
 health:
   ready: {http: "admin:/healthz", interval: 2s}
   start_timeout: 30s
-restart: {policy: always, backoff: 100ms..30s, limit: "10 in 1m"}
 stop: {signal: TERM, grace: 10s}
 # The new solver is known to the web servers before the old one is stopped.
 upgrade: {batch: 1, order: start-first, drain: 2s}   # a hard limit: omit drain if requests can be slow

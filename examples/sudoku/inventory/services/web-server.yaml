@@ -8,6 +8,5 @@ vars: {motd: "asks the solvers"}
 health:
   ready: {http: "main:/readyz", interval: 2s}
   start_timeout: 30s
-restart: {policy: always, backoff: 100ms..30s, limit: "10 in 1m"}
 stop: {signal: TERM, grace: 10s}
 upgrade: {batch: 1, order: start-first, drain: 2s}   # a hard limit: omit drain if requests can be slow
