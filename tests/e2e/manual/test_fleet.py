@@ -122,11 +122,11 @@ class FleetTest(SharedCluster):
 
     def build_programs(self, jar):
         for folder in "cpp", "fleet":
-            shutil.copytree(HERE / folder, self.operator.work, dirs_exist_ok=True)
+            shutil.copytree(HERE / folder, self.operator.work / folder)
         self.operator.shell(f"""git init
-            cmake -B build -DCMAKE_BUILD_TYPE=Debug
+            cmake -S fleet -B build -DCMAKE_BUILD_TYPE=Debug
             cmake --build build
-            javac -cp {jar} -d target/classes Orders.java
+            javac -cp {jar} -d target/classes fleet/Orders.java
             jar --create --file target/orders.jar -C target/classes .""")
 
     def follow(self, blocks):

@@ -5,7 +5,7 @@
 #include <iostream>
 #include <string>
 
-#include "server.h"
+#include "../cpp/server.h"
 
 namespace {
 volatile std::sig_atomic_t stopping = 0;
