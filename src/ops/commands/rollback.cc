@@ -539,7 +539,7 @@ Result<RollbackOutcome> rollback(Operation& operation, const DeployRequest& requ
   runTogether(operation,
               {find_earlier, [&] { releases = CommandSnapshot::read(operation, digests); }});
   CCTL_CHECK(found);
-  CCTL_CHECK(releases);
+  if (!releases) return fail(releases.error());
   if (!version && (openChangeOf(newest).changesSpec() ||
                    std::ranges::none_of(processes, &Earlier::is_unfinished))) {
     outcome.change = changeToUndo(newest);
