@@ -69,6 +69,14 @@ class Cluster:
     def clusterctl(self, *words: str | Path) -> Command:
         return [self.program, "-i", self.directory / "inventory", "--yes", *words]
 
+    def output(self, *words: str, check: bool = True) -> str:
+        """Runs clusterctl, and returns its standard output."""
+        done = subprocess.run(self.clusterctl(*words), env=self.environment, stdin=subprocess.DEVNULL, text=True,
+                              capture_output=True)
+        if check and done.returncode != 0:
+            raise RuntimeError(f"{words!r} exited {done.returncode}:\n{done.stdout}{done.stderr}")
+        return done.stdout
+
     def add_release(self, service: str, version: str, payload: Path | None = None,
                     place: str = "{group: all, per_host: 1}") -> Path:
         """Adds a release of a service that sleeps. Returns its source directory."""
