@@ -20,7 +20,7 @@ from .application import Application
 from .site import MB, Cost, Site, disk_usage, number_after
 
 NAME = "everyday"
-ABOUT = "one changed file in a Node application or in its image, beside rsync --link-dest, Docker and 0.6.0"
+ABOUT = "one changed file in a Node application or in its image, beside rsync --link-dest and Docker"
 PACKAGES = ["rsync", "skopeo", "docker-registry"]
 PEER_PORT = 8000
 TIMEOUT = 1800

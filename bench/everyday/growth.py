@@ -68,4 +68,6 @@ def measure(quick: bool) -> list[Figure]:
     for figure in figures:
         if figure.unit != "KB":
             figure.target, figure.limit = "none beyond 10 of noise", 10
+        elif figure.name.endswith("memory"):
+            figure.target, figure.limit = "none", 0
     return figures

@@ -41,13 +41,9 @@ def disk_usage(*paths: Path) -> float:
 
 
 class Site:
-    def __init__(self, stack: contextlib.ExitStack, other_build: Path | None = None) -> None:
+    def __init__(self, stack: contextlib.ExitStack) -> None:
         self.stack = stack
         self.cluster = stack.enter_context(importlib.import_module("harness").Cluster(1, fast=False, containers=True))
-        self.is_this_build = other_build is None
-        if other_build:
-            own = self.cluster.command
-            self.cluster.command = lambda *words, **keys: [str(other_build / "clusterctl"), *own(*words, **keys)[1:]]
         self.bed = self.cluster.bed
         self.home = Path(self.cluster.directory)
         self.store = self.home / "releases"
@@ -111,7 +107,7 @@ class Site:
 
         def is_clean() -> bool:
             versions = {tree.parent.name for tree in services.glob("*/*/.attributes")}
-            return (len(versions) <= 1 or not self.is_this_build) and not any(services.glob("*/.incoming-*"))
+            return len(versions) <= 1 and not any(services.glob("*/.incoming-*"))
 
         self.cluster.wait_for(is_clean, 600)
 

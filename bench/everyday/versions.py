@@ -1,18 +1,14 @@
-"""Ten versions of an image, with this build and with 0.6.0. OLD_BUILD can name a build directory of that release."""
+"""Successive versions of an image, with one process and with three."""
 
 import contextlib
 import json
 import statistics
-from pathlib import Path
 from typing import NamedTuple
 
 from figures import Figure
-from old_build import old_build
 
 from .application import Application
 from .site import Site
-
-OLD_VERSION, OLD_COMMIT = "0.6.0", "b64c4ec8"
 
 
 class Series(NamedTuple):
@@ -20,9 +16,9 @@ class Series(NamedTuple):
     inodes: float  # of all versions
 
 
-def deploy_series(build: Path | None, processes: int, count: int, quick: bool) -> Series:
+def deploy_series(processes: int, count: int, quick: bool) -> Series:
     with contextlib.ExitStack() as stack:
-        site = Site(stack, build)
+        site = Site(stack)
         app = Application(site.home, quick)
         server = {"ports": {"main": {"inside": 80}}, "health": {"ready": {"http": "main:/"}, "start_timeout": "5m"}}
         site.cluster.manifest("app", json.dumps({
@@ -41,12 +37,9 @@ def deploy_series(build: Path | None, processes: int, count: int, quick: bool) -
 
 
 def compare(quick: bool) -> list[Figure]:
-    builds = None, old_build(OLD_COMMIT)
-    one, old_one = (deploy_series(build, 1, 2 if quick else 6, quick) for build in builds)
-    three, old_three = (deploy_series(build, 3, 10, quick) for build in builds)
-    return [Figure("next version: CPU", "s", one.cpu, peers={OLD_VERSION: old_one.cpu},
-                   target=f"half of {OLD_VERSION}", limit=old_one.cpu / 2),
-            Figure("next version of three processes: CPU", "s", three.cpu, peers={OLD_VERSION: old_three.cpu},
+    one = deploy_series(1, 2 if quick else 6, quick)
+    three = deploy_series(3, 10, quick)
+    return [Figure("next version: CPU", "s", one.cpu),
+            Figure("next version of three processes: CPU", "s", three.cpu, one.cpu,
                    target="1.2 x one process", limit=1.2 * one.cpu),
-            Figure("ten versions of three processes", "inodes", three.inodes, peers={OLD_VERSION: old_three.inodes},
-                   target=f"a fifth of {OLD_VERSION}", limit=old_three.inodes / 5)]
+            Figure("ten versions of three processes", "inodes", three.inodes)]

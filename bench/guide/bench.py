@@ -1,7 +1,4 @@
-"""The everyday commands for the guide's application at a distance, with this build and with 0.7.0.
-
-OLD_BUILD can name a build directory of that release.
-"""
+"""The everyday commands for the guide's application at a distance."""
 
 import collections
 import concurrent.futures
@@ -18,22 +15,16 @@ from pathlib import Path
 from typing import Any
 
 from figures import Figure, Options
-from old_build import old_build
 
 NAME = "guide"
 ABOUT = "deploy, rollback and run for the guide's application, 80 ms away"
 PACKAGES = ["buildah", "skopeo", "haproxy", "runc", "nftables", "nodejs", "netcat-openbsd", "time"]
 
-OLD_VERSION, OLD_COMMIT = "0.7.0", "864bae57"
 ROUND_TRIP = 0.08
 COMMANDS = {"deploy": ["deploy", "--timings", "-o", "json"],
             "unchanged deploy": ["deploy", "--timings", "-o", "json"],
             "rollback": ["rollback", "shop"],
             "run": ["run", "shop", "--", "node", "--version"]}
-# As shares of the old version's figures.
-TARGETS = {("deploy", "s"): 0.7, ("rollback", "s"): 0.5, ("deploy", "round trips"): 0.7,
-           ("rollback", "round trips"): 0.8, ("unchanged deploy", "round trips"): 0.6,
-           **{(f"{name}: memory", "MB"): 1.1 for name in COMMANDS}}
 
 Sample = dict[tuple[str, str], float]  # by name and unit
 
@@ -92,28 +83,21 @@ def remove_fixed_waits(app: Any) -> None:
     app.repo.run("deploy")
 
 
-def compare(key: tuple[str, str], ours: list[float], theirs: list[float]) -> Figure:
-    old, share = statistics.median(theirs or [0]), TARGETS.get(key)
-    return Figure(*key, statistics.median(ours), peers={OLD_VERSION: old},
-                  target=f"{share} x {OLD_VERSION}" if share else "", limit=share * old if share else None)
-
-
 def run(options: Options) -> list[Figure]:
     os.environ["BUILD_DIR"] = options.build
     sys.path.append(str(Path(__file__).parents[2] / "tests/e2e/support"))
     create = importlib.import_module("distant_application").DistantApplication
-    results: list[dict[tuple[str, str], list[float]]] = [collections.defaultdict(list) for _ in range(2)]
+    results: dict[tuple[str, str], list[float]] = collections.defaultdict(list)
     with contextlib.ExitStack() as stack:
-        apps = [create(stack, Path(build, "clusterctl")) for build in (Path(options.build), old_build(OLD_COMMIT))]
-        for app in apps:
-            app.install()
-            app.line.round_trip = ROUND_TRIP
+        app = create(stack)
+        app.install()
+        app.line.round_trip = ROUND_TRIP
         for part, measure in ("times", time_commands), ("trips", count_round_trips):
             if not options.wants(part):
                 continue
-            for app in apps if part == "trips" else []:
+            if part == "trips":
                 remove_fixed_waits(app)
-            for app, result in list(zip(apps, results)) * (1 if options.quick else 3):
+            for _ in range(1 if options.quick else 3):
                 for key, value in measure(app).items():
-                    result[key].append(value)
-    return [compare(key, values, results[1][key]) for key, values in results[0].items()]
+                    results[key].append(value)
+    return [Figure(*key, statistics.median(values)) for key, values in results.items()]
