@@ -1,6 +1,7 @@
 #include "serve/decide/detector.h"
 
 #include <algorithm>
+#include <tuple>
 
 #include "serve/core/login_pause.h"
 
@@ -101,6 +102,7 @@ void Detector::onContact(const HostName& name, Contact contact, const std::strin
 
 void Detector::onProbe(const WitnessProbe& probe, protocol::WitnessResult result, Millis now) {
   using protocol::WitnessResult;
+  window_.onAnswer(probe.suspect, probe.witness, now);
   const auto found = hosts_.find(probe.suspect);
   if (found == hosts_.end()) return;
   Watched& host = found->second;
@@ -167,40 +169,66 @@ std::vector<HostName> Detector::candidates(const HostName& suspect, const std::s
   return found;
 }
 
-void Detector::qualify(const HostName& name, Watched& host, Millis now,
-                       DetectorActions& actions) const {
-  const auto usable = static_cast<size_t>(
-      std::count_if(host.proven.begin(), host.proven.end(),
-                    [this](const HostName& one) { return state(one) == HostState::kUp; }));
-  if (usable >= kWitnesses) {
-    host.retries = 0;
-    return host.next_retry.reset();
-  }
-  const std::vector<HostName> untried = host.tried.size() < host.proven.size() + kMostTried
-                                            ? candidates(name, host.tried, kWitnesses - usable)
-                                            : std::vector<HostName>();
-  if (untried.empty()) return retry(name, host, kWitnesses - usable, now, actions);
-  for (const HostName& witness : untried) {
-    host.tried.insert(witness);
-    actions.probes.push_back({name, witness, now});
-  }
+size_t Detector::usableWitnesses(const Watched& host) const {
+  return static_cast<size_t>(std::ranges::count_if(
+      host.proven, [this](const HostName& one) { return state(one) == HostState::kUp; }));
 }
 
-// The first call only sets the time.
-void Detector::retry(const HostName& name, Watched& host, size_t missing, Millis now,
-                     DetectorActions& actions) const {
-  if (host.next_retry > now) return;
+// Looks for witnesses of healthy hosts. One is enough for a verdict, so every host gets its first
+// before any gets its second.
+void Detector::qualify(Millis now, DetectorActions& actions) {
+  if (!has_backlog_) window_.startSmall();
+  // The witnesses that a host has or awaits, those that it has tried, and its name.
+  std::set<std::tuple<size_t, size_t, HostName>> queue;
+  for (auto& [name, host] : hosts_) {
+    if (host.state != HostState::kUp) continue;
+    const size_t usable = usableWitnesses(host);
+    if (usable >= kWitnesses) {
+      host.retries = 0;
+      host.next_retry.reset();
+    } else if (const size_t expected = usable + window_.underWayTo(name); expected < kWitnesses) {
+      queue.emplace(expected, host.tried.size(), name);
+    }
+  }
+  while (!queue.empty() && !window_.isFull()) {
+    const auto [expected, tried, name] = std::move(queue.extract(queue.begin()).value());
+    Watched& host = hosts_.at(name);
+    std::vector<HostName> witnesses;
+    if (tried < host.proven.size() + kMostTried) witnesses = candidates(name, host.tried, 1);
+    if (!witnesses.empty()) {
+      host.tried.insert(witnesses.front());
+      if (expected + 1 < kWitnesses) queue.emplace(expected + 1, tried + 1, name);
+    } else if (window_.underWayTo(name) == 0) {
+      witnesses = retry(name, host, kWitnesses - expected, now);
+    }
+    for (const HostName& witness : witnesses) {
+      window_.onSent(name, witness, now);
+      actions.probes.push_back({name, witness, now});
+    }
+  }
+  has_backlog_ = !queue.empty();
+}
+
+// The unproven witnesses whose turn has come. The first call only sets the time.
+std::vector<HostName> Detector::retry(const HostName& name, Watched& host, size_t missing,
+                                      Millis now) const {
+  if (host.next_retry > now) return {};
   const std::vector<HostName> unproven = candidates(name, host.proven, order_.size());
-  if (unproven.empty()) return host.next_retry.reset();
+  if (unproven.empty()) {
+    host.next_retry.reset();
+    return {};
+  }
+  std::vector<HostName> due;
   const size_t per_round = std::min(unproven.size(), kMostRetriesPerRound);
   if (host.next_retry) {
     const size_t count = std::min(missing, unproven.size() / per_round);
     for (size_t i = 0; i < count; ++i)
-      actions.probes.push_back({name, unproven[(host.retries * count + i) % unproven.size()], now});
+      due.push_back(unproven[(host.retries * count + i) % unproven.size()]);
     ++host.retries;
   }
   const Millis round = host.retries < per_round ? kFirstRetryRound : kRetryRound;
   host.next_retry = now + round / static_cast<int>(per_round);
+  return due;
 }
 
 void Detector::question(const HostName& name, Watched& host, Millis now,
@@ -230,9 +258,9 @@ DetectorActions Detector::tick(Millis now) {
     if (std::exchange(host.state, verdict.state) != verdict.state)
       actions.verdicts.push_back(std::move(verdict));
   }
-  const bool has_news = is_new_round || !actions.verdicts.empty();
+  window_.dropLost(now);
+  if (is_new_round || !actions.verdicts.empty() || has_backlog_) qualify(now, actions);
   for (auto& [name, host] : hosts_) {
-    if (host.state == HostState::kUp && has_news) qualify(name, host, now, actions);
     const bool is_doubtful = host.state != HostState::kUp && host.state != HostState::kDown;
     if (is_doubtful && host.quietFor(now) >= suspectAfter() && now >= host.next_probe)
       question(name, host, now, actions);

@@ -10,6 +10,7 @@
 
 #include "protocol/watch.h"
 #include "serve/core/cluster_model.h"
+#include "serve/decide/probe_window.h"
 
 namespace cctl::serve {
 
@@ -87,13 +88,16 @@ class Detector {
   HostVerdict judge(const HostName& name, const Watched& host, Millis now) const;
   std::vector<HostName> candidates(const HostName& suspect, const std::set<HostName>& but,
                                    size_t most) const;
-  void qualify(const HostName& name, Watched& host, Millis now, DetectorActions& actions) const;
-  void retry(const HostName& name, Watched& host, size_t missing, Millis now,
-             DetectorActions& actions) const;
+  size_t usableWitnesses(const Watched& host) const;
+  void qualify(Millis now, DetectorActions& actions);
+  std::vector<HostName> retry(const HostName& name, Watched& host, size_t missing,
+                              Millis now) const;
   void question(const HostName& name, Watched& host, Millis now, DetectorActions& actions) const;
 
   std::map<HostName, Watched> hosts_;
   std::vector<HostName> order_;
+  ProbeWindow window_;
+  bool has_backlog_ = false;  // of hosts that wait for room in the window
   Millis down_after_{3'000};
   Millis last_tick_{0};
 };

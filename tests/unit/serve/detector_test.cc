@@ -4,6 +4,7 @@
 #include <doctest/doctest.h>
 
 #include <algorithm>
+#include <deque>
 #include <random>
 
 #include "serve/core/login_pause.h"
@@ -46,7 +47,8 @@ class DetectorWorld {
   std::map<std::pair<HostName, HostName>, std::vector<Millis>> probed_at;  // by suspect and witness
   bool hosts_reach_each_other = true;
   protocol::WitnessResult blocked_result = protocol::WitnessResult::kSilent;
-  double loss = 0;  // of a round trip
+  double loss = 0;              // of a round trip
+  size_t banners_per_tick = 0;  // of all hosts together, if they share CPUs
 
  private:
   bool isLost() { return std::bernoulli_distribution(loss)(random_); }
@@ -57,6 +59,17 @@ class DetectorWorld {
     if (faults[suspect] == HostFault::kPowerOff || isLost()) return WitnessResult::kSilent;
     return faults[suspect] == HostFault::kSshdDead ? WitnessResult::kRefused
                                                    : WitnessResult::kBanner;
+  }
+
+  // An sshd also does the work for a probe that has timed out.
+  void sendQueuedBanners() {
+    for (size_t i = 0; i < banners_per_tick && !queued_.empty(); ++i) {
+      const bool is_late = now - queued_.front().sent >= detector.probeTimeout();
+      using protocol::WitnessResult;
+      detector.onProbe(queued_.front(), is_late ? WitnessResult::kSilent : WitnessResult::kBanner,
+                       now);
+      queued_.pop_front();
+    }
   }
 
   void tick() {
@@ -72,6 +85,7 @@ class DetectorWorld {
       detector.onProbe(timeouts_.front(), protocol::WitnessResult::kSilent, now);
       timeouts_.pop_front();
     }
+    sendQueuedBanners();
     const DetectorActions actions = detector.tick(now);
     verdicts.insert(verdicts.end(), actions.verdicts.begin(), actions.verdicts.end());
     for (const WitnessProbe& one : actions.probes) {
@@ -79,6 +93,8 @@ class DetectorWorld {
       if (faults[one.witness] != HostFault::kNone) continue;
       if (const auto result = probe(one.suspect); result == protocol::WitnessResult::kSilent)
         timeouts_.push_back(one);
+      else if (banners_per_tick > 0 && result == protocol::WitnessResult::kBanner)
+        queued_.push_back(one);
       else
         detector.onProbe(one, result, now);
     }
@@ -86,6 +102,7 @@ class DetectorWorld {
 
   std::vector<HostName> hosts_;
   std::deque<WitnessProbe> timeouts_;
+  std::deque<WitnessProbe> queued_;
   std::mt19937_64 random_;
 };
 
@@ -107,6 +124,36 @@ TEST_CASE("detector: witnesses that failed at the start are tried again") {
     world.faults[DetectorWorld::host(2)] = HostFault::kPowerOff;
     CHECK(world.until(2, HostState::kDown) <= Millis(3'000));
   }
+}
+
+void checkLastRackIsDownIn(DetectorWorld& world, int count, Millis limit) {
+  for (int number = count - 19; number <= count; ++number)
+    world.faults[DetectorWorld::host(number)] = HostFault::kPowerOff;
+  world.run(limit);
+  for (int number = 1; number <= count; ++number)
+    CHECK(world.wasEver(number, HostState::kDown) == (number > count - 20));
+}
+
+TEST_CASE("detector: the search for witnesses does not overload hosts that share CPUs") {
+  DetectorWorld world(200);
+  world.banners_per_tick = 2;
+  world.run(Millis(20'000));
+  checkLastRackIsDownIn(world, 200, Millis(3'000));
+}
+
+TEST_CASE("detector: every host gets one witness before any gets a second") {
+  DetectorWorld world(200);
+  world.banners_per_tick = 2;
+  while (world.probed_at.size() < 200) world.run(Millis(50));
+  std::set<HostName> probed;
+  for (const auto& entry : world.probed_at) probed.insert(entry.first.first);
+  CHECK(probed.size() == 200);
+}
+
+TEST_CASE("detector: a large fleet that answers promptly has its witnesses within two seconds") {
+  DetectorWorld world(1'000);
+  world.run(Millis(2'000));
+  CHECK(world.probed_at.size() == 1'000 * Detector::kWitnesses);
 }
 
 TEST_CASE("detector: no witness probes a healthy host five times in ten minutes") {
