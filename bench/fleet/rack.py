@@ -117,7 +117,7 @@ class Fleet:
                 yield {one["instance"]: one["host"] for one in json.loads(line)["endpoints"] if one["state"] == "ready"}
 
     def cut_power(self) -> float:
-        """Returns the time of the loss. The testbed kills hosts one by one, so one firewall change first silences all."""
+        """Returns the time of the loss. The testbed kills hosts in turn, so a firewall first silences them all."""
         backend = importlib.import_module("tblib.namespaced").Backend(self.bed.state, self.bed.state.load())
         backend.set_cuts([[host] for host in self.layout.lost])
         lost_at = time.time()
@@ -199,7 +199,8 @@ def measure(options: Options, layout: Layout) -> Loss:
 def times(name: str, ours: list[float], floor: list[float], limit: float | None = None) -> Figure:
     median = statistics.median(floor)
     return Figure(name, "s", statistics.median(ours), median, target=f"{limit} x one host among five" if limit else "",
-                  limit=limit and limit * median, notes=[f"median of {len(ours)}, from {min(ours):.2f} to {max(ours):.2f}"])
+                  limit=limit and limit * median,
+                  notes=[f"median of {len(ours)}, from {min(ours):.2f} to {max(ours):.2f}"])
 
 
 def run(options: Options) -> list[Figure]:
