@@ -172,10 +172,10 @@ Result<int> runRollback(Context& context, const DeployOptions& options) {
   if (outcome.differs && !ops::combineOutcomes(outcome.processes).error)
     context.progress().warning(
         request.service.str(),
-        fmt::format(
-            "runs as it was with {}; the inventory says otherwise by now, and the next "
-            "deploy or apply over SSH follows the inventory, as does a job with its own settings",
-            outcome.version));
+        fmt::format("runs as it was with {}; the inventory says otherwise by now, and the next "
+                    "deploy or apply over SSH follows the inventory, as does a CI job with its own "
+                    "settings",
+                    outcome.version));
   return showRollback(context, request, outcome);
 }
 

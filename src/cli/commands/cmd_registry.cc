@@ -382,6 +382,7 @@ Result<int> runSync(Context& context) {
   for (const auto& [host, problems] : outcome.views)
     for (const std::string& problem : problems) context.progress().warning(host.str(), problem);
   const int exit_code = errorsExitCode(ops::countAsAway(outcome.propagation.missed));
+  if (exit_code == kExitOk && !outcome.unsent.empty()) return kExitFailed;
   return outcome.views.empty() ? withPropagation(outcome.propagation, exit_code) : kExitFailed;
 }
 

@@ -231,7 +231,11 @@ int showOutcomes(Context& context, const ops::DeployRequest& request,
   text += failureSummary(outcome.failures, is_verbose);
   if (const auto later = outcome.laterFailures(); !later.empty())
     text += failureSummary(later, is_verbose);
-  text += causeText(outcome) + evidenceText(outcome) + nextStepText(request, outcome);
+  text += causeText(outcome) + evidenceText(outcome);
+  if (context.inMaster() && !outcome.evidence.empty())
+    text += fmt::format("that directory is on the master's machine, {}\n",
+                        ops::currentIdentity().machine);
+  text += nextStepText(request, outcome);
   if (outcome.canary_waits && !outcome.error && !outcome.shares.empty())
     text += outcome.shares + "\n";
   if (jobs != nullptr && !outcome.error && !outcome.canary_waits) text += jobs->text;

@@ -112,6 +112,7 @@ std::string diffText(const std::vector<FileDiff>& diffs, const Painter& painter)
     const FileDiff* first;
     std::string changed;
     std::vector<std::string> instances;
+    bool is_uniform = true;  // also in the unchanged lines
   };
   std::vector<Group> groups;
   for (const FileDiff& diff : diffs) {
@@ -121,13 +122,15 @@ std::string diffText(const std::vector<FileDiff>& diffs, const Painter& painter)
     });
     if (group == groups.end()) group = groups.insert(group, {&diff, changed, {}});
     group->instances.push_back(diff.instance);
+    group->is_uniform &= group->first->text == diff.text;
   }
   std::string text;
-  for (const Group& group : groups)
-    text += painter.paint(
-                Style::kBold,
-                printable(fmt::format("{}: {}", foldNodeSet(group.instances), group.first->path))) +
-            "\n" + paintedDiff(group.first->text, painter);
+  for (const Group& group : groups) {
+    std::string title = fmt::format("{}: {}", foldNodeSet(group.instances), group.first->path);
+    if (!group.is_uniform) title += fmt::format(" (unchanged lines of {})", group.first->instance);
+    text += painter.paint(Style::kBold, printable(title)) + "\n" +
+            paintedDiff(group.first->text, painter);
+  }
   return text;
 }
 

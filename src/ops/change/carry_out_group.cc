@@ -286,15 +286,15 @@ void warnAfterRollout(Operation& operation, const WantedService& wanted, const P
                                          service));
 }
 
-struct ExecutedPlans {
+struct GroupResult {
   std::vector<PlanOutcome> outcomes{};  // in the order of the plans
   std::optional<Error> guests_down{};   // why the guests did not start again
 };
 
 // The guests of data that the plans change are stopped meanwhile. Evidence is kept before an undo.
-Result<ExecutedPlans> executeWithGuestsStopped(GroupRun& run, const Change& change,
-                                               const std::vector<Planned>& plans,
-                                               const DataChange& data) {
+Result<GroupResult> executeWithGuestsStopped(GroupRun& run, const Change& change,
+                                             const std::vector<Planned>& plans,
+                                             const DataChange& data) {
   Operation& operation = run.operation;
   const auto keep_evidence = [&](size_t i, const Progress& progress, const Error& cause) {
     const std::string& parent = run.wanted.services[i].options.evidence;
@@ -305,7 +305,7 @@ Result<ExecutedPlans> executeWithGuestsStopped(GroupRun& run, const Change& chan
     else
       operation.events.warning("", "no evidence was kept: " + written.error().message);
   };
-  ExecutedPlans executed;
+  GroupResult executed;
   const auto work = [&]() -> Result<void> {
     CCTL_TRY(executed.outcomes, executeAndCommit(operation, change, plans, keep_evidence));
     return {};
@@ -317,7 +317,7 @@ Result<ExecutedPlans> executeWithGuestsStopped(GroupRun& run, const Change& chan
 // Fills in the outcomes, sends the committed files to the masters, and runs post_deploy and the
 // first backups. `observer` is that of the snapshot that the plans were made from.
 void followUpCommits(GroupRun& run, const Change& change, const std::vector<Planned>& plans,
-                     const DataChange& data, const ExecutedPlans& executed, Operation& observer) {
+                     const DataChange& data, const GroupResult& executed, Operation& observer) {
   Operation& operation = run.operation;
   const auto& [done, guests_down] = executed;
   std::set<ServiceName> committed;
@@ -400,7 +400,7 @@ Result<void> changeUnderLock(GroupRun& run, Change& change) {
   }
   const ImagePins pins(run.operation, plans);
   for (const Placed& owner : data.owners) planForStoppedGuests(owner, plans);
-  CCTL_TRY(const ExecutedPlans executed, executeWithGuestsStopped(run, change, plans, data));
+  CCTL_TRY(const GroupResult executed, executeWithGuestsStopped(run, change, plans, data));
   followUpCommits(run, change, plans, data, executed, observer);
   return {};
 }

@@ -208,10 +208,12 @@ void sendJobSettings(const Operation& operation, const Inventory& deployed,
             done.error().message);
 }
 
-void sendCheckoutOrWarn(Operation& operation, Operation& observer, const Sent& sent) {
-  if (operation.isCancelled()) return;
-  if (const Result<void> done = sendCheckout(operation, observer, sent); !done)
-    operation.warnOnce("", done.error().message);
+std::string sendCheckoutOrWarn(Operation& operation, Operation& observer, const Sent& sent) {
+  if (operation.isCancelled()) return "";
+  const Result<void> done = sendCheckout(operation, observer, sent);
+  if (done) return "";
+  operation.warnOnce("", done.error().message);
+  return done.error().message;
 }
 
 }  // namespace cctl::ops

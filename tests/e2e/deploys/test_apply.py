@@ -117,7 +117,8 @@ class ApplyTest(Scenarios):
         self.assertIn("no generated file differs", self.c.run("render", "hush", "--diff").stdout)
 
         self.c.edit("hush", 'threads: "4", password: swordfish', 'threads: "8", password: hunter22')
-        folded = ("hush/[0-1]: app.conf\n--- app.conf (runs now)\n+++ app.conf (planned)\n@@ -1,3 +1,3 @@\n"
+        folded = ("hush/[0-1]: app.conf (unchanged lines of hush/0)\n"
+                  "--- app.conf (runs now)\n+++ app.conf (planned)\n@@ -1,3 +1,3 @@\n"
                   " name = hush/0\n-threads = 4\n-password = (old secret)\n"
                   "+threads = 8\n+password = (new secret)\n")
         before = self.pids("hush")

@@ -190,6 +190,10 @@ class FleetTest(SharedCluster):
         self.qa.shell(sign)
         self.qa.give(self.operator, "quotes.sig", "orders.sig", "alice.pub")
         self.follow(rest)
+        # Without that file, a revoked key would stay valid.
+        self.operator.shell("mv inventory/master.key .")
+        self.assertIn("master.key", self.operator.shell("clusterctl sync", check=2).stderr)
+        self.operator.shell("mv master.key inventory/ && clusterctl sync")
 
     def run_pipeline(self):
         token, (_, build), (_, sign), (_, deploy) = self.steps[7]

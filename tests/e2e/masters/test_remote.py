@@ -199,7 +199,9 @@ class FurtherCases(ThroughMaster):
         for version, mode in (("1", "good"), ("2", "crash"), ("3", "never-ready")):
             self.signed(ci, "failing", version, mode)
         ci.run("deploy", "failing", "1")
-        self.assertIn("cannot open the puzzle database", ci.run("deploy", "failing", "2", check=3).stdout)
+        failed = ci.run("deploy", "failing", "2", check=3).stdout
+        self.assertIn("cannot open the puzzle database", failed)
+        self.assertRegex(failed, r"evidence: /.*\nthat directory is on the master's machine, \w")
         with ci.start("deploy", "failing", "3") as (process, output):
             wait_for(lambda: "version 3" in ci.run("logs", "failing").stdout, what="the new process")
             ci.run("restart", "failing", check=6)

@@ -8,7 +8,7 @@ import sys
 from pathlib import Path
 
 from base_images import BaseImages
-from harness import CLUSTERCTL, TOP, Cluster
+from harness import TOP, Cluster
 from repositories import Repository
 
 sys.path.append(str(Path(TOP, "bench")))
@@ -27,14 +27,13 @@ FILES = {
 class DistantApplication:
     domain = SHOP
 
-    def __init__(self, stack: contextlib.ExitStack, program=CLUSTERCTL):
+    def __init__(self, stack: contextlib.ExitStack):
         self.cluster = stack.enter_context(Cluster(1, containers=True))
         self.address = self.cluster.bed.addr(1)
         home = Path(self.cluster.directory)
         bases = BaseImages(home, self.cluster.environment())
         bases.add("node", *bases.node_layers())
         self.repo = Repository(home / "shop", bases.environment)
-        self.repo.program = program
         self.repo.commit(FILES)
         self.repo.run("init", "--host=host1", f"--domain={SHOP}")
         self.repo.use_hosts_of(self.cluster)

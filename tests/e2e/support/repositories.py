@@ -11,7 +11,7 @@ from harness import CLUSTERCTL
 class Repository:
     def __init__(self, path, environment, origin=None):
         """With `origin`, it is a shallow clone."""
-        self.path, self.prefix, self.program = Path(path), [], CLUSTERCTL
+        self.path, self.prefix = Path(path), []
         self.environment = {**environment, "GIT_CONFIG_NOSYSTEM": "1"}
         self.path.mkdir()
         self.git(*(["clone", "--depth=1", f"file://{origin.path}", "."] if origin else ["init"]))
@@ -51,7 +51,7 @@ class Repository:
         self.edit("cluster.yaml", r"ssh: .*\nhosts:\n.*\n", settings[settings.index("ssh:"):])
 
     def run(self, *words, check=0, **variables):
-        done = subprocess.run([*self.prefix, self.program, *words], cwd=self.path, stdin=subprocess.DEVNULL,
+        done = subprocess.run([*self.prefix, CLUSTERCTL, *words], cwd=self.path, stdin=subprocess.DEVNULL,
                               env={**self.environment, **variables}, capture_output=True, text=True, timeout=900)
         assert done.returncode == check, f"{words}: exit {done.returncode}, not {check}\n{done.stdout}\n{done.stderr}"
         return done

@@ -24,7 +24,7 @@ TEST_CASE("a difference is shown once for all instances that have it") {
                 replacing(2, "name = web/2\nthreads = 4\n", "name = web/2\nthreads = 16\n")},
                Painter(false));
   CHECK(text ==
-        "web/[0-1]: app.conf\n"
+        "web/[0-1]: app.conf (unchanged lines of web/0)\n"
         "--- app.conf (runs now)\n+++ app.conf (planned)\n@@ -1,2 +1,2 @@\n"
         " name = web/0\n-threads = 4\n+threads = 8\n"
         "web/2: app.conf\n"
