@@ -335,14 +335,14 @@ class OwnersTest(StorageCase):
         store.deploy(version="2", image=images.shell(User="redis"))
         self.assertEqual(store.rows(), "orders")
 
-    def test_a_failed_image_returns_the_files_to_the_one_that_kept_running(self):
+    def test_a_failed_image_with_another_user_returns_the_files_to_the_old_one(self):
         store = Store(self.c, "volume", "overlap", user=None, stateful=False, health={"ready": {"exec": ["ls", "/ok"]}},
                       upgrade={"order": "start-first", "drain": "0s", "observe": "0s"})
         store.deploy(image=images.shell(images.file("ok"), User="redis"))
         store.shell("umask 077; echo orders >/db/rows")
-        pids = self.pids(store.service)
         store.deploy(version="2", image=images.shell(User="nginx", Cmd=["sh", "-c", "exit 1"]), check=3)
-        self.assertEqual((store.rows(), self.pids(store.service)), ("orders", pids))
+        [instance] = self.c.instances(store.service).values()
+        self.assertEqual((store.rows(), instance["version"], instance["state"]), ("orders", "1", "ready"))
 
     def test_a_copy_that_was_set_aside_on_the_disk_follows_too(self):
         [store] = self.stores("aside", ["data"], on_disk=True)
