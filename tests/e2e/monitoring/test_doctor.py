@@ -691,7 +691,7 @@ class CoresTest(ClusterTest):
             file.write(b"\x7fELF" + bytes(1000))
         fetched = os.path.join(c.directory, "fetched")
         said = "this core is of an older crash"
-        self.assertNotIn(said, c.run("cores", "aborts", "--fetch", fetched, check=2).stderr)
+        self.assertNotIn(said, c.run("cores", "aborts", "--fetch", fetched).stderr)
         pid = c.instances("aborts")["aborts/0"]["pid"]
         c.bed.exec(2, f"kill -SEGV {pid}")
         wait_for(lambda: c.instances("aborts")["aborts/0"]["pid"] not in (0, pid), what="the restart")
@@ -701,7 +701,7 @@ class CoresTest(ClusterTest):
         c.run("restart", "aborts")  # its last exit is another one now
         self.assertRegex(c.run("cores", "aborts", "--fetch", fetched, check=2).stderr, newest)
         self.assertTrue(os.path.exists(os.path.join(fetched, older)))
-        self.assertNotIn(said, c.run("cores", "aborts", "--fetch", fetched, "--core", older, check=2).stderr)
+        self.assertNotIn(said, c.run("cores", "aborts", "--fetch", fetched, "--core", older).stderr)
 
     def test_of_two_cores_of_one_second_the_newer_is_first(self):
         c = self.cluster(2)
