@@ -298,7 +298,7 @@ class WithTest(InitCase):
                          {"ALLOWED_HOSTS", "DJANGO_SECRET_KEY", "REDIS_URL"})
         self.assertIn("\nDJANGO_SECRET_KEY=", self.secrets.read_text())
         manifest = self.init({**rails("<<: *default"), "config/credentials.yml.enc": ""}, "--with=postgres")
-        self.assertRegex(manifest["env"]["DATABASE_URL"], "^postgres:")
+        self.assertRegex(manifest["env"]["DATABASE_URL"], "^postgresql:")
         self.shop.edit("services/shop.yaml", r"\Z", re.search(r"Write RAILS_MASTER_KEY.*\n((.+\n)+)", self.said)[1])
         self.shop.run("validate")
 
