@@ -36,7 +36,7 @@ Result<ops::ReleaseSource> releaseFromSource(Context& context, const SourceOptio
                                        counted(added.release.files.size(), "file")));
   // Adding has just checked every file.
   if (!dry_run && !added.already) {
-    if (has_added != nullptr) *has_added = true;
+    if (has_added != nullptr && from.image.empty()) *has_added = true;
     return ops::offeredRelease(inventory, added.release, {}, SystemClock().wall());
   }
   if (!temporary) return obtainRelease(context, name, version);

@@ -9,7 +9,8 @@
 namespace cctl::cli {
 
 // `from` has the options of `deploy`. `context` and `has_added` must outlive the result, which sets
-// the latter if `from` gives the store a new version.
+// the latter if `--from` gives the store a new version. An image stays, because it may have come
+// from a pipe or a long download.
 ops::ReleaseSources releaseSources(Context& context, const SourceOptions& from = {},
                                    std::atomic<bool>* has_added = nullptr);
 
