@@ -78,7 +78,8 @@ class Filters(SharedCluster):
     def test_values_stay_text_and_stay_masked(self):
         secret = Path(self.c.inventory, "password")
         secret.write_text(self.PASSWORD)
-        self.c.template("xml", "<db key='{{vars.key | xml}}' again=\"{{vars.key|xml}}\">{{secret.password | xml}}</db>\n")
+        self.c.template("xml",
+                        "<db key='{{vars.key | xml}}' again=\"{{vars.key|xml}}\">{{secret.password | xml}}</db>\n")
         self.c.template("json", '{"key": "{{vars.key | json}}", "login": "web:{{secret.password | json}}"}\n')
         self.c.manifest("db", json.dumps({
             "service": "db", "place": {"hosts": ["host1"]}, "run": ["bin/run", "{{conf_dir}}"],

@@ -51,7 +51,8 @@ class Promotion(unittest.TestCase):
         qa("staging", "release", "sign", "rpc", "1", "--key", self.key)
         qa("staging", "release", "push", "rpc", "1")
         builder("staging", "release", "verify", "rpc", "1")
-        self.assertIn("qa@example.com", builder("staging", "release", "verify", "rpc", "1", "--fetch", "--dry-run").stdout)
+        self.assertIn("qa@example.com",
+                      builder("staging", "release", "verify", "rpc", "1", "--fetch", "--dry-run").stdout)
         self.assertIn("no reachable host of the cluster production has rpc 1",
                       builder("production", "release", "verify", "rpc", "1", "--fetch", check=77).stderr)
         builder("staging", "release", "verify", "rpc", "1", "--fetch")
@@ -91,7 +92,8 @@ class OtherBytes(SharedCluster):
         self.deploy_twice("rebuilt")
         shutil.rmtree(self.store / "rebuilt")
         again = self.source("rebuilt", "again")
-        self.assertIn("was not kept in the store", self.c.run("deploy", "rebuilt", "1", "--from", again, check=77).stderr)
+        self.assertIn("was not kept in the store",
+                      self.c.run("deploy", "rebuilt", "1", "--from", again, check=77).stderr)
         self.assertEqual(os.listdir(self.store / "rebuilt"), [])
         self.c.run("release", "add", "rebuilt", "1", again)
         self.c.run("deploy", "rebuilt", "1", "--from", again, check=77)
@@ -101,8 +103,10 @@ class OtherBytes(SharedCluster):
     def test_a_refusal_keeps_the_bytes_that_the_registry_has_recorded(self):
         self.c.manifest("taken", MANIFEST.format("taken") + "ports: {main: 22}\n")
         other = self.source("taken", "other", program="bin/other")
-        self.assertIn("its executables are bin/other", self.c.run("deploy", "taken", "1", "--from", other, check=65).stderr)
-        self.assertNotIn("not kept", self.c.run("deploy", "taken", "1", "--from", self.source("taken", 1), check=65).stderr)
+        self.assertIn("its executables are bin/other",
+                      self.c.run("deploy", "taken", "1", "--from", other, check=65).stderr)
+        self.assertNotIn("not kept",
+                         self.c.run("deploy", "taken", "1", "--from", self.source("taken", 1), check=65).stderr)
         self.assertEqual((self.store / "taken/1/files/bin/run").read_text(), SLEEPS.format(1))
 
     def test_a_rollback_ignores_an_edited_copy(self):
