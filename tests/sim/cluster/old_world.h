@@ -1,5 +1,4 @@
-// A cluster whose stored history is beyond each of its bounds. docs/internals/formats.md lists
-// them.
+// A cluster whose stored history is beyond each of its bounds. docs/limits.md lists them.
 #pragma once
 
 #include "sim/ops/world.h"
