@@ -176,7 +176,7 @@ class PathTest(GuideCase):
             if heading != "Load a dump":  # it replaces rows; see test_first_site.py
                 self.follow("../database.md", heading)
         self.assertRegex(self.query("SELECT current_setting('max_connections'), version()")[0], r"^200\|\w+ 18")
-        self.follow("production.md")
+        self.follow("three-hosts.md")
         self.follow("patroni.md", "Prepare the hosts")
         self.follow("etcd.md")
         self.follow("patroni.md", "The servers")

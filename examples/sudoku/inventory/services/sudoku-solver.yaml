@@ -9,4 +9,4 @@ health:
   start_timeout: 30s
 stop: {signal: TERM, grace: 10s}
 # The new solver is known to the web servers before the old one is stopped.
-upgrade: {batch: 1, order: start-first, drain: 2s}   # a hard limit: omit drain if requests can be slow
+upgrade: {batch: 1, order: start-first}

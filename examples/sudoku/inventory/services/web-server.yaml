@@ -9,4 +9,4 @@ health:
   ready: {http: "main:/readyz", interval: 2s}
   start_timeout: 30s
 stop: {signal: TERM, grace: 10s}
-upgrade: {batch: 1, order: start-first, drain: 2s}   # a hard limit: omit drain if requests can be slow
+upgrade: {batch: 1, order: start-first}
