@@ -2,9 +2,11 @@
 
 Only the hosts' addresses, the webhook and the prefix of clusterctl's libraries are replaced.
 The operator, QA and each CI job have a home directory of their own.
+With SCREENSHOTS=DIRECTORY, it saves the README's picture of the dashboard there.
 """
 
 import json
+import os
 import re
 import shlex
 import shutil
@@ -14,6 +16,7 @@ import unittest
 from pathlib import Path
 
 import advice
+from browser import run_script
 from guide_case import WEBHOOK
 from harness import CLUSTERCTL, TOP, SharedCluster, wait_for
 from naming_install import install_libraries
@@ -74,6 +77,12 @@ class PageTest(unittest.TestCase):
         other = Path(TOP, "docs/production.md").read_text()
         self.assertLessEqual(PAGE.count("\n"), other.count("\n"))
         self.assertLessEqual(len(PAGE.encode()), len(other.encode()))
+
+    def test_the_example_of_the_readme_is_an_excerpt(self):
+        example = sections_of(Path(TOP, "README.md").read_text())["An example"]
+        lines = {line for _, block in blocks_of(example) for line in block.splitlines() if not line.startswith("#")}
+        self.assertIn("service: quotes", lines)
+        self.assertEqual(lines - set(PAGE.splitlines()), set())
 
     def test_its_inventory_is_valid(self):
         machine = Machine(Path(self.enterContext(tempfile.TemporaryDirectory()))).with_clusterctl()
@@ -225,6 +234,12 @@ class FleetTest(SharedCluster):
         self.builder.shell(f"cp inventory/master.pem .\n{deploy}")
         self.assertEqual([one["version"] for one in self.endpoints("orders")], ["1.1.0"] * 2)
 
+    def save_picture(self, path):
+        token = self.operator.shell("clusterctl token add ops --role operate").stdout.strip()
+        done = run_script("fleet_picture.js", {"url": f"https://{self.c.bed.addr(1)}:8470/", "token": token,
+                                               "path": str(path)})
+        self.assertEqual(done.returncode, 0, done.stdout)
+
     def test_from_the_build_directories_to_a_signed_deploy(self):
         self.follow(self.steps[1] + self.steps[2] + self.steps[3])
         self.check_configs()
@@ -233,6 +248,8 @@ class FleetTest(SharedCluster):
         self.crash()
         self.require_signatures()
         self.run_pipeline()
+        if directory := os.environ.get("SCREENSHOTS"):
+            self.save_picture(Path(directory, "fleet.png"))
         for words in OPERATIONS:
             self.operator.shell(f"clusterctl --yes {words}")
         self.assertEqual(self.versions(), ["1.0.0"] * 3)

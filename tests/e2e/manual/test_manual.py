@@ -1,4 +1,4 @@
-"""Runs the commands of README.md and docs/tutorial.md on test hosts, exactly as they are printed.
+"""Runs the commands of README.md, docs/install.md and docs/tutorial.md on test hosts, as they are printed.
 
 Every `sh` block is run. A `yaml` block whose first line is `# inventory/PATH` is written to that file. A `text` block
 must appear in the output of its section, so it may show the sample service's output but no message of clusterctl.
@@ -61,16 +61,13 @@ class ManualTest(SharedCluster):
     def remaining(self):
         return [heading for heading, blocks in self.sections.items() if "sh" in dict(blocks)]
 
-    def test_readme(self):
-        self.sections = read_sections("README.md")
-        self.follow("A sample without root")
+    def test_sample(self):
+        heading = "A sample without root"
+        self.sections = {heading: read_sections("docs/install.md")[heading]}
+        self.follow(heading)
         self.assertEqual(self.instances("host", "version", "state"), [("host1", "1.0.0", "ready")])
         wait_for(lambda: "Hello from host1" in self.shell("clusterctl logs hello"), what="the greeting")
-
-        self.follow("Example")
-        self.assertEqual(self.instances("host", "version", "state"), [(host, "1.0.0", "ready") for host in HOSTS])
         self.assertTrue(self.query("plan")["empty"])
-        self.assertEqual(self.remaining(), [])
 
     def test_readme_first_screen(self):
         """Its output must match, apart from the numbers."""
