@@ -198,13 +198,15 @@ std::string statusText(Context& context, const StatusView& view,
   Table table({"INSTANCE", "HOST", "VERSION", "STATE", "SINCE", "PID", "PORTS", "RESTARTS", "CPU",
                "MEMORY", "NOTE"},
               {"CPU", "PID", "MEMORY", "PORTS", "RESTARTS", "SINCE"});
-  std::set<std::string> instances, ready;  // two generations are one
+  std::set<std::string> instances, ready, serving, idle;  // two generations are one
   for (const ShownInstance& one : shown) {
     const protocol::InstanceStatus& s = one.status;
     const std::string name = fmt::format("{}/{}", s.service, s.index);
     instances.insert(name);
     if (s.state == protocol::InstanceState::kReady && !isRetired(view, s.service))
       ready.insert(name);
+    const std::optional<bool> serves = isServing(s, one.host, recordsOf(view, s.service));
+    if (serves && ready.contains(name)) (*serves ? serving : idle).insert(name);
     table.add({name, one.host.str(), s.version, protocol::stateName(s.state),
                agoText(view.reports.at(one.host)->status.now, s.since),
                s.pid ? std::to_string(s.pid) : "-", portsText(s.ports), std::to_string(s.restarts),
@@ -247,9 +249,11 @@ std::string statusText(Context& context, const StatusView& view,
         painter.paint(Style::kWarn, "what should run is not known: " + view.wanted.error->message) +
         "\n";
   for (const auto& [instance, host] : missing) instances.insert(instance);
-  text += fmt::format("{} of {} ready on {} of {}\n", ready.size(),
+  for (const std::string& name : serving) idle.erase(name);
+  text += fmt::format("{} of {} ready on {} of {}{}\n", ready.size(),
                       counted(instances.size(), "instance"), view.reports.size() - unreachable,
-                      counted(view.reports.size(), "host"));
+                      counted(view.reports.size(), "host"),
+                      idle.empty() ? "" : fmt::format(", {} serving", serving.size()));
   return text;
 }
 

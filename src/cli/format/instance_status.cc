@@ -5,6 +5,7 @@
 
 #include "cli/format/report.h"
 #include "ops/plan/differences.h"
+#include "ops/plan/serving.h"
 #include "ops/state/task_run.h"
 
 namespace cctl::cli {
@@ -112,6 +113,13 @@ std::string instanceNote(const protocol::InstanceStatus& status, const HostName&
   return text;
 }
 
+std::optional<bool> isServing(const protocol::InstanceStatus& status, const HostName& host,
+                              const ServiceRecords& records) {
+  if (status.job || records.desired == nullptr) return std::nullopt;
+  return records.endpoints != nullptr &&
+         ops::serves(status, host.str(), records.endpoints->endpoints);
+}
+
 Json instanceStatusJson(const protocol::InstanceStatus& status, const HostName& host,
                         const std::string& address, const ServiceRecords& records) {
   protocol::InstanceStatus shown = status;
@@ -128,6 +136,8 @@ Json instanceStatusJson(const protocol::InstanceStatus& status, const HostName& 
   json["host"] = host.str();
   if (status.pid == 0) json["pid"] = nullptr;  // kill(1) would take 0 for its own process group
   json["address"] = address;
+  const std::optional<bool> serving = isServing(status, host, records);
+  json["serving"] = serving ? Json(*serving) : Json();
   json["note"] = instanceNote(status, host, records);
   return json;
 }

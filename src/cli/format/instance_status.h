@@ -1,6 +1,7 @@
 // One instance as `status` and the HTTP API show it.
 #pragma once
 
+#include <optional>
 #include <string>
 
 #include "base/json.h"
@@ -19,6 +20,10 @@ struct ServiceRecords {
 // that the host cannot apply, and the service's own status text.
 std::string instanceNote(const protocol::InstanceStatus& status, const HostName& host,
                          const ServiceRecords& records);
+
+// Nullopt for a job, and if the registry cannot be read.
+std::optional<bool> isServing(const protocol::InstanceStatus& status, const HostName& host,
+                              const ServiceRecords& records);
 
 Json instanceStatusJson(const protocol::InstanceStatus& status, const HostName& host,
                         const std::string& address, const ServiceRecords& records);

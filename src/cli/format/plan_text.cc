@@ -157,7 +157,7 @@ std::vector<std::string> wordsOfSteps(const Wave& wave) {
   std::vector<std::string> words;
   for (const Step& step : wave.steps) words.push_back(std::visit(StepWords{}, step));
   if (!wave.watched.empty())
-    words.push_back("watch until published for " + humanDuration(kFirstBatchWatch));
+    words.push_back("watch until published for " + humanDuration(wave.watch));
   return words;
 }
 

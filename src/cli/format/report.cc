@@ -72,8 +72,10 @@ std::string leftAloneText(const std::vector<ops::InstanceFailure>& failures) {
   const auto lost = static_cast<size_t>(
       std::count_if(failures.begin(), failures.end(),
                     [](const ops::InstanceFailure& failure) { return failure.unreachable; }));
-  const size_t failed = failures.size() - lost;
-  std::string text;
+  const auto renewed =
+      static_cast<size_t>(std::ranges::count(failures, true, &ops::InstanceFailure::is_renewed));
+  const size_t failed = failures.size() - lost - renewed;
+  std::string text = renewed > 0 ? fmt::format(", {} failed after the change", renewed) : "";
   if (failed > 0)
     text += fmt::format(", {} failed and {}", failed,
                         failed == 1 ? "stays as it was" : "stay as they were");

@@ -156,6 +156,7 @@ struct Upgrade {
   int max_failures = 0;     // instances that may fail before all is put back
   int max_unreachable = 0;  // hosts that may be out of reach
   ErrorLimit errors;
+  int min_serving = 0;  // no command stops an instance if fewer would serve; 0: not set
 };
 
 enum class OnChange { kNone, kReload, kRestart };

@@ -122,6 +122,7 @@ class ServiceChecker {
     checkHosts();
     checkSpread();
     checkSchedule();
+    checkMinServing();
     checkDependencies();
     checkLinkTargets(inventory_, manifest_, services_read_, problems_, warnings_);
     checkConfigTemplates();
@@ -171,6 +172,23 @@ class ServiceChecker {
                     fmt::format("place.spread: {} without the label {}", foldNodeSet(without),
                                 printable(label)),
                     "label every host of the group, or remove spread");
+  }
+
+  void checkMinServing() {
+    const int least = manifest_.upgrade.min_serving;
+    const Place& place = manifest_.place;
+    const int count = place.count.value_or(
+        place.per_host * static_cast<int>(eligibleHosts(inventory_, manifest_).size()));
+    const Location where = placeOf(manifest_, {"upgrade", "min_serving"});
+    if (least > 0 && manifest_.isJob())
+      problems_.add(where, "upgrade.min_serving: a job serves no clients", "remove it");
+    else if (least > 0 && least >= count && count > 0)
+      problems_.add(where,
+                    fmt::format("upgrade.min_serving: {} leaves none of the {} instances free to "
+                                "restart",
+                                least, count),
+                    count > 1 ? fmt::format("write at most {}, or add instances", count - 1)
+                              : "remove it, or add instances");
   }
 
   void checkDependencies() {

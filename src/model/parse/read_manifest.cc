@@ -795,6 +795,7 @@ class ManifestReader {
                           .value_or(value.observe);
     value.max_failures = readBudget(*upgrade, "max_failures");
     value.max_unreachable = readBudget(*upgrade, "max_unreachable");
+    value.min_serving = readBudget(*upgrade, "min_serving");
     if (const Node* errors = upgrade->find("errors"))
       value.errors = readErrorLimit(*errors, problems_);
     upgrade->finish();

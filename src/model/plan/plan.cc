@@ -7,11 +7,10 @@
 #include <utility>
 
 #include "base/append.h"
-#include "model/config/master_service.h"
-#include "model/config/unset_keys.h"
 #include "model/core/auto_account.h"
 #include "model/core/node_set.h"
 #include "model/plan/classify.h"
+#include "model/plan/first_batch.h"
 
 namespace cctl {
 namespace {
@@ -40,17 +39,32 @@ size_t canaryOf(const Upgrade& upgrade, int total) {
   return upgrade.canary ? static_cast<size_t>(upgrade.canary->of(total)) : 0;
 }
 
-// Adds one wave for the first `canary` items, which uses the canary up, and one for each batch.
+// Adds one wave for the first `canary` items, which uses the canary up, and one for each batch. No
+// wave has more than `most` items.
 template <typename Item, typename WaveOf>
-void addBatches(const std::vector<Item>& items, size_t& canary, size_t batch, const WaveOf& wave_of,
-                Plan& plan) {
+void addBatches(const std::vector<Item>& items, size_t& canary, size_t batch, size_t most,
+                const WaveOf& wave_of, Plan& plan) {
   for (auto first = items.begin(); first != items.end();) {
-    const size_t size = canary > 0 ? canary : std::max<size_t>(batch, 1);
+    const size_t size = std::min(most, canary > 0 ? canary : std::max<size_t>(batch, 1));
     const auto last = first + std::min(items.end() - first, static_cast<std::ptrdiff_t>(size));
     plan.waves.push_back(wave_of(std::vector<Item>(first, last)));
-    plan.waves.back().canary = std::exchange(canary, 0) > 0;
+    plan.waves.back().canary = std::exchange(canary, canary - std::min(canary, size)) > 0;
     first = last;
   }
+}
+
+using cctl::idOf;
+const InstanceId& idOf(const Change& change) { return change.target.instance; }
+
+// Takes the instances that do not serve out of `items`.
+template <typename Item>
+std::vector<Item> takeBroken(std::vector<Item>& items, const ServiceState& before) {
+  const auto first = std::stable_partition(items.begin(), items.end(), [&](const Item& one) {
+    return before.serving.contains(idOf(one));
+  });
+  std::vector<Item> broken(first, items.end());
+  items.erase(first, items.end());
+  return broken;
 }
 
 // One after the other: what is done to which instance. Those that the same is done to are folded:
@@ -101,45 +115,10 @@ std::string changeOf(const ObservedInstance* old, const Version& version) {
   return fmt::format("{} → {}", old->version, version);
 }
 
-// Its instances count as ready as soon as they have started.
-bool isUnchecked(const Manifest& manifest) {
-  return std::holds_alternative<NoProbe>(manifest.health.ready) && !manifest.isJob() &&
-         !setsKey(manifest, "upgrade.observe");
-}
-
-// A stateful service may have changed its data, and the built-in ones run no program of the user's.
-bool needsWatch(const PlanInput& input) {
-  const Manifest& manifest = *input.manifest;
-  return input.is_upgrade && !input.is_known_good && !input.stateful && !manifest.stateful &&
-         !std::holds_alternative<NoProbe>(manifest.health.ready) &&
-         !setsKey(manifest, "upgrade.observe") && manifest.service.str() != kMasterService &&
-         manifest.service.str() != kIngressService;
-}
-
-void watchFirstBatch(const PlanInput& input, Plan& plan) {
-  for (Wave& wave : plan.waves) {
-    wave.watched = itemsOf<PublishStep>(planOf(wave.steps));
-    const size_t skipped = std::erase_if(
-        wave.watched, [&](const InstanceId& id) { return input.crashing.contains(id); });
-    if (!wave.watched.empty()) return;
-    wave.skips_watch = skipped > 0;
-  }
-}
-
-constexpr Millis kUncheckedObserve{5'000};
-
-// Where the old instances have stopped first, clients do not wait for the observation.
-void observeFirstBatch(Plan& plan) {
-  for (Wave& wave : plan.waves) {
-    const std::vector<InstanceId> started = instancesOf(itemsOf<StartStep>(planOf(wave.steps)));
-    if (started.empty()) continue;
-    const ObserveStep observe{started, kUncheckedObserve};
-    if (std::holds_alternative<StartStep>(wave.steps.front()))
-      wave.steps[1] = observe;
-    else
-      wave.steps.emplace_back(observe);
-    return;
-  }
+// A program reads its files some moments after the signal, and may end only then.
+ObserveStep observeReloaded(std::vector<InstanceId> ids, Millis observe) {
+  constexpr Millis kLeastWatch{500};
+  return {std::move(ids), std::max(kLeastWatch, observe), true};
 }
 
 class Planner {
@@ -167,10 +146,13 @@ class Planner {
     });
     std::ranges::stable_sort(reloads_, {}, turn);
     addWaves(creates_, serving ? batch : creates_.size(), &Planner::addCreate);
-    addWaves(replacements_, batch, &Planner::addReplacement);
+    addReplacements(batch);
     addWaves(reloads_, batch, &Planner::addReload);
-    if (input_.is_upgrade && isUnchecked(*input_.manifest)) observeFirstBatch(plan_);
-    if (needsWatch(input_)) watchFirstBatch(input_, plan_);
+    if (input_.is_upgrade) observeFirstBatch(*input_.manifest, plan_);
+    // A stateful service may have changed its data, which a rollback would not undo.
+    if ((input_.is_upgrade || (input_.force && serving)) && !input_.is_known_good &&
+        !input_.stateful && !input_.manifest->stateful)
+      watchFirstBatch(*input_.manifest, input_.before, input_.is_upgrade, plan_);
     if (!canaries_left_) addRemovals();
     plan_.watches_answers = input_.is_upgrade && !input_.is_known_good &&
                             !input_.manifest->routes.empty() &&
@@ -309,8 +291,23 @@ class Planner {
     return strays;
   }
 
+  bool startsFirst(const std::vector<Change>& changes) const {
+    return input_.manifest->upgrade.order == UpgradeOrder::kStartFirst &&
+           std::ranges::none_of(changes, &Change::stop_first);
+  }
+
+  // A batch that has all of them stays one wave.
+  void addReplacements(size_t batch) {
+    const size_t most = startsFirst(replacements_) ? SIZE_MAX : input_.batching.most_down;
+    if (input_.batching.broken_first &&
+        std::min(most, canary_ > 0 ? canary_ : batch) < replacements_.size())
+      addWaves(takeBroken(replacements_, input_.before), batch, &Planner::addReplacement);
+    addWaves(replacements_, batch, &Planner::addReplacement, most);
+  }
+
   void addWaves(std::vector<Change> changes, size_t batch,
-                void (Planner::*add_steps)(Wave&, const std::vector<Change>&)) {
+                void (Planner::*add_steps)(Wave&, const std::vector<Change>&),
+                size_t most = SIZE_MAX) {
     if (canaries_left_) {
       canary_ = std::min(*canaries_left_, changes.size());
       *canaries_left_ -= canary_;
@@ -323,7 +320,7 @@ class Planner {
       (this->*add_steps)(wave, part);
       return wave;
     };
-    addBatches(changes, canary_, batch, wave_of, plan_);
+    addBatches(changes, canary_, batch, most, wave_of, plan_);
   }
 
   static std::vector<Placed> targetsOf(const std::vector<Change>& changes) {
@@ -344,12 +341,9 @@ class Planner {
   }
 
   void addReload(Wave& wave, const std::vector<Change>& changes) {
-    // A program reads its files some moments after the signal, and may end only then.
-    constexpr Millis kLeastWatch{500};
     ReloadStep reload;
     for (const Change& change : changes) reload.items.push_back(*change.reloads);
-    wave.steps = {reload, ObserveStep{instancesOf(reload.items),
-                                      std::max(kLeastWatch, observe({}).duration)}};
+    wave.steps = {reload, observeReloaded(instancesOf(reload.items), observe({}).duration)};
   }
 
   // A service that becomes a job is still published.
@@ -367,14 +361,6 @@ class Planner {
     return {std::move(ids), has_check ? Millis(0) : std::min(observe, kUncheckedObserve)};
   }
 
-  // Whether clients have another instance meanwhile, counting those that earlier waves start.
-  bool servesWithout(const std::vector<InstanceId>& ids) const {
-    return input_.manifest->isReplicaSet() || !plan_.waves.empty() ||
-           std::ranges::any_of(input_.observed, [&](const ObservedInstance& one) {
-             return one.ready && std::ranges::count(ids, one.id) == 0;
-           });
-  }
-
   // Before an old one goes, the new one must also have kept up with its clients.
   void addReplacement(Wave& wave, const std::vector<Change>& changes) {
     const std::vector<InstanceId> ids = instancesOf(targetsOf(changes));
@@ -382,15 +368,18 @@ class Planner {
     const StartStep start{targetsOf(changes)};
     const PublishStep publish{ids};
     const StopStep stop{oldOfAll(changes)};
-    const bool must_stop = std::any_of(changes.begin(), changes.end(),
-                                       [](const Change& change) { return change.stop_first; });
+    // Earlier waves have started instances too.
+    const bool is_alone = !input_.manifest->isReplicaSet() && plan_.waves.empty() &&
+                          std::ranges::all_of(input_.before.serving, [&](const InstanceId& id) {
+                            return std::ranges::count(ids, id) > 0;
+                          });
     if (onlyJobsRun())
       wave.steps = {stop, start, observe(ids)};
     else if (input_.manifest->isJob())
       wave.steps = {WithdrawStep{ids}, drain, stop, start, observe(ids)};
-    else if (input_.manifest->upgrade.order == UpgradeOrder::kStartFirst && !must_stop)
+    else if (startsFirst(changes))
       wave.steps = {start, observe(ids), publish, drain, ObserveStep{ids, Millis(0)}, stop};
-    else if (observe(ids).duration > Millis(0) && !servesWithout(ids))
+    else if (observe(ids).duration > Millis(0) && is_alone)
       wave.steps = {WithdrawStep{ids, true}, drain, stop, start, publish, observe(ids)};
     else
       wave.steps = {WithdrawStep{ids, true}, drain, stop, start, observe(ids), publish};
@@ -482,6 +471,37 @@ Wave restartWave(const RestartInput& input, const std::vector<ObservedInstance>&
   return wave;
 }
 
+Wave reloadWave(const RestartInput& input, const std::vector<ObservedInstance>& part) {
+  SignalStep reload;
+  Title title;
+  for (const ObservedInstance& one : part) {
+    title.add(one.id, one.host, "reload");
+    reload.items.push_back({one.id, one.host});
+  }
+  return {title.text(),
+          {reload, observeReloaded(instancesOf(part), input.manifest->upgrade.observe)}};
+}
+
+Plan planInBatches(const RestartInput& input,
+                   Wave (*wave_of)(const RestartInput&, const std::vector<ObservedInstance>&)) {
+  Plan plan;
+  const Upgrade& upgrade = input.manifest->upgrade;
+  const size_t all = input.instances.size();
+  const size_t most = input.published_beside == 0 && all > 1 ? all - 1 : all;
+  size_t canary = std::min(most, canaryOf(upgrade, input.total));
+  const size_t batch = std::min(most, static_cast<size_t>(upgrade.batch.of(input.total)));
+  std::vector<ObservedInstance> instances = input.instances;
+  std::ranges::stable_sort(instances, {}, [&](const ObservedInstance& one) {
+    return one.turnAmong(input.manifest->stateful);
+  });
+  const auto wave = std::bind_front(wave_of, std::cref(input));
+  if (input.batching.broken_first)
+    addBatches(takeBroken(instances, input.before), canary, batch, SIZE_MAX, wave, plan);
+  addBatches(instances, canary, batch, input.batching.most_down, wave, plan);
+  watchFirstBatch(*input.manifest, input.before, false, plan);
+  return plan;
+}
+
 }  // namespace
 
 Plan planOf(std::vector<Step> steps, std::string title) {
@@ -515,18 +535,19 @@ std::vector<HostName> hostsOf(const Placement& placement) {
   return {hosts.begin(), hosts.end()};
 }
 
-Plan planRestart(const RestartInput& input) {
-  Plan plan;
-  const Upgrade& upgrade = input.manifest->upgrade;
-  const size_t all = input.instances.size();
-  const size_t most = input.published_beside == 0 && all > 1 ? all - 1 : all;
-  size_t canary = std::min(most, canaryOf(upgrade, input.total));
-  const size_t batch = std::min(most, static_cast<size_t>(upgrade.batch.of(input.total)));
-  std::vector<ObservedInstance> instances = input.instances;
-  std::ranges::stable_sort(instances, {}, [&](const ObservedInstance& one) {
-    return one.turnAmong(input.manifest->stateful);
+Plan planRestart(const RestartInput& input) { return planInBatches(input, restartWave); }
+
+Plan planReload(RestartInput input) {
+  const bool has_peers = !input.manifest->isJob() &&
+                         std::ranges::count(input.instances, true, &ObservedInstance::running) > 1;
+  SignalStep rest;
+  std::erase_if(input.instances, [&](const ObservedInstance& one) {
+    if (has_peers && one.running) return false;
+    rest.items.push_back({one.id, one.host});
+    return true;
   });
-  addBatches(instances, canary, batch, std::bind_front(restartWave, std::cref(input)), plan);
+  Plan plan = planInBatches(input, reloadWave);
+  if (!rest.items.empty()) plan.waves.push_back({"", {rest}});
   return plan;
 }
 

@@ -16,6 +16,7 @@
 #include "model/plan/move.h"
 #include "model/plan/observed.h"
 #include "model/plan/placement.h"
+#include "model/plan/service_state.h"
 
 namespace cctl {
 
@@ -46,6 +47,7 @@ struct StartStep {  // new generations: allocate ports, render, start, await rea
 struct ObserveStep {
   std::vector<InstanceId> items;
   Millis duration{0};
+  bool rechecks = false;  // they were reloaded, and must then pass their readiness check again
 };
 struct PublishStep {  // enter the new ones in the registry. Undo: the entries as before
   std::vector<InstanceId> items;
@@ -190,8 +192,6 @@ std::vector<InstanceId> instancesOf(const std::vector<Item>& items) {
 
 // Shortest drain after a withdrawal: what readers need to hear of it.
 constexpr Millis kLeastDrain{1'000};
-// For a service with a readiness check and without `upgrade.observe`.
-constexpr Millis kFirstBatchWatch{10'000};
 
 std::string_view stepName(const Step& step);  // "start"
 bool isEmpty(const Step& step);
@@ -203,9 +203,12 @@ struct Wave {
   std::string title;  // "sudoku-solver/[0-1] on host[1-2]: 1.0.0 → 1.1.0"
   std::vector<Step> steps;
   bool canary = false;
-  // The wave ends only once these have been published for kFirstBatchWatch. A crash fails them.
+  // The wave ends only once these have served for `watch`. A crash fails them. See first_batch.h.
   std::vector<InstanceId> watched{};
-  bool skips_watch = false;  // its instances were crashing already
+  Millis watch{0};
+  bool skips_watch = false;  // its instances were failing already
+  // So many other instances must serve while this wave, or its undo, takes one down.
+  size_t keeps = 0;
 };
 
 struct Plan {
@@ -220,6 +223,8 @@ struct Plan {
   std::set<InstanceId> first_there;
   bool watches_answers = false;  // the answers to visitors can end it
   bool guards_members = false;   // the members of its replica set are asked again before each wave
+  bool heeds_lapses = false;     // a lapse of an instance that it has renewed can end it
+  std::optional<ServiceState> before{};  // nullopt: the plan was made without asking the hosts
 
   bool empty() const { return waves.empty() && strays.empty(); }
 };
@@ -232,6 +237,12 @@ struct Handover {
   HostName from;
   bool copies_data = false;
   std::optional<RestoreSource> restore{};  // then the instance may also stay on its host
+};
+
+// How a plan divides the instances that it stops, so that enough others keep serving.
+struct Batching {
+  bool broken_first = false;    // those that do not serve go first, in their own waves
+  size_t most_down = SIZE_MAX;  // of those that serve, in one wave
 };
 
 struct PlanInput {
@@ -251,7 +262,8 @@ struct PlanInput {
   std::optional<size_t> canary_only{};
   bool is_upgrade = false;     // a deploy that replaces instances with different ones
   bool is_known_good = false;  // new instances need only become ready
-  std::set<InstanceId> crashing{};  // already, so a further crash says nothing about the upgrade
+  ServiceState before{};
+  Batching batching{};
 };
 
 // `upgrade.canary` first of all. Creates (all at once when nothing of the service runs, else batch
@@ -286,6 +298,8 @@ struct RestartInput {
   int total = 0;  // instances of the service: what a percentage is of
   // Others of the service that are published: clients can go there meanwhile.
   int published_beside = 0;
+  ServiceState before{};
+  Batching batching{};
 };
 
 // By canary and batches as a roll-out, but never all that clients can go to at once; the old
@@ -293,6 +307,8 @@ struct RestartInput {
 // ports are passed sockets and clients have nowhere else to go, an instance stays published: they
 // wait in the socket's queue.
 Plan planRestart(const RestartInput& input);
+// The command `reload`, in the batches of a restart. Instances without a process come last.
+Plan planReload(RestartInput input);
 
 // What is published after each step of the plan that changes it, in their order; `before` is not
 // among them. `fresh`: the entries that its PublishSteps make.

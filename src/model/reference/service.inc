@@ -1887,9 +1887,19 @@ R"json({
      ]
     },
     "observe": {
-     "description": "The time that a new instance must stay ready, without a restart, before it is published. At most 1d. If the old one has stopped and no other serves, it is published first. Default: an upgrade watches only its first batch.",
+     "description": "The time that a new instance must stay ready, without a restart, before it is published. At most 1d. If the old one has stopped and no other serves, it is published first. Default: only the first batch is watched.",
      "type": "string",
      "pattern": "^[0-9]+(ms|s|m|h|d)$"
+    },
+    "min_serving": {
+     "description": "The fewest instances that must keep serving while a command stops others. It must be below the number of instances. Default: none; a command only spares the last instance that serves.",
+     "type": [
+      "integer",
+      "string"
+     ],
+     "minimum": 0,
+     "maximum": 10000,
+     "pattern": "^(0|[1-9][0-9]*)$"
     },
     "drain": {
      "description": "The longest wait for clients to leave an old instance, at most 1d. A written value is a hard limit, even `5s`. Default: 5 seconds, and up to a minute for open requests behind a route.",

@@ -50,6 +50,7 @@
 {"service", "route.basic_auth", "0.4.0"},
 {"service", "route.unavailable_page", "0.4.0"},
 {"service", "health.ready.interval", "0.9.0"},
+{"service", "upgrade.min_serving", "0.10.0"},
 {"service", "upgrade.min_drain", "0.3.0"},
 {"service", "upgrade.errors", "0.5.0"},
 {"service", "vars_for", "0.9.0"},

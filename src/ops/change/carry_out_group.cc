@@ -25,6 +25,7 @@
 #include "ops/engine/deploy_hooks.h"
 #include "ops/engine/intents.h"
 #include "ops/engine/one_off.h"
+#include "ops/engine/peers.h"
 #include "ops/engine/reconcile.h"
 #include "ops/ingress/ingress_steps.h"
 #include "ops/masters/checkout_push.h"
@@ -187,6 +188,7 @@ Result<void> prepareHosts(GroupRun& run, Change& change, const WantedService& wa
   if (!planned.plan.empty())
     pushHostSettings(change.observer(), inUseAmong(operation.fleet, hosts), run.wanted.settings);
   CCTL_CHECK(checkViewsFor(operation, planned));
+  CCTL_CHECK(requireMinServing(operation, planned, Patience::kWaits));
   CCTL_CHECK(requireData(Effects(operation, change.lease(wanted.service)), planned));
   if (!wanted.isMove()) {
     CCTL_CHECK(reserveRoutes(change.observer(), *wanted.inventory, wanted.service));

@@ -431,6 +431,7 @@ constexpr CheckRow kChecks[] = {
     {Known::kPlan,       Applies::kAlways,  Severity::kRefusal,  staysApproved},
     {Known::kPreview,    Applies::kToSpec,  Severity::kInvalid,  [](Check& c) { c.require(c.seen.preview->data_present); }},
     {Known::kPreview,    Applies::kToSpec,  Severity::kRefusal,  [](Check& c) { c.require(c.seen.preview->views_follow); }},
+    {Known::kPreview,    Applies::kToSpec,  Severity::kRefusal,  [](Check& c) { c.require(c.seen.preview->enough_serve); }},
     {Known::kPlan,       Applies::kToWork,  Severity::kRefusal,  hooksCanRun},
     {Known::kPlan,       Applies::kToSpec,  Severity::kRefusal,  storageIsNotInherited},
     {Known::kPlan,       Applies::kToSpec,  Severity::kRefusal,  storageEditsKeepFiles},

@@ -4,6 +4,7 @@
 
 #include "base/text.h"
 #include "model/core/lasting_paths.h"
+#include "ops/plan/degraded_warning.h"
 #include "ops/plan/ownership.h"
 #include "ops/plan/recovery.h"
 #include "ops/plan/restore_plan.h"
@@ -106,7 +107,7 @@ void dataKeepsItsService(Check& c) {
   }
 }
 
-void majorityRuns(Check& c) { c.warnIfAny(majorityWarning(c.planned())); }
+void majorityRuns(Check& c) { c.warnIfAny(degradedWarning(c.planned())); }
 
 void dataCanBeCopied(Check& c) {
   constexpr uint64_t kLargeCopy = 100U << 20U;  // 40 s at 20 Mbit/s

@@ -23,6 +23,7 @@
 #include "ops/engine/data_copy.h"
 #include "ops/engine/data_presence.h"
 #include "ops/engine/intents.h"
+#include "ops/engine/peers.h"
 #include "ops/engine/predictions.h"
 #include "ops/ingress/ingress_checks.h"
 #include "ops/queries/past_clients.h"
@@ -231,6 +232,7 @@ Result<void> observePreview(Operation& operation, const Wanted& all, const Wante
   SeenPreview& preview = seen.preview.emplace();
   preview.data_present = checkDataPresent(operation, planned).map([](const auto&) {});
   preview.views_follow = tryViews(operation, all, planned);
+  preview.enough_serve = requireMinServing(operation, planned, Patience::kAssumes);
   for (const ServiceName& needed : wanted.manifest().depends_on) {
     CCTL_TRY(const ServiceEndpoints published, readEndpoints(operation.registers, needed));
     preview.needs[needed] = published.revision;

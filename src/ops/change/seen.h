@@ -91,6 +91,7 @@ struct SeenPlan {
 struct SeenPreview {
   Result<void> data_present{};
   Result<void> views_follow{};
+  Result<void> enough_serve{};
   std::vector<DependantChange> dependants{};
   Downtime downtime{};
   std::map<ServiceName, uint64_t> needs{};  // the revision of each dependency's endpoints

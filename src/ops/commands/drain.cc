@@ -10,6 +10,7 @@
 #include "ops/engine/deployed.h"
 #include "ops/engine/effects.h"
 #include "ops/engine/intents.h"
+#include "ops/engine/peers.h"
 
 namespace cctl::ops {
 namespace {
@@ -103,11 +104,15 @@ Result<void> awaitArrivals(Operation& operation, const DrainRequest& request) {
 Result<void> checkStuckMayStop(Operation& operation, const DrainRequest& request,
                                const DrainOutcome& outcome) {
   if (request.on_stuck != OnStuck::kStop) return {};
-  for (const Stuck& one : outcome.stuck)
-    if (const Intent stop{
-            Action::kStop, plainSetting(operation, one.id.service), {{one.id, request.host}}};
-        stop.manifest().isReplicaSet())
-      CCTL_CHECK(planIntent(operation, stop));
+  std::map<ServiceName, Placement> stuck;
+  for (const Stuck& one : outcome.stuck) stuck[one.id.service].push_back({one.id, request.host});
+  for (const auto& [service, instances] : stuck) {
+    const Intent stop{Action::kStop, plainSetting(operation, service), instances};
+    if (!stop.manifest().isReplicaSet() && stop.manifest().upgrade.min_serving == 0) continue;
+    CCTL_TRY(const Planned planned, planIntent(operation, stop));
+    CCTL_CHECK(requireMinServing(operation, planned,
+                                 request.dry_run ? Patience::kAssumes : Patience::kWaits));
+  }
   return {};
 }
 

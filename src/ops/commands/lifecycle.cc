@@ -9,6 +9,7 @@
 #include "ops/core/stopped_links.h"
 #include "ops/engine/deployed.h"
 #include "ops/engine/intents.h"
+#include "ops/engine/peers.h"
 
 namespace cctl::ops {
 namespace {
@@ -82,7 +83,7 @@ Result<Intents> selectInstances(Operation& operation, const LifecycleRequest& re
         Intent{request.action, plainSetting(operation, service), chosen.placed});
     intent.signal = request.signal;
     intent.without_data = request.without_data;
-    if (request.action == Action::kRestart)
+    if (request.action == Action::kRestart || request.action == Action::kReload)
       intent.other_hosts = hostsOf(placementOf(service, desired));
   }
   if (!outcome.selected.empty() || !outcome.held.empty()) return intents;
@@ -170,6 +171,18 @@ Result<ChangeEnd> actInOrder(Operation& operation, const LifecycleRequest& reque
   return ChangeEnd{Ending::kFailed, "not begun: a service before it failed"};
 }
 
+// A refusal comes before any other service stops.
+Result<void> checkAllMayBegin(Operation& operation, const Intents& intents) {
+  for (const Intent& intent : intents) {
+    const bool has_minimum =
+        intent.action == Action::kRestart && intent.manifest().upgrade.min_serving > 0;
+    if (!has_minimum && !intent.manifest().isReplicaSet()) continue;
+    CCTL_TRY(const Planned planned, planIntent(operation, intent));
+    if (has_minimum) CCTL_CHECK(requireMinServing(operation, planned, Patience::kAssumes));
+  }
+  return {};
+}
+
 Result<void> actOnAll(Operation& operation, const LifecycleRequest& request, ChangeRequest wanted,
                       LifecycleOutcome& outcome) {
   const bool only_signals = request.action == Action::kReload || request.action == Action::kSignal;
@@ -209,9 +222,7 @@ Result<LifecycleOutcome> lifecycle(Operation& operation, const LifecycleRequest&
   ChangeRequest wanted{std::string(actionName(request.action)), {}, request.lock_wait, ""};
   for (const Intent& intent : intents) wanted.services.insert(intent.service());
   if (request.dry_run) CCTL_CHECK(checkUnlocked(operation, wanted.services, request.lock_wait));
-  for (const Intent& intent : intents)  // its refusal comes before any other service stops
-    if (intents.size() > 1 && intent.manifest().isReplicaSet())
-      CCTL_CHECK(planIntent(operation, intent));
+  if (intents.size() > 1) CCTL_CHECK(checkAllMayBegin(operation, intents));
   CCTL_CHECK(request.dry_run ? predictActions(operation, intents, outcome)
                              : actOnAll(operation, request, wanted, outcome));
   outcome.took = timer.elapsed();

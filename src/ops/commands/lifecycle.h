@@ -17,7 +17,7 @@ struct LifecycleRequest : ChangeOptions {
   Selector selector() const { return {targets, host, action == Action::kRestart}; }
 };
 
-// A restart is rolling, as each service's `upgrade` says, and stops where its budgets are spent;
+// A restart and a reload are rolling, as each service's `upgrade` says, and end at a failure;
 // all else is done at once. After a failure no other service is begun, except that a start goes on
 // with those that need nothing of what failed.
 [[nodiscard]] Result<LifecycleOutcome> lifecycle(Operation& operation,

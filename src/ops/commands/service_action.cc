@@ -7,6 +7,7 @@
 #include "ops/engine/data_presence.h"
 #include "ops/engine/executor.h"
 #include "ops/engine/intents.h"
+#include "ops/engine/peers.h"
 #include "ops/engine/predictions.h"
 #include "ops/engine/reconcile.h"
 #include "ops/engine/renewals.h"
@@ -17,9 +18,12 @@
 namespace cctl::ops {
 namespace {
 
-Result<Planned> planAction(Operation& operation, Operation& observer, const Intent& intent) {
+Result<Planned> planAction(Operation& operation, Operation& observer, const Intent& intent,
+                           Patience patience) {
   CCTL_TRY(Planned planned, planIntent(observer, intent));
-  if (intent.action == Action::kRestart) CCTL_CHECK(checkViewsFor(operation, planned));
+  if (intent.action != Action::kRestart) return planned;
+  CCTL_CHECK(checkViewsFor(operation, planned));
+  CCTL_CHECK(requireMinServing(operation, planned, patience));
   return planned;
 }
 
@@ -167,7 +171,7 @@ Result<void> actOnService(Operation& operation, Change& change, const Intent& in
   Lease& lease = change.lease(intent.service());
   if (intent.action != Action::kReload && intent.action != Action::kSignal)
     CCTL_CHECK(removeOrphans(operation, change, intent, false));
-  CCTL_TRY(Planned planned, planAction(operation, change.observer(), intent));
+  CCTL_TRY(Planned planned, planAction(operation, change.observer(), intent, Patience::kWaits));
   change.dropSnapshot();
   if (intent.action != Action::kRestart && !lease.held()) return fail(lease.lost());
   const Placement renewals = takeRenewals(planned);
@@ -190,7 +194,7 @@ Result<void> predictActions(Operation& operation, const std::vector<Intent>& int
                             LifecycleOutcome& outcome) {
   std::set<InstanceId> stopped_first;
   for (const Intent& intent : intents) {
-    CCTL_TRY(const Planned planned, planAction(operation, operation, intent));
+    CCTL_TRY(const Planned planned, planAction(operation, operation, intent, Patience::kAssumes));
     CCTL_CHECK(checkDataPresent(operation, planned));
     for (const Placed& one : itemsOf<HoldStep>(planned.plan)) stopped_first.insert(one.instance);
     CCTL_CHECK(predictDependents(operation, planned, outcome.dependants, stopped_first));

@@ -67,6 +67,14 @@ std::vector<HostName> hostsToPush(Operation& operation, const std::vector<Servic
   return addContacts(operation, {}, services, true);
 }
 
+std::set<HostName> hostsServedByLeader(Operation& operation, const ServiceName& service) {
+  const std::vector<HostName> all = allHosts(operation.inventory());
+  std::set<HostName> hosts(all.begin(), all.end());
+  for (const HostName& host : askLeader(operation, {}, {service}, true).value_or(all))
+    hosts.erase(host);
+  return hosts;
+}
+
 std::set<HostName> viewHostsToCheck(Operation& operation, const ServiceName& service) {
   std::set<HostName> showing = operation.inventory().hostsWithViews(&service);
   if (showing.empty() || inUseAmong(operation.fleet, showing).size() == showing.size())

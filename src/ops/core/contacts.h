@@ -20,6 +20,9 @@ std::vector<HostName> connectForStatus(Operation& operation,
 // services when it returns, and their views show them.
 std::vector<HostName> hostsToPush(Operation& operation, const std::vector<ServiceName>& services);
 
+// The hosts to which a leader pushes the endpoints of the service. Empty without a leader.
+std::set<HostName> hostsServedByLeader(Operation& operation, const ServiceName& service);
+
 // The hosts with a view of the service that the command itself must check.
 std::set<HostName> viewHostsToCheck(Operation& operation, const ServiceName& service);
 

@@ -87,7 +87,7 @@ struct Operation {
   const HostAnswers* answers = nullptr;  // set only in the operation of a CommandSnapshot
   // In a master: called once a transaction has its locks. An error ends it before any change.
   std::function<Result<void>()> on_locked = {};
-  bool allows_degraded = false;  // it may stop a member of a replica set while another is not ready
+  bool allows_degraded = false;  // it may stop an instance that its service cannot spare
 
   const Inventory& inventory() const { return fleet.inventory(); }
   Runtime& runtime() const { return fleet.runtime(); }

@@ -162,8 +162,8 @@ Result<void> AnswerWatch::judge(Progress& progress) {
   if (evidence.fresh.total > 0) progress.results.shares = shares;
   const std::string& service = run_.service().str();
   const std::string advice = fmt::format("see 'clusterctl logs {}'", service);
-  if (is_worse && (!run_.manifest().stateful || run_.manifest().overlaps()))
-    return fail(Code::kFailed, "{}: {}; {}", service, shares, advice);
+  progress.fails_visitors = is_worse && (!run_.manifest().stateful || run_.manifest().overlaps());
+  if (progress.fails_visitors) return fail(Code::kFailed, "{}: {}; {}", service, shares, advice);
   const bool asks_for_login = rejection_ && !rejection_->text.empty() && !rejection_->is_fault;
   if (asks_for_login && rejectsAll(evidence))
     operation.warnOnce(service,

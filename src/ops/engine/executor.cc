@@ -1,10 +1,16 @@
 #include "ops/engine/executor.h"
 
+#include <algorithm>
+
 #include "base/append.h"
+#include "model/core/node_set.h"
 #include "ops/engine/answer_watch.h"
+#include "ops/engine/lapses.h"
+#include "ops/engine/peers.h"
 #include "ops/engine/replica_set.h"
 #include "ops/engine/steps.h"
 #include "ops/plan/joint_turn.h"
+#include "ops/plan/undo_order.h"
 
 namespace cctl::ops {
 namespace {
@@ -89,16 +95,20 @@ Result<void> executeStep(const Execution& run, const Wave& wave, size_t index, P
 }
 
 // Failures within the budget leave the rest of the batch under watch.
-Result<void> finishWatch(const Execution& run, std::vector<InstanceId> ids,
-                         const Timer& since_published, Progress& progress) {
+Result<void> finishWatch(const Execution& run, std::vector<InstanceId> ids, const Timer& watch,
+                         Progress& progress) {
   run.operation.reached("watch");
-  if (const Millis left = kFirstBatchWatch - since_published.elapsed(); left > Millis(0))
-    run.operation.events.phase(fmt::format("watching the first batch for {}", humanDuration(left)));
+  if (!watch.passed())
+    run.operation.events.phase(
+        fmt::format("watching the first batch for {}", humanDuration(watch.left())));
   for (;;) {
     const std::set<InstanceId> failed = progress.failed();
-    std::erase_if(ids, [&](const InstanceId& id) { return failed.contains(id); });
+    std::erase_if(ids, [&](const InstanceId& id) {
+      return failed.contains(id) || !progress.results.started.contains(id);
+    });
     if (ids.empty()) return {};
-    const StepResult result = watchBatch(run, ids, since_published, progress);
+    StepResult result = watchBatch(run, ids, watch, progress);
+    explainWatchFailures(run, progress, result.results.failures);
     advance(progress, result);
     if (result.error) return fail(*result.error);
     if (result.results.failures.empty()) return checkNotInterrupted(run, progress);
@@ -106,44 +116,99 @@ Result<void> finishWatch(const Execution& run, std::vector<InstanceId> ids,
   }
 }
 
-// The time of the watch passes during the drain, and while the answers to visitors are watched.
-Result<void> executeSteps(const Execution& run, const Wave& wave, AnswerWatch& answers,
-                          Progress& progress) {
-  std::optional<Timer> since_published;
+// The peers are asked before the wave withdraws its instances, and again after their drain.
+Result<std::optional<Shortfall>> askPeersBefore(const Execution& run, const Wave& wave,
+                                                size_t index, const Progress& progress) {
+  const bool ends_drain = index > 0 && std::holds_alternative<DrainStep>(wave.steps[index - 1]);
+  if (wave.keeps == 0 || (index > 0 && !ends_drain)) return std::nullopt;
+  const std::set<InstanceId> failed = progress.failed();
+  std::vector<InstanceId> leaving = takenDownBy(wave);
+  std::erase_if(leaving, [&](const InstanceId& id) { return failed.contains(id); });
+  return askPeers(run, leaving, wave.keeps, progress);
+}
+
+// Ends early, with the reason, if the service cannot spare the wave's instances. The time of the
+// watch passes during the drain, and while the answers to visitors are watched.
+Result<std::optional<Shortfall>> executeSteps(const Execution& run, const Wave& wave,
+                                              AnswerWatch& answers, Progress& progress) {
+  std::optional<Timer> watch;
   for (size_t i = 0; i < wave.steps.size(); ++i) {
+    CCTL_TRY(std::optional<Shortfall> shortfall, askPeersBefore(run, wave, i, progress));
+    if (shortfall) return shortfall;
     answers.beforeStep(wave, i, progress);
     CCTL_CHECK(executeStep(run, wave, i, progress));
-    if (!wave.watched.empty() && std::holds_alternative<PublishStep>(wave.steps[i]))
-      since_published.emplace(run.operation.runtime());
+    if (!wave.watched.empty() && isStepOf<PublishStep, ReloadStep, SignalStep>(wave.steps[i]))
+      watch.emplace(run.operation.runtime(), wave.watch);
     CCTL_CHECK(answers.afterStep(wave, i, progress));
   }
   if (wave.skips_watch)
-    run.operation.events.phase(
-        "not watching this batch, because it crashed before the upgrade too");
-  return since_published ? finishWatch(run, wave.watched, *since_published, progress)
-                         : Result<void>();
+    run.operation.events.phase("not watching this batch, because it was failing before too");
+  if (watch) CCTL_CHECK(finishWatch(run, wave.watched, *watch, progress));
+  return std::nullopt;
 }
 
-// A removal cannot be undone, so nothing is rolled back after one.
-Result<void> containCrashes(const Execution& run, Progress& progress,
-                            std::optional<size_t> sample = {}) {
+// Deals with the crashes and lapses of the instances that the plan has started. A removal cannot be
+// undone, so nothing is rolled back after one.
+Result<void> containSetbacks(const Execution& run, Progress& progress, bool is_end,
+                             std::optional<size_t> sample = {}) {
   if (!run.limits.vetoable) return {};
-  const std::vector<InstanceFailure> crashed = findCrashed(run, progress, sample);
-  const bool is_late = !progress.results.removed.empty();
-  appendTo(is_late ? progress.results.late_failures : progress.results.failures, crashed);
-  return crashed.empty() || is_late ? Result<void>() : containFailures(run, crashed, progress);
+  auto [failures, has_lapse] = findSetbacks(run, progress, sample);
+  std::vector<InstanceFailure> late;
+  if (failures.empty() && has_lapse && progress.heeds_lapses) {
+    CCTL_TRY(LastingLapses lapses, awaitEndOfLapses(run, progress, is_end));
+    failures = std::move(lapses.blamed);
+    late = std::move(lapses.unexplained);
+  }
+  if (!progress.results.removed.empty()) appendTo(late, std::exchange(failures, {}));
+  for (InstanceFailure& one : late) one.is_renewed = true;
+  appendTo(progress.results.late_failures, late);
+  appendTo(progress.results.failures, failures);
+  return failures.empty() ? Result<void>() : containFailures(run, failures, progress);
+}
+
+// While the service cannot spare the wave's instances, they stay published. If that lasts, the plan
+// ends without a rollback, which would stop further instances. A repair is tried again later.
+Result<void> executeWhenSpared(const Execution& run, const Wave& wave, AnswerWatch& answers,
+                               Progress& progress) {
+  constexpr Millis kTryAgainEvery{500};
+  Runtime& runtime = run.operation.runtime();
+  std::optional<Timer> end;
+  for (std::string reported; !progress.spent;) {
+    beginWave(progress, wave);
+    CCTL_TRY(const std::optional<Shortfall> shortfall, executeSteps(run, wave, answers, progress));
+    if (!shortfall) break;
+    if (progress.done.size() > progress.wave_start)
+      executeUndo(run, planUndo(progress, progress.wave_start), progress);
+    CCTL_CHECK(containSetbacks(run, progress, false));
+    if (!end) end.emplace(runtime, run.manifest().health.start_timeout);
+    if (!shortfall->may_end || end->passed() || !run.limits.vetoable) {
+      progress.spent = Error{run.limits.vetoable ? Code::kPartial : Code::kFailed,
+                             shortfall->text +
+                                 "; repeat the command once more instances serve, "
+                                 "or add --allow-degraded"};
+      break;
+    }
+    if (std::exchange(reported, shortfall->text) != shortfall->text)
+      run.operation.events.phase("waiting: " + reported);
+    CCTL_CHECK(runtime.sleep(kTryAgainEvery, run.operation.cancel));
+  }
+  return {};
 }
 
 // All started instances are verified before and after the last wave, which has the removals.
 Result<void> executeWave(const Execution& run, const Plan& plan, size_t index, AnswerWatch& answers,
                          Progress& progress) {
   const Wave& wave = plan.waves[index];
+  if (index > 0 && !progress.to_start.empty()) {
+    beginWave(progress, {});
+    CCTL_CHECK(checkOtherHosts(run, progress));
+  }
   if (!wave.title.empty()) run.operation.events.phase((wave.canary ? "canary: " : "") + wave.title);
-  beginWave(progress, wave);
-  CCTL_CHECK(executeSteps(run, wave, answers, progress));
+  CCTL_CHECK(executeWhenSpared(run, wave, answers, progress));
   CCTL_CHECK(observeStandbys(run, wave, progress));
   const bool is_near_end = index + 2 >= plan.waves.size();
-  return containCrashes(run, progress, is_near_end ? std::nullopt : std::optional(index));
+  return containSetbacks(run, progress, index + 1 == plan.waves.size(),
+                         is_near_end ? std::nullopt : std::optional(index));
 }
 
 // An earlier run of the rollout may not have observed its instances to the end.
@@ -202,6 +267,33 @@ void undoInTurns(const Execution& run, const Plan& plan, Progress& progress) {
   executeUndo(run, planOf(plan.waves.back().steps), progress);
 }
 
+// The instances that do not serve are restored first, so that they can serve for the others. The
+// last ones that serve keep their new generation. As on the way forward, the peers are asked before
+// the withdrawal, and again after the drain.
+void undoWhileServing(const Execution& run, const Plan& plan, Progress& progress) {
+  auto peers = observePeers(run, progress);
+  if (!peers) return executeUndo(run, plan, progress);  // without a quorum, it withdraws nothing
+  for (const InstanceId& id : progress.failed()) peers->serving.erase(id);
+  for (const Wave& wave : undoBrokenFirst(plan, peers->serving).waves) {
+    std::vector<InstanceId> leaving = takenDownByUndo(wave, progress);
+    std::erase_if(leaving, [&](const InstanceId& id) { return !peers->serving.contains(id); });
+    const auto ask = [&, keeps = keptByUndo(wave, progress)] {
+      return askPeers(run, leaving, keeps, progress).value_or(std::nullopt);
+    };
+    std::optional<Shortfall> shortfall = ask();
+    if (!shortfall) {
+      executeUndo(run, planOf(wave.steps, wave.title), progress);
+      shortfall = ask();
+      if (shortfall) executeUndo(run, planOf({PublishStep{leaving, true}}), progress);
+    }
+    if (!shortfall) continue;
+    progress.results.pinned.insert(leaving.begin(), leaving.end());
+    progress.results.undo_errors.push_back(
+        {Code::kPartial, fmt::format("{} stays at {}: {}", foldNames(leaving), run.setting.version,
+                                     shortfall->text)});
+  }
+}
+
 }  // namespace
 
 Progress execute(const Execution& run, const Plan& plan, Progress progress) {
@@ -211,12 +303,13 @@ Progress execute(const Execution& run, const Plan& plan, Progress progress) {
 }
 
 void verifyStarted(const Execution& run, Progress& progress) {
-  if (const Result<void> done = containCrashes(run, progress); !done) progress.error = done.error();
+  if (const Result<void> done = containSetbacks(run, progress, true); !done)
+    progress.error = done.error();
 }
 
 void finishWave(const Execution& run, const Wave& rest, Progress& progress) {
   AnswerWatch none(run, Plan(), progress);
-  if (const Result<void> done = executeSteps(run, rest, none, progress); !done)
+  if (const auto done = executeSteps(run, rest, none, progress); !done)
     progress.error = done.error();
 }
 
@@ -247,6 +340,8 @@ void undo(const Execution& run, Progress& progress) {
                                  : "rolling back the step in progress");
   const Plan plan = planUndo(progress, undoFrom(progress, run.limits));
   if (run.manifest().isReplicaSet()) return undoInTurns(run, plan, progress);
+  const auto needs_peers = [&](const Wave& wave) { return keptByUndo(wave, progress) > 0; };
+  if (std::ranges::any_of(plan.waves, needs_peers)) return undoWhileServing(run, plan, progress);
   executeUndo(run, plan, progress);
 }
 

@@ -12,9 +12,9 @@
 #include "ops/engine/deploy_hooks.h"
 #include "ops/engine/executor.h"
 #include "ops/engine/replica_set.h"
+#include "ops/plan/degraded_warning.h"
 #include "ops/plan/ownership.h"
 #include "ops/plan/remedies.h"
-#include "ops/plan/storage_warnings.h"
 #include "ops/plan/targets.h"
 #include "ops/plan/work_in_progress.h"
 
@@ -285,15 +285,15 @@ Result<Planned> planIntent(Operation& operation, Intent intent,
   if (intent.isRollout()) CCTL_CHECK(compareInstances(operation, intent, earlier, snapshot));
   if (mayStopMembers(intent, snapshot)) {
     CCTL_TRY(intent.members, observeWithElectors(operation, intent.manifest()));
-    intent.allows_degraded = operation.allows_degraded;
   }
+  intent.allows_degraded = operation.allows_degraded;
   Plan plan = planChange(snapshot, intent);
   for (const DisturbedWork& work : findDisturbedWork(snapshot.generations(), plan))
     operation.warnOnce(work.where.instance.text(), disturbanceText(work, intent.manifest()));
   Planned planned{std::move(intent), std::move(snapshot), std::move(plan)};
   if (planned.intent.isRollout()) return planned;  // it has the rest among its checks
   CCTL_CHECK(checkMembersAllow(planned));
-  if (const std::string text = majorityWarning(planned); !text.empty())
+  if (const std::string text = degradedWarning(planned); !text.empty())
     operation.warnOnce(planned.intent.service().str(), text);
   return planned;
 }

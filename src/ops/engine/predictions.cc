@@ -4,6 +4,7 @@
 
 #include "ops/engine/deployed.h"
 #include "ops/engine/renderings.h"
+#include "ops/plan/degraded_warning.h"
 
 namespace cctl::ops {
 namespace {
@@ -72,14 +73,7 @@ Result<void> predictDependents(Operation& operation, const Planned& planned,
 }
 
 Result<void> predictDowntime(Operation& operation, const Planned& planned, Downtime& all) {
-  Placement unobserved;
-  for (const Endpoint& one : planned.snapshot.published)
-    if (one.state == EndpointState::kReady && !planned.snapshot.hosts.contains(one.host) &&
-        !planned.intent.skips(one.host))
-      unobserved.push_back({one.instance, one.host});
-  if (planned.intent.manifest().isJob() ||
-      !hasDowntime(planned.snapshot.generations(), unobserved, planned.plan))
-    return {};
+  if (!hasDowntime(planned)) return {};
   const ServiceName& service = planned.intent.service();
   std::vector<ServiceName>& dependents = all[service] = {};
   CCTL_TRY(const ServiceMap* services, servicesAsDeployed(operation));

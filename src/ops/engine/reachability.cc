@@ -54,12 +54,13 @@ std::string explainSilentPort(Operation& operation, const Manifest& manifest,
 }  // namespace
 
 std::set<std::string> answeringPorts(Operation& operation, const std::vector<Endpoint>& published) {
-  std::set<std::string> answering;
+  std::set<std::string> answering, refusing;
   const auto silent = forEachOf<std::set<std::string>>(
       operation.fleet, published, [&](const Endpoint& one) { return silentPorts(operation, one); });
   for (size_t i = 0; i < published.size(); ++i)
     for (const auto& [name, port] : published[i].ports)
-      if (silent[i] && !silent[i]->contains(name)) answering.insert(name);
+      if (silent[i]) (silent[i]->contains(name) ? refusing : answering).insert(name);
+  for (const std::string& name : refusing) answering.erase(name);
   return answering;
 }
 

@@ -55,13 +55,28 @@ Result<Snapshot> observeFor(Operation& operation, const ServiceName& service,
   return snapshot;
 }
 
-Result<Millis> lockWaitFor(Operation& operation, const ServiceName& service,
-                           const RepairPolicy& policy) {
-  if (policy.holder_wait == Millis(0)) return policy.lock_wait;
-  CCTL_TRY(const auto lock, readLock(operation.registers, service.str()));
-  const auto held = lock ? operation.runtime().wall() - lock->holder.began : Millis(0);
-  return std::clamp(policy.holder_wait - std::chrono::duration_cast<Millis>(held), Millis(0),
-                    policy.holder_wait);
+// Another command may be restarting a dependent service for the same reason as this one. That ends
+// by itself, however slowly the instances start, and they use the old endpoints until this follows.
+Result<std::unique_ptr<Change>> lockForRepair(Operation& operation, const ServiceName& service,
+                                              const RepairPolicy& policy) {
+  ChangeRequest request{.action = policy.action,
+                        .services = {service},
+                        .lock_wait = policy.lock_wait,
+                        .to = "",
+                        .queues = false};
+  if (policy.holder_wait == Millis(0)) return Change::begin(operation, request);
+  for (bool has_reported = false;;) {
+    CCTL_TRY(const auto lock, readLock(operation.registers, service.str()));
+    const bool is_following = !lock || lock->holder.action == policy.action;
+    const auto held = is_following ? Millis(0) : operation.runtime().wall() - lock->holder.began;
+    request.lock_wait = std::clamp(policy.holder_wait - std::chrono::duration_cast<Millis>(held),
+                                   Millis(0), policy.holder_wait);
+    if (lock && is_following && !std::exchange(has_reported, true))
+      operation.events.phase(
+          fmt::format("waiting: {} is being restarted by {}", service, describeLock(*lock)));
+    auto change = Change::begin(operation, request);
+    if (change || change.error().code != Code::kLocked || !is_following) return change;
+  }
 }
 
 void noteRepaired(Operation& operation, const StateDifference& one, Reconciled& result) {
@@ -310,12 +325,7 @@ Result<Reconciled> lockAndReconcile(Operation& operation, const ServiceName& ser
                    result ? endOfRepairs(*result, false) : ChangeEnd::of(result.error()));
     return result;
   }
-  CCTL_TRY(const Millis wait, lockWaitFor(operation, service, policy));
-  CCTL_TRY(const auto change, Change::begin(operation, {.action = policy.action,
-                                                        .services = {service},
-                                                        .lock_wait = wait,
-                                                        .to = "",
-                                                        .queues = false}));
+  CCTL_TRY(const auto change, lockForRepair(operation, service, policy));
   Lease& lease = change->lease(service);
   Result<Reconciled> result =
       (policy.on_locked ? policy.on_locked(operation, lease) : Result<void>()).and_then([&] {

@@ -30,14 +30,22 @@ StepResult perform(const Execution& run, const RevertDataStep& step, const Progr
 
 // steps_observe.cc
 StepResult perform(const Execution& run, const ObserveStep& step, const Progress& progress);
-// Waits until a crash, or until these instances have been published for kFirstBatchWatch. It ends
-// early if a host of the service is lost, because a failover needs the lock.
-StepResult watchBatch(const Execution& run, const std::vector<InstanceId>& ids,
-                      const Timer& since_published, const Progress& progress);
-// The started instances, of any wave, that have crashed and are not known to have failed.
+// Waits until one of these instances fails, or until `watch` has passed. It ends early if a host of
+// the service is lost, because a failover needs the lock.
+StepResult watchBatch(const Execution& run, const std::vector<InstanceId>& ids, const Timer& watch,
+                      const Progress& progress);
+// What has happened to the started instances, of any wave, that are not known to have failed.
+struct Setbacks {
+  std::vector<InstanceFailure> crashed{};
+  bool has_lapse = false;
+};
 // With `sample`, the number of a wave, it asks only a few of many hosts.
-std::vector<InstanceFailure> findCrashed(const Execution& run, const Progress& progress,
-                                         std::optional<size_t> sample);
+Setbacks findSetbacks(const Execution& run, const Progress& progress, std::optional<size_t> sample);
+// The lock holds the failover of a dead host up. If the rollout would fail at that host, it
+// therefore fails now.
+[[nodiscard]] Result<void> checkOtherHosts(const Execution& run, const Progress& progress);
+// Whether the master has found a host of the service to be down since the plan began.
+bool awaitsFailover(const Execution& run, const Progress& progress);
 // The started instances whose hosts were lost during later waves.
 StepResult findLostSince(const Execution& run, const Progress& progress);
 

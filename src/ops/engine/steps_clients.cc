@@ -84,7 +84,8 @@ DrainSituation situationOf(const Execution& run, const DrainStep& step, const Pr
     return progress.results.started.contains(old.id);
   };
   const auto still_serves = [&](const Endpoint& one) {
-    return one.state == EndpointState::kReady &&
+    return (progress.before.serving.contains(one.instance) ||
+            progress.results.started.contains(one.instance)) &&
            std::ranges::count(step.items, one.instance, &OldGeneration::id) == 0;
   };
   // The last step of `done` is this drain.

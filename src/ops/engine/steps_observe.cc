@@ -3,6 +3,7 @@
 
 #include "base/text.h"
 #include "ops/core/probe.h"
+#include "ops/engine/reload_checks.h"
 #include "ops/engine/steps.h"
 #include "ops/plan/endpoint_health.h"
 #include "ops/plan/snapshot.h"
@@ -32,10 +33,12 @@ bool hasOnlyExitedCleanly(const protocol::InstanceStatus& status) {
 
 // A restart that is due counts as the crash that it would have been without turns.
 std::optional<InstanceFailure> findImpairment(const InstanceId& id, const Running& running,
-                                              const protocol::InstanceStatus& status) {
+                                              const protocol::InstanceStatus& status,
+                                              const ServiceState& before) {
   if (running.was_impaired || !status.isImpaired()) return std::nullopt;
   if (status.isRestartDue())
     return InstanceFailure{id, running.host, "was ready, and is above restart.memory", status.note};
+  if (before.lapsed.contains(id)) return std::nullopt;
   return InstanceFailure{id, running.host, "was ready, and now fails its readiness check",
                          status.failing_check->answer};
 }
@@ -43,18 +46,24 @@ std::optional<InstanceFailure> findImpairment(const InstanceId& id, const Runnin
 // A crash between two observations shows as a restart.
 std::optional<InstanceFailure> verifyRunning(const Manifest& manifest, const InstanceId& id,
                                              const Running& running,
-                                             const Result<HostReport>& report) {
+                                             const Result<HostReport>& report,
+                                             const ServiceState& before) {
   if (!report) return failureOf(id, running.host, report.error());
   const auto* found = findGeneration(report->instances, id.index, running.generation);
   if (found == nullptr)
     return InstanceFailure{id, running.host, "was ready, and is not there any more"};
-  if (auto impaired = findImpairment(id, running, *found)) return impaired;
+  if (auto impaired = findImpairment(id, running, *found, before)) return impaired;
   if (running.is_watched && hasOnlyExitedCleanly(*found)) return std::nullopt;
   const int restarts = found->restarts - running.restarts.value_or(found->restarts);
   if (restarts <= 0 &&
       (found->state == protocol::InstanceState::kReady || hasFinishedItsWork(manifest, *found)))
     return std::nullopt;
   const auto state = protocol::stateName(found->state);
+  if (running.is_reloaded && !manifest.reload && restarts > 0)
+    return InstanceFailure{id, running.host,
+                           "SIGHUP has ended it; use 'clusterctl restart', or set `reload` in its "
+                           "manifest",
+                           found->note, found->last_exit};
   return InstanceFailure{id, running.host,
                          restarts > 0
                              ? fmt::format("was ready, and then ended by itself; it is {} after {}",
@@ -63,18 +72,20 @@ std::optional<InstanceFailure> verifyRunning(const Manifest& manifest, const Ins
                          found->note, found->last_exit};
 }
 
-std::vector<InstanceFailure> verifyAll(const Execution& run, const std::vector<InstanceId>& ids,
+// Skips an instance that was not ready before its reload.
+std::vector<InstanceFailure> verifyAll(const Execution& run, std::vector<InstanceId> ids,
                                        const Progress& progress) {
   const std::map<InstanceId, Running>& started = progress.results.started;
   std::set<HostName> hosts;
+  std::erase_if(ids, [&](const InstanceId& id) { return !started.contains(id); });
   for (const InstanceId& id : ids) hosts.insert(started.at(id).host);
   const auto reports =
       probeHosts(run.operation.fleet, {hosts.begin(), hosts.end()}, run.service().str(),
                  progress.results.is_marked ? nullptr : run.operation.cancel);
   std::vector<InstanceFailure> failures;
   for (const InstanceId& id : ids)
-    if (auto failure =
-            verifyRunning(run.manifest(), id, started.at(id), reports.at(started.at(id).host)))
+    if (auto failure = verifyRunning(run.manifest(), id, started.at(id),
+                                     reports.at(started.at(id).host), progress.before))
       failures.push_back(std::move(*failure));
   return failures;
 }
@@ -94,8 +105,64 @@ std::set<HostName> hostsToVerify(const std::map<InstanceId, Running>& started,
   return hosts;
 }
 
-// The lock holds the failover of a dead host up. If the rollout would fail at that host, it
-// therefore fails now.
+// A lost host, a boot and a stop without a quorum say nothing against the new generation.
+bool mayHaveCrashed(const protocol::InstanceStatus& status) {
+  return isFailing(status) || status.restarts > 0 || status.isRestartDue();
+}
+
+// The result of one check of the watched instances.
+struct WatchedBatch {
+  std::vector<InstanceFailure> failures{};
+  bool has_lost_host = false;
+  bool is_in_doubt = false;  // a check has failed, but not yet often enough for a lapse
+};
+
+WatchedBatch inspectBatch(const Execution& run, const std::map<InstanceId, Running>& batch,
+                          const ServiceState& before) {
+  std::set<HostName> hosts;
+  for (const auto& [id, running] : batch) hosts.insert(running.host);
+  const auto reports = probeHosts(run.operation.fleet, {hosts.begin(), hosts.end()},
+                                  run.service().str(), run.operation.cancel);
+  WatchedBatch seen;
+  for (const auto& [id, running] : batch) {
+    const Result<HostReport>& report = reports.at(running.host);
+    seen.has_lost_host |= !report;
+    const auto* status =
+        report ? findGeneration(report->instances, id.index, running.generation) : nullptr;
+    if (status == nullptr) continue;
+    seen.is_in_doubt |= status->failing_check && !running.was_impaired;
+    if (!mayHaveCrashed(*status) && !status->failsRepeatedCheck()) continue;
+    if (auto failure = verifyRunning(run.manifest(), id, running, report, before))
+      seen.failures.push_back(std::move(*failure));
+  }
+  return seen;
+}
+
+// Fails the instances that do not pass their readiness check within `health.start_timeout`.
+StepResult awaitRechecks(const Execution& run, std::vector<InstanceId> ids,
+                         const Progress& progress) {
+  const std::map<InstanceId, Running>& started = progress.results.started;
+  std::erase_if(ids, [&](const InstanceId& id) {
+    return !started.contains(id) || started.at(id).was_impaired;
+  });
+  StepResult result;
+  std::vector<InstanceFailure>& failures = result.results.failures;
+  for (const Timer end(run.operation.runtime(), run.manifest().health.start_timeout);;) {
+    std::vector<InstanceFailure> unready;
+    for (const InstanceId& id : ids)
+      if (const auto answer = failedRecheck(run, id, started.at(id)))
+        unready.push_back(
+            {id, started.at(id).host, "fails its readiness check after its reload", *answer});
+    ids = instancesOf(unready);
+    failures = end.passed() ? unready : verifyAll(run, ids, progress);
+    if (ids.empty() || !failures.empty()) return result;
+    result.error = errorOf(run.operation.runtime().sleep(kObserveEvery, run.operation.cancel));
+    if (result.error) return result;
+  }
+}
+
+}  // namespace
+
 Result<void> checkOtherHosts(const Execution& run, const Progress& progress) {
   Operation& operation = run.operation;
   std::set<HostName> lost = progress.lostHosts();
@@ -118,38 +185,6 @@ Result<void> checkOtherHosts(const Execution& run, const Progress& progress) {
   return {};
 }
 
-// A lost host, a boot and a stop without a quorum say nothing against the new generation.
-bool mayHaveCrashed(const protocol::InstanceStatus& status) {
-  return isFailing(status) || status.restarts > 0 || status.isRestartDue();
-}
-
-// The result of one check of the watched instances.
-struct WatchedBatch {
-  std::vector<InstanceFailure> failures{};
-  bool has_lost_host = false;
-  bool is_in_doubt = false;  // a check has failed, but not yet often enough for a lapse
-};
-
-WatchedBatch inspectBatch(const Execution& run, const std::map<InstanceId, Running>& batch) {
-  std::set<HostName> hosts;
-  for (const auto& [id, running] : batch) hosts.insert(running.host);
-  const auto reports = probeHosts(run.operation.fleet, {hosts.begin(), hosts.end()},
-                                  run.service().str(), run.operation.cancel);
-  WatchedBatch seen;
-  for (const auto& [id, running] : batch) {
-    const Result<HostReport>& report = reports.at(running.host);
-    seen.has_lost_host |= !report;
-    const auto* status =
-        report ? findGeneration(report->instances, id.index, running.generation) : nullptr;
-    if (status == nullptr) continue;
-    seen.is_in_doubt |= status->failing_check.has_value();
-    if (!mayHaveCrashed(*status) && !status->failsRepeatedCheck()) continue;
-    if (auto failure = verifyRunning(run.manifest(), id, running, report))
-      seen.failures.push_back(std::move(*failure));
-  }
-  return seen;
-}
-
 // Hosts that the command has skipped were down before.
 bool awaitsFailover(const Execution& run, const Progress& progress) {
   const auto down = findKnownDown(run.operation.registers);
@@ -158,19 +193,17 @@ bool awaitsFailover(const Execution& run, const Progress& progress) {
   });
 }
 
-}  // namespace
-
-StepResult watchBatch(const Execution& run, const std::vector<InstanceId>& ids,
-                      const Timer& since_published, const Progress& progress) {
+StepResult watchBatch(const Execution& run, const std::vector<InstanceId>& ids, const Timer& watch,
+                      const Progress& progress) {
   StepResult result;
   std::map<InstanceId, Running>& batch = result.results.started;
   for (const InstanceId& id : ids) (batch[id] = progress.results.started.at(id)).is_watched = true;
   for (Millis checked{0}; !result.error;) {
-    const WatchedBatch seen = inspectBatch(run, batch);
-    const Millis elapsed = since_published.elapsed();
+    const WatchedBatch seen = inspectBatch(run, batch, progress.before);
+    const Millis elapsed = watch.elapsed();
     result.results.failures = seen.failures;
     if (!seen.failures.empty() || seen.has_lost_host ||
-        elapsed >= (seen.is_in_doubt ? kLongestWatch : kFirstBatchWatch))
+        (seen.is_in_doubt ? elapsed >= kLongestWatch : watch.passed()))
       break;
     if (elapsed >= checked + kCheckOthersEvery) {
       if (awaitsFailover(run, progress)) break;
@@ -184,16 +217,17 @@ StepResult watchBatch(const Execution& run, const std::vector<InstanceId>& ids,
 StepResult perform(const Execution& run, const ObserveStep& step, const Progress& progress) {
   const Timer end(run.operation.runtime(), step.duration);
   if (step.duration > Millis(0))
-    run.operation.events.phase(fmt::format("observing {} for {}",
-                                           counted(step.items.size(), "new instance"),
-                                           humanDuration(step.duration)));
+    run.operation.events.phase(fmt::format(
+        "observing {} for {}",
+        counted(step.items.size(), step.rechecks ? "reloaded instance" : "new instance"),
+        humanDuration(step.duration)));
   StepResult result;
   Millis checked{0};
   while (!result.error) {
     result.results.failures = verifyAll(run, step.items, progress);
     if (end.passed()) break;
     if (!result.results.failures.empty()) {
-      result.rest = ObserveStep{step.items, end.left()};
+      result.rest = ObserveStep{step.items, end.left(), step.rechecks};
       break;
     }
     result.error = errorOf(
@@ -204,11 +238,12 @@ StepResult perform(const Execution& run, const ObserveStep& step, const Progress
     result.error = errorOf(checkOtherHosts(run, progress));
     checked = end.elapsed();
   }
-  return result;
+  const bool has_passed = !result.error && result.results.failures.empty();
+  return has_passed && step.rechecks ? awaitRechecks(run, step.items, progress) : result;
 }
 
-std::vector<InstanceFailure> findCrashed(const Execution& run, const Progress& progress,
-                                         std::optional<size_t> sample) {
+Setbacks findSetbacks(const Execution& run, const Progress& progress,
+                      std::optional<size_t> sample) {
   std::map<InstanceId, Running> started = progress.results.started;
   for (const auto* failures : {&progress.results.failures, &progress.results.late_failures})
     for (const InstanceFailure& one : *failures) started.erase(one.id);
@@ -219,16 +254,18 @@ std::vector<InstanceFailure> findCrashed(const Execution& run, const Progress& p
   std::erase_if(started, [&](const auto& one) { return !hosts.contains(one.second.host); });
   const auto reports =
       probeHosts(run.operation.fleet, {hosts.begin(), hosts.end()}, run.service().str(), nullptr);
-  std::vector<InstanceFailure> crashed;
+  Setbacks found;
   for (const auto& [id, running] : started) {
     const Result<HostReport>& report = reports.at(running.host);
     const auto* status =
         report ? findGeneration(report->instances, id.index, running.generation) : nullptr;
-    if (status == nullptr || !mayHaveCrashed(*status)) continue;
-    if (auto failure = verifyRunning(run.manifest(), id, running, report))
-      crashed.push_back(std::move(*failure));
+    if (status == nullptr) continue;
+    found.has_lapse |= status->failsRepeatedCheck();
+    if (!mayHaveCrashed(*status)) continue;
+    if (auto failure = verifyRunning(run.manifest(), id, running, report, progress.before))
+      found.crashed.push_back(std::move(*failure));
   }
-  return crashed;
+  return found;
 }
 
 // A start has no later wave that would notice a loss, so it asks all of its hosts.

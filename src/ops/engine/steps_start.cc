@@ -10,9 +10,11 @@
 #include "ops/engine/job_runs.h"
 #include "ops/engine/port_watch.h"
 #include "ops/engine/reachability.h"
+#include "ops/engine/reload_checks.h"
 #include "ops/engine/replica_set.h"
 #include "ops/engine/steps.h"
 #include "ops/engine/trial_visits.h"
+#include "ops/plan/serving.h"
 #include "ops/state/data_owners.h"
 #include "protocol/rendered_address.h"
 
@@ -180,9 +182,18 @@ Result<protocol::GenerationSpec> renderFor(const Execution& run, const Placed& w
 Result<void> observeBefore(const Execution& run, const Plan& plan, Progress& progress) {
   CCTL_TRY(ServiceEndpoints before, readEndpoints(run.operation.registers, run.service()));
   progress.published = std::move(before.endpoints);
+  progress.heeds_lapses = plan.heeds_lapses;
+  progress.before = plan.before.value_or(ServiceState());
+  std::vector<Endpoint> serving;
+  for (const Endpoint& one : progress.published)
+    if (plan.before ? progress.before.serving.contains(one.instance)
+                    : servingOf(&one, nullptr) != Serving::kOut)
+      serving.push_back(one);
+  for (const Endpoint& one : serving) progress.before.serving.insert(one.instance);
   // A repair has no previous version to compare with.
   if (!run.limits.vetoable || renewedBy(plan).empty()) return {};
-  progress.answering_ports = answeringPorts(run.operation, progress.published);
+  progress.answering_ports =
+      answeringPorts(run.operation, serving.empty() ? progress.published : serving);
   // Neither has a first deploy, but its routes need their ports.
   if (progress.published.empty()) progress.answering_ports = routedPorts(run.manifest());
   return {};
@@ -251,9 +262,9 @@ StepResult perform(const Execution& run, const RestartStep& step, const Progress
   const std::set<InstanceId> busy = awaitJobRuns(run, step.items);
   // If the instances that were to serve meanwhile are lost, these take turns.
   const bool others_serve =
-      step.items.size() > 1 && observeService(run.operation, run.service())
-                                       .value_or(Snapshot())
-                                       .countServing(instancesOf(step.items)) > 0;
+      step.items.size() > 1 &&
+      countServing(observeService(run.operation, run.service()).value_or(Snapshot()),
+                   instancesOf(step.items), Serving::kLapsed) > 0;
   std::vector<Attempt> attempts = attemptEach(
       run, step.items, others_serve ? run.operation.fleet.forks() : 1,
       [&](const OldGeneration& old) {
@@ -280,6 +291,12 @@ StepResult perform(const Execution& run, const RestartStep& step, const Progress
 StepResult perform(const Execution& run, const ReloadStep& step, const Progress& /*progress*/) {
   const auto endpoints = endpointsFor(run.operation.registers, run.manifest());
   if (!endpoints) return {.error = endpoints.error()};
+  const auto before = forEachOf<Running>(run.operation.fleet, step.items, [&](const auto& one) {
+    Running running{one.host, one.generation, one.version, one.ports, one.restarts};
+    running.is_reloaded = true;
+    running.was_impaired = one.is_impaired || failedRecheck(run, one.id, running);
+    return running;
+  });
   const auto previous = forEachOf<protocol::GenerationSpec>(
       run.operation.fleet, step.items,
       [&](const ObservedInstance& one) -> Result<protocol::GenerationSpec> {
@@ -303,9 +320,7 @@ StepResult perform(const Execution& run, const ReloadStep& step, const Progress&
       continue;
     }
     result.results.previous_configs[one.id] = *previous[i];
-    result.results.started[one.id] = {one.host, one.generation, one.version, one.ports,
-                                      one.restarts};
-    result.results.started[one.id].was_impaired = one.is_impaired;
+    result.results.started[one.id] = *before[i];
   }
   return result;
 }

@@ -4,6 +4,7 @@
 #include "ops/core/probe.h"
 #include "ops/engine/data_copy.h"
 #include "ops/engine/job_runs.h"
+#include "ops/engine/reload_checks.h"
 #include "ops/engine/steps.h"
 
 namespace cctl::ops {
@@ -105,10 +106,21 @@ StepResult perform(const Execution& run, const SignalStep& step, const Progress&
   const auto& reload = run.manifest().reload;
   const bool runs_command = step.number == 0 && reload && reload->command;
   const Millis timeout = runs_command ? reload->command->timeout : Millis(0);
-  return signalEach(run, step.items, [&](const Placed& one) -> Result<std::string> {
+  std::mutex mutex;
+  std::map<InstanceId, Running> reloaded;
+  StepResult result = signalEach(run, step.items, [&](const Placed& one) -> Result<std::string> {
+    std::optional<Running> running;
+    if (step.number == 0 && !run.manifest().isJob()) {
+      CCTL_TRY(running, awaitReloadable(run, one));
+    }
     CCTL_CHECK(run.effects.signal(one, step.number, timeout));
+    if (const std::lock_guard lock(mutex); running) reloaded[one.instance] = *running;
     return fmt::format("{} on {}", runs_command ? "reloaded" : "signalled", one.host);
   });
+  std::erase_if(result.results.signalled,
+                [&](const InstanceId& id) { return reloaded.contains(id); });
+  result.results.started = std::move(reloaded);
+  return result;
 }
 
 // A removal is never undone, so one that fails undoes nothing else either.

@@ -1,8 +1,10 @@
 #include "ops/engine/view_checks.h"
 
+#include "model/core/node_set.h"
 #include "ops/core/contacts.h"
 #include "ops/core/host_settings.h"
 #include "ops/core/operation.h"
+#include "ops/engine/stranded_clients.h"
 
 namespace cctl::ops {
 
@@ -57,7 +59,14 @@ Result<void> checkViewsFor(Operation& operation, const Planned& planned) {
           tolerateStaleViews(operation, planned.intent.limits, {}, stale);
       !tolerated)
     return fail(code, "{}: nothing was changed: {}", service, tolerated.error().message);
-  return {};
+  if (planned.intent.limits.tolerates_stale_views) return {};
+  CCTL_TRY(const Placement stranded, findStrandedClients(operation, planned));
+  if (stranded.empty()) return {};
+  return fail(Code::kUnreachable,
+              "{0}: nothing was changed: {1} would lose every address of {0}, because {2} is "
+              "running, but cannot be reached over SSH\n  Restore that access, or continue with "
+              "--skip-unreachable",
+              service, foldNames(instancesOf(stranded)), foldNames(hostsOf(stranded)));
 }
 
 }  // namespace cctl::ops

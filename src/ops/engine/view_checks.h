@@ -19,8 +19,9 @@ StaleViews unreachableViews(Operation& operation, const ServiceName& service);
 [[nodiscard]] Result<void> tolerateStaleViews(Operation& operation, const Limits& limits,
                                               std::set<HostName> lost, const StaleViews& stale);
 
-// The same before anything is changed, for the views that would be stale during the plan. The
-// error is kUnreachable if only unreachable hosts cause it.
+// The same before anything is changed, for the views that would be stale during the plan, and
+// for the clients that it would strand. The error is kUnreachable if only unreachable hosts cause
+// it.
 [[nodiscard]] Result<void> checkViewsFor(Operation& operation, const Planned& planned);
 
 }  // namespace cctl::ops

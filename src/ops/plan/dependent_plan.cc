@@ -3,8 +3,23 @@
 #include <algorithm>
 
 #include "ops/plan/remedies.h"
+#include "ops/plan/serving.h"
 
 namespace cctl::ops {
+namespace {
+
+// A lapse counts too, because the outdated endpoints may be its cause.
+size_t countWithClients(const Snapshot& snapshot, const std::vector<InstanceId>& except = {}) {
+  return countServing(snapshot, except, Serving::kLapsed);
+}
+
+// At least one instance is always left alone.
+size_t leastLeftAlone(const Manifest& manifest, OnChange action) {
+  return static_cast<size_t>(
+      action == OnChange::kRestart ? std::max(1, manifest.upgrade.min_serving) : 1);
+}
+
+}  // namespace
 
 void addForeseen(const std::vector<DependantChange>& more, std::vector<DependantChange>& all) {
   for (const DependantChange& change : more) {
@@ -47,8 +62,9 @@ size_t batchSize(const Snapshot& snapshot, const Manifest& manifest, OnChange ac
   const auto wanted =
       static_cast<size_t>(std::max(1, manifest.upgrade.batch.of(static_cast<int>(placed))));
   if (action == OnChange::kNone) return wanted;
-  const size_t all = action == OnChange::kRestart ? snapshot.countServing() : placed;
-  return std::min(wanted, std::max(all, size_t{2}) - 1);
+  const size_t all = action == OnChange::kRestart ? countWithClients(snapshot) : placed;
+  const size_t least = leastLeftAlone(manifest, action);
+  return std::min(wanted, std::max(all, least + 1) - least);
 }
 
 std::vector<StaleInstance> takeBatch(std::vector<StaleInstance>& pending, const Desired& desired,
@@ -63,7 +79,7 @@ std::vector<StaleInstance> takeBatch(std::vector<StaleInstance>& pending, const 
   return batch;
 }
 
-Result<void> checkOthersServe(const Snapshot& snapshot, OnChange action,
+Result<void> checkOthersServe(const Snapshot& snapshot, const Manifest& manifest, OnChange action,
                               const std::vector<StaleInstance>& batch, std::set<InstanceId> down) {
   const std::vector<InstanceId> ids = instancesOf(batch);
   if (action == OnChange::kRestart) {
@@ -74,12 +90,16 @@ Result<void> checkOthersServe(const Snapshot& snapshot, OnChange action,
     for (const InstanceId& id : ids) down.erase(id);
   }
   if (down.empty() || std::ranges::none_of(batch, &StaleInstance::ready) ||
-      std::ranges::any_of(batch, &StaleInstance::is_lost) || snapshot.countServing(ids) > 0)
+      std::ranges::any_of(batch, &StaleInstance::is_lost))
     return {};
+  const size_t others = countWithClients(snapshot, ids);
+  if (others >= leastLeftAlone(manifest, action)) return {};
+  for (const InstanceId& id : findServing(snapshot, Serving::kLapsed))
+    if (others > 0) down.erase(id);
+  if (down.empty()) return {};
   return fail(
-      Code::kFailed,
-      "{} does not start, and {} is the last that serves, so it is left as it is; {}",
-      foldNames(down), foldNames(ids),
+      Code::kFailed, "{} does not start, and {} is {}, so it is left as it is; {}", foldNames(down),
+      foldNames(ids), others == 0 ? "the last that serves" : "needed for upgrade.min_serving",
       remediesText({commandStep("Try again once that is fixed", "restart " + foldNames(down)),
                     commandStep("Go on without it", "stop " + foldNames(down))}));
 }
@@ -89,7 +109,7 @@ Plan planReconfigure(const Snapshot& snapshot, const Upgrade& upgrade,
   if (step.action != OnChange::kRestart) return planOf({step});
   const std::vector<InstanceId> ids = instancesOf(step.items);
   DrainStep drain{{}, upgrade.drain};
-  if (snapshot.countServing(ids) > 0)
+  if (countWithClients(snapshot, ids) > 0)
     for (const InstanceId& id : ids)
       if (const Endpoint* published = snapshot.endpointOf(id.index))
         drain.items.push_back({id, published->host});
@@ -109,7 +129,7 @@ EndpointStages stagesOfRestart(const Snapshot& snapshot, const DependantChange& 
       const auto leaves = [&](const Endpoint& one) {
         return std::ranges::count(batch, one.instance) > 0;
       };
-      if (std::erase_if(rest, leaves) > 0 && snapshot.countServing(batch) > 0)
+      if (std::erase_if(rest, leaves) > 0 && countWithClients(snapshot, batch) > 0)
         stages.insert(stages.end(), {std::move(rest), snapshot.published});
     }
     std::erase_if(due, [](const auto& one) { return one.second == 0; });

@@ -41,7 +41,8 @@ std::vector<StaleInstance> takeBatch(std::vector<StaleInstance>& pending, const 
                                      size_t size);
 // Fails if the batch has the last instance that serves, while others do not start, perhaps because
 // of these very endpoints. A reload considers only those that it has seen go `down`.
-[[nodiscard]] Result<void> checkOthersServe(const Snapshot& snapshot, OnChange action,
+[[nodiscard]] Result<void> checkOthersServe(const Snapshot& snapshot, const Manifest& manifest,
+                                            OnChange action,
                                             const std::vector<StaleInstance>& batch,
                                             std::set<InstanceId> down);
 // Instances that restart are withdrawn meanwhile, unless clients have nowhere else to go.

@@ -2,8 +2,9 @@
 
 #include <algorithm>
 
+#include "model/config/unset_keys.h"
+#include "ops/plan/availability.h"
 #include "ops/plan/differences.h"
-#include "ops/plan/endpoint_health.h"
 #include "ops/plan/handovers.h"
 
 namespace cctl::ops {
@@ -38,11 +39,24 @@ Plan planStop(const Snapshot& snapshot, const Intent& intent) {
   return planOf({withdraw, drain, mark, HoldStep{intent.reachable()}});
 }
 
-Plan planRestartOf(const Snapshot& snapshot, const Manifest& manifest, const Placement& selected) {
-  RestartInput input{&manifest,
-                     {},
-                     static_cast<int>(snapshot.desired.placement.size()),
-                     static_cast<int>(snapshot.countServing(instancesOf(selected)))};
+ServiceState stateBefore(const Snapshot& snapshot, const Intent& intent) {
+  std::set<HostName> silent(intent.limits.skipped.begin(), intent.limits.skipped.end());
+  silent.insert(intent.other_hosts.begin(), intent.other_hosts.end());
+  for (const auto& [host, error] : snapshot.failed) silent.insert(host);
+  return stateOf(snapshot, silent);
+}
+
+// Clients can also go to a peer that has lapsed, as long as it is published.
+RestartInput restartInputOf(const Snapshot& snapshot, const Intent& intent,
+                            const Batching& batching) {
+  const Placement selected = intent.reachable();
+  RestartInput input{.manifest = &intent.manifest(),
+                     .instances = {},
+                     .total = static_cast<int>(snapshot.desired.placement.size()),
+                     .published_beside = static_cast<int>(
+                         countServing(snapshot, instancesOf(selected), Serving::kLapsed)),
+                     .before = stateBefore(snapshot, intent),
+                     .batching = batching};
   for (const auto& [id, host] : selected) {
     const protocol::InstanceStatus* status = snapshot.current(host, id.index);
     ObservedInstance& one =
@@ -50,7 +64,7 @@ Plan planRestartOf(const Snapshot& snapshot, const Manifest& manifest, const Pla
     one.id = id;
     one.host = host;
   }
-  return planRestart(input);
+  return input;
 }
 
 // It removes instances from every host that has them, also where the registry does not place them.
@@ -84,7 +98,7 @@ Plan planPause(const Snapshot& snapshot, const Placement& instances, Millis drai
   return planOf({withdraw, DrainStep{stop.items, drain}, stop});
 }
 
-Plan planSteps(const Snapshot& snapshot, const Intent& intent) {
+Plan planSteps(const Snapshot& snapshot, const Intent& intent, const Batching& batching) {
   const Placement reachable = intent.reachable();
   const std::vector<InstanceId> ids = instancesOf(reachable);
   const std::vector<OldGeneration> current = currentGenerations(reachable);
@@ -98,8 +112,9 @@ Plan planSteps(const Snapshot& snapshot, const Intent& intent) {
       return intent.without_quorum ? planOf({HoldStep{reachable}}) : planStop(snapshot, intent);
     case Action::kRestart:
       if (intent.without_quorum) return planOf({RestartStep{current}});
-      return planRestartOf(snapshot, intent.manifest(), reachable);
+      return planRestart(restartInputOf(snapshot, intent, batching));
     case Action::kReload:
+      return planReload(restartInputOf(snapshot, intent, batching));
     case Action::kSignal:
       return planOf({SignalStep{reachable, intent.signal}});
     case Action::kWithdraw:
@@ -112,7 +127,17 @@ Plan planSteps(const Snapshot& snapshot, const Intent& intent) {
     case Action::kMove:
       break;
   }
-  return planRollout(planInputOf(snapshot, intent));
+  PlanInput input = planInputOf(snapshot, intent);
+  input.batching = batching;
+  return planRollout(input);
+}
+
+// A rollback and a move bring nothing that could be blamed, and `observe: 0s` asks for no checks.
+bool heedsLapses(const Intent& intent) {
+  const Manifest& manifest = intent.manifest();
+  return (intent.action == Action::kDeploy || intent.action == Action::kRestart) &&
+         !intent.is_rollback && !intent.members &&
+         !(setsKey(manifest, "upgrade.observe") && manifest.upgrade.observe == Millis(0));
 }
 
 }  // namespace
@@ -137,20 +162,6 @@ Placement Intent::reachable() const {
   Placement rest = instances;
   std::erase_if(rest, [this](const Placed& one) { return skips(one.host); });
   return rest;
-}
-
-// The instances that are failing, or have crashed in the last ten minutes.
-static std::set<InstanceId> findCrashing(const Snapshot& snapshot) {
-  std::set<InstanceId> crashing;
-  for (const auto& [host, state] : snapshot.hosts)
-    for (const protocol::InstanceStatus& status : state.instances) {
-      const bool is_recent = state.now - status.since < protocol::CrashSeries::kStableAfter;
-      const bool has_crashed =
-          status.restarts > 0 && !(status.last_exit && status.last_exit->isRoutine());
-      if (status.current && (isFailing(status) || (has_crashed && is_recent)))
-        crashing.insert({snapshot.service, status.index});
-    }
-  return crashing;
 }
 
 PlanInput planInputOf(const Snapshot& snapshot, const Intent& intent) {
@@ -179,7 +190,7 @@ PlanInput planInputOf(const Snapshot& snapshot, const Intent& intent) {
         return one.current && !one.up_to_date;
       });
   input.is_known_good = intent.is_rollback;
-  input.crashing = findCrashing(snapshot);
+  input.before = stateBefore(snapshot, intent);
   input.canary_only = intent.canary_only;
   if (input.canary_only && !intent.force && !snapshot.desired.rolling_to.empty())
     for (const ObservedInstance& one : snapshot.compared)
@@ -189,8 +200,21 @@ PlanInput planInputOf(const Snapshot& snapshot, const Intent& intent) {
 }
 
 Plan planChange(const Snapshot& snapshot, const Intent& intent) {
-  Plan plan = planSteps(snapshot, intent);
-  return intent.members ? forReplicaSet(std::move(plan), *intent.members) : plan;
+  const Manifest& manifest = intent.manifest();
+  const ServiceState before = stateBefore(snapshot, intent);
+  const auto plan_with = [&](const Batching& batching) {
+    return planSteps(snapshot, intent, batching);
+  };
+  const bool is_guarded = (intent.isRollout() || intent.action == Action::kRestart) &&
+                          !intent.allows_degraded && !intent.without_quorum;
+  Plan plan = is_guarded && !intent.members
+                  ? planInSafeOrder(manifest, before, !intent.canary_only, plan_with)
+                  : plan_with({});
+  if (intent.members) plan = forReplicaSet(std::move(plan), *intent.members);
+  plan.before = before;
+  plan.heeds_lapses = heedsLapses(intent);
+  if (is_guarded) guardWaves(manifest, findServing(snapshot), plan);
+  return plan;
 }
 
 Result<void> checkMembersAllow(const Planned& planned) {

@@ -114,6 +114,8 @@ std::set<HostName> Progress::lostHosts() const {
 void beginWave(Progress& progress, const Wave& wave) {
   progress.wave_start = progress.done.size();
   progress.replaced[progress.wave_start] = itemsOf<DrainStep>(planOf(wave.steps));
+  for (const InstanceId& id : itemsOf<PublishStep>(planOf(wave.steps)))
+    progress.keeps[id] = wave.keeps;
 }
 
 void advance(Progress& progress, StepResult step) {

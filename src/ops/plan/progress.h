@@ -22,6 +22,7 @@ struct InstanceFailure {
   bool unreachable = false;                // its host did not answer; counts for max_unreachable
   std::vector<std::string> ports_taken{};  // by another process
   Error cause{};                           // if a request has failed
+  bool is_renewed = false;                 // it keeps its new generation
   std::string text() const { return fmt::format("{} on {}: {}", id, host, problem); }
 };
 // For a request to its host that ended in `error`, or a start that did not make it ready.
@@ -40,7 +41,8 @@ struct Running {
   std::string bound_address{};  // empty: it listens at its host's published address
   std::string primary_probe{};
   bool was_impaired = false;  // before its reload, which is therefore not to blame
-  bool is_watched = false;    // see Wave::watched; an exit with status 0 is then no failure
+  bool is_reloaded = false;
+  bool is_watched = false;  // see Wave::watched; an exit with status 0 is then no failure
 };
 
 // What a plan may tolerate, and what it does about the rest.
@@ -90,6 +92,7 @@ struct StepResult {
 struct Progress {
   // The state before the plan.
   std::vector<Endpoint> published;
+  ServiceState before;
   std::set<std::string> answering_ports;  // by name
   std::set<InstanceId> first_there;
   Placement to_start;  // by this plan, and by those that succeed or fail with it
@@ -99,10 +102,13 @@ struct Progress {
   std::map<size_t, std::vector<OldGeneration>> replaced;  // by wave_start
   Placement discarded_alone;      // failed, and still known to a host that had no such instance
   std::set<InstanceId> standbys;  // that were ready when the current wave began
+  std::map<InstanceId, size_t> keeps;  // Wave::keeps, by the instances that the wave publishes
+  bool heeds_lapses = false;           // see Plan
+  bool fails_visitors = false;         // `upgrade.errors` has ended the plan
   Results results;
 
   std::optional<Error> error;      // ended the plan early
-  std::optional<Error> spent;      // a budget is spent, and the limits forbid a rollback
+  std::optional<Error> spent;      // it ends without a rollback, as the limits or its peers demand
   std::optional<Error> lock_lost;  // so nothing could be undone
   bool is_undoable =
       true;  // false: the error came before the first wave, or from a degraded replica set

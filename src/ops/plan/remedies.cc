@@ -260,6 +260,22 @@ Remedies forCommonFailure(const ServiceFacts& facts, int index) {
   return steps;
 }
 
+Remedies forFailureOnHost(const ServiceFacts& facts, int index, const HostName& host) {
+  Remedies steps = forFailure(facts, index);
+  if (facts.lacks_quorum || facts.desired.held.contains(index)) return steps;
+  steps.insert(std::ranges::find(steps, Aim::kUndo, &NextStep::aim),
+               remedyByApi(facts, Aim::kRepair, "Try another host", "migrate",
+                           {{"from", host.str()}}, index));
+  return steps;
+}
+
+Remedies forSharedLapse(const ServiceFacts& facts, int index) {
+  Remedies steps = forCommonFailure(facts, index);
+  if (!facts.desired.held.contains(index))
+    steps.back().do_first = "rule out a cause that all instances share, such as their database";
+  return steps;
+}
+
 // A guest follows whatever is done for its owner.
 static Remedies forOwnerOfData(const ServiceFacts& facts) {
   return {

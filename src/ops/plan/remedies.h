@@ -37,6 +37,11 @@ Remedies forOutdatedInstance(const ServiceFacts& facts);
 Remedies forFailure(const ServiceFacts& facts, std::optional<int> index);
 // For an instance that fails as all others do. A rollback comes before a restart.
 Remedies forCommonFailure(const ServiceFacts& facts, int index);
+// For an instance that fails while its peers serve on other hosts, and that can move.
+Remedies forFailureOnHost(const ServiceFacts& facts, int index, const HostName& host);
+// For an instance that fails its readiness check together with all others. A restart cures no
+// cause that they share, and costs a replica that may still answer.
+Remedies forSharedLapse(const ServiceFacts& facts, int index);
 // For a host that will not return. These may give up data, so the caller offers another step first.
 Remedies forLostHost(const ServiceFacts& facts, const HostName& host);
 NextStep restoreOnto(const InstanceId& lost, const HostName& host);

@@ -65,15 +65,6 @@ std::vector<ObservedInstance> Snapshot::generations() const {
   return all;
 }
 
-size_t Snapshot::countServing(const std::vector<InstanceId>& except) const {
-  const std::set<InstanceId> excluded(except.begin(), except.end());
-  return static_cast<size_t>(std::ranges::count_if(published, [&](const auto& one) {
-    const protocol::InstanceStatus* status = current(one.host, one.instance.index);
-    return one.state == EndpointState::kReady && !excluded.contains(one.instance) &&
-           status != nullptr && status->state == protocol::InstanceState::kReady;
-  }));
-}
-
 Endpoint Snapshot::endpointFor(const HostName& host, const protocol::InstanceStatus& status) const {
   return readyEndpoint({{service, status.index}, host},
                        status.bound_address.empty() ? hosts.at(host).address : status.bound_address,

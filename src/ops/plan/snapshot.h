@@ -61,8 +61,6 @@ struct Snapshot {
   bool isReady(const HostName& host, int index) const;  // any generation
   const Endpoint* endpointOf(int index) const;          // null: not published
   std::vector<ObservedInstance> generations() const;    // on all hosts that answered
-  // The instances that are published as ready, and that their hosts report so.
-  size_t countServing(const std::vector<InstanceId>& except = {}) const;
   // The endpoint to publish for a generation on a host that answered.
   Endpoint endpointFor(const HostName& host, const protocol::InstanceStatus& status) const;
 };

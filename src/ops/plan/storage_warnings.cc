@@ -9,21 +9,6 @@
 namespace cctl::ops {
 namespace {
 
-// A plan does not ask the hosts that it leaves alone, so their endpoints must speak for them.
-std::set<InstanceId> runningMembers(const Planned& planned, const Placement& members) {
-  const Snapshot& snapshot = planned.snapshot;
-  std::set<InstanceId> running;
-  for (const auto& [id, host] : placementOf(planned.intent.service(), snapshot.desired)) {
-    const Endpoint* endpoint = snapshot.endpointOf(id.index);
-    const bool runs = snapshot.hosts.contains(host)
-                          ? snapshot.isReady(host, id.index)
-                          : !planned.intent.skips(host) && endpoint != nullptr &&
-                                endpoint->state == EndpointState::kReady;
-    if (runs && std::ranges::count(members, id, &Placed::instance) > 0) running.insert(id);
-  }
-  return running;
-}
-
 bool inheritsSame(const Manifest& a, const Manifest& b, const char* key) {
   const Node* ours = a.source.find(key);
   const Node* theirs = b.source.find(key);
@@ -43,40 +28,6 @@ bool keepsFiles(const Manifest& manifest) {
   if (manifest.isGuest()) return false;
   return manifest.stateful ||
          (!lastingPaths(manifest.shared).empty() && manifest.source.find("stateful") == nullptr);
-}
-
-std::string majorityWarning(const Planned& planned) {
-  const Intent& intent = planned.intent;
-  Placement members = placementOf(intent.service(), planned.snapshot.desired);
-  if (intent.action == Action::kDeploy)
-    std::erase_if(members, [&](const Placed& one) {
-      return std::ranges::count(intent.instances, one.instance, &Placed::instance) == 0;
-    });
-  if (members.size() < 3 || !(intent.stateful || intent.manifest().stateful)) return {};
-  if (intent.action == Action::kStop && intent.instances.size() == members.size()) return {};
-  std::set<InstanceId> running = runningMembers(planned, members);
-  for (const Wave& wave : planned.plan.waves) {
-    const Plan part{.waves = {wave},
-                    .kept = {},
-                    .held = {},
-                    .kept_running = {},
-                    .strays = {},
-                    .first_there = {}};
-    const std::vector<InstanceId> restarted = instancesOf(itemsOf<RestartStep>(part));
-    std::vector<InstanceId> stopped = instancesOf(itemsOf<StopStep>(part));
-    stopped.insert(stopped.end(), restarted.begin(), restarted.end());
-    for (const Placed& one : itemsOf<HoldStep>(part)) stopped.push_back(one.instance);
-    std::erase_if(stopped, [&](const InstanceId& id) { return running.erase(id) == 0; });
-    if (!stopped.empty() && running.size() * 2 <= members.size())
-      return fmt::format(
-          "stopping {} leaves {} of {} instances running, which is no majority; a service that "
-          "needs a quorum is down meanwhile",
-          fmt::join(stopped, ", "), running.size(), members.size());
-    running.insert(restarted.begin(), restarted.end());
-    for (const auto& [id, host] : itemsOf<StartStep>(part))
-      if (std::ranges::count(members, id, &Placed::instance) > 0) running.insert(id);
-  }
-  return {};
 }
 
 std::string inheritedStorageWarning(const Inventory& inventory, const Manifest& manifest) {

@@ -13,9 +13,6 @@ bool keepsFiles(const Manifest& manifest);
 
 // Each is empty if there is nothing to say.
 
-// If the plan stops a stateful instance, of three or more, and no majority runs meanwhile.
-// A stop of the whole service needs no warning.
-std::string majorityWarning(const Planned& planned);
 // If this process of an application inherits storage, as an earlier process does.
 std::string inheritedStorageWarning(const Inventory& inventory, const Manifest& manifest);
 // For the removal of a service whose stateful instances have data.

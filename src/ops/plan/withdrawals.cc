@@ -3,70 +3,47 @@
 #include <algorithm>
 #include <vector>
 
-#include "ops/plan/status_behind.h"
+#include "ops/plan/serving.h"
 
 namespace cctl::ops {
 namespace {
 
 using protocol::InstanceState;
-using protocol::InstanceStatus;
 using protocol::RestartTurn;
 
 constexpr Millis kPauseAfterSharedLapse{60'000};
 constexpr Millis kReportWithin{1'000};  // after a check
 
-struct Replica {
-  int index = 0;
-  bool is_published = false;  // as ready
-  bool is_unknown = false;    // its host does not answer, and is not known to be down
-  const InstanceStatus* status = nullptr;
-
-  bool isReady() const { return status != nullptr && status->state == InstanceState::kReady; }
-  bool hasLapsed() const { return isReady() && status->failsRepeatedCheck(); }
-  bool has(RestartTurn turn) const { return isReady() && status->restart_turn == turn; }
-  bool serves() const { return is_published && isReady() && !status->hasLapsed(); }
-  bool passes() const { return serves() && !status->failing_check; }
-  bool mayServe() const { return serves() || (is_published && is_unknown); }
-};
 using Replicas = std::vector<Replica>;
 
-Replicas replicasOf(const Snapshot& snapshot) {
-  Replicas replicas;
-  for (const Endpoint& one : snapshot.published) {
-    const bool is_lost = snapshot.lost.contains(one.host);
-    const auto host = snapshot.hosts.find(one.host);
-    const bool has_answered = !is_lost && host != snapshot.hosts.end();
-    replicas.push_back(
-        {.index = one.instance.index,
-         .is_published = one.state == EndpointState::kReady,
-         .is_unknown = !is_lost && !has_answered,
-         .status = has_answered ? statusBehind(one, host->second.instances) : nullptr});
-  }
-  return replicas;
+bool isPublished(const Replica& one) { return one.endpoint->state == EndpointState::kReady; }
+bool hasLapsed(const Replica& one) { return one.isReady() && one.status->failsRepeatedCheck(); }
+bool hasTurn(const Replica& one, RestartTurn turn) {
+  return one.isReady() && one.status->restart_turn == turn;
 }
+bool passesCheck(const Replica& one) { return one.serves() && !one.status->failing_check; }
+bool mayServe(const Replica& one) { return one.serves() || one.serving == Serving::kUnknown; }
 
-std::ptrdiff_t countWanted(const Snapshot& snapshot) {
-  return std::ranges::count_if(snapshot.desired.placement, [&](const auto& one) {
-    return !snapshot.desired.held.contains(one.first);
-  });
+size_t countOf(const Replicas& replicas, bool (*holds)(const Replica&)) {
+  return static_cast<size_t>(std::ranges::count_if(replicas, holds));
 }
 
 // Of the instances that should run.
-bool halfOf(const Snapshot& snapshot, const Replicas& replicas, bool (Replica::*holds)() const) {
-  const auto count = std::ranges::count_if(replicas, holds);
+bool halfOf(const Snapshot& snapshot, const Replicas& replicas, bool (*holds)(const Replica&)) {
+  const size_t count = countOf(replicas, holds);
   return count > 0 && 2 * count >= countWanted(snapshot);
 }
 
 void addLapses(const Snapshot& snapshot, const Replicas& replicas,
                std::map<int, WithdrawalVerdict>& decided) {
-  const bool is_shared = !halfOf(snapshot, replicas, &Replica::mayServe);
-  const bool may_withdraw = snapshot.lapses && halfOf(snapshot, replicas, &Replica::passes);
+  const bool is_shared = !halfOf(snapshot, replicas, mayServe);
+  const bool may_withdraw = snapshot.lapses && halfOf(snapshot, replicas, passesCheck);
   for (const Replica& one : replicas) {
-    if (!one.hasLapsed()) continue;
+    if (!hasLapsed(one)) continue;
     if (is_shared)
-      decided[one.index] = {Sight::kReady};
+      decided[one.id().index] = {Sight::kReady};
     else if (may_withdraw)
-      decided[one.index] = {Sight::kLapsed, snapshot.lapses->pause};
+      decided[one.id().index] = {Sight::kLapsed, snapshot.lapses->pause};
   }
 }
 
@@ -74,10 +51,10 @@ void addLapses(const Snapshot& snapshot, const Replicas& replicas,
 bool isRestarting(const Replica& one) {
   if (one.status == nullptr || !one.status->wanted || one.status->keepsFailing()) return false;
   if (one.status->state == InstanceState::kUnhealthy) return false;
-  if (!one.isReady() || one.has(RestartTurn::kGranted)) return true;
+  if (!one.isReady() || hasTurn(one, RestartTurn::kGranted)) return true;
   if (const auto& member = one.status->member; member && (!member->is_known || !one.serves()))
     return true;
-  return !one.is_published && (!one.hasLapsed() || one.status->isRestartDue());
+  return !isPublished(one) && (!hasLapsed(one) || one.status->isRestartDue());
 }
 
 // Null if none may go now.
@@ -86,7 +63,7 @@ const Replica* nextToRestart(const Snapshot& snapshot, const Replicas& replicas)
     return nullptr;
   const Replica* next = nullptr;
   for (const Replica& one : replicas)
-    if (one.has(RestartTurn::kAwaited) && (next == nullptr || next->status->isPrimary()))
+    if (hasTurn(one, RestartTurn::kAwaited) && (next == nullptr || next->status->isPrimary()))
       next = &one;
   return next;
 }
@@ -97,12 +74,12 @@ void addTurns(const Snapshot& snapshot, const Replicas& replicas,
   for (const Replica& one : replicas) {
     if (!one.isReady() || !one.status->isRestartDue()) continue;
     const auto serves_instead = [&](const Replica& other) {
-      return &other != &one && other.serves() && !other.has(RestartTurn::kGranted);
+      return &other != &one && other.serves() && !hasTurn(other, RestartTurn::kGranted);
     };
-    const bool has_turn = &one == next || one.has(RestartTurn::kGranted);
-    if (!one.is_published ||
+    const bool has_turn = &one == next || hasTurn(one, RestartTurn::kGranted);
+    if (!isPublished(one) ||
         (snapshot.lapses && has_turn && std::ranges::any_of(replicas, serves_instead)))
-      decided[one.index] = {Sight::kRestartDue};
+      decided[one.id().index] = {Sight::kRestartDue};
   }
 }
 
@@ -120,16 +97,15 @@ std::map<int, WithdrawalVerdict> decideWithdrawals(const Snapshot& snapshot) {
 // to show that it passes too.
 Millis pauseOfWithdrawals(const Snapshot& snapshot) {
   const Replicas replicas = replicasOf(snapshot);
-  const auto lapsed = std::ranges::find_if(replicas, &Replica::hasLapsed);
-  if (lapsed == replicas.end() || halfOf(snapshot, replicas, &Replica::passes)) return Millis(0);
-  if (2 * std::ranges::count_if(replicas, &Replica::hasLapsed) > countWanted(snapshot))
-    return kPauseAfterSharedLapse;
+  const auto lapsed = std::ranges::find_if(replicas, hasLapsed);
+  if (lapsed == replicas.end() || halfOf(snapshot, replicas, passesCheck)) return Millis(0);
+  if (2 * countOf(replicas, hasLapsed) > countWanted(snapshot)) return kPauseAfterSharedLapse;
   return std::min(lapsed->status->failing_check->interval + kReportWithin, kPauseAfterSharedLapse);
 }
 
 bool awaitsTurn(const Snapshot& snapshot) {
-  return std::ranges::any_of(replicasOf(snapshot),
-                             [](const Replica& one) { return one.has(RestartTurn::kAwaited); });
+  return std::ranges::any_of(
+      replicasOf(snapshot), [](const Replica& one) { return hasTurn(one, RestartTurn::kAwaited); });
 }
 
 }  // namespace cctl::ops

@@ -101,12 +101,18 @@ void addServiceMetrics(const ServiceName& name, const ServiceSummary& service, E
   out.add("service_desired_instances", "Instances that should run.", labels, service.desired);
   out.add("service_ready_instances", "Instances that should run and are ready.", labels,
           service.ready);
+  if (!service.is_job)
+    out.add("service_serving_instances",
+            "Instances that are ready, are published, and pass their repeated readiness check.",
+            labels, service.serving);
   out.add("service_rollout_in_progress", "Whether a rollout is in progress or incomplete.", labels,
           service.view != nullptr && ops::isOpen(service.view->desired));
   for (const InstanceRow& row : service.instances) {
     const std::string instance = instanceLabels(name.str(), row.index, row.host);
     out.add("instance_ready", "Whether the instance is ready.", instance,
             row.condition == Condition::kReady && !row.status->hasLapsed());
+    if (!service.is_job)
+      out.add("instance_serving", "Whether the instance serves.", instance, row.serves);
     if (service.replica_set)
       out.add("instance_primary", "Whether the instance is the primary of its service.", instance,
               std::ranges::count(service.replica_set->primaries, row.index) > 0);

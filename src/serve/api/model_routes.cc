@@ -95,6 +95,7 @@ Json rowJson(const Call& call, const ClusterSnapshot& snapshot, const ServiceNam
       row.status != nullptr ? *row.status : unreported, host,
       known != snapshot.hosts.end() ? known->second->address : "", service.view);
   json["condition"] = conditionName(row.condition);
+  json["serving"] = service.is_job ? Json() : Json(row.serves);
   if (const protocol::BackupStatus* backup = service.backupOf(row);
       service.replica_set && backup != nullptr) {
     protocol::InstanceStatus of_replica_set;
@@ -106,20 +107,24 @@ Json rowJson(const Call& call, const ClusterSnapshot& snapshot, const ServiceNam
   return json;
 }
 
-Json cellsJson(const std::vector<InstanceRow>& instances, size_t most) {
-  const auto troubled = static_cast<size_t>(
-      std::count_if(instances.begin(), instances.end(),
-                    [](const InstanceRow& row) { return row.condition != Condition::kReady; }));
+Json cellsJson(const ServiceSummary& service, size_t most) {
+  const std::vector<InstanceRow>& instances = service.instances;
+  const auto is_troubled = [&](const InstanceRow& row) {
+    return service.is_job ? row.condition != Condition::kReady : !row.serves;
+  };
+  const auto troubled = static_cast<size_t>(std::ranges::count_if(instances, is_troubled));
   size_t room_for_ready = most - std::min(most, troubled);
   Json cells = Json::array();
   for (const InstanceRow& row : instances) {
     if (cells.size() == most) break;
-    if (row.condition == Condition::kReady) {
+    if (!is_troubled(row)) {
       if (room_for_ready == 0) continue;
       --room_for_ready;
     }
-    cells.push_back(
-        {{"index", row.index}, {"host", row.host}, {"condition", conditionName(row.condition)}});
+    cells.push_back({{"index", row.index},
+                     {"host", row.host},
+                     {"condition", conditionName(row.condition)},
+                     {"serving", service.is_job ? Json() : Json(row.serves)}});
   }
   return cells;
 }
@@ -200,12 +205,13 @@ Json serviceJson(const ClusterSnapshot& snapshot, const ServiceName& name,
       {"rollout", rolloutJson(service)},
       {"desired", service.desired},
       {"ready", service.ready},
+      {"serving", service.is_job ? Json() : Json(service.serving)},
       {"conditions", conditions.nonZero()},
       {"versions", versions},
       {"routes", serviceRoutesJson(snapshot, name)},
       {"backup", serviceBackupJson(service)},
       {"host_count", hosts.size()},
-      {"cells", cellsJson(service.instances, static_cast<size_t>(cells))},
+      {"cells", cellsJson(service, static_cast<size_t>(cells))},
       {"depends_on", manifest != nullptr ? serviceNamesJson(manifest->depends_on) : Json::array()},
       {"dependants", serviceNamesJson(directDependants(inventory.services, name))}};
 }

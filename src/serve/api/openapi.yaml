@@ -691,6 +691,7 @@ components:
         version: {type: string}
         state: {$ref: "#/components/schemas/State"}
         condition: {$ref: "#/components/schemas/Condition", description: Only in /api/v1/instances}
+        serving: {type: [boolean, "null"], description: "Ready, published, and without a lapse of its readiness check; null for a job"}
         current: {type: boolean}
         wanted: {type: boolean}
         pid: {type: [integer, "null"]}
@@ -754,16 +755,21 @@ components:
           properties: {to: {type: string}, by: {type: string}, done: {type: integer}, total: {type: integer}}
         desired: {type: integer, description: Instances that should run}
         ready: {type: integer}
+        serving: {type: [integer, "null"], description: Instances that serve; null for a job}
         conditions: {$ref: "#/components/schemas/Counts", description: "Instances by Condition, without zeros"}
         versions: {$ref: "#/components/schemas/Counts", description: Instances by version}
         host_count: {type: integer}
         cells:
           type: array
-          description: One per instance, by index. If there are too many, ready instances are omitted first.
+          description: One per instance, by index. If there are too many, those that serve are omitted first.
           items:
             type: object
             required: [index, host, condition]
-            properties: {index: {type: integer}, host: {type: string}, condition: {$ref: "#/components/schemas/Condition"}}
+            properties:
+              index: {type: integer}
+              host: {type: string}
+              condition: {$ref: "#/components/schemas/Condition"}
+              serving: {type: [boolean, "null"]}
         depends_on: {type: array, items: {type: string}}
         dependants: {type: array, items: {type: string}}
         backup:

@@ -4,6 +4,7 @@
 #include <span>
 #include <tuple>
 
+#include "ops/plan/serving.h"
 #include "ops/queries/status_feed.h"
 #include "serve/core/replica_sets.h"
 
@@ -68,7 +69,9 @@ void findPlacedInstances(const ClusterSnapshot& snapshot, ServiceSummary& servic
     const auto begin = end;
     while (end != service.rows.cend() && end->index == index) ++end;
     if (const InstanceRow* row = representative({begin, end}, host, service.view->desired)) {
-      service.instances.push_back(*row);
+      // Until a rollout publishes the new generation, the old one serves for the instance.
+      service.instances.emplace_back(*row).serves =
+          std::any_of(begin, end, [](const InstanceRow& one) { return one.serves; });
       continue;
     }
     const auto known = snapshot.hosts.find(HostName(host));
@@ -143,11 +146,16 @@ ClusterSummary summarize(std::shared_ptr<const ClusterSnapshot> snapshot, WallTi
   for (auto& [name, service] : services) {
     sortRows(service.rows);
     if (service.view == nullptr) continue;
+    for (InstanceRow& row : service.rows)
+      row.serves = row.condition == Condition::kReady &&
+                   ops::serves(*row.status, row.host, service.view->endpoints.endpoints);
     findPlacedInstances(*snapshot, service);
     for (const InstanceRow& row : service.instances) {
+      service.is_job |= row.status != nullptr && row.status->job;
       if (service.isStoppedByOperator(row.index)) continue;
       ++service.desired;
       if (row.condition == Condition::kReady) ++service.ready;
+      if (row.serves) ++service.serving;
     }
     service.replica_set = summarizeReplicaSet(*snapshot, service, now);
     service.health = healthOf(service, isInterrupted(*snapshot, name), now);

@@ -46,6 +46,7 @@ struct InstanceRow {
   std::string_view host;
   const protocol::InstanceStatus* status = nullptr;  // null: it is placed, but not reported
   Condition condition = Condition::kMissing;
+  bool serves = false;  // see ops/plan/serving.h
 
   // Its shim restarts it again and again, and it has not been stable since.
   bool keepsCrashing(WallTime now) const;
@@ -66,6 +67,8 @@ struct ServiceSummary {
   std::vector<InstanceRow> instances;
   int desired = 0;  // placed, and not stopped by an operator
   int ready = 0;    // of the desired ones
+  int serving = 0;  // the same
+  bool is_job = false;
   ServiceHealth health = ServiceHealth::kUndeployed;
   std::optional<ReplicaSetSummary> replica_set;
 

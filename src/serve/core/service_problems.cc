@@ -172,15 +172,29 @@ class ServiceProblems {
     });
   }
 
+  // If the same release serves on other hosts and not on this one, the host may be the cause.
+  ops::Remedies adviseOnFailure(const InstanceRow& row) const {
+    const auto serves_elsewhere = [&](const InstanceRow& one) {
+      return one.serves && one.host != row.host && one.status->version == row.status->version;
+    };
+    const Manifest* manifest = facts().manifest;
+    const bool suspects_host = manifest != nullptr && manifest->place.count &&
+                               !manifest->stateful && !manifest->isGuest() &&
+                               std::ranges::any_of(service_.instances, serves_elsewhere);
+    return suspects_host
+               ? ops::forFailureOnHost(facts(), row.index, HostName(std::string(row.host)))
+               : ops::forFailure(facts(), row.index);
+  }
+
   // While another instance serves, a short lapse is routine, as when a cache is reloaded.
   void addLapse(const InstanceRow& row) {
     const protocol::FailingCheck& check = *row.status->failing_check;
-    const bool none_serves = std::ranges::none_of(service_.instances, [](const InstanceRow& one) {
-      return one.condition == Condition::kReady && !one.status->hasLapsed();
-    });
+    const bool none_serves = service_.serving == 0;
+    const bool is_shared = service_.desired > 1 && none_serves;
     found_.push_back({ProblemKind::kInstance, none_serves,
                       "fails its readiness check: " + check.answer, std::string(row.host),
-                      name_.str(), row.index, check.since, ops::forFailure(facts(), row.index)});
+                      name_.str(), row.index, check.since,
+                      is_shared ? ops::forSharedLapse(facts(), row.index) : adviseOnFailure(row)});
     if (!none_serves && summary_.now - check.since < kLongestPlannedOutage)
       found_.back().alert.reset();
   }
@@ -204,8 +218,7 @@ class ServiceProblems {
           std::nullopt, {stepOf(Remedy::kFinishRetire, name_.str())});
     } else if (row.keepsCrashing(summary_.now)) {
       add(ProblemKind::kCrashing, crashText(*status), status->crashes->since,
-          areAllCrashing() ? ops::forCommonFailure(facts(), row.index)
-                           : ops::forFailure(facts(), row.index));
+          areAllCrashing() ? ops::forCommonFailure(facts(), row.index) : adviseOnFailure(row));
       found_.back().critical =
           service_.desired == 1 || status->crash_loop;  // also between its crashes
     } else if (!trouble.empty() && status == nullptr) {
@@ -213,8 +226,7 @@ class ServiceProblems {
           ops::forMissingInstance(facts(), row.index));
     } else if (!trouble.empty()) {
       add(ProblemKind::kInstance, trouble, status->since,
-          status->waits ? std::vector{stepOf(Remedy::kConfirmInstance)}
-                        : ops::forFailure(facts(), row.index));
+          status->waits ? std::vector{stepOf(Remedy::kConfirmInstance)} : adviseOnFailure(row));
     } else if (status != nullptr && status->failsRepeatedCheck()) {
       return addLapse(row);
     } else if (status != nullptr && !status->missing_disk.empty()) {

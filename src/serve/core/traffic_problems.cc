@@ -48,25 +48,14 @@ class TrafficProblems {
     problem.next = {readLogs(problem.index)};
   }
 
-  // Null unless the instance is ready, and published as that.
-  const InstanceRow* servingAt(const Endpoint& endpoint) const {
-    const auto row = std::ranges::lower_bound(service_.instances, endpoint.instance.index, {},
-                                              &InstanceRow::index);
-    const bool serves = endpoint.state == EndpointState::kReady &&
-                        row != service_.instances.end() && row->index == endpoint.instance.index &&
-                        row->condition == Condition::kReady;
-    return serves ? &*row : nullptr;
-  }
-
   // The proxy's last reading may be older than an instance that has just started.
   void addDeadRoutes(const ops::DeadRoutes& dead) {
     // `serve.route` leads nowhere until there are masters.
     if (name_.str() == kIngressService && cluster_.master.leader.empty() &&
         !cluster_.services.contains(ServiceName(kMasterService)))
       return;
-    if (std::ranges::none_of(service_.view->endpoints.endpoints, [&](const Endpoint& one) {
-          const InstanceRow* row = servingAt(one);
-          return row != nullptr && summary_.now - row->status->since >= ops::kRouteDeadAfter;
+    if (std::ranges::none_of(service_.instances, [&](const InstanceRow& row) {
+          return row.serves && summary_.now - row.status->since >= ops::kRouteDeadAfter;
         }))
       return;
     found_.push_back(
@@ -88,8 +77,10 @@ class TrafficProblems {
         return ops::serverAddress(one.address, port.second) == outlier.address;
       });
     });
-    if (endpoint == endpoints.end() || servingAt(*endpoint) == nullptr) return;
+    if (endpoint == endpoints.end()) return;
     const std::optional<int> index = endpoint->instance.index;
+    const auto row = std::ranges::find(service_.instances, *index, &InstanceRow::index);
+    if (row == service_.instances.end() || !row->serves) return;
     if (std::ranges::count(found_, index, &ClusterProblem::index) > 0) return;  // by another port
     const ops::OpenChange open = ops::openChangeOf(desired());
     const bool is_canary = open.kind == ops::OpenKind::kCanary && open.isCanary(*index);

@@ -123,6 +123,12 @@ KeptRequest onSignal(const Parts& parts, const SignalRequest& request, const Res
   return std::make_shared<Heartbeat>(parts.host.loop, responder);
 }
 
+KeptRequest onRecheck(const Parts& parts, const RecheckRequest& request,
+                      const Responder& responder) {
+  parts.supervisor.recheck(request, answer<RecheckReply>(responder));
+  return std::make_shared<Heartbeat>(parts.host.loop, responder);
+}
+
 KeptRequest onReconfigure(const Parts& parts, const ReconfigureRequest& request,
                           const Responder& responder) {
   parts.supervisor.reconfigure(request, answer<Empty>(responder));
@@ -201,6 +207,7 @@ void addInstanceRequests(Router& router, const Parts& parts, Restores& restores)
   router.add(parts, onStop);
   addAfterRestore(router, parts, restores, onRestart);
   router.add(parts, onSignal);
+  router.add(parts, onRecheck);
   router.add(parts, onReconfigure);
   addAfterRestore(router, parts, restores, onForget);
   router.add(parts, onFence);

@@ -14,6 +14,7 @@
 #include "protocol/layer_files.h"
 #include "protocol/listeners.h"
 #include "protocol/log_files.h"
+#include "protocol/recheck.h"
 #include "protocol/stored_secrets.h"
 #include "protocol/visit.h"
 #include "shim/control/backup_requests.h"
@@ -172,13 +173,14 @@ Kept Ops::hello(const HelloRequest& request, const Responder& responder) {
   reply.boot_hook_problem = bootHookProblem(host_.root, host_.identity);
   reply.logout_risk = logoutRisk(findUserUnit(host_.identity.cluster), host_.identity.host);
   reply.features = supervisorFeatures();
-  reply.features.insert(
-      reply.features.end(),
-      {kWatchFeature, kRunFeature, kSecretsFeature, kDataCopyFeature, kHandoverFeature,
-       kCompressedCopyFeature, kNamesPatchFeature, kLogSearchFeature, kRunInputFeature,
-       kJobRunFeature, kIngressFeature, kStorageFeature, kRecordsFeature, kLayerFilesFeature,
-       kListenersFeature, kVisitFeature, kClientTracesFeature, kCrashReportsFeature,
-       kLogFilesFeature});
+  reply.features.insert(reply.features.end(),
+                        {kWatchFeature,      kRunFeature,          kSecretsFeature,
+                         kDataCopyFeature,   kHandoverFeature,     kCompressedCopyFeature,
+                         kNamesPatchFeature, kLogSearchFeature,    kRunInputFeature,
+                         kJobRunFeature,     kIngressFeature,      kStorageFeature,
+                         kRecordsFeature,    kLayerFilesFeature,   kListenersFeature,
+                         kVisitFeature,      kClientTracesFeature, kCrashReportsFeature,
+                         kLogFilesFeature,   kRecheckFeature});
   if (hasChosenIpv4(host_.root)) reply.features.emplace_back(kChoseIpv4Feature);
   reply.watched = monitor_.isWatched();
   reply.pid = ::getpid();

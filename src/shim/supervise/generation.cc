@@ -63,6 +63,12 @@ void Generation::addImpairments(protocol::InstanceStatus& status) const {
   if (status.isRestartDue()) status.note = describeTurn(spec_, status.restart_turn);
 }
 
+void Generation::recheck(Health::RecheckDone done) {
+  health_.recheck([this, done = std::move(done)](const protocol::RecheckReply& reply) {
+    done({reply.passes, redact(reply.answer, secrets_)});
+  });
+}
+
 void Generation::pause() {
   pause_ = Pause::kStopping;
   ready_before_pause_ = state_.since;

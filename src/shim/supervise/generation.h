@@ -63,6 +63,7 @@ class Generation {
 
   bool onlyRestores() const { return spec_.backup && spec_.backup->only_restores; }
   const protocol::MemberStatus* member() const { return health_.member(); }  // may be null
+  void recheck(Health::RecheckDone done);
   // Adds what its checks have found while its state is `ready`.
   void addImpairments(protocol::InstanceStatus& status) const;
   bool isStandby() const { return member() != nullptr && !member()->is_primary; }

@@ -48,6 +48,8 @@ void Health::run(HealthChecks checks) {
   probe_problem_.clear();
   readiness_.reset();
   repeated_.reset();
+  recheck_.reset();
+  answerRechecks({false, "its state has changed"});
   liveness_.reset();
   default_liveness_.reset();
   memory_.reset();
@@ -100,6 +102,27 @@ void Health::checkReadiness() {
   };
   readiness_ = std::make_unique<ReadinessProbe>(platform_.loop, std::move(*target), objection,
                                                 [this] { sink_(on::Healthy{lastAnswer()}); });
+}
+
+void Health::recheck(RecheckDone done) {
+  if (spec_.ready.kind == ProbeKind::kNone || spec_.ready.kind == ProbeKind::kNotify)
+    return done({});
+  if (checks_ == HealthChecks::kNone || checks_ == HealthChecks::kReadiness)
+    return done({false, "it is not ready"});
+  rechecks_.push_back(std::move(done));
+  if (rechecks_.size() > 1) return;
+  auto target = targetOf(tree_.readinessProbe(spec_.ready));
+  if (!target) return answerRechecks({true, target.error().message});
+  recheck_.reset();
+  recheck_target_ = std::move(*target);
+  recheck_ = ProbeAttempt::begin(platform_.loop, recheck_target_,
+                                 [this](Verdict verdict, std::string answer) {
+                                   answerRechecks({verdict != Verdict::kBad, std::move(answer)});
+                                 });
+}
+
+void Health::answerRechecks(const protocol::RecheckReply& reply) {
+  for (const RecheckDone& done : std::exchange(rechecks_, {})) done(reply);
 }
 
 void Health::repeatReadiness() {

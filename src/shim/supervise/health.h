@@ -4,6 +4,7 @@
 #include <map>
 #include <memory>
 
+#include "protocol/recheck.h"
 #include "shim/supervise/default_liveness.h"
 #include "shim/supervise/member_watch.h"
 #include "shim/supervise/memory_watch.h"
@@ -23,6 +24,9 @@ class Health {
   // Starts the checks again if the spec was rendered for another address of the host.
   void followAddress();
   void onNotification(const std::map<std::string, std::string>& message);
+  // Runs the readiness check once. `done` is called once, also if the process ends meanwhile.
+  using RecheckDone = std::function<void(const protocol::RecheckReply&)>;
+  void recheck(RecheckDone done);
   // What the readiness probe last saw.
   std::string lastAnswer() const { return readiness_ ? readiness_->lastAnswer() : probe_problem_; }
   on::NotReady diagnose() const;
@@ -39,6 +43,7 @@ class Health {
   [[nodiscard]] Result<ProbeTarget> targetOf(const protocol::Probe& probe) const;
   void checkReadiness();
   void repeatReadiness();
+  void answerRechecks(const protocol::RecheckReply& reply);
   void checkLiveness();
   void checkMemory();
   void awaitTurn(uint64_t bytes);
@@ -57,6 +62,9 @@ class Health {
   std::string probe_problem_;  // why the readiness probe cannot run
   std::unique_ptr<ReadinessProbe> readiness_;
   std::unique_ptr<ReadinessWatch> repeated_;
+  std::vector<RecheckDone> rechecks_;  // share one attempt
+  ProbeTarget recheck_target_;
+  std::unique_ptr<ProbeAttempt> recheck_;
   std::unique_ptr<LivenessProbe> liveness_;
   std::unique_ptr<DefaultLiveness> default_liveness_;
   std::unique_ptr<MemoryWatch> memory_;

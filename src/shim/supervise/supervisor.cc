@@ -387,6 +387,14 @@ void Supervisor::signal(const protocol::SignalRequest& request, Done<protocol::E
   done(protocol::Empty{});
 }
 
+void Supervisor::recheck(const protocol::RecheckRequest& request,
+                         Done<protocol::RecheckReply> done) {
+  Generation* target = generations_->find({request.instance, request.generation});
+  if (target == nullptr)
+    return done(fail(Code::kNotFound, "{} does not run", instanceName(request.instance)));
+  target->recheck(std::move(done));
+}
+
 // The session identifies most senders, and is cheaper to read than the tag.
 Generation* Supervisor::generationOf(int pid) const {
   for (const auto detail : {Driver::Detail::kIdentity, Driver::Detail::kWithMarks}) {

@@ -52,6 +52,13 @@ class Contract:
         self.assertEqual((again["generation"], again["state"]), (1, "ready"))
         self.assertNotEqual(again["pid"], first["pid"])
 
+    def test_a_recheck_passes_only_a_ready_generation_that_exists(self):
+        self.generation(ready={"kind": "exec", "argv": ["/bin/true"]})
+        self.assertTrue(self.client.ask("recheck", instance=SVC, generation=1)["passes"])
+        self.assertEqual(self.refusal("recheck", instance=SVC, generation=2), "not-found")
+        self.client.ask("stop", instance=SVC, generation=0, hold=True, caller=CALLER)
+        self.assertFalse(self.client.ask("recheck", instance=SVC, generation=1)["passes"])
+
     def test_only_a_start_with_a_token_ends_a_handover(self):
         fenced = {**CALLER, "token": 7}
         self.generation()

@@ -1,6 +1,6 @@
 # The real operations on fake hosts, registers and time.
 add_library(ops_world STATIC commands.cc fake_connection.cc fake_host.cc fake_process.cc fake_release.cc
-                             election.cc fake_health.cc
+                             election.cc fake_health.cc neighbors.cc serving_sweep.cc
                              installed_masters.cc invariants.cc process.cc round.cc scenarios.cc world.cc)
 target_include_directories(ops_world PUBLIC ${PROJECT_SOURCE_DIR}/tests)
 target_link_libraries(ops_world PUBLIC layer_ops PRIVATE layer_shim)
@@ -13,8 +13,9 @@ if(NOT CLUSTERCTL_UNIT_ONLY)
   target_link_libraries(ops_sim PRIVATE ops_world)
   clusterctl_tune(ops_sim 1 UPPER)
   add_test(NAME ops_sweep COMMAND ops_sim sweep --sample)
+  add_test(NAME ops_serving COMMAND ops_sim serving --sample)
   add_test(NAME ops_mutants COMMAND ops_sim mutants)
-  set_tests_properties(ops_mutants PROPERTIES LABELS unit TIMEOUT 900)
+  set_tests_properties(ops_mutants ops_serving PROPERTIES LABELS unit TIMEOUT 900)
   # The limit is for --full, which runs the whole sweep beside other tests.
   set_tests_properties(ops_sweep PROPERTIES LABELS unit TIMEOUT 3600)
 endif()

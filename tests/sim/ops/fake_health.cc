@@ -11,6 +11,9 @@ bool FakeHost::checkHealth(FakeGeneration& generation, WallTime now) const {
   const Millis interval = spec.ready.interval.value_or(Millis(0));
   if (!generation.checks) generation.checks = {.next_at = generation.since + interval};
   FakeGeneration::Checks& checks = *generation.checks;
+  if (const auto& after = generation.program.lapses_after;
+      after && now >= generation.since + *after)
+    generation.unready_pid = generation.pid;
   if (spec.ready.interval && now >= checks.next_at) {
     checks.next_at = now + interval;
     if (generation.unready_pid == generation.pid)

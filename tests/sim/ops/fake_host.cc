@@ -16,6 +16,7 @@
 #include "protocol/host_room.h"
 #include "protocol/layer_files.h"
 #include "protocol/names_patch.h"
+#include "protocol/recheck.h"
 #include "protocol/releases.h"
 #include "protocol/runs.h"
 #include "protocol/staging.h"
@@ -41,7 +42,7 @@ class Handler {
                 RestartRequest, ReconfigureRequest, SignalRequest, ForgetRequest, FenceRequest,
                 PushRequest, SpecPutRequest, SpecGetRequest, HooksRequest, ViewsRequest,
                 SettingsRequest, StaleViewsRequest, PortsRequest, ReachRequest, SecretsPutRequest,
-                SecretsGetRequest, SecretsRemoveRequest, NatRequest>(op, json) ||
+                SecretsGetRequest, SecretsRemoveRequest, NatRequest, RecheckRequest>(op, json) ||
         (!host_.features.empty() &&
          tryEach<ReleasesRequest, ReleaseShowRequest, ReleaseReadRequest, ReleaseRemoveRequest,
                  OfferRequest, UnstagedRequest, DataInfoRequest, DataReadRequest, DataWriteRequest,
@@ -112,7 +113,8 @@ class Handler {
   }
 
   int end(const InstanceRef& ref, FakeGeneration& generation) {
-    if (generation.ready()) answer_.ended.push_back({ref, generation.ports});
+    if (generation.ready())
+      answer_.ended.push_back({ref, generation.ports, generation.unready_pid != generation.pid});
     return host_.stop(generation, now_) ? 1 : 0;
   }
 
@@ -265,6 +267,8 @@ class Handler {
 
   Result<Empty> serve(const ReconfigureRequest& request) {
     CCTL_CHECK(rewrite(request));
+    if (request.signal != 0)
+      reload(host_.instances.at(request.instance).generations.at(request.generation));
     return Empty{};
   }
 
@@ -275,7 +279,26 @@ class Handler {
       return fail(Code::kFailed, "{}/{} does not run", request.instance.service,
                   request.instance.index);
     if (request.signal == SIGKILL) host_.killProcess(current->second, now_);
+    if (request.reload) reload(current->second);
     return Empty{};
+  }
+
+  void reload(FakeGeneration& generation) const {
+    if (generation.pid == 0) return;
+    const OnReload reaction = programs_(*generation.spec, host_.name).on_reload;
+    if (reaction == OnReload::kEnds) host_.killProcess(generation, now_);
+    if (reaction == OnReload::kFailsCheck) generation.unready_pid = generation.pid;
+  }
+
+  Result<RecheckReply> serve(const RecheckRequest& request) const {
+    const auto instance = host_.instances.find(request.instance);
+    if (instance == host_.instances.end() ||
+        !instance->second.generations.contains(request.generation))
+      return fail(Code::kNotFound, "{}/{} does not run", request.instance.service,
+                  request.instance.index);
+    const FakeGeneration& generation = instance->second.generations.at(request.generation);
+    if (!generation.ready()) return RecheckReply{false, "it is not ready"};
+    return generation.unready_pid == generation.pid ? RecheckReply{false, "503"} : RecheckReply{};
   }
 
   Result<Empty> serve(const FenceRequest& request) {
@@ -796,8 +819,9 @@ std::string Answer::frames(uint32_t id) const {
 
 std::vector<std::string> currentFeatures() {
   std::vector<std::string> features = supervisorFeatures();
-  features.insert(features.end(), {kWatchFeature, kSecretsFeature, kDataCopyFeature,
-                                   kHandoverFeature, kNamesPatchFeature, kLayerFilesFeature});
+  features.insert(features.end(),
+                  {kWatchFeature, kSecretsFeature, kDataCopyFeature, kHandoverFeature,
+                   kNamesPatchFeature, kLayerFilesFeature, kRecheckFeature});
   return features;
 }
 

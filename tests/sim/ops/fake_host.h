@@ -33,6 +33,8 @@ enum class Behavior {
   kNeverReady,    // runs, but fails its health check
 };
 
+enum class OnReload { kGoesOn, kEnds, kFailsCheck };
+
 // What one process of a service does.
 struct Program {
   Program(Behavior what = Behavior::kServes) : behavior(what) {}
@@ -42,6 +44,9 @@ struct Program {
   std::optional<Millis> lifetime;  // it exits by itself this long after it became ready
   int exit_status = 3;
   std::string last_line;  // of its output
+  std::optional<Millis>
+      lapses_after;  // it fails its readiness check from this long after its first
+  OnReload on_reload = OnReload::kGoesOn;
 };
 using Programs = std::function<Program(const protocol::GenerationSpec&, const std::string& host)>;
 
@@ -95,6 +100,7 @@ struct FakeInstance {
 struct EndedProcess {
   protocol::InstanceRef ref;
   std::map<std::string, int> ports;
+  bool worked = false;  // it passed its readiness check
 };
 
 struct Answer {
@@ -180,6 +186,7 @@ struct FakeHost {
   bool cut = false;
   bool frozen = false;  // its shim answers nothing
   bool disk_full = false;
+  bool bad_disk = false;  // every program crashes at its start
   bool shim_runs = true;
   bool shim_can_start = true;
   bool proxy_stuck = false;  // its views keep showing the previous endpoints

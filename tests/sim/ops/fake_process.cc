@@ -89,6 +89,7 @@ void launch(FakeHost& host, FakeGeneration& generation, WallTime now, const Prog
   generation.program = programs(*generation.spec, host.name);
   if (host.refused_by_primary.contains(generation.spec->service))
     generation.program = Behavior::kNeverReady;
+  if (host.bad_disk) generation.program = Behavior::kCrashes;
   generation.launched = generation.spec;
   sendEvents(host, generation, now,
              {on::Prepared{}, on::Spawned{{.pid = host.next_pid++, .started = now}}});

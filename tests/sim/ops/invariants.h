@@ -20,6 +20,10 @@ Violations checkNotPublished(const World& world, const std::string& host, const 
 Violations checkAvailability(const World& world, const std::string& service, size_t most,
                              const std::set<std::string>& excused);
 
+// A command ends no process that works unless `least` others of the service do. This reads only the
+// fake processes: neither endpoints nor what the hosts report.
+Violations checkOthersWork(const World& world, const EndedProcess& ended, size_t least);
+
 // No process runs on a replaced copy of shared data: one that a restore or an import has set aside,
 // or one whose owner runs on another host. Guests have stopped before their owner stops for a
 // change of its data, and none runs a version that a restore has replaced.

@@ -1,6 +1,7 @@
 // The simulator of whole operations.
 //
 //   ops_sim sweep [OPTION...]   every scenario, with every fault at every effect
+//   ops_sim serving [OPTION...] the same for the loss of a replica; see serving_sweep.h
 //   ops_sim mutants             checks that the sweep catches each deliberately wrong rule
 //   ops_sim shim                a fake shim: one JSON request a line in, its answer as a line out
 //
@@ -13,6 +14,7 @@
 #include <nlohmann/json.hpp>
 
 #include "sim/ops/round.h"
+#include "sim/ops/serving_sweep.h"
 
 namespace cctl::opsim {
 namespace {
@@ -25,6 +27,7 @@ struct SweepOptions {
   bool trace = false;
   bool brief = false;
   bool sample = false;
+  bool is_serving = false;
 };
 
 struct Totals {
@@ -50,7 +53,7 @@ void eachRound(const std::vector<Scenario>& all, const SweepOptions& options,
     const bool wants_clean = options.fault.empty() || options.fault == "none";
     if (wants_clean && !visit(clean, name + " --fault none")) return;
     size_t turn = 0;
-    for (const Fault& fault : faults()) {
+    for (const Fault& fault : options.is_serving ? servingFaults() : faults()) {
       if (!options.fault.empty() && fault.name != options.fault) continue;
       const size_t step =
           options.sample && fault.name != "kill" && fault.name != "interrupt" ? 4 : 1;
@@ -66,17 +69,19 @@ void eachRound(const std::vector<Scenario>& all, const SweepOptions& options,
 int sweep(const SweepOptions& options) {
   constexpr size_t kMostTraces = 3;
   Totals totals;
-  eachRound(scenarios(), options, [&](const Round& round, const std::string& name) {
-    ++totals.rounds;
-    totals.operations += round.operations;
-    const bool failed = !round.violations.empty();
-    totals.failed += failed ? 1 : 0;
-    if (failed || options.trace) std::cout << (failed ? "FAILED: " : "ok: ") << name << "\n";
-    for (const std::string& one : round.violations) std::cout << "  ! " << one << "\n";
-    if (options.trace || (failed && !options.brief && totals.failed <= kMostTraces))
-      std::cout << round.trace;
-    return true;
-  });
+  eachRound(options.is_serving ? servingScenarios() : scenarios(), options,
+            [&](const Round& round, const std::string& name) {
+              ++totals.rounds;
+              totals.operations += round.operations;
+              const bool failed = !round.violations.empty();
+              totals.failed += failed ? 1 : 0;
+              if (failed || options.trace)
+                std::cout << (failed ? "FAILED: " : "ok: ") << name << "\n";
+              for (const std::string& one : round.violations) std::cout << "  ! " << one << "\n";
+              if (options.trace || (failed && !options.brief && totals.failed <= kMostTraces))
+                std::cout << round.trace;
+              return true;
+            });
   const double seconds = static_cast<double>(std::clock()) / CLOCKS_PER_SEC;
   std::cout << fmt::format(
       "{} rounds, {} wrong; {} operations in {:.1f} CPU seconds, {:.0f} a second\n", totals.rounds,
@@ -91,6 +96,7 @@ struct Mutant {
   std::string caught_as;  // part of the violation that must be reported
   std::function<bool(Json&)> tamper = {};
   std::function<void(Scenario&)> alter = {};
+  bool is_serving = false;
 };
 
 std::function<bool(Json&)> dropping(const std::string& op) {
@@ -120,7 +126,13 @@ std::vector<Mutant> mutants() {
   const auto keep_guests = [](const Json& request) {
     return request["op"] != "stop" || request["instance"]["service"] != "shop-jobs";
   };
+  const auto ignore_peers = [](Scenario& scenario) {
+    scenario.command = allowingDegraded(scenario.command);
+  };
   return {
+      {"stop the last replica", "deploy-9100", "0 others worked", {}, ignore_peers, true},
+      {"undo the last replica", "undo-9100", "0 others worked", {}, ignore_peers, true},
+      {"ignore the minimum", "minimum-restart-auto", "1 others worked", {}, ignore_peers, true},
       {"restore under running guests", "guests-restore", "on a replaced copy", keep_guests,
        ignore_guests},
       {"move away from running guests", "guests-leave", "on a replaced copy", keep_guests,
@@ -141,12 +153,14 @@ std::vector<Mutant> mutants() {
 int catchMutants() {
   int missed = 0;
   const std::vector<Scenario> correct = scenarios();
+  const std::vector<Scenario> serving = servingScenarios();
   for (const Mutant& mutant : mutants()) {
-    std::vector<Scenario> all = correct;
+    std::vector<Scenario> all = mutant.is_serving ? serving : correct;
     for (Scenario& one : all)
       if (mutant.alter && one.name == mutant.scenario) mutant.alter(one);
     SweepOptions options;
     options.scenario = mutant.scenario;
+    options.is_serving = mutant.is_serving;
     options.round.tamper = mutant.tamper;
     std::string caught;
     eachRound(all, options, [&](const Round& round, const std::string& name) {
@@ -176,6 +190,7 @@ int serveShim() {
 
 std::optional<SweepOptions> parseOptions(const std::vector<std::string>& words) {
   SweepOptions options;
+  options.is_serving = !words.empty() && words.front() == "serving";
   for (size_t i = 1; i < words.size(); ++i) {
     const std::string& word = words[i];
     if (word == "--trace")
@@ -205,7 +220,7 @@ std::optional<SweepOptions> parseOptions(const std::vector<std::string>& words) 
 int simulate(const std::vector<std::string>& words) {
   const std::string mode = words.empty() ? "" : words.front();
   const std::optional<SweepOptions> options = parseOptions(words);
-  if (options && mode == "sweep") return sweep(*options);
+  if (options && (mode == "sweep" || mode == "serving")) return sweep(*options);
   if (options && mode == "mutants") return catchMutants();
   if (options && mode == "shim") return serveShim();
   std::cerr << "usage: see the top of tests/sim/ops/main.cc\n";

@@ -8,6 +8,7 @@
 #include "sim/ops/election.h"
 #include "sim/ops/fake_connection.h"
 #include "sim/ops/invariants.h"
+#include "sim/ops/neighbors.h"
 #include "sim/ops/sim_runtime.h"
 
 namespace cctl::opsim {
@@ -109,6 +110,7 @@ class SimProcess final : public OpenProcess, public ops::EventSink {
   FakeHost& afflict(int host) override {
     log(fmt::format("fault on host{}", host));
     afflicted_.insert(world_.host(host).name);
+    has_new_fault_ = true;
     return world_.host(host);
   }
 
@@ -293,6 +295,7 @@ class SimProcess final : public OpenProcess, public ops::EventSink {
     if (effect.op == "write" && written_.insert(effect.subject).second) countRoundTrip("promise");
     if (effect.op == protocol::opOf<protocol::PushRequest>()) countRoundTrip("files");
     countRoundTrip(effect.op + " " + effect.subject);
+    if (!runtime_.in_background) has_new_fault_ = false;
     if (options_.before_effect && !runtime_.dead && !runtime_.in_background)
       options_.before_effect(*this, effect);
     if (runtime_.dead) return fail(Code::kCancelled, "killed");
@@ -336,6 +339,7 @@ class SimProcess final : public OpenProcess, public ops::EventSink {
     if (dropped) return fakedAnswer(op);
     if (op == protocol::opOf<protocol::LeaderQuestion>())
       return askLeader(to.host, protocol::decode<protocol::LeaderQuestion>(request).value());
+    if (auto probed = probeNeighbor(world_, to.host, request)) return *probed;
     electPrimaries(world_);
     Answer answer = to.host.handle(request, world_.wall(), world_.programs);
     if (changes)
@@ -412,6 +416,10 @@ class SimProcess final : public OpenProcess, public ops::EventSink {
     if (const auto most = options_.most_down.find(service);
         most != options_.most_down.end() && !answer.ended.empty())
       report(checkAvailability(world_, service, most->second, afflicted_));
+    const auto least = options_.least_working.find(service);
+    if (least == options_.least_working.end() || has_new_fault_) return;
+    for (const EndedProcess& ended : answer.ended)
+      report(checkOthersWork(world_, ended, least->second));
   }
 
   World& world_;
@@ -429,6 +437,7 @@ class SimProcess final : public OpenProcess, public ops::EventSink {
   std::set<HostName> reported_;
   std::set<std::string> afflicted_;
   std::set<std::string> superseded_;  // locks that another process took while this one was paused
+  bool has_new_fault_ = false;        // it came with the current effect
   bool loses_reply_ = false;
   bool in_batch_ = false;
   std::set<std::string> written_;

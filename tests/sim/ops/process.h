@@ -31,6 +31,9 @@ struct RunOptions {
   std::shared_ptr<const Inventory> inventory = {};  // null: that of the world
   // For a command in a master: its newest inventory, which must outlive the run. May return null.
   std::function<const Inventory*()> newest_inventory = {};
+  // Per service, the fewest processes that must work when one is stopped. A fault that comes just
+  // before that request is excused, because no command could have seen it.
+  std::map<std::string, size_t> least_working = {};
   bool by_colleague = false;  // all other commands are by one person
   std::string pipeline{};     // if set, the command is a job of it, on a new runner
 };

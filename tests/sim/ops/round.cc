@@ -14,6 +14,7 @@ class RoundRunner {
     world_.heal();
     add("after the faults", checkDataIsCurrent(world_));
     world_.now += ops::kLeaseDuration + Millis(1'000);
+    if (fault != nullptr && fault->end) fault->end(world_);
     // Either way must work: `sync` first, or the same command at once.
     if (seed_ / 2 % 2 == 0) {
       expectDone(sync());
@@ -30,6 +31,7 @@ class RoundRunner {
  private:
   Outcome faulted(const Fault* fault, size_t at) {
     RunOptions options{seed_, {}, {}, options_.tamper, scenario_.most_down};
+    options.least_working = scenario_.least_working;
     options.before_effect = [&](Process& process, const Effect& effect) {
       if (!effect.changes && !options_.every_request) return;
       if (++round_.effects == at && fault) fault->inject(process, scenario_, seed_);

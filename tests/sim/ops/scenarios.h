@@ -14,11 +14,13 @@ struct Scenario {
   std::map<std::string, size_t> most_down = {};
   // If set, `command` is meant to fail and roll back, and this one reaches the goal.
   std::optional<Command> repair = {};
+  std::map<std::string, size_t> least_working = {};  // see RunOptions
 };
 
 struct Fault {
   std::string name;
   std::function<void(Process&, const Scenario&, uint64_t seed)> inject;
+  std::function<void(World&)> end = {};  // what World::heal() does not undo
 };
 
 std::vector<Scenario> scenarios();

@@ -129,7 +129,7 @@ void World::supervise() {
 void World::heal() {
   for (auto& [name, one] : hosts) {
     if (!one.powered) one.boot(wall(), programs);
-    one.cut = one.disk_full = one.proxy_stuck = false;
+    one.cut = one.disk_full = one.bad_disk = one.proxy_stuck = false;
     one.shim_runs = one.shim_can_start = true;
     one.latency = Millis(0);
   }

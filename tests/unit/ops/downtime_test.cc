@@ -1,6 +1,6 @@
-#include "ops/plan/downtime.h"
-
 #include <doctest/doctest.h>
+
+#include "ops/plan/availability.h"
 
 namespace cctl::ops {
 namespace {
@@ -9,15 +9,14 @@ TEST_CASE("downtime: only a moment without any running instance counts") {
   const OldGeneration first{{ServiceName("web"), 0}, HostName("host1"), 1};
   const OldGeneration second{{ServiceName("web"), 1}, HostName("host2"), 1};
   const auto causes = [](const std::vector<OldGeneration>& ready, std::vector<Step> steps) {
-    std::vector<ObservedInstance> observed;
-    for (const OldGeneration& one : ready) {
-      ObservedInstance& instance = observed.emplace_back();
-      instance.id = one.id;
-      instance.host = one.host;
-      instance.generation = one.generation;
-      instance.ready = true;
-    }
-    return hasDowntime(observed, {}, planOf(std::move(steps)));
+    const std::vector<InstanceId> ids = instancesOf(ready);
+    Plan plan;
+    for (Step& step : steps)
+      if (const auto* restart = std::get_if<RestartStep>(&step))
+        plan.waves.push_back({"", {step, PublishStep{instancesOf(restart->items)}}});
+    if (plan.waves.empty()) plan = planOf(std::move(steps));
+    const std::optional<Dip> dip = findDeepestDip(plan, {ids.begin(), ids.end()});
+    return dip && dip->left.empty();
   };
   const StartStep start{{first.place()}};
   CHECK(causes({first}, {StopStep{{first}}, start}));
@@ -26,9 +25,8 @@ TEST_CASE("downtime: only a moment without any running instance counts") {
   CHECK_FALSE(causes({first, second}, {RestartStep{{first}}, RestartStep{{second}}}));
   CHECK(causes({first, second}, {HoldStep{{first.place(), second.place()}}}));
   CHECK_FALSE(causes({}, {StopStep{{first}}, start}));
-  const Plan stop = planOf({HoldStep{{first.place()}}});
-  CHECK(hasDowntime({}, {first.place()}, stop));
-  CHECK_FALSE(hasDowntime({}, {first.place(), second.place()}, stop));
+  CHECK(causes({first}, {HoldStep{{first.place()}}}));
+  CHECK_FALSE(causes({first, second}, {HoldStep{{first.place()}}}));
 }
 
 }  // namespace

@@ -1,6 +1,7 @@
 // The watch of an upgrade's first batch, for a service with a readiness check and no `observe`.
 #include <doctest/doctest.h>
 
+#include "model/plan/first_batch.h"
 #include "sim/ops/scenarios.h"
 
 namespace cctl::opsim {

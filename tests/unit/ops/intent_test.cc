@@ -76,11 +76,11 @@ TEST_CASE("intent: a dependent instance is withdrawn for its restart only while 
   const ReconfigureStep step{{first}, OnChange::kRestart};
   CHECK(stepsWithCounts(planReconfigure(web.snapshot, {}, step)) ==
         "withdraw:1 drain:1 reconfigure:1 publish:1 ");
-  CHECK(checkOthersServe(web.snapshot, OnChange::kRestart, {first}, {}));
+  CHECK(checkOthersServe(web.snapshot, {}, OnChange::kRestart, {first}, {}));
   web.snapshot.hosts.at(HostName("host1")).instances.front().state =
       protocol::InstanceState::kFailed;
   CHECK(stepsWithCounts(planReconfigure(web.snapshot, {}, step)) == "reconfigure:1 publish:1 ");
-  CHECK(!checkOthersServe(web.snapshot, OnChange::kRestart, {first}, {}));
+  CHECK(!checkOthersServe(web.snapshot, {}, OnChange::kRestart, {first}, {}));
 }
 
 }  // namespace

@@ -51,6 +51,7 @@ class FakeCluster final : public serve::ClusterAccess, private registry::Registe
       status.index = index;
       status.generation = 1;
       status.version = "1.0.0";
+      status.ports = {{"admin", 9}, {"main", 21000}};
       status.state = protocol::InstanceState::kReady;
       status.current = status.wanted = true;
       model_.updateHost(host, [&](serve::HostView& known) { known.instances.push_back(status); });

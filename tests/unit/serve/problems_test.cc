@@ -67,6 +67,27 @@ TEST_CASE_FIXTURE(ThreeInstances, "no primary, two, and a lapsed standby are pro
   CHECK(problems().find("!primary//web/") != std::string::npos);
 }
 
+TEST_CASE_FIXTURE(ThreeInstances,
+                  "advice offers another host for one lapse, and doubts all three") {
+  const auto lapse = [&](const char* host) {
+    cluster.model().updateHost(HostName(host), [](HostView& view) {
+      view.instances.front().failing_check = {protocol::FailingCheck::kFailuresOfLapse, "503"};
+    });
+  };
+  Manifest manifest;
+  manifest.place.count = 3;
+  cluster.model().setManifest(ServiceName("web"), std::make_shared<Manifest>(manifest));
+  lapse("host1");
+  CHECK(std::ranges::count(first().next, "clusterctl migrate web/0 --from host1",
+                           &NextStep::command) == 1);
+  lapse("host2");
+  lapse("host3");
+  for (const NextStep& step : first().next) {
+    CHECK(step.command.find("migrate") == std::string::npos);
+    CHECK((step.command.find("restart") == std::string::npos) == step.do_first.empty());
+  }
+}
+
 TEST_CASE_FIXTURE(ThreeInstances, "a problem lasts only as long as its cause") {
   CHECK(problems().empty());
   cluster.setState("web", 0, protocol::InstanceState::kBackoff);

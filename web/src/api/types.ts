@@ -140,6 +140,8 @@ export interface Instance {
   address: string;
   version: string;
   condition: Condition;
+  /** Null for a job. */
+  serving: boolean | null;
   current?: boolean;
   pid: number | null;
   since: string;
@@ -158,6 +160,7 @@ export interface Cell {
   index: number;
   host: string;
   condition: Condition;
+  serving: boolean | null;
 }
 
 export interface Service {
@@ -169,6 +172,7 @@ export interface Service {
   rollout: { to: string; by: string; done: number; total: number } | null;
   desired: number;
   ready: number;
+  serving: number | null;
   conditions: Counts<Condition>;
   versions: Counts<string>;
   host_count: number;

@@ -8,7 +8,7 @@ import { useOffset } from "../lib/route";
 import { Pager } from "./controls";
 import { Card, Empty, Loaded } from "./layout";
 import { LastProof } from "./proof";
-import { Status } from "./status";
+import { Status, statusOf } from "./status";
 import { Age, HostLink, LastOutputLink, SubjectLink } from "./values";
 
 const PAGE_SIZE = 50;
@@ -38,7 +38,7 @@ function InstanceRow({ instance, showHost, showBackup }: RowProps) {
   return (
     <tr>
       <th scope="row"><SubjectLink of={instance} /></th>
-      <td><Status of={condition} />{instance.role && <span class="muted"> {instance.role}</span>}</td>
+      <td><Status of={statusOf(instance)} />{instance.role && <span class="muted"> {instance.role}</span>}</td>
       {showHost && <td><HostLink host={instance.host} /></td>}
       <td>{instance.version}</td>
       {showBackup && (

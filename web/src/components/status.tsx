@@ -1,18 +1,18 @@
 // Every status has a color, a shape and a word, so that color never carries the meaning alone.
-import type { Condition, HostState, ServiceHealth, Severity } from "../api/types";
+import type { Cell, Condition, HostState, ServiceHealth, Severity } from "../api/types";
 import { label } from "../lib/format";
 import { Icon } from "./icon";
 
 export type Tone = "good" | "bad" | "warn" | "busy" | "idle" | "unknown" | "info" | "change";
 type Outcome = "done" | "rolled-back" | "partial" | "interrupted";
-export type StatusName = Condition | HostState | ServiceHealth | Severity | Outcome;
+export type StatusName = Condition | "not-serving" | HostState | ServiceHealth | Severity | Outcome;
 
 const TONES: Record<Tone, StatusName[]> = {
   good: ["ready", "healthy", "up", "done"],
   bad: ["failed", "down", "missing", "critical", "partial"],
   warn: [
     "unhealthy", "backoff", "degraded", "suspect", "shim-down", "sshd-down", "cut-off", "warning", "rolled-back",
-    "interrupted",
+    "interrupted", "not-serving",
   ],
   busy: ["starting", "stopping", "deploying", "connecting"],
   idle: ["stopped", "undeployed"],
@@ -23,8 +23,14 @@ const TONES: Record<Tone, StatusName[]> = {
 const LABELS: Partial<Record<StatusName, string>> = {
   backoff: "Restarting",
   undeployed: "Not deployed",
+  "not-serving": "Not serving",
   "sshd-down": "SSH down",
 };
+
+/** A ready instance does not serve while it is withdrawn, or fails its repeated readiness check. */
+export function statusOf({ condition, serving }: Pick<Cell, "condition" | "serving">): StatusName {
+  return condition === "ready" && serving === false ? "not-serving" : condition;
+}
 
 export function toneOf(status: StatusName): Tone {
   return (Object.keys(TONES) as Tone[]).find((tone) => TONES[tone].includes(status)) ?? "unknown";

@@ -9,7 +9,7 @@ import { LastBackup, portsText } from "../components/instances";
 import { Callout, Card, Empty, Fact, Facts, Loaded, PageHeader } from "../components/layout";
 import { Logs } from "../components/logs";
 import { ProblemsOf } from "../components/problems";
-import { Status, toneOf } from "../components/status";
+import { Status, statusOf, toneOf } from "../components/status";
 import { UsageCharts } from "../components/usage";
 import { Age, HostLink } from "../components/values";
 import { exitText } from "../lib/exits";
@@ -83,7 +83,7 @@ export function InstancePage({ service, index }: { service: string; index: numbe
   return (
     <>
       <PageHeader title={`${service}/${index}`} parents={parents}
-        badges={instance && <Status of={instance.condition} pill />}>
+        badges={instance && <Status of={statusOf(instance)} pill />}>
         {instance && <ActionButton action={migrate(service, index)} />}
         {instance && instance.condition !== "stopped" && <ActionButton action={stop(service, index)} />}
         {instance && (

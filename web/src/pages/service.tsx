@@ -185,7 +185,9 @@ export function ServicePage({ name }: { name: string }) {
             {service.rollout && <Rollout from={service.version} rollout={service.rollout} />}
             <FailedDeploy history={history.data} />
             <Facts>
-              <Fact name="Ready">{integer(service.ready)} of {integer(service.desired)}</Fact>
+              <Fact name={service.serving === null ? "Ready" : "Serving"}>
+                {integer(service.serving ?? service.ready)} of {integer(service.desired)}
+              </Fact>
               {service.application && <Fact name="Application">{service.application}</Fact>}
               <Fact name="Version">{service.version}</Fact>
               <Fact name="Last known good">{service.last_good}</Fact>

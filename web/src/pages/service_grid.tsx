@@ -8,7 +8,7 @@ import { useResource } from "../api/resource";
 import type { Cell, Condition, Host, Page, Service } from "../api/types";
 import { Pager, Search } from "../components/controls";
 import { Card, Empty, Loaded } from "../components/layout";
-import { Mark, Status, statusLabel, toneOf } from "../components/status";
+import { Mark, Status, statusLabel, statusOf, toneOf } from "../components/status";
 import { integer, plural } from "../lib/format";
 import { href, useOffset, useParameter } from "../lib/route";
 import { Store, useStore } from "../lib/store";
@@ -20,7 +20,7 @@ const MAX_HOST_COLUMNS = 12;
 const MAX_CELLS = 18;
 const MAX_CELLS_ON_PHONE = 4;
 const LEGEND: [Condition, string][] = [
-  ["ready", "Ready"], ["starting", "Starting or stopping"], ["unhealthy", "Unhealthy or restarting"],
+  ["ready", "Ready"], ["starting", "Starting or stopping"], ["unhealthy", "Not serving or restarting"],
   ["failed", "Failed or missing"], ["stopped", "Stopped"], ["unknown", "Unknown"],
 ];
 
@@ -31,7 +31,9 @@ phoneWidth.addEventListener("change", () => onPhone.set(phoneWidth.matches));
 function Cells({ service, cells }: { service: string; cells: Cell[] }) {
   return (
     <span class="cells">
-      {cells.map(({ index, host, condition }) => {
+      {cells.map((cell) => {
+        const { index, host } = cell;
+        const condition = statusOf(cell);
         const name = `${service}/${index} on ${host}: ${statusLabel(condition)}`;
         // Thousands of tab stops would trap a keyboard user, who reaches instances on the service's page.
         return (
@@ -78,7 +80,7 @@ function ServiceRow({ service, layout: { columns, facts, phone } }: { service: S
         {!phone && <SiteLinks service={service} />}
       </th>
       <td><Status of={service.health} /></td>
-      <td class="number">{service.ready}<span class="muted">/{service.desired}</span></td>
+      <td class="number">{service.serving ?? service.ready}<span class="muted">/{service.desired}</span></td>
       <td class="optional">{service.version}{rollout && ` → ${rollout.to}`}</td>
       {facts.map((fact) => <td key={fact.name}>{fact.appliesTo(service) && <fact.Value service={service} />}</td>)}
       {columns.map(({ host }) => (
@@ -167,7 +169,7 @@ export function ServiceGrid({ hostCount }: { hostCount: number }) {
                   <tr>
                     <th>Service</th>
                     <th>Health</th>
-                    <th class="number">Ready</th>
+                    <th class="number">Serving</th>
                     <th class="optional">Version</th>
                     {facts.map(({ name }) => <th key={name}>{name}</th>)}
                     {columns.map((host) => <HostHeading key={host.host} host={host} />)}

@@ -17,4 +17,4 @@ env:
 health:
   ready: {http: "client:/health"}
   start_timeout: 2m
-upgrade: {batch: 1}
+upgrade: {min_serving: 2}

@@ -1,0 +1,68 @@
+#include "model/plan/first_batch.h"
+
+#include <algorithm>
+
+#include "base/append.h"
+#include "model/config/master_service.h"
+#include "model/config/unset_keys.h"
+
+namespace cctl {
+namespace {
+
+bool hasReadinessCheck(const Manifest& manifest) {
+  return !std::holds_alternative<NoProbe>(manifest.health.ready);
+}
+
+bool hasDefaultWatch(const Manifest& manifest) {
+  return !manifest.isJob() && !setsKey(manifest, "upgrade.observe");
+}
+
+// The instances that get a new process or a new config.
+std::vector<InstanceId> batchOf(const Wave& wave) {
+  const Plan part = planOf(wave.steps);
+  std::vector<InstanceId> ids = itemsOf<PublishStep>(part);
+  appendTo(ids, instancesOf(itemsOf<SignalStep>(part)));
+  for (const ObservedInstance& one : itemsOf<ReloadStep>(part))
+    if (!one.difference.backup_only) ids.push_back(one.id);
+  return ids;
+}
+
+}  // namespace
+
+void watchFirstBatch(const Manifest& manifest, const ServiceState& before, bool is_upgrade,
+                     Plan& plan) {
+  // The built-in services run no program of the user's, and a replica set has rules of its own.
+  if (!hasDefaultWatch(manifest) || manifest.isReplicaSet() ||
+      manifest.service.str() == kMasterService || manifest.service.str() == kIngressService)
+    return;
+  const auto is_batch = [](const Wave& wave) { return !batchOf(wave).empty(); };
+  for (auto wave = plan.waves.begin(); wave != plan.waves.end(); ++wave) {
+    const bool upgrades = is_upgrade && !itemsOf<StartStep>(planOf(wave->steps)).empty();
+    if (upgrades && !hasReadinessCheck(manifest)) return;  // see observeFirstBatch()
+    if (!upgrades && std::none_of(wave + 1, plan.waves.end(), is_batch)) return;
+    wave->watch = hasReadinessCheck(manifest) ? kFirstBatchWatch : kUncheckedObserve;
+    wave->watched = batchOf(*wave);
+    const size_t skipped = std::erase_if(wave->watched, [&](const InstanceId& id) {
+      return before.crashing.contains(id) || before.lapsed.contains(id);
+    });
+    if (!wave->watched.empty()) return;
+    wave->skips_watch = skipped > 0;
+  }
+}
+
+// Where the old instances have stopped first, clients do not wait for the observation.
+void observeFirstBatch(const Manifest& manifest, Plan& plan) {
+  if (!hasDefaultWatch(manifest) || hasReadinessCheck(manifest)) return;
+  for (Wave& wave : plan.waves) {
+    const std::vector<InstanceId> started = instancesOf(itemsOf<StartStep>(planOf(wave.steps)));
+    if (started.empty()) continue;
+    const ObserveStep observe{started, kUncheckedObserve};
+    if (std::holds_alternative<StartStep>(wave.steps.front()))
+      wave.steps[1] = observe;
+    else
+      wave.steps.emplace_back(observe);
+    return;
+  }
+}
+
+}  // namespace cctl

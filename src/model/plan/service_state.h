@@ -1,0 +1,19 @@
+// How the instances of a service were doing before a command changed any. A plan takes its order
+// from this, and a rollout is not blamed for what was wrong already.
+#pragma once
+
+#include <set>
+
+#include "model/core/names.h"
+
+namespace cctl {
+
+struct ServiceState {
+  std::set<InstanceId> serving{};  // see ops/plan/serving.h
+  std::set<InstanceId> lapsed{};   // have failed their latest repeated readiness check
+  // Are failing, or have not outlasted the watch of a first batch since their last crash.
+  std::set<InstanceId> crashing{};
+  std::set<InstanceId> crashed{};  // in the last ten minutes
+};
+
+}  // namespace cctl

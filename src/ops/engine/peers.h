@@ -1,0 +1,31 @@
+// Asks the hosts whether a service can spare instances now. ops/plan/availability.h has the rules.
+// An instance whose host does not answer counts as serving if another host can connect to it.
+#pragma once
+
+#include "ops/engine/execution.h"
+#include "ops/plan/availability.h"
+#include "ops/plan/intent.h"
+
+namespace cctl::ops {
+
+struct ObservedPeers {
+  Snapshot snapshot;
+  std::set<InstanceId> serving;
+};
+// All instances of the plan's service. It does not wait for hosts that the plan has given up.
+[[nodiscard]] Result<ObservedPeers> observePeers(const Execution& run, const Progress& progress);
+
+// Nullopt if `keeps` others serve, or if none of `leaving` could. It asks few hosts if all is well.
+[[nodiscard]] Result<std::optional<Shortfall>> askPeers(const Execution& run,
+                                                        const std::vector<InstanceId>& leaving,
+                                                        size_t keeps, const Progress& progress);
+
+enum class Patience {
+  kWaits,    // for instances that may return, up to `health.start_timeout`
+  kAssumes,  // that they will; for a preview
+};
+// Before any change: kRefused if the plan would leave fewer instances than `upgrade.min_serving`.
+[[nodiscard]] Result<void> requireMinServing(Operation& operation, const Planned& planned,
+                                             Patience patience);
+
+}  // namespace cctl::ops

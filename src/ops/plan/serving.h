@@ -1,0 +1,54 @@
+// Says whether an instance serves. Plans, rollouts, the master, `status`, the metrics and the
+// dashboard all ask here. Pure.
+//
+// An instance serves if it is published as ready, the generation behind that endpoint is ready, and
+// it has no lapse of its repeated readiness check. A job is never published, so it never serves.
+#pragma once
+
+#include <set>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "ops/plan/snapshot.h"
+
+namespace cctl::ops {
+
+// From the best to the worst.
+enum class Serving {
+  kServing,
+  kLapsed,   // it fails its repeated check, but still gets clients
+  kUnknown,  // it gets clients, but its host has not answered
+  kOut,
+};
+
+// `endpoint` is null if the instance has none. `report` is null if its host has not answered.
+Serving servingOf(const Endpoint* endpoint, const std::vector<protocol::InstanceStatus>* report);
+// For one generation on a host that has answered. `published` is sorted by index.
+bool serves(const protocol::InstanceStatus& status, std::string_view host,
+            const std::vector<Endpoint>& published);
+
+// An endpoint, and what its host says about it. The pointers lead into the snapshot.
+struct Replica {
+  const Endpoint* endpoint = nullptr;
+  const protocol::InstanceStatus* status = nullptr;  // null: its host has not reported it
+  Serving serving = Serving::kOut;
+
+  const InstanceId& id() const { return endpoint->instance; }
+  bool isReady() const;  // by its host, whether or not it gets clients
+  bool serves() const { return serving == Serving::kServing; }
+};
+// A host that the leader has found to be down serves nothing.
+std::vector<Replica> replicasOf(const Snapshot& snapshot);
+
+// With `least`, those that are at least as well.
+std::set<InstanceId> findServing(const Snapshot& snapshot, Serving least = Serving::kServing);
+size_t countServing(const Snapshot& snapshot, const std::vector<InstanceId>& except = {},
+                    Serving least = Serving::kServing);
+// The instances that are placed, and that no operator has stopped.
+size_t countWanted(const Snapshot& snapshot);
+
+// "api/2 on host3 fails its readiness check"
+std::string whyNotServing(const Snapshot& snapshot, const Placed& placed);
+
+}  // namespace cctl::ops
