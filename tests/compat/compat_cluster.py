@@ -6,13 +6,14 @@ import sys
 
 HERE = pathlib.Path(__file__).resolve().parent
 RELEASES = {"0.1.0": "a9c42f0", "0.2.0": "b30194d", "0.3.0": "99828b47", "0.4.0": "f26b3c12", "0.5.0": "6c073ff6",
-            "0.6.0": "b64c4ec8", "0.7.0": "864bae57", "0.8.0": "c5b2fbcb"}
+            "0.6.0": "b64c4ec8", "0.7.0": "864bae57", "0.8.0": "c5b2fbcb", "0.9.0": "e00e6c4a"}
 RECORDED = HERE / "0.1.0"  # also has the inputs that later recordings share
 sys.path.insert(0, str(HERE.parent / "e2e/support"))
 
 from harness import CLUSTERCTL, SERVER, Cluster, namespaces_permitted, wait_for  # noqa: E402
 
-__all__ = ["HERE", "IDLE", "RECORDED", "RELEASES", "SERVER", "CompatCluster", "namespaces_permitted", "wait_for"]
+__all__ = ["HERE", "IDLE", "RECORDED", "RELEASES", "SERVER", "CompatCluster", "is_at_least", "namespaces_permitted",
+           "wait_for"]
 
 CLUSTER_YAML = """\
 cluster: demo
@@ -23,6 +24,11 @@ hosts:
 """
 
 IDLE = "#!/bin/sh\necho started\nexec sleep 100000\n"
+
+
+def is_at_least(release, first):
+    """Compares by number, because 0.10.0 follows 0.9.0."""
+    return [int(part) for part in release.split(".")] >= [int(part) for part in first.split(".")]
 
 
 class CompatCluster(Cluster):

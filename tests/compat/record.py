@@ -11,7 +11,7 @@ import pathlib
 import etcd_data
 import stored_data
 import surface
-from compat_cluster import HERE, RELEASES, CompatCluster
+from compat_cluster import HERE, RELEASES, CompatCluster, is_at_least
 
 
 def record_surface(binary, release):
@@ -37,7 +37,7 @@ def main():
     if options.part == "surface":
         record_surface(binary, release)
     else:
-        with CompatCluster(binary, containers=release >= "0.4.0") as cluster:
+        with CompatCluster(binary, containers=is_at_least(release, "0.4.0")) as cluster:
             (stored_data if options.part == "data" else etcd_data).record(cluster, release)
 
 

@@ -12,7 +12,7 @@ import threading
 import time
 
 import surface
-from compat_cluster import HERE, RELEASES, CompatCluster, namespaces_permitted, wait_for
+from compat_cluster import HERE, RELEASES, CompatCluster, is_at_least, namespaces_permitted, wait_for
 from container_upgrade import upgrade_containers
 from images import shell
 from ingress_upgrade import upgrade_ingress, upgrade_listener
@@ -179,7 +179,7 @@ class Comparison:
         token = self.run("new", "token add ci --role deploy --service web --settings").stdout.strip()
         self.run("old", "serve --install")
         self.check_settings_token(release, token)
-        if release < "0.4.0":
+        if not is_at_least(release, "0.4.0"):
             self.check_new_keys_are_refused()
         c = self.using("new")
         c.web("movable", place="{group: all, count: 1}", start_timeout="60s", more="failover: {after: 4s}\n")
@@ -210,13 +210,13 @@ class Comparison:
 
     def check_settings_token(self, release, token):
         """Masters before 0.8.0 refuse it, and the old build rewrites its register."""
-        if release >= "0.8.0":
+        if is_at_least(release, "0.8.0"):
             wait_for(lambda: self.session_of(token).get("settings"), what="the old master's acceptance")
         else:
             wait_for(lambda: "unknown" in self.session_of(token)["error"], what="the old master's refusal")
             refused = self.run("new", "token add more --role deploy --service web --settings", check=77)
             expect(f"the remedy in {refused.stderr}", "serve --install" in refused.stderr, True)
-        if release >= "0.3.0":
+        if is_at_least(release, "0.3.0"):
             self.run("old", "token add other --role deploy --service web")
             self.run("old", "token revoke other")
 

@@ -15,7 +15,7 @@ import subprocess
 import tarfile
 from concurrent.futures import ThreadPoolExecutor
 
-from compat_cluster import HERE, IDLE, SERVER, wait_for
+from compat_cluster import HERE, IDLE, SERVER, is_at_least, wait_for
 from images import Image, directory, file, layer, link
 from ingress_harness import self_signed
 from repositories import Repository
@@ -171,6 +171,26 @@ upgrade: {observe: 0s}
 MAIL_OF_OPERATOR = 'env: {MAIL_KEY: "{{vars.token}}"}\n'
 MAIL_OF_JOB = "env: {MAIL_FORMAT: html}\n"
 
+# A drain moves one instance, and a master withdraws another.
+QUOTES = """\
+service: quotes
+place: {group: all, count: 3}
+run: [bin/server, "{{conf_dir}}/quotes.xml"]
+ports: {main: auto}
+vars: {market: "A&B"}
+vars_for: [{instances: [1], vars: {market: "<seed>"}}]
+config: [{template: quotes.mustache, path: quotes.xml}]
+health: {ready: {http: "main:/", interval: 1s}, start_timeout: 60s}
+upgrade: {observe: 0s, drain: 0s}
+"""
+PRICER = """\
+service: pricer
+place: {hosts: [host1]}
+release: none
+run: [/bin/sleep, "100000"]
+limits: {core: unlimited}
+"""
+
 # The first run writes enough to rotate and compress its log.
 WORKER_PROGRAM = """\
 #!/bin/sh
@@ -306,6 +326,25 @@ def populate_as_of_0_8(c):
     c.run("deploy", "mail", "1")
 
 
+def populate_as_of_0_9(c):
+    """`vars_for`, a filter, and a core. This needs a `core_pattern` of `core`."""
+    c.template("quotes.mustache", "<market>{{vars.market | xml}}</market>\n")
+    c.manifest("quotes", QUOTES)
+    c.release("quotes", "1")
+    c.run("deploy", "quotes", "1")
+    c.manifest("pricer", PRICER)
+    c.run("deploy", "pricer")
+    c.run("signal", "ABRT", "pricer")
+    wait_for(lambda: c.json("cores", "pricer")["cores"], what="the core")
+
+
+def withdraw_an_instance(c):
+    """Needs installed masters. The frozen process fails its repeated check."""
+    c.run("signal", "STOP", "quotes/0")
+    wait_for(lambda: '"unhealthy"' in c.run("-o", "json", "registry", "show", "endpoints/quotes").stdout,
+             seconds=120, what="the withdrawal")
+
+
 def run_job(c, server, *words, prefix=()):
     """Runs a command as a pipeline does, with the token that deploys settings."""
     token = (c.path / "settings-token").read_text().strip()
@@ -327,6 +366,8 @@ def deploy_settings_of_job(c):
 def populate(c, release):
     """Runs enough commands to create every kind of register and host file."""
     add_fixed_addresses(c)
+    c.bed.exec(1, "echo 'Set disable_coredump false' >>/etc/sudo.conf; "
+                  "echo 'Defaults rlimit_core=\"0,infinity\"' >>/etc/sudoers")
     c.write_hosts(fixed_address, SETTINGS)
     subprocess.run(["ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-C", "", "-f", c.path / "key"], check=True)
     c.write("allowed_signers", "qa@example.com " + (c.path / "key.pub").read_text())
@@ -353,24 +394,28 @@ def populate(c, release):
     c.run("deploy", "retired", "1")
     c.run("retire", "retired", "--yes")
     (c.path / "inventory/services/retired.yaml").unlink()
-    if release >= "0.3.0":
+    if is_at_least(release, "0.3.0"):
         populate_as_of_0_3(c)
-    if release >= "0.4.0":
+    if is_at_least(release, "0.4.0"):
         populate_as_of_0_4(c)
-    if release >= "0.5.0":
+    if is_at_least(release, "0.5.0"):
         populate_as_of_0_5(c)
-    if release >= "0.6.0":
+    if is_at_least(release, "0.6.0"):
         populate_as_of_0_6(c)
-    if release >= "0.7.0":
+    if is_at_least(release, "0.7.0"):
         populate_as_of_0_7(c)
-    if release >= "0.8.0":
+    if is_at_least(release, "0.8.0"):
         populate_as_of_0_8(c)
+    if is_at_least(release, "0.9.0"):
+        populate_as_of_0_9(c)
     if release != "0.1.0":
         populate_as_of_0_2(c)
-    if release >= "0.8.0":
+    if is_at_least(release, "0.8.0"):
         deploy_settings_of_job(c)
     c.run("drain", "host3", "--yes")
-    if release >= "0.3.0":  # or they would recover the killed deploy while the answers are collected
+    if is_at_least(release, "0.9.0"):
+        withdraw_an_instance(c)
+    if is_at_least(release, "0.3.0"):  # or they would recover the killed deploy while the answers are collected
         for master in c.instances("clusterctl-master").values():
             c.bed.exec(int(master["host"].removeprefix("host")), "kill", "-STOP", str(master["pid"]))
 
@@ -416,10 +461,12 @@ def record(c, release):
     hide_machine_name(c)
     populate(c, release)
     files, queries = ((), ()) if release == "0.1.0" else (("token",), ("token list",))
-    if release >= "0.3.0":
+    if is_at_least(release, "0.3.0"):
         files += ("deploy-token",)
-    if release >= "0.8.0":
+    if is_at_least(release, "0.8.0"):
         files += ("settings-token",)
+    if is_at_least(release, "0.9.0"):
+        queries += ("cores pricer", "render quotes/1")
     answers = collect_answers(c, QUERIES + queries, STREAMS)
     if not c.json("lock", "show")["locks"]:
         raise AssertionError("a restarted master has recovered the killed deploy; record again on an idle machine")

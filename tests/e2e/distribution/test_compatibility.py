@@ -232,6 +232,24 @@ class StoredData(unittest.TestCase):
             self.assertEqual(self.c.instances("mail")["mail/0"]["version"], "1")
             self.assertEqual(inside("mail", "sh", "-c", "echo ${MAIL_KEY:+key}$MAIL_FORMAT"), "key\n")
 
+    @needs_containers
+    def test_all_of_0_9_0_opens_with_its_withdrawn_instance_variables_drain_and_core(self):
+        with CompatCluster(containers=True) as self.c:
+            self.open(stored_data.restore(self.c, HERE / "0.9.0/data.tar.gz"), "worker/0", "db/0", "nightly/0",
+                      "shop-site/0", "shop-site/1", "shop-mailer/0", "clusterctl-ingress/0", "box/0", "ledger/0",
+                      "billing/0", "tenants/0", "pair/0", "pair/1", "wiki-web/0", "wiki-reader/0", "diary/0",
+                      "gallery/0", "thumbs/0", "mail/0", "quotes/0", "quotes/1", "quotes/2", "pricer/0")
+            self.check_changes()
+            self.c.run("serve", "--uninstall")
+            self.assertTrue(self.c.json("plan", "quotes")["empty"])
+            self.assertEqual([one["state"] for one in self.c.endpoints("quotes")], ["ready"] * 3)
+            self.assertIn("<market>&lt;seed&gt;</market>", self.c.run("render", "quotes/1").stdout)
+            self.c.run("cores", "pricer", "--fetch", "fetched")
+            [core] = (self.c.path / "fetched").rglob("core*")
+            self.assertTrue(core.read_bytes().startswith(b"\x7fELF"))
+            self.c.run("undrain", "host3", "--back", "--yes")
+            self.assertEqual(sorted(one["host"] for one in self.c.endpoints("quotes")), ["host1", "host2", "host3"])
+
     def test_the_etcd_engine_of_0_2_0_opens(self):
         with CompatCluster() as self.c, etcd_data.restored(self.c, "0.2.0") as answers:
             self.open(answers)
