@@ -199,7 +199,8 @@ Result<void> executeWhenSpared(const Execution& run, const Wave& wave, AnswerWat
 Result<void> executeWave(const Execution& run, const Plan& plan, size_t index, AnswerWatch& answers,
                          Progress& progress) {
   const Wave& wave = plan.waves[index];
-  if (index > 0 && !progress.to_start.empty()) {
+  const bool has_master = run.operation.fleet.isWatched() || !run.operation.secrets.runs_sources;
+  if (index > 0 && has_master && !progress.to_start.empty()) {
     beginWave(progress, {});
     CCTL_CHECK(checkOtherHosts(run, progress));
   }

@@ -45,7 +45,7 @@ health:
 restart: {policy: always, backoff: 1s..2s, limit: none, memory: {above: 500M, for: 1m}}
 stop: {signal: INT, target: main, grace: 1s}
 upgrade: {canary: 1, batch: 50%, order: start-first, observe: 1s, drain: 2s, min_drain: 1s, max_failures: 1, max_unreachable: 1,
-          errors: {above: 10%, for: 1m}}
+          min_serving: 1, errors: {above: 10%, for: 1m}}
 logs: {max_size: 1M, keep: 2, mode: 0600}
 )",
     R"(place: {hosts: [host1], per_host: 1}

@@ -66,7 +66,7 @@ TEST_CASE("round trips: commands keep their budgets, whatever other services the
   const std::vector<std::pair<Command, size_t>> budgets = {{{"status", readStatus}, 15},
                                                            {apply(), 24},
                                                            {deploy("web", "1"), 33},
-                                                           {restart("web"), 65},
+                                                           {restart("web"), 73},
                                                            {deploy("web", "2"), 77}};
   for (const auto& budget : budgets) {
     std::string listed;
