@@ -17,6 +17,7 @@
 #include "model/config/master_service.h"
 #include "ops/core/host_settings.h"
 #include "ops/masters/master_logins.h"
+#include "ops/masters/signer_drift.h"
 #include "ops/plan/remedies_host.h"
 #include "ops/queries/doctor.h"
 #include "ops/queries/status_snapshots.h"
@@ -263,6 +264,20 @@ void addMasterLogins(ops::Operation& operation, Examination& examination) {
                                     .next = {stepOf(ops::Remedy::kAuthorizeMasters)}});
 }
 
+// The other findings report a registry or masters that do not answer.
+void addSignerDrift(ops::Operation& operation, Examination& examination) {
+  if (std::ranges::count(examination.findings, ops::Trouble::kNoQuorum, &ops::Finding::trouble) > 0)
+    return;
+  const Result<ops::SignerDrift> drift = ops::findSignerDrift(operation);
+  if (!drift || drift->text.empty()) return;
+  examination.findings.push_back(
+      {.host = HostName(),
+       .trouble = ops::Trouble::kProblem,
+       .detail = drift->text + (drift->is_outdated ? "; this checkout may be outdated" : ""),
+       .names = {kMasterService},
+       .next = {stepOf(ops::Remedy::kSync)}});
+}
+
 // Both return whether the registry is initialized.
 Result<bool> addBuiltinFindings(Context& context, const std::vector<HostName>& hosts,
                                 Examination& examination) {
@@ -315,7 +330,10 @@ Result<int> runDoctor(Context& context) {
   }
   CCTL_TRY(ops::Operation * operation, context.operation());
   addProblems(*operation, is_initialized, examination);
-  if (is_initialized) addMasterLogins(*operation, examination);
+  if (is_initialized) {
+    addMasterLogins(*operation, examination);
+    addSignerDrift(*operation, examination);
+  }
   if (isUntouched(examination, *inventory))
     std::erase_if(examination.findings, [&](const ops::Finding& finding) {
       const bool is_about_etcd = examination.etcd && finding.host.empty();

@@ -16,6 +16,7 @@
 #include "ops/commands/apply_inventory.h"
 #include "ops/commands/saved_plan.h"
 #include "ops/engine/change.h"
+#include "ops/masters/signer_drift.h"
 #include "ops/plan/remedies.h"
 
 namespace cctl::cli {
@@ -224,6 +225,7 @@ Result<int> runPlan(Context& context, const PlanOptions& options) {
   CCTL_TRY(ops::Operation * operation, context.operation());
   CCTL_TRY(const ops::Proposal plan, ops::planCluster(*operation, request));
   CCTL_CHECK(applyOtherInputs(context, plan, !request.service, true));
+  ops::warnOfSignerDrift(*operation);
   const bool dry_run = context.globals().dry_run;
   if (!options.out.empty() && !dry_run) {
     auto written =
@@ -348,9 +350,20 @@ int applyExitCode(const ops::ApplyOutcome& outcome, const ops::Proposal& plan) {
   return first && outcome.error->code == Code::kRolledBack ? kExitRolledBack : kExitPartial;
 }
 
+// What `apply` has found besides the services.
+struct OtherFindings {
+  bool still_differs = false;
+  bool keeps_revoked_key = false;  // the masters do
+
+  int exitCode(int of_services) const {
+    const bool is_minor = of_services == kExitOk || of_services == kExitUnreachable;
+    return keeps_revoked_key && is_minor ? kExitFailed : of_services;
+  }
+};
+
 Result<int> reportApplied(Context& context, const ops::ApplyOutcome& outcome,
-                          const ops::Proposal& plan, bool still_differs) {
-  const int applied = applyExitCode(outcome, plan);
+                          const ops::Proposal& plan, const OtherFindings& other) {
+  const int applied = other.exitCode(applyExitCode(outcome, plan));
   const int exit_code = withPropagation(outcome.propagation, applied);
   warnMissed(context, outcome.propagation.missed);
   if (context.json()) {
@@ -372,7 +385,7 @@ Result<int> reportApplied(Context& context, const ops::ApplyOutcome& outcome,
   text += fmt::format("apply: {} in {}{}\n",
                       outcome.error        ? "ended early"
                       : applied != kExitOk ? "done in part"
-                      : all_deployed && !still_differs &&
+                      : all_deployed && !other.still_differs &&
                               std::ranges::none_of(plan.services, &ops::ServicePlan::keepsCanary)
                           ? "all is as the inventory says"
                           : "done",
@@ -385,17 +398,19 @@ Result<int> reportApplied(Context& context, const ops::ApplyOutcome& outcome,
 }
 
 int reportNothing(Context& context, const ops::Propagation& propagation, ops::Proposal plan,
-                  bool has_other_edits) {
+                  const OtherFindings& other) {
   warnMissed(context, propagation.missed);
   if (!context.globals().dry_run) plan.settings.clear();  // they have been pushed
-  const int exit_code = withPropagation(propagation, leavesOut(plan) ? kExitUnreachable : kExitOk);
+  const int exit_code =
+      withPropagation(propagation, other.exitCode(leavesOut(plan) ? kExitUnreachable : kExitOk));
   if (context.json()) {
     context.printJson(withPropagation(propagation, appliedJson(context, {}, plan, exit_code)));
     return exit_code;
   }
   std::string text = clusterText(context, plan);
-  context.print(text +
-                (has_other_edits ? "apply: no instance was changed\n" : "apply: nothing to do\n"));
+  context.print(text + (other.keeps_revoked_key ? "apply: the masters still accept a removed key\n"
+                        : other.still_differs   ? "apply: no instance was changed\n"
+                                                : "apply: nothing to do\n"));
   return exit_code;
 }
 
@@ -449,11 +464,13 @@ Result<int> runApply(Context& context, PlanOptions options) {
            ops::applyInventory(*operation, request, {verify, confirm}));
   CCTL_TRY(const bool has_other_edits,
            applyOtherInputs(context, outcome.proposal, !request.service, request.dry_run));
-  const bool still_differs = has_other_edits || operation->checkout->has_yielded;
+  const OtherFindings other{
+      .still_differs = has_other_edits || operation->checkout->has_yielded,
+      .keeps_revoked_key = ops::warnOfSignerDrift(*operation) && !request.dry_run};
   if (outcome.proposal.empty())
-    return reportNothing(context, outcome.propagation, outcome.proposal, still_differs);
+    return reportNothing(context, outcome.propagation, outcome.proposal, other);
   return request.dry_run ? reportDryApply(context, outcome.proposal)
-                         : reportApplied(context, outcome, outcome.proposal, still_differs);
+                         : reportApplied(context, outcome, outcome.proposal, other);
 }
 
 Run defineApply(CLI::App& app) {

@@ -12,6 +12,7 @@
 #include "ops/core/host_errors.h"
 #include "ops/engine/sync.h"
 #include "ops/fleet/fleet_acceptors.h"
+#include "ops/masters/signer_drift.h"
 #include "ops/state/registry_care.h"
 
 namespace cctl::cli {
@@ -382,7 +383,8 @@ Result<int> runSync(Context& context) {
   for (const auto& [host, problems] : outcome.views)
     for (const std::string& problem : problems) context.progress().warning(host.str(), problem);
   const int exit_code = errorsExitCode(ops::countAsAway(outcome.propagation.missed));
-  if (exit_code == kExitOk && !outcome.unsent.empty()) return kExitFailed;
+  if (ops::warnOfSignerDrift(*operation) && !dry_run) return kExitFailed;
+  if (exit_code == kExitOk && outcome.unsent) return kExitFailed;
   return outcome.views.empty() ? withPropagation(outcome.propagation, exit_code) : kExitFailed;
 }
 

@@ -306,6 +306,14 @@ bool checkoutApplies(Operation& operation, CheckoutUse use) {
   return file == outdated->end();
 }
 
+bool isLocalFileOutdated(Operation& operation, const std::string& name,
+                         const std::string& content) {
+  const Result<ContentHistories> outdated = findOutdated(operation, {}, {{name, content}});
+  if (!outdated || !outdated->contains(name)) return false;
+  const std::string& commit = outdated->at(name).commit;
+  return commit.empty() || !gitContains(operation.inventory(), commit, operation.cancel);
+}
+
 Result<bool> hasRecordedSettings(Operation& operation) {
   CCTL_TRY(const ContentMemory memory, readContentMemory(operation.registers, {}));
   if (!memory.entries.contains(kClusterFile)) return false;

@@ -49,6 +49,9 @@ void prefetchDigestKey(Operation& operation);
 // purpose, and committed if that is required. Otherwise it warns. The answer can change while a
 // command waits for a lock.
 bool checkoutApplies(Operation& operation, CheckoutUse use);
+// Whether the cluster has replaced this content of a file that cluster.yaml names, in a commit that
+// the checkout lacks. `name` is that of the bundle. False if the cluster cannot tell.
+bool isLocalFileOutdated(Operation& operation, const std::string& name, const std::string& content);
 // For a master: whether its cluster.yaml is the one that a command has last put into effect.
 [[nodiscard]] Result<bool> hasRecordedSettings(Operation& operation);
 

@@ -288,7 +288,7 @@ Result<SyncOutcome> syncServices(Operation& operation, bool dry_run, SyncOutcome
               {},
               std::move(outcome)};
   operation.fleet.begin(run.hosts, Need::kStarted);
-  if (!dry_run) run.outcome.unsent = sendCheckoutOrWarn(operation, operation, wholeCheckout());
+  if (!dry_run) run.outcome.unsent = !sendCheckoutOrWarn(operation, operation, wholeCheckout());
   CCTL_TRY(const auto marks, readHostMarks(operation.registers));
   for (const auto& [host, mark] : marks)
     if (mark.draining) operation.events.warning(host.str(), mark.unfinished(host));

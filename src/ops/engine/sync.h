@@ -17,7 +17,7 @@ struct SyncOutcome : ServicesSynced {
   std::map<HostName, size_t> behind;  // services whose names a host lacked, and has now
   std::map<HostName, std::vector<std::string>> settings;  // "alerts", "views" that a host lacked
   std::map<HostName, std::vector<std::string>> views;     // that a host cannot write, and why
-  std::string unsent;  // why the inventory has not taken effect; this is also a warning
+  bool unsent = false;  // the inventory has not taken effect; a warning says why
 };
 
 // Finishes writes that were accepted and not committed, and a change of members that was begun;

@@ -74,7 +74,13 @@ Result<Bundle> nextBundle(Operation& operation, const MasterRecord& record, cons
     CCTL_CHECK(updateRoutes(operation, record, routes));
   }
   CCTL_TRY(update.own, makeBundle(inventory, routes, operation.cancel));
-  const Bundle local = localEntriesOf(update.own);
+  Bundle local = localEntriesOf(update.own);
+  // Other signers are recorded only once the guard has passed them. Otherwise an outdated file that
+  // it withholds would count as the current one.
+  Bundle signers;
+  if (sent.settings == CheckoutUse::kRestore && local.contains(kBundledSigners) &&
+      current.contains(kBundledSigners) && local.at(kBundledSigners) != current.at(kBundledSigners))
+    signers.insert(local.extract(kBundledSigners));
   CCTL_TRY(update.kept, recordCheckout(operation, sent, &local));
   if (!sends_settings) update.kept.insert(kClusterFile);
   CCTL_TRY(Bundle bundle, mergeBundles(current, update));
@@ -88,6 +94,8 @@ Result<Bundle> nextBundle(Operation& operation, const MasterRecord& record, cons
   if (!update.kept.contains(kClusterFile)) {
     CCTL_TRY(bundle, guardSignOff(operation, current, std::move(bundle)));
   }
+  if (!signers.empty() && std::ranges::includes(bundle, signers))
+    CCTL_CHECK(recordCheckout(operation, sent, &signers));
   if (is_whole || bundle != current)
     CCTL_CHECK(recordBundleCommit(operation, bundleDigest(bundle), is_whole ? "" : record.bundle));
   return bundle;
@@ -208,12 +216,11 @@ void sendJobSettings(const Operation& operation, const Inventory& deployed,
             done.error().message);
 }
 
-std::string sendCheckoutOrWarn(Operation& operation, Operation& observer, const Sent& sent) {
-  if (operation.isCancelled()) return "";
+bool sendCheckoutOrWarn(Operation& operation, Operation& observer, const Sent& sent) {
+  if (operation.isCancelled()) return true;
   const Result<void> done = sendCheckout(operation, observer, sent);
-  if (done) return "";
-  operation.warnOnce("", done.error().message);
-  return done.error().message;
+  if (!done) operation.warnOnce("", done.error().message);
+  return done.has_value();
 }
 
 }  // namespace cctl::ops

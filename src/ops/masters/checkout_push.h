@@ -11,8 +11,8 @@ namespace cctl::ops {
 // cluster.yaml, they still get the services' files.
 [[nodiscard]] Result<void> sendCheckout(Operation& operation, Operation& observer,
                                         const Sent& sent);
-// Returns the warning, if any.
-std::string sendCheckoutOrWarn(Operation& operation, Operation& observer, const Sent& sent);
+// Returns false if it has warned.
+bool sendCheckoutOrWarn(Operation& operation, Operation& observer, const Sent& sent);
 
 // The same in a master, for the settings that a job has just deployed. A failure is a warning.
 void sendJobSettings(const Operation& operation, const Inventory& deployed,

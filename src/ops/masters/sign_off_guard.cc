@@ -1,6 +1,7 @@
 #include "ops/masters/sign_off_guard.h"
 
 #include <algorithm>
+#include <optional>
 
 #include "model/parse/flatten.h"
 #include "model/parse/load.h"
@@ -10,8 +11,6 @@
 
 namespace cctl::ops {
 namespace {
-
-constexpr char kBundledSigners[] = "files/allowed-signers";
 
 bool coversSigner(const release::AllowedSigner& known, const release::AllowedSigner& next) {
   return known.key.blob == next.key.blob && known.principals == next.principals &&
@@ -36,6 +35,26 @@ Node withSignOff(const Node& cluster, const Node& sign_off) {
   std::erase_if(members, [](const Node::Member& member) { return member.key == "sign_off"; });
   members.push_back({"sign_off", sign_off.where(), sign_off});
   return {cluster.where(), std::move(members)};
+}
+
+// `bundle`, which has the checkout's inventory, with the masters' rule. Only that key is taken from
+// their inventory, which a newer build may have written. Nullopt if they have no rule.
+Result<std::optional<Bundle>> withRuleOfMasters(const Inventory& checkout, const Bundle& current,
+                                                Bundle bundle) {
+  Node cluster;
+  if (Problems problems; !parseYaml(entryOrEmpty(current, kClusterFile),
+                                    "the masters' cluster.yaml", cluster, problems))
+    return fail(toError(problems.sorted()));
+  const Node* sign_off = cluster.find("sign_off");
+  if (sign_off == nullptr) return std::nullopt;
+  bundle[kClusterFile] = writeYaml(withSignOff(checkout.source, *sign_off));
+  bundle[kBundledSigners] = entryOrEmpty(current, kBundledSigners);
+  return bundle;
+}
+
+Result<SignOffRule> ruleOfBundle(const Bundle& bundle) {
+  CCTL_TRY(const Inventory inventory, loadInventoryOrError(MemoryFiles(bundle), "inventory"));
+  return SignOffRule{inventory.sign_off, entryOrEmpty(bundle, kBundledSigners)};
 }
 
 // A command asks, or warns, only once.
@@ -69,26 +88,21 @@ std::string weakeningOf(const SignOffRule& current, const SignOffRule& next) {
   return "";
 }
 
+Result<SignOffRule> signOffOfMasters(const Inventory& checkout, const Bundle& current) {
+  CCTL_TRY(const auto bundle, withRuleOfMasters(checkout, current, filesOfCheckout(checkout)));
+  return bundle ? ruleOfBundle(*bundle) : SignOffRule();
+}
+
 Result<Bundle> guardSignOff(Operation& operation, const Bundle& current, Bundle next) {
   if (next == current) return next;
-  // Only this key is taken from the masters' inventory, which a newer build may have written.
-  Node cluster;
-  if (Problems problems; !parseYaml(entryOrEmpty(current, kClusterFile),
-                                    "the masters' cluster.yaml", cluster, problems))
-    return fail(toError(problems.sorted()));
-  const Node* sign_off = cluster.find("sign_off");
-  if (sign_off == nullptr) return next;
-
   const Inventory& own = operation.inventory();
-  Bundle kept = next;
-  kept[kClusterFile] = writeYaml(withSignOff(own.source, *sign_off));
-  kept[kBundledSigners] = entryOrEmpty(current, kBundledSigners);
-  CCTL_TRY(const Inventory theirs, loadInventoryOrError(MemoryFiles(kept), "inventory"));
-  const SignOffRule before{theirs.sign_off, kept[kBundledSigners]};
+  CCTL_TRY(const auto kept, withRuleOfMasters(own, current, next));
+  if (!kept) return next;
+  CCTL_TRY(const SignOffRule before, ruleOfBundle(*kept));
   const SignOffRule after{own.sign_off, entryOrEmpty(next, kBundledSigners)};
   if (!weakeningOf(after, before).empty()) warnOfLostSignOff(operation);
   const std::string how = weakeningOf(before, after);
-  return how.empty() || confirmWeakening(operation, how) ? next : kept;
+  return how.empty() || confirmWeakening(operation, how) ? next : *kept;
 }
 
 }  // namespace cctl::ops

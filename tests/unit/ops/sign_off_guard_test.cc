@@ -2,6 +2,8 @@
 
 #include <doctest/doctest.h>
 
+#include "ops/masters/signer_drift.h"
+
 namespace cctl::ops::sign_off_guard_test {
 namespace {
 
@@ -33,6 +35,17 @@ TEST_CASE("sign-off: a revoked or expired key does not return in passing") {
   CHECK(is_weaker(expired, ann));
   CHECK_FALSE(is_weaker(ann, expired));
   CHECK_FALSE(is_weaker("bob" + other + ann, "# QA\n" + ann));
+
+  const auto revoked = [](const std::string& masters, const std::string& checkout) {
+    const SignOff required{true, "", {}, 1};
+    return revokedSigners({required, masters}, {required, checkout}, SystemClock().wall());
+  };
+  const std::set<std::string> only_ann{"ann"};
+  CHECK(revoked(ann + "bob" + other, "bob" + other) == only_ann);
+  CHECK(revoked(ann, "ann" + other) == only_ann);
+  CHECK(revoked(ann, expired) == only_ann);
+  CHECK(revoked(expired, "bob" + other).empty());
+  CHECK(revoked(ann, "ann@example.com" + key + "bob" + other).empty());
 }
 
 }  // namespace
