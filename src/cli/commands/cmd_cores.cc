@@ -9,6 +9,7 @@
 #include "cli/processes.h"
 #include "model/core/signals.h"
 #include "ops/core/probe.h"
+#include "ops/plan/core_dump_command.h"
 #include "ops/queries/cores.h"
 #include "ops/queries/inspect.h"
 #include "transport/fan_out.h"
@@ -170,10 +171,8 @@ std::string adviceFor(Context& context, ops::HostConnection& host,
     return fmt::format("\n  {}: core_pattern gives cores to \"{}\": look there", host.name,
                        printable(pattern));
   const std::string which = crash ? std::to_string(crash->exit.pid) : "PID";
-  return fmt::format(
-      "\n  {}: core_pattern gives cores to systemd-coredump: clusterctl exec {} -- "
-      "sudo coredumpctl dump {} -o /tmp/core.{}",
-      host.name, host.name, which, which);
+  return fmt::format("\n  {}: core_pattern gives cores to systemd-coredump: clusterctl {}",
+                     host.name, ops::coreDumpCommand(host.name.str(), which));
 }
 
 Error nothingToFetch(Context& context, const CoresView& view, const CoresOptions& options,

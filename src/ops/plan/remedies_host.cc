@@ -1,5 +1,6 @@
 #include "ops/plan/remedies_host.h"
 
+#include "ops/plan/core_dump_command.h"
 #include "ops/plan/remedies_fixed.h"
 #include "protocol/boot_hook.h"
 
@@ -49,8 +50,7 @@ Remedies forFullDisk(const Finding& finding, const std::string& instruction) {
 
 Remedies forPipedCores(const Finding& finding) {
   if (finding.detail.find("systemd-coredump") != std::string::npos)
-    return {commandStep("Get a core",
-                        fmt::format("exec {} -- sudo coredumpctl dump PID -o FILE", finding.host))};
+    return {commandStep("Get a core", coreDumpCommand(finding.host.str(), "PID"))};
   if (finding.detail.find("apport") != std::string::npos)
     return byHand(
         "look in /var/lib/apport/coredump there, or: systemctl disable --now apport; sysctl -w "

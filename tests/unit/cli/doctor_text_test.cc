@@ -74,7 +74,7 @@ TEST_CASE("reserved ports are added to those that are reserved already") {
 
 TEST_CASE("cores that are piped: where they go by name") {
   CHECK(textOf(Trouble::kCoresPiped, "|/lib/systemd/systemd-coredump %P")
-            .mend.find("coredumpctl dump PID") != std::string::npos);
+            .mend.find("coredumpctl dump PID >") != std::string::npos);
   CHECK(textOf(Trouble::kCoresPiped, "|/usr/share/apport/apport %p").problem.find("apport") !=
         std::string::npos);
 }
