@@ -30,6 +30,7 @@ constexpr std::string_view kJsonFile = "release.json";
 constexpr std::string_view kLockFile = ".lock";
 constexpr std::string_view kSignatureFile = "SHA256SUMS.sig";  // as ssh-keygen names it
 constexpr std::string_view kSignatures = "signatures";
+constexpr std::string_view kReplaceableMark = "replaceable";
 constexpr size_t kMaxSignatures = 64;
 constexpr std::string_view kAddingPrefix = ".adding-";
 // fsync() of this many files one by one is quicker than flushing the whole file system; more are
@@ -347,7 +348,8 @@ Result<AddOutcome> ReleaseStore::add(const ServiceName& service, const Version& 
   if (options.check) CCTL_CHECK(options.check(tree));
   if (exists(releaseDirectory(service, version))) {
     CCTL_TRY(Ingested ours, ingest(path, tree, "", options.cancel));
-    return compare(service, version, ours.release, std::move(ours.warnings));
+    if (!isReplacedBy(service, version, ours.release.digest))
+      return compare(service, version, ours.release, std::move(ours.warnings));
   }
   const auto write = [&](const std::string& files) -> Result<AddOutcome> {
     CCTL_TRY(Ingested ours,
@@ -365,7 +367,8 @@ Result<AddOutcome> ReleaseStore::addListed(ReleaseInfo release, const Fill& fill
                                            bool dry_run) const {
   const ServiceName service = release.service;
   const Version version = release.version;
-  if (exists(releaseDirectory(service, version))) return compare(service, version, release, {});
+  if (exists(releaseDirectory(service, version)) && !isReplacedBy(service, version, release.digest))
+    return compare(service, version, release, {});
   if (dry_run) return AddOutcome{std::move(release), false, {}};
   return bringIn(service, version, [&](const std::string& files) -> Result<AddOutcome> {
     CCTL_CHECK(fill(files));
@@ -385,6 +388,7 @@ Result<AddOutcome> ReleaseStore::bringIn(
   CCTL_CHECK(makeDirs(files));
   CCTL_TRY(AddOutcome ours, write(files));
   CCTL_CHECK(writeIncoming(incoming.path(), ours.release));
+  if (isReplacedBy(service, version, ours.release.digest)) CCTL_CHECK(remove(service, version));
   CCTL_TRY(const bool won, publish(incoming.path(), releaseDirectory(service, version)));
   if (!won) return compare(service, version, ours.release, std::move(ours.warnings));
   incoming.keep();
@@ -480,6 +484,29 @@ Result<void> ReleaseStore::remove(const ServiceName& service, const Version& ver
     return failErrno(errno, from);
   }
   return removeTree(aside);
+}
+
+Result<void> ReleaseStore::markReplaceable(const ServiceName& service,
+                                           const Version& version) const {
+  return replaceFile(paths::join(releaseDirectory(service, version), kReplaceableMark), "", 0644);
+}
+
+Result<void> ReleaseStore::finalize(const ServiceName& service, const Version& version) const {
+  const std::string mark = paths::join(releaseDirectory(service, version), kReplaceableMark);
+  return exists(mark) ? removeTree(mark) : Result<void>();
+}
+
+bool ReleaseStore::isReplaceable(const ServiceName& service, const Version& version) const {
+  if (!exists(paths::join(releaseDirectory(service, version), kReplaceableMark))) return false;
+  const auto found = signatures({service, version, {}, {}, {}});
+  return found && found->empty();
+}
+
+bool ReleaseStore::isReplacedBy(const ServiceName& service, const Version& version,
+                                const std::string& digest) const {
+  if (!isReplaceable(service, version)) return false;
+  const Result<ReleaseInfo> stored = load(service, version);
+  return stored && stored->digest != digest;
 }
 
 Result<std::vector<std::string>> ReleaseStore::check(const ReleaseInfo& release) const {

@@ -5,6 +5,7 @@
 //   STORE/SERVICE/VERSION/release.json   what it is and needs (release_json.h)
 //   STORE/SERVICE/VERSION/SHA256SUMS.sig, signatures/NAME.sig   who signed it off (sign_off.h): the
 //                                        first is where `ssh-keygen -Y sign` puts its own
+//   STORE/SERVICE/VERSION/replaceable    its deploy was refused, and no cluster has got it since
 //   STORE/SERVICE/.adding-TAG/           one on its way in: renamed to VERSION when it is all there
 //   STORE/.adding-TAG/                   a scratch directory, for an upload
 //   STORE/.gitignore                     keeps a new store out of git
@@ -15,6 +16,7 @@
 // links and executable bits.
 //
 // A version is there as a whole or not at all, and never changes; signatures are added beside it.
+// Only an unsigned one that is marked as replaceable gives way to other content.
 // Several processes may add at once; of two that add one version, one wins and the other compares.
 // Everything here blocks on the disk. A store object holds no state but its path: threads may share
 // it.
@@ -113,6 +115,12 @@ class ReleaseStore {
   // Takes a version away, signatures and all; one that is not there is fine.
   [[nodiscard]] Result<void> remove(const ServiceName& service, const Version& version) const;
 
+  // Until it is signed or finalized, adding other content under the version replaces it.
+  [[nodiscard]] Result<void> markReplaceable(const ServiceName& service,
+                                             const Version& version) const;
+  [[nodiscard]] Result<void> finalize(const ServiceName& service, const Version& version) const;
+  bool isReplaceable(const ServiceName& service, const Version& version) const;
+
   // STORE/SERVICE/VERSION/packs: a cache of patches and compressed files. It may be deleted.
   std::string packsDirectory(const ServiceName& service, const Version& version) const;
 
@@ -128,6 +136,9 @@ class ReleaseStore {
   Result<AddOutcome> bringIn(
       const ServiceName& service, const Version& version,
       const std::function<Result<AddOutcome>(const std::string& files)>& write) const;
+  // Whether content with this digest replaces the stored release.
+  bool isReplacedBy(const ServiceName& service, const Version& version,
+                    const std::string& digest) const;
   // `ours` against the release that is there.
   Result<AddOutcome> compare(const ServiceName& service, const Version& version,
                              const ReleaseInfo& ours, std::vector<std::string> warnings) const;

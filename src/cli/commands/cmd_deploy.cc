@@ -98,23 +98,15 @@ Result<int> deployVersion(Context& context, const DeployOptions& options,
       ::isatty(STDERR_FILENO) == 1)
     request.confirm = std::bind_front(&Context::confirm, &context);
   const JobTimes jobs = jobTimesOf(context, *inventory, inventory->processesOf(request.service));
-  std::atomic<bool> is_only_in_store = false;  // this command has added the version
-  request.sources = releaseSources(context, options.from, &is_only_in_store);
+  AddedRelease added;
+  request.sources = releaseSources(context, options.from, &added);
   request.sources.given = timedSource(timings, request.sources.given);
   request.sources.image = timedSource(timings, request.sources.image);
   CCTL_TRY(const ops::Operation* of_context, context.operation());
   ops::Operation operation = *of_context;  // the context's outlives `timings`
   if (options.timings) timings.follow(operation);
-  // From the push on, the registry accepts only these bytes under the version.
-  operation.on_step = [&is_only_in_store, next = operation.on_step](std::string_view step) {
-    if (step == "push") is_only_in_store = false;
-    if (next) next(step);
-  };
   const Result<ops::DeployOutcomes> outcomes = ops::deploy(operation, request);
-  if (!outcomes && is_only_in_store)
-    return fail(
-        discardRefusedRelease(*inventory, request.service, request.version, outcomes.error()));
-  CCTL_CHECK(outcomes);
+  if (!outcomes) return fail(handleRefusedRelease(*inventory, added, outcomes.error()));
   return showDeploy(context, request, *outcomes, &jobs, options.timings ? &timings : nullptr);
 }
 

@@ -88,7 +88,10 @@ Result<int> runAdd(Context& context, const ReleaseOptions& options) {
   CCTL_TRY(release::AddOutcome outcome,
            addRelease(context, store, service, version, from, dry_run));
   warnOfTopFolder(context, *inventory, outcome);
-  if (!dry_run) CCTL_CHECK(release::unmarkAutomatic(store, service, version));
+  if (!dry_run) {
+    CCTL_CHECK(release::unmarkAutomatic(store, service, version));
+    CCTL_CHECK(store.finalize(service, version));
+  }
   if (context.json()) {
     Json json = releaseJson(outcome.release);
     json["format"] = 1, json["already"] = outcome.already, json["warnings"] = outcome.warnings;

@@ -141,8 +141,9 @@ Result<release::AddOutcome> addRelease(Context& context, const release::ReleaseS
         name, service, version));
   }
   const auto check = [&](const release::SourceTree& tree) {
-    return checkReleaseSecrets(context, tree, exists(store.filesDirectory(service, version)),
-                               options.is_built);
+    const bool is_stored =
+        exists(store.filesDirectory(service, version)) && !store.isReplaceable(service, version);
+    return checkReleaseSecrets(context, tree, is_stored, options.is_built);
   };
   const auto commit = ops::gitCommitOf(options.source, &context.cancel());
   // `store` may be a temporary one.

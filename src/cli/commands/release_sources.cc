@@ -5,20 +5,22 @@
 #include "base/text.h"
 #include "cli/commands/cluster_releases.h"
 #include "cli/commands/release_image.h"
+#include "ops/artifacts/preflight.h"
 
 namespace cctl::cli {
 namespace {
 
 // A dry run adds the release to a temporary store, and only compares it with the real one.
 Result<ops::ReleaseSource> releaseFromSource(Context& context, const SourceOptions& from,
-                                             std::atomic<bool>* has_added, const ServiceName& name,
+                                             AddedRelease* outcome, const ServiceName& name,
                                              const Version& version) {
   const bool dry_run = context.globals().dry_run;
   CCTL_TRY(const Inventory* own, context.inventory());
   if (version.str() == kSystemVersion)
     return fail(Code::kUsage, "{} has `release: none`, so it takes no --from or --image", name);
 
-  const bool is_stored = release::ReleaseStore(own->releases).load(name, version).has_value();
+  const release::ReleaseStore store(own->releases);
+  const bool is_stored = store.load(name, version) && !store.isReplaceable(name, version);
   Inventory inventory = *own;
   std::shared_ptr<TempDir> temporary;
   if (dry_run && !is_stored) {
@@ -36,8 +38,13 @@ Result<ops::ReleaseSource> releaseFromSource(Context& context, const SourceOptio
                                        counted(added.release.files.size(), "file")));
   // Adding has just checked every file.
   if (!dry_run && !added.already) {
-    if (has_added != nullptr && from.image.empty()) *has_added = true;
-    return ops::offeredRelease(inventory, added.release, {}, SystemClock().wall());
+    Result<ops::ReleaseSource> release =
+        ops::offeredRelease(inventory, added.release, {}, SystemClock().wall());
+    if (outcome != nullptr && from.image.empty()) {
+      outcome->info = added.release;
+      if (release) outcome->verdict = release->verdict;
+    }
+    return release;
   }
   if (!temporary) return obtainRelease(context, name, version);
   CCTL_TRY(ops::ReleaseSource release,
@@ -57,35 +64,45 @@ Result<ops::ReleaseSource> releaseFromTag(Context& context, SourceOptions from,
       name, version);
 }
 
+bool lacksProgram(const Inventory& inventory, const ReleaseInfo& release) {
+  return std::ranges::any_of(inventory.processesOf(release.service), [&](const ServiceName& one) {
+    const Manifest* manifest = inventory.findService(one);
+    return manifest != nullptr &&
+           !(ops::checkProgram(*manifest, release) && ops::checkHookPrograms(*manifest, release));
+  });
+}
+
 }  // namespace
 
 ops::ReleaseSources releaseSources(Context& context, const SourceOptions& from,
-                                   std::atomic<bool>* has_added) {
+                                   AddedRelease* outcome) {
   if (context.inMaster()) {
     const ops::ReleaseSource* offered = context.backend()->offeredRelease();
     if (offered == nullptr) return {};
     return {.given = [offered](const ServiceName&, const Version&) { return *offered; }};
   }
   if (from.isGiven())
-    return {.given = std::bind_front(releaseFromSource, std::ref(context), from, has_added)};
+    return {.given = std::bind_front(releaseFromSource, std::ref(context), from, outcome)};
   return {.image = std::bind_front(releaseFromTag, std::ref(context), from),
           .hosts_add_signatures = false};
 }
 
-Error discardRefusedRelease(const Inventory& inventory, const ServiceName& service,
-                            const Version& version, Error error) {
+Error handleRefusedRelease(const Inventory& inventory, const AddedRelease& added, Error error) {
+  using Verdict = ops::ReleaseSource::Verdict;
   constexpr Code kRefusals[] = {Code::kRefused, Code::kBadInput, Code::kStalePlan, Code::kUsage};
-  if (std::ranges::count(kRefusals, error.code) == 0) return error;
-  const ServiceName application = inventory.applicationOf(service);
+  if (!added.info || *added.verdict == Verdict::kRecorded ||
+      std::ranges::count(kRefusals, error.code) == 0)
+    return error;
+  const ReleaseInfo& info = *added.info;
   const release::ReleaseStore store(inventory.releases);
-  // Somebody may have signed it meanwhile.
-  const auto signatures = store.load(application, version).and_then([&](const ReleaseInfo& info) {
-    return store.signatures(info);
-  });
-  if (signatures && signatures->empty() && store.remove(application, version))
+  const bool is_content_refused =
+      *added.verdict == Verdict::kRefused || lacksProgram(inventory, info);
+  // It is not replaceable if somebody has signed it meanwhile.
+  if (store.markReplaceable(info.service, info.version) && is_content_refused &&
+      store.isReplaceable(info.service, info.version) && store.remove(info.service, info.version))
     error.message +=
         fmt::format("\n{} {} was not kept in the store; `release add` stores it without a deploy",
-                    application, version);
+                    info.service, info.version);
   return error;
 }
 

@@ -1,22 +1,29 @@
 // The sources of releases that a command has besides the store and the hosts.
 #pragma once
 
-#include <atomic>
+#include <memory>
+#include <optional>
 
 #include "cli/commands/release_add.h"
 #include "ops/change/resolve_release.h"
 
 namespace cctl::cli {
 
-// `from` has the options of `deploy`. `context` and `has_added` must outlive the result, which sets
-// the latter if `--from` gives the store a new version. An image stays, because it may have come
-// from a pipe or a long download.
-ops::ReleaseSources releaseSources(Context& context, const SourceOptions& from = {},
-                                   std::atomic<bool>* has_added = nullptr);
+// What `--from` has done to the store. An image does not count, because it may have come from a
+// pipe or a long download.
+struct AddedRelease {
+  std::optional<ReleaseInfo> info{};  // set if the store has got a new release
+  std::shared_ptr<ops::ReleaseSource::Verdict> verdict =
+      std::make_shared<ops::ReleaseSource::Verdict>();
+};
 
-// Removes that version again if `error` is a refusal, and says so in the result. After another
-// failure it stays, so that a repeated command resumes its upload.
-Error discardRefusedRelease(const Inventory& inventory, const ServiceName& service,
-                            const Version& version, Error error);
+// `from` has the options of `deploy`. `context` and `outcome` must outlive the result.
+ops::ReleaseSources releaseSources(Context& context, const SourceOptions& from = {},
+                                   AddedRelease* outcome = nullptr);
+
+// After a deploy that was refused before its push. If its content was refused, the added release is
+// removed again, and the result says so. Otherwise it stays, as replaceable. After another failure
+// it stays as it is, so that a repeated command resumes its upload.
+Error handleRefusedRelease(const Inventory& inventory, const AddedRelease& added, Error error);
 
 }  // namespace cctl::cli

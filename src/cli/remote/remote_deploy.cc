@@ -194,6 +194,7 @@ Result<int> deployThroughMaster(Context& context, Remote& remote, SourceOptions 
       *has_lost_upload = header.files_follow && uploaded.error().code != Code::kNoSpace;
     return fail(uploaded.error());
   }
+  if (!remote.call.dry_run) CCTL_CHECK(store.finalize(name, version));
   if (is_stored && !remote.call.dry_run && !inventory->cluster.empty())
     return deployStored(context, remote, *inventory, header.release);
   return changeThroughMaster(context, remote);
@@ -210,7 +211,10 @@ Result<int> pushThroughMaster(Context& context, Remote& remote) {
   CCTL_CHECK(ops::checkLocalCopy(*inventory, name, version));
   CCTL_TRY(UploadSource source, uploadFromStore(store, name, version));
   const release::UploadHeader& header = source.header;
-  if (!remote.call.dry_run) CCTL_CHECK(uploadRelease(context, remote.masters, source));
+  if (!remote.call.dry_run) {
+    CCTL_CHECK(uploadRelease(context, remote.masters, source));
+    CCTL_CHECK(store.finalize(name, version));
+  }
   context.printEither({{"format", 1},
                        {"dry_run", remote.call.dry_run},
                        {"service", name.str()},

@@ -40,6 +40,9 @@ struct ReleaseSource {
     bool knows_programs = false;  // otherwise `info` lacks `elf` and `scripts`
   };
   std::shared_ptr<const OnHosts> on_hosts{};
+  // The registry's answer to these bytes under this version; see recordRelease(). Copies share it.
+  enum class Verdict { kNone, kRefused, kRecorded };
+  std::shared_ptr<Verdict> verdict = std::make_shared<Verdict>();
 
   const ReleaseInfo& asStored() const { return stored ? *stored : info; }
   ReleaseSource forService(const ServiceName& process) const;

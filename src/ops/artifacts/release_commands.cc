@@ -7,6 +7,7 @@
 #include "model/plan/placement.h"
 #include "ops/artifacts/host_check.h"
 #include "ops/artifacts/preflight.h"
+#include "ops/artifacts/release_source.h"
 #include "ops/artifacts/stage.h"
 #include "release/release_store.h"
 
@@ -54,8 +55,9 @@ Result<std::map<HostName, Result<PushOutcome>>> pushAhead(Operation& operation,
                 info.service);
   operation.fleet.begin(names, Need::kPlaced);
 
-  CCTL_CHECK((dry_run ? checkReleaseDigest : fixReleaseDigest)(operation.registers, info.service,
-                                                               info.version, info.digest));
+  CCTL_CHECK(dry_run
+                 ? checkReleaseDigest(operation.registers, info.service, info.version, info.digest)
+                 : recordRelease(operation.registers, info.service, release));
   HostErrors errors;
   const std::vector<HostConnection*> connected = connectedOf(operation.fleet, names, errors);
   if (!dry_run)

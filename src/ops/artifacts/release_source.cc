@@ -302,6 +302,18 @@ Result<ReleaseSource> offeredRelease(const Inventory& inventory, const ReleaseIn
   return signedOff(inventory, store, info, release::worthKeeping(verdict, 0), now);
 }
 
+Result<void> recordRelease(registry::Registers& registers, const ServiceName& service,
+                           const ReleaseSource& release) {
+  using Verdict = ReleaseSource::Verdict;
+  const ReleaseInfo& info = release.asStored();
+  const Result<void> fixed = fixReleaseDigest(registers, service, info.version, info.digest);
+  if (!fixed && fixed.error().code == Code::kRefused && *release.verdict == Verdict::kNone)
+    *release.verdict = Verdict::kRefused;
+  CCTL_CHECK(fixed);
+  *release.verdict = Verdict::kRecorded;
+  return release.store ? release.store->finalize(info.service, info.version) : Result<void>();
+}
+
 Result<release::SignOffVerdict> judgeSignOff(const Inventory& inventory,
                                              const release::ReleaseStore& store,
                                              const ReleaseInfo& info, WallTime now) {

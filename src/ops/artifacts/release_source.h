@@ -56,6 +56,11 @@ Error releaseIsNowhere(const ServiceName& application, const Version& version);
                                                    const std::vector<std::string>& offered,
                                                    WallTime now);
 
+// Before a push: ties the version to these bytes for good, in the registry and in the local store.
+// kRefused if the registry has others.
+[[nodiscard]] Result<void> recordRelease(registry::Registers& registers, const ServiceName& service,
+                                         const ReleaseSource& release);
+
 // Every signature of the release, judged by the inventory's `sign_off`; nothing is refused.
 // kBadInput when allowed_signers cannot be read.
 [[nodiscard]] Result<release::SignOffVerdict> judgeSignOff(const Inventory& inventory,

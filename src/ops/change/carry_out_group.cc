@@ -3,6 +3,7 @@
 #include <algorithm>
 #include "base/text.h"
 #include "model/core/auto_account.h"
+#include "ops/artifacts/release_source.h"
 #include "ops/artifacts/spare_specs.h"
 #include "ops/artifacts/stage.h"
 #include "ops/artifacts/store_use.h"
@@ -94,7 +95,7 @@ Result<ChangeRequest> prepareBeforeLock(GroupRun& run) {
   for (const WantedService& one : run.wanted.services) {
     CCTL_CHECK(confirmSecretsOfNewcomer(observer, one, intentOf(seen, one)));
     run.operation.reached("fix digest");
-    CCTL_CHECK(fixReleaseDigest(observer.registers, one.service, one.version, one.release_digest));
+    CCTL_CHECK(recordRelease(observer.registers, one.service, *one.release));
   }
   CCTL_TRY(const Seen placed, pushReleases(run, std::move(seen)));
 

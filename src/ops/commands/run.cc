@@ -185,8 +185,7 @@ Result<RunCommandOutcome> runCommand(Operation& operation, const RunCommandReque
   if (request.inside) {
     CCTL_CHECK(checkFeatures(*host, {protocol::kRunInsideFeature}));
   } else {
-    CCTL_CHECK(
-        fixReleaseDigest(operation.registers, request.service, version, release.info.digest));
+    CCTL_CHECK(recordRelease(operation.registers, request.service, release));
     const std::string no_spec;
     CCTL_CHECK(stageRelease(operation, {release, manifest, no_spec}, {host}));
   }

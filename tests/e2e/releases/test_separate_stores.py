@@ -42,6 +42,34 @@ class Promotion(unittest.TestCase):
         return lambda environment, *words, check=0: clusters[environment].run(
             *words, check=check, inventory=str(self.top / name / environment))
 
+    def test_a_release_that_lacks_only_a_signature_stays_until_another_replaces_it(self):
+        run = self.machine("builder")
+        first, second, third = (build(self.top / f"build-{n}", n) for n in (1, 2, 3))
+
+        def refuse(version, source):
+            self.assertIn("is not signed off",
+                          run("production", "deploy", "rpc", version, "--from", source, check=77).stderr)
+
+        def assert_final(version):
+            self.assertIn("with other content", run("production", "release", "add", "rpc", version, third,
+                                                    check=77).stderr)
+
+        refuse("1", first)
+        refuse("1", second)
+        run("production", "release", "sign", "rpc", "1", "--key", self.key)
+        assert_final("1")
+        run("production", "deploy", "rpc", "1")
+        self.assertEqual(Path(self.production.live_path(1, "services/rpc/1/bin/run")).read_text(), SLEEPS.format(2))
+
+        refuse("2", first)
+        run("production", "release", "add", "rpc", "2", second)
+        assert_final("2")
+
+        for version, command in ("3", ["deploy"]), ("4", ["release", "push"]):
+            refuse(version, first)
+            run("staging", *command, "rpc", version)
+            assert_final(version)
+
     def test_what_qa_has_signed_on_staging_goes_to_production(self):
         builder, qa, colleague = map(self.machine, ("builder", "qa", "colleague"))
         builder("staging", "deploy", "rpc", "1", "--from", build(self.top / "build", 1))
@@ -108,6 +136,16 @@ class OtherBytes(SharedCluster):
         self.assertNotIn("not kept",
                          self.c.run("deploy", "taken", "1", "--from", self.source("taken", 1), check=65).stderr)
         self.assertEqual((self.store / "taken/1/files/bin/run").read_text(), SLEEPS.format(1))
+
+    def test_a_release_that_lacks_only_a_secret_stays(self):
+        secret = Path(self.c.directory, "token")
+        self.c.manifest("keyed", MANIFEST.format("keyed") + "env: {TOKEN: '{{secret.TOKEN}}'}\n"
+                        f"secrets: {{TOKEN: {{file: {secret}}}}}\n")
+        self.c.run("deploy", "keyed", "1", "--from", self.source("keyed", 1), check=65)
+        secret.write_text("a-long-secret")
+        self.c.run("deploy", "keyed", "1")
+        self.c.run("retire", "keyed", "--yes")
+        os.remove(Path(self.c.inventory, "services/keyed.yaml"))
 
     def test_a_rollback_ignores_an_edited_copy(self):
         self.deploy_twice("edited")
