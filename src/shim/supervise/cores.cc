@@ -288,6 +288,7 @@ class Cores final : public Request, public std::enable_shared_from_this<Cores> {
           continue;
         CrashedProcess process{
             ref, event.version, exit.pid, exit.signal.value_or(0), exit.at - exit.uptime, exit.at};
+        process.is_found_by_listing = true;
         if (const auto spec = readGeneration(host_.root, ref, event.generation))
           process.working_dirs = {startDirOf(host_.root, *spec)};
         collectCrashReport(host_.root, process, &host_.loop);

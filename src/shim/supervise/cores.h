@@ -37,6 +37,7 @@ struct CrashedProcess {
   WallTime started{};
   WallTime ended{};
   std::set<std::string> working_dirs{};  // that it may have had; none: the data directory of `ref`
+  bool is_found_by_listing = false;      // which deletes no older file to make room
 };
 // What this generation runs: relative to the release, or absolute.
 std::string programOf(const std::string& root, const protocol::GenerationSpec& spec);

@@ -152,14 +152,14 @@ std::string keepCrashFile(const std::string& root, const CrashFile& found,
   const std::string name = is_report ? reportFileName(parts) : coreFileName(parts);
   std::string path = paths::join(dir, name);
   if (::renameat(found.dir.get(), found.name.c_str(), AT_FDCWD, path.c_str()) == 0) {
-    removeOldCrashFiles(dir, is_report);
+    if (!process.is_found_by_listing) removeOldCrashFiles(dir, is_report);
     return path;
   }
   if (errno != EXDEV || !hasRoomForCopy(found, dir)) return found.path;
   const auto copy = [&, shim = ::getpid()] {
     becomeWorkerOf(shim);
     const bool is_moved = moveByCopy(found, dir, name);
-    removeOldCrashFiles(dir, is_report);
+    if (!process.is_found_by_listing) removeOldCrashFiles(dir, is_report);
     return is_moved;
   };
   if (loop == nullptr) return copy() ? path : found.path;
@@ -208,7 +208,10 @@ void collectFromWorkingDir(const Host& host, const protocol::InstanceRef& ref,
   const bool has_cores =
       !pattern.piped() && pattern.writes() && pattern.text.find('/') == std::string::npos;
   for (const std::string& name : namesOrNone(dir)) {
-    CrashedProcess worker{.ref = ref, .version = "", .pid = is_own ? pidOfJvmReport(name) : 0};
+    CrashedProcess worker{.ref = ref,
+                          .version = "",
+                          .pid = is_own ? pidOfJvmReport(name) : 0,
+                          .is_found_by_listing = true};
     const bool is_report = worker.pid != 0;
     if (!is_report && !(has_cores && matchesCorePattern(pattern.text, pattern.uses_pid, {}, name)))
       continue;

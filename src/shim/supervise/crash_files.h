@@ -1,5 +1,6 @@
 // Collects the files that a crash leaves: the kernel's core, and a JVM's crash report (hs_err).
-// Each is moved to ROOT/services/S/instances/I/core/, which keeps the newest of each kind.
+// Each is moved to ROOT/services/S/instances/I/core/, where a new crash deletes the oldest of its
+// kind.
 //
 // The service controls the places that are searched, and may share them with other services. So a
 // file must be a plain one, and must fit the process's PID and lifetime. In a working directory, it

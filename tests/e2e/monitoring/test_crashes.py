@@ -194,6 +194,15 @@ class DebuggerTest(CrashCase):
         self.assertIn("SIGSEGV", fetched.read_text())
 
 
+class ListingTest(CrashCase):
+    def test_a_listing_deletes_no_crash_report(self):
+        self.service("reports", {"bin/run": SLEEPS}, limit=0)
+        for pid in range(4_200_001, 4_200_009):
+            self.path("reports", f"data/hs_err_pid{pid}.log").write_text("fatal")
+        self.c.run("cores", "--dry-run")
+        self.assertEqual(len(self.c.json("cores", "reports")["crash_reports"]), 8)
+
+
 class LogFilesTest(CrashCase):
     def logs_of(self, name):
         self.service(name, {"bin/run": SLEEPS}, limit=0)
