@@ -4,5 +4,5 @@ target_include_directories(layer_model SYSTEM PRIVATE ${KAINJOW_INCLUDE} ${YAML_
 # What the shim uses: together with others these would bring yaml-cpp and its streams into it.
 if(NOT CLUSTERCTL_SANITIZE)
   set_source_files_properties(core/endpoint.cc core/names.cc core/node.cc core/output_mask.cc core/replacer.cc
-                              core/schedule.cc core/secrets.cc PROPERTIES UNITY_GROUP shim)
+                              core/database_scripts.cc core/schedule.cc core/secrets.cc PROPERTIES UNITY_GROUP shim)
 endif()

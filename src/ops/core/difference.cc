@@ -189,6 +189,10 @@ bool differsOnlyInBackup(const GenerationSpec& running, const GenerationSpec& fr
 GenerationSpec withDefaultsOf(const GenerationSpec& running, GenerationSpec fresh) {
   if (!running.unset) fresh.unset.reset();
   fresh.overlaps = running.overlaps;  // like the rest of `upgrade`, it concerns only a replacement
+  if (running.backup && fresh.backup && running.backup->is_built_in && fresh.backup->is_built_in) {
+    fresh.backup->dump = running.backup->dump;  // the shim runs its own scripts
+    fresh.backup->load = running.backup->load;
+  }
   if (!running.container || !fresh.container) return fresh;
   const bool had_default = running.container->default_start_timeout ||
                            running.start_timeout == GenerationSpec().start_timeout;

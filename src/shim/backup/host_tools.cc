@@ -4,6 +4,7 @@
 #include <sys/stat.h>
 
 #include "base/file.h"
+#include "model/core/database_scripts.h"
 #include "model/core/host_paths.h"
 #include "model/core/sqlite_dump.h"
 #include "model/core/utf8.h"
@@ -113,6 +114,19 @@ Result<BackupFindings> describeData(const std::string& root, const GenerationSpe
   return found;
 }
 
+// A generation has the built-in scripts of the build that deployed it, and this shim's may be
+// newer. A restore has just got its own from the command line.
+GenerationSpec withCurrentScripts(GenerationSpec spec) {
+  protocol::BackupSpec& backup = *spec.backup;
+  if (!backup.is_built_in || backup.only_restores || backup.dump.empty() || backup.load.empty())
+    return spec;
+  if (auto scripts = currentScriptsFor(backup.dump.back(), spec.container.has_value())) {
+    backup.dump.back() = std::move(scripts->dump);
+    backup.load.back() = std::move(scripts->load);
+  }
+  return spec;
+}
+
 Result<BackupFindings> saveDumpOf(const Host& host, const GenerationSpec& spec,
                                   const BackupStep& step, const Restic& restic) {
   CCTL_TRY(const InsideCommand dump,
@@ -194,8 +208,9 @@ class WorkerTask final : public BackupTask {
         worker_(
             host.loop,
             [&] {
-              return (step.isProof() ? performProofStep(host, spec, step, scratch_, counter_)
-                                     : performStep(host, spec, step, scratch_, counter_))
+              const GenerationSpec current = withCurrentScripts(spec);
+              return (step.isProof() ? performProofStep(host, current, step, scratch_, counter_)
+                                     : performStep(host, current, step, scratch_, counter_))
                   .map(protocol::encodeFields<BackupFindings>);
             },
             [done](const Result<std::string>& text) {
