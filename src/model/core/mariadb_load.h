@@ -11,7 +11,9 @@
 // With the dump of another service (kLoadOfOtherService), the first start's accounts also keep
 // their rights on databases. If the dump has one application database and lacks this server's, its
 // content and its grants move there. MariaDB cannot rename a database, so that takes a second load.
-// The other service's accounts then lose their passwords.
+// The grants are copied before it, because a view is checked with the rights of its definer. The
+// other service's accounts then lose their passwords. Statements that name the old database are not
+// rewritten, so the script reports their objects.
 #pragma once
 
 namespace cctl {
@@ -33,6 +35,22 @@ load() {
   return 1
 }
 query() { mariadb "$@" --default-character-set=utf8mb4 -Nr </dev/null; }
+objects_naming_loaded() {
+  for kind in trigger function procedure event; do
+    case $kind in
+      trigger | event) from="${kind}s" prefix=$kind only=true ;;
+      *) from=routines prefix=routine only="routine_type = '$kind'" ;;
+    esac
+    query "$@" -e "SELECT CONCAT('SHOW CREATE $kind \`', REPLACE(${prefix}_name, '\`', '\`\`'), '\`;')
+      FROM information_schema.$from WHERE $only AND BINARY ${prefix}_schema = $(literal "$loaded")" |
+      mariadb "$@" --default-character-set=utf8mb4 -N --database="$loaded" |
+      while IFS="$(printf '\t')" read -r name text; do
+        case $text in *[!A-Za-z0-9_@.]"$loaded".* | *\\[nt]"$loaded".* | *[\`\"]"$loaded"[\`\"].*)
+          printf '%s %s, ' "$kind" "$name" ;;
+        esac
+      done
+  done
+}
 query "$@" -e 'SET GLOBAL max_allowed_packet = 1073741824'
 kept=global_priv
 [ "$0" != refresh ] || kept='global_priv db'
@@ -57,9 +75,18 @@ if [ -n "$loaded" ] && [ -n "$target" ] && [ "$loaded" != "$target" ]; then
   old=$(identifier "$loaded") new=$(identifier "$target")
   collation=$(query "$@" -e "SELECT default_collation_name FROM information_schema.schemata
     WHERE BINARY schema_name = $(literal "$loaded")")
+  naming=$(objects_naming_loaded "$@")
+  grant_tables='db tables_priv columns_priv procs_priv'
+  of_old="BINARY REPLACE(db, x'5c', '') = $(literal "$loaded")"
   {
     printf 'SET NAMES utf8mb4; DROP DATABASE IF EXISTS %s; CREATE DATABASE %s COLLATE %s;\nUSE %s;\n' \
       "$new" "$new" "$collation" "$new"
+    for table in $grant_tables; do
+      printf '%s\n' "CREATE TEMPORARY TABLE copied SELECT * FROM mysql.$table WHERE $of_old;
+        UPDATE copied SET db = $(literal "$target");
+        INSERT IGNORE INTO mysql.$table SELECT * FROM copied; DROP TEMPORARY TABLE copied;"
+    done
+    printf 'FLUSH PRIVILEGES;\n'
     {
       mariadb-dump "$@" --single-transaction --routines --events -- "$loaded" </dev/null ||
         printf '\nDELIMITER ;\nthe dump has failed;\n'
@@ -68,13 +95,20 @@ if [ -n "$loaded" ] && [ -n "$target" ] && [ "$loaded" != "$target" ]; then
     printf '%s\n' "UPDATE mysql.global_priv SET priv = JSON_REMOVE(JSON_SET(priv, '\$.plugin',
       'mysql_native_password', '\$.authentication_string', 'invalid'), '\$.auth_or')
       WHERE host <> '' AND $account NOT IN ($own_accounts);"
-    for table in db tables_priv columns_priv procs_priv; do
-      printf '%s\n' "UPDATE IGNORE mysql.$table SET db = $(literal "$target")
-        WHERE BINARY REPLACE(db, x'5c', '') = $(literal "$loaded");"
-    done
+    for table in $grant_tables; do printf '%s\n' "DELETE FROM mysql.$table WHERE $of_old;"; done
     printf 'SET NAMES utf8mb4; DROP DATABASE %s; FLUSH PRIVILEGES;\n' "$old"
-  } | load "$@" >/dev/null
+  } | load "$@" >/dev/null || {
+    [ -z "$naming" ] || echo "cannot load $loaded as $target; recreate these without the name" \
+      "$loaded, and back up again: ${naming%, }" >&2
+    exit 1
+  }
   echo "clusterctl: the snapshot's database $loaded was loaded as $target" >&2
+  [ -z "$naming" ] || echo "clusterctl: these still name $loaded, and fail if they mean that" \
+    "database: ${naming%, }" >&2
+  views=$(query "$@" -e "SELECT COALESCE(GROUP_CONCAT(table_name SEPARATOR ', '), '')
+    FROM information_schema.tables WHERE BINARY table_schema = $(literal "$target")
+    AND table_type = 'VIEW' AND table_comment <> 'VIEW'")
+  [ -z "$views" ] || echo "clusterctl: these views do not work in $target: $views" >&2
   loaded=$target
 fi
 printf '%s\n' "$own" | while IFS= read -r name; do

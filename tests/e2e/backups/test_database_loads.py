@@ -3,6 +3,7 @@
 import json
 import tempfile
 import unittest
+from pathlib import Path
 
 import images
 from backup_case import WithRepository
@@ -91,6 +92,46 @@ class Databases(WithRepository):
         shop("create database reports")
         self.assertIn("the snapshot has no database staging", self.refresh("staging", "shop"))
         self.assertEqual(self.inside("staging", "psql", "-At", "-d", "shop", "-c", "table total"), "1")
+
+    def test_a_new_role_gets_the_search_path_and_learns_what_it_lacks(self):
+        first_start = "create role {0}_app login; alter database {0} owner to {0}_app"
+        live, copy = (self.postgres(name, first_start.format(name)) for name in ("live", "copy"))
+        live("alter role live_app bypassrls")
+        live("create schema live_app; create table orders as select 7", "live_app")
+        self.assertIn("the role copy_app lacks BYPASSRLS, which live_app has", self.refresh("copy", "live"))
+        self.assertEqual(copy("table orders", "copy_app"), "7")
+
+        live('create schema "Sales"; alter role live_app set search_path = "Sales", public;'
+             'create table "Sales".items as select 8', "live_app")
+        live("alter role live_app nobypassrls")
+        self.assertNotIn("copy_app lacks", self.refresh("copy", "live"))
+        self.assertEqual(copy("table items", "copy_app"), "8")
+
+    def test_mariadb_loads_nested_views_and_names_what_uses_the_old_name(self):
+        real, stage = self.mariadb("prod"), self.mariadb("stage")
+        real("create table orders as select 7 id; create function twice(n int) returns int deterministic return 2 * n;"
+             "create view paid as select id from orders; create view report as select twice(id) from paid;"
+             "create view explicit as select prod.twice(1); create procedure purge_all() delete from prod.orders;"
+             "create trigger sound before insert on orders for each row set new.id = 1")
+        shown = self.refresh("stage", "prod")
+        self.assertEqual(stage("select * from report"), "14")
+        self.assertIn("database: procedure purge_all\n", shown)
+        self.assertIn("these views do not work in stage: explicit\n", shown)
+
+        real("create trigger prod.stamp before update on prod.orders for each row set new.id = 2")
+        self.c.text("data", "backup", "prod")
+        self.assertIn("trigger stamp",
+                      self.c.text("data", "restore", "stage/0", "--from", "demo/prod/0", "-y", check=3))
+
+    def test_scheduled_steps_use_the_shims_script(self):
+        self.postgres("aged", "select")
+        spec, = Path(self.c.live_path(1, "services/aged/instances/0/generations")).glob("*/generation.json")
+        text = spec.read_text()
+        self.assertIn("pg_dumpall --clean", text)
+        spec.write_text(text.replace("pg_dumpall --clean", "pg_dumpall --obsolete"))
+        self.c.restart_shim(1)
+        self.assertNotIn("backup", self.c.text("plan", "aged"))
+        self.c.text("data", "backup", "aged")
 
     def test_mariadb_with_a_large_row_and_without_a_login_by_tcp(self):
         store, trial = self.mariadb("store"), self.mariadb("trial")
