@@ -35,14 +35,8 @@ Result<LinkList> linksInManifest(const LinkSources& from) {
   for (const ServiceLink& written : from.manifest.links) {
     CCTL_TRY(const ServiceLink link,
              resolveLink(written, from.inventory, targetEndpoints(from, written.target)));
-    links.push_back({from.manifest.service.str(), link.name, link.target.str(), link.port,
-                     link.instance, link.wait});
-    links.back().to_loopback = leadsToLocalPort(from.inventory, link);
-    links.back().follows_primary =
-        followsPrimary(from.inventory, link, targetEndpoints(from, link.target));
-    links.back().fails_if_stopped = !link.waits_if_stopped;
-    if (from.manifest.hasPrivateNetwork())
-      links.back().inside_port = wellKnownPort(from.inventory, link);
+    links.push_back(
+        encodeLink(from.inventory, from.manifest, link, targetEndpoints(from, link.target)));
   }
   return links;
 }
@@ -83,6 +77,17 @@ Result<void> checkTargetsHavePorts(const LinkList& links, const LinkSources& fro
 }
 
 }  // namespace
+
+protocol::Link encodeLink(const Inventory& inventory, const Manifest& manifest,
+                          const ServiceLink& link, std::span<const Endpoint> target_endpoints) {
+  protocol::Link encoded{manifest.service.str(), link.name, link.target.str(), link.port,
+                         link.instance,          link.wait};
+  encoded.to_loopback = leadsToLocalPort(inventory, link);
+  encoded.follows_primary = followsPrimary(inventory, link, target_endpoints);
+  encoded.fails_if_stopped = !link.waits_if_stopped;
+  if (manifest.hasPrivateNetwork()) encoded.inside_port = wellKnownPort(inventory, link);
+  return encoded;
+}
 
 Result<LinkList> linksFor(const HostConnection& host, const LinkSources& from) {
   if (from.manifest.links.empty()) return LinkList();

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <map>
+#include <span>
 #include <string>
 #include <vector>
 
@@ -18,6 +19,10 @@ struct LinkSources {
   // For a plan: take the ports from these links, and leave the others 0. Null: ask the host.
   const std::vector<protocol::Link>* known = nullptr;
 };
+
+// All of a link but its loopback port, which the host chooses.
+protocol::Link encodeLink(const Inventory& inventory, const Manifest& manifest,
+                          const ServiceLink& link, std::span<const Endpoint> target_endpoints);
 
 // kBadInput if a target runs without the port that its link names.
 [[nodiscard]] Result<std::vector<protocol::Link>> linksFor(const HostConnection& host,

@@ -103,6 +103,14 @@ void encodeCommands(const Manifest& manifest, const Rendered& rendered,
                         const std::vector<std::string>& argv) {
     return command ? std::optional(protocol::TimedCommand{argv, command->timeout}) : std::nullopt;
   };
+  const auto& health = manifest.health;
+  spec.ready = encodeProbe(health.ready, rendered.ready_exec);
+  spec.ready.timeout = health.ready_timeout;
+  spec.ready.interval = health.ready_interval;
+  if (const auto& live = health.live)
+    spec.live = protocol::Liveness{encodeProbe(live->probe, rendered.live_exec), live->interval,
+                                   live->timeout, live->failures};
+  spec.workdir = rendered.workdir;
   spec.pre_start = timed(manifest.hooks.pre_start, rendered.pre_start);
   spec.check = timed(manifest.check, rendered.check);
   if (!manifest.reload) return;
@@ -110,29 +118,33 @@ void encodeCommands(const Manifest& manifest, const Rendered& rendered,
   spec.reload_signal = manifest.reload->signal.value_or(0);
 }
 
+protocol::BackupSpec encodeBackupSettings(const BackupSettings& backup, const Rendered& rendered) {
+  return {.cron = backup.schedule.cron,
+          .time_zone = backup.schedule.timezone,
+          .timeout = backup.schedule.timeout.value_or(std::chrono::hours(12)),
+          .keep_days = backup.keep_days,
+          .dump = rendered.dump,
+          .load = rendered.load,
+          .volume = backup.volume,
+          .max_stop = backup.stopsInstance() ? backup.max_stop : Millis(0),
+          .skips_checks = !backup.checks,
+          .check_cron = backup.check_cron,
+          .verify_cron = backup.verify_cron,
+          .is_built_in = !backup.database.empty(),
+          .omit = backup.omit};
+}
+
 Result<protocol::BackupSpec> encodeBackup(const GenerationRequestInput& input,
                                           const Rendered& rendered) {
   const BackupSettings& backup = *input.manifest->backup;
-  CCTL_TRY(Repository repository,
+  protocol::BackupSpec spec = encodeBackupSettings(backup, rendered);
+  CCTL_TRY(spec.repository,
            renderRepository(backup.repository, input.inventory->cluster,
                             repositoryOwner(*input.manifest, input.id), input.context->secrets));
-  const Json settings = Json::array(
-      {repository.url, repository.env, input.manifest->source.find("backup")->canonical()});
-  return protocol::BackupSpec{.repository = std::move(repository),
-                              .cron = backup.schedule.cron,
-                              .time_zone = backup.schedule.timezone,
-                              .timeout = backup.schedule.timeout.value_or(std::chrono::hours(12)),
-                              .keep_days = backup.keep_days,
-                              .dump = rendered.dump,
-                              .load = rendered.load,
-                              .volume = backup.volume,
-                              .max_stop = backup.stopsInstance() ? backup.max_stop : Millis(0),
-                              .digest = sha256Hex(dumpJson(settings)),
-                              .skips_checks = !backup.checks,
-                              .check_cron = backup.check_cron,
-                              .verify_cron = backup.verify_cron,
-                              .is_built_in = !backup.database.empty(),
-                              .omit = backup.omit};
+  spec.digest =
+      sha256Hex(dumpJson(Json::array({spec.repository.url, spec.repository.env,
+                                      input.manifest->source.find("backup")->canonical()})));
+  return spec;
 }
 
 std::map<std::string, uint16_t> portNumbers(const std::map<std::string, int>& ports) {
@@ -244,15 +256,8 @@ static Result<OneOffRendering> renderWithHooks(const HostConnection& host,
   spec.ports = input.ports;
   for (RenderedFile& file : rendered.files)
     spec.config.push_back({file.path, fmt::format("{:04o}", file.mode), std::move(file.content)});
-  spec.ready = encodeProbe(input.manifest->health.ready, rendered.ready_exec);
-  spec.ready.timeout = input.manifest->health.ready_timeout;
-  spec.ready.interval = input.manifest->health.ready_interval;
-  if (const auto& live = input.manifest->health.live)
-    spec.live = protocol::Liveness{encodeProbe(live->probe, rendered.live_exec), live->interval,
-                                   live->timeout, live->failures};
   encodeManifest(*input.inventory, *input.manifest, spec);
   encodeCommands(*input.manifest, rendered, spec);
-  spec.workdir = std::move(rendered.workdir);
   if (input.manifest->hasPrivateNetwork() && !spec.ports.empty())
     spec.container->address = host.published_address;
   spec.private_files = !secretsInFacts(spec.facts).empty();
@@ -295,22 +300,17 @@ Result<OneOffRendering> renderOneOff(const HostConnection& host, GenerationReque
   return rendering;
 }
 
+// It uses the encoders of a real generation, with stand-ins for what only a rendering gives.
 std::vector<std::string> featuresOf(const Inventory& inventory, const Manifest& manifest) {
+  Rendered unrendered;
+  if (manifest.workdir) unrendered.workdir = manifest.workdir->text;
   protocol::GenerationSpec spec;
   encodeManifest(inventory, manifest, spec);
-  encodeCommands(manifest, {}, spec);
-  if (const auto& backup = manifest.backup)
-    spec.backup = protocol::BackupSpec{.skips_checks = !backup->checks,
-                                       .check_cron = backup->check_cron,
-                                       .verify_cron = backup->verify_cron,
-                                       .is_built_in = !backup->database.empty(),
-                                       .omit = backup->omit};
-  if (manifest.workdir) spec.workdir = manifest.workdir->text;
+  encodeCommands(manifest, unrendered, spec);
+  if (manifest.backup) spec.backup = encodeBackupSettings(*manifest.backup, unrendered);
   spec.private_files = !neededSecrets(inventory, manifest).empty();
-  for (const ServiceLink& link : manifest.links) {
-    spec.links.emplace_back().to_loopback = leadsToLocalPort(inventory, link);
-    spec.links.back().follows_primary = followsPrimary(inventory, link, {});
-  }
+  for (const ServiceLink& link : manifest.links)
+    spec.links.push_back(encodeLink(inventory, manifest, link, {}));
   return protocol::requiredFeatures(spec);
 }
 

@@ -14,13 +14,14 @@ namespace {
 
 // The service app, which has the link `db`, and a generation of it with the local port 21500.
 struct LinkedApp {
-  explicit LinkedApp(const std::string& link = "db", const std::string& db_ports = "{sql: auto}") {
+  explicit LinkedApp(const std::string& link = "db", const std::string& db_ports = "{sql: auto}",
+                     const std::string& more = "") {
     const std::string head = "place: {hosts: [host1]}\nrun: [/bin/x]\n";
     inventory = fixture::mustLoad(MemoryFiles(
         {{"inv/cluster.yaml", fixture::kCluster + std::string("ports: 21000-21999\n")},
          {"inv/services/db.yaml", head + "service: db\nports: " + db_ports},
          {"inv/services/app.yaml",
-          head + "service: app\nenv: {DB: '{{connect.db.host}}:{{connect.db.port}}'}\n" +
+          head + more + "service: app\nenv: {DB: '{{connect.db.host}}:{{connect.db.port}}'}\n" +
               "connect: {db: " + link + "}"}}));
     host.name = HostName("host1");
     host.root = "/r";
@@ -49,6 +50,15 @@ struct LinkedApp {
   EndpointsByService endpoints;
   GenerationRequestInput input;
 };
+
+TEST_CASE("a shim is asked in advance for every feature that the generation needs") {
+  const LinkedApp app("{service: db, wait_if_stopped: false}", "{sql: auto}",
+                      "workdir: /srv\nhealth: {ready: {exec: [/bin/true], interval: 5s}}\n");
+  const std::vector<std::string> needed = featuresOf(app.inventory, *app.input.manifest);
+  CHECK(needed == protocol::requiredFeatures(app.running()));
+  CHECK(needed == std::vector<std::string>{"connect", protocol::kStoppedLinkFeature,
+                                           "health.ready.interval", "workdir"});
+}
 
 TEST_CASE("links: new endpoints change nothing that the program sees") {
   LinkedApp app;
