@@ -548,7 +548,7 @@ Result<std::vector<StoredSignature>> ReleaseStore::signatures(const ReleaseInfo&
   for (const std::string& name : names) {
     // One that cannot be read is no signature, and said to be none.
     auto text = readFile(paths::join(directory, name), kMaxSignatureFile);
-    signatures.push_back({name, text ? std::move(*text) : std::string()});
+    signatures.push_back({name, text ? plainSignature(std::move(*text)) : std::string()});
   }
   return signatures;
 }
@@ -560,7 +560,7 @@ Result<std::string> ReleaseStore::addSignature(const ReleaseInfo& release,
   const std::string name =
       paths::join(kSignatures, sha256Hex(signature.key.blob).substr(0, 32) + ".sig");
   CCTL_CHECK(makeDirs(paths::join(directory, kSignatures)));
-  CCTL_CHECK(replaceFile(paths::join(directory, name), text, 0644));
+  CCTL_CHECK(replaceFile(paths::join(directory, name), plainSignature(text), 0644));
   return name;
 }
 

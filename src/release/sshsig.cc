@@ -12,28 +12,27 @@ constexpr std::string_view kMagic = "SSHSIG";
 constexpr uint32_t kSigVersion = 1;
 constexpr std::string_view kHash = "sha512";  // what ssh-keygen uses
 constexpr size_t kLineWidth = 70;
-constexpr std::string_view kArmorBlank = " \t\r\n";
+// Also a mail's quotation marks, and the bytes of a no-break space.
+constexpr std::string_view kArmorBlank = " \t\r\n>\xc2\xa0";
 
-std::string_view trimmed(std::string_view text) {
-  const size_t begin = text.find_first_not_of(kArmorBlank);
-  if (begin == std::string_view::npos) return {};
-  return text.substr(begin, text.find_last_not_of(kArmorBlank) - begin + 1);
-}
-
-Result<std::string> dearmor(std::string_view text) {
-  text = trimmed(text);
-  if (text.size() > kMaxSignatureFile)
+Result<std::string> dearmor(std::string_view saved) {
+  if (saved.size() > kMaxSignatureFile)
     return fail(Code::kBadInput, "too long for a signature: {} bytes at most", kMaxSignatureFile);
-  if (!text.starts_with(kArmorBegin))
-    return fail(Code::kBadInput, "no signature: it does not begin with \"{}\"", kArmorBegin);
-  const size_t end = text.find(kArmorEnd);
-  if (end == std::string_view::npos || end + kArmorEnd.size() != text.size() ||
-      text[end - 1] != '\n')
+  // The armor is ASCII, to which UTF-16 adds only zero bytes.
+  std::string text(saved);
+  std::erase(text, '\0');
+  const size_t mark = text.find(kArmorBegin);
+  if (mark == std::string::npos)
+    return fail(Code::kBadInput, "no signature: it has no line \"{}\"", kArmorBegin);
+  const size_t begin = mark + kArmorBegin.size();
+  const size_t end = text.find(kArmorEnd, begin);
+  if (end == std::string::npos)
     return fail(Code::kBadInput, "the signature is cut short: the closing \"{}\" is missing",
                 kArmorEnd);
-  std::string base64;
-  for (const char c : text.substr(kArmorBegin.size(), end - kArmorBegin.size()))
-    if (kArmorBlank.find(c) == std::string_view::npos) base64 += c;
+  if (text.find(kArmorBegin, end) != std::string::npos)
+    return fail(Code::kBadInput, "it has several signatures; save each in a file of its own");
+  std::string base64 = text.substr(begin, end - begin);
+  std::erase_if(base64, [](char c) { return kArmorBlank.find(c) != std::string_view::npos; });
   auto blob = base64Decode(base64);
   if (!blob) return fail(Code::kBadInput, "the signature is damaged: it is not base64");
   return std::move(*blob);
@@ -70,6 +69,11 @@ std::string encode(const SshSignature& signature) {
 }
 
 }  // namespace
+
+std::string plainSignature(std::string text) {
+  const Result<std::string> blob = dearmor(text);
+  return blob ? armored(*blob) : std::move(text);
+}
 
 Result<SshSignature> parseSshSignature(std::string_view text) {
   CCTL_TRY(const std::string blob, dearmor(text));

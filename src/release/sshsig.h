@@ -24,9 +24,13 @@ struct SshSignature {
   std::string signature;  // as verifySshSignature() takes it
 };
 
-// The text between "-----BEGIN SSH SIGNATURE-----" and its end, line ends of any kind; kBadInput
-// for anything else before, between or after them.
+// The one signature in a file as people save it: also in UTF-16, indented or quoted, and with other
+// text around it. Otherwise kBadInput.
 [[nodiscard]] Result<SshSignature> parseSshSignature(std::string_view armored);
+
+// Only that signature, as ssh-keygen writes it and as every release reads it. A text without one is
+// returned unchanged.
+std::string plainSignature(std::string text);
 
 // kRefused unless it is that of its key over `message` in this namespace. Whose key it is, is
 // another question.

@@ -10,6 +10,7 @@
 #include "base/split.h"
 #include "cli/terminal/escape.h"
 #include "cli/terminal/output.h"
+#include "model/core/host_paths.h"
 #include "ops/core/probe.h"
 #include "ops/core/render.h"
 #include "ops/queries/inspect.h"
@@ -38,6 +39,15 @@ void printLinesOfFile(Context& context, const Placed& placed, const std::string&
       text += fmt::format("{}{}\n", prefix, printable(line));
   }
   if (!text.empty()) context.print(text);
+}
+
+std::string placeOfLogFiles(ops::Operation& operation, const Placement& instances) {
+  for (const auto& [id, name] : instances)
+    if (const auto host = operation.fleet.await(name))
+      return fmt::format("in {} on {}{}", paths::logDir((*host)->root, id.service.str(), id.index),
+                         name,
+                         instances.size() > 1 ? ", and likewise for the other instances" : "");
+  return "there";
 }
 
 }  // namespace
@@ -86,9 +96,13 @@ Result<std::vector<Result<protocol::Empty>>> printLogFiles(
   if (has_match || !std::ranges::all_of(results, [](const auto& one) { return one.has_value(); }))
     return results;
   const std::string names = namesOfLogFiles(*operation, placed);
-  return fail(Code::kNotFound, "no readable file in the log directory matches {}; {}",
-              printableLine(request.pattern),
-              names.empty() ? "the program has written none" : "it has " + names);
+  return fail(
+      Code::kNotFound,
+      "no readable file in the log directory matches {}; {}\n--file looks only {}. A relative "
+      "path such as logs/ is below the working directory instead; give the program "
+      "{{{{log_dir}}}} in `run`, `env` or a config file",
+      printableLine(request.pattern), names.empty() ? "it has no files" : "it has " + names,
+      placeOfLogFiles(*operation, placed));
 }
 
 std::string namesOfLogFiles(ops::Operation& operation, const Placement& instances) {

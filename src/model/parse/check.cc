@@ -19,6 +19,7 @@
 #include "model/parse/read_vars_for.h"
 #include "model/parse/read_views.h"
 #include "model/parse/reader.h"
+#include "model/parse/unknown_names.h"
 #include "model/plan/placement.h"
 #include "model/render/shadowed.h"
 
@@ -34,18 +35,6 @@ const Location& placeOf(const Manifest& manifest, std::initializer_list<std::str
     node = next;
   }
   return node->where();
-}
-
-template <typename Map>
-std::vector<std::string> keysOf(const Map& map) {
-  std::vector<std::string> keys;
-  for (const auto& [key, value] : map) {
-    if constexpr (std::is_same_v<std::decay_t<decltype(key)>, std::string>)
-      keys.push_back(key);
-    else
-      keys.push_back(key.str());
-  }
-  return keys;
 }
 
 using Variables = std::map<std::string, std::vector<const Node*>>;
@@ -156,8 +145,7 @@ class ServiceChecker {
     for (const auto& [name, where] : readNodeSets(*hosts, "place.hosts", known))
       if (inventory_.findHost(HostName(name)) == nullptr)
         problems_.add(
-            where, fmt::format("place.hosts: there is no host \"{}\"", printable(name)),
-            spellingHint(name, keysOf(inventory_.hosts), "add it to hosts in cluster.yaml"));
+            unknownHost(inventory_, "place.hosts", name, where, "add it to hosts in cluster.yaml"));
   }
 
   void checkSpread() {

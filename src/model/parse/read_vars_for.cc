@@ -1,10 +1,16 @@
 #include "model/parse/read_vars_for.h"
 
+#include <algorithm>
+
 #include "base/text.h"
 #include "model/core/node_set.h"
 #include "model/parse/reader.h"
 #include "model/parse/schema.h"
+#include "model/parse/unknown_names.h"
 #include "model/plan/placement.h"
+#include "model/render/member_uses.h"
+#include "model/render/render.h"
+#include "model/render/template_tags.h"
 
 namespace cctl {
 namespace {
@@ -38,11 +44,37 @@ SelectedVars readSelectedVars(const Node& node, Problems& problems) {
   return entry;
 }
 
-std::vector<std::string> hostNamesOf(const Inventory& inventory) {
-  std::vector<std::string> names;
-  names.reserve(inventory.hosts.size());
-  for (const auto& [name, host] : inventory.hosts) names.push_back(name.str());
+// Of all processes of the application, which share its `vars_for`. Inside {{#vars}}, a tag needs no
+// prefix.
+std::set<std::string> variablesInTemplates(const Inventory& inventory,
+                                           const ServiceName& application) {
+  std::set<std::string> names;
+  Problems syntax;  // reported by the check of the templates
+  for (const ServiceName& process : inventory.processesOf(application)) {
+    const Manifest* manifest = inventory.findService(process);
+    if (manifest == nullptr) continue;
+    const std::vector<TemplateText> texts = templateTexts(*manifest, inventory.templates);
+    names.merge(membersNamedIn(texts, "vars"));
+    for (const TemplateText& text : texts) {
+      const auto tags = scanTags(text.text, {}, syntax);
+      if (std::ranges::count(tags, "vars", &Tag::name) == 0) continue;
+      for (const Tag& tag : tags) names.insert(tag.name.substr(0, tag.name.find('.')));
+    }
+  }
   return names;
+}
+
+void warnOfUnusedVars(const Inventory& inventory, const Manifest& manifest, Problems& warnings) {
+  const ServiceName application = inventory.applicationOf(manifest.service);
+  const std::set<std::string> used = variablesInTemplates(inventory, application);
+  for (const SelectedVars& entry : manifest.vars_for)
+    for (const auto& [name, value] : entry.vars)
+      if (!used.contains(name))
+        warnings.add(
+            value.where(),
+            fmt::format("vars_for: nothing in {} uses vars.{}", application, printable(name)),
+            spellingHint(name, {used.begin(), used.end()},
+                         "use it in the manifest or a template, or remove it"));
 }
 
 }  // namespace
@@ -60,6 +92,7 @@ std::vector<SelectedVars> readVarsFor(const Node& node, Problems& problems) {
 void checkVarsFor(const Inventory& inventory, const Manifest& manifest, Problems& problems,
                   Problems& warnings) {
   if (manifest.vars_for.empty()) return;
+  warnOfUnusedVars(inventory, manifest, warnings);
   const std::vector<HostName> hosts = eligibleHosts(inventory, manifest);
   const std::set<HostName> eligible(hosts.begin(), hosts.end());
   const int count = instanceCount(inventory, manifest);
@@ -67,10 +100,8 @@ void checkVarsFor(const Inventory& inventory, const Manifest& manifest, Problems
     std::vector<HostName> outside;
     for (const auto& [host, where] : entry.hosts) {
       if (inventory.findHost(host) == nullptr && where.file.starts_with(inventory.directory + "/"))
-        problems.add(where,
-                     fmt::format("vars_for.hosts: there is no host \"{}\"", printable(host.str())),
-                     spellingHint(host.str(), hostNamesOf(inventory),
-                                  "name hosts of cluster.yaml, and no groups"));
+        problems.add(unknownHost(inventory, "vars_for.hosts", host.str(), where,
+                                 "name hosts of cluster.yaml, and no groups"));
       else if (!eligible.contains(host))
         outside.push_back(host);
     }

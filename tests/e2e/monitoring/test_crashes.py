@@ -208,6 +208,14 @@ class LogFilesTest(CrashCase):
         self.service(name, {"bin/run": SLEEPS}, limit=0)
         return self.path(name, "log")
 
+    def test_a_program_that_logs_elsewhere_is_not_said_to_be_silent(self):
+        logs = self.logs_of("relative").with_name("data") / "logs"
+        logs.mkdir()
+        (logs / "app.log").write_text("started\n")
+        said = self.c.run("logs", "relative", "--file", "*.log", check=None).stderr
+        self.assertIn("looks only in /opt/clusterctl/services/relative/instances/0/log on host1", said)
+        self.assertIn("give the program {{log_dir}}", said)
+
     def test_files_are_read_searched_and_named(self):
         logs = self.logs_of("reads")
         (logs / "app.log").write_text("".join(f"line {n}\n" for n in range(50_000)) + "\nunfinished")

@@ -101,6 +101,16 @@ TEST_CASE("vars_for: mistakes") {
             .find("does not let rpc run on host2") != std::string::npos);
 }
 
+TEST_CASE("vars_for: a name that nothing uses is a warning") {
+  const std::string keys = "vars: {cache: 1G}\nvars_for: [{instances: 0, vars: {cahce: 8G}}]\n";
+  const std::string warnings = rpcWarnings(rpcWith(keys));
+  CHECK(warnings.find("nothing in rpc uses vars.cahce") != std::string::npos);
+  CHECK(warnings.find("cache") != std::string::npos);
+  CHECK(rpcWarnings(rpcWith("vars: {cache: 1G}\nvars_for: [{instances: 0, vars: {cache: 8G}}]\n",
+                            "{{#vars}}{{cache}}{{/vars}}"))
+            .empty());
+}
+
 TEST_CASE("vars_for: a base manifest may name the hosts of another environment") {
   const MemoryFiles files(
       {{"base/services/rpc.yaml",

@@ -210,7 +210,7 @@ TEST_CASE_FIXTURE(Fixture, "how many people signed") {
   for (const char* part :
        {"web 1.0 is not signed off: 1 of 2 signatures by qa:", "a: alice, good",
         "b: alice, sign_off.by asks for qa", "d: the signature is not over this content",
-        "e: no signature: it does not begin", "`clusterctl release sign web 1.0`"})
+        "e: no signature: it has no line", "`clusterctl release sign web 1.0`"})
     CHECK_MESSAGE(refused.error().message.find(part) != std::string::npos, refused.error().message);
   policy.required = false;
   CHECK(checkSignOff(policy, release, judgeSignatures(policy, &signers, kMessage, few, kNow)));

@@ -196,8 +196,8 @@ TEST_CASE("armour") {
   CHECK(judge(crlf).has_value());
   CHECK(judge("\n\n" + good + "\n \n").has_value());
   for (const std::string& bad :
-       {std::string(), std::string("x"), "x" + good, good + "x", good + good,
-        good.substr(0, good.size() - 4), good.substr(0, good.find("-----END")),
+       {std::string(), std::string("x"), good + good, good.substr(0, good.size() - 4),
+        good.substr(0, good.find("-----END")),
         std::string("-----BEGIN SSH SIGNATURE-----\n-----END SSH SIGNATURE-----\n"),
         std::string("-----BEGIN SSH SIGNATURE----------END SSH SIGNATURE-----"),
         std::string("-----BEGIN SSH SIGNATURE-----\n!!!!\n-----END SSH SIGNATURE-----\n"),
@@ -205,6 +205,27 @@ TEST_CASE("armour") {
     const auto parsed = parseSshSignature(bad);
     REQUIRE_FALSE(parsed.has_value());
     CHECK(parsed.error().code == Code::kBadInput);
+  }
+}
+
+TEST_CASE("a signature as people save it") {
+  const SignatureKit kit;
+  const std::string good = kit.sign(kit.key("k", {"ed25519"}), kMessage);
+  const auto with_each_line = [&](const std::string& prefix) {
+    std::string text = prefix;
+    for (const char c : good) text += c == '\n' ? "\r\n" + prefix : std::string(1, c);
+    return text;
+  };
+  std::string little = "\xff\xfe";
+  std::string big = "\xfe\xff";
+  for (const char c : with_each_line("")) {
+    little += {c, '\0'};
+    big += {'\0', c};
+  }
+  for (const std::string& saved : {little, big, "\xef\xbb\xbf" + good, with_each_line("    "),
+                                   with_each_line("> "), "Hello,\n\n" + good + "\n-- \nQA\n"}) {
+    CHECK(judge(saved).has_value());
+    CHECK(plainSignature(saved) == good);
   }
 }
 
