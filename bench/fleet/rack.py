@@ -18,6 +18,7 @@ from pathlib import Path
 from typing import Any
 
 from figures import Figure, Options
+from supervisor.record import wait_for
 
 from .cluster import TESTBED, Cluster, cluster
 
@@ -62,14 +63,6 @@ class Loss:
     load: float
 
 
-def wait_for(what: str, condition: Callable[[], object]) -> None:
-    deadline = time.monotonic() + PATIENCE
-    while not condition():
-        if time.monotonic() > deadline:
-            raise TimeoutError(f"waited {PATIENCE} s for {what}")
-        time.sleep(0.2)
-
-
 class Fleet:
     def __init__(self, hosts: Cluster, layout: Layout) -> None:
         self.hosts, self.layout = hosts, layout
@@ -89,7 +82,7 @@ class Fleet:
         hosts.output("serve", "--install")
         hosts.output("deploy", "app", "1")
         self.token = hosts.output("token", "add", "bench", "--role", "read").strip()
-        wait_for("every master to see every host", lambda: all(map(self.sees_every_host, MASTERS)))
+        wait_for(lambda: all(map(self.sees_every_host, MASTERS)), PATIENCE, "every master sees every host", step=0.2)
 
     def ask(self, master: int, path: str) -> Any:
         """The API listens on the loopback device of the master's host."""

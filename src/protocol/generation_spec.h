@@ -155,6 +155,8 @@ struct GenerationSpec {
     return data_of.empty() ? InstanceRef{service, index} : InstanceRef{data_of, 0};
   }
 
+  bool leavesCores() const { return limit_core.value_or(0) > 0 && !container; }
+
   bool operator==(const GenerationSpec&) const = default;
 };
 

@@ -58,15 +58,21 @@ void addFew(const std::vector<std::string>& lines, std::string_view what,
     warnings.push_back(fmt::format("{} more {}", lines.size() - shown, what));
 }
 
+ReleaseNeeds needsOfPrograms(const ReleaseInfo& release) {
+  ReleaseNeeds needs;
+  if (release.elf.empty()) return needs;
+  const std::set<std::string> own = release.ownLibraries();
+  for (const ElfNeeds& elf : release.elf) addNeeds(elf, own, needs);
+  return needs;
+}
+
 // One line for the whole release, without the libraries that it brings along.
 std::vector<std::string> dynamicWarnings(const ReleaseInfo& release) {
   std::vector<std::string_view> paths;
   for (const ElfNeeds& elf : release.elf)
     if (!elf.isStatic()) paths.push_back(elf.path);
   if (paths.empty()) return {};
-  ReleaseNeeds needs;
-  const std::set<std::string> own = release.ownLibraries();
-  for (const ElfNeeds& elf : release.elf) addNeeds(elf, own, needs);
+  const ReleaseNeeds needs = needsOfPrograms(release);
   std::string line = paths.size() == 1 ? fmt::format("{} is not static", paths.front())
                                        : fmt::format("{} and {} more are not static", paths.front(),
                                                      paths.size() - 1);
@@ -115,16 +121,13 @@ Result<ReleaseNeeds> releaseNeeds(const ReleaseInfo& release) {
     if (isEntryPoint(elf.path)) entry_points.push_back(elf);
   CCTL_CHECK(checkOneMachine(entry_points));
   CCTL_CHECK(checkOneLibc(entry_points));
-  ReleaseNeeds needs;
+  ReleaseNeeds needs = needsOfPrograms(release);
   if (const ImageArchitecture* image = imageArchitectureOf(release.files))
     needs.machine = image->machine;
   else if (!entry_points.empty())
     needs.machine = entry_points.front().machine;
   else if (!release.elf.empty() && checkOneMachine(release.elf))
     needs.machine = release.elf.front().machine;
-  const std::set<std::string> own =
-      release.elf.empty() ? std::set<std::string>() : release.ownLibraries();
-  for (const ElfNeeds& elf : release.elf) addNeeds(elf, own, needs);
   for (const ScriptNeeds& script : release.scripts)
     if (script.interpreter.starts_with('/')) needs.interpreters.insert(script.interpreter);
   return needs;

@@ -99,14 +99,13 @@ Result<void> checkSignOff(const SignOff& policy, const ReleaseInfo& release,
                                             : fmt::format("{}", fmt::join(policy.by, " or "));
   return fail(
       Code::kRefused,
-      "{} {} is not signed off: {} of {} by {}{}{}\nonce it is in the store, sign it with "
-      "`clusterctl release sign "
-      "{} {}`, or attach a signature with --signature FILE; `clusterctl release push {} "
-      "{}` then gives the signature to the cluster\nif it was signed for another cluster, such "
-      "as staging, run `release verify {} {} --fetch` with that cluster's inventory",
+      "{0} {1} is not signed off: {2} of {3} by {4}{5}{6}\nonce it is in the store, sign it with "
+      "`clusterctl release sign {0} {1}`, or attach a signature with --signature FILE; `clusterctl "
+      "release push {0} {1}` then gives the signature to the cluster\nif it was signed for another "
+      "cluster, such as staging, run `release verify {0} {1} --fetch` with that cluster's "
+      "inventory",
       release.service, release.version, verdict.signers.size(), counted(needed, "signature"), who,
-      verdict.signatures.empty() ? "; nobody has signed it" : ":", listed(verdict), release.service,
-      release.version, release.service, release.version, release.service, release.version);
+      verdict.signatures.empty() ? "; nobody has signed it" : ":", listed(verdict));
 }
 
 }  // namespace cctl::release

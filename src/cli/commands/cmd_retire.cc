@@ -21,10 +21,7 @@ namespace {
 
 // ---- clients -----------------------------------------------------------------------------------
 
-// "web/0 (server, pid 7) on host1", "a process outside of the inventory at 10.0.0.7"
-std::string clientName(const ops::Client& client) {
-  if (client.host.empty()) return fmt::format("a client at {}", printable(client.peer_address));
-  if (client.is_short) return fmt::format("short connections from {}", client.host);
+std::string processName(const ops::ClientProcess& client) {
   const std::string process =
       client.pid == 0 ? std::string("a process that may not be seen")
                       : fmt::format("{}, pid {}", printable(client.command), client.pid);
@@ -32,19 +29,17 @@ std::string clientName(const ops::Client& client) {
                    : fmt::format("{} on {}", process, client.host);
 }
 
-std::string watcherName(const ops::Watcher& watcher) {
-  ops::Client client;
-  client.host = watcher.host;
-  client.pid = watcher.pid;
-  client.command = watcher.command;
-  client.as = watcher.as;
-  return clientName(client);
+// "web/0 (server, pid 7) on host1", "a process outside of the inventory at 10.0.0.7"
+std::string clientName(const ops::Client& client) {
+  if (client.host.empty()) return fmt::format("a client at {}", printable(client.peer_address));
+  if (client.is_short) return fmt::format("short connections from {}", client.host);
+  return processName(client);
 }
 
 std::string watchersText(const std::vector<ops::Watcher>& watchers, std::string_view indent) {
   std::string text;
   for (const ops::Watcher& one : watchers)
-    text += fmt::format("{}watcher on the naming socket: {}\n", indent, watcherName(one));
+    text += fmt::format("{}watcher on the naming socket: {}\n", indent, processName(one));
   return text;
 }
 

@@ -628,8 +628,7 @@ Json numberOrNull(const std::optional<double>& number) { return number ? Json(*n
 Json topJson(const WatchedView& view, const std::optional<Target>& target) {
   Json instances = Json::array(), hosts = Json::array();
   for (const Usage& usage : usagesOf(view, target)) {
-    Json json = protocol::encode(usage.instance.status);
-    for (const char* key : {"stopped_by", "failing_check", "restart_turn"}) json.erase(key);
+    Json json = publicStatusJson(usage.instance.status);
     json["instance"] =
         fmt::format("{}/{}", usage.instance.status.service, usage.instance.status.index);
     json["host"] = usage.instance.host.str();

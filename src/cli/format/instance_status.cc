@@ -112,16 +112,19 @@ std::string instanceNote(const protocol::InstanceStatus& status, const HostName&
   return text;
 }
 
+Json publicStatusJson(const protocol::InstanceStatus& status) {
+  Json json = protocol::encode(status);
+  for (const char* key : {"stopped_by", "failing_check", "restart_turn"}) json.erase(key);
+  return json;
+}
+
 Json instanceStatusJson(const protocol::InstanceStatus& status, const HostName& host,
                         const std::string& address, const ServiceRecords& records) {
   protocol::InstanceStatus shown = status;
   if (shown.job) shown.job = ops::jobWithTaskRun(status, records.desired);
-  Json json = protocol::encode(shown);
-  json.erase("stopped_by");  // `note` has it
-  json.erase("blocked");     // `problems` has it
+  Json json = publicStatusJson(shown);
+  json.erase("blocked");  // `problems` has it
   json.erase("member");
-  json.erase("failing_check");
-  json.erase("restart_turn");
   if (json.contains("backup") && json["backup"].is_object()) json["backup"].erase("lineage");
   if (const char* role = roleName(status)) json["role"] = role;
   json["instance"] = fmt::format("{}/{}", status.service, status.index);

@@ -20,6 +20,9 @@ struct ServiceRecords {
 std::string instanceNote(const protocol::InstanceStatus& status, const HostName& host,
                          const ServiceRecords& records);
 
+// The shim's report without the keys that no command prints.
+Json publicStatusJson(const protocol::InstanceStatus& status);
+
 Json instanceStatusJson(const protocol::InstanceStatus& status, const HostName& host,
                         const std::string& address, const ServiceRecords& records);
 

@@ -43,10 +43,8 @@ VariablePaths falseVarsOf(const Manifest& manifest,
   if (vars == nullptr || !hasScalar(*vars, isCapitalizedFalse)) return paths;
   const Inventory empty;
   RenderInput input = sampleInput(empty, manifest);
-  input.host = HostName();  // so that no entry of `vars_for` hides a variable
-  input.index = -1;
   input.templates = &templates;
-  for (const auto& [path, node] : sectionVariables(input))
+  for (const auto& [path, node] : sectionVariables(input, VariableScope::kShared))
     if (isCapitalizedFalse(*node)) paths.insert(path);
   return paths;
 }

@@ -23,13 +23,8 @@ using List = TemplateValue::List;
 // From the least to the most special.
 std::vector<const Vars*> layersOfVars(const Inventory& inventory, const Manifest& manifest,
                                       const HostName& name) {
-  std::vector<const Vars*> layers{&inventory.vars};
-  const Host* host = inventory.findHost(name);
-  for (const std::string& group : host != nullptr ? host->groups : std::set<std::string>()) {
-    const auto found = inventory.group_vars.find(group);
-    if (found != inventory.group_vars.end()) layers.push_back(&found->second);
-  }
-  if (host != nullptr) layers.push_back(&host->vars);
+  std::vector<const Vars*> layers = varsOfHost(inventory, name);
+  layers.insert(layers.begin(), &inventory.vars);
   layers.push_back(&manifest.vars);
   return layers;
 }
@@ -407,6 +402,17 @@ std::vector<PeerInstance> samplePeers(const Inventory& inventory, const Manifest
 
 }  // namespace
 
+std::vector<const Vars*> varsOfHost(const Inventory& inventory, const HostName& name) {
+  const Host* host = inventory.findHost(name);
+  if (host == nullptr) return {};
+  std::vector<const Vars*> layers;
+  for (const std::string& group : host->groups)
+    if (const auto found = inventory.group_vars.find(group); found != inventory.group_vars.end())
+      layers.push_back(&found->second);
+  layers.push_back(&host->vars);
+  return layers;
+}
+
 TemplateContext buildSharedScope(const RenderInput& input) {
   const Host* host = input.inventory->findHost(input.host);
   const InstanceId instance{input.manifest->service, input.index};
@@ -466,12 +472,14 @@ bool usesPeers(const Manifest& manifest, const std::map<std::string, Template>& 
   return false;
 }
 
-std::vector<SectionVariable> sectionVariables(const RenderInput& input) {
-  const TemplateContext scope = buildScope(input);
+std::vector<SectionVariable> sectionVariables(const RenderInput& input, VariableScope which) {
+  const bool is_shared = which == VariableScope::kShared;
+  const TemplateContext scope = is_shared ? buildSharedScope(input) : buildScope(input);
   const TemplateUses uses = usesOf(input, scope);
   const Object& vars = *scope.object()->at("vars").object();
   std::vector<SectionVariable> found;
-  for (const auto& [name, node] : withSelectedVars(sharedVars(input), input))
+  for (const auto& [name, node] :
+       is_shared ? sharedVars(input) : withSelectedVars(sharedVars(input), input))
     addSectionVariables(*node, vars.at(name), name, uses, found);
   return found;
 }

@@ -50,6 +50,9 @@ struct RenderInput {
   DeployHooks deploy_hooks = DeployHooks::kSkip;
 };
 
+// The variables of a host's groups, and then its own. Later ones win.
+std::vector<const Vars*> varsOfHost(const Inventory& inventory, const HostName& name);
+
 // The names in scope of `run`, `env`, exec probes and templates (interface.md §1): cluster, root,
 // host.{name,address,labels.*}, service, version, instance.{name,index}, port.*, release_dir,
 // instance_dir, conf_dir, log_dir, data_dir, vars.* (cluster < group < host < service < `vars_for`;
@@ -71,8 +74,10 @@ std::vector<TemplateText> templateTexts(const Manifest& manifest,
 bool usesPeers(const Manifest& manifest, const std::map<std::string, Template>& templates);
 
 // The scalar variables that decide a section in any of the manifest's templates on this host.
-// `input.facts` must be empty.
-std::vector<SectionVariable> sectionVariables(const RenderInput& input);
+// `input.facts` must be empty. kShared ignores `vars_for`, as buildSharedScope() does.
+enum class VariableScope { kInstance, kShared };
+std::vector<SectionVariable> sectionVariables(const RenderInput& input,
+                                              VariableScope which = VariableScope::kInstance);
 
 // The values of all variables that `secrets` names and that this host could use, sorted. Send a
 // host only those that it has anyway.

@@ -6,6 +6,7 @@
 
 #include "model/core/node_set.h"
 #include "model/plan/placement.h"
+#include "model/render/render.h"
 
 namespace cctl {
 namespace {
@@ -36,12 +37,9 @@ std::vector<const Vars*> varsOfCluster(const Inventory& inventory, const Manifes
 // The host's own value, or else that of its last group. Null if neither has the variable.
 const Node* valueOfHost(const Inventory& inventory, const HostName& host_name,
                         const std::string& name) {
-  const Host* host = inventory.findHost(host_name);
-  if (host == nullptr) return nullptr;
-  if (host->vars.contains(name)) return &host->vars.at(name);
   const Node* value = nullptr;
-  for (const auto& [group, vars] : inventory.group_vars)
-    if (host->groups.contains(group) && vars.contains(name)) value = &vars.at(name);
+  for (const Vars* vars : varsOfHost(inventory, host_name))
+    if (vars->contains(name)) value = &vars->at(name);
   return value;
 }
 

@@ -176,10 +176,10 @@ bool lacksFiles(const release::ReleaseStore& store, const ReleaseInfo& stored) {
 // the deployed one, or its fault is to be reported. `exact` is the result of loadExact().
 Result<std::optional<ReleaseSource>> standInFor(Operation& operation, const ServiceName& service,
                                                 const Version& version,
+                                                const std::optional<std::string>& deployed,
                                                 const Result<ReleaseInfo>& exact,
                                                 AlteredCopy altered) {
   if (!exact && exact.error().code == Code::kNotFound) return std::nullopt;
-  CCTL_TRY(const auto deployed, readReleaseDigest(operation.registers, service, version));
   if (!deployed || (exact && exact->digest == *deployed)) return std::nullopt;
   const Inventory& inventory = operation.inventory();
   const release::ReleaseStore store(inventory.releases);
@@ -236,13 +236,13 @@ Result<ReleaseSource> bringRelease(Operation& operation, const ServiceName& serv
   auto store = std::make_shared<const release::ReleaseStore>(inventory.releases);
   const ServiceName stored_as = storedName(inventory, service, version);
   auto info = loadExact(*store, stored_as, version);
-  CCTL_TRY(auto stand_in, standInFor(operation, service, version, info, altered));
+  CCTL_TRY(const std::optional<std::string> digest,
+           readReleaseDigest(operation.registers, service, version));
+  CCTL_TRY(auto stand_in, standInFor(operation, service, version, digest, info, altered));
   if (stand_in) return std::move(*stand_in);
   auto local = info ? signedOff(inventory, store, *info, now).map(asReleaseOf(service))
                     : Result<ReleaseSource>(fail(info.error()));
   if (local || local.error().code != (info ? Code::kRefused : Code::kNotFound)) return local;
-  CCTL_TRY(const std::optional<std::string> digest,
-           readReleaseDigest(operation.registers, service, version));
   // A rollback can return to a manifest that had no release.
   if (ReleaseSource none = noRelease(service); digest == none.info.digest) return none;
   if (!digest) return local;

@@ -78,11 +78,9 @@ std::string renameCommand(const std::string& from, const std::string& to) {
 
 Result<void> protectFiles(const Operation& operation, const Intent& intent, const InstanceId& id,
                           const std::string& finding, const std::string& advice) {
-  CCTL_TRY(const std::string accepted,
-           acceptDataLoss({fmt::format("for {}, {}", id, finding), "to keep them, " + advice},
-                          intent.without_data));
-  operation.warnOnce("", accepted);
-  return {};
+  return refuseOrWarn(operation,
+                      {fmt::format("for {}, {}", id, finding), "to keep them, " + advice},
+                      intent.without_data);
 }
 
 Result<void> checkNotDisplaced(const Operation& operation, const Planned& planned,

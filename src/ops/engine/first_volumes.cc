@@ -38,12 +38,10 @@ Result<protocol::LayerFilesReply> askAboutLayer(Operation& operation, const Mani
 Result<void> refuseUnfilledVolume(const Operation& operation, const Intent& intent,
                                   const InstanceId& id, const std::string& files,
                                   const std::string& advice) {
-  CCTL_TRY(const std::string accepted,
-           acceptDataLoss({fmt::format("for {}, its new volume would start without {}", id, files),
-                           advice + "; --without-data goes on anyway"},
-                          intent.without_data));
-  operation.warnOnce("", accepted);
-  return {};
+  return refuseOrWarn(operation,
+                      {fmt::format("for {}, its new volume would start without {}", id, files),
+                       advice + "; --without-data goes on anyway"},
+                      intent.without_data);
 }
 
 }  // namespace

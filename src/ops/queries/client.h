@@ -9,27 +9,25 @@
 
 namespace cctl::ops {
 
-// The process at the far end of connections to one instance.
-struct Client {
-  std::string peer_address;  // "10.0.0.7", as the instance's host sees it
+struct ClientProcess {
   // Where the process runs; empty when no host of the inventory has it (or could be asked).
   HostName host;
   int pid = 0;
   std::string command;           // its name
   std::optional<InstanceId> as;  // when it is an instance of a service itself
-  std::string instance;          // connected to: "web/0"
-  std::string port;              // by its name
-  HostName server;               // where that instance runs
-  bool is_short = false;         // its connections had ended, so its process is not known
+};
+
+// The process at the far end of connections to one instance.
+struct Client : ClientProcess {
+  std::string peer_address;  // "10.0.0.7", as the instance's host sees it
+  std::string instance;      // connected to: "web/0"
+  std::string port;          // by its name
+  HostName server;           // where that instance runs
+  bool is_short = false;     // its connections had ended, so its process is not known
 };
 
 // A process that watches the service on a host's naming socket.
-struct Watcher {
-  HostName host;
-  int pid = 0;
-  std::string command;
-  std::optional<InstanceId> as;  // when it is an instance of a service itself
-};
+using Watcher = ClientProcess;
 
 // Of "ADDRESS:PORT".
 bool isLoopbackEnd(std::string_view end);

@@ -202,7 +202,7 @@ class LifecycleStep {
     journal(EventKind::kUnhealthy, seen.answer);
     if (spec_.restart.when == RestartWhen::kNever) return enter(Phase::kUnhealthy);
     countReadyTime();
-    attempt_.is_hung = spec_.limit_core.value_or(0) > 0 && !spec_.container && !repeatsHang();
+    attempt_.is_hung = spec_.leavesCores() && !repeatsHang();
     stopForFault(kStoppedForLiveness + seen.answer);
     attempt_.problem = "unhealthy: " + seen.answer;
   }

@@ -13,8 +13,10 @@ namespace {
 
 TurnSituation turnSituationOn(const Host& host, const std::string& service) {
   if (!host.endpoints_for_turns) return {};
+  std::vector<Endpoint> endpoints = host.endpoints_for_turns(service);
+  if (endpoints.empty()) return {};
   const HostFigures figures = hostFigures(host.root);
-  return {.endpoints = host.endpoints_for_turns(service),
+  return {.endpoints = std::move(endpoints),
           .is_host_short_of_memory = figures.memory_available < figures.memory_total / 10};
 }
 

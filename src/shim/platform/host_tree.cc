@@ -237,7 +237,6 @@ class HostTree final : public ProcessTree {
 
   GenerationId id() const { return GenerationId::of(spec_); }
   bool hasCgroup() const { return spec_.limit_memory || spec_.limit_cpu; }
-  bool leavesCores() const { return spec_.limit_core.value_or(0) > 0 && !spec_.container; }
   uint64_t oomKills() const {
     return spec_.limit_memory || spec_.container ? host_.cgroups.killedForMemory(id().name()) : 0;
   }
@@ -288,7 +287,8 @@ class HostTree final : public ProcessTree {
     watchExit(false);
     ProcessRecord process{main_.pid, main_.start_ticks, run_.started};
     process.not_limited = std::move(launched.not_limited);
-    if (std::string why = leavesCores() ? whyNoCore(readCorePattern(), plan) : ""; !why.empty())
+    if (std::string why = spec_.leavesCores() ? whyNoCore(readCorePattern(), plan) : "";
+        !why.empty())
       process.not_limited.push_back(std::move(why));
     output_.recordPipes(process);
     return process;
@@ -304,14 +304,14 @@ class HostTree final : public ProcessTree {
 
   void noteWorkingDir() {
     std::array<char, PATH_MAX> path{};
-    if (leavesCores() && ::readlink(fmt::format("/proc/{}/cwd", main_.pid).c_str(), path.data(),
-                                    path.size() - 1) > 0)
+    if (spec_.leavesCores() && ::readlink(fmt::format("/proc/{}/cwd", main_.pid).c_str(),
+                                          path.data(), path.size() - 1) > 0)
       run_.working_dir = path.data();
   }
 
   // Without a pidfd, SIGCHLD reports only the children of the supervisor and of the anchor.
   void watchExit(bool has_other_parent) {
-    if (leavesCores()) followWorkingDir(kFirstDirPoll);
+    if (spec_.leavesCores()) followWorkingDir(kFirstDirPoll);
     const auto on_event = [this](uint32_t) { checkExit(); };
     if (main_.pidfd) run_.watch = host_.loop.watch(main_.pidfd.get(), EPOLLIN, on_event);
     if (run_.watch) return;
@@ -413,7 +413,7 @@ class HostTree final : public ProcessTree {
     if (!spec_.container) collectCrashReport(host_.root, process, &host_.loop);
     // The kernel may not report a dump that it could not finish.
     if (report.core || !exit.hasStatus() ||
-        (report.signal && report.signal != SIGKILL && leavesCores()))
+        (report.signal && report.signal != SIGKILL && spec_.leavesCores()))
       report.core_file = collectCore(host_.root, readCorePattern(), process, &host_.loop);
     report.core = report.core || !report.core_file.empty();
     return exit;
