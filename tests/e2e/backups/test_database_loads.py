@@ -123,13 +123,13 @@ class Databases(WithRepository):
         self.assertIn("trigger stamp",
                       self.c.text("data", "restore", "stage/0", "--from", "demo/prod/0", "-y", check=3))
 
-    def test_scheduled_steps_use_the_shims_script(self):
+    def test_a_dump_uses_the_script_of_the_shim_and_not_of_the_generation(self):
         self.postgres("aged", "select")
-        spec, = Path(self.c.live_path(1, "services/aged/instances/0/generations")).glob("*/generation.json")
+        spec, = Path(self.c.live_path(1, "services/aged/instances/0/generations")).glob("*/spec.json")
         text = spec.read_text()
         self.assertIn("pg_dumpall --clean", text)
         spec.write_text(text.replace("pg_dumpall --clean", "pg_dumpall --obsolete"))
-        self.c.restart_shim(1)
+        self.c.kill_shim(1)
         self.assertNotIn("backup", self.c.text("plan", "aged"))
         self.c.text("data", "backup", "aged")
 
