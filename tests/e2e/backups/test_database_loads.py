@@ -130,6 +130,7 @@ class Databases(WithRepository):
         self.assertIn("pg_dumpall --clean", text)
         spec.write_text(text.replace("pg_dumpall --clean", "pg_dumpall --obsolete"))
         self.c.kill_shim(1)
+        self.c.bed.exec(1, "/opt/clusterctl/shim/current start --root /opt/clusterctl")
         self.assertNotIn("backup", self.c.text("plan", "aged"))
         self.c.text("data", "backup", "aged")
 
