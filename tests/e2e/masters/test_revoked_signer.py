@@ -14,6 +14,10 @@ class RevokedSignerTest(unittest.TestCase):
         self.c = self.enterContext(Cluster(1, user="plain"))
         self.top = Path(self.c.directory)
 
+    def output(self, *words, check=0):
+        done = self.c.run(*words, check=check)
+        return done.stdout + done.stderr
+
     def trust(self, *names):
         for name in names:
             if not (self.top / name).exists():
@@ -28,23 +32,23 @@ class RevokedSignerTest(unittest.TestCase):
         c.append("cluster.yaml", "sign_off: {required: true, allowed_signers: signers}\n"
                                  f"serve: {{tls: {{cert: {cert}, key: {key}}}}}\n")
         c.run("serve", "--install")
-        self.assertNotIn("signers", c.text("plan") + c.text("doctor", check=(0, 2)))
+        self.assertNotIn("signers", self.output("plan") + self.output("doctor", check=(0, 2)))
 
         # This machine lacks the masters' TLS key, so it cannot send them an inventory.
         self.trust("bob")
         aside = key.rename(self.top / "aside")
         self.assertIn("still accept a key of alice", c.run("plan").stderr)
-        self.assertIn("still accept a key of alice", " ".join(c.text("doctor", check=(0, 2)).split()))
+        self.assertIn("still accept a key of alice", " ".join(self.output("doctor", check=(0, 2)).split()))
         c.run("apply", "--dry-run")
         self.assertEqual(json.loads(c.run("-o", "json", "apply", "--yes", check=2).stdout)["exit"], 2)
         aside.rename(key)
-        self.assertNotIn("still accept", c.text("apply"))
+        self.assertNotIn("still accept", self.output("apply"))
 
         # Nobody confirms the new key, so the masters keep the one that it replaces.
         self.trust("carol")
         for command in "apply", "sync", "apply":
             self.assertIn("still accept a key of bob", c.run(command, check=2).stderr)
-        self.assertNotIn("still accept", c.text("apply", "--yes"))
+        self.assertNotIn("still accept", self.output("apply", "--yes"))
 
         # An outdated checkout has removed nothing, however often it is applied.
         self.trust("bob")
