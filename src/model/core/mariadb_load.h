@@ -105,10 +105,11 @@ if [ -n "$loaded" ] && [ -n "$target" ] && [ "$loaded" != "$target" ]; then
   echo "clusterctl: the snapshot's database $loaded was loaded as $target" >&2
   [ -z "$naming" ] || echo "clusterctl: these still name $loaded, and fail if they mean that" \
     "database: ${naming%, }" >&2
-  views=$(query "$@" -e "SELECT COALESCE(GROUP_CONCAT(table_name SEPARATOR ', '), '')
-    FROM information_schema.tables WHERE BINARY table_schema = $(literal "$target")
-    AND table_type = 'VIEW' AND table_comment <> 'VIEW'")
-  [ -z "$views" ] || echo "clusterctl: these views do not work in $target: $views" >&2
+  views=$(query "$@" -e "SELECT CONCAT('CHECK TABLE \`', REPLACE(table_name, '\`', '\`\`'), '\`;')
+    FROM information_schema.views WHERE BINARY table_schema = $(literal "$target")" |
+    mariadb "$@" --default-character-set=utf8mb4 -N --database="$target" |
+    sed -n 's/[[:space:]]check[[:space:]][Ee]rror[[:space:]].*//p' | sort -u | tr '\n' ' ')
+  [ -z "$views" ] || echo "clusterctl: these views do not work, and fail backups: ${views% }" >&2
   loaded=$target
 fi
 printf '%s\n' "$own" | while IFS= read -r name; do

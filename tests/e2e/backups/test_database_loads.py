@@ -116,7 +116,7 @@ class Databases(WithRepository):
         shown = self.refresh("stage", "prod")
         self.assertEqual(stage("select * from report"), "14")
         self.assertIn("database: procedure purge_all\n", shown)
-        self.assertIn("these views do not work in stage: explicit\n", shown)
+        self.assertIn("these views do not work, and fail backups: stage.explicit\n", shown)
 
         real("create trigger prod.stamp before update on prod.orders for each row set new.id = 2")
         self.c.text("data", "backup", "prod")
