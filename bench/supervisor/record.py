@@ -3,6 +3,7 @@
 import mmap
 import struct
 import time
+from collections.abc import Callable
 
 ENTRIES = 65536
 HEADER = struct.Struct("=QQ48x")
@@ -55,7 +56,7 @@ class Record:
         self.memory.close()
 
 
-def wait_for(condition, timeout, what, step=0.002):
+def wait_for(condition: Callable[[], object], timeout: float, what: str, step: float = 0.002) -> object:
     """→ what the condition answers once that is true. Polls: the processes that are measured must
     not have to wake the bench."""
     deadline = time.monotonic() + timeout
