@@ -25,6 +25,9 @@ std::string instanceNote(const protocol::InstanceStatus& status, const HostName&
 std::optional<bool> isServing(const protocol::InstanceStatus& status, const HostName& host,
                               const ServiceRecords& records);
 
+// The shim's report without the keys that no command prints.
+Json publicStatusJson(const protocol::InstanceStatus& status);
+
 Json instanceStatusJson(const protocol::InstanceStatus& status, const HostName& host,
                         const std::string& address, const ServiceRecords& records);
 
