@@ -5,7 +5,7 @@
 
 #include "cli/help/help_text.h"
 #include "model/core/signals.h"
-#include "model/plan/placement.h"
+#include "model/place/placement.h"
 
 namespace cctl::cli {
 namespace {

@@ -34,12 +34,16 @@ CCTL_DESCRIBE(CopyProgress) {
 CCTL_DESCRIBE(LeaderQuestion) {
   v("id", m.id), v("cluster_digest", m.cluster_digest), v.maybe("services", m.services);
   v.maybe("revisions", m.revisions), v.maybe("checks_settings", m.checks_settings);
-  v.maybe("copy", m.copy);
+  v.maybe("copy", m.copy), v.maybe("asks_sizes", m.asks_sizes);
+}
+CCTL_DESCRIBE(SizeReport) {
+  v("host", m.host), v("memory_total", m.memory_total), v("cpus", m.cpus);
+  v("disk_total", m.disk_total), v("disk_free", m.disk_free);
 }
 CCTL_DESCRIBE(LeaderAnswer) {
   v.maybe("declined", m.declined), v.maybe("revisions", m.revisions), v.maybe("lacking", m.lacking);
   v.maybe("failed_views", m.failed_views), v.maybe("outdated", m.outdated);
-  v.maybe("involved", m.involved), v.maybe("copy", m.copy);
+  v.maybe("involved", m.involved), v.maybe("copy", m.copy), v.maybe("sizes", m.sizes);
 }
 CCTL_DESCRIBE(AnswerRequest) { v("id", m.id), v("answer", m.answer); }
 CCTL_DESCRIBE(WatchRequest) {

@@ -68,7 +68,16 @@ struct LeaderQuestion {
   std::map<std::string, uint64_t> revisions{};  // of endpoints that every host must have
   bool checks_settings = false;
   std::optional<ReleaseCopy> copy{};
+  bool asks_sizes = false;
   bool operator==(const LeaderQuestion&) const = default;
+};
+struct SizeReport {
+  std::string host{};
+  uint64_t memory_total = 0;
+  int cpus = 0;
+  uint64_t disk_total = 0;  // of the file system of ROOT
+  uint64_t disk_free = 0;
+  bool operator==(const SizeReport&) const = default;
 };
 struct LeaderAnswer {
   bool declined = false;  // the leader is starting, or has another cluster.yaml
@@ -78,6 +87,7 @@ struct LeaderAnswer {
   std::vector<std::string> outdated{};      // hosts with other settings
   std::vector<std::string> involved{};      // hosts that have or should have an instance
   std::optional<CopyProgress> copy{};       // absent if the leader or the shim is too old for it
+  std::vector<SizeReport> sizes{};          // with `asks_sizes`, of the hosts that are up
 };
 struct AnswerRequest {  // → Empty
   std::string id{};

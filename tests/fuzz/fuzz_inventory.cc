@@ -6,7 +6,7 @@
 
 #include "model/parse/load.h"
 #include "model/core/node_set.h"
-#include "model/plan/placement.h"
+#include "model/place/placement.h"
 #include "model/render/render.h"
 #include "model/config/spec.h"
 

@@ -435,6 +435,9 @@ Result<int> runApply(Context& context, PlanOptions options) {
     CCTL_TRY(saved, loadSaved(options));
   }
   CCTL_TRY(ops::ApplyRequest request, applyRequest(context, options));
+  if (!saved.empty()) {
+    CCTL_TRY(request.approved, ops::placementsOfSaved(saved));
+  }
   if (!request.versions.empty()) context.foundAnew();
   CCTL_TRY(ops::Operation * operation, context.operationOnInventory());
   const auto verify = [&](const ops::Proposal& plan) {

@@ -7,6 +7,7 @@
 #include "cli/command.h"
 #include "cli/commands/registry_etcd.h"
 #include "cli/exit_codes.h"
+#include "cli/format/capacity_text.h"
 #include "cli/format/instance_status.h"
 #include "cli/format/links_text.h"
 #include "cli/format/outage_text.h"
@@ -26,6 +27,7 @@
 #include "ops/queries/status_snapshots.h"
 #include "serve/api/token_advice.h"
 #include "serve/core/member_monitor.h"
+#include "serve/core/observed_cluster.h"
 
 namespace cctl::cli {
 namespace {
@@ -361,6 +363,7 @@ struct Shower {
   std::function<std::string(const WatchedView&)> text;
   std::function<Json(const WatchedView&)> json;
   int answers = 1;  // that each host must have given before the first view says much
+  bool needs_manifests = false;
 };
 
 using Look = std::function<WatchedView()>;
@@ -425,7 +428,7 @@ Result<int> runAgain(Context& context, const std::optional<Target>& target,
                           operation->identity, operation->command};
   StatusView last;
   {
-    ops::StatusFeed feed(watching, hosts, target ? target->filter() : "", *interval);
+    ops::StatusFeed feed(watching, hosts, target ? target->filter() : "", *interval, shower.needs_manifests);
     const Look look = [&] {
       WatchedView view = viewOf(feed, hosts);
       view.status.is_limited = hosts.size() < operation->inventory().hosts.size();
@@ -596,9 +599,25 @@ Rates networkOf(const WatchedView& view, const HostName& host) {
           perSecond(view, host, before.net_sent, now.net_sent)};
 }
 
-std::string hostsText(const WatchedView& view, const Painter& painter) {
-  Table table({"HOST", "LOAD", "CPUS", "MEMORY", "OF", "DISK FREE", "OF", "RECEIVED", "SENT", "UP"},
-              {"CPUS", "OF", "SENT", "RECEIVED"});
+// Nullopt without the registry. With a target, only its instances make a host critical.
+std::optional<serve::Capacity> capacityOf(Context& context, const StatusView& view,
+                                          const std::optional<Target>& target) {
+  if (view.wanted.error || !view.wanted.deployed) return std::nullopt;
+  serve::Capacity capacity =
+      serve::capacityOf(serve::Observation{**context.inventory(), view.reports, view.wanted});
+  const auto is_other = [&](const InstanceId& id) { return target && !target->covers(id); };
+  for (auto& [host, outcome] : capacity.critical) {
+    std::erase_if(outcome.stuck, is_other);
+    std::erase_if(outcome.overcommitted, is_other);
+  }
+  std::erase_if(capacity.critical, [](const auto& one) { return one.second == LossOutcome(); });
+  return capacity;
+}
+
+std::string hostsText(const WatchedView& view, const std::optional<serve::Capacity>& capacity,
+                      const Painter& painter) {
+  Table table({"HOST", "LOAD", "CPUS", "MEMORY", "OF", "MEM RESERVED", "CPU RESERVED", "NO LIMIT", "DISK FREE", "OF", "RECEIVED", "SENT", "UP"},
+              {"SENT", "RECEIVED", "NO LIMIT", "UP", "CPU RESERVED", "CPUS", "OF"});
   std::string errors;
   for (const auto& [host, report] : view.status.reports) {
     if (!report) {
@@ -607,25 +626,36 @@ std::string hostsText(const WatchedView& view, const Painter& painter) {
     }
     const protocol::HostStatus& s = report->status;
     const Rates rates = networkOf(view, host);
+    const Reserved* reserved = capacity ? &capacity->reserved.at(host) : nullptr;
     table.add({host.str(), fmt::format("{:.2f}", s.load1), std::to_string(s.cpus),
                humanSize(s.memory_total - std::min(s.memory_total, s.memory_available)),
-               humanSize(s.memory_total), humanSize(s.disk_free), humanSize(s.disk_total),
+               humanSize(s.memory_total), reserved ? humanSize(reserved->memory) : "-",
+               reserved ? fmt::format("{:g}", static_cast<double>(reserved->cpu) / 1000) : "-",
+               reserved ? std::to_string(reserved->without_memory_limit) : "-", humanSize(s.disk_free), humanSize(s.disk_total),
                rateText(rates.received), rateText(rates.sent), humanDuration(s.uptime)});
   }
   return (table.empty() ? "" : table.text(painter)) + errors;
 }
 
-std::string topText(const WatchedView& view, const std::optional<Target>& target,
-                    const Painter& painter) {
+// Hosts that --limit excludes are not asked, so their loss and their room are unknown.
+std::string topText(Context& context, const WatchedView& view,
+                    const std::optional<Target>& target) {
+  const Painter& painter = context.painter();
+  const auto capacity = capacityOf(context, view.status, target);
+  const std::string losses =
+      capacity && !view.status.is_limited
+          ? wrapped(hostLossText(capacity->critical, target ? target->text() : "", painter), painter.tableColumns())
+          : "";
   const std::vector<Usage> usages = usagesOf(view, target);
   const std::string instances = instancesText(usages, painter);
   return instances + (instances.empty() ? "" : "\n") + trafficText(view.traffic, target, painter) +
-         hostsText(view, painter);
+         hostsText(view, capacity, painter) + losses;
 }
 
 Json numberOrNull(const std::optional<double>& number) { return number ? Json(*number) : Json(); }
 
-Json topJson(const WatchedView& view, const std::optional<Target>& target) {
+Json topJson(Context& context, const WatchedView& view, const std::optional<Target>& target) {
+  const auto capacity = capacityOf(context, view.status, target);
   Json instances = Json::array(), hosts = Json::array();
   for (const Usage& usage : usagesOf(view, target)) {
     Json json = protocol::encode(usage.instance.status);
@@ -645,20 +675,22 @@ Json topJson(const WatchedView& view, const std::optional<Target>& target) {
     json["host"] = host.str(), json["reachable"] = report.has_value();
     json["received_per_second"] = numberOrNull(rates.received);
     json["sent_per_second"] = numberOrNull(rates.sent);
+    if (capacity) json.update(serve::reservedJson(capacity->reserved.at(host)));
     hosts.push_back(std::move(json));
   }
   return {{"format", 1},
           {"at", formatTime(view.status.now)},
           {"instances", instances},
           {"routes", trafficJson(view.traffic, target)},
+          {"host_loss", capacity && !view.status.is_limited ? serve::hostLossJson(capacity->critical) : Json()},
           {"hosts", hosts}};
 }
 
 Result<int> runTop(Context& context, const WatchOptions& options) {
   CCTL_TRY(const std::optional<Target> target, parseOptionalTarget(context, options.target));
   const Shower shower{
-      [&](const WatchedView& view) { return topText(view, target, context.painter()); },
-      [&](const WatchedView& view) { return topJson(view, target); }, 2};
+      [&](const WatchedView& view) { return topText(context, view, target); },
+      [&](const WatchedView& view) { return topJson(context, view, target); }, 2, true};
   return runAgain(context, target, options, shower);
 }
 

@@ -8,7 +8,7 @@
 #include "cli/exit_codes.h"
 #include "cli/processes.h"
 #include "model/config/master_service.h"
-#include "model/plan/placement.h"
+#include "model/place/placement.h"
 #include "model/render/links.h"
 #include "ops/queries/primary_follower.h"
 #include "transport/local_port.h"

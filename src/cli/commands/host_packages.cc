@@ -3,7 +3,7 @@
 #include <algorithm>
 
 #include "cli/format/report.h"
-#include "model/plan/placement.h"
+#include "model/place/placement.h"
 #include "ops/commands/packages.h"
 
 namespace cctl::cli {

@@ -15,7 +15,7 @@
 #include "model/compose/service_names.h"
 #include "model/parse/disk_files.h"
 #include "model/parse/init_files.h"
-#include "model/plan/placement.h"
+#include "model/place/placement.h"
 #include "release/image/fetch.h"
 #include "release/image/provenance.h"
 #include "release/release_store.h"

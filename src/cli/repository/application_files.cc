@@ -9,7 +9,7 @@
 #include "model/core/address_host.h"
 #include "model/parse/disk_files.h"
 #include "model/parse/load.h"
-#include "model/plan/placement.h"
+#include "model/place/placement.h"
 
 namespace cctl::cli {
 namespace {

@@ -4,7 +4,7 @@
 
 #include "model/core/host_paths.h"
 #include "model/core/image_layout.h"
-#include "model/plan/placement.h"
+#include "model/place/placement.h"
 #include "ops/fleet/other_cluster.h"
 #include "ops/ingress/ingress_record.h"
 #include "ops/state/records.h"

@@ -7,7 +7,7 @@
 #include "model/config/spec.h"
 #include "model/core/endpoint.h"
 #include "model/core/utf8.h"
-#include "model/plan/placement.h"
+#include "model/place/placement.h"
 
 namespace cctl {
 namespace {

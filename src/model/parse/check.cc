@@ -19,7 +19,7 @@
 #include "model/parse/read_vars_for.h"
 #include "model/parse/read_views.h"
 #include "model/parse/reader.h"
-#include "model/plan/placement.h"
+#include "model/place/placement.h"
 #include "model/render/shadowed.h"
 
 namespace cctl {

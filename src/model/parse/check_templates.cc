@@ -3,7 +3,7 @@
 #include <algorithm>
 
 #include "model/core/node_set.h"
-#include "model/plan/placement.h"
+#include "model/place/placement.h"
 #include "model/render/render.h"
 
 namespace cctl {

@@ -3,7 +3,7 @@
 #include <algorithm>
 
 #include "model/parse/merge.h"
-#include "model/plan/placement.h"
+#include "model/place/placement.h"
 
 namespace cctl {
 namespace {

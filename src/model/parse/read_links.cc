@@ -5,7 +5,7 @@
 #include "model/config/limits.h"
 #include "model/core/node_set.h"
 #include "model/parse/schema.h"
-#include "model/plan/placement.h"
+#include "model/place/placement.h"
 #include "model/render/links.h"
 
 namespace cctl {

@@ -4,7 +4,7 @@
 #include "model/core/node_set.h"
 #include "model/parse/reader.h"
 #include "model/parse/schema.h"
-#include "model/plan/placement.h"
+#include "model/place/placement.h"
 
 namespace cctl {
 namespace {

@@ -4,8 +4,8 @@
 #include <vector>
 
 #include "model/core/endpoint.h"
+#include "model/place/placement.h"
 #include "model/plan/observed.h"
-#include "model/plan/placement.h"
 
 namespace cctl {
 

@@ -13,9 +13,8 @@
 #include "model/config/manifest.h"
 #include "model/core/endpoint.h"
 #include "model/core/repository.h"
-#include "model/plan/move.h"
+#include "model/place/placement.h"
 #include "model/plan/observed.h"
-#include "model/plan/placement.h"
 
 namespace cctl {
 

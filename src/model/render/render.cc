@@ -9,7 +9,7 @@
 #include "model/config/limits.h"
 #include "model/core/host_paths.h"
 #include "model/core/secrets.h"
-#include "model/plan/placement.h"
+#include "model/place/rules.h"
 #include "model/render/links.h"
 #include "model/render/secret_uses.h"
 #include "model/render/template_tags.h"
@@ -554,7 +554,7 @@ RenderInput sampleInput(const Inventory& inventory, const Manifest& manifest, in
   if (!hosts.empty()) input.host = hosts[0];
   input.index = index;
   if (index > 0)
-    for (const Placed& one : placeInstances(inventory, manifest).value_or(Placement()))
+    for (const Placed& one : examplePlacement(inventory, manifest))
       if (one.instance.index == index) input.host = one.host;
   input.host_address = sampleAddress(inventory.findHost(input.host));
   input.root = inventory.root[0] == '~' ? "/home/user" + inventory.root.substr(1) : inventory.root;

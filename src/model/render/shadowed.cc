@@ -5,7 +5,7 @@
 #include <algorithm>
 
 #include "model/core/node_set.h"
-#include "model/plan/placement.h"
+#include "model/place/placement.h"
 
 namespace cctl {
 namespace {

@@ -3,7 +3,7 @@
 #include <nlohmann/json.hpp>
 
 #include "base/json.h"
-#include "model/plan/placement.h"
+#include "model/place/placement.h"
 #include "model/render/member_uses.h"
 #include "model/render/render.h"
 #include "model/render/template_uses.h"

@@ -9,7 +9,7 @@
 #include "base/file.h"
 #include "base/text.h"
 #include "model/core/host_paths.h"
-#include "model/plan/placement.h"
+#include "model/place/placement.h"
 #include "model/plan/plan.h"
 #include "ops/artifacts/image_checks.h"
 #include "ops/artifacts/preflight.h"

@@ -4,7 +4,7 @@
 #include <set>
 
 #include "base/text.h"
-#include "model/plan/placement.h"
+#include "model/place/placement.h"
 #include "ops/artifacts/host_check.h"
 #include "ops/artifacts/preflight.h"
 #include "ops/artifacts/stage.h"

@@ -5,7 +5,7 @@
 
 #include "base/digest.h"
 #include "model/config/master_service.h"
-#include "model/plan/placement.h"
+#include "model/place/placement.h"
 #include "ops/artifacts/host_check.h"
 #include "ops/artifacts/leader_copy.h"
 #include "ops/artifacts/privilege.h"

@@ -133,7 +133,6 @@ ServicePlan planService(const WantedService& wanted, const Seen& all) {
     plan.deploy_command = deployCommandFor(*wanted.inventory, plan.service);
   if (!plan.isGone() && plan.retired.empty()) plan.unfinished = desired.rolling_to;
   if (seen.lock) (seen.is_lock_stale ? plan.stale_lock : plan.under_way) = describeLock(*seen.lock);
-  if (seen.placement) plan.load = seen.placement->load;
   if (seen.plan) addPlan(wanted, *seen.plan, all.ingress, plan);
   plan.open_text = openChangeText(desired);
   plan.remedies = forOpenChange({.service = plan.service,
@@ -232,7 +231,7 @@ std::vector<Wanted> approvedGroups(const Wanted& wanted, const Proposal& proposa
     for (const size_t index : indexes) {
       const ServicePlan& plan = proposal.services[index];
       WantedService& one = group.services.emplace_back(wantedOf(wanted, plan.service));
-      one.load = plan.load;
+      one.approved = plan.planned.placement;
       one.approve = std::bind_front(approveWithin, plan);
     }
   }

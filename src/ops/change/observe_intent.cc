@@ -247,7 +247,7 @@ Result<SecretValues> loadSecrets(Operation& operation, const WantedService& want
 Result<SeenPlacement> observeIntent(Operation& operation, const WantedService& wanted,
                                     const Placements& earlier) {
   CCTL_TRY(const Desired desired, readFollowed(operation, wanted));
-  CCTL_TRY(const NewPlacement placement, placeAll(operation, wanted, desired, earlier));
+  CCTL_TRY(const NewPlacement placement, observePlacement(operation, wanted, desired, earlier));
   Intent intent{.action = wanted.isMove() ? Action::kMove : Action::kDeploy,
                 .setting = {wanted.inventory.get(), &wanted.manifest(), wanted.version,
                             wanted.release_digest, nullptr, wanted.inventory},
@@ -271,7 +271,6 @@ Result<SeenPlacement> observeIntent(Operation& operation, const WantedService& w
   const std::vector<HostConnection*> hosts = connectedOf(operation.fleet, intent.hosts);
   return SeenPlacement{std::move(intent),
                        placement.before,
-                       placement.load,
                        {targets.begin(), targets.end()},
                        {hosts.begin(), hosts.end()}};
 }

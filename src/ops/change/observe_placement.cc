@@ -2,10 +2,11 @@
 
 #include <algorithm>
 #include "base/append.h"
+#include "ops/artifacts/specs.h"
 #include "ops/data/guests.h"
 #include "ops/engine/data_copy.h"
-#include "ops/engine/host_memory.h"
-#include "ops/engine/port_holders.h"
+#include "ops/engine/host_sizes.h"
+#include "ops/engine/occupancy.h"
 #include "ops/plan/handovers.h"
 #include "ops/plan/ownership.h"
 #include "ops/plan/scaling.h"
@@ -19,48 +20,87 @@ struct Placer {
   Operation& operation;
   const WantedService& wanted;
   const Placements& earlier;
-  std::optional<HostLoad> load;  // read when it is first needed
+  std::optional<Occupancy> occupancy{};  // read when it is first needed
+  std::vector<HostChoice> choices{};     // of the last placeBeside()
 };
 
-Result<HostLoad> loadOn(Placer& p, const std::vector<HostName>& hosts) {
-  if (!p.load) {
-    CCTL_TRY(const auto all, readAllDesired(p.operation.registers));
-    Placements placements = p.earlier;
-    placements.merge(placementsOf(all));
-    p.load = findLoad(p.operation, p.wanted.manifest(), placements, {});
-  }
-  HostLoad load = *p.load;
-  measureMemory(p.operation, p.wanted.manifest(), hosts, load);
-  return load;
+// It costs a read of every service.
+Result<Occupancy*> occupancyFor(Placer& p) {
+  if (p.occupancy) return &*p.occupancy;
+  CCTL_TRY(const auto all, readAllDesired(p.operation.registers));
+  CCTL_TRY(const std::set<HostName> drained, readDrained(p.operation.registers));
+  Placements placements = p.earlier;
+  placements.merge(placementsOf(all));
+  const Footprint own = footprintOf(p.wanted.manifest());
+  Footprints footprints = readFootprints(p.operation, own.hasLimit());
+  footprints[p.wanted.service] = own;
+  for (const auto& [service, placement] : p.earlier)
+    if (const Manifest* manifest = p.wanted.inventory->findService(service))
+      footprints[service] = footprintOf(*manifest);
+  return &p.occupancy.emplace(occupancyOf(footprints, placements, drained));
 }
 
-Result<void> checkMemory(Placer& p, const Placement& before, const Placement& after) {
-  if (!p.wanted.manifest().limits.memory || std::ranges::includes(before, after)) return {};
-  CCTL_TRY(const HostLoad load, loadOn(p, hostsOf(after)));
-  warnOfMemory(p.operation, p.wanted.manifest(), before, after, load);
+// Empty if no host has the deployed manifest, so that every limit counts as raised.
+Footprint deployedFootprint(Placer& p, const Desired& desired) {
+  const Manifest& manifest = p.wanted.manifest();
+  if (p.wanted.isMove() || !footprintOf(manifest).hasLimit()) return footprintOf(manifest);
+  if (desired.spec_digest.empty()) return {};
+  const auto spec = fetchSpecIfEdited(p.operation, p.wanted.service, Version(desired.version),
+                                      desired.spec_digest);
+  if (!spec) return {};
+  return footprintOf(*spec ? (*spec)->manifest
+                           : p.operation.inventory().services.at(p.wanted.service));
+}
+
+// `after` has all instances of the service.
+Result<void> warnOfShortages(Placer& p, const Desired& desired, const Placement& after) {
+  const Manifest& manifest = p.wanted.manifest();
+  const FootprintChange change{.service = p.wanted.service,
+                               .before = placementOf(p.wanted.service, desired),
+                               .old_footprint = deployedFootprint(p, desired),
+                               .after = after,
+                               .footprint = footprintOf(manifest)};
+  std::vector<HostName> hosts = change.burdenedHosts();
+  std::erase_if(hosts,
+                [&](const HostName& host) { return !p.operation.inventory().findHost(host); });
+  if (hosts.empty() || !(change.footprint.hasLimit() || manifest.place.count)) return {};
+  CCTL_TRY(Occupancy * occupancy, occupancyFor(p));
+  measureHosts(p.operation, hosts, *occupancy);
+  std::vector<Shortage> shortages = findShortages(*occupancy, change);
+  if (!shortages.empty() && change.footprint.hasLimit() && !p.wanted.isMove()) {
+    measureHosts(p.operation, allHosts(p.operation.inventory()), *occupancy);
+    addReliefs(*p.wanted.inventory, *occupancy, change, shortages);
+  }
+  reportShortages(p.operation, p.wanted.service, shortages);
   return {};
 }
 
-// `avoided` hosts get a new instance only if no other host can take it.
-Result<Placement> placeBeside(Placer& p, const Placement& before, const std::set<HostName>& drained,
-                              std::set<HostName> avoided = {}) {
-  CCTL_TRY(std::set<HostName> clashing,
-           hostsUsingFixedPorts(p.operation.registers, p.operation.inventory().services,
-                                p.wanted.manifest()));
-  avoided.merge(clashing);
-  avoided.insert(drained.begin(), drained.end());
-  const auto place = [&](const HostLoad& load) {
-    auto placement =
-        placeInstances(*p.wanted.inventory, p.wanted.manifest(), before, load, avoided);
-    // A later check names the holder of the port.
-    return placement && checkFixedPorts(*p.wanted.inventory, *placement).empty()
-               ? placement
-               : placeInstances(*p.wanted.inventory, p.wanted.manifest(), before, load, drained);
+// `down` hosts get a new instance only if no other host can take it.
+Result<Placement> placeBeside(Placer& p, const Placement& before,
+                              const std::set<HostName>& down = {}) {
+  const Inventory& inventory = *p.wanted.inventory;
+  const Manifest& manifest = p.wanted.manifest();
+  const auto place = [&](const Occupancy& occupancy) {
+    return placeAll({.inventory = inventory,
+                     .manifest = manifest,
+                     .occupancy = occupancy,
+                     .approved = p.wanted.approved,
+                     .is_deploy = true},
+                    before);
   };
-  CCTL_TRY(Placement placement, place({}));
-  // The load decides only where new instances go, and it costs a read of every service.
-  if (std::ranges::includes(before, placement)) return placement;
-  return loadOn(p, eligibleHosts(*p.wanted.inventory, p.wanted.manifest())).and_then(place);
+  // The other services decide only where new instances go.
+  Result<Placing> placing = place(Occupancy());
+  if (!placing || !placing->choices.empty()) {
+    CCTL_TRY(Occupancy * occupancy, occupancyFor(p));
+    for (const HostName& host : down) occupancy->conditionOf(host).is_down = true;
+    chooseBySize(p.operation, inventory, manifest, *occupancy, [&] {
+      placing = place(*occupancy);
+      return placing ? placing->chosenHosts() : std::vector<HostName>();
+    });
+  }
+  if (!placing) return fail(placing.error());
+  p.choices = std::move(placing->choices);
+  return std::move(placing->placement);
 }
 
 // Those that a leader has marked, and that still do not answer. A command that may skip hosts needs
@@ -107,14 +147,14 @@ DataCopies findCopies(Placer& p, const InstanceId& id, const DataOwners& owners)
 
 // Adds the owners of the instances that are placed anew to `before`, and places them there. If the
 // owner is drained or no longer eligible, the data is moved from it.
-Result<void> returnToData(Placer& p, const std::set<HostName>& drained, std::set<HostName> given_up,
-                          NewPlacement& placement) {
+Result<void> returnToData(Placer& p, std::set<HostName> given_up, NewPlacement& placement) {
+  CCTL_TRY(const Occupancy* occupancy, occupancyFor(p));
   CCTL_TRY(const DataOwners owners, readDataOwners(p.operation.registers, p.wanted.service));
   CCTL_TRY(const bool is_retired, isRetired(p.operation.registers, p.wanted.service));
   Placement staying = placement.before;
   if (!p.wanted.manifest().place.count) {
     CCTL_TRY(placement.after,
-             placeBeside(p, withReturningInstances(staying, placement.after, owners), drained));
+             placeBeside(p, withReturningInstances(staying, placement.after, owners)));
   }
   const bool may_have_data = is_retired && owners.empty() && placement.before.empty();
   for (const Placed& one : instancesNotIn(placement.after, placement.before)) {
@@ -128,11 +168,12 @@ Result<void> returnToData(Placer& p, const std::set<HostName>& drained, std::set
       given_up.merge(copies.unreachable);
     } else if (const std::optional<HostName>& host = *owner) {
       placement.before = withMoved(placement.before, {{one.instance, *host}});
-      if (!drained.contains(*host)) staying = withMoved(staying, {{one.instance, *host}});
+      if (!occupancy->host(*host).condition.is_drained)
+        staying = withMoved(staying, {{one.instance, *host}});
     }
   }
   if (!p.wanted.manifest().place.count) return {};
-  CCTL_TRY(placement.after, placeBeside(p, staying, drained, given_up));
+  CCTL_TRY(placement.after, placeBeside(p, staying, given_up));
   return {};
 }
 
@@ -149,7 +190,6 @@ Result<NewPlacement> placeInstancesOf(Placer& p, const Desired& desired) {
                     p.wanted.service, target.version);
       placement.after.push_back({{p.wanted.service, index}, host});
     }
-    CCTL_CHECK(checkMemory(p, placement.before, withMoved(placement.before, placement.after)));
     return placement;
   }
   if (const ServiceName& owner = p.wanted.manifest().data_of; !owner.empty()) {
@@ -157,33 +197,35 @@ Result<NewPlacement> placeInstancesOf(Placer& p, const Desired& desired) {
     CCTL_TRY(placement.after, placeGuest(p.wanted.manifest(), placement.before,
                                          p.earlier.contains(owner) ? p.earlier.at(owner)
                                                                    : placementOf(owner, deployed)));
-    CCTL_CHECK(checkMemory(p, placement.before, placement.after));
     return placement;
   }
-  CCTL_TRY(const std::set<HostName> drained, readDrained(p.operation.registers));
-  CCTL_TRY(placement.after, placeBeside(p, placement.before, drained));
+  CCTL_TRY(placement.after, placeBeside(p, placement.before));
   if (placement.after == placement.before) return placement;
   CCTL_TRY(const std::set<HostName> down, findDownHosts(p, placement.before));
   if (!down.empty() && p.wanted.manifest().place.count) {
     const Placement staying =
         p.wanted.stateful ? placement.before
                           : withoutSurplusOn(down, placement.before, placement.after.size());
-    CCTL_TRY(placement.after, placeBeside(p, staying, drained, down));
+    CCTL_TRY(placement.after, placeBeside(p, staying, down));
   }
   if (p.wanted.stateful && !instancesNotIn(placement.after, placement.before).empty())
-    CCTL_CHECK(returnToData(p, drained, down, placement));
+    CCTL_CHECK(returnToData(p, down, placement));
   CCTL_CHECK(checkAnyStaysUp(p.wanted.service, desired, placement.after, down));
-  CCTL_CHECK(checkMemory(p, placementOf(p.wanted.service, desired), placement.after));
+  if (p.wanted.manifest().place.count)
+    for (const HostChoice& choice : p.choices) reportChoice(p.operation, choice);
   return placement;
 }
 
 }  // namespace
 
-Result<NewPlacement> placeAll(Operation& operation, const WantedService& wanted,
-                              const Desired& desired, const Placements& earlier) {
-  Placer placer{operation, wanted, earlier, wanted.load};
+Result<NewPlacement> observePlacement(Operation& operation, const WantedService& wanted,
+                                      const Desired& desired, const Placements& earlier) {
+  Placer placer{operation, wanted, earlier};
   CCTL_TRY(NewPlacement placement, placeInstancesOf(placer, desired));
-  placement.load = std::move(placer.load);
+  if (wanted.goal == Goal::kRollOut)
+    CCTL_CHECK(warnOfShortages(
+        placer, desired,
+        wanted.isMove() ? withMoved(placement.before, placement.after) : placement.after));
   return placement;
 }
 

@@ -6,12 +6,14 @@
 namespace cctl::ops {
 
 struct NewPlacement {
-  Placement before;                // where the instances are, or else their data
-  Placement after;                 // of a move: only the instances that move
-  std::optional<HostLoad> load{};  // if it has decided anything
+  Placement before;  // where the instances are, or else their data
+  Placement after;   // of a move: only the instances that move
 };
-// `earlier` has the services that the same command rolls out before this one.
-[[nodiscard]] Result<NewPlacement> placeAll(Operation& operation, const WantedService& wanted,
-                                            const Desired& desired, const Placements& earlier);
+// `earlier` has the services that the same command rolls out before this one. It warns of hosts
+// that the change overcommits.
+[[nodiscard]] Result<NewPlacement> observePlacement(Operation& operation,
+                                                    const WantedService& wanted,
+                                                    const Desired& desired,
+                                                    const Placements& earlier);
 
 }  // namespace cctl::ops

@@ -44,7 +44,6 @@ struct ServicePlan {
   uint64_t desired_revision = 0;
   uint64_t endpoints_revision = 0;
   std::map<ServiceName, uint64_t> needs;
-  std::optional<HostLoad> load;
 
   std::vector<PlannedChange> changes() const { return changesOf(planned, plan); }
   bool isGone() const { return goal == Goal::kRemove; }

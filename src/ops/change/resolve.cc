@@ -239,6 +239,7 @@ Result<Wanted> resolve(Operation& operation, const ApplyRequest& request,
     WantedService one = wantedFromInventory(operation, service, "apply", {request});
     one.from_checkout = one.requires_dependencies = true;
     one.may_restore_secrets = request.service.has_value();
+    if (request.approved.contains(service)) one.approved = request.approved.at(service);
     if (inventory.findService(service) == nullptr) {
       one.goal = Goal::kRemove;
       CCTL_TRY(const bool is_spared, isSparedBy(operation, request, service));

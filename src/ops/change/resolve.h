@@ -21,6 +21,7 @@ struct ApplyRequest : ChangeOptions {
   std::optional<ServiceName> service{};       // nullopt: all of the inventory, and what has left it
   std::map<ServiceName, Version> versions{};  // of `--set`, by service, process or application
   ReleaseSources sources{};
+  Placements approved{};  // of a saved plan
 };
 // Before the registry is read, because fetching may take long. By process.
 using NamedReleases = std::map<ServiceName, ReleaseSource>;

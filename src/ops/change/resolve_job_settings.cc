@@ -4,7 +4,7 @@
 
 #include "model/config/spec.h"
 #include "model/core/utf8.h"
-#include "model/plan/placement.h"
+#include "model/place/placement.h"
 #include "ops/artifacts/privilege.h"
 #include "ops/masters/job_settings.h"
 

@@ -18,7 +18,6 @@ namespace cctl::ops {
 struct SeenPlacement {
   Intent intent{};
   Placement before{};                            // where the instances are, or else their data
-  std::optional<HostLoad> load{};                // that new instances were placed by
   std::vector<const HostConnection*> targets{};  // that are to have an instance
   std::vector<const HostConnection*> hosts{};    // and those that have one
 };

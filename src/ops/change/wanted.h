@@ -67,7 +67,7 @@ struct WantedService {
   // The placement. With `moves`, only those instances change, and only their host.
   std::map<int, HostName> moves{};
   std::optional<RestoreSource> restore{};  // the data of its only instance, or of that of `moves`
-  std::optional<HostLoad> load{};          // for new instances; nullopt: as the registry says
+  Placement approved{};                    // new instances go there if the rules allow it
   bool has_canary = true;                  // with `canary_only`; false: no instance changes
   bool requires_dependencies = false;      // otherwise one that is not deployed only causes advice
 

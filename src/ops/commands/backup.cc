@@ -2,6 +2,7 @@
 
 #include "model/config/rollback_spec.h"
 #include "model/core/primary.h"
+#include "model/place/rules.h"
 #include "model/render/repository.h"
 #include "ops/change/finish.h"
 #include "ops/commands/restore_checks.h"
@@ -48,14 +49,13 @@ Result<RunSetting> settingWithBackup(Operation& operation, const Target& target,
 
 // Without `count`, each host of `place` has its own instances. One can go only to a host that has
 // taken the place of its own.
-Result<Move> moveToSuccessor(const MoveInput& input, const Placed& placed,
+Result<Move> moveToSuccessor(const PlaceInput& input, const Placed& placed,
                              const std::optional<HostName>& to) {
-  const Place& place = input.manifest->place;
-  const std::vector<HostName> hosts = eligibleHosts(*input.inventory, *input.manifest);
-  for (const HostName& host : hosts)
-    if (to.value_or(host) == host && !input.closed.contains(host) &&
-        std::ranges::count(hosts, placed.host) == 0 &&
-        std::ranges::count(input.placement, host, &Placed::host) < place.per_host)
+  const Place& place = input.manifest.place;
+  const HostChooser chooser(input, input.occupancy.placement(input.manifest.service));
+  const bool is_replaced = chooser.checkHost(placed.host) == PlaceRule::kPlace;
+  for (const HostName& host : eligibleHosts(input.inventory, input.manifest))
+    if (is_replaced && to.value_or(host) == host && !chooser.checkHost(host))
       return Move{placed.instance, placed.host, host};
   return fail(
       Code::kRefused,
@@ -70,11 +70,12 @@ Result<RestoreChoice> chooseRestoreHost(Operation& operation, const Manifest& ma
       operation.inventory().findHost(placed.host) == nullptr || !operation.fleet.await(placed.host);
   if (to ? *to == placed.host : !choice.abandons_host) return choice;
   CCTL_TRY(const AllDesired all, readAllDesired(operation.registers));
-  CCTL_TRY(const std::set<HostName> closed,
-           to ? readDrained(operation.registers) : closedHosts(operation));
-  MoveInput input = moveInput(operation, manifest, placementsOf(all), closed);
+  CCTL_TRY(Occupancy occupancy, occupancyForMoves(operation, all, &manifest));
+  if (!to) CCTL_CHECK(markUnreachable(operation, occupancy));
   CCTL_TRY(choice.move,
-           manifest.place.count ? planMove(input, placed, to) : moveToSuccessor(input, placed, to));
+           manifest.place.count
+               ? planMove(operation, occupancy, manifest, placed, to)
+               : moveToSuccessor({operation.inventory(), manifest, occupancy}, placed, to));
   return choice;
 }
 

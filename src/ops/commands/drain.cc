@@ -1,5 +1,6 @@
 // `drain`: closes a host to new instances and moves or stops the ones that it has.
 #include <algorithm>
+#include <utility>
 
 #include "base/append.h"
 #include "model/config/master_service.h"
@@ -15,9 +16,10 @@ namespace cctl::ops {
 namespace {
 
 // An interrupted drain may have noted an instance in `mark` without stopping it.
-void chooseMoves(const DrainRequest& request, const HostMark& mark, MoveInput& input,
-                 const Desired& desired, DrainOutcome& outcome) {
-  ServiceMoves moves(input.manifest->service, desired);
+void chooseMoves(Operation& operation, const DrainRequest& request, const HostMark& mark,
+                 Occupancy& occupancy, ServiceMoves moves, const Desired& desired,
+                 DrainOutcome& outcome) {
+  const Manifest& manifest = operation.inventory().services.at(moves.service);
   for (const auto& [id, host] : placementOf(moves.service, desired)) {
     if (host != request.host) continue;
     if (desired.version.empty())
@@ -28,9 +30,9 @@ void chooseMoves(const DrainRequest& request, const HostMark& mark, MoveInput& i
       outcome.stuck.push_back({id, fmt::format("{} was to be stopped before", id)});
     else if (desired.held.contains(id.index))
       outcome.held.push_back(id);
-    else if (request.keep_data && input.manifest->stateful)
+    else if (request.keep_data && manifest.stateful)
       outcome.stuck.push_back({id, fmt::format("{} stays with its data", id)});
-    else if (const Result<Move> move = planMove(input, {id, host}))
+    else if (const Result<Move> move = planMove(operation, occupancy, manifest, {id, host}))
       moves.moves.push_back(*move);
     else
       outcome.stuck.push_back({id, move.error().message});
@@ -40,21 +42,22 @@ void chooseMoves(const DrainRequest& request, const HostMark& mark, MoveInput& i
 
 Result<void> chooseAll(Operation& operation, const DrainRequest& request, const HostMark& mark,
                        DrainOutcome& outcome) {
-  CCTL_TRY(std::set<HostName> closed, closedHosts(operation));
-  closed.insert(request.host);
   CCTL_TRY(const AllDesired all, readAllDesired(operation.registers));
+  CCTL_TRY(Occupancy occupancy, occupancyForMoves(operation, all));
+  CCTL_CHECK(markUnreachable(operation, occupancy));
+  const auto is_there = [&](const ServiceName& service) {
+    return std::ranges::count(occupancy.placement(service), request.host, &Placed::host) > 0;
+  };
   const Inventory& inventory = operation.inventory();
-  Placements placements = placementsOf(all);
   for (const ServiceName& service : startOrder(inventory.services)) {
-    if (std::ranges::count(placements[service], request.host, &Placed::host) == 0) continue;
+    if (!is_there(service)) continue;
     if (const ServiceName owner(all.at(service).data_of); all.contains(owner)) {
       if (!request.dry_run && dataHostOf(all.at(owner)) != request.host)  // an interrupted move
         CCTL_CHECK(startGuests(operation, owner));
-      if (std::ranges::count(placements[owner], request.host, &Placed::host) == 0) continue;
+      if (!is_there(owner)) continue;
     }
-    MoveInput input = moveInput(operation, inventory.services.at(service), placements, closed);
-    chooseMoves(request, mark, input, all.at(service), outcome);
-    placements[service] = std::move(input.placement);
+    const Desired& desired = all.at(service);
+    chooseMoves(operation, request, mark, occupancy, {service, desired}, desired, outcome);
   }
   // Only what the inventory has can be stopped.
   for (const auto& [service, desired] : all) {
@@ -119,10 +122,8 @@ Result<void> noteMoves(Operation& operation, const DrainRequest& request,
     if (!operation.inventory().services.at(one.service).stateful)
       appendTo(moving, instancesOf(one.moves));
   if (moving.empty() || request.dry_run) return {};
-  CCTL_CHECK(updateHostMark(operation.registers, request.host, [&](HostMark& mark) {
-    for (const InstanceId& id : moving)
-      if (std::ranges::count(mark.moved, id) == 0) mark.moved.push_back(id);
-  }));
+  CCTL_CHECK(updateHostMark(operation.registers, request.host,
+                            [&](HostMark& mark) { mark.addMoved(moving); }));
   return {};
 }
 
@@ -161,7 +162,10 @@ Result<void> stopStuck(Operation& operation, const DrainRequest& request, DrainO
 Error unmark(Operation& operation, const HostName& host, const Error& why, DrainOutcome& outcome) {
   if (!outcome.marked || outcome.was_drained) return why;
   operation.reached("unmark host");
-  const auto opened = updateHostMark(operation.registers, host, [](HostMark& mark) { mark = {}; });
+  const auto opened = updateHostMark(operation.registers, host, [&](HostMark& mark) {
+    mark.moved = std::exchange(mark, {}).moved;
+    for (const ServiceMoves& one : outcome.services) mark.removeMoved(instancesOf(one.moves));
+  });
   outcome.marked = !opened;
   if (opened) return why;
   return {Code::kPartial, fmt::format("{}; {} stays closed to new instances: {}", why.message, host,
@@ -189,7 +193,7 @@ Result<DrainOutcome> drain(Operation& operation, const DrainRequest& request) {
     operation.reached("mark host");
     CCTL_CHECK(updateHostMark(operation.registers, request.host, [&](HostMark& mark) {
       if (!mark.drained)
-        mark = {true, operation.identity.text(), operation.runtime().wall(), {}, true};
+        mark = {true, operation.identity.text(), operation.runtime().wall(), {}, true, mark.moved};
     }));
   }
   const Result<void> moved =

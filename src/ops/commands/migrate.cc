@@ -54,20 +54,19 @@ Result<MigrateOutcome> migrate(Operation& operation, const MigrateRequest& reque
     CCTL_TRY(desired, readDesired(operation.registers, manifest->service));
   }
   CCTL_TRY(const AllDesired all, readAllDesired(operation.registers));
-  CCTL_TRY(const std::set<HostName> closed,
-           request.to ? readDrained(operation.registers) : closedHosts(operation));
+  CCTL_TRY(Occupancy occupancy, occupancyForMoves(operation, all, manifest));
+  if (!request.to) CCTL_CHECK(markUnreachable(operation, occupancy));
   if (!request.from && !request.target.index && desired.placement.size() > 1)
     return fail(Code::kUsage, "say which: {}/INDEX, or --from HOST for all of it there",
                 request.target.service);
   CCTL_TRY(const std::vector<Placed> chosen, chooseInstances(operation, request, desired));
-  MoveInput input = moveInput(operation, *manifest, placementsOf(all), closed);
   ServiceMoves moves(manifest->service, desired);
   for (const Placed& placed : chosen) {
     if (placed.host == request.to) {  // a move that was killed late may have brought it there
       operation.events.step(placed.instance.text(), fmt::format("is on {} already", placed.host));
       continue;
     }
-    CCTL_TRY(const Move move, planMove(input, placed, request.to));
+    CCTL_TRY(const Move move, planMove(operation, occupancy, *manifest, placed, request.to));
     moves.moves.push_back(move);
   }
   const MoveSettings settings{request, "migrate"};

@@ -50,7 +50,7 @@ struct DrainOutcome : MigrateOutcome {
 
 struct UndrainRequest : ChangeOptions {
   HostName host{};
-  bool back = false;  // returns what the drain moved, and more if that spreads a service better
+  bool back = false;  // returns what a drain or failover moved, and more for a better spread
   bool keep_data = false;  // but no stateful ones
 };
 

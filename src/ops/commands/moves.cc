@@ -3,10 +3,12 @@
 #include <algorithm>
 
 #include "base/digest.h"
+#include "model/place/relocation.h"
 #include "ops/core/findings.h"
 #include "ops/core/observe.h"
 #include "ops/engine/deployed.h"
-#include "ops/engine/host_memory.h"
+#include "ops/engine/host_sizes.h"
+#include "ops/engine/occupancy.h"
 #include "ops/engine/reconcile.h"
 #include "ops/plan/handovers.h"
 #include "ops/plan/targets.h"
@@ -45,14 +47,15 @@ Result<void> splitByTarget(Operation& operation, std::vector<ServiceMoves>& serv
 
 // Other hosts for what was to go to one that was drained since; false: there was none such.
 Result<bool> redirect(Operation& operation, ServiceMoves& moves) {
-  CCTL_TRY(const std::set<HostName> closed, closedHosts(operation));
   CCTL_TRY(const AllDesired all, readAllDesired(operation.registers));
   CCTL_TRY(const Manifest* manifest, operation.inventory().service(moves.service.str()));
-  MoveInput input = moveInput(operation, *manifest, placementsOf(all), closed);
+  CCTL_TRY(Occupancy occupancy, occupancyForMoves(operation, all, manifest));
+  CCTL_CHECK(markUnreachable(operation, occupancy));
   bool any = false;
   for (Move& move : moves.moves) {
-    const bool is_closed = closed.contains(move.to);
-    CCTL_TRY(move, planMove(input, {move.id, move.from},
+    const HostCondition& target = occupancy.conditionOf(move.to);
+    const bool is_closed = target.is_drained || target.is_down;
+    CCTL_TRY(move, planMove(operation, occupancy, *manifest, {move.id, move.from},
                             is_closed ? std::nullopt : std::optional(move.to)));
     any |= is_closed;
   }
@@ -113,35 +116,41 @@ Result<DeployOutcome> moveOne(Operation& operation, const MoveSettings& settings
 
 }  // namespace
 
-MoveInput moveInput(Operation& operation, const Manifest& manifest, const Placements& all,
-                    std::set<HostName> closed) {
-  MoveInput input;
-  input.inventory = &operation.inventory();
-  input.manifest = &manifest;
-  input.closed = std::move(closed);
-  input.load = findLoad(operation, manifest, all, eligibleHosts(*input.inventory, manifest));
-  for (const auto& [service, placement] : all) {
-    if (service == manifest.service)
-      input.placement = placement;
-    else
-      appendTo(input.others, placement);
-  }
-  return input;
+Result<Occupancy> occupancyForMoves(Operation& operation, const AllDesired& all,
+                                    const Manifest* only) {
+  const bool with_limits =
+      std::ranges::any_of(operation.inventory().services, [&](const auto& one) {
+        return (only == nullptr || one.first == only->service) &&
+               footprintOf(one.second).hasLimit();
+      });
+  CCTL_TRY(const std::set<HostName> drained, readDrained(operation.registers));
+  return occupancyOf(readFootprints(operation, with_limits), placementsOf(all), drained);
 }
 
-Result<Move> planMove(MoveInput& input, const Placed& placed, const std::optional<HostName>& to) {
-  if (to) CCTL_CHECK(checkNewHost(input, placed, *to));
-  CCTL_TRY(const HostName host, to ? *to : findNewHost(input, placed));
-  input.placement = withMoved(input.placement, {{placed.instance, host}});
-  return Move{placed.instance, placed.host, host};
-}
-
-Result<std::set<HostName>> closedHosts(Operation& operation) {
-  CCTL_TRY(std::set<HostName> closed, readDrained(operation.registers));
+Result<void> markUnreachable(Operation& operation, Occupancy& occupancy) {
   CCTL_TRY(const ConcernedHosts hosts,
            awaitConcerned(operation, operation.fleet.inUse(), kAnyNumber));
-  closed.insert(hosts.skipped.begin(), hosts.skipped.end());
-  return closed;
+  for (const HostName& host : hosts.skipped) occupancy.conditionOf(host).is_down = true;
+  return {};
+}
+
+Result<Move> planMove(Operation& operation, Occupancy& occupancy, const Manifest& manifest,
+                      const Placed& placed, const std::optional<HostName>& to) {
+  const PlaceInput input{operation.inventory(), manifest, occupancy};
+  Result<HostChoice> choice;
+  if (to) {
+    CCTL_CHECK(checkNewHost(input, placed, *to));
+  } else {
+    chooseBySize(operation, input.inventory, manifest, occupancy, [&] {
+      choice = findNewHost(input, placed);
+      return choice ? std::vector{choice->placed.host} : std::vector<HostName>();
+    });
+    if (!choice) return fail(choice.error());
+    reportChoice(operation, *choice);
+  }
+  const Move move{placed.instance, placed.host, to ? *to : choice->placed.host};
+  occupancy.move(move);
+  return move;
 }
 
 Result<std::unique_ptr<Lease>> lockHost(Operation& operation, const HostName& host,

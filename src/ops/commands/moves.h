@@ -1,6 +1,7 @@
 // Carries out moves of instances, for `migrate`, `drain` and `undrain`.
 #pragma once
 
+#include "model/place/occupancy.h"
 #include "ops/commands/roll_out.h"
 
 namespace cctl::ops {
@@ -29,14 +30,16 @@ struct MoveSettings : ChangeOptions {
 };
 
 using AllDesired = std::map<ServiceName, Desired>;
-MoveInput moveInput(Operation& operation, const Manifest& manifest, const Placements& all,
-                    std::set<HostName> closed);
-// Chooses or checks the new host, and notes it in `input`.
-Result<Move> planMove(MoveInput& input, const Placed& placed,
-                      const std::optional<HostName>& to = {});
-
-// Where nothing new can go: drained, or out of reach, of which a warning tells.
-Result<std::set<HostName>> closedHosts(Operation& operation);
+// What the hosts carry before a command moves instances of `only`, or of any service if that is
+// null.
+Result<Occupancy> occupancyForMoves(Operation& operation, const AllDesired& all,
+                                    const Manifest* only = nullptr);
+// Marks the hosts that the command cannot reach as down, each with a warning. A command that
+// chooses hosts needs that.
+Result<void> markUnreachable(Operation& operation, Occupancy& occupancy);
+// Chooses or checks the new host, and enters the move into `occupancy`.
+Result<Move> planMove(Operation& operation, Occupancy& occupancy, const Manifest& manifest,
+                      const Placed& placed, const std::optional<HostName>& to = {});
 
 // One drain or undrain of a host at a time. Null for a dry run, which only looks.
 Result<std::unique_ptr<Lease>> lockHost(Operation& operation, const HostName& host,

@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "model/plan/placement.h"
+#include "model/place/placement.h"
 #include "ops/artifacts/host_check.h"
 #include "release/image/host_needs.h"
 #include "transport/shell_quote.h"

@@ -1,6 +1,6 @@
 #include "ops/commands/plan_snapshot.h"
 
-#include "model/plan/placement.h"
+#include "model/place/placement.h"
 #include "ops/core/checkout.h"
 #include "ops/core/contacts.h"
 #include "ops/plan/snapshot.h"

@@ -4,6 +4,7 @@
 
 #include "base/digest.h"
 #include "model/core/output_mask.h"
+#include "model/place/rules.h"
 #include "ops/artifacts/release_source.h"
 #include "ops/artifacts/stage.h"
 #include "ops/core/contacts.h"
@@ -162,7 +163,7 @@ Result<RunCommandOutcome> runCommand(Operation& operation, const RunCommandReque
   CCTL_TRY(const Inventory inventory, inventoryForRun(operation, request, desired));
   const Manifest& manifest = inventory.services.at(request.service);
   Placement placement = placementOf(request.service, desired);
-  if (placement.empty()) placement = placeInstances(inventory, manifest).value_or(Placement());
+  if (placement.empty()) placement = examplePlacement(inventory, manifest);
 
   const auto context = std::make_shared<RenderContext>();
   CCTL_TRY(context->secrets,

@@ -124,6 +124,18 @@ Result<std::string> scopeOfSaved(const std::string& saved) {
   return json.at("scope").get<std::string>();
 }
 
+Result<Placements> placementsOfSaved(const std::string& saved) {
+  CCTL_TRY(const Json json, parseSaved(saved));
+  Placements placements;
+  for (const Json& service : json.at("services")) {
+    if (!service.is_object() || !service.contains("placement")) continue;
+    for (const auto& [name, host] : service.at("placement").items())
+      if (const Result<InstanceId> id = parseInstanceId(name); id && host.is_string())
+        placements[id->service].push_back({*id, HostName(host.get<std::string>())});
+  }
+  return placements;
+}
+
 Result<std::vector<std::string>> changedSince(const std::string& saved, const Proposal& now_plan,
                                               const PlanOrigin& origin) {
   CCTL_TRY(const Json then, parseSaved(saved));

@@ -21,6 +21,10 @@ std::string encodePlan(const Proposal& plan, const PlanOrigin& origin);
 // What `scope` was when the plan was made. kBadInput for a file that is no saved plan.
 [[nodiscard]] Result<std::string> scopeOfSaved(const std::string& saved);
 
+// Where the plan puts each instance. Entries that cannot be read are skipped: changedSince() reports
+// them.
+[[nodiscard]] Result<Placements> placementsOfSaved(const std::string& saved);
+
 // What is no longer as it was when `saved` was made, one line each; empty: the plan holds. Who made
 // it and when does not count.
 [[nodiscard]] Result<std::vector<std::string>> changedSince(const std::string& saved,

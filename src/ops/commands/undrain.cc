@@ -2,9 +2,11 @@
 #include <algorithm>
 #include <utility>
 
+#include "model/place/relocation.h"
 #include "ops/change/finish.h"
 #include "ops/commands/migrate.h"
 #include "ops/core/observe.h"
+#include "ops/engine/host_sizes.h"
 #include "ops/plan/handovers.h"
 
 namespace cctl::ops {
@@ -110,23 +112,20 @@ Result<void> findMovesBack(Operation& operation, const UndrainRequest& request,
                            const HostMark& mark, MigrateOutcome& back) {
   const HostName& host = request.host;
   const Inventory& inventory = operation.inventory();
-  CCTL_TRY(std::set<HostName> closed, readDrained(operation.registers));
-  closed.erase(host);
   CCTL_TRY(const AllDesired all, readAllDesired(operation.registers));
-  Placements placements = placementsOf(all);
+  CCTL_TRY(Occupancy occupancy, occupancyForMoves(operation, all));
+  measureHosts(operation, {host}, occupancy);
+  occupancy.conditionOf(host).is_drained = false;  // in a dry run, it still is
+  occupancy.conditionOf(host).is_silent = false;   // the first move reports that
   for (const ServiceName& service : startOrder(inventory.services)) {
     if (!all.contains(service) || all.at(service).version.empty()) continue;
     if (request.keep_data && inventory.services.at(service).stateful) continue;
-    std::set<int> held;
-    for (const auto& [index, hold] : all.at(service).held) held.insert(index);
-    std::set<int> returning;
+    ReturnRules rules;
+    for (const auto& [index, hold] : all.at(service).held) rules.staying.insert(index);
     for (const InstanceId& id : mark.moved)
-      if (id.service == service) returning.insert(id.index);
-    auto moves =
-        movesTowards(moveInput(operation, inventory.services.at(service), placements, closed), host,
-                     held, returning);
-    for (const Move& move : moves)
-      placements[service] = withMoved(placements[service], {{move.id, move.to}});
+      if (id.service == service) rules.returning.insert(id.index);
+    auto moves = movesTowards({inventory, inventory.services.at(service), occupancy}, host, rules);
+    for (const Move& move : moves) occupancy.move(move);
     if (!moves.empty()) back.services.emplace_back(service, all.at(service), std::move(moves));
   }
   return {};
@@ -147,8 +146,8 @@ Result<UndrainOutcome> openAndRefill(Operation& operation, const UndrainRequest&
   if (!back && !mark.drained) return fail(back.error());
   if (!back) outcome.back.error = back.error();
   if (outcome.back.error || mark.moved.empty() || request.dry_run) return outcome;
-  const auto ended =
-      updateHostMark(operation.registers, request.host, [](HostMark& now) { now.moved.clear(); });
+  const auto ended = updateHostMark(operation.registers, request.host,
+                                    [&](HostMark& now) { now.removeMoved(mark.moved); });
   if (!ended) outcome.back.error = ended.error();
   return outcome;
 }

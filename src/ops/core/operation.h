@@ -12,6 +12,7 @@
 
 #include "base/cancel.h"
 #include "model/config/dependency_graph.h"
+#include "model/place/host_size.h"
 #include "ops/core/propagation.h"
 #include "ops/fleet/event.h"
 #include "ops/fleet/host_pool.h"
@@ -60,6 +61,13 @@ struct CheckoutState {
   std::map<std::string, std::map<std::string, std::string>> past;  // its files, by commit
 };
 
+// The sizes of hosts, as far as a command has learned them (engine/host_sizes.h).
+struct KnownSizes {
+  std::mutex mutex;                                    // guards what follows
+  std::map<HostName, std::optional<HostSize>> probed;  // nullopt: the host did not answer
+  std::optional<std::map<HostName, HostSize>> from_leader;
+};
+
 struct HostAnswers;
 
 struct Operation {
@@ -88,6 +96,7 @@ struct Operation {
   // In a master: called once a transaction has its locks. An error ends it before any change.
   std::function<Result<void>()> on_locked = {};
   bool allows_degraded = false;  // it may stop a member of a replica set while another is not ready
+  std::shared_ptr<KnownSizes> sizes = std::make_shared<KnownSizes>();
 
   const Inventory& inventory() const { return fleet.inventory(); }
   Runtime& runtime() const { return fleet.runtime(); }
@@ -125,7 +134,8 @@ struct Operation {
             .checkout = checkout,
             .answers = answers,
             .on_locked = on_locked,
-            .allows_degraded = allows_degraded};
+            .allows_degraded = allows_degraded,
+            .sizes = sizes};
   }
 };
 

@@ -5,7 +5,7 @@
 #include <set>
 #include <string>
 
-#include "model/plan/placement.h"
+#include "model/place/placement.h"
 #include "model/render/render.h"
 #include "ops/core/operation.h"
 #include "ops/core/probe.h"

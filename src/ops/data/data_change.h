@@ -18,7 +18,7 @@
 #include <string>
 #include <vector>
 
-#include "model/plan/placement.h"
+#include "model/place/placement.h"
 #include "ops/engine/change.h"
 
 namespace cctl::ops {

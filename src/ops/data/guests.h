@@ -13,7 +13,7 @@
 #include <vector>
 
 #include "model/config/dependency_graph.h"
-#include "model/plan/placement.h"
+#include "model/place/placement.h"
 #include "ops/state/records.h"
 
 namespace cctl::ops {

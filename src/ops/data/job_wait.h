@@ -1,7 +1,7 @@
 // Lets the jobs that use an instance's data finish their runs before that data is exported.
 #pragma once
 
-#include "model/plan/placement.h"
+#include "model/place/placement.h"
 #include "ops/core/operation.h"
 
 namespace cctl::ops {

@@ -3,7 +3,7 @@
 
 #include <set>
 
-#include "model/plan/placement.h"
+#include "model/place/placement.h"
 #include "ops/core/operation.h"
 
 namespace cctl::ops {

@@ -11,7 +11,9 @@
 #include "ops/engine/data_copy.h"
 #include "ops/engine/deployed.h"
 #include "ops/engine/executor.h"
+#include "ops/engine/host_sizes.h"
 #include "ops/engine/intents.h"
+#include "ops/engine/occupancy.h"
 #include "ops/engine/renewals.h"
 #include "ops/plan/handovers.h"
 #include "ops/plan/storage_warnings.h"
@@ -30,8 +32,18 @@ Result<Placement> firstPlacement(Operation& operation, const Manifest& manifest,
                                  const DataOwners& owners) {
   for (const auto& [index, owner] : owners)
     placed = withMoved({{{manifest.service, index}, owner.host}}, placed);
-  CCTL_TRY(const std::set<HostName> drained, readDrained(operation.registers));
-  return placeInstances(operation.inventory(), manifest, placed, {}, drained);
+  const Inventory& inventory = operation.inventory();
+  CCTL_TRY(Occupancy occupancy,
+           readOccupancy(operation, readFootprints(operation, footprintOf(manifest).hasLimit())));
+  Result<Placing> placing;
+  chooseBySize(operation, inventory, manifest, occupancy, [&] {
+    placing = placeAll(
+        {.inventory = inventory, .manifest = manifest, .occupancy = occupancy, .is_deploy = true},
+        placed);
+    return placing ? placing->chosenHosts() : std::vector<HostName>();
+  });
+  if (!placing) return fail(placing.error());
+  return std::move(placing->placement);
 }
 
 // A stateful instance has data also while it is not deployed.

@@ -1,7 +1,7 @@
 // Copies the data directory of a stopped instance from one host to another, through this process.
 #pragma once
 
-#include "model/plan/move.h"
+#include "model/place/placement.h"
 #include "ops/engine/effects.h"
 #include "protocol/data_copy.h"
 

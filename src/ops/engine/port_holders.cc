@@ -110,24 +110,4 @@ Result<TakenPorts> findTakenPorts(Operation& operation, const Manifest& manifest
   return taken;
 }
 
-Result<std::set<HostName>> hostsUsingFixedPorts(registry::Registers& registers,
-                                                const ServiceMap& services,
-                                                const Manifest& manifest) {
-  const auto clashes = [&](const Port& port) {
-    return port.fixed &&
-           std::any_of(manifest.ports.begin(), manifest.ports.end(), [&](const Port& own) {
-             return own.fixed == port.fixed && own.udp == port.udp;
-           });
-  };
-  std::set<HostName> hosts;
-  for (const auto& [service, other] : services) {
-    if (service == manifest.service ||
-        std::none_of(other.ports.begin(), other.ports.end(), clashes))
-      continue;
-    CCTL_TRY(const Desired desired, readDesired(registers, service));
-    for (const auto& [index, host] : desired.placement) hosts.emplace(host);
-  }
-  return hosts;
-}
-
 }  // namespace cctl::ops

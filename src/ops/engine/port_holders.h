@@ -17,9 +17,4 @@ using TakenPorts = std::map<std::pair<HostName, int>, Error>;
 [[nodiscard]] Result<TakenPorts> findTakenPorts(Operation& operation, const Manifest& manifest,
                                                 const Plan& plan);
 
-// The hosts on which another of `services` is placed that has one of the manifest's fixed ports.
-[[nodiscard]] Result<std::set<HostName>> hostsUsingFixedPorts(registry::Registers& registers,
-                                                              const ServiceMap& services,
-                                                              const Manifest& manifest);
-
 }  // namespace cctl::ops

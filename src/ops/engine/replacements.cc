@@ -4,14 +4,13 @@
 #include <mutex>
 
 #include "base/append.h"
+#include "model/place/relocation.h"
 #include "ops/core/name_push.h"
 #include "ops/core/probe.h"
 #include "ops/engine/deployed.h"
 #include "ops/engine/executor.h"
-#include "ops/engine/host_memory.h"
-#include "ops/engine/port_holders.h"
+#include "ops/engine/occupancy.h"
 #include "ops/engine/renewals.h"
-#include "ops/plan/failover_plan.h"
 #include "ops/plan/handovers.h"
 #include "ops/plan/targets.h"
 #include "ops/state/supervision.h"
@@ -54,8 +53,9 @@ Plan planReplacement(Operation& operation, const Snapshot& snapshot, const Move&
 // within a moment of each other, or during a commit, therefore share one.
 class Committer {
  public:
-  Committer(const Execution& run, size_t count, FailoverOutcome& outcome)
-      : run_(run), outcome_(outcome), starting_(count) {}
+  Committer(const Execution& run, const FailoverSetting& setting, size_t count,
+            FailoverOutcome& outcome)
+      : run_(run), setting_(setting), outcome_(outcome), starting_(count) {}
 
   void fail(InstanceFailure failure) {
     const std::lock_guard lock(mutex_);
@@ -75,6 +75,8 @@ class Committer {
       Progress batch = std::exchange(ready_, {});
       lock.unlock();
       batch = execute(run_, plan, std::move(batch));
+      for (const Move& done : batch.results.handed_over)
+        if (!batch.error && !outcome_.given_up.contains(done.id)) setting_.on_replaced(done);
       lock.lock();
       const Results& results = batch.results;
       if (batch.error) error = batch.error;
@@ -97,6 +99,7 @@ class Committer {
   }
 
   const Execution& run_;
+  const FailoverSetting& setting_;
   FailoverOutcome& outcome_;
   std::mutex mutex_;
   size_t starting_;
@@ -118,7 +121,7 @@ Result<void> replaceAll(Operation& operation, Lease& lease, const Snapshot& snap
   for (const Move& move : moves) distinct.insert(move.to);
   const std::vector<HostName> targets(distinct.begin(), distinct.end());
   const std::vector<Result<void>> staged = stageOn(operation, deployed, targets);
-  Committer committer(run, moves.size(), outcome);
+  Committer committer(run, setting, moves.size(), outcome);
   operation.runtime().forEach(moves.size(), operation.fleet.forks(), [&](size_t i) {
     const Move& move = moves[i];
     const Result<void>& has_release = staged[static_cast<size_t>(
@@ -144,33 +147,50 @@ Result<void> replaceAll(Operation& operation, Lease& lease, const Snapshot& snap
   return {};
 }
 
+Result<FailoverTargets> reserveTargets(Operation& operation, const RunSetting& current,
+                                       const Placement& placement, const Placement& lost,
+                                       const FailoverSetting& setting,
+                                       const std::set<HostName>& drained) {
+  const Manifest& manifest = *current.manifest;
+  const Footprint footprint = footprintOf(manifest);
+  FailoverTargets targets;
+  std::vector<Shortage> shortages;
+  const auto choose = [&](const Occupancy& occupancy) {
+    targets = chooseFailoverTargets({*current.inventory, manifest, occupancy, setting.failed_on},
+                                    placement, lost);
+    Placement moved;
+    for (const HostChoice& choice : targets.choices) moved.push_back(choice.placed);
+    shortages = findShortages(occupancy, {manifest.service, placement, footprint,
+                                          withMoved(placement, moved), footprint});
+    return targets.moves;
+  };
+  if (setting.reserve) {
+    setting.reserve(drained, choose);
+  } else {
+    CCTL_TRY(const ServiceMap* services, servicesAsDeployed(operation));
+    CCTL_TRY(const Occupancy occupancy, readOccupancy(operation, footprintsOf(*services)));
+    choose(occupancy);
+  }
+  for (const HostChoice& choice : targets.choices) reportChoice(operation, choice);
+  reportShortages(operation, manifest.service, shortages);
+  return targets;
+}
+
 }  // namespace
 
 Result<void> failOver(Operation& operation, Lease& lease, const Snapshot& snapshot,
                       const std::vector<StateDifference>& differences,
                       const FailoverSetting& setting, FailoverOutcome& outcome) {
-  CCTL_TRY(std::set<HostName> closed, readDrained(operation.registers));
-  CCTL_TRY(const Placement lost, confirmedLosses(operation, differences, setting, closed));
+  CCTL_TRY(const std::set<HostName> drained, readDrained(operation.registers));
+  CCTL_TRY(const Placement lost, confirmedLosses(operation, differences, setting, drained));
   if (lost.empty()) return {};
   CCTL_TRY(const RunSetting current,
            deployedSetting(operation, snapshot.service, deployedTarget(snapshot.desired)));
-  const Manifest& manifest = *current.manifest;
-  CCTL_TRY(const ServiceMap* services, servicesAsDeployed(operation));
-  CCTL_TRY(std::set<HostName> clashing,
-           hostsUsingFixedPorts(operation.registers, *services, manifest));
-  closed.merge(clashing);
-  closed.insert(setting.closed.begin(), setting.closed.end());
-  for (const Placed& one : lost) closed.insert(one.host);
-  const Placement placement = placementOf(snapshot.service, snapshot.desired);
-  FailoverTargets targets;
-  setting.reserve([&](const HostLoad& load) {
-    targets = chooseFailoverTargets(*current.inventory, manifest, placement, lost, closed, load);
-    Placement moved;
-    for (const Move& move : targets.moves) moved.push_back({move.id, move.to});
-    warnOfMemory(operation, manifest, placement, withMoved(placement, moved), load);
-    return targets.moves;
-  });
-  outcome.stuck = std::move(targets.stuck);
+  CCTL_TRY(const FailoverTargets targets,
+           reserveTargets(operation, current, placementOf(snapshot.service, snapshot.desired), lost,
+                          setting, drained));
+  outcome.stuck = targets.stuck;
+  outcome.why_stuck = targets.why_stuck;
   if (!targets.moves.empty())
     CCTL_CHECK(checkRegistryIsCurrent(operation, snapshot, targets.moves.front().to));
   std::map<RolloutTarget, std::vector<Move>> by_target;

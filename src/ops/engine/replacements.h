@@ -1,6 +1,7 @@
 // Failover: starts lost instances on other hosts. It needs the service's lock.
 #pragma once
 
+#include "model/place/occupancy.h"
 #include "ops/engine/effects.h"
 #include "ops/plan/differences.h"
 #include "ops/plan/progress.h"
@@ -9,19 +10,22 @@ namespace cctl::ops {
 
 // What the leader contributes to a failover.
 struct FailoverSetting {
-  std::set<HostName> closed{};                      // not to be used, beside the drained ones
+  std::set<HostName> failed_on{};                   // the last replacements did not start there
   std::map<std::string, std::string> seen_specs{};  // see targetAfterLoss()
   std::set<InstanceId> tried{};                     // given up on by a shim, and already moved once
-  // Calls `choose` once with the hosts' load, and reserves room for its moves.
-  using Choose = std::function<std::vector<Move>(const HostLoad&)>;
-  std::function<void(const Choose&)> reserve = [](const Choose& choose) { choose({}); };
+  // Calls `choose` once, and reserves room for its moves. Unset: the registry says what is where.
+  using Choose = std::function<std::vector<Move>(const Occupancy&)>;
+  std::function<void(const std::set<HostName>& drained, const Choose&)> reserve{};
   // Called once the registry has a replacement. The caller pushes the endpoints to the hosts.
   std::function<void()> on_published = [] {};
+  // Called after that for each instance that has left a lost host, from any thread.
+  std::function<void(const Move&)> on_replaced = [](const Move&) {};
 };
 
 struct FailoverOutcome {
   std::vector<Move> moved;
   Placement stuck;                        // no host can take them
+  std::string why_stuck;                  // the hosts by reason
   std::vector<InstanceFailure> failures;  // on the hosts that were chosen
   std::set<InstanceId> given_up;          // of those that were tried, the ones whose host is up
 };

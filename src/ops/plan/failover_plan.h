@@ -1,7 +1,7 @@
-// Decides which instances fail over, and to which hosts.
+// Decides which instances fail over.
 #pragma once
 
-#include "model/plan/move.h"
+#include "model/place/placement.h"
 #include "ops/plan/snapshot.h"
 
 namespace cctl::ops {
@@ -9,15 +9,5 @@ namespace cctl::ops {
 // The instances that are placed on `down` hosts, except those that an operator stopped.
 Placement findLostInstances(const ServiceName& service, const Desired& desired,
                             const std::set<HostName>& down);
-
-struct FailoverTargets {
-  std::vector<Move> moves;
-  Placement stuck;  // no open host of the service's place can take them
-};
-
-// `closed` hosts get nothing.
-FailoverTargets chooseFailoverTargets(const Inventory& inventory, const Manifest& manifest,
-                                      const Placement& placement, const Placement& lost,
-                                      const std::set<HostName>& closed, const HostLoad& load);
 
 }  // namespace cctl::ops

@@ -1,23 +1,17 @@
-// Sums instances and memory limits per host, so that placement can prefer one with room.
+// Turns what the registry and the hosts report into the terms of placement.
 #pragma once
 
+#include <cstdint>
 #include <map>
 
+#include "model/place/host_size.h"
 #include "ops/state/records.h"
 
 namespace cctl::ops {
 
-using MemoryLimits = std::map<ServiceName, uint64_t>;
-using Placements = std::map<ServiceName, Placement>;
-
 Placements placementsOf(const std::map<ServiceName, Desired>& all);
 
-// The instances of all other services.
-HostLoad loadBeside(const ServiceName& service, const Placements& placements,
-                    const MemoryLimits& limits);
-
-// A warning for each host that gains an instance although it lacks the memory for it.
-std::map<HostName, std::string> findOvercommitted(const Manifest& manifest, const Placement& before,
-                                                  const Placement& after, const HostLoad& load);
+// A disk is full if it is nearly full, and has less than 1 GiB left.
+DiskSpace diskSpaceOf(uint64_t free, uint64_t total);
 
 }  // namespace cctl::ops

@@ -1,7 +1,7 @@
 // Decides how a change of the number of instances treats hosts that are down.
 #pragma once
 
-#include "model/plan/placement.h"
+#include "model/place/placement.h"
 #include "ops/plan/snapshot.h"
 
 namespace cctl::ops {

@@ -1,7 +1,7 @@
 // `data list`: the last backup and the snapshots of each instance that is deployed with `backup`.
 #pragma once
 
-#include "model/plan/placement.h"
+#include "model/place/placement.h"
 #include "ops/core/operation.h"
 #include "protocol/backups.h"
 

@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "model/plan/placement.h"
+#include "model/place/placement.h"
 #include "ops/core/operation.h"
 #include "ops/fleet/shim_client.h"
 #include "protocol/diagnostics.h"

@@ -8,7 +8,7 @@
 #include "model/config/unset_keys.h"
 #include "model/parse/reader.h"
 #include "model/parse/schema.h"
-#include "model/plan/placement.h"
+#include "model/place/placement.h"
 #include "ops/artifacts/push.h"
 #include "ops/core/outside_check.h"
 #include "ops/core/probe.h"

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include "ops/core/command_snapshot.h"
+#include "ops/engine/deployed.h"
 #include "ops/ingress/ingress_record.h"
 #include "ops/ingress/route_errors.h"
 #include "ops/state/lock.h"
@@ -22,6 +23,15 @@ protocol::TrafficReply askTraffic(Operation& operation, HostConnection* host) {
       ->call<protocol::TrafficReply>(protocol::TrafficRequest{.servers = true},
                                      Deadline::in(kRequestTimeout), operation.cancel)
       .value_or(protocol::TrafficReply());
+}
+
+// They may have to be fetched from hosts, so those of `before` are kept until a spec changes.
+std::shared_ptr<const ServiceMap> deployedManifests(Operation operation, const WantedView& now,
+                                                    const WantedView& before) {
+  const auto spec_of = [](const auto& one) -> const std::string& { return one.second.spec_digest; };
+  if (now.error || (before.deployed && std::ranges::equal(now.desired, before.desired, {}, spec_of, spec_of)))
+    return before.deployed;
+  return servicesAsDeployed(operation) ? operation.deployed : nullptr;
 }
 
 }  // namespace
@@ -73,8 +83,8 @@ WantedView readWanted(Operation& live) {
 }
 
 StatusFeed::StatusFeed(Operation& operation, std::vector<HostName> hosts, std::string service,
-                       Millis every)
-    : operation_(operation), service_(std::move(service)), every_(every) {
+                       Millis every, bool reads_manifests)
+    : operation_(operation), service_(std::move(service)), every_(every), reads_manifests_(reads_manifests) {
   operation_.fleet.begin(operation_.inventory().registry_hosts, Need::kShim);
   operation_.fleet.begin(hosts, Need::kShim);
   for (const HostName& host : hosts) hosts_[host], answers_[host] = 0;
@@ -152,6 +162,8 @@ void StatusFeed::followRegistry() {
   for (SteadyTime due{};;) {
     if (std::chrono::steady_clock::now() >= due) {
       WantedView view = readWanted(operation_);
+      // Only this thread writes `wanted_`.
+      if (reads_manifests_) view.deployed = deployedManifests(operation_, view, wanted_);
       due = std::chrono::steady_clock::now() + std::max(every_, kWantedEvery);
       const std::lock_guard lock(mutex_);
       wanted_ = std::move(view);

@@ -34,6 +34,7 @@ struct WantedView {
   IngressReport ingress{};
   IngressRecord routes{};
   std::map<ServiceName, Details> details{};  // see status_snapshots.h
+  std::shared_ptr<const ServiceMap> deployed{};  // the manifests; only from a feed that reads them
 };
 WantedView readWanted(Operation& live);
 
@@ -48,7 +49,8 @@ class StatusFeed {
  public:
   // Asks every `every`, about one service or all when `service` is empty. `operation` must outlive
   // it. A host that was lost is connected to again.
-  StatusFeed(Operation& operation, std::vector<HostName> hosts, std::string service, Millis every);
+  StatusFeed(Operation& operation, std::vector<HostName> hosts, std::string service, Millis every,
+             bool reads_manifests = false);
   // The operation's token must be cancelled for it to return at once: else it waits for what is
   // being asked.
   ~StatusFeed();
@@ -69,6 +71,7 @@ class StatusFeed {
   Operation& operation_;
   const std::string service_;
   const Millis every_;
+  const bool reads_manifests_;
 
   mutable std::mutex mutex_;  // guards what follows
   mutable std::condition_variable changed_;

@@ -1,7 +1,7 @@
 // Compares running instances with what the inventory would give them.
 #pragma once
 
-#include "model/plan/placement.h"
+#include "model/place/placement.h"
 #include "ops/core/render.h"
 
 namespace cctl::ops {

@@ -6,7 +6,7 @@
 #include <optional>
 
 #include "base/clock.h"
-#include "model/plan/placement.h"
+#include "model/place/placement.h"
 #include "registry/register.h"
 
 namespace cctl::ops {

@@ -400,6 +400,15 @@ void endMoves(Desired& desired, const std::function<bool(const HostName&)>& was_
   }
 }
 
+void HostMark::addMoved(const std::vector<InstanceId>& ids) {
+  for (const InstanceId& id : ids)
+    if (std::ranges::count(moved, id) == 0) moved.push_back(id);
+}
+
+void HostMark::removeMoved(const std::vector<InstanceId>& ids) {
+  for (const InstanceId& id : ids) std::erase(moved, id);
+}
+
 std::string HostMark::unfinished(const HostName& host) const {
   if (!draining) return "";
   return fmt::format(

@@ -11,7 +11,7 @@
 #include "base/clock.h"
 #include "model/config/inventory.h"
 #include "model/core/endpoint.h"
-#include "model/plan/placement.h"
+#include "model/place/placement.h"
 #include "ops/state/change_marks.h"
 #include "registry/register.h"
 
@@ -132,10 +132,12 @@ struct HostMark {
   WallTime at{};
   std::vector<InstanceId> stopped;  // by the drain, since they could not be moved
   bool draining = false;            // it has begun, and not come to its end
-  // The stateless instances that the last drain has moved away. It outlasts the drain until
+  // The stateless instances that a drain or a failover has moved away. The list lasts until
   // `undrain --back` has returned them.
   std::vector<InstanceId> moved{};
 
+  void addMoved(const std::vector<InstanceId>& ids);
+  void removeMoved(const std::vector<InstanceId>& ids);
   // That, and what can be done; empty: it did.
   std::string unfinished(const HostName& host) const;
 };

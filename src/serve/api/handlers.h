@@ -15,6 +15,7 @@
 #include "serve/api/operations.h"
 #include "serve/api/parameters.h"
 #include "serve/api/quorum_outage.h"
+#include "serve/core/capacity.h"
 #include "serve/core/cluster_access.h"
 #include "serve/core/cluster_summary.h"
 
@@ -28,6 +29,7 @@ struct ApiState {
   CommandRunner& runner;
   SystemClock clock;
   SummaryCache summaries{cluster.model()};
+  CapacityCache capacity;
   Authenticator authenticator{cluster.registers(), clock};
   ChangeFeed feed{cluster.model()};
   ConsulIndex consul_index;

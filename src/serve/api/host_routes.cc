@@ -135,7 +135,7 @@ Answer getMetrics(const Call& call) {
   return http::Response{
       200,
       {{"Content-Type", "text/plain; version=0.0.4; charset=utf-8"}, {"Cache-Control", "no-store"}},
-      metricsText(*summary, *hosts)};
+      metricsText(*summary, *call.api.capacity.of(*summary->snapshot), *hosts)};
 }
 
 }  // namespace cctl::serve

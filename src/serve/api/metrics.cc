@@ -85,6 +85,7 @@ void addHostMetrics(const HostView& host, Exposition& out) {
   out.add("host_drained", "Whether the host is drained.", labels, host.drained);
   const HostFigures& figures = host.figures;
   if (!is_up || figures.memory_total == 0) return;
+  if (host.cpus > 0) out.add("host_cpus", "The number of CPUs.", labels, host.cpus);
   out.add("host_cpu_busy_ratio", "The busy share of all CPUs.", labels, figures.cpu);
   out.add("host_memory_used_bytes", "Memory that is not available.", labels, figures.memory_used);
   out.add("host_memory_size_bytes", "All memory.", labels, figures.memory_total);
@@ -92,6 +93,30 @@ void addHostMetrics(const HostView& host, Exposition& out) {
           figures.disk_used);
   out.add("host_disk_size_bytes", "The size of the file system of the shim's root.", labels,
           figures.disk_total);
+}
+
+void addCapacityMetrics(const Capacity& capacity, Exposition& out) {
+  out.add("can_lose_any_host", "Whether failover has room for the instances of any one host.", "",
+          capacity.critical.empty());
+  for (const auto& [host, reserved] : capacity.reserved) {
+    const std::string labels = metricLabel("host", host.str());
+    out.add("host_memory_reserved_bytes", "The sum of the instances' memory limits.", labels,
+            reserved.memory);
+    out.add("host_cpus_reserved", "The sum of the instances' CPU limits.", labels,
+            static_cast<double>(reserved.cpu) / 1000);
+    out.add("host_instances_without_memory_limit", "Instances that reserve no memory.", labels,
+            reserved.without_memory_limit);
+    out.add("host_instances_without_cpu_limit", "Instances that reserve no CPU.", labels,
+            reserved.without_cpu_limit);
+  }
+  for (const auto& [host, outcome] : capacity.critical)
+    for (const auto& [name, ids] :
+         {std::pair("stuck", &outcome.stuck), std::pair("overcommitted", &outcome.overcommitted)})
+      for (const InstanceId& id : *ids)
+        out.add("instance_at_risk", "An instance for which failover would lack room.",
+                instanceLabels(id.service.str(), id.index, host.str()) + "," +
+                    metricLabel("outcome", name),
+                1);
 }
 
 void addServiceMetrics(const ServiceName& name, const ServiceSummary& service, Exposition& out) {
@@ -200,12 +225,13 @@ void addLinkMetrics(const HostName& host, const std::vector<protocol::LinkStatus
 
 }  // namespace
 
-std::string metricsText(const ClusterSummary& summary,
+std::string metricsText(const ClusterSummary& summary, const Capacity& capacity,
                         const std::map<HostName, HostMetrics>& hosts) {
   Exposition out;
   addMasterMetrics(summary, out);
   addCertificateMetrics(*summary.snapshot->ingress, out);
   for (const auto& [name, host] : summary.snapshot->hosts) addHostMetrics(*host, out);
+  if (summary.snapshot->master.loaded) addCapacityMetrics(capacity, out);
   for (const auto& [name, service] : summary.services)
     if (service.view != nullptr) addServiceMetrics(name, service, out);
   for (const auto& [host, metrics] : hosts) {

@@ -6,6 +6,7 @@
 
 #include "protocol/traffic.h"
 #include "protocol/watch.h"
+#include "serve/core/capacity.h"
 #include "serve/core/cluster_summary.h"
 
 namespace cctl::serve {
@@ -17,7 +18,7 @@ struct HostMetrics {
 };
 
 // `hosts` has those that answered.
-std::string metricsText(const ClusterSummary& summary,
+std::string metricsText(const ClusterSummary& summary, const Capacity& capacity,
                         const std::map<HostName, HostMetrics>& hosts);
 
 }  // namespace cctl::serve

@@ -238,10 +238,11 @@ std::map<std::string_view, HostUse> hostLoads(const ClusterSummary& summary) {
   return loads;
 }
 
-Json hostJson(const ClusterSnapshot& snapshot, const HostView& host, const HostUse& load) {
+Json hostJson(const ClusterSnapshot& snapshot, const HostView& host, const HostUse& load,
+              const Capacity& capacity) {
   const Host& configured = snapshot.inventory->hosts.at(host.name);
   const std::vector<HostName>& members = snapshot.master.registry_members;
-  return {
+  Json json = {
       {"host", host.name.str()},
       {"state", hostStateName(host.state)},
       {"since", formatTime(host.since)},
@@ -258,7 +259,10 @@ Json hostJson(const ClusterSnapshot& snapshot, const HostView& host, const HostU
       {"memory_used", host.figures.memory_used},
       {"memory_total", host.figures.memory_total},
       {"disk_used", host.figures.disk_used},
-      {"disk_total", host.figures.disk_total}};
+      {"disk_total", host.figures.disk_total},
+      {"cpus", host.cpus}};
+  json.update(reservedJson(capacity.reserved.at(host.name)));
+  return json;
 }
 
 }  // namespace
@@ -370,10 +374,14 @@ Answer getHosts(const Call& call) {
     return a_is_up != b_is_up ? b_is_up : naturalLess(a->name.str(), b->name.str());
   });
   auto loads = hostLoads(*summary);
+  const auto capacity = call.api.capacity.of(*summary->snapshot);
   Page page(call.filter);
   for (const HostView* host : hosts)
-    if (page.wantsNext()) page.add(hostJson(*summary->snapshot, *host, loads[host->name.str()]));
-  return page.response("hosts");
+    if (page.wantsNext())
+      page.add(hostJson(*summary->snapshot, *host, loads[host->name.str()], *capacity));
+  return page.response(
+      "hosts", {{"host_loss",
+                 summary->snapshot->master.loaded ? hostLossJson(capacity->critical) : Json()}});
 }
 
 Answer getHost(const Call& call) {
@@ -381,7 +389,8 @@ Answer getHost(const Call& call) {
   const ClusterSnapshot& snapshot = *summary->snapshot;
   const auto found = snapshot.hosts.find(HostName(call.captures[0]));
   if (found == snapshot.hosts.end()) return fail(noSuchHost(call.captures[0]));
-  Json json = hostJson(snapshot, *found->second, hostLoads(*summary)[call.captures[0]]);
+  Json json = hostJson(snapshot, *found->second, hostLoads(*summary)[call.captures[0]],
+                       *call.api.capacity.of(snapshot));
   json["format"] = 1;
   return jsonResponse(json);
 }

@@ -819,7 +819,8 @@ components:
     Host:
       type: object
       required: [host, state, since, detail, drained, address, shim_version, registry_member, labels, groups, instances,
-                 ready, cpu, memory_used, memory_total, disk_used, disk_total]
+                 ready, cpu, memory_used, memory_total, disk_used, disk_total, cpus, memory_reserved, cpus_reserved,
+                 without_memory_limit, without_cpu_limit]
       properties:
         host: {type: string}
         state: {$ref: "#/components/schemas/HostState"}
@@ -838,11 +839,32 @@ components:
         memory_total: {type: integer, description: 0 until the first sample}
         disk_used: {type: integer}
         disk_total: {type: integer}
+        cpus: {type: integer, description: 0 until the host has answered}
+        memory_reserved: {type: integer, description: "The sum of `limits.memory` of its instances, as deployed"}
+        cpus_reserved: {type: number, description: "The sum of their `limits.cpu`"}
+        without_memory_limit: {type: integer, description: The number of its instances without that limit}
+        without_cpu_limit: {type: integer}
     HostPage:
       allOf: [{$ref: "#/components/schemas/Page"}]
-      required: [hosts]
+      required: [hosts, host_loss]
       properties:
         hosts: {type: array, items: {$ref: "#/components/schemas/Host"}}
+        host_loss:
+          description: Whether failover has room for the instances of any one host. Null until the master has read the registry.
+          type: [object, "null"]
+          required: [can_lose_any_host, critical_hosts]
+          properties:
+            can_lose_any_host: {type: boolean}
+            critical_hosts:
+              description: Of all hosts, whatever the page and the filters
+              type: array
+              items:
+                type: object
+                required: [host, stuck, overcommitted]
+                properties:
+                  host: {type: string}
+                  stuck: {type: array, items: {type: string}, description: Its instances that no host could take}
+                  overcommitted: {type: array, items: {type: string}, description: Those whose new host would lack memory}
     EndpointPage:
       allOf: [{$ref: "#/components/schemas/Page"}]
       required: [services]

@@ -44,6 +44,7 @@ struct HostFigures {
   std::vector<protocol::DiskUse>
       disks{};  // that one and those of instances; an older shim has none
 
+  uint64_t diskFree() const { return disk_total > disk_used ? disk_total - disk_used : 0; }
   std::vector<protocol::DiskUse> nearlyFullDisks() const;
   bool isDiskFull() const { return !nearlyFullDisks().empty(); }
 };
@@ -58,6 +59,7 @@ struct HostView {
   std::string address;         // the one that clients connect to
   std::string shim_version;
   HostFigures figures;
+  int cpus = 0;                             // read once in each session; 0: unknown
   std::optional<WallTime> disk_full_since;  // set by the model
   uint64_t journal_seq = 0;                 // of the newest event in the host's journal
   // The last report, one entry per generation. It is stale unless the state is kUp. It has no

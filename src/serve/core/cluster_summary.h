@@ -82,6 +82,7 @@ struct ClusterSummary {
   WallTime now{};
   // Of the services that a command has not observed, those that the registry shows to be down.
   std::set<ServiceName> down_unobserved{};
+  Placements placed_unobserved{};  // and where the instances of all of them are
 };
 
 ClusterSummary summarize(std::shared_ptr<const ClusterSnapshot> snapshot,

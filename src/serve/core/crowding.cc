@@ -2,24 +2,22 @@
 
 #include <algorithm>
 
-#include "model/plan/placement.h"
+#include "model/place/relocation.h"
+#include "serve/core/capacity.h"
 
 namespace cctl::serve {
 namespace {
 
-HostLoad loadBeside(const ClusterSnapshot& cluster, const ServiceName& service) {
-  HostLoad load;
-  for (const auto& [name, host] : cluster.hosts)
-    load.memory[name] = host->figures.memory_total > 0 ? host->figures.memory_total : UINT64_MAX;
-  for (const auto& [name, other] : cluster.services) {
-    const Manifest* manifest = cluster.manifestOf(name);
-    if (name == service || manifest == nullptr) continue;
-    for (const auto& [index, host] : other->desired.placement) {
-      ++load.instances[HostName(host)];
-      load.reserved[HostName(host)] += manifest->limits.memory.value_or(0);
-    }
-  }
-  return load;
+// `migrate` goes by the inventory's manifests, and its hosts by the deployed ones, so both count.
+Occupancy occupancyForAdvice(const ClusterSummary& summary) {
+  const ClusterSnapshot& cluster = *summary.snapshot;
+  Footprints footprints = footprintsOf(cluster.inventory->services);
+  for (const auto& [name, deployed] : cluster.manifests)
+    footprints[name] = combined(footprints[name], footprintOf(*deployed));
+  Occupancy occupancy = occupancyOf(cluster, footprints);
+  for (const auto& [name, placement] : summary.placed_unobserved)
+    for (const Placed& one : placement) occupancy.add(one);
+  return occupancy;
 }
 
 // Hosts that fail together, and that have all instances of a service.
@@ -46,19 +44,20 @@ std::vector<Crowd> crowdsOf(const Inventory& inventory, const Manifest& manifest
   return crowds;
 }
 
-// A host outside `closed` that has room for the last instance.
-std::optional<HostName> findRoom(const ClusterSnapshot& cluster, const Manifest& manifest,
-                                 Placement staying, std::set<HostName> closed) {
-  const Placed last = staying.back();
-  staying.pop_back();
-  for (const HostName& host : eligibleHosts(*cluster.inventory, manifest))
-    if (cluster.stateOf(host.str()) != HostState::kUp || cluster.hosts.at(host)->drained)
-      closed.insert(host);
-  const HostLoad load = loadBeside(cluster, last.instance.service);
-  const Placement moved =
-      placeReplacements(*cluster.inventory, manifest, staying, {last}, load, closed);
-  if (moved.empty() || !load.fits(moved.front().host, manifest, 1)) return std::nullopt;
-  return moved.front().host;
+// A host outside the crowd that has room for the instance, and that `migrate` accepts.
+std::optional<HostName> findRoom(const ClusterSummary& summary, const Manifest& manifest,
+                                 const Placed& placed, const Crowd& crowd) {
+  const Inventory& inventory = *summary.snapshot->inventory;
+  const Occupancy occupancy = occupancyForAdvice(summary);
+  const PlaceInput input{inventory, manifest, occupancy, crowd.hosts};
+  const Result<HostChoice> choice = findNewHost(input, placed);
+  const Manifest* today = inventory.findService(manifest.service);
+  if (!choice || today == nullptr) return std::nullopt;
+  const HostName& host = choice->placed.host;
+  if (!HostChooser(input, {}).hasRoom(host) ||
+      !checkNewHost({inventory, *today, occupancy}, placed, host))
+    return std::nullopt;
+  return host;
 }
 
 }  // namespace
@@ -73,7 +72,7 @@ ClusterProblems crowdingOf(const ClusterSummary& summary, const ServiceName& nam
     return {};
   const Placement placement = ops::placementOf(name, service.view->desired);
   for (const Crowd& crowd : crowdsOf(*cluster.inventory, *manifest, placement))
-    if (const auto host = findRoom(cluster, *manifest, placement, crowd.hosts))
+    if (const auto host = findRoom(summary, *manifest, placement.back(), crowd))
       return {{.kind = ProblemKind::kCrowded,
                .text = fmt::format("its {} instances are {}, and would fail together",
                                    service.desired, crowd.where),

@@ -17,6 +17,8 @@ HostView hostViewOf(const Observation& seen, const HostName& name) {
     const protocol::HostStatus& status = report->second->status;
     host.state = HostState::kUp;
     host.instances = report->second->instances;
+    host.cpus = status.cpus;
+    host.figures.memory_total = status.memory_total;
     host.figures.disks = status.disks;
     host.figures.disk_total = status.disk_total;
     host.figures.disk_used = status.disk_total - std::min(status.disk_total, status.disk_free);
@@ -108,6 +110,9 @@ ClusterProblems problemsOf(const Observation& seen) {
   }
   ClusterSummary summary = summarize(std::move(cluster));
   summary.down_unobserved = findDownUnobserved(seen);
+  for (const auto& [name, desired] : seen.wanted.desired)
+    if (!summary.snapshot->services.contains(name))
+      summary.placed_unobserved[name] = ops::placementOf(name, desired);
   ClusterProblems problems = currentProblems(summary);
   for (const auto& [one, since] : differencesOf(seen, {}))
     if (!one.problem.empty())
@@ -122,6 +127,18 @@ ClusterProblems problemsOf(const Observation& seen) {
     return is_other_service || (seen.inventory.findHost(host) && !seen.reports.contains(host));
   });
   return problems;
+}
+
+Capacity capacityOf(const Observation& seen) {
+  ClusterSnapshot cluster;
+  cluster.inventory = {std::shared_ptr<void>(), &seen.inventory};
+  for (const HostName& name : seen.inventory.host_order)
+    cluster.hosts[name] = std::make_shared<const HostView>(hostViewOf(seen, name));
+  for (const auto& [name, desired] : seen.wanted.desired)
+    cluster.services[name] = std::make_shared<const ServiceView>(ServiceView{desired, {}});
+  if (const std::shared_ptr<const ServiceMap>& deployed = seen.wanted.deployed)
+    for (const auto& [name, manifest] : *deployed) cluster.manifests[name] = {deployed, &manifest};
+  return capacityOf(cluster);
 }
 
 }  // namespace cctl::serve

@@ -2,6 +2,7 @@
 #pragma once
 
 #include "ops/queries/status_feed.h"
+#include "serve/core/capacity.h"
 #include "serve/core/problems.h"
 
 namespace cctl::serve {
@@ -16,5 +17,7 @@ struct Observation {
 };
 
 ClusterProblems problemsOf(const Observation& seen);
+// Of all services, whatever `only` says.
+Capacity capacityOf(const Observation& seen);
 
 }  // namespace cctl::serve

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "model/config/master_service.h"
 #include "ops/core/probe.h"
 #include "ops/plan/differences.h"
 
@@ -88,6 +89,16 @@ void InstanceReports::take(const HostName& host, protocol::WatchItem item) {
                             [this, host, known_seq, up_to = item.journal_seq] {
                               readMissedEvents(host, known_seq, up_to);
                             });
+}
+
+void InstanceReports::readCpus(const ops::HostConnection& host) const {
+  // Naming a service with few instances keeps the reply short.
+  host.shim->send<protocol::HostStatus>(
+      protocol::StatusRequest{kMasterService},
+      [&model = context_.model, name = host.name](const Result<protocol::HostStatus>& status) {
+        if (status && status->cpus > 0)
+          model.updateHost(name, [&](HostView& view) { view.cpus = status->cpus; });
+      });
 }
 
 void InstanceReports::noteFlaps(const HostName& host, const protocol::WatchItem& item) {

@@ -13,6 +13,8 @@ class InstanceReports {
   explicit InstanceReports(const MasterContext& context) : context_(context) {}
 
   void take(const HostName& host, protocol::WatchItem item);
+  // Samples lack the number of CPUs. It does not wait for the reply.
+  void readCpus(const ops::HostConnection& host) const;
 
   // Null unless the host reports now.
   std::shared_ptr<const HostView> liveReport(const HostName& host) const;

@@ -100,12 +100,29 @@ class Inquiry {
   const Millis began_;
 };
 
+std::vector<protocol::SizeReport> sizeReports(const InstanceReports& reports,
+                                              const Inventory& inventory) {
+  std::vector<protocol::SizeReport> sizes;
+  for (const HostName& name : inventory.host_order) {
+    const std::shared_ptr<const HostView> host = reports.liveReport(name);
+    if (!host || host->figures.memory_total == 0) continue;
+    const HostFigures& figures = host->figures;
+    sizes.push_back({.host = name.str(),
+                     .memory_total = figures.memory_total,
+                     .cpus = host->cpus,
+                     .disk_total = figures.disk_total,
+                     .disk_free = figures.diskFree()});
+  }
+  return sizes;
+}
+
 protocol::LeaderAnswer findAnswer(const MasterContext& context, const InstanceReports& reports,
                                   const protocol::LeaderQuestion& question) {
   const std::shared_ptr<const Inventory> inventory = context.model.inventory();
   if (!context.model.master().loaded || ops::clusterDigest(*inventory) != question.cluster_digest)
     return {.declined = true};
   protocol::LeaderAnswer answer{.revisions = question.revisions};
+  if (question.asks_sizes) answer.sizes = sizeReports(reports, *inventory);
   AnsweredHosts rest(inventory->host_order.begin(), inventory->host_order.end());
   const auto name = [&rest](const AnsweredHosts& hosts, std::vector<std::string>& list) {
     for (const HostName& host : hosts)

@@ -143,6 +143,7 @@ class RunningMaster final : public Master, private SessionListener {
       host.refuses_login = false;
     });
     hosts_.onSession(*session);
+    reports_.readCpus(*session);
     settings_.suspect({session->name});
     pusher_.flush();
   }

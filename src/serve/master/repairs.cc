@@ -289,11 +289,11 @@ Repairs::Again Repairs::failOver(const std::shared_ptr<Term>& term, const ops::S
 ops::FailoverSetting Repairs::failoverSetting(const ServiceName& service,
                                               const Attempts& attempts) {
   ops::FailoverSetting setting{attempts.failed_on, reports_.specsOf(service), attempts.tried};
-  for (const auto cluster = context_.model.snapshot(); const auto& [name, host] : cluster->hosts)
-    if (host->state != HostState::kUp) setting.closed.insert(name);
-  setting.reserve = [this, service](const ops::FailoverSetting::Choose& choose) {
-    reservations_.reserve(service, *manifests_.loaded(), choose);
+  setting.reserve = [this](const std::set<HostName>& drained,
+                           const ops::FailoverSetting::Choose& choose) {
+    reservations_.reserve(manifests_.loaded(), drained, choose);
   };
+  setting.on_replaced = [this](const Move& move) { departures_.add(move); };
   setting.on_published = [this, service] { context_.revisit(service, Millis(0)); };
   return setting;
 }
@@ -322,7 +322,7 @@ void Repairs::report(const InstanceId& first, const Result<ops::Reconciled>& don
   if (outcome.stuck.empty()) return;
   if (attempts.failed_on.empty())
     complain(outcome.stuck.front().host, outcome.stuck.front().instance,
-             "no other host of its `place` can take it");
+             fmt::format("no other host of its `place` can take it ({})", outcome.why_stuck));
   attempts.failed_on.clear();
 }
 

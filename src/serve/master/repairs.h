@@ -9,6 +9,7 @@
 
 #include "ops/engine/reconcile.h"
 #include "serve/decide/lapse_memory.h"
+#include "serve/master/departures.h"
 #include "serve/master/deployed_manifests.h"
 #include "serve/master/host_monitor.h"
 #include "serve/master/instance_reports.h"
@@ -86,6 +87,7 @@ class Repairs {
   DeployedManifests manifests_;
   StagingSurvey staging_{context_};  // only the survey's job uses it
   Reservations reservations_{context_.model};
+  Departures departures_{context_};
 
   std::mutex mutex_;
   std::map<ServiceName, Attempts> attempts_;

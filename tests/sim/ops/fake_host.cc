@@ -160,6 +160,9 @@ class Handler {
     status.host = host_.name;
     status.now = now_;
     status.memory_total = host_.memory;
+    status.cpus = host_.cpus;
+    status.disk_total = host_.disk_total;
+    status.disk_free = host_.disk_free;
     return status;
   }
 

@@ -161,6 +161,9 @@ struct FakeHost {
   std::string name;
   std::string address;
   uint64_t memory = uint64_t{4} << 30;
+  int cpus = 4;
+  uint64_t disk_total = uint64_t{100} << 30;
+  uint64_t disk_free = uint64_t{50} << 30;   // as it is reported, whatever `disk_full` says
   std::set<std::string> refused_by_primary;  // services whose member here cannot replicate
   std::string boot_hook_problem;
   std::vector<std::string> features;

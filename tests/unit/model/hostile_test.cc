@@ -7,7 +7,7 @@
 
 #include "model/config/spec.h"
 #include "model/parse/init_files.h"
-#include "model/plan/placement.h"
+#include "model/place/placement.h"
 #include "model/render/render.h"
 #include "unit/model/inventory_fixture.h"
 

@@ -10,7 +10,7 @@
 #include "base/file.h"
 #include "model/parse/disk_files.h"
 #include "model/parse/init_files.h"
-#include "model/plan/placement.h"
+#include "model/place/placement.h"
 #include "model/render/render.h"
 #include "unit/model/inventory_fixture.h"
 

@@ -1,4 +1,4 @@
-#include "model/plan/move.h"
+#include "model/place/placement.h"
 
 #include <doctest/doctest.h>
 

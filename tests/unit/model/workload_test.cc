@@ -8,7 +8,7 @@
 #include "model/config/rollback_spec.h"
 #include "model/config/spec.h"
 #include "model/core/host_paths.h"
-#include "model/plan/placement.h"
+#include "model/place/placement.h"
 #include "model/render/secret_uses.h"
 
 namespace cctl::workload_test {

@@ -225,6 +225,16 @@ export interface Host {
   memory_total: number;
   disk_used: number;
   disk_total: number;
+  cpus: number;
+  memory_reserved: number;
+  cpus_reserved: number;
+  without_memory_limit: number;
+  without_cpu_limit: number;
+}
+
+export interface HostLoss {
+  can_lose_any_host: boolean;
+  critical_hosts: { host: string; stuck: string[]; overcommitted: string[] }[];
 }
 
 export interface HistoryEntry {

@@ -3,7 +3,7 @@ import { ActionButton } from "../actions/button";
 import { pathOf, url } from "../api/client";
 import { anyChange } from "../api/live";
 import { useResource } from "../api/resource";
-import type { Host, Page } from "../api/types";
+import type { Host, HostLoss, Page } from "../api/types";
 import { Pager, Search } from "../components/controls";
 import { RecentEvents } from "../components/events";
 import { InstanceTable } from "../components/instances";
@@ -12,11 +12,12 @@ import { Logs } from "../components/logs";
 import { ProblemsOf } from "../components/problems";
 import { Status } from "../components/status";
 import { UsageCharts } from "../components/usage";
-import { Age, Meter, Tags } from "../components/values";
+import { Age, HostLink, Meter, Tags } from "../components/values";
 import { bytes, integer } from "../lib/format";
 import { href, useOffset, useParameter } from "../lib/route";
 
 const PAGE_SIZE = 50;
+const CRITICAL_HOSTS_SHOWN = 10;
 const REFRESH = { on: anyChange, everyMs: 10_000 }; // new samples are not announced
 
 function roles(host: Host): string[] {
@@ -31,6 +32,43 @@ function amount(used: number, total: number): string {
   return total ? `${bytes(used)} of ${bytes(total)}` : "";
 }
 
+function withUnlimited(reserved: string, unlimited: number): string {
+  return unlimited > 0 ? `${reserved}, and ${integer(unlimited)} without a limit` : reserved;
+}
+
+function reservedMemory(host: Host): string {
+  const reserved = amount(host.memory_reserved, host.memory_total) || bytes(host.memory_reserved);
+  return withUnlimited(reserved, host.without_memory_limit);
+}
+
+function reservedCpus(host: Host): string {
+  return withUnlimited(`${host.cpus_reserved}${host.cpus > 0 ? ` of ${host.cpus}` : ""}`, host.without_cpu_limit);
+}
+
+function HostLossAnswer({ loss }: { loss: HostLoss }) {
+  if (loss.can_lose_any_host) {
+    return (
+      <Callout tone="good">
+        <strong>Any one host can be lost.</strong> The others have room for the instances that fail over.
+      </Callout>
+    );
+  }
+  const more = loss.critical_hosts.length - CRITICAL_HOSTS_SHOWN;
+  return (
+    <Callout tone="warn">
+      <strong>Not every host can be lost.</strong>
+      {loss.critical_hosts.slice(0, CRITICAL_HOSTS_SHOWN).map(({ host, stuck, overcommitted }) => (
+        <div key={host}>
+          Without <HostLink host={host} />:
+          {stuck.length > 0 && ` no host could take ${stuck.join(", ")}.`}
+          {overcommitted.length > 0 && ` ${overcommitted.join(", ")} would overcommit a host's memory.`}
+        </div>
+      ))}
+      {more > 0 && <div>And {integer(more)} more.</div>}
+    </Callout>
+  );
+}
+
 function HostRow({ host }: { host: Host }) {
   const measured = host.state === "up" && host.memory_total > 0;
   const meter = (used: number, total: number) =>
@@ -42,7 +80,13 @@ function HostRow({ host }: { host: Host }) {
       <td class="optional muted">{host.address}</td>
       <td class="number">{host.ready}<span class="muted">/{host.instances}</span></td>
       <td>{measured && <Meter share={host.cpu} />}</td>
+      <td class="optional">
+        {host.cpus > 0 && <Meter share={host.cpus_reserved / host.cpus} title={reservedCpus(host)} />}
+      </td>
       <td class="optional">{meter(host.memory_used, host.memory_total)}</td>
+      <td class="optional">
+        {host.memory_total > 0 && <Meter share={host.memory_reserved / host.memory_total} title={reservedMemory(host)} />}
+      </td>
       <td class="optional">{meter(host.disk_used, host.disk_total)}</td>
       <td class="optional fill"><Tags of={[...roles(host), ...labels(host)]} /></td>
     </tr>
@@ -52,10 +96,12 @@ function HostRow({ host }: { host: Host }) {
 export function HostsPage() {
   const [q, setQ] = useParameter("q");
   const [offset, setOffset] = useOffset();
-  const hosts = useResource<Page<"hosts", Host>>(url("hosts", { q, offset, limit: PAGE_SIZE }), REFRESH);
+  const hosts = useResource<Page<"hosts", Host> & { host_loss: HostLoss | null }>(
+    url("hosts", { q, offset, limit: PAGE_SIZE }), REFRESH);
   return (
     <>
       <PageHeader title="Hosts" />
+      {hosts.data?.host_loss && <HostLossAnswer loss={hosts.data.host_loss} />}
       <Card title={q ? "Matching hosts" : "All hosts"} note={hosts.data && integer(hosts.data.total)}
         tools={<Search label="Search hosts" value={q} onInput={setQ} />}>
         <Loaded from={hosts}>
@@ -70,7 +116,9 @@ export function HostsPage() {
                       <th class="optional">Address</th>
                       <th class="number">Ready</th>
                       <th>CPU</th>
+                      <th class="optional">CPU reserved</th>
                       <th class="optional">Memory</th>
+                      <th class="optional">Memory reserved</th>
                       <th class="optional">Disk</th>
                       <th class="optional">Roles and labels</th>
                     </tr>
@@ -99,6 +147,8 @@ function HostDetails({ host }: { host: Host }) {
         <Fact name="Address">{host.address}</Fact>
         <Fact name="In this state for"><Age of={host.since} /></Fact>
         <Fact name="Memory">{amount(host.memory_used, host.memory_total)}</Fact>
+        <Fact name="Memory reserved">{reservedMemory(host)}</Fact>
+        <Fact name="CPUs reserved">{reservedCpus(host)}</Fact>
         <Fact name="Disk">{amount(host.disk_used, host.disk_total)}</Fact>
         <Fact name="Shim">{host.shim_version}</Fact>
         <Fact name="Groups and labels">

@@ -1,0 +1,40 @@
+#include "cli/format/capacity_text.h"
+
+#include <algorithm>
+#include <vector>
+
+#include "model/core/node_set.h"
+
+namespace cctl::cli {
+
+std::string hostLossText(const std::map<HostName, LossOutcome>& critical,
+                         const std::string& subject, const Painter& painter) {
+  const std::string instances =
+      "the `failover` instances" + (subject.empty() ? "" : " of " + subject);
+  if (critical.empty())
+    return fmt::format("any one host can be lost: the others have room for {}\n", instances);
+  std::vector<std::string> names;
+  names.reserve(critical.size());
+  for (const auto& [host, outcome] : critical) names.push_back(host.str());
+  std::ranges::sort(names, naturalLess);
+  constexpr size_t kMostLines = 10;
+  std::string text =
+      painter.paint(Style::kWarn, fmt::format("{} cannot be lost: the others lack room for {}",
+                                              foldNodeSet(names), instances)) +
+      "\n";
+  for (size_t i = 0; i < std::min(names.size(), kMostLines); ++i) {
+    const LossOutcome& outcome = critical.at(HostName(names[i]));
+    std::vector<std::string> parts;
+    if (!outcome.stuck.empty())
+      parts.push_back(fmt::format("no host could take {}", fmt::join(outcome.stuck, ", ")));
+    if (!outcome.overcommitted.empty())
+      parts.push_back(fmt::format("{} would overcommit a host's memory",
+                                  fmt::join(outcome.overcommitted, ", ")));
+    text += fmt::format("  without {}: {}\n", names[i], fmt::join(parts, "; "));
+  }
+  if (names.size() > kMostLines)
+    text += fmt::format("  and {} more; -o json lists all\n", names.size() - kMostLines);
+  return text;
+}
+
+}  // namespace cctl::cli

@@ -1,0 +1,412 @@
+#include "model/place/rules.h"
+
+#include <algorithm>
+#include <array>
+#include <map>
+#include <string_view>
+
+#include "model/core/node_set.h"
+
+namespace cctl {
+namespace {
+
+// A host of the place.
+struct Candidate {
+  HostName name;
+  const OccupiedHost* host = nullptr;
+  const int* own = nullptr;       // the instances of the service on it
+  const int* on_label = nullptr;  // and on all hosts with its value of the `spread` label
+  Reserved recorded{};            // what `host` counts for the service, which `own` replaces
+  bool is_avoided = false;
+};
+
+// What the rules know of the instance that needs a host.
+struct Applicant {
+  ServiceName service;
+  Footprint footprint{};
+  int per_host = 1;
+  const Candidate* approved = nullptr;
+  // Of memory if the footprint has that, and otherwise of CPUs.
+  uint64_t median_limit = 0;
+  uint64_t median_size = 0;
+};
+
+// A fixed port of the applicant that another service has on the host. Null if there is none.
+const std::pair<const FixedPort, InstanceId>* findTakenPort(const Applicant& a,
+                                                            const Candidate& c) {
+  for (const FixedPort& port : a.footprint.ports)
+    for (auto [one, end] = c.host->ports.equal_range(port); one != end; ++one)
+      if (one->second.service != a.service) return &*one;
+  return nullptr;
+}
+
+uint64_t memoryWithApplicant(const Applicant& a, const Candidate& c) {
+  return c.host->reserved.memory - c.recorded.memory +
+         a.footprint.memory * static_cast<uint64_t>(*c.own + 1);
+}
+
+bool lacksMemory(const Candidate& c, uint64_t needed) {
+  const uint64_t memory = c.host->condition.size.memory;
+  return memory > 0 && needed > memory;
+}
+
+uint64_t sharedLimit(const Applicant& a, const Footprint& footprint) {
+  return a.footprint.memory > 0 ? footprint.memory : footprint.cpu;
+}
+
+uint64_t sharedSize(const Applicant& a, const Candidate& c) {
+  const HostSize& size = c.host->condition.size;
+  return a.footprint.memory > 0 ? size.memory : static_cast<uint64_t>(size.cpus) * 1000;
+}
+
+double reservedShare(const Applicant& a, const Candidate& c) {
+  const Reserved& all = c.host->reserved;
+  const bool of_memory = a.footprint.memory > 0;
+  const uint64_t limits =
+      of_memory ? memoryWithApplicant(a, c)
+                : all.cpu - c.recorded.cpu + a.footprint.cpu * static_cast<uint64_t>(*c.own + 1);
+  const int unlimited = of_memory ? all.without_memory_limit - c.recorded.without_memory_limit
+                                  : all.without_cpu_limit - c.recorded.without_cpu_limit;
+  const uint64_t size = sharedSize(a, c);
+  return static_cast<double>(limits + a.median_limit * static_cast<uint64_t>(unlimited)) /
+         static_cast<double>(size > 0 ? size : a.median_size);
+}
+
+enum class RuleEffect {
+  kExcludes,
+  kExcludesUnlessDeploy,  // a deploy ranks the host last
+  kLastResort,            // ranks; a host that scores has no room
+  kRanks,
+};
+enum class RuleScope { kAll, kWithCount, kWithoutCount, kWithPort, kWithMemory, kWithLimit };
+
+struct RuleRow {
+  PlaceRule rule;
+  RuleEffect effect;
+  RuleScope scope;
+  // Less is better. An exclusion applies unless it is 0.
+  double (*score)(const Applicant&, const Candidate&);
+  std::string_view merit{};  // of a host that wins by this rule
+};
+
+using A = const Applicant&;
+using C = const Candidate&;
+
+// kPlace makes the candidates, and kOrder is their order, so neither has a row.
+constexpr std::array<RuleRow, 16> kRuleRows{{
+    {PlaceRule::kDrained, RuleEffect::kExcludes, RuleScope::kAll,
+     [](A, C c) -> double { return c.host->condition.is_drained; }},
+    {PlaceRule::kAvoided, RuleEffect::kExcludes, RuleScope::kAll,
+     [](A, C c) -> double { return c.is_avoided; }},
+    {PlaceRule::kPerHost, RuleEffect::kExcludes, RuleScope::kWithoutCount,
+     [](A a, C c) -> double { return *c.own >= a.per_host; }},
+    {PlaceRule::kOwnPort, RuleEffect::kExcludes, RuleScope::kWithPort,
+     [](A, C c) -> double { return *c.own > 0; }},
+    {PlaceRule::kOtherPort, RuleEffect::kExcludesUnlessDeploy, RuleScope::kWithPort,
+     [](A a, C c) -> double { return findTakenPort(a, c) != nullptr; },
+     "its fixed ports are free there"},
+    {PlaceRule::kDown, RuleEffect::kExcludesUnlessDeploy, RuleScope::kAll,
+     [](A, C c) -> double { return c.host->condition.is_down; }, "that host is not down"},
+    {PlaceRule::kApproved, RuleEffect::kRanks, RuleScope::kAll,
+     [](A a, C c) -> double { return &c != a.approved; }, "the plan names that host"},
+    {PlaceRule::kAnswers, RuleEffect::kLastResort, RuleScope::kWithCount,
+     [](A, C c) -> double { return c.host->condition.is_silent; }, "that host answers"},
+    {PlaceRule::kDiskNotFull, RuleEffect::kLastResort, RuleScope::kWithCount,
+     [](A, C c) -> double { return c.host->condition.size.disk == DiskSpace::kFull; },
+     "that host's disk is not full"},
+    {PlaceRule::kLargeEnough, RuleEffect::kLastResort, RuleScope::kWithMemory,
+     [](A a, C c) -> double { return lacksMemory(c, a.footprint.memory); },
+     "that host's memory covers its limit"},
+    {PlaceRule::kMemoryFits, RuleEffect::kLastResort, RuleScope::kWithMemory,
+     [](A a, C c) -> double { return lacksMemory(c, memoryWithApplicant(a, c)); },
+     "that host's memory covers the limits of all its instances"},
+    {PlaceRule::kSpreadOverLabel, RuleEffect::kRanks, RuleScope::kAll,
+     [](A, C c) -> double { return *c.on_label; },
+     "that host's `spread` label has the fewest instances of the service"},
+    {PlaceRule::kSpreadOverHosts, RuleEffect::kRanks, RuleScope::kAll,
+     [](A, C c) -> double { return *c.own; }, "that host has the fewest instances of the service"},
+    {PlaceRule::kDiskHasRoom, RuleEffect::kRanks, RuleScope::kWithCount,
+     [](A, C c) -> double { return c.host->condition.size.disk != DiskSpace::kRoom; },
+     "that host's disk is not nearly full"},
+    {PlaceRule::kLowestShare, RuleEffect::kRanks, RuleScope::kWithLimit, reservedShare,
+     "that host has the lowest reserved share"},
+    {PlaceRule::kFewestInstances, RuleEffect::kRanks, RuleScope::kWithCount,
+     [](A, C c) -> double { return c.host->reserved.instances - c.recorded.instances; },
+     "that host has the fewest instances"},
+}};
+
+bool isInScope(RuleScope scope, const Place& place, const Footprint& footprint) {
+  switch (scope) {
+    case RuleScope::kAll:
+      return true;
+    case RuleScope::kWithCount:
+      return place.count.has_value();
+    case RuleScope::kWithoutCount:
+      return !place.count;
+    case RuleScope::kWithPort:
+      return !footprint.ports.empty();
+    case RuleScope::kWithMemory:
+      return place.count && footprint.memory > 0;
+    case RuleScope::kWithLimit:
+      return place.count && footprint.hasLimit();
+  }
+  return false;
+}
+
+// Of the values that are not 0; 1 if there is none.
+uint64_t medianOfKnown(std::vector<uint64_t> values) {
+  std::erase(values, 0);
+  if (values.empty()) return 1;
+  const auto middle = values.begin() + std::ssize(values) / 2;
+  std::ranges::nth_element(values, middle);
+  return *middle;
+}
+
+}  // namespace
+
+// The rows that apply to one service, and the hosts that they judge.
+struct HostChooser::Table {
+  Applicant applicant;
+  std::vector<const RuleRow*> exclusions{};
+  std::vector<const RuleRow*> rankings{};
+  std::vector<Candidate> candidates{};
+  std::map<HostName, size_t> positions{};
+  std::map<HostName, int> by_host{};  // the instances of the service
+  std::map<std::string, int> by_label{};
+
+  void addRows(const PlaceInput& input) {
+    const Place& place = input.manifest.place;
+    for (const RuleRow& row : kRuleRows) {
+      if (!isInScope(row.scope, place, applicant.footprint)) continue;
+      const bool spares_deploy = row.effect == RuleEffect::kExcludesUnlessDeploy;
+      if (row.effect == RuleEffect::kExcludes || (spares_deploy && !input.is_deploy))
+        exclusions.push_back(&row);
+      else if (!spares_deploy || place.count)
+        rankings.push_back(&row);
+    }
+  }
+
+  void addCandidates(const PlaceInput& input) {
+    for (const HostName& name : eligibleHosts(input.inventory, input.manifest))
+      if (positions.emplace(name, candidates.size()).second)
+        candidates.push_back(
+            {.name = name,
+             .host = &input.occupancy.host(name),
+             .own = &by_host[name],
+             .on_label = &by_label[labelOf(input.inventory, name, input.manifest.place.spread)],
+             .is_avoided = input.avoided.contains(name)});
+    const Footprint& recorded = input.occupancy.footprint(applicant.service);
+    for (const Placed& one : input.occupancy.placement(applicant.service))
+      if (const auto position = positions.find(one.host); position != positions.end())
+        candidates[position->second].recorded.add(recorded, 1);
+  }
+
+  void findMedians(const Occupancy& occupancy) {
+    std::vector<uint64_t> limits{sharedLimit(applicant, applicant.footprint)};
+    for (const ServiceName& service : occupancy.services())
+      if (service != applicant.service)
+        limits.push_back(sharedLimit(applicant, occupancy.footprint(service)));
+    applicant.median_limit = medianOfKnown(std::move(limits));
+    std::vector<uint64_t> sizes;
+    sizes.reserve(candidates.size());
+    for (const Candidate& one : candidates) sizes.push_back(sharedSize(applicant, one));
+    applicant.median_size = medianOfKnown(std::move(sizes));
+  }
+
+  // Null if the host is not in the place.
+  const Candidate* find(const HostName& host) const {
+    const auto position = positions.find(host);
+    return position == positions.end() ? nullptr : &candidates[position->second];
+  }
+
+  // Null if none applies.
+  const RuleRow* findExclusion(const Candidate& one) const {
+    for (const RuleRow* row : exclusions)
+      if (row->score(applicant, one) > 0) return row;
+    return nullptr;
+  }
+
+  bool hasRoom(const Candidate& one) const {
+    return std::ranges::none_of(rankings, [&](const RuleRow* row) {
+      return row->effect == RuleEffect::kLastResort && row->score(applicant, one) > 0;
+    });
+  }
+
+  std::string describe(PlaceRule rule, const Candidate& one) const {
+    switch (rule) {
+      case PlaceRule::kDrained:
+        return "drained";
+      case PlaceRule::kAvoided:
+        return "the instance is leaving it, or has failed there";
+      case PlaceRule::kPerHost:
+        return "`per_host` is reached";
+      case PlaceRule::kOwnPort:
+        return fmt::format("port {} is taken by another instance of {}",
+                           applicant.footprint.ports.front().number, applicant.service);
+      case PlaceRule::kOtherPort: {
+        const auto& [port, holder] = *findTakenPort(applicant, one);
+        return fmt::format("port {} is taken by {}", port.number, holder.service);
+      }
+      default:
+        return "down";
+    }
+  }
+};
+
+std::string HostChoice::explain() const {
+  const auto* const row = std::ranges::find(kRuleRows, rule, &RuleRow::rule);
+  return fmt::format("goes to {}: {}", placed.host,
+                     row != kRuleRows.end() ? row->merit
+                     : rule                 ? "that host is the first of equals in the inventory"
+                                            : "no other host can take it");
+}
+
+HostChooser::HostChooser(PlaceInput input, const Placement& own)
+    : input_(std::move(input)),
+      table_(std::make_unique<Table>(Table{{.service = input_.manifest.service,
+                                            .footprint = footprintOf(input_.manifest),
+                                            .per_host = input_.manifest.place.per_host}})) {
+  table_->addRows(input_);
+  table_->addCandidates(input_);
+  if (table_->applicant.footprint.hasLimit()) table_->findMedians(input_.occupancy);
+  for (const Placed& one : own) add(one.host);
+}
+
+HostChooser::~HostChooser() = default;
+
+void HostChooser::count(const HostName& host, int change) {
+  table_->by_host[host] += change;
+  table_->by_label[labelOf(input_.inventory, host, input_.manifest.place.spread)] += change;
+}
+
+std::optional<HostChoice> HostChooser::chooseHost(const InstanceId& id) const {
+  Applicant applicant = table_->applicant;
+  if (const auto approved = std::ranges::find(input_.approved, id, &Placed::instance);
+      approved != input_.approved.end())
+    applicant.approved = table_->find(approved->host);
+  const std::vector<const RuleRow*>& rows = table_->rankings;
+  const Candidate* best = nullptr;
+  std::vector<double> scores(rows.size());  // of the best
+  std::optional<size_t> deciding;           // the row at which the next best falls behind
+  for (const Candidate& one : table_->candidates) {
+    if (table_->findExclusion(one) != nullptr) continue;
+    size_t row = 0;
+    if (best != nullptr) {
+      double score = 0;
+      while (row < rows.size() && (score = rows[row]->score(applicant, one)) == scores[row]) ++row;
+      const bool wins = row < rows.size() && score < scores[row];
+      deciding = wins ? row : std::max(row, deciding.value_or(0));
+      if (!wins) continue;
+    }
+    best = &one;
+    for (; row < rows.size(); ++row) scores[row] = rows[row]->score(applicant, one);
+  }
+  if (best == nullptr) return std::nullopt;
+  HostChoice choice{{id, best->name}, std::nullopt};
+  if (deciding) choice.rule = *deciding < rows.size() ? rows[*deciding]->rule : PlaceRule::kOrder;
+  return choice;
+}
+
+std::optional<PlaceRule> HostChooser::checkHost(const HostName& host) const {
+  const Candidate* one = table_->find(host);
+  if (one == nullptr) return PlaceRule::kPlace;
+  const RuleRow* row = table_->findExclusion(*one);
+  return row != nullptr ? std::optional(row->rule) : std::nullopt;
+}
+
+bool HostChooser::mayStay(const HostName& host) const {
+  const Candidate* one = table_->find(host);
+  return one != nullptr && std::ranges::none_of(table_->exclusions, [&](const RuleRow* row) {
+           return (row->rule == PlaceRule::kPerHost || row->rule == PlaceRule::kOwnPort) &&
+                  row->score(table_->applicant, *one) > 0;
+         });
+}
+
+bool HostChooser::hasRoom(const HostName& host) const {
+  const Candidate* one = table_->find(host);
+  return one != nullptr && table_->hasRoom(*one);
+}
+
+bool HostChooser::hasMemory(const HostName& host) const {
+  const Candidate* one = table_->find(host);
+  const Applicant& applicant = table_->applicant;
+  return one != nullptr && (applicant.footprint.memory == 0 ||
+                            !lacksMemory(*one, memoryWithApplicant(applicant, *one)));
+}
+
+int HostChooser::countRoomyHosts(int enough) const {
+  int found = 0;
+  for (const Candidate& one : table_->candidates)
+    if (table_->findExclusion(one) == nullptr && table_->hasRoom(one) && ++found >= enough) break;
+  return found;
+}
+
+std::pair<int, int> HostChooser::spreadAt(const HostName& host) const {
+  const auto label =
+      table_->by_label.find(labelOf(input_.inventory, host, input_.manifest.place.spread));
+  const auto own = table_->by_host.find(host);
+  return {label != table_->by_label.end() ? label->second : 0,
+          own != table_->by_host.end() ? own->second : 0};
+}
+
+std::string HostChooser::explainExclusion(const HostName& host) const {
+  const std::optional<PlaceRule> rule = checkHost(host);
+  if (!rule) return {};
+  if (rule != PlaceRule::kPlace) return table_->describe(*rule, *table_->find(host));
+  return fmt::format("its place is {}",
+                     foldNames(eligibleHosts(input_.inventory, input_.manifest)));
+}
+
+std::string HostChooser::explainExclusions() const {
+  std::map<std::pair<PlaceRule, std::string>, std::vector<HostName>> by_reason;
+  for (const Candidate& one : table_->candidates)
+    if (const RuleRow* row = table_->findExclusion(one))
+      by_reason[{row->rule, table_->describe(row->rule, one)}].push_back(one.name);
+  std::vector<std::string> parts;
+  for (const auto& [reason, hosts] : by_reason) {
+    const bool is_drained = reason.first == PlaceRule::kDrained;
+    parts.push_back(fmt::format(
+        "{}: {}{}", foldNames(hosts), reason.second,
+        is_drained ? fmt::format(" until 'clusterctl undrain {}'", hosts.front()) : ""));
+  }
+  return parts.empty() ? "its place has no hosts" : fmt::format("{}", fmt::join(parts, "; "));
+}
+
+std::vector<HostName> Placing::chosenHosts() const {
+  std::set<HostName> hosts;
+  for (const HostChoice& choice : choices) hosts.insert(choice.placed.host);
+  return {hosts.begin(), hosts.end()};
+}
+
+Result<Placing> placeAll(const PlaceInput& input, Placement previous) {
+  const ServiceName& service = input.manifest.service;
+  const auto count = static_cast<size_t>(instanceCount(input.inventory, input.manifest));
+  HostChooser chooser(input, {});
+  std::map<int, HostName> hosts;
+  std::ranges::sort(previous);
+  for (const auto& [id, host] : previous)
+    if (hosts.size() < count && id.index >= 0 && chooser.mayStay(host) &&
+        hosts.emplace(id.index, host).second)
+      chooser.add(host);
+  Placing placing;
+  for (int index = 0; hosts.size() < count; ++index) {
+    if (hosts.contains(index)) continue;
+    const std::optional<HostChoice> choice = chooser.chooseHost({service, index});
+    if (!choice)
+      return fail(Code::kBadInput,
+                  "{}: no host to place instance {} on ({}); add hosts to its place", service,
+                  index, chooser.explainExclusions());
+    hosts[index] = choice->placed.host;
+    chooser.add(choice->placed.host);
+    placing.choices.push_back(*choice);
+  }
+  for (const auto& [index, host] : hosts) placing.placement.push_back({{service, index}, host});
+  return placing;
+}
+
+Placement examplePlacement(const Inventory& inventory, const Manifest& manifest) {
+  const Occupancy empty;
+  return placeAll({inventory, manifest, empty}).value_or(Placing()).placement;
+}
+
+}  // namespace cctl

@@ -1,0 +1,146 @@
+// The rules of placement, for deploys, moves, failover, advice and imports. Pure and deterministic.
+//
+// A host is excluded if:
+//   1. it is not in the service's `place`;
+//   2. it is drained;
+//   3. the instance is leaving it, or has just failed to start on it;
+//   4. it has `per_host` instances already, in a place without a `count`;
+//   5. another instance of the service has a fixed port on it;
+//   6. another service has one of those ports on it;
+//   7. it is down.
+// For a deploy, 6 and 7 only make a host the last resort: the same command may free the port or
+// skip the host, and its later checks decide.
+//
+// Of the other hosts, the first of these that makes a difference decides:
+//   8. the host of a saved or approved plan;
+//   9. a host that answers;
+//  10. a disk that is not full;
+//  11. total memory that covers one instance's limit;
+//  12. total memory that covers the limits of all its instances, with the new one;
+//  13. the fewest instances of the service with the host's value of the `spread` label;
+//  14. the fewest instances of the service on the host;
+//  15. a disk that is not nearly full;
+//  16. the lowest reserved share, with the new instance;
+//  17. the fewest instances of all services;
+//  18. the order of the inventory.
+// Without a `count` every host gets its instances anyway, so only 8, 13, 14 and 18 apply.
+//
+// Resources never exclude a host and never move an instance, because people overcommit limits on
+// purpose. Rules 15 and 16 follow the spread, so that replicas do not gather on one large host.
+//
+// The share is of memory if the service limits that, and otherwise of CPUs. A service without
+// limits skips rule 16: it raises no share, so all such services would choose the same host. In
+// that rule, an instance without a limit counts as the median limit, and a host of unknown size as
+// the median size. For rules 11 and 12, an unknown size is large enough.
+#pragma once
+
+#include <memory>
+#include <optional>
+#include <set>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "model/place/occupancy.h"
+
+namespace cctl {
+
+// In the order above.
+enum class PlaceRule {
+  kPlace,
+  kDrained,
+  kAvoided,
+  kPerHost,
+  kOwnPort,
+  kOtherPort,
+  kDown,
+  kApproved,
+  kAnswers,
+  kDiskNotFull,
+  kLargeEnough,
+  kMemoryFits,
+  kSpreadOverLabel,
+  kSpreadOverHosts,
+  kDiskHasRoom,
+  kLowestShare,
+  kFewestInstances,
+  kOrder,
+};
+
+// One service that needs hosts. What `occupancy` has of that service is ignored.
+struct PlaceInput {
+  const Inventory& inventory;
+  const Manifest& manifest;
+  const Occupancy& occupancy;
+  std::set<HostName> avoided{};  // see rule 3
+  Placement approved{};          // see rule 8
+  bool is_deploy = false;        // see rules 6 and 7
+};
+
+struct HostChoice {
+  Placed placed;
+  // The rule that put it ahead of the next best host; nullopt if there was no other.
+  std::optional<PlaceRule> rule;
+
+  std::string explain() const;  // "goes to host2: that host has the fewest instances"
+};
+
+// Applies the rules to one instance after another. The input's references must outlive it. It sees
+// later changes of the occupancy, except those to its own service and to hosts that were unknown.
+class HostChooser {
+ public:
+  // `own` has the instances of the service that stay where they are.
+  HostChooser(PlaceInput input, const Placement& own);
+  HostChooser(const HostChooser&) = delete;
+  HostChooser& operator=(const HostChooser&) = delete;
+  ~HostChooser();
+
+  // One instance of the service more, or fewer, on the host.
+  void add(const HostName& host) { count(host, 1); }
+  void remove(const HostName& host) { count(host, -1); }
+
+  // The best host for one more instance; nullopt if all are excluded.
+  std::optional<HostChoice> chooseHost(const InstanceId& id) const;
+  // The first rule that excludes the host; nullopt if none does.
+  std::optional<PlaceRule> checkHost(const HostName& host) const;
+  // Whether an instance that is on the host already may stay: rules 1, 4 and 5.
+  bool mayStay(const HostName& host) const;
+  // Whether the host passes rules 9 to 12, so that it is no last resort.
+  bool hasRoom(const HostName& host) const;
+  // Whether it passes rule 12.
+  bool hasMemory(const HostName& host) const;
+  // How many hosts have room and are not excluded. It stops counting at `enough`.
+  int countRoomyHosts(int enough) const;
+  // The measures of rules 13 and 14. Less is better.
+  std::pair<int, int> spreadAt(const HostName& host) const;
+
+  // Why checkHost() refuses: "port 80 is taken by web".
+  std::string explainExclusion(const HostName& host) const;
+  // The same for all hosts of the place, by reason: "host[1-2]: down; host3: drained".
+  std::string explainExclusions() const;
+
+ private:
+  struct Table;
+
+  void count(const HostName& host, int change);
+
+  const PlaceInput input_;
+  std::unique_ptr<Table> table_;
+};
+
+struct Placing {
+  Placement placement;
+  std::vector<HostChoice> choices;  // for the instances that are new, or on a new host
+
+  std::vector<HostName> chosenHosts() const;  // each once
+};
+
+// All instances of a deploy. One stays where `previous` has it, whatever its index, while it may.
+// Of more than the count, those with the highest indexes go. A new one gets the lowest free index.
+// kBadInput if the hosts cannot hold them.
+[[nodiscard]] Result<Placing> placeAll(const PlaceInput& input, Placement previous = {});
+
+// As in an empty cluster, for callers that only need an example. Empty if there is none.
+Placement examplePlacement(const Inventory& inventory, const Manifest& manifest);
+
+}  // namespace cctl

@@ -1,0 +1,23 @@
+// Learns the sizes of hosts for placement. A command asks each host at most once, and takes the
+// leader's figures in place of a login.
+#pragma once
+
+#include <functional>
+#include <vector>
+
+#include "model/place/occupancy.h"
+#include "ops/core/operation.h"
+
+namespace cctl::ops {
+
+// Enters the sizes of `hosts` into the occupancy, and marks those that do not answer as silent. In
+// a dry run, the size of a host without a shim stays unknown.
+void measureHosts(Operation& operation, const std::vector<HostName>& hosts, Occupancy& occupancy);
+
+// Calls `choose`, which returns the hosts that it has chosen, until the sizes in the occupancy bear
+// its last choice out. A service with limits needs all hosts of its place. For another only disks
+// matter, so the other hosts are measured only if a chosen one is short of space.
+void chooseBySize(Operation& operation, const Inventory& inventory, const Manifest& manifest,
+                  Occupancy& occupancy, const std::function<std::vector<HostName>()>& choose);
+
+}  // namespace cctl::ops

@@ -1,0 +1,54 @@
+#include "ops/engine/occupancy.h"
+
+#include <algorithm>
+
+#include "ops/engine/deployed.h"
+#include "ops/plan/host_load.h"
+#include "ops/state/supervision.h"
+
+namespace cctl::ops {
+
+Footprints readFootprints(const Operation& operation, bool with_limits) {
+  const ServiceMap* today = &operation.inventory().services;
+  Footprints footprints = footprintsOf(*today);
+  if (!with_limits) return footprints;
+  Operation reader = operation;  // the caller must not cache manifests that it is about to replace
+  // Limits are only a preference, so today's will do if the deployed ones cannot be read.
+  for (auto& [service, deployed] : footprintsOf(*servicesAsDeployed(reader).value_or(today))) {
+    deployed.ports.clear();  // this command may take them over, and a later check finds the holder
+    footprints[service] = combined(footprints[service], deployed);
+  }
+  return footprints;
+}
+
+Occupancy occupancyOf(const Footprints& footprints, const Placements& placements,
+                      const std::set<HostName>& drained, const std::set<HostName>& down) {
+  Occupancy occupancy(footprints, placements);
+  for (const HostName& host : drained) occupancy.conditionOf(host).is_drained = true;
+  for (const HostName& host : down) occupancy.conditionOf(host).is_down = true;
+  return occupancy;
+}
+
+Result<Occupancy> readOccupancy(Operation& operation, const Footprints& footprints) {
+  CCTL_TRY(const auto all, readAllDesired(operation.registers));
+  CCTL_TRY(const std::set<HostName> drained, readDrained(operation.registers));
+  CCTL_TRY(const std::set<HostName> down, readDownHosts(operation.registers));
+  return occupancyOf(footprints, placementsOf(all), drained, down);
+}
+
+void reportChoice(const Operation& operation, const HostChoice& choice) {
+  const auto& [id, host] = choice.placed;
+  if (operation.reported->isNew(fmt::format("choice {} {}", id, host)))
+    operation.events.step(id.text(), choice.explain());
+}
+
+// The sums may differ under the lock, so the text does not identify a warning.
+void reportShortages(const Operation& operation, const ServiceName& service,
+                     const std::vector<Shortage>& shortages) {
+  for (const Shortage& one : shortages)
+    if (operation.reported->isNew(
+            fmt::format("shortage {} {} {}", service, one.host, static_cast<int>(one.kind))))
+      operation.events.warning(one.host.str(), one.explain(service));
+}
+
+}  // namespace cctl::ops

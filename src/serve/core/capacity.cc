@@ -1,0 +1,90 @@
+#include "serve/core/capacity.h"
+
+#include <algorithm>
+#include <nlohmann/json.hpp>
+
+#include "model/core/node_set.h"
+#include "ops/plan/host_load.h"
+
+namespace cctl::serve {
+namespace {
+
+Json instanceNamesJson(const std::vector<InstanceId>& ids) {
+  Json names = Json::array();
+  for (const InstanceId& id : ids) names.push_back(id.text());
+  return names;
+}
+
+}  // namespace
+
+HostCondition conditionOf(const HostView& host) {
+  const HostFigures& figures = host.figures;
+  return {.is_drained = host.drained,
+          .is_down = host.state != HostState::kUp,
+          .size = {figures.memory_total, host.cpus,
+                   ops::diskSpaceOf(figures.diskFree(), figures.disk_total)}};
+}
+
+Occupancy occupancyOf(const ClusterSnapshot& cluster, const Footprints& footprints) {
+  Placements placements;
+  for (const auto& [name, service] : cluster.services)
+    placements[name] = ops::placementOf(name, service->desired);
+  Occupancy occupancy(footprints, placements);
+  for (const auto& [name, host] : cluster.hosts) occupancy.conditionOf(name) = conditionOf(*host);
+  return occupancy;
+}
+
+Capacity capacityOf(const ClusterSnapshot& cluster) {
+  Footprints footprints;
+  LossInput input{*cluster.inventory};
+  for (const auto& [name, service] : cluster.services) {
+    const Manifest* manifest = cluster.manifestOf(name);
+    if (manifest == nullptr) continue;
+    footprints[name] = footprintOf(*manifest);
+    input.manifests.push_back(manifest);
+    for (const auto& [index, hold] : service->desired.held) input.stopped.insert({name, index});
+  }
+  Occupancy occupancy = occupancyOf(cluster, footprints);
+  Capacity capacity;
+  for (const auto& [name, host] : cluster.hosts)
+    capacity.reserved[name] = occupancy.host(name).reserved;
+  capacity.critical = findCriticalHosts(input, std::move(occupancy));
+  std::erase_if(capacity.critical,
+                [&](const auto& one) { return !cluster.hosts.contains(one.first); });
+  return capacity;
+}
+
+Json reservedJson(const Reserved& reserved) {
+  return {{"memory_reserved", reserved.memory},
+          {"cpus_reserved", static_cast<double>(reserved.cpu) / 1000},
+          {"without_memory_limit", reserved.without_memory_limit},
+          {"without_cpu_limit", reserved.without_cpu_limit}};
+}
+
+Json hostLossJson(const std::map<HostName, LossOutcome>& critical) {
+  std::vector<std::string> names;
+  names.reserve(critical.size());
+  for (const auto& [host, outcome] : critical) names.push_back(host.str());
+  std::ranges::sort(names, naturalLess);
+  Json hosts = Json::array();
+  for (const std::string& name : names) {
+    const LossOutcome& outcome = critical.at(HostName(name));
+    hosts.push_back({{"host", name},
+                     {"stuck", instanceNamesJson(outcome.stuck)},
+                     {"overcommitted", instanceNamesJson(outcome.overcommitted)}});
+  }
+  return {{"can_lose_any_host", critical.empty()}, {"critical_hosts", hosts}};
+}
+
+std::shared_ptr<const Capacity> CapacityCache::of(const ClusterSnapshot& cluster) {
+  Inputs inputs{cluster.inventory, cluster.services, cluster.manifests};
+  for (const auto& [name, host] : cluster.hosts) inputs.hosts.push_back(conditionOf(*host));
+  const std::lock_guard lock(mutex_);
+  if (!latest_ || inputs != inputs_) {
+    latest_ = std::make_shared<const Capacity>(capacityOf(cluster));
+    inputs_ = std::move(inputs);
+  }
+  return latest_;
+}
+
+}  // namespace cctl::serve
