@@ -1,6 +1,6 @@
 """The master and its dashboard.
 
-Parts: loss, peers (with loss), crash, leader, page, verdicts, simulated, and scale on request.
+Parts: loss, peers (with loss), crash, leader, page, verdicts, simulated, and on request scale and capacity.
 """
 
 import concurrent.futures
@@ -10,6 +10,9 @@ import shutil
 import statistics
 import subprocess
 import tempfile
+import threading
+import time
+import urllib.request
 from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import Any
@@ -88,9 +91,9 @@ def on_test_hosts(options: Options, directory: Path, runs: int) -> Iterator[Figu
 
 
 @contextlib.contextmanager
-def simulated_master(build: str, hosts: int, per_service: int) -> Iterator[tuple[Any, Callable[[str], Any]]]:
+def simulated_master(build: str, *sizes: int) -> Iterator[tuple[Any, Callable[[str], Any]]]:
     """Yields its greeting, and a function that sends it a command."""
-    with subprocess.Popen([Path(build, "bench/serve/simulated_master"), str(hosts), str(per_service)], text=True,
+    with subprocess.Popen([Path(build, "bench/serve/simulated_master"), *map(str, sizes)], text=True,
                           stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL) as process:
         def answer() -> Any:
             assert process.stdout
@@ -124,6 +127,53 @@ def on_simulated_hosts(options: Options, fleet: Fleet, runs: int) -> Iterator[Fi
         yield row(f"{size}: {name}", unit, [one[key] for one in results], limit if has_targets else None)
 
 
+def seconds_for_hosts(greeting: Any) -> float:
+    """The list of hosts includes whether any one of them can be lost."""
+    request = urllib.request.Request(f"{greeting['url']}/api/v1/hosts?limit=1",
+                                     headers={"Authorization": f"Bearer {greeting['token']}"})
+    began = time.monotonic()
+    with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(request) as response:
+        assert json.load(response)["host_loss"]
+    return time.monotonic() - began
+
+
+def loss_while_asked(greeting: Any, ask: Callable[[str], Any], lost: int) -> Any:
+    """Asks for the capacity every second meanwhile."""
+    done = threading.Event()
+
+    def keep_asking() -> None:
+        while not done.wait(1):
+            seconds_for_hosts(greeting)
+
+    with concurrent.futures.ThreadPoolExecutor(1) as pool:
+        asking = pool.submit(keep_asking)
+        try:
+            loss = ask(f"lose {lost}")
+        finally:
+            done.set()
+        asking.result()
+    return loss
+
+
+def capacity(options: Options, runs: int) -> Iterator[Figure]:
+    """With 99% reserved, no host has room, so the loss of each one is played through."""
+    hosts, per_service, lost = SCALE_FLEETS[0]
+    for reserved in 50, 99:
+        answers, quiet, asked = [], [], []
+        for _ in range(runs):
+            with simulated_master(options.build, hosts, per_service, reserved) as (_greeting, ask):
+                ask("idle 5")
+                quiet.append(ask(f"lose {lost}")["seconds"])
+            with simulated_master(options.build, hosts, per_service, reserved) as (greeting, ask):
+                ask("idle 5")
+                answers.append(seconds_for_hosts(greeting))
+                asked.append(loss_while_asked(greeting, ask, lost)["seconds"])
+        size = f"{hosts} simulated hosts, {reserved}% reserved"
+        yield row(f"{size}: can any one host be lost?", "s", answers, 1)
+        yield row(f"{size}: {lost} lost and replaced while that is asked", "s", asked, None,
+                  {"not asked": statistics.median(quiet)})
+
+
 def run(options: Options) -> list[Figure]:
     runs = 2 if options.quick else 10
     measured: list[Figure] = []
@@ -133,9 +183,12 @@ def run(options: Options) -> list[Figure]:
     fleets = {USUAL_FLEET: runs} if wants(options, "simulated") else {}
     if "scale" in options.only:
         fleets |= dict.fromkeys(SCALE_FLEETS, 1 if options.quick else 3)
-    if fleets:
+    has_capacity = "scale" in options.only or "capacity" in options.only
+    if fleets or has_capacity:
         subprocess.run(["cmake", "--build", options.build, "--target", "simulated_master"], check=True,
                        stdout=subprocess.DEVNULL)
     for fleet, count in fleets.items():
         measured += on_simulated_hosts(options, fleet, count)
+    if has_capacity:
+        measured += capacity(options, 1 if options.quick else 3)
     return measured

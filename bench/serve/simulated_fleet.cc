@@ -89,6 +89,7 @@ class SimulatedStream final : public ssh::Stream {
   void report(uint32_t id, const std::string& service) {
     protocol::WatchItem item;
     item.complete = service.empty();
+    if (item.complete) item.sample = {.memory_total = machine_.fake.memory};
     for (const std::string& status :
          ask(machine_.fake, protocol::encodeRequest(protocol::StatusRequest{service})).items)
       item.instances.push_back(protocol::decodeReply<protocol::InstanceStatus>(status).value());
@@ -127,7 +128,10 @@ struct SimulatedConnection final : ops::HostConnection {
 }  // namespace
 
 Result<void> SimulatedFleet::populate(int hosts, int per_host, int per_service,
-                                      Millis failover_after) {
+                                      Millis failover_after, int reserved_percent) {
+  const uint64_t limit = opsim::FakeHost().memory * static_cast<uint64_t>(reserved_percent) / 100 /
+                         static_cast<uint64_t>(per_host);
+  const std::string limits = limit > 0 ? fmt::format("limits: {{memory: {}K}}\n", limit >> 10) : "";
   MemoryFiles files;
   std::string cluster = "cluster: simulated\nhosts:\n";
   for (int i = 0; i < hosts; ++i)
@@ -138,8 +142,8 @@ Result<void> SimulatedFleet::populate(int hosts, int per_host, int per_service,
         fmt::format("inventory/services/service{}.yaml", i),
         fmt::format("service: service{}\nplace: {{group: all, count: {}}}\nrun: [bin/server]\n"
                     "ports: {{main: auto}}\nhealth: {{ready: {{tcp: main}}}}\n"
-                    "failover: {{after: {}}}\n",
-                    i, per_service, formatDuration(failover_after)));
+                    "failover: {{after: {}}}\n{}",
+                    i, per_service, formatDuration(failover_after), limits));
   CCTL_TRY(Inventory loaded, loadInventoryOrError(files, "inventory"));
   inventory_ = std::make_shared<const Inventory>(std::move(loaded));
   for (const auto& [name, host] : inventory_->hosts) {

@@ -20,9 +20,10 @@ class SimulatedFleet final : public serve::Dialer {
     std::atomic<bool> is_surveyed{false};  // the leader has asked which releases it lacks
   };
 
-  // Each host runs `per_host` instances, of services with `per_service` instances each.
+  // Each host runs `per_host` instances, of services with `per_service` instances each. With
+  // `reserved_percent`, they have memory limits that reserve so much of each host.
   [[nodiscard]] Result<void> populate(int hosts, int per_host, int per_service,
-                                      Millis failover_after);
+                                      Millis failover_after, int reserved_percent);
 
   [[nodiscard]] Result<std::unique_ptr<ops::HostConnection>> dial(
       const std::shared_ptr<const Inventory>& inventory, const HostName& host,

@@ -1,5 +1,6 @@
-// simulated_master HOSTS PER_SERVICE: a real master and its API on simulated hosts with 20
-// instances each, which belong to services with PER_SERVICE instances each.
+// simulated_master HOSTS PER_SERVICE [RESERVED]: a real master and its API on simulated hosts with
+// 20 instances each, which belong to services with PER_SERVICE instances each. Their limits reserve
+// RESERVED percent of the memory; by default, they have none.
 // It prints one JSON object when it is ready, and one for each line of standard input:
 //   idle SECONDS    the master's share of a core, and its memory
 //   lose HOSTS      the times until the registry has withdrawn their instances, and has all
@@ -102,9 +103,10 @@ Result<Json> measureLoss(SimulatedFleet& fleet, serve::Master& master, int count
               {"pushed_mb", static_cast<double>(fleet.pushed_bytes) / 1e6}};
 }
 
-Result<void> simulate(int hosts, int per_service) {
+Result<void> simulate(int hosts, int per_service, int reserved_percent) {
   SimulatedFleet fleet;
-  CCTL_CHECK(fleet.populate(hosts, kInstancesPerHost, per_service, kFailoverAfter));
+  CCTL_CHECK(
+      fleet.populate(hosts, kInstancesPerHost, per_service, kFailoverAfter, reserved_percent));
   const std::string token = ops::newApiTokenSecret();
   CCTL_CHECK(ops::addApiToken(
       fleet.registers, {"bench", ops::TokenRole::kRead, sha256Hex(token), {}, "bench"}, false));
@@ -136,8 +138,9 @@ Result<void> simulate(int hosts, int per_service) {
 }  // namespace cctl::bench
 
 int main(int argc, char** argv) try {
-  if (argc != 3) throw std::invalid_argument("expected HOSTS PER_SERVICE");
-  const auto done = cctl::bench::simulate(std::stoi(argv[1]), std::stoi(argv[2]));
+  if (argc != 3 && argc != 4) throw std::invalid_argument("expected HOSTS PER_SERVICE [RESERVED]");
+  const auto done = cctl::bench::simulate(std::stoi(argv[1]), std::stoi(argv[2]),
+                                          argc == 4 ? std::stoi(argv[3]) : 0);
   if (!done) std::cerr << "simulated_master: " << done.error().message << "\n";
   return done ? 0 : 1;
 } catch (const std::exception& error) {

@@ -6,7 +6,7 @@
 
 #include "model/parse/load.h"
 #include "model/core/node_set.h"
-#include "model/place/placement.h"
+#include "model/place/rules.h"
 #include "model/render/render.h"
 #include "model/config/spec.h"
 
@@ -23,7 +23,7 @@ std::string_view takePart(std::string_view& bytes) {
 // What may be done with an inventory that loaded. A spec of it must read back.
 void use(const cctl::Inventory& inventory) {
   for (const auto& [name, manifest] : inventory.services) {
-    (void)cctl::placeInstances(inventory, manifest);
+    (void)cctl::examplePlacement(inventory, manifest);
     (void)cctl::renderInstance(cctl::sampleInput(inventory, manifest));
     if (!cctl::parseSpec(cctl::canonicalSpec(inventory, manifest, cctl::Version("1"))))
       __builtin_trap();

@@ -208,6 +208,17 @@ void checkSpread(Rules& rules) {
                                                    api.ready().find("host4") != std::string::npos);
 }
 
+void checkReturn(Rules& rules) {
+  Api api(1, "failover: {after: 4s}\n");
+  const auto placement = api.world().desired("api").placement;
+  const std::string host = placement.at(0);
+  api.play(fmt::format("power-off {0}; wait 15000; boot {0}; wait 15000", host));
+  const bool has_moved = api.world().desired("api").placement != placement;
+  api.play(fmt::format("$ undrain {} --back; wait 20000", host));
+  rules.emplace_back("undrain --back returns what has failed over",
+                     has_moved && api.world().desired("api").placement == placement);
+}
+
 void checkSilence(Rules& rules) {
   Api api(1);
   api.play("power-off host3; wait 9000");
@@ -225,7 +236,7 @@ void checkSilence(Rules& rules) {
 int checkHealthRules() {
   Rules rules;
   for (const auto check : {checkLoneLapse, checkCommandsBesideLapse, checkSharedLapse, checkTurns,
-                           checkWatch, checkSpread, checkSilence})
+                           checkWatch, checkSpread, checkReturn, checkSilence})
     check(rules);
   for (const auto& [rule, holds] : rules)
     std::cout << fmt::format("{}: {}\n", holds ? "ok" : "FAILED", rule);

@@ -92,6 +92,10 @@ class MasterLink final : public ssh::Stream {
     item.questions = questions;
     item.seq = ++items_;
     item.complete = item.seq == 1;
+    if (item.complete)
+      item.sample = {.memory_total = host_.memory,
+                     .disk_used = host_.disk_total - host_.disk_free,
+                     .disk_total = host_.disk_total};
     std::map<protocol::GenerationRef, std::string> now;
     for (protocol::InstanceStatus& one : host_.statuses("")) {
       const protocol::GenerationRef ref{one.service, one.index, one.generation};

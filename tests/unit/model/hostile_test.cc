@@ -7,7 +7,7 @@
 
 #include "model/config/spec.h"
 #include "model/parse/init_files.h"
-#include "model/place/placement.h"
+#include "model/place/rules.h"
 #include "model/render/render.h"
 #include "unit/model/inventory_fixture.h"
 
@@ -178,8 +178,7 @@ class Mutator {
 // Everything that may be done with an inventory that loaded.
 void use(const Inventory& inventory) {
   for (const auto& [name, manifest] : inventory.services) {
-    const auto placed = placeInstances(inventory, manifest);
-    if (placed) checkFixedPorts(inventory, *placed);
+    checkFixedPorts(inventory, examplePlacement(inventory, manifest));
     const auto rendered = renderInstance(sampleInput(inventory, manifest));
     const auto spec = parseSpec(canonicalSpec(inventory, manifest, Version("1")));
     REQUIRE_MESSAGE(spec, spec.error().message);

@@ -1,4 +1,4 @@
-#include "model/place/placement.h"
+#include "model/place/rules.h"
 
 #include <doctest/doctest.h>
 
@@ -23,10 +23,10 @@ Inventory with(const std::string& place, const std::string& more = {}) {
   return mustLoad(kRacks, "service: s\nrun: [x]\nplace: " + place + "\n" + more);
 }
 
-std::string show(const Result<Placement>& placement) {
-  if (!placement) return placement.error().message;
+std::string show(const Result<Placing>& placing) {
+  if (!placing) return placing.error().message;
   std::string text;
-  for (const Placed& one : *placement)
+  for (const Placed& one : placing->placement)
     text += fmt::format("{}{}:{}", text.empty() ? "" : " ", one.instance.index, one.host);
   return text;
 }
@@ -41,7 +41,10 @@ Placement placement(std::initializer_list<std::pair<int, const char*>> hosts) {
 std::string place(const std::string& how, const Placement& previous = {},
                   const std::map<HostName, int>& load = {}) {
   const Inventory inventory = with(how);
-  return show(placeInstances(inventory, inventory.services.begin()->second, previous, {load}));
+  Occupancy occupancy;
+  for (const auto& [host, count] : load)
+    for (int i = 0; i < count; ++i) occupancy.add({{ServiceName("other"), i}, host});
+  return show(placeAll({inventory, inventory.services.begin()->second, occupancy}, previous));
 }
 
 }  // namespace
@@ -102,7 +105,7 @@ TEST_CASE("placing is deterministic and complete for every small case") {
 
 TEST_CASE("two instances cannot hold one fixed port on one host") {
   const Inventory inventory = with("{group: two, count: 3}", "ports: {main: 8080, other: auto}\n");
-  const auto placed = *placeInstances(inventory, inventory.services.begin()->second);
+  const Placement placed = placement({{0, "h1"}, {1, "h2"}, {2, "h1"}});
   CHECK(checkFixedPorts(inventory, placed) ==
         std::vector<std::string>{"h1: s/0 and s/2 both want port 8080; make one of them auto, or "
                                  "place them on different hosts"});
@@ -175,12 +178,11 @@ TEST_CASE("a drained host keeps what it has and gets nothing new") {
   manifest.place.group = "all";
   manifest.place.count = 3;
   const Placement previous = {{{ServiceName("s"), 0}, HostName("a")}};
-  const Placement placed =
-      placeInstances(inventory, manifest, previous, {}, {HostName("a")}).value();
-  CHECK(placed[0].host == HostName("a"));
-  CHECK(placed[1].host == HostName("b"));
-  CHECK(placed[2].host == HostName("b"));
-  const auto none = placeInstances(inventory, manifest, {}, {}, {HostName("a"), HostName("b")});
+  Occupancy occupancy;
+  occupancy.conditionOf(HostName("a")).is_drained = true;
+  CHECK(show(placeAll({inventory, manifest, occupancy}, previous)) == "0:a 1:b 2:b");
+  occupancy.conditionOf(HostName("b")).is_drained = true;
+  const auto none = placeAll({inventory, manifest, occupancy});
   CHECK(none.error().code == Code::kBadInput);
   CHECK(none.error().message.find("undrain") != std::string::npos);
 }

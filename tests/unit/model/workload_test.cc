@@ -303,13 +303,5 @@ env: {ALL: '{{#peers}}{{index}}@{{host}}={{address}}:{{port.peer}}{{^last}},{{/l
       "port.a");
 }
 
-TEST_CASE("workload: a new instance goes to the least loaded host, and a placed one stays") {
-  const Inventory inventory = inventoryWith("");
-  const HostLoad load{{{HostName("host1"), 2}, {HostName("host2"), 1}}};
-  CHECK(placeInstances(inventory, appOf(inventory), {}, load).value().at(0).host.str() == "host3");
-  const Placement placed{{{ServiceName("app"), 0}, HostName("host1")}};
-  CHECK(placeInstances(inventory, appOf(inventory), placed, load).value() == placed);
-}
-
 }  // namespace
 }  // namespace cctl::workload_test

@@ -3,7 +3,6 @@
 
 #include "model/plan/planned_change.h"
 #include "ops/plan/handovers.h"
-#include "ops/plan/host_load.h"
 #include "ops/plan/recovery.h"
 #include "ops/plan/repair_plan.h"
 #include "ops/plan/selection.h"
@@ -190,12 +189,6 @@ TEST_CASE(
   SUBCASE("not ready") { input.observed[0].ready = false; }
   SUBCASE("more than the config") { input.observed[0].difference.config_only = false; }
   CHECK(stepNames(planRollout(input)) == replacement);
-}
-
-TEST_CASE("load: a service does not count its own instances") {
-  const InstanceId web{ServiceName("web"), 0};
-  const Placements placements = {{kDb.service, {{kDb, kSource}}}, {web.service, {{web, kTarget}}}};
-  CHECK(loadBeside(kDb.service, placements, {}).instances == std::map<HostName, int>{{kTarget, 1}});
 }
 
 }  // namespace cctl::ops

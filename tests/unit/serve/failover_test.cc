@@ -3,9 +3,9 @@
 
 #include <doctest/doctest.h>
 
+#include "model/place/relocation.h"
 #include "ops/plan/failover_plan.h"
 #include "ops/queries/outages.h"
-#include "serve/master/reservations.h"
 #include "sim/ops/invariants.h"
 #include "sim/ops/scenarios.h"
 
@@ -179,45 +179,14 @@ TEST_CASE("failover: two instances with a fixed port never get the same host") {
   world.putService("svc", "{group: everywhere, count: 3}");
   Manifest manifest = *world.inventory()->findService(ServiceName("svc"));
   manifest.ports.front().fixed = 8080;
-  const Placement placement = placeInstances(*world.inventory(), manifest).value();
+  const Placement placement = examplePlacement(*world.inventory(), manifest);
   const Placement lost(placement.begin() + 1, placement.end());
-  const ops::FailoverTargets targets = ops::chooseFailoverTargets(
-      *world.inventory(), manifest, placement, lost, {HostName("host2"), HostName("host3")}, {});
+  const Occupancy empty;
+  const FailoverTargets targets =
+      chooseFailoverTargets({*world.inventory(), manifest, empty}, placement, lost);
   REQUIRE(targets.moves.size() == 1);
   CHECK(targets.moves.front().to.str() == "host4");
   CHECK(targets.stuck == Placement{lost.back()});
-}
-
-TEST_CASE("failover: services that are lost together choose hosts where each of them fits") {
-  World world(4);
-  for (const char* service : {"one", "two", "resident"})
-    world.putService(service, "{group: everywhere, count: 1}", "limits: {memory: 3G}\n");
-  const Inventory& inventory = *world.inventory();
-  serve::ClusterModel model;
-  model.setInventory(world.inventory());
-  for (const HostName& name : inventory.host_order)
-    model.updateHost(name, [&](serve::HostView& host) {
-      host.figures.memory_total = uint64_t{4} << 30;
-      host.instances.resize(name.str() == "host4" ? 5 : 1);
-      host.instances.front().current = true;
-      if (name.str() == "host2") host.instances.front().service = "resident";
-    });
-  serve::Reservations reservations(model);
-  const auto target_of = [&](const char* name) {
-    const ServiceName service(name);
-    const Placement lost{{{service, 0}, HostName("host1")}};
-    std::vector<Move> moves;
-    reservations.reserve(service, inventory.services, [&](const HostLoad& load) {
-      return moves = ops::chooseFailoverTargets(inventory, inventory.services.at(service), lost,
-                                                lost, {HostName("host1")}, load)
-                         .moves;
-    });
-    return moves.at(0).to.str();
-  };
-  CHECK(target_of("one") == "host3");
-  CHECK(target_of("two") == "host4");
-  reservations.release(ServiceName("one"));
-  CHECK(target_of("two") == "host3");
 }
 
 TEST_CASE(

@@ -346,7 +346,7 @@ TEST_CASE_FIXTURE(ThreeInstances, "a failure counts although the registry has no
 TEST_CASE_FIXTURE(ThreeInstances, "metrics escape their labels") {
   cluster.changeService("web", [](ServiceView& view) { view.desired.version = "a\"b\\\n"; });
   cluster.setState("web", 1, protocol::InstanceState::kFailed);
-  const std::string text = metricsText(summarize(cluster.model().snapshot()), {});
+  const std::string text = metricsText(summarize(cluster.model().snapshot()), {}, {});
   for (const char* line : {R"(clusterctl_service_info{service="web",version="a\"b\\\n"} 1)",
                            R"(clusterctl_service_ready_instances{service="web"} 2)",
                            R"(clusterctl_instance_ready{service="web",index="1",host="host2"} 0)"})
