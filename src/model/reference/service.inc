@@ -1471,7 +1471,7 @@ R"json({
    "additionalProperties": false,
    "properties": {
     "memory": {
-     "description": "The memory of all processes of the instance together, at least 1M. Default: no limit.",
+     "description": "The memory of all processes of the instance together, at least 1M. Placement fills hosts in proportion to these limits, and warns if they exceed a host's memory. Default: no limit.",
      "type": [
       "integer",
       "string"
