@@ -17,9 +17,9 @@ namespace {
 
 // An interrupted drain may have noted an instance in `mark` without stopping it.
 void chooseMoves(Operation& operation, const DrainRequest& request, const HostMark& mark,
-                 Occupancy& occupancy, ServiceMoves moves, const Desired& desired,
+                 Occupancy& occupancy, const Manifest& manifest, const Desired& desired,
                  DrainOutcome& outcome) {
-  const Manifest& manifest = operation.inventory().services.at(moves.service);
+  ServiceMoves moves(manifest.service, desired);
   for (const auto& [id, host] : placementOf(moves.service, desired)) {
     if (host != request.host) continue;
     if (desired.version.empty())
@@ -56,8 +56,8 @@ Result<void> chooseAll(Operation& operation, const DrainRequest& request, const 
         CCTL_CHECK(startGuests(operation, owner));
       if (!is_there(owner)) continue;
     }
-    const Desired& desired = all.at(service);
-    chooseMoves(operation, request, mark, occupancy, {service, desired}, desired, outcome);
+    chooseMoves(operation, request, mark, occupancy, inventory.services.at(service),
+                all.at(service), outcome);
   }
   // Only what the inventory has can be stopped.
   for (const auto& [service, desired] : all) {

@@ -27,7 +27,8 @@ class CapacityTest(FailureCase):
         self.assertEqual([(host["memory_reserved"], host["cpus_reserved"]) for host in top["hosts"]],
                          [(0, 0), (0, 0), (6 * GIB, 0.5)])
         self.assertEqual(top["host_loss"], loss)
-        self.assertIn("without host3: web/0 would overcommit", self.c.run("top", "-n", "1", "--interval", "100ms").stdout)
+        text = self.c.run("top", "-n", "1", "--interval", "100ms").stdout
+        self.assertIn("without host3: web/0 would overcommit", text)
         self.assertIsNone(self.c.json("top", "-n", "1", "--interval", "100ms", "--limit", "host3")["host_loss"])
 
         master = self.master()

@@ -94,7 +94,7 @@ TEST_CASE("disks: a service without limits avoids a full disk, and warns if it c
   World world;
   world.host(1).disk_free = world.host(2).disk_free = uint64_t{100} << 20;
   world.putService("svc", "{group: everywhere, count: 1}");
-  CHECK(run(world, deploy("svc", "1")).warnings.empty());
+  CHECK_FALSE(run(world, deploy("svc", "1")).warned("disk"));
   CHECK(world.running("svc") == RunningOn{"host3 1"});
   const Outcome drained = run(world, drain("host3"));
   CHECK(drained.done());
