@@ -52,10 +52,10 @@ std::optional<HostName> findRoom(const ClusterSummary& summary, const Manifest& 
   const PlaceInput input{inventory, manifest, occupancy, crowd.hosts};
   const Result<HostChoice> choice = findNewHost(input, placed);
   const Manifest* today = inventory.findService(manifest.service);
-  if (!choice) return std::nullopt;
+  if (!choice || today == nullptr) return std::nullopt;
   const HostName& host = choice->placed.host;
   if (!HostChooser(input, {}).hasRoom(host) ||
-      (today != nullptr && !checkNewHost({inventory, *today, occupancy}, placed, host)))
+      !checkNewHost({inventory, *today, occupancy}, placed, host))
     return std::nullopt;
   return host;
 }

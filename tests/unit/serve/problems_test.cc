@@ -164,6 +164,10 @@ TEST_CASE_FIXTURE(ThreeInstances, "instances on one host are a problem if they c
     host.instances.push_back(host.instances.back());
     host.instances.back().index = 1;
   });
+  CHECK(problems().empty());  // the inventory's `place` has no count, so `migrate` would refuse
+  Inventory inventory = *cluster.model().inventory();
+  inventory.services[manifest->service] = *manifest;
+  cluster.model().setInventory(std::make_shared<const Inventory>(inventory));
   for (const std::string spare : {"host2", "host3"}) {
     CHECK(first().next.at(0).command == "clusterctl migrate api/1 --to " + spare);
     CHECK_FALSE(first().alert);
