@@ -95,7 +95,7 @@ struct Operation {
   const HostAnswers* answers = nullptr;  // set only in the operation of a CommandSnapshot
   // In a master: called once a transaction has its locks. An error ends it before any change.
   std::function<Result<void>()> on_locked = {};
-  bool allows_degraded = false;  // it may stop a member of a replica set while another is not ready
+  bool allows_degraded = false;  // it may stop an instance that its service cannot spare
   std::shared_ptr<KnownSizes> sizes = std::make_shared<KnownSizes>();
 
   const Inventory& inventory() const { return fleet.inventory(); }
