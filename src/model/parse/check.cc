@@ -20,7 +20,7 @@
 #include "model/parse/read_views.h"
 #include "model/parse/reader.h"
 #include "model/parse/unknown_names.h"
-#include "model/plan/placement.h"
+#include "model/place/placement.h"
 #include "model/render/shadowed.h"
 
 namespace cctl {

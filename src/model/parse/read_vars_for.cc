@@ -7,7 +7,7 @@
 #include "model/parse/reader.h"
 #include "model/parse/schema.h"
 #include "model/parse/unknown_names.h"
-#include "model/plan/placement.h"
+#include "model/place/placement.h"
 #include "model/render/member_uses.h"
 #include "model/render/render.h"
 #include "model/render/template_tags.h"

@@ -8,7 +8,7 @@
 #include "model/config/rollback_spec.h"
 #include "model/config/spec.h"
 #include "model/core/host_paths.h"
-#include "model/plan/placement.h"
+#include "model/place/placement.h"
 #include "model/render/secret_uses.h"
 
 namespace cctl::workload_test {
@@ -301,14 +301,6 @@ env: {ALL: '{{#peers}}{{index}}@{{host}}={{address}}:{{port.peer}}{{^last}},{{/l
       fixture::kCluster,
       std::string(kHead) + "ports: {a: auto}\nenv: {A: ^'{{#peers}}{{port.a}}{{/peers}}'}",
       "port.a");
-}
-
-TEST_CASE("workload: a new instance goes to the least loaded host, and a placed one stays") {
-  const Inventory inventory = inventoryWith("");
-  const HostLoad load{{{HostName("host1"), 2}, {HostName("host2"), 1}}};
-  CHECK(placeInstances(inventory, appOf(inventory), {}, load).value().at(0).host.str() == "host3");
-  const Placement placed{{{ServiceName("app"), 0}, HostName("host1")}};
-  CHECK(placeInstances(inventory, appOf(inventory), placed, load).value() == placed);
 }
 
 }  // namespace

@@ -185,6 +185,10 @@ TEST_CASE_FIXTURE(ThreeInstances, "instances on one host are a problem if they c
     host.instances.push_back(host.instances.back());
     host.instances.back().index = 1;
   });
+  CHECK(problems().empty());  // the inventory's `place` has no count, so `migrate` would refuse
+  Inventory inventory = *cluster.model().inventory();
+  inventory.services[manifest->service] = *manifest;
+  cluster.model().setInventory(std::make_shared<const Inventory>(inventory));
   for (const std::string spare : {"host2", "host3"}) {
     CHECK(first().next.at(0).command == "clusterctl migrate api/1 --to " + spare);
     CHECK_FALSE(first().alert);
@@ -367,7 +371,7 @@ TEST_CASE_FIXTURE(ThreeInstances, "a failure counts although the registry has no
 TEST_CASE_FIXTURE(ThreeInstances, "metrics escape their labels") {
   cluster.changeService("web", [](ServiceView& view) { view.desired.version = "a\"b\\\n"; });
   cluster.setState("web", 1, protocol::InstanceState::kFailed);
-  const std::string text = metricsText(summarize(cluster.model().snapshot()), {});
+  const std::string text = metricsText(summarize(cluster.model().snapshot()), {}, {});
   for (const char* line : {R"(clusterctl_service_info{service="web",version="a\"b\\\n"} 1)",
                            R"(clusterctl_service_ready_instances{service="web"} 2)",
                            R"(clusterctl_instance_ready{service="web",index="1",host="host2"} 0)"})
