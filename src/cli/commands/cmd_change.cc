@@ -4,6 +4,7 @@
 #include <nlohmann/json.hpp>
 
 #include "cli/command.h"
+#include "cli/commands/parallel_option.h"
 #include "cli/exit_codes.h"
 #include "cli/format/plan_text.h"
 #include "cli/format/report.h"
@@ -20,6 +21,7 @@ struct LifecycleOptions {
   std::vector<std::string> targets;
   std::string host;
   std::string signal;
+  size_t parallel = 0;
   bool skip_unreachable = false;
   bool without_quorum = false;
   bool without_data = false;
@@ -97,6 +99,7 @@ Result<ops::LifecycleRequest> lifecycleRequest(Context& context, ops::Action act
   CCTL_TRY(request.lock_wait, context.lockWait());
   request.skip_unreachable = options.skip_unreachable;
   request.without_data = options.without_data;
+  request.parallel = options.parallel;
   request.dry_run = context.globals().dry_run;
   return request;
 }
@@ -204,6 +207,8 @@ std::function<Run(CLI::App&)> defineLifecycle(ops::Action action) {
     if (action == ops::Action::kStart || action == ops::Action::kStop ||
         action == ops::Action::kRestart)
       app.add_flag("--without-quorum", options->without_quorum);
+    if (action == ops::Action::kRestart)
+      addParallelOption(app, options->parallel)->excludes("--without-quorum");
     if (action == ops::Action::kStart) app.add_flag("--now", options->now);
     if (action == ops::Action::kStart)
       app.add_flag("--without-data", options->without_data)->excludes("--without-quorum");

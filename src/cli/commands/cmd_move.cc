@@ -3,6 +3,7 @@
 #include <nlohmann/json.hpp>
 
 #include "cli/command.h"
+#include "cli/commands/parallel_option.h"
 #include "cli/exit_codes.h"
 #include "cli/format/plan_text.h"
 #include "cli/format/report.h"
@@ -75,10 +76,7 @@ int movesExitCode(const ops::MigrateOutcome& outcome) {
     return left_out.exitCode();
   }
   if (outcome.error->code == Code::kCancelled) return kExitInterrupted;
-  if (movedCount(outcome) > 0) return kExitPartial;
-  const int code = exitCodeOf(outcome.error->code);
-  const bool begun = !outcome.services.empty() && outcome.services.front().outcome;
-  return begun && code != kExitRolledBack ? kExitPartial : code;
+  return outcome.hasMovedAny() ? kExitPartial : exitCodeOf(outcome.error->code);
 }
 
 // ---- migrate -----------------------------------------------------------------------------------
@@ -176,6 +174,7 @@ struct DrainOptions {
   bool stop = false, leave = false, keep_data = false, skip_unreachable = false,
        without_data = false;
   bool accept_links = false;
+  size_t parallel = 0;
 };
 
 Json drainJson(const ops::DrainRequest& request, const ops::DrainOutcome& outcome, int exit_code) {
@@ -248,6 +247,7 @@ Result<int> runDrain(Context& context, const DrainOptions& options) {
   if (options.stop) request.on_stuck = ops::OnStuck::kStop;
   if (options.leave) request.on_stuck = ops::OnStuck::kLeave;
   request.keep_data = options.keep_data;
+  request.parallel = options.parallel;
   CCTL_TRY(request.lock_wait, context.lockWait());
   request.skip_unreachable = options.skip_unreachable;
   request.without_data = options.without_data;
@@ -277,6 +277,7 @@ Run defineDrain(CLI::App& app) {
   app.add_flag("--stop", options->stop);
   app.add_flag("--leave", options->leave);
   app.add_flag("--keep-data", options->keep_data);
+  addParallelOption(app, options->parallel);
   app.add_flag("--skip-unreachable", options->skip_unreachable);
   app.add_flag("--without-data", options->without_data);
   app.add_flag("--accept-links", options->accept_links);
@@ -377,6 +378,7 @@ Run defineUndrain(CLI::App& app) {
   app.add_option("HOST", *host)->required();
   app.add_flag("--back", request->back);
   app.add_flag("--keep-data", request->keep_data);
+  addParallelOption(app, request->parallel);
   app.add_flag("--accept-links", request->accept_links);
   return [host, request](Context& context) { return runUndrain(context, *host, *request); };
 }

@@ -7,9 +7,11 @@
 #include "base/text.h"
 #include "cli/command.h"
 #include "cli/commands/other_inputs.h"
+#include "cli/commands/parallel_option.h"
 #include "cli/commands/release_sources.h"
 #include "cli/exit_codes.h"
 #include "cli/format/failure_summary.h"
+#include "cli/format/folded_plans.h"
 #include "cli/format/plan_text.h"
 #include "cli/format/report.h"
 #include "cli/terminal/wrap.h"
@@ -27,6 +29,7 @@ struct PlanOptions {
   std::string out;                    // plan
   std::string file, evidence;         // apply
   std::vector<std::string> versions;  // apply: SERVICE=VERSION
+  size_t parallel = 0;                // apply
   bool skip_unreachable = false;
   bool without_data = false;
   bool accept_links = false;
@@ -125,9 +128,15 @@ bool isUnchanged(const ops::ServicePlan& plan) {
 
 std::string clusterText(const Context& context, const ops::Proposal& plan) {
   std::string text;
+  const Painter& painter = context.painter();
+  const bool diff = context.globals().diff;
+  const FoldedPlans folded =
+      context.globals().verbose > 0 || diff ? FoldedPlans() : foldPlans(plan.services, painter);
   for (const ops::ServicePlan& service : plan.services)
-    if (context.globals().verbose > 0 || !isUnchanged(service))
-      text += serviceText(service, context.globals().diff, context.painter());
+    if (const auto found = folded.find(service.service); found != folded.end())
+      text += wrapped(found->second, painter.tableColumns());
+    else if (context.globals().verbose > 0 || !isUnchanged(service))
+      text += serviceText(service, diff, painter);
   if (!plan.drained.empty())
     text += fmt::format("drained: {}\n",
                         foldHosts(std::vector<HostName>(plan.drained.begin(), plan.drained.end())));
@@ -204,6 +213,7 @@ Result<ops::ApplyRequest> applyRequest(Context& context, const PlanOptions& opti
   request.skip_unreachable = options.skip_unreachable;
   request.without_data = options.without_data;
   request.accept_links = options.accept_links;
+  request.parallel = options.parallel;
   request.evidence = options.evidence.empty() ? evidenceDirectory() : options.evidence;
   return request;
 }
@@ -377,7 +387,8 @@ Result<int> reportApplied(Context& context, const ops::ApplyOutcome& outcome,
     text += evidenceText(one.outcome);
   }
   for (const ops::AppliedService& one : outcome.services) text += appliedText(one);
-  if (outcome.error && (outcome.services.empty() || !outcome.services.back().outcome.error))
+  const auto has_error = [](const ops::AppliedService& one) { return one.outcome.error.has_value(); };
+  if (outcome.error && std::ranges::none_of(outcome.services, has_error))
     text += outcome.error->message + "\n";
   const bool all_deployed =
       std::none_of(plan.services.begin(), plan.services.end(),
@@ -482,6 +493,7 @@ Run defineApply(CLI::App& app) {
   CLI::Option* const saved = app.add_option("--plan", options->file);
   app.add_option("--set", options->versions)->allow_extra_args(false)->excludes(saved);
   app.add_option("--evidence", options->evidence);
+  addParallelOption(app, options->parallel);
   app.add_flag("--skip-unreachable", options->skip_unreachable);
   app.add_flag("--without-data", options->without_data);
   app.add_flag("--accept-links", options->accept_links);

@@ -4,14 +4,14 @@
 #include <sys/ioctl.h>
 #include <unistd.h>
 
+#include <utility>
+
 #include "base/text.h"
 #include "cli/terminal/live.h"
 #include "cli/terminal/output.h"
 
 namespace cctl::cli {
 namespace {
-
-constexpr Millis kFrame{120};
 
 const char* sequenceOf(Style style) {
   switch (style) {
@@ -32,9 +32,14 @@ const char* sequenceOf(Style style) {
 }
 
 // 0 if `fd` is no terminal, or has no size.
-size_t terminalColumns(int fd) {
+winsize terminalSize(int fd) {
   winsize window{};
-  return ::ioctl(fd, TIOCGWINSZ, &window) == 0 ? window.ws_col : 0;
+  return ::ioctl(fd, TIOCGWINSZ, &window) == 0 ? window : winsize{};
+}
+
+// Erases the cursor's line and those above it, `lines` in all.
+std::string erasure(size_t lines) {
+  return lines > 1 ? fmt::format("\r\x1b[{}A\x1b[J", lines - 1) : "\r\x1b[K";
 }
 
 }  // namespace
@@ -45,7 +50,7 @@ std::string Painter::paint(Style style, const std::string& text) const {
 }
 
 size_t Painter::tableColumns() const {
-  return fit_tables_ ? columns_.value_or(terminalColumns(STDOUT_FILENO)) : 0;
+  return fit_tables_ ? columns_.value_or(terminalSize(STDOUT_FILENO).ws_col) : 0;
 }
 
 std::string belowEachOther(std::string text) {
@@ -68,7 +73,7 @@ void Progress::finish() {
   {
     const std::lock_guard lock(mutex_);
     stopping_ = true;
-    phase_.clear();
+    activities_ = {};
   }
   changed_.notify_all();
   if (animator_.joinable()) animator_.join();
@@ -88,31 +93,26 @@ void Progress::hush() {
 
 void Progress::animate() {
   std::unique_lock lock(mutex_);
-  while (!changed_.wait_for(lock, kFrame, [this] { return stopping_; })) drawLine();
+  while (!changed_.wait_for(lock, kSpinnerFrame, [this] { return stopping_; })) drawLine();
   clearLine();
 }
 
 void Progress::clearLine() {
-  if (!drawn_) return;
-  tell(out_, "\r\x1b[K");
-  drawn_ = false;
+  if (drawn_ > 0) tell(out_, erasure(std::exchange(drawn_, 0)));
 }
 
+// A line that wraps, or has left the screen, could not be erased.
 void Progress::drawLine() {
-  if (phase_.empty() || paused_) return;
-  const auto now = std::chrono::steady_clock::now();
-  const auto elapsed = std::chrono::duration_cast<Millis>(now - since_);
-  constexpr std::string_view kFrames = "|/-\\";
-  const auto turn = static_cast<size_t>(elapsed / kFrame);
-  // The phase was already printed on a line of its own, so a bar can take its place.
-  const std::string bar = transfer_.text(now);
-  const std::string line =
-      fmt::format("{} {} {}", kFrames[turn % kFrames.size()], bar.empty() ? phase_ : bar,
-                  painter_.paint(Style::kDim, humanDuration(elapsed)));
-  // A line that wraps could not be erased.
-  const size_t columns = terminalColumns(::fileno(out_));
-  tell(out_, "\r\x1b[K" + cutToScreen(line, 1, (columns == 0 ? 80 : columns) - 1));
-  drawn_ = true;
+  if (paused_) return;
+  const winsize window = terminalSize(::fileno(out_));
+  const size_t columns = window.ws_col == 0 ? 80 : window.ws_col;
+  const size_t rows = window.ws_row == 0 ? 24 : window.ws_row;
+  std::vector<std::string> lines =
+      activities_.lines(painter_, std::max<size_t>(rows, 3) - 1, std::chrono::steady_clock::now());
+  if (lines.empty()) return clearLine();
+  for (std::string& line : lines) line = cutToScreen(line, 1, columns - 1);
+  tell(out_, fmt::format("{}{}", erasure(drawn_), fmt::join(lines, "\n")));
+  drawn_ = lines.size();
 }
 
 void Progress::onEvent(const ops::OpEvent& event) {
@@ -120,24 +120,31 @@ void Progress::onEvent(const ops::OpEvent& event) {
   const std::lock_guard lock(mutex_);
   if (hushed_) return;
   clearLine();
-  if (event.kind == ops::OpEventKind::kPhase) {
-    phase_ = printable(event.text);
-    since_ = std::chrono::steady_clock::now();
-    transfer_ = {};
-  }
+  if (event.kind == ops::OpEventKind::kPhase)
+    activities_.beginPhase(event.service, printable(event.text), std::chrono::steady_clock::now());
   print(event);
 }
 
 void Progress::onTransfer(const std::string& host, uint64_t sent, uint64_t total) {
+  onTransferOf("", host, sent, total);
+}
+
+void Progress::onTransferOf(const std::string& service, const std::string& host, uint64_t sent,
+                            uint64_t total) {
   const std::lock_guard lock(mutex_);
-  transfer_.update(host, sent, total, std::chrono::steady_clock::now());
+  activities_.transferOf(service).update(host, sent, total, std::chrono::steady_clock::now());
+}
+
+void Progress::onProgress(const ops::ServiceProgress& progress) {
+  const std::lock_guard lock(mutex_);
+  activities_.setProgress(progress);
 }
 
 void Progress::print(const ops::OpEvent& event) {
   using Kind = ops::OpEventKind;
   const bool matters = event.kind == Kind::kWarning || event.kind == Kind::kFailure;
   if (verbosity_ == Verbosity::kQuiet && !matters) return;
-  const std::string words = printable(advice_.in(about(event.subject, event.text)));
+  const std::string words = printable(advice_.in(eventWords(event)));
   std::string text;
   switch (event.kind) {
     case Kind::kPhase:

@@ -10,8 +10,8 @@
 #include <vector>
 
 #include "cli/advice.h"
+#include "cli/terminal/activities.h"
 #include "cli/terminal/escape.h"
-#include "cli/terminal/transfer.h"
 #include "ops/fleet/event.h"
 
 namespace cctl::cli {
@@ -63,8 +63,8 @@ class Table {
 
 enum class Verbosity { kQuiet, kNormal, kVerbose };
 
-// Shows events on standard error: plain lines, and on a terminal also a last line that lives, with
-// what is going on and for how long. Thread-safe.
+// Shows events on standard error: plain lines, and on a terminal also a live line for each service
+// that runs, with what is going on and for how long. Thread-safe.
 class Progress final : public ops::EventSink {
  public:
   Progress(std::FILE* out, bool live, Painter painter, Verbosity verbosity);
@@ -72,6 +72,9 @@ class Progress final : public ops::EventSink {
   void onEvent(const ops::OpEvent& event) override;
   // Adds a progress bar to the live line until the next phase.
   void onTransfer(const std::string& host, uint64_t sent, uint64_t total) override;
+  void onTransferOf(const std::string& service, const std::string& host, uint64_t sent,
+                    uint64_t total) override;
+  void onProgress(const ops::ServiceProgress& progress) override;
   // Takes the living line away: before results are printed.
   void finish();
   // The living line is away meanwhile: somebody types.
@@ -97,13 +100,11 @@ class Progress final : public ops::EventSink {
 
   std::mutex mutex_;
   std::condition_variable changed_;
-  std::string phase_;
-  TransferMeter transfer_;
-  std::chrono::steady_clock::time_point since_{};
+  Activities activities_;
   bool stopping_ = false;
   bool paused_ = false;
   bool hushed_ = false;
-  bool drawn_ = false;
+  size_t drawn_ = 0;  // lines
   std::thread animator_;
 };
 

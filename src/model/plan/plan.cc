@@ -145,7 +145,10 @@ class Planner {
       return principal(groups_.at(one.target))->turnAmong(input_.stateful);
     });
     std::ranges::stable_sort(reloads_, {}, turn);
-    addWaves(creates_, serving ? batch : creates_.size(), &Planner::addCreate);
+    if (scalesOut())
+      addWithinBounds(*input_.scale_out);
+    else
+      addWaves(creates_, serving ? batch : creates_.size(), &Planner::addCreate);
     addReplacements(batch);
     addWaves(reloads_, batch, &Planner::addReload);
     if (input_.is_upgrade) observeFirstBatch(*input_.manifest, plan_);
@@ -294,6 +297,19 @@ class Planner {
   bool startsFirst(const std::vector<Change>& changes) const {
     return input_.manifest->upgrade.order == UpgradeOrder::kStartFirst &&
            std::ranges::none_of(changes, &Change::stop_first);
+  }
+
+  // The instances that are kept prove that this very spec works.
+  bool scalesOut() const {
+    return input_.scale_out && !input_.is_upgrade && !plan_.kept.empty() && !canaries_left_;
+  }
+
+  void addWithinBounds(const StartBounds& bounds) {
+    std::map<size_t, std::vector<Change>> waves;
+    std::map<HostName, size_t> starts;
+    for (const Change& one : creates_)
+      waves[starts[one.target.host]++ / bounds.of(one.target.host)].push_back(one);
+    for (const auto& [number, wave] : waves) addWaves(wave, wave.size(), &Planner::addCreate);
   }
 
   // A batch that has all of them stays one wave.

@@ -244,6 +244,12 @@ struct Batching {
   size_t most_down = SIZE_MAX;  // of those that serve, in one wave
 };
 
+// How many instances may start on each host at the same time. Other hosts take one.
+struct StartBounds {
+  std::map<HostName, size_t> by_host{};
+  size_t of(const HostName& host) const { return by_host.contains(host) ? by_host.at(host) : 1; }
+};
+
 struct PlanInput {
   const Manifest* manifest = nullptr;
   Version version;
@@ -263,6 +269,8 @@ struct PlanInput {
   bool is_known_good = false;  // new instances need only become ready
   ServiceState before{};
   Batching batching{};
+  // If set, more instances of an unchanged service start within these bounds, and not in batches.
+  std::optional<StartBounds> scale_out{};
 };
 
 // `upgrade.canary` first of all. Creates (all at once when nothing of the service runs, else batch

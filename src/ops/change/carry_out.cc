@@ -66,56 +66,102 @@ void startRemainingGuests(const std::set<ServiceName>& owners, CarriedOut& done)
           one.error = withGuestsDown(one.error, started.error());
 }
 
-// Gives one group its timeline and the transaction for its goal, and adds the result to `done`.
-// Returns whether the `later` groups may follow.
-bool changeGroup(Operation& caller, const Wanted& group, std::span<const Wanted> later,
-                 CarriedOut& done, std::set<ServiceName>& awaited_owners) {
+// What the groups of a command share.
+struct GroupLedger {
+  CarriedOut& done;
+  std::vector<std::optional<Result<DeployOutcomes>>> results;  // nullopt: not begun
+  std::set<ServiceName> awaited_owners{};
+  std::atomic<bool> is_taken = false;  // see TaskTurn
+};
+
+// Gives one group its timeline and the transaction for its goal, and enters the result.
+TaskEnd changeGroup(Operation& caller, const std::vector<Wanted>& groups, size_t index,
+                    GroupLedger& ledger) {
+  const Wanted& group = groups[index];
   const WantedService& first = group.services.front();
   Timeline timeline(caller.events, caller.runtime().wall());
   Operation operation = caller.with(timeline, first.release ? signedOffText(*first.release) : "");
-  Sent& sent = done.end.sent;
+  Sent& sent = ledger.done.end.sent;
   GroupRun run{operation, timeline, group,
                [&](const std::set<ServiceName>& services, Operation& observer) {
+                 const TaskTurn turn(caller.runtime(), ledger.is_taken);
                  sent.services.insert(services.begin(), services.end());
-                 storeForPipelines(operation, observer, group, done.end);
+                 storeForPipelines(operation, observer, group, ledger.done.end);
                }};
-  for (const Wanted& other : later)
+  for (const Wanted& other : std::span(groups).subspan(index + 1))
     for (const WantedService& one : other.services)
       if (one.goal == Goal::kRollOut) run.later.insert(one.service);
   const Result<Changed> changed = first.goal == Goal::kRollOut  ? pushThenLock(run)
                                   : first.goal == Goal::kRemove ? removeService(run)
                                                                 : recoverStaleLock(run);
-  awaited_owners.merge(run.awaited_owners);
+  caller.takeFindings(operation);
+
+  const TaskTurn turn(caller.runtime(), ledger.is_taken);
+  ledger.awaited_owners.merge(run.awaited_owners);
   for (const WantedService& one : run.wanted.services)
     if (sent.all_except && run.wanted.scope.contains(one.service) &&
         !sent.services.contains(one.service))
       sent.all_except->insert(one.service);
-  done.operation.emplace(operation.with(caller.events, operation.remark));
-  done.end.unsynced = changed ? std::optional(*changed) : std::nullopt;
-  done.needs_finish |= changed || (run.has_acted && changed.error().code != Code::kNoQuorum);
+  ledger.done.needs_finish |= changed || (run.has_acted && changed.error().code != Code::kNoQuorum);
   if (!changed) {
-    done.refusal = changed.error();
-    return false;
+    ledger.results[index] = fail(changed.error());
+    return {.has_failed = true};
   }
-  return !combineOutcomes(done.groups.emplace_back(std::move(run.outcomes))).error;
+  const bool has_failed = combineOutcomes(run.outcomes).error.has_value();
+  ledger.results[index] = std::move(run.outcomes);
+  return {has_failed, *changed};
+}
+
+// Of several errors, the command ends with one, and warns of the refusals among the others. Returns
+// the first group that has failed, or null.
+const Wanted* collectResults(const Operation& operation, const std::vector<Wanted>& groups,
+                             GroupLedger& ledger) {
+  CarriedOut& done = ledger.done;
+  const Wanted* failed = nullptr;
+  for (size_t i = 0; i < groups.size(); ++i) {
+    if (!ledger.results[i] || !*ledger.results[i]) continue;
+    const DeployOutcomes& outcomes = done.groups.emplace_back(std::move(**ledger.results[i]));
+    if (failed == nullptr && combineOutcomes(outcomes).error) failed = &groups[i];
+  }
+  for (size_t i = 0; i < groups.size(); ++i) {
+    if (!ledger.results[i] || *ledger.results[i]) continue;
+    const Error& refusal = ledger.results[i]->error();
+    if (failed == nullptr) {
+      done.refusal = refusal;
+      failed = &groups[i];
+    } else if (refusal.code != Code::kCancelled) {
+      operation.warnOnce(groups[i].services.front().service.str(), refusal.message);
+    }
+  }
+  return failed;
 }
 
 }  // namespace
 
-CarriedOut carryOut(Operation& operation, const std::vector<Wanted>& groups, const Sent& sent) {
+CarriedOut carryOut(Operation& operation, const std::vector<Wanted>& groups, TaskList list,
+                    const Sent& sent) {
   CarriedOut done{.needs_finish = groups.empty(), .operation = operation, .end = {.sent = sent}};
-  std::set<ServiceName> awaited_owners;
-  for (size_t i = 0; i < groups.size(); ++i) {
-    // The next group renders from the endpoints and routes of the one before.
-    if (i > 0)
-      done.end.so_far.add(syncAfterChange(*done.operation, *done.end.unsynced, sent.settings));
-    const std::span<const Wanted> later = std::span(groups).subspan(i + 1);
-    if (changeGroup(operation, groups[i], later, done, awaited_owners)) continue;
-    if (done.needs_finish) withholdOvertaken(*done.operation, groups[i], done.end.sent);
-    break;
+  if (groups.empty()) return done;
+  GroupLedger ledger{done, decltype(GroupLedger::results)(groups.size())};
+  list.settings = sent.settings;
+  Result<TasksDone> ran = runTasks(*done.operation, std::move(list), [&](size_t i, Operation& own) {
+    return changeGroup(own, groups, i, ledger);
+  });
+  if (!ran) {
+    done.refusal = ran.error();
+    return done;
   }
-  startRemainingGuests(awaited_owners, done);
+  done.end.so_far = std::move(ran->so_far);
+  done.end.unsynced = std::move(ran->unsynced);
+  if (const Wanted* failed = collectResults(operation, groups, ledger); failed && done.needs_finish)
+    withholdOvertaken(*done.operation, *failed, done.end.sent);
+  startRemainingGuests(ledger.awaited_owners, done);
   return done;
+}
+
+CarriedOut carryOut(Operation& operation, const Wanted& group) {
+  return carryOut(operation, {group}, {.tasks = {{.services = {group.services.front().service}}}},
+                  {group.settings});
 }
 
 }  // namespace cctl::ops

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <nlohmann/json.hpp>
 
+#include "model/config/unset_keys.h"
+#include "model/render/render.h"
 #include "model/render/variables.h"
 #include "ops/change/observe_placement.h"
 #include "ops/change/rotated_secrets.h"
@@ -10,6 +12,7 @@
 #include "ops/core/observe.h"
 #include "ops/core/render_context.h"
 #include "ops/engine/data_copy.h"
+#include "ops/engine/host_sizes.h"
 #include "ops/masters/inventory_commit.h"
 #include "ops/plan/desired_edits.h"
 #include "ops/plan/restore_plan.h"
@@ -217,6 +220,21 @@ Result<void> addHosts(Operation& operation, const WantedService& wanted, const D
   return {};
 }
 
+// Set if the placement only grows, and nothing asks for the new instances to come in batches.
+std::optional<StartBounds> findScaleOut(Operation& operation, const WantedService& wanted,
+                                        const NewPlacement& placement, const Intent& intent) {
+  const Manifest& manifest = wanted.manifest();
+  const Placement added = instancesNotIn(intent.reachable(), placement.before);
+  if (placement.before.empty() || added.size() < 2 || wanted.stateful || manifest.stateful ||
+      !movesBetween(placement.before, placement.after).empty() ||
+      setsKey(manifest, "upgrade.batch") || manifest.upgrade.canary ||
+      usesPeers(manifest, wanted.inventory->templates))
+    return std::nullopt;
+  std::map<HostName, size_t> starts;
+  for (const Placed& one : added) ++starts[one.host];
+  return findStartBounds(operation, starts, wanted.options.parallel);
+}
+
 // A move has no budgets: it is done or not.
 Limits limitsOf(const WantedService& wanted, const Desired& desired) {
   const auto budget =
@@ -265,6 +283,7 @@ Result<SeenPlacement> observeIntent(Operation& operation, const WantedService& w
   CCTL_CHECK(addMoves(operation, wanted, desired, movesBetween(placement.before, placement.after),
                       intent));
   CCTL_CHECK(addHosts(operation, wanted, desired, placement.before, intent));
+  intent.scale_out = findScaleOut(operation, wanted, placement, intent);
   CCTL_TRY(intent.settings, settingsMarkOf(operation, wanted, desired));
   CCTL_CHECK(addContext(operation, wanted, desired, intent));
   const std::vector<HostConnection*> targets = targetHosts(operation, intent);

@@ -61,6 +61,10 @@ ChangeEnd DeployOutcome::end() const {
                        : ChangeEnd{Ending::kPartial, fmt::format("{}", fmt::join(parts, "; "))};
 }
 
+std::optional<Error> worseOf(const std::optional<Error>& first, const std::optional<Error>& second) {
+  return severityOf(second) > severityOf(first) ? second : first;
+}
+
 DeployOutcome combineOutcomes(const DeployOutcomes& outcomes) {
   DeployOutcome all = outcomes.front();
   for (const DeployOutcome& one : std::span(outcomes).subspan(1)) {

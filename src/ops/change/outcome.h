@@ -42,6 +42,8 @@ using DeployOutcomes = std::vector<DeployOutcome>;  // of one group, in order
 // What is known before the plan runs.
 DeployOutcome plannedOutcome(const ServicePlan& plan, const SeenPlan& seen);
 
+// Pure. The error that decides how a command on several services ends; the first of equal ones.
+std::optional<Error> worseOf(const std::optional<Error>& first, const std::optional<Error>& second);
 // Pure. The result of a group. It counts as rolled back only if every service is.
 DeployOutcome combineOutcomes(const DeployOutcomes& outcomes);
 

@@ -4,6 +4,7 @@
 #include "ops/artifacts/lost_sign_off.h"
 #include "ops/change/carry_out.h"
 #include "ops/change/decide.h"
+#include "ops/change/decide_tasks.h"
 #include "ops/change/observe.h"
 #include "ops/commands/plan_snapshot.h"
 #include "ops/core/host_settings.h"
@@ -84,11 +85,12 @@ Sent sentWithoutWork(const Inventory& inventory, const ApplyRequest& request, Dr
 }
 
 void addApplied(DeployOutcomes group, ApplyOutcome& all) {
-  if (!all.error) all.error = combineOutcomes(group).error;
+  const std::optional<Error> error = combineOutcomes(group).error;
+  all.error = worseOf(all.error, error);
   for (DeployOutcome& one : group) {
     const ServicePlan& plan =
         *std::ranges::find(all.proposal.services, one.service, &ServicePlan::service);
-    all.any_applied |= !all.error && (plan.isGone() || plan.edited || plan.secrets_behind ||
+    all.any_applied |= !error && (plan.isGone() || plan.edited || plan.secrets_behind ||
                                       !plan.hooks.empty() || !one.plan.empty());
     appendTo(one.failures, one.laterFailures());
     all.services.push_back({plan.service, plan.version, plan.isGone(), std::move(one)});
@@ -100,6 +102,7 @@ Result<void> performApply(Operation& operation, const ApplyRequest& request, Dra
   const Timer timer(operation.runtime());
   if (request.service == ServiceName(kIngressService)) CCTL_CHECK(retryOrdersNow(operation));
   CarriedOut done = carryOut(operation, approvedGroups(draft.wanted, draft.proposal),
+                             {tasksOf(draft.proposal), request.parallel},
                              sentWithoutWork(operation.inventory(), request, draft));
   for (DeployOutcomes& group : done.groups) addApplied(std::move(group), outcome);
   if (done.refusal) outcome.error = done.refusal;

@@ -26,7 +26,7 @@ struct AppliedService {
 
 struct ApplyOutcome : ChangeOutcome {
   Proposal proposal;
-  std::vector<AppliedService> services;  // those that were begun; the last one may have failed
+  std::vector<AppliedService> services;  // those that were begun, in the order of the plan
   bool any_applied = false;              // a service was changed, and its change has ended
 };
 

@@ -177,13 +177,6 @@ Error unmark(Operation& operation, const HostName& host, const Error& why, Drain
                                       opened.error().message)};
 }
 
-// Whether the first move failed, or was interrupted, and was rolled back.
-bool movedNothing(const ServiceMoves& first) {
-  const std::optional<Error>& error =
-      first.outcome ? first.outcome->error : Error{Code::kRolledBack, ""};
-  return error && (error->code == Code::kRolledBack || error->code == Code::kCancelled);
-}
-
 }  // namespace
 
 Result<DrainOutcome> drain(Operation& operation, const DrainRequest& request) {
@@ -208,8 +201,7 @@ Result<DrainOutcome> drain(Operation& operation, const DrainRequest& request) {
           .and_then([&] { return noteMoves(operation, request, outcome); })
           .and_then([&] { return carryOutMoves(operation, settings, outcome); });
   if (!moved) return fail(unmark(operation, request.host, moved.error(), outcome));
-  bool was_in_vain =
-      outcome.error && !outcome.services.empty() && movedNothing(outcome.services.front());
+  bool was_in_vain = outcome.error && !outcome.services.empty() && !outcome.hasMovedAny();
   if (request.on_stuck == OnStuck::kStop && !outcome.error && !outcome.stuck.empty())
     if (const Result<void> stopped = stopStuck(operation, request, outcome); !stopped) {
       outcome.error = stopped.error();
@@ -228,7 +220,8 @@ Result<DrainOutcome> drain(Operation& operation, const DrainRequest& request) {
   CommandEnd end{outcome.propagation};
   if (!outcome.services.empty() || !outcome.stopped.empty()) end.unsynced.reset();
   const bool was_refused =
-      was_in_vain && !outcome.services.empty() && !outcome.services.front().outcome;
+      was_in_vain && !outcome.services.empty() &&
+      std::ranges::none_of(outcome.services, [](const auto& one) { return one.outcome.has_value(); });
   if (!request.dry_run && !was_refused) outcome.propagation = finish(operation, end);
   return outcome;
 }

@@ -10,6 +10,7 @@
 #include "ops/engine/deployed.h"
 #include "ops/engine/intents.h"
 #include "ops/engine/peers.h"
+#include "ops/engine/scheduler.h"
 
 namespace cctl::ops {
 namespace {
@@ -140,9 +141,16 @@ Result<void> keepFromUndrain(Operation& operation, const Placement& selected) {
   return {};
 }
 
+// For the history of the service whose failures begin at `first`.
+ChangeEnd endOfAction(const LifecycleOutcome& outcome, size_t first) {
+  return outcome.failures.size() > first
+             ? ChangeEnd{Ending::kFailed, outcome.failures.back().problem}
+             : ChangeEnd::of(outcome.error);
+}
+
 // Each service is ready, or down, before the next begins.
-Result<ChangeEnd> actInOrder(Operation& operation, const LifecycleRequest& request, Change& change,
-                             const Intents& intents, LifecycleOutcome& outcome) {
+Result<void> actInOrder(Operation& operation, const LifecycleRequest& request, Change& change,
+                        const Intents& intents, LifecycleOutcome& outcome) {
   const bool starts = request.action == Action::kStart;
   const bool is_operators_stop = request.action == Action::kStop && !request.until_undrain;
   for (const Intent& intent : intents) {
@@ -154,12 +162,52 @@ Result<ChangeEnd> actInOrder(Operation& operation, const LifecycleRequest& reque
     if (auto done = actOnService(operation, change, intent, request.renewal_action, outcome); !done)
       outcome.error = done.error();
     if (is_operators_stop && !outcome.error) pushStopToLinks(operation, intent.service());
-    change.finish(intent.service(),
-                  outcome.failures.size() > failures
-                      ? ChangeEnd{Ending::kFailed, outcome.failures.back().problem}
-                      : ChangeEnd::of(outcome.error));
+    change.finish(intent.service(), endOfAction(outcome, failures));
     if (outcome.error || (!outcome.failures.empty() && !starts)) break;
   }
+  return {};
+}
+
+Task taskOfRestart(const Intent& intent) {
+  const Placement instances = intent.reachable();
+  const auto batch =
+      static_cast<size_t>(intent.manifest().upgrade.batch.of(static_cast<int>(instances.size())));
+  Task task{.services = {intent.service()}};
+  for (const Placed& one : instances)
+    task.starts[one.host] = std::min(task.starts[one.host] + 1, batch);
+  return task;
+}
+
+Result<void> restartAll(Operation& operation, const LifecycleRequest& request, Change& change,
+                        const Intents& intents, LifecycleOutcome& outcome) {
+  TaskList list{.parallel = request.parallel, .shares_locks = true};
+  for (const Intent& intent : intents) list.tasks.push_back(taskOfRestart(intent));
+  if (list.workers() > 1) change.dropSnapshot();
+  std::vector<LifecycleOutcome> parts(intents.size());
+  std::atomic<bool> is_taken = false;
+  const auto restart = [&](size_t i, Operation& own) {
+    LifecycleOutcome& part = parts[i];
+    if (auto done = actOnService(own, change, intents[i], request.renewal_action, part); !done)
+      part.error = done.error();
+    const TaskTurn turn(own.runtime(), is_taken);
+    change.finish(intents[i].service(), endOfAction(part, 0));
+    return TaskEnd{.has_failed = part.error || !part.failures.empty()};
+  };
+  CCTL_CHECK(runTasks(operation, std::move(list), restart));
+  for (const LifecycleOutcome& part : parts) {
+    appendTo(outcome.done, part.done);
+    appendTo(outcome.failures, part.failures);
+    if (outcome.error && part.error && part.error->code != Code::kCancelled)
+      operation.warnOnce("", part.error->message);
+    if (!outcome.error) outcome.error = part.error;
+  }
+  return {};
+}
+
+Result<ChangeEnd> actOnServices(Operation& operation, const LifecycleRequest& request,
+                                Change& change, const Intents& intents, LifecycleOutcome& outcome) {
+  const auto act = request.action == Action::kRestart ? restartAll : actInOrder;
+  CCTL_CHECK(act(operation, request, change, intents, outcome));
   const bool nothing_done = outcome.done.empty() && outcome.failures.empty();
   if (outcome.error && outcome.error->code == Code::kCancelled)
     outcome.error->message =
@@ -204,7 +252,7 @@ Result<void> actOnAll(Operation& operation, const LifecycleRequest& request, Cha
         change.finish(service, {Ending::kDone, "nothing was left to do once it had the lock"});
     // A view that was fixed in the inventory must not hold this back.
     if (!only_signals) pushHostSettings(change.observer(), viewing);
-    return actInOrder(operation, request, change, intents, outcome);
+    return actOnServices(operation, request, change, intents, outcome);
   };
   CCTL_TRY(const Changed changed, runTransaction(operation, wanted, work));
   if (!only_signals || !changed.taken_over.empty())

@@ -4,6 +4,8 @@
 
 #include "base/digest.h"
 #include "model/place/relocation.h"
+#include "ops/change/carry_out.h"
+#include "ops/change/decide.h"
 #include "ops/core/findings.h"
 #include "ops/core/observe.h"
 #include "ops/engine/deployed.h"
@@ -82,7 +84,6 @@ Result<WantedService> resolveMoves(Operation& operation, const MoveSettings& set
                                    const ServiceMoves& moves) {
   CCTL_TRY(const RunSetting deployed, asDeployed(operation, moves));
   WantedService wanted = wantedFromInventory(operation, moves.service, settings.action, {settings});
-  wanted.options.is_step = true;
   wanted.inventory = {deployed.owner, deployed.inventory};
   wanted.version = moves.version;
   wanted.restore = settings.restore;
@@ -104,17 +105,102 @@ Wanted withMoves(WantedService service, const ServiceMoves& moves) {
   return wanted;
 }
 
-Result<DeployOutcome> moveOne(Operation& operation, const MoveSettings& settings,
-                              ServiceMoves& moves, const WantedService& wanted) {
+// Leaves the sync to the scheduler.
+Result<DeployOutcomes> rollOutMoves(Operation& operation, const Wanted& wanted, TaskEnd& end) {
+  if (wanted.services.front().options.dry_run) return rollOut(operation, wanted);
+  CCTL_CHECK(acceptProposal(operation, decide(wanted, Seen())));
+  CarriedOut done = carryOut(operation, wanted);
+  operation.takeFindings(*done.operation);
+  if (done.refusal) return fail(*done.refusal);
+  end.changed = done.end.unsynced;
+  return std::move(done.groups.front());
+}
+
+// An error means that nothing was changed. Otherwise `moves` has its outcome, or is empty.
+Result<void> moveOne(Operation& operation, const MoveSettings& settings, ServiceMoves& moves,
+                     const WantedService& wanted, TaskEnd& end) {
+  if (settings.only_from) {
+    CCTL_TRY(const Desired now, readDesired(operation.registers, moves.service));
+    std::erase_if(moves.moves,
+                  [&](const Move& move) { return !isPlacedOn(now, move.id.index, move.from); });
+    if (moves.moves.empty()) return {};
+  }
   for (;;) {
-    Result<DeployOutcome> moved = rollOut(operation, withMoves(wanted, moves)).map(combineOutcomes);
-    if (moved || moved.error().code != Code::kConflict || settings.only_there) return moved;
+    const Result<DeployOutcomes> moved = rollOutMoves(operation, withMoves(wanted, moves), end);
+    if (moved) {
+      moves.outcome = combineOutcomes(*moved);
+      return {};
+    }
+    if (moved.error().code != Code::kConflict || settings.only_there) return fail(moved.error());
     CCTL_TRY(const bool is_redirected, redirect(operation, moves));
-    if (!is_redirected) return moved;
+    if (!is_redirected) return fail(moved.error());
   }
 }
 
+std::optional<Error> errorOfMoves(const ServiceMoves& moves) {
+  if (!moves.outcome) return std::nullopt;
+  if (moves.outcome->error || moves.outcome->backups.empty()) return moves.outcome->error;
+  return Error{Code::kPartial,
+               moves.outcome->backups.front().text() + "; keep the copy that it has left behind"};
+}
+
+// A move of data has the hosts' disks and network to itself.
+Task taskOfMoves(const WantedService& wanted, const ServiceMoves& moves) {
+  Task task{.services = {moves.service}, .runs_alone = wanted.stateful};
+  for (const Move& move : moves.moves) {
+    ++task.starts[move.to];
+    task.claimFixedPorts(move.from, wanted.manifest());
+    task.claimFixedPorts(move.to, wanted.manifest());
+  }
+  return task;
+}
+
+// It has the code of the worst error, and the messages of all.
+std::optional<Error> joinErrors(const std::vector<std::optional<Error>>& errors) {
+  std::optional<Error> worst;
+  std::vector<std::string> messages;
+  for (const std::optional<Error>& error : errors) {
+    worst = worseOf(worst, error);
+    if (error && std::ranges::count(messages, error->message) == 0)
+      messages.push_back(error->message);
+  }
+  if (worst) worst->message = fmt::format("{}", fmt::join(messages, "\n"));
+  return worst;
+}
+
+Result<void> moveAll(Operation& caller, const MoveSettings& settings,
+                     const std::vector<WantedService>& wanted, MigrateOutcome& outcome) {
+  constexpr size_t kMovesAtOnce = 8;
+  TaskList list{.parallel = settings.dry_run ? 1 : settings.parallel, .by_default = kMovesAtOnce};
+  for (size_t i = 0; i < wanted.size(); ++i)
+    list.tasks.push_back(taskOfMoves(wanted[i], outcome.services[i]));
+  std::vector<std::optional<Error>> errors(wanted.size());
+  const auto move = [&](size_t i, Operation& own) {
+    TaskEnd end;
+    const Result<void> begun = moveOne(own, settings, outcome.services[i], wanted[i], end);
+    errors[i] = begun ? errorOfMoves(outcome.services[i]) : begun.error();
+    end.has_failed = errors[i].has_value();
+    return end;
+  };
+  Operation operation = caller;
+  CCTL_TRY(TasksDone done, runTasks(operation, std::move(list), move));
+  if (done.unsynced)
+    done.so_far.add(syncAfterChange(operation, *done.unsynced, CheckoutUse::kIfCurrent));
+  if (std::ranges::any_of(outcome.services, [](const auto& one) { return one.outcome.has_value(); }))
+    outcome.propagation.add(std::move(done.so_far));
+  outcome.error = joinErrors(errors);
+  return {};
+}
+
 }  // namespace
+
+bool MigrateOutcome::hasMovedAny() const {
+  return std::ranges::any_of(services, [](const ServiceMoves& one) {
+    if (!one.outcome) return false;
+    const std::optional<Error>& ended = one.outcome->error;
+    return !ended || (ended->code != Code::kRolledBack && ended->code != Code::kCancelled);
+  });
+}
 
 Result<Occupancy> occupancyForMoves(Operation& operation, const AllDesired& all,
                                     const Manifest* only) {
@@ -177,31 +263,14 @@ Result<void> carryOutMoves(Operation& operation, const MoveSettings& settings,
   for (const ServiceMoves& moves : outcome.services) {
     CCTL_TRY(wanted.emplace_back(), resolveMoves(operation, settings, moves));
   }
-  // The first rollout checks itself before it changes anything, so it only completes a refusal.
+  // A single rollout checks itself before it changes anything.
   Findings refusals;
-  const auto check = [&](size_t i) {
+  for (size_t i = 0; i < wanted.size() && wanted.size() > 1; ++i)
     refusals.add(checkRollout(operation, withMoves(wanted[i], outcome.services[i])));
-  };
-  for (size_t i = 1; i < wanted.size(); ++i) check(i);
-  if (!refusals.result()) check(0);
-  if (const Result<void> checked = refusals.result(); !checked) outcome.error = checked.error();
-  for (size_t i = 0; i < outcome.services.size() && !outcome.error; ++i) {
-    ServiceMoves& moves = outcome.services[i];
-    if (settings.only_from) {
-      CCTL_TRY(const Desired now, readDesired(operation.registers, moves.service));
-      std::erase_if(moves.moves,
-                    [&](const Move& move) { return !isPlacedOn(now, move.id.index, move.from); });
-      if (moves.moves.empty()) continue;
-    }
-    const Result<DeployOutcome> moved = moveOne(operation, settings, moves, wanted[i]);
-    outcome.error = moved ? moved->error : moved.error();
-    if (!moved) break;
-    if (!outcome.error && !moved->backups.empty())
-      outcome.error = {Code::kPartial,
-                       moved->backups.front().text() + "; keep the copy that it has left behind"};
-    outcome.propagation.add(moved->propagation);
-    moves.outcome = *moved;
-  }
+  if (const Result<void> checked = refusals.result(); !checked)
+    outcome.error = checked.error();
+  else
+    CCTL_CHECK(moveAll(operation, settings, wanted, outcome));
   std::erase_if(outcome.services, [](const ServiceMoves& one) { return one.moves.empty(); });
   outcome.took = timer.elapsed();
   return {};

@@ -20,6 +20,9 @@ struct ServiceMoves {
 
 struct MigrateOutcome : ChangeOutcome {
   std::vector<ServiceMoves> services;
+
+  // Whether an instance has moved, or may have: one whose move was not wholly undone.
+  bool hasMovedAny() const;
 };
 
 struct MoveSettings : ChangeOptions {
@@ -45,7 +48,7 @@ Result<Move> planMove(Operation& operation, Occupancy& occupancy, const Manifest
 Result<std::unique_ptr<Lease>> lockHost(Operation& operation, const HostName& host,
                                         const MoveSettings& settings);
 
-// Those of `outcome`, one service after the other, until one fails. A refusal of any comes before
+// Those of `outcome`, stateless ones side by side, until one fails. A refusal of any comes before
 // the first is begun. The caller runs `finish`.
 Result<void> carryOutMoves(Operation& operation, const MoveSettings& settings,
                            MigrateOutcome& outcome);

@@ -17,6 +17,7 @@ struct ChangeOptions {
   bool accept_links = false;  // that lead out of a data directory which is moved
   bool is_step = false;       // of a larger command, which runs `finish` itself
   bool only_if_lost = false;  // a restore leaves an instance alone that has its data
+  size_t parallel = 0;        // services at once; 0: the command's default
 
   size_t mayMiss() const { return skip_unreachable ? kAnyNumber : 0; }  // hosts
 };

@@ -96,7 +96,7 @@ Result<DeployOutcomes> rollOut(Operation& operation, const Wanted& wanted) {
     return withDuration(std::move(predicted), timer);
   }
 
-  CarriedOut done = carryOut(operation, {wanted}, {wanted.settings});
+  CarriedOut done = carryOut(operation, wanted);
   done.end.orders_certificates =
       !done.refusal && (options.orders_certificates || lacksCertificate(*done.operation, wanted));
   const Propagation propagation =

@@ -76,9 +76,10 @@ Result<Reconciled> reconcileAndWarn(Operation& operation, Lease& lease,
 Result<void> removeOrphans(Operation& operation, Change& change, const Intent& intent,
                            bool closes_rollout) {
   Lease& lease = change.lease(intent.service());
-  CCTL_TRY(const Desired desired, readDesired(change.observer().registers, intent.service()));
+  Operation& observer = change.observerFor(operation);
+  CCTL_TRY(const Desired desired, readDesired(observer.registers, intent.service()));
   RepairPolicy policy;
-  policy.observer = &change.observer();
+  policy.observer = &observer;
   if (closes_rollout && !lease.leftBehind()) policy.scope = {{Wrong::kInterrupted}, true};
   std::set<HostName> hosts;
   for (const auto& [id, host] : intent.reachable()) {
@@ -171,7 +172,7 @@ Result<void> actOnService(Operation& operation, Change& change, const Intent& in
   Lease& lease = change.lease(intent.service());
   if (intent.action != Action::kReload && intent.action != Action::kSignal)
     CCTL_CHECK(removeOrphans(operation, change, intent, false));
-  CCTL_TRY(Planned planned, planAction(operation, change.observer(), intent, Patience::kWaits));
+  CCTL_TRY(Planned planned, planAction(operation, change.observerFor(operation), intent, Patience::kWaits));
   change.dropSnapshot();
   if (intent.action != Action::kRestart && !lease.held()) return fail(lease.lost());
   const Placement renewals = takeRenewals(planned);

@@ -111,6 +111,13 @@ struct Operation {
     if (on_step) on_step(step);
   }
   protocol::InstanceRef ref(const InstanceId& id) const { return {id.service.str(), id.index}; }
+  // After work that was done with a copy.
+  void takeFindings(const Operation& copy) {
+    deaf = copy.deaf;
+    remark = copy.remark;
+    deployed = copy.deployed;
+    failed_dependents = copy.failed_dependents;
+  }
   // The same, told to others and with a remark.
   Operation with(EventSink& listener, std::string text) const {
     return with(listener, std::move(text), registers);

@@ -9,6 +9,7 @@
 // whose lock was lost meanwhile.
 #pragma once
 
+#include <atomic>
 #include <map>
 #include <memory>
 #include <set>
@@ -47,7 +48,8 @@ struct ChangeRequest {
 [[nodiscard]] Result<void> checkUnlocked(Operation& operation,
                                          const std::set<ServiceName>& services, Millis lock_wait);
 
-// Under way: the locks of its services. Not thread-safe.
+// Under way: the locks of its services. Several threads may use their own leases, once the
+// snapshot is dropped; nothing else is thread-safe.
 class Change {
  public:
   // Blocks as Lease::acquire does. kLocked: nothing is locked and nothing was changed.
@@ -68,7 +70,10 @@ class Change {
 
   // For decisions: the operation of the snapshot that was taken under the locks, or once that is
   // dropped, the live one. Drop it before the first change.
-  Operation& observer() const { return is_snapshot_current_ ? snapshot_->operation() : operation_; }
+  Operation& observer() const { return observerFor(operation_); }
+  Operation& observerFor(Operation& live) const {
+    return is_snapshot_current_ ? snapshot_->operation() : live;
+  }
   void keepSnapshot(std::unique_ptr<CommandSnapshot> snapshot);
   void dropSnapshot() { is_snapshot_current_ = false; }
   // Writes the history of one service now, with an end of its own; the others go on.
@@ -89,7 +94,7 @@ class Change {
   std::set<ServiceName> open_;  // not in the history yet
   std::unique_ptr<Ticker> verdicts_;
   std::unique_ptr<CommandSnapshot> snapshot_;
-  bool is_snapshot_current_ = false;
+  std::atomic<bool> is_snapshot_current_ = false;
 };
 
 // Of what begins now, under an id that is shared by all that belongs to it.

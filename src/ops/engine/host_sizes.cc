@@ -4,6 +4,7 @@
 #include <mutex>
 
 #include "model/config/master_service.h"
+#include "model/core/start_bound.h"
 #include "ops/core/contacts.h"
 #include "ops/core/probe.h"
 #include "ops/fleet/fleet.h"
@@ -109,6 +110,19 @@ void chooseBySize(Operation& operation, const Inventory& inventory, const Manife
   // The leader may reach a host that this command cannot.
   for (bool is_outdated = true; is_outdated;)
     is_outdated = enterSizes(probeSizes(operation, choose()), occupancy);
+}
+
+StartBounds findStartBounds(Operation& operation, const std::map<HostName, size_t>& starts,
+                            size_t parallel) {
+  std::vector<HostName> hosts;
+  for (const auto& [host, count] : starts)
+    if (count > 1) hosts.push_back(host);
+  StartBounds bounds;
+  for (const HostName& host : hosts) bounds.by_host[host] = parallel;
+  if (parallel > 0) return bounds;
+  for (const auto& [host, size] : probeSizes(operation, hosts))
+    bounds.by_host[host] = startsAtOnce(size.value_or(HostSize()).cpus);
+  return bounds;
 }
 
 }  // namespace cctl::ops

@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "model/place/occupancy.h"
+#include "model/plan/plan.h"
 #include "ops/core/operation.h"
 
 namespace cctl::ops {
@@ -19,5 +20,10 @@ void measureHosts(Operation& operation, const std::vector<HostName>& hosts, Occu
 // matter, so the other hosts are measured only if a chosen one is short of space.
 void chooseBySize(Operation& operation, const Inventory& inventory, const Manifest& manifest,
                   Occupancy& occupancy, const std::function<std::vector<HostName>()>& choose);
+
+// The bounds of the hosts that have more than one of `starts`. `parallel` is the operator's bound,
+// or 0 for one that follows from each host's CPUs.
+StartBounds findStartBounds(Operation& operation, const std::map<HostName, size_t>& starts,
+                            size_t parallel);
 
 }  // namespace cctl::ops

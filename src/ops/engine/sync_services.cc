@@ -134,7 +134,7 @@ Result<void> reconcileServices(Operation& operation, ObservedCluster& cluster, E
     if (operation.inventory().findService(service) == nullptr) order.push_back(service);
   for (const ServiceName& service : order) {
     const auto snapshot = snapshots.find(service);
-    if (snapshot == snapshots.end()) continue;
+    if (snapshot == snapshots.end() || changed.busy.contains(service)) continue;
     const RepairPolicy policy = policyFor(snapshot->second, extent, changed);
     Result<Reconciled> reconciled = reconcile(operation, snapshot->second, policy);
     if (!reconciled || reconciled->has_acted) cluster.whole.reset();
@@ -186,7 +186,7 @@ void reconcileDetails(Operation& operation, const std::vector<HostConnection*>& 
       dependents.insert(service);
   if (snapshot != nullptr) snapshot->askGenerations(dependents);
   for (const ServiceName& service : startOrder(services)) {
-    if (only_affected && !affected.contains(service)) continue;
+    if ((only_affected && !affected.contains(service)) || changed.busy.contains(service)) continue;
     for (RepairPolicy& policy : detailPolicies(services.at(service), candidates, *ingress)) {
       policy.dry_run = extent == Extent::kDrySync;
       policy.observer = observer;

@@ -18,6 +18,7 @@ using Work = std::function<Result<ChangeEnd>(Change&)>;
 struct Changed {
   std::set<ServiceName> services{};
   std::set<ServiceName> taken_over{};  // from an interrupted operation
+  std::set<ServiceName> busy{};        // the command is still changing them, so a sync skips them
 };
 
 // So that the work does not undo what an operator did without a quorum. The work itself decides

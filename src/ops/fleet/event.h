@@ -29,6 +29,14 @@ struct OpEvent {
   std::string subject;  // host or instance; may be empty
   std::string text;
   std::vector<std::string> details;  // e.g. the last output lines
+  std::string service{};             // set while several services change side by side
+};
+
+// How far a command on several services has come.
+struct ServiceProgress {
+  std::vector<std::string> running{};  // as in OpEvent::service
+  size_t done = 0;
+  size_t total = 0;
 };
 
 // Called from several threads, one call at a time is not promised: implementations lock.
@@ -38,6 +46,12 @@ class EventSink {
   virtual void onEvent(const OpEvent& event) = 0;
   // A push has sent `sent` of `total` bytes to a host.
   virtual void onTransfer(const std::string& /*host*/, uint64_t /*sent*/, uint64_t /*total*/) {}
+  // The same for one of several services that change side by side.
+  virtual void onTransferOf(const std::string& /*service*/, const std::string& host, uint64_t sent,
+                            uint64_t total) {
+    onTransfer(host, sent, total);
+  }
+  virtual void onProgress(const ServiceProgress& /*progress*/) {}
 
   void phase(std::string text) { onEvent({OpEventKind::kPhase, "", std::move(text), {}}); }
   void step(std::string subject, std::string text) {

@@ -191,6 +191,7 @@ PlanInput planInputOf(const Snapshot& snapshot, const Intent& intent) {
       });
   input.is_known_good = intent.is_rollback;
   input.before = stateBefore(snapshot, intent);
+  input.scale_out = intent.scale_out;
   input.canary_only = intent.canary_only;
   if (input.canary_only && !intent.force && !snapshot.desired.rolling_to.empty())
     for (const ObservedInstance& one : snapshot.compared)

@@ -45,6 +45,7 @@ struct Intent {
   Placement awaiting_restore{};  // are placed, but not started, or in a replica set not published
   // If set, it ends once so many instances have the new spec, and leaves the rollout open.
   std::optional<size_t> canary_only{};
+  std::optional<StartBounds> scale_out{};  // see PlanInput
   ChangeMark change{};      // known under the lock; without its digests
   bool is_undoable = true;  // it changes something that a rollback does not keep
   SettingsMark settings{};  // for the commit of a deploy

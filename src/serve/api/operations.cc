@@ -70,16 +70,19 @@ ops::OpEvent eventOfProgress(const Json& entry) {
   return {
       kind == kEventKindNames.end() ? ops::OpEventKind::kStep
                                     : static_cast<ops::OpEventKind>(kind - kEventKindNames.begin()),
-      entry.at("subject"), entry.at("text"), entry.at("details").get<std::vector<std::string>>()};
+      entry.at("subject"), entry.at("text"), entry.at("details").get<std::vector<std::string>>(),
+      entry.value("service", "")};
 }
 
 Json progressJson(const ops::OpEvent& event, uint64_t number) {
-  return {{"number", number},
-          {"at", formatTime(SystemClock().wall())},
-          {"kind", kEventKindNames.at(static_cast<size_t>(event.kind))},
-          {"subject", event.subject},
-          {"text", event.text},
-          {"details", event.details}};
+  Json entry = {{"number", number},
+                {"at", formatTime(SystemClock().wall())},
+                {"kind", kEventKindNames.at(static_cast<size_t>(event.kind))},
+                {"subject", event.subject},
+                {"text", event.text},
+                {"details", event.details}};
+  if (!event.service.empty()) entry["service"] = event.service;
+  return entry;
 }
 
 ApiOperation::ApiOperation(std::string id, std::string owner, ActionRequest request,

@@ -8,6 +8,7 @@
 #include "shim/decide/job_plan.h"
 #include "shim/decide/redaction.h"
 #include "shim/decide/reports.h"
+#include "shim/decide/start_turns.h"
 #include "shim/decide/status.h"
 
 namespace cctl::shim {
@@ -26,6 +27,7 @@ constexpr Millis kDumpPoll{1'000};
 constexpr Millis kLeastWaitAfterAdoption{1'000};
 constexpr Millis kWallClockPoll{20'000};  // deadlines use the steady clock, and schedules do not
 constexpr Millis kStandbyPoll{1'000};
+constexpr Millis kTurnPoll{250};
 constexpr Millis kDataPoll{2'000};
 constexpr Millis kLeastSlowRetry{5'000};
 constexpr size_t kLongestStatusText = 500;
@@ -89,8 +91,7 @@ class LifecycleStep {
     if (is(Phase::kStopping)) return onGraceOver();
     if (is(Phase::kDumping)) return onDumpOver();
     if (is(Phase::kClearing)) return attempt_.main_ended ? emit(act::Abandon{}) : killAll();
-    if (is(Phase::kBackoff))
-      return prepare(state_.awaits_data ? StartCause::kRequestOrBoot : StartCause::kCrash);
+    if (is(Phase::kBackoff)) return retry();
     if (is(Phase::kScheduled)) followSchedule();
   }
 
@@ -99,7 +100,19 @@ class LifecycleStep {
   void startAfresh() {
     forgetBackoff();
     record_.restarts = record_.crashes = 0;
+    state_.turn = {};
     prepare(StartCause::kRequestOrBoot);
+  }
+
+  void retry() {
+    StartTurn& turn = state_.turn;
+    if (turn.isDue() && !in_.has_free_turn) {
+      if (std::exchange(turn.stage, StartTurn::Stage::kAwaited) == StartTurn::Stage::kNeeded)
+        journal(EventKind::kBackoff, kAwaitsStartTurn);
+      return enter(Phase::kBackoff, kTurnPoll);
+    }
+    turn.stage = turn.isDue() ? StartTurn::Stage::kHeld : StartTurn::Stage::kNone;
+    prepare(state_.awaits_data ? StartCause::kRequestOrBoot : StartCause::kCrash);
   }
 
   void prepare(StartCause cause) {
@@ -188,7 +201,11 @@ class LifecycleStep {
                     seen.answer.empty() ? "" : "; its probe last saw: ", seen.answer);
     // A replica set has the key for its new members, which copy the data.
     const bool may_recover = isUnset(spec_, kStartTimeoutKey) || !spec_.primary_probe.empty();
-    if (!record_.was_ready || !may_recover || !seen.taken_ports.empty()) return timeOut(problem);
+    if (!record_.was_ready || !seen.taken_ports.empty()) return timeOut(problem);
+    if (!may_recover) {
+      if (!state_.start_request) state_.turn = {StartTurn::Stage::kNeeded, in_.now};
+      return timeOut(problem);
+    }
     // A recovery that is killed starts over, and would never finish.
     attempt_.problem = problem + "; it may be recovering its data, so it keeps running";
     if (!std::exchange(attempt_.is_late, true)) journal(EventKind::kUnhealthy, attempt_.problem);
@@ -454,7 +471,7 @@ class LifecycleStep {
               fmt::format("{}restart in {}", ending.journaled ? "" : attempt_.problem + "; ",
                           humanDuration(*delay)));
     backOff(*delay);
-    if (*delay == Millis(0)) prepare(StartCause::kCrash);  // in this turn of the loop
+    if (*delay == Millis(0)) retry();  // in this turn of the loop
   }
 
   // A start that is refused with a journal entry, as for an altered release, needs an operator.

@@ -52,6 +52,14 @@ struct StartAttempt {
   bool exited = false;       // Lifecycle::last_exit belongs to this attempt
 };
 
+// An instance that has missed its start timeout retries in a turn; see start_turns.h.
+struct StartTurn {
+  enum class Stage { kNone, kNeeded, kAwaited, kHeld };
+  Stage stage = Stage::kNone;
+  SteadyTime since{};  // the timeout
+  bool isDue() const { return stage == Stage::kNeeded || stage == Stage::kAwaited; }
+};
+
 struct Lifecycle {
   // Continues from what an earlier supervisor recorded. `seed` is for the backoff's jitter.
   Lifecycle(const protocol::RestartPolicy& policy, const GenerationRecord& record, WallTime now,
@@ -68,6 +76,7 @@ struct Lifecycle {
   StopReason stop_reason = StopReason::kNone;
   Backoff backoff;
   StartAttempt attempt;
+  StartTurn turn;
   std::optional<protocol::ExitReport> last_exit;
   std::vector<std::string> not_limited;
 
@@ -94,6 +103,7 @@ struct Situation {
   bool on_standby =
       false;  // a job's runs belong to another generation, or may belong to another host
   SignalState signals{};  // needed only for the events of mayEndProcess()
+  bool has_free_turn = true;  // needed only while its turn is due
 };
 
 // Whether the shim may stop or kill a process on its own account after this event.

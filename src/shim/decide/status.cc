@@ -2,6 +2,7 @@
 
 #include "shim/decide/job_plan.h"
 #include "shim/decide/redaction.h"
+#include "shim/decide/start_turns.h"
 
 namespace cctl::shim {
 namespace {
@@ -83,6 +84,7 @@ protocol::InstanceStatus statusOf(const Lifecycle& state, const Situation& situa
   status.has_old_defaults = !spec.unset;
   if (state.phase == Phase::kBackoff || status.is_late)
     status.note = redact(state.attempt.problem, situation.secrets);
+  if (awaitsStartTurn(state)) status.note = fmt::format("{}; {}", kAwaitsStartTurn, status.note);
   if (state.phase == Phase::kFailed) status.note = record.failure;
   if (!record.process || state.atRest()) return status;
   status.pid = record.process->pid;

@@ -2,6 +2,7 @@
 
 #include <random>
 
+#include "model/core/start_bound.h"
 #include "shim/backup/host_tools.h"
 #include "shim/os/proc.h"
 #include "shim/platform/bound_addresses.h"
@@ -48,7 +49,8 @@ HostPlatform::HostPlatform(Host& host)
       .add_address = BoundAddresses(),
       .layer_databases = [&host](const auto& spec) { return host.layer_databases(spec); },
       .root = host.root,
-      .turn_situation = std::bind_front(turnSituationOn, std::cref(host))});
+      .turn_situation = std::bind_front(turnSituationOn, std::cref(host)),
+      .starts_at_once = startsAtOnce(hostFigures(host.root).cpus)});
   for (const InstanceRecord& instance : host.state.data().instances)
     host.storage.follow(instance.ref);
 }

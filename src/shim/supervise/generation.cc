@@ -154,6 +154,7 @@ void Generation::handle(LifecycleEvent event) {
   const Phase before = state_.phase;
   Situation now = situation();
   if (mayEndProcess(event) && hasProcess()) now.signals = tree_->signalState();
+  if (state_.turn.isDue()) now.has_free_turn = owner_.has_free_turn(*this);
   Transition next = step(std::move(state_), event, now);
   state_ = std::move(next.state);
   if (!state_.start_request) pause_ = Pause::kNone;

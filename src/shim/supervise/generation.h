@@ -26,6 +26,7 @@ class Generation {
     std::function<bool(const GenerationId&, const protocol::GenerationSpec& spec)> is_in_the_way;
     std::function<void(const Generation&)> on_change;
     std::function<DataAccess(const protocol::GenerationSpec&)> access;
+    std::function<bool(const Generation&)> has_free_turn;
   };
 
   // The references and the generation's record must outlive it.

@@ -5,6 +5,7 @@
 #include "model/core/names.h"
 #include "shim/decide/defaults.h"
 #include "shim/decide/reports.h"
+#include "shim/decide/start_turns.h"
 
 namespace cctl::shim {
 namespace {
@@ -25,7 +26,16 @@ Generations::Generations(const Platform& platform, std::function<void(Generation
              .on_rest = [this](const GenerationId& id) { onRest(id.ref); },
              .is_in_the_way = std::bind_front(&Generations::isInTheWay, this),
              .on_change = std::move(on_change),
-             .access = std::move(access)} {}
+             .access = std::move(access),
+             .has_free_turn = std::bind_front(&Generations::isTurnOf, this)} {}
+
+// A parked guest waits for its owner, which may need the turn.
+bool Generations::isTurnOf(const Generation& generation) const {
+  std::vector<const Lifecycle*> others;
+  for (const auto& [id, other] : loaded_)
+    if (other.get() != &generation && !other->isParked()) others.push_back(&other->state());
+  return hasFreeTurn(generation.state().turn, others, platform_.starts_at_once);
+}
 
 Result<InstanceRecord*> Generations::instance(const InstanceRef& ref) const {
   CCTL_CHECK(parseInstanceId(instanceName(ref)));

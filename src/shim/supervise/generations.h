@@ -48,6 +48,7 @@ class Generations {
 
  private:
   bool isInTheWay(const GenerationId& id, const protocol::GenerationSpec& spec) const;
+  bool isTurnOf(const Generation& generation) const;
   void promote(const GenerationId& id);
   void makeCurrent(const GenerationId& id);
   void onRest(const protocol::InstanceRef& ref);

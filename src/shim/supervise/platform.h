@@ -135,6 +135,7 @@ struct Platform {
   std::string root{};
   // The endpoints and the host's memory, for a restart that is due. Unset: it waits for no turn.
   std::function<TurnSituation(const std::string& service)> turn_situation{};
+  size_t starts_at_once = 1;  // see decide/start_turns.h
 };
 
 }  // namespace cctl::shim
