@@ -85,7 +85,8 @@ function HostRow({ host }: { host: Host }) {
       </td>
       <td class="optional">{meter(host.memory_used, host.memory_total)}</td>
       <td class="optional">
-        {host.memory_total > 0 && <Meter share={host.memory_reserved / host.memory_total} title={reservedMemory(host)} />}
+        {host.memory_total > 0 &&
+          <Meter share={host.memory_reserved / host.memory_total} title={reservedMemory(host)} />}
       </td>
       <td class="optional">{meter(host.disk_used, host.disk_total)}</td>
       <td class="optional fill"><Tags of={[...roles(host), ...labels(host)]} /></td>
