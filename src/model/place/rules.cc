@@ -8,10 +8,11 @@
 #include "model/core/node_set.h"
 
 namespace cctl {
-namespace {
+
+// HostChooser::Table has members of these types, so they need linkage.
 
 // A host of the place.
-struct Candidate {
+struct PlaceCandidate {
   HostName name;
   const OccupiedHost* host = nullptr;
   const int* own = nullptr;       // the instances of the service on it
@@ -21,45 +22,64 @@ struct Candidate {
 };
 
 // What the rules know of the instance that needs a host.
-struct Applicant {
+struct PlaceApplicant {
   ServiceName service;
   Footprint footprint{};
   int per_host = 1;
-  const Candidate* approved = nullptr;
+  const PlaceCandidate* approved = nullptr;
   // Of memory if the footprint has that, and otherwise of CPUs.
   uint64_t median_limit = 0;
   uint64_t median_size = 0;
 };
 
+enum class PlaceRuleEffect {
+  kExcludes,
+  kExcludesUnlessDeploy,  // a deploy ranks the host last
+  kLastResort,            // ranks; a host that scores has no room
+  kRanks,
+};
+enum class PlaceRuleScope { kAll, kWithCount, kWithoutCount, kWithPort, kWithMemory, kWithLimit };
+
+struct PlaceRuleRow {
+  PlaceRule rule;
+  PlaceRuleEffect effect;
+  PlaceRuleScope scope;
+  // Less is better. An exclusion applies unless it is 0.
+  double (*score)(const PlaceApplicant&, const PlaceCandidate&);
+  std::string_view merit{};  // of a host that wins by this rule
+};
+
+namespace {
+
 // A fixed port of the applicant that another service has on the host. Null if there is none.
-const std::pair<const FixedPort, InstanceId>* findTakenPort(const Applicant& a,
-                                                            const Candidate& c) {
+const std::pair<const FixedPort, InstanceId>* findTakenPort(const PlaceApplicant& a,
+                                                            const PlaceCandidate& c) {
   for (const FixedPort& port : a.footprint.ports)
     for (auto [one, end] = c.host->ports.equal_range(port); one != end; ++one)
       if (one->second.service != a.service) return &*one;
   return nullptr;
 }
 
-uint64_t memoryWithApplicant(const Applicant& a, const Candidate& c) {
+uint64_t memoryWithApplicant(const PlaceApplicant& a, const PlaceCandidate& c) {
   return c.host->reserved.memory - c.recorded.memory +
          a.footprint.memory * static_cast<uint64_t>(*c.own + 1);
 }
 
-bool lacksMemory(const Candidate& c, uint64_t needed) {
+bool lacksMemory(const PlaceCandidate& c, uint64_t needed) {
   const uint64_t memory = c.host->condition.size.memory;
   return memory > 0 && needed > memory;
 }
 
-uint64_t sharedLimit(const Applicant& a, const Footprint& footprint) {
+uint64_t sharedLimit(const PlaceApplicant& a, const Footprint& footprint) {
   return a.footprint.memory > 0 ? footprint.memory : footprint.cpu;
 }
 
-uint64_t sharedSize(const Applicant& a, const Candidate& c) {
+uint64_t sharedSize(const PlaceApplicant& a, const PlaceCandidate& c) {
   const HostSize& size = c.host->condition.size;
   return a.footprint.memory > 0 ? size.memory : static_cast<uint64_t>(size.cpus) * 1000;
 }
 
-double reservedShare(const Applicant& a, const Candidate& c) {
+double reservedShare(const PlaceApplicant& a, const PlaceCandidate& c) {
   const Reserved& all = c.host->reserved;
   const bool of_memory = a.footprint.memory > 0;
   const uint64_t limits =
@@ -72,82 +92,65 @@ double reservedShare(const Applicant& a, const Candidate& c) {
          static_cast<double>(size > 0 ? size : a.median_size);
 }
 
-enum class RuleEffect {
-  kExcludes,
-  kExcludesUnlessDeploy,  // a deploy ranks the host last
-  kLastResort,            // ranks; a host that scores has no room
-  kRanks,
-};
-enum class RuleScope { kAll, kWithCount, kWithoutCount, kWithPort, kWithMemory, kWithLimit };
-
-struct RuleRow {
-  PlaceRule rule;
-  RuleEffect effect;
-  RuleScope scope;
-  // Less is better. An exclusion applies unless it is 0.
-  double (*score)(const Applicant&, const Candidate&);
-  std::string_view merit{};  // of a host that wins by this rule
-};
-
-using A = const Applicant&;
-using C = const Candidate&;
+using A = const PlaceApplicant&;
+using C = const PlaceCandidate&;
 
 // kPlace makes the candidates, and kOrder is their order, so neither has a row.
-constexpr std::array<RuleRow, 16> kRuleRows{{
-    {PlaceRule::kDrained, RuleEffect::kExcludes, RuleScope::kAll,
+constexpr std::array<PlaceRuleRow, 16> kRuleRows{{
+    {PlaceRule::kDrained, PlaceRuleEffect::kExcludes, PlaceRuleScope::kAll,
      [](A, C c) -> double { return c.host->condition.is_drained; }},
-    {PlaceRule::kAvoided, RuleEffect::kExcludes, RuleScope::kAll,
+    {PlaceRule::kAvoided, PlaceRuleEffect::kExcludes, PlaceRuleScope::kAll,
      [](A, C c) -> double { return c.is_avoided; }},
-    {PlaceRule::kPerHost, RuleEffect::kExcludes, RuleScope::kWithoutCount,
+    {PlaceRule::kPerHost, PlaceRuleEffect::kExcludes, PlaceRuleScope::kWithoutCount,
      [](A a, C c) -> double { return *c.own >= a.per_host; }},
-    {PlaceRule::kOwnPort, RuleEffect::kExcludes, RuleScope::kWithPort,
+    {PlaceRule::kOwnPort, PlaceRuleEffect::kExcludes, PlaceRuleScope::kWithPort,
      [](A, C c) -> double { return *c.own > 0; }},
-    {PlaceRule::kOtherPort, RuleEffect::kExcludesUnlessDeploy, RuleScope::kWithPort,
+    {PlaceRule::kOtherPort, PlaceRuleEffect::kExcludesUnlessDeploy, PlaceRuleScope::kWithPort,
      [](A a, C c) -> double { return findTakenPort(a, c) != nullptr; },
      "its fixed ports are free there"},
-    {PlaceRule::kDown, RuleEffect::kExcludesUnlessDeploy, RuleScope::kAll,
+    {PlaceRule::kDown, PlaceRuleEffect::kExcludesUnlessDeploy, PlaceRuleScope::kAll,
      [](A, C c) -> double { return c.host->condition.is_down; }, "that host is not down"},
-    {PlaceRule::kApproved, RuleEffect::kRanks, RuleScope::kAll,
+    {PlaceRule::kApproved, PlaceRuleEffect::kRanks, PlaceRuleScope::kAll,
      [](A a, C c) -> double { return &c != a.approved; }, "the plan names that host"},
-    {PlaceRule::kAnswers, RuleEffect::kLastResort, RuleScope::kWithCount,
+    {PlaceRule::kAnswers, PlaceRuleEffect::kLastResort, PlaceRuleScope::kWithCount,
      [](A, C c) -> double { return c.host->condition.is_silent; }, "that host answers"},
-    {PlaceRule::kDiskNotFull, RuleEffect::kLastResort, RuleScope::kWithCount,
+    {PlaceRule::kDiskNotFull, PlaceRuleEffect::kLastResort, PlaceRuleScope::kWithCount,
      [](A, C c) -> double { return c.host->condition.size.disk == DiskSpace::kFull; },
      "that host's disk is not full"},
-    {PlaceRule::kLargeEnough, RuleEffect::kLastResort, RuleScope::kWithMemory,
+    {PlaceRule::kLargeEnough, PlaceRuleEffect::kLastResort, PlaceRuleScope::kWithMemory,
      [](A a, C c) -> double { return lacksMemory(c, a.footprint.memory); },
      "that host's memory covers its limit"},
-    {PlaceRule::kMemoryFits, RuleEffect::kLastResort, RuleScope::kWithMemory,
+    {PlaceRule::kMemoryFits, PlaceRuleEffect::kLastResort, PlaceRuleScope::kWithMemory,
      [](A a, C c) -> double { return lacksMemory(c, memoryWithApplicant(a, c)); },
      "that host's memory covers the limits of all its instances"},
-    {PlaceRule::kSpreadOverLabel, RuleEffect::kRanks, RuleScope::kAll,
+    {PlaceRule::kSpreadOverLabel, PlaceRuleEffect::kRanks, PlaceRuleScope::kAll,
      [](A, C c) -> double { return *c.on_label; },
      "that host's `spread` label has the fewest instances of the service"},
-    {PlaceRule::kSpreadOverHosts, RuleEffect::kRanks, RuleScope::kAll,
+    {PlaceRule::kSpreadOverHosts, PlaceRuleEffect::kRanks, PlaceRuleScope::kAll,
      [](A, C c) -> double { return *c.own; }, "that host has the fewest instances of the service"},
-    {PlaceRule::kDiskHasRoom, RuleEffect::kRanks, RuleScope::kWithCount,
+    {PlaceRule::kDiskHasRoom, PlaceRuleEffect::kRanks, PlaceRuleScope::kWithCount,
      [](A, C c) -> double { return c.host->condition.size.disk != DiskSpace::kRoom; },
      "that host's disk is not nearly full"},
-    {PlaceRule::kLowestShare, RuleEffect::kRanks, RuleScope::kWithLimit, reservedShare,
+    {PlaceRule::kLowestShare, PlaceRuleEffect::kRanks, PlaceRuleScope::kWithLimit, reservedShare,
      "that host has the lowest reserved share"},
-    {PlaceRule::kFewestInstances, RuleEffect::kRanks, RuleScope::kWithCount,
+    {PlaceRule::kFewestInstances, PlaceRuleEffect::kRanks, PlaceRuleScope::kWithCount,
      [](A, C c) -> double { return c.host->reserved.instances - c.recorded.instances; },
      "that host has the fewest instances"},
 }};
 
-bool isInScope(RuleScope scope, const Place& place, const Footprint& footprint) {
+bool isInScope(PlaceRuleScope scope, const Place& place, const Footprint& footprint) {
   switch (scope) {
-    case RuleScope::kAll:
+    case PlaceRuleScope::kAll:
       return true;
-    case RuleScope::kWithCount:
+    case PlaceRuleScope::kWithCount:
       return place.count.has_value();
-    case RuleScope::kWithoutCount:
+    case PlaceRuleScope::kWithoutCount:
       return !place.count;
-    case RuleScope::kWithPort:
+    case PlaceRuleScope::kWithPort:
       return !footprint.ports.empty();
-    case RuleScope::kWithMemory:
+    case PlaceRuleScope::kWithMemory:
       return place.count && footprint.memory > 0;
-    case RuleScope::kWithLimit:
+    case PlaceRuleScope::kWithLimit:
       return place.count && footprint.hasLimit();
   }
   return false;
@@ -166,20 +169,20 @@ uint64_t medianOfKnown(std::vector<uint64_t> values) {
 
 // The rows that apply to one service, and the hosts that they judge.
 struct HostChooser::Table {
-  Applicant applicant;
-  std::vector<const RuleRow*> exclusions{};
-  std::vector<const RuleRow*> rankings{};
-  std::vector<Candidate> candidates{};
+  PlaceApplicant applicant;
+  std::vector<const PlaceRuleRow*> exclusions{};
+  std::vector<const PlaceRuleRow*> rankings{};
+  std::vector<PlaceCandidate> candidates{};
   std::map<HostName, size_t> positions{};
   std::map<HostName, int> by_host{};  // the instances of the service
   std::map<std::string, int> by_label{};
 
   void addRows(const PlaceInput& input) {
     const Place& place = input.manifest.place;
-    for (const RuleRow& row : kRuleRows) {
+    for (const PlaceRuleRow& row : kRuleRows) {
       if (!isInScope(row.scope, place, applicant.footprint)) continue;
-      const bool spares_deploy = row.effect == RuleEffect::kExcludesUnlessDeploy;
-      if (row.effect == RuleEffect::kExcludes || (spares_deploy && !input.is_deploy))
+      const bool spares_deploy = row.effect == PlaceRuleEffect::kExcludesUnlessDeploy;
+      if (row.effect == PlaceRuleEffect::kExcludes || (spares_deploy && !input.is_deploy))
         exclusions.push_back(&row);
       else if (!spares_deploy || place.count)
         rankings.push_back(&row);
@@ -209,30 +212,30 @@ struct HostChooser::Table {
     applicant.median_limit = medianOfKnown(std::move(limits));
     std::vector<uint64_t> sizes;
     sizes.reserve(candidates.size());
-    for (const Candidate& one : candidates) sizes.push_back(sharedSize(applicant, one));
+    for (const PlaceCandidate& one : candidates) sizes.push_back(sharedSize(applicant, one));
     applicant.median_size = medianOfKnown(std::move(sizes));
   }
 
   // Null if the host is not in the place.
-  const Candidate* find(const HostName& host) const {
+  const PlaceCandidate* find(const HostName& host) const {
     const auto position = positions.find(host);
     return position == positions.end() ? nullptr : &candidates[position->second];
   }
 
   // Null if none applies.
-  const RuleRow* findExclusion(const Candidate& one) const {
-    for (const RuleRow* row : exclusions)
+  const PlaceRuleRow* findExclusion(const PlaceCandidate& one) const {
+    for (const PlaceRuleRow* row : exclusions)
       if (row->score(applicant, one) > 0) return row;
     return nullptr;
   }
 
-  bool hasRoom(const Candidate& one) const {
-    return std::ranges::none_of(rankings, [&](const RuleRow* row) {
-      return row->effect == RuleEffect::kLastResort && row->score(applicant, one) > 0;
+  bool hasRoom(const PlaceCandidate& one) const {
+    return std::ranges::none_of(rankings, [&](const PlaceRuleRow* row) {
+      return row->effect == PlaceRuleEffect::kLastResort && row->score(applicant, one) > 0;
     });
   }
 
-  std::string describe(PlaceRule rule, const Candidate& one) const {
+  std::string describe(PlaceRule rule, const PlaceCandidate& one) const {
     switch (rule) {
       case PlaceRule::kDrained:
         return "drained";
@@ -254,7 +257,7 @@ struct HostChooser::Table {
 };
 
 std::string HostChoice::explain() const {
-  const auto* const row = std::ranges::find(kRuleRows, rule, &RuleRow::rule);
+  const auto* const row = std::ranges::find(kRuleRows, rule, &PlaceRuleRow::rule);
   return fmt::format("goes to {}: {}", placed.host,
                      row != kRuleRows.end() ? row->merit
                      : rule                 ? "that host is the first of equals in the inventory"
@@ -280,15 +283,15 @@ void HostChooser::count(const HostName& host, int change) {
 }
 
 std::optional<HostChoice> HostChooser::chooseHost(const InstanceId& id) const {
-  Applicant applicant = table_->applicant;
+  PlaceApplicant applicant = table_->applicant;
   if (const auto approved = std::ranges::find(input_.approved, id, &Placed::instance);
       approved != input_.approved.end())
     applicant.approved = table_->find(approved->host);
-  const std::vector<const RuleRow*>& rows = table_->rankings;
-  const Candidate* best = nullptr;
+  const std::vector<const PlaceRuleRow*>& rows = table_->rankings;
+  const PlaceCandidate* best = nullptr;
   std::vector<double> scores(rows.size());  // of the best
   std::optional<size_t> deciding;           // the row at which the next best falls behind
-  for (const Candidate& one : table_->candidates) {
+  for (const PlaceCandidate& one : table_->candidates) {
     if (table_->findExclusion(one) != nullptr) continue;
     size_t row = 0;
     if (best != nullptr) {
@@ -308,35 +311,35 @@ std::optional<HostChoice> HostChooser::chooseHost(const InstanceId& id) const {
 }
 
 std::optional<PlaceRule> HostChooser::checkHost(const HostName& host) const {
-  const Candidate* one = table_->find(host);
+  const PlaceCandidate* one = table_->find(host);
   if (one == nullptr) return PlaceRule::kPlace;
-  const RuleRow* row = table_->findExclusion(*one);
+  const PlaceRuleRow* row = table_->findExclusion(*one);
   return row != nullptr ? std::optional(row->rule) : std::nullopt;
 }
 
 bool HostChooser::mayStay(const HostName& host) const {
-  const Candidate* one = table_->find(host);
-  return one != nullptr && std::ranges::none_of(table_->exclusions, [&](const RuleRow* row) {
+  const PlaceCandidate* one = table_->find(host);
+  return one != nullptr && std::ranges::none_of(table_->exclusions, [&](const PlaceRuleRow* row) {
            return (row->rule == PlaceRule::kPerHost || row->rule == PlaceRule::kOwnPort) &&
                   row->score(table_->applicant, *one) > 0;
          });
 }
 
 bool HostChooser::hasRoom(const HostName& host) const {
-  const Candidate* one = table_->find(host);
+  const PlaceCandidate* one = table_->find(host);
   return one != nullptr && table_->hasRoom(*one);
 }
 
 bool HostChooser::hasMemory(const HostName& host) const {
-  const Candidate* one = table_->find(host);
-  const Applicant& applicant = table_->applicant;
+  const PlaceCandidate* one = table_->find(host);
+  const PlaceApplicant& applicant = table_->applicant;
   return one != nullptr && (applicant.footprint.memory == 0 ||
                             !lacksMemory(*one, memoryWithApplicant(applicant, *one)));
 }
 
 int HostChooser::countRoomyHosts(int enough) const {
   int found = 0;
-  for (const Candidate& one : table_->candidates)
+  for (const PlaceCandidate& one : table_->candidates)
     if (table_->findExclusion(one) == nullptr && table_->hasRoom(one) && ++found >= enough) break;
   return found;
 }
@@ -359,8 +362,8 @@ std::string HostChooser::explainExclusion(const HostName& host) const {
 
 std::string HostChooser::explainExclusions() const {
   std::map<std::pair<PlaceRule, std::string>, std::vector<HostName>> by_reason;
-  for (const Candidate& one : table_->candidates)
-    if (const RuleRow* row = table_->findExclusion(one))
+  for (const PlaceCandidate& one : table_->candidates)
+    if (const PlaceRuleRow* row = table_->findExclusion(one))
       by_reason[{row->rule, table_->describe(row->rule, one)}].push_back(one.name);
   std::vector<std::string> parts;
   for (const auto& [reason, hosts] : by_reason) {
