@@ -194,10 +194,27 @@ class DebuggerTest(CrashCase):
         self.assertIn("SIGSEGV", fetched.read_text())
 
 
+class ListingTest(CrashCase):
+    def test_a_listing_deletes_no_crash_report(self):
+        self.service("reports", {"bin/run": SLEEPS}, limit=0)
+        for pid in range(4_200_001, 4_200_009):
+            self.path("reports", f"data/hs_err_pid{pid}.log").write_text("fatal")
+        self.c.run("cores", "--dry-run")
+        self.assertEqual(len(self.c.json("cores", "reports")["crash_reports"]), 8)
+
+
 class LogFilesTest(CrashCase):
     def logs_of(self, name):
         self.service(name, {"bin/run": SLEEPS}, limit=0)
         return self.path(name, "log")
+
+    def test_a_program_that_logs_elsewhere_is_not_said_to_be_silent(self):
+        logs = self.logs_of("relative").with_name("data") / "logs"
+        logs.mkdir()
+        (logs / "app.log").write_text("started\n")
+        said = self.c.run("logs", "relative", "--file", "*.log", check=None).stderr
+        self.assertIn("looks only in /opt/clusterctl/services/relative/instances/0/log on host1", said)
+        self.assertIn("give the program {{log_dir}}", said)
 
     def test_files_are_read_searched_and_named(self):
         logs = self.logs_of("reads")
