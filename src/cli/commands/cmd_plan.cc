@@ -408,7 +408,7 @@ int reportNothing(Context& context, const ops::Propagation& propagation, ops::Pr
     return exit_code;
   }
   std::string text = clusterText(context, plan);
-  context.print(text + (other.keeps_revoked_key ? "apply: the masters still accept a removed key\n"
+  context.print(text + (other.keeps_revoked_key ? "apply: the masters keep their old signers\n"
                         : other.still_differs   ? "apply: no instance was changed\n"
                                                 : "apply: nothing to do\n"));
   return exit_code;

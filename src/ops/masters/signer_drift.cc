@@ -5,8 +5,10 @@
 
 #include "base/file.h"
 #include "ops/core/checkout.h"
+#include "ops/core/digest_keys.h"
 #include "ops/masters/bundle_push.h"
 #include "ops/state/master_record.h"
+#include "ops/state/superseded.h"
 #include "release/allowed_signers.h"
 
 namespace cctl::ops {
@@ -34,6 +36,30 @@ std::string describeDrift(const SignOffRule& masters, const SignOffRule& checkou
   return text;
 }
 
+// Whether the registry records that the masters were last sent another `allowed_signers`.
+Result<bool> wereOtherSignersSent(Operation& operation, const std::string& signers) {
+  CCTL_TRY(const ContentMemory memory, readContentMemory(operation.registers, {}));
+  const auto sent = memory.entries.find(kBundledSigners);
+  if (sent == memory.entries.end()) return false;
+  CCTL_TRY(const DigestKey key, findDigestKey(operation, memory.key_id));
+  return key.id == memory.key_id &&
+         sent->second.digest != keyedDigest(key.secret, kBundledSigners, signers);
+}
+
+// The registry has only a digest of the masters' file, so any edit may be a removal.
+Result<SignerDrift> driftOfUnreachableMasters(Operation& operation, const SignOffRule& checkout) {
+  CCTL_TRY(const bool differs, wereOtherSignersSent(operation, checkout.signers));
+  if (!differs || !checkout.settings.required)
+    return fail(Code::kUnreachable, "none of their hosts is reachable");
+  const bool is_outdated = isLocalFileOutdated(operation, kBundledSigners, checkout.signers);
+  return SignerDrift{
+      .text =
+          "the masters have another allowed_signers than this checkout, and none of their hosts "
+          "is reachable: they still accept any key that you have removed",
+      .is_outdated = is_outdated,
+      .keeps_revoked_key = !is_outdated};
+}
+
 }  // namespace
 
 std::set<std::string> revokedSigners(const SignOffRule& masters, const SignOffRule& checkout,
@@ -56,6 +82,8 @@ Result<SignerDrift> findSignerDrift(Operation& operation) {
   if (record.keys.empty()) return SignerDrift();
   SignOffRule checkout{inventory.sign_off, ""};
   CCTL_TRY(checkout.signers, readFile(file));
+  if (HostErrors unreachable; connectedMasters(operation.fleet, record.keys, unreachable).empty())
+    return driftOfUnreachableMasters(operation, checkout);
   CCTL_TRY(const Bundle bundle, fetchBundle(operation.fleet, record));
   CCTL_TRY(const SignOffRule masters, signOffOfMasters(inventory, bundle));
   const auto revoked = revokedSigners(masters, checkout, operation.runtime().wall());

@@ -17,7 +17,7 @@ std::set<std::string> revokedSigners(const SignOffRule& masters, const SignOffRu
 struct SignerDrift {
   std::string text{};              // what differs; empty if nothing does
   bool is_outdated = false;        // the checkout has an earlier version of `allowed_signers`
-  bool keeps_revoked_key = false;  // never set for an outdated checkout
+  bool keeps_revoked_key = false;  // or they may; never set for an outdated checkout
 };
 
 // Finds nothing in a master, without masters, or if the checkout names no `allowed_signers`.

@@ -10,9 +10,10 @@ from harness import Cluster, namespaces_permitted
 
 @unittest.skipUnless(namespaces_permitted(), "test hosts need root and namespaces")
 class RevokedSignerTest(unittest.TestCase):
-    def setUp(self):
-        self.c = self.enterContext(Cluster(1, user="plain"))
+    def cluster(self, hosts):
+        self.c = self.enterContext(Cluster(hosts, user="plain"))
         self.top = Path(self.c.directory)
+        return self.c
 
     def output(self, *words, check=0):
         done = self.c.run(*words, check=check)
@@ -25,7 +26,8 @@ class RevokedSignerTest(unittest.TestCase):
         self.c.write("signers", "".join(f"{name} {(self.top / f'{name}.pub').read_text()}" for name in names))
 
     def test_a_removal_takes_effect_or_fails_the_command(self):
-        c, key, cert = self.c, self.top / "tls.key", self.top / "tls.pem"
+        c = self.cluster(1)
+        key, cert = self.top / "tls.key", self.top / "tls.pem"
         subprocess.run(["openssl", "req", "-x509", "-newkey", "ed25519", "-nodes", "-subj", "/CN=test",
                         "-out", cert, "-keyout", key], check=True, capture_output=True)
         self.trust("alice", "bob")
@@ -54,6 +56,16 @@ class RevokedSignerTest(unittest.TestCase):
         self.trust("bob")
         for _ in range(2):
             self.assertIn("update your checkout, or run", c.run("apply").stderr)
+
+    def test_a_removal_fails_the_command_while_the_only_master_is_down(self):
+        c = self.cluster(3)
+        self.trust("alice", "bob")
+        c.append("cluster.yaml", "sign_off: {required: true, allowed_signers: signers}\nserve: {hosts: [host3]}\n")
+        c.run("serve", "--install")
+        c.bed.kill(3)
+        self.assertIn("signers the masters trust: none of their hosts is reachable", c.run("apply").stderr)
+        self.trust("bob")
+        self.assertIn("still accept any key that you have removed", c.run("apply", check=2).stderr)
 
 
 if __name__ == "__main__":
