@@ -18,7 +18,9 @@ endif()
 if(CLUSTERCTL_SANITIZE STREQUAL "thread")
   add_test(NAME master_races COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/e2e/masters/master_races.py
            $<TARGET_FILE:clusterctl>)
-  set_tests_properties(master_races PROPERTIES LABELS unit TIMEOUT 900
+  add_test(NAME parallel_races COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/e2e/deploys/parallel_races.py
+           $<TARGET_FILE:clusterctl>)
+  set_tests_properties(master_races parallel_races PROPERTIES LABELS unit TIMEOUT 900
                        ENVIRONMENT PYTHONPATH=${CMAKE_CURRENT_SOURCE_DIR}/e2e/support)
 endif()
 

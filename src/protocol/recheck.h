@@ -1,5 +1,5 @@
 // Repeats the readiness check of a ready instance once, as a command does after a reload
-// (PROTOCOL.md, "recheck"). It changes nothing, whatever the result.
+// (PROTOCOL.md, "recheck"). A pass ends a lapse; a failure changes nothing.
 #pragma once
 
 #include <string>

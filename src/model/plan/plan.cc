@@ -554,8 +554,7 @@ std::vector<HostName> hostsOf(const Placement& placement) {
 Plan planRestart(const RestartInput& input) { return planInBatches(input, restartWave); }
 
 Plan planReload(RestartInput input) {
-  const bool has_peers = !input.manifest->isJob() &&
-                         std::ranges::count(input.instances, true, &ObservedInstance::running) > 1;
+  const bool has_peers = !input.manifest->isJob() && input.total > 1;
   SignalStep rest;
   std::erase_if(input.instances, [&](const ObservedInstance& one) {
     if (has_peers && one.running) return false;

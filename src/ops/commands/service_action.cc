@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "model/core/node_set.h"
 #include "ops/core/probe.h"
 #include "ops/core/render_context.h"
 #include "ops/engine/data_presence.h"
@@ -12,16 +13,29 @@
 #include "ops/engine/reconcile.h"
 #include "ops/engine/renewals.h"
 #include "ops/engine/view_checks.h"
+#include "ops/plan/availability.h"
 #include "ops/plan/ownership.h"
 #include "ops/plan/targets.h"
 
 namespace cctl::ops {
 namespace {
 
+// The dry run and the result list the instances by index.
+void reportOrder(const Operation& operation, const Planned& restart) {
+  if (restart.plan.waves.size() < 2) return;
+  const std::set<InstanceId>& serving = restart.plan.before->serving;
+  const std::vector<InstanceId> first = takenDownBy(restart.plan.waves.front());
+  if (!serving.empty() && !first.empty() &&
+      std::ranges::none_of(first, [&](const InstanceId& id) { return serving.contains(id); }))
+    operation.events.step(foldNames(first),
+                          "does not serve, and restarts first; if that fails, the command ends");
+}
+
 Result<Planned> planAction(Operation& operation, Operation& observer, const Intent& intent,
                            Patience patience) {
   CCTL_TRY(Planned planned, planIntent(observer, intent));
   if (intent.action != Action::kRestart) return planned;
+  reportOrder(operation, planned);
   CCTL_CHECK(checkViewsFor(operation, planned));
   CCTL_CHECK(requireMinServing(operation, planned, patience));
   return planned;
@@ -172,7 +186,8 @@ Result<void> actOnService(Operation& operation, Change& change, const Intent& in
   Lease& lease = change.lease(intent.service());
   if (intent.action != Action::kReload && intent.action != Action::kSignal)
     CCTL_CHECK(removeOrphans(operation, change, intent, false));
-  CCTL_TRY(Planned planned, planAction(operation, change.observerFor(operation), intent, Patience::kWaits));
+  CCTL_TRY(Planned planned,
+           planAction(operation, change.observerFor(operation), intent, Patience::kWaits));
   change.dropSnapshot();
   if (intent.action != Action::kRestart && !lease.held()) return fail(lease.lost());
   const Placement renewals = takeRenewals(planned);

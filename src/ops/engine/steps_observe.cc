@@ -72,9 +72,10 @@ std::optional<InstanceFailure> verifyRunning(const Manifest& manifest, const Ins
                          found->note, found->last_exit};
 }
 
-// Skips an instance that was not ready before its reload.
+// Skips an instance that was not ready before its reload. One that `is_reloading` may fail its
+// readiness check for a while.
 std::vector<InstanceFailure> verifyAll(const Execution& run, std::vector<InstanceId> ids,
-                                       const Progress& progress) {
+                                       const Progress& progress, bool is_reloading = false) {
   const std::map<InstanceId, Running>& started = progress.results.started;
   std::set<HostName> hosts;
   std::erase_if(ids, [&](const InstanceId& id) { return !started.contains(id); });
@@ -83,10 +84,13 @@ std::vector<InstanceFailure> verifyAll(const Execution& run, std::vector<Instanc
       probeHosts(run.operation.fleet, {hosts.begin(), hosts.end()}, run.service().str(),
                  progress.results.is_marked ? nullptr : run.operation.cancel);
   std::vector<InstanceFailure> failures;
-  for (const InstanceId& id : ids)
-    if (auto failure = verifyRunning(run.manifest(), id, started.at(id),
-                                     reports.at(started.at(id).host), progress.before))
+  for (const InstanceId& id : ids) {
+    Running running = started.at(id);
+    running.was_impaired |= is_reloading;
+    if (auto failure =
+            verifyRunning(run.manifest(), id, running, reports.at(running.host), progress.before))
       failures.push_back(std::move(*failure));
+  }
   return failures;
 }
 
@@ -154,7 +158,7 @@ StepResult awaitRechecks(const Execution& run, std::vector<InstanceId> ids,
         unready.push_back(
             {id, started.at(id).host, "fails its readiness check after its reload", *answer});
     ids = instancesOf(unready);
-    failures = end.passed() ? unready : verifyAll(run, ids, progress);
+    failures = end.passed() ? unready : verifyAll(run, ids, progress, true);
     if (ids.empty() || !failures.empty()) return result;
     result.error = errorOf(run.operation.runtime().sleep(kObserveEvery, run.operation.cancel));
     if (result.error) return result;
@@ -224,7 +228,7 @@ StepResult perform(const Execution& run, const ObserveStep& step, const Progress
   StepResult result;
   Millis checked{0};
   while (!result.error) {
-    result.results.failures = verifyAll(run, step.items, progress);
+    result.results.failures = verifyAll(run, step.items, progress, step.rechecks);
     if (end.passed()) break;
     if (!result.results.failures.empty()) {
       result.rest = ObserveStep{step.items, end.left(), step.rechecks};

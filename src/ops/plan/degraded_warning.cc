@@ -34,13 +34,15 @@ std::string degradedWarning(const Planned& planned) {
       (intent.action == Action::kStop && intent.instances.size() == members.size());
   const std::optional<Dip> dip = findDeepestDip(plan, servingBefore(planned));
   if (!dip || ends_service) return {};
+  // An operator who has stopped a replica knows that, but may not expect an outage.
+  const bool stops_all_others = dip->left.empty() && intent.action != Action::kStop;
   size_t left = 0;
   bool is_degraded = false;
   for (const auto& [id, host] : members)
     if (dip->left.contains(id))
       ++left;
     else if (std::ranges::count(dip->stopped, id) == 0)
-      is_degraded |= !snapshot.desired.held.contains(id.index);
+      is_degraded |= !snapshot.desired.held.contains(id.index) || stops_all_others;
   const int least = intent.manifest().upgrade.min_serving;
   const bool is_below_minimum = std::cmp_less(dip->left.size(), least);
   const bool loses_majority = (intent.stateful || intent.manifest().stateful) &&

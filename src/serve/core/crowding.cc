@@ -62,6 +62,13 @@ std::optional<HostName> findRoom(const ClusterSummary& summary, const Manifest& 
 
 }  // namespace
 
+bool hasOtherHost(const ClusterSummary& summary, const Placed& placed) {
+  const Inventory& inventory = *summary.snapshot->inventory;
+  const Manifest* manifest = inventory.findService(placed.instance.service);
+  return manifest != nullptr &&
+         findNewHost({inventory, *manifest, occupancyForAdvice(summary)}, placed).has_value();
+}
+
 ClusterProblems crowdingOf(const ClusterSummary& summary, const ServiceName& name) {
   const ClusterSnapshot& cluster = *summary.snapshot;
   const ServiceSummary& service = summary.services.at(name);

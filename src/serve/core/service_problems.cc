@@ -178,12 +178,13 @@ class ServiceProblems {
       return one.serves && one.host != row.host && one.status->version == row.status->version;
     };
     const Manifest* manifest = facts().manifest;
+    const Placed placed{{name_, row.index}, HostName(std::string(row.host))};
     const bool suspects_host = manifest != nullptr && manifest->place.count &&
                                !manifest->stateful && !manifest->isGuest() &&
-                               std::ranges::any_of(service_.instances, serves_elsewhere);
-    return suspects_host
-               ? ops::forFailureOnHost(facts(), row.index, HostName(std::string(row.host)))
-               : ops::forFailure(facts(), row.index);
+                               std::ranges::any_of(service_.instances, serves_elsewhere) &&
+                               hasOtherHost(summary_, placed);
+    return suspects_host ? ops::forFailureOnHost(facts(), row.index, placed.host)
+                         : ops::forFailure(facts(), row.index);
   }
 
   // While another instance serves, a short lapse is routine, as when a cache is reloaded.

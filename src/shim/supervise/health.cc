@@ -117,6 +117,8 @@ void Health::recheck(RecheckDone done) {
   recheck_target_ = std::move(*target);
   recheck_ = ProbeAttempt::begin(platform_.loop, recheck_target_,
                                  [this](Verdict verdict, std::string answer) {
+                                   if (repeated_ && verdict == Verdict::kGood)
+                                     repeated_->record(verdict, answer);
                                    answerRechecks({verdict != Verdict::kBad, std::move(answer)});
                                  });
 }

@@ -23,6 +23,10 @@ void ReadinessWatch::attempt() {
 void ReadinessWatch::onAnswer(Verdict verdict, std::string answer) {
   const auto took = std::chrono::duration_cast<Millis>(loop_.now() - begun_);
   timer_ = loop_.after(std::max(Millis(0), interval_ - took), [this] { attempt(); });
+  record(verdict, std::move(answer));
+}
+
+void ReadinessWatch::record(Verdict verdict, std::string answer) {
   if (verdict == Verdict::kUnheard) return;
   const std::optional<protocol::FailingCheck> before = std::exchange(failing_, std::nullopt);
   if (verdict == Verdict::kBad)

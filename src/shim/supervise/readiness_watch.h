@@ -16,6 +16,8 @@ class ReadinessWatch {
   ReadinessWatch(EventLoop& loop, ProbeTarget target, Millis interval, OnChange on_change);
 
   const std::optional<protocol::FailingCheck>& failing() const { return failing_; }
+  // Also for an attempt that somebody else has made.
+  void record(Verdict verdict, std::string answer);
 
  private:
   void attempt();

@@ -61,6 +61,20 @@ class Serving(SharedCluster):
                          [("reloaded/0", "fails its readiness check after its reload")])
         self.assertFalse(os.path.exists(self.c.live_path(2, "services/reloaded/instances/1/data/sick")))
 
+    def test_a_reload_may_be_unready_for_a_while(self):
+        self.c.manifest("pausing", """
+            place: {hosts: [host1, host2]}
+            run: [bin/run]
+            health: {ready: {exec: [/usr/bin/test, "!", -e, sick], interval: 1s}, start_timeout: 60s}
+            """)
+        self.c.release("pausing", "1", {"bin/run": PATIENT.replace("touch sick", "touch sick; sleep 5; rm sick")})
+        self.c.run("deploy", "pausing", "1")
+        self.c.run("reload", "pausing")
+
+    def test_the_reload_of_one_replica_is_checked_too(self):
+        self.patient("chosen")
+        self.c.run("reload", "chosen/1", check=2)
+
     def test_status_the_api_and_the_metrics_count_the_instances_that_serve(self):
         self.patient("lapsing", ", interval: 1s")
         self.c.run("signal", "HUP", "lapsing/1")

@@ -9,13 +9,14 @@ clusterctl_unity(ops_world)
 
 # The sweep is too slow under the sanitizers. There, the unit tests of ops run the same code.
 if(NOT CLUSTERCTL_UNIT_ONLY)
-  add_executable(ops_sim main.cc)
+  add_executable(ops_sim main.cc parallel_sweep.cc ../cluster/fibers.cc)
   target_link_libraries(ops_sim PRIVATE ops_world)
   clusterctl_tune(ops_sim 1 UPPER)
   add_test(NAME ops_sweep COMMAND ops_sim sweep --sample)
   add_test(NAME ops_serving COMMAND ops_sim serving --sample)
+  add_test(NAME ops_parallel COMMAND ops_sim parallel --sample)
   add_test(NAME ops_mutants COMMAND ops_sim mutants)
-  set_tests_properties(ops_mutants ops_serving PROPERTIES LABELS unit TIMEOUT 900)
+  set_tests_properties(ops_mutants ops_serving ops_parallel PROPERTIES LABELS unit TIMEOUT 900)
   # The limit is for --full, which runs the whole sweep beside other tests.
   set_tests_properties(ops_sweep PROPERTIES LABELS unit TIMEOUT 3600)
 endif()

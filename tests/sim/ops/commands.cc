@@ -133,6 +133,11 @@ Command lifecycle(ops::Action action, const std::string& target,
           [=](ops::Operation& operation) { return reportOf(ops::lifecycle(operation, request)); }};
 }
 
+Command lifecycle(const ops::LifecycleRequest& request) {
+  return {std::string(ops::actionName(request.action)),
+          [=](ops::Operation& operation) { return reportOf(ops::lifecycle(operation, request)); }};
+}
+
 Command start(const std::string& target) { return lifecycle(ops::Action::kStart, target, false); }
 Command stop(const std::string& target) { return lifecycle(ops::Action::kStop, target, false); }
 Command restart(const std::string& target) {
@@ -192,9 +197,12 @@ Command restoreWithVersion(const std::string& instance) {
 }
 
 Command drain(const std::string& host, ops::OnStuck on_stuck, bool skip_unreachable) {
-  return {"drain " + host, [=](ops::Operation& operation) {
-            const auto outcome =
-                ops::drain(operation, {{Millis(0), skip_unreachable}, HostName(host), on_stuck});
+  return drain({{Millis(0), skip_unreachable}, HostName(host), on_stuck});
+}
+
+Command drain(const ops::DrainRequest& request) {
+  return {"drain " + request.host.str(), [=](ops::Operation& operation) {
+            const auto outcome = ops::drain(operation, request);
             if (!outcome) return refused(outcome.error());
             return ended(outcome->propagation, outcome->error,
                          outcome->failures.empty() &&

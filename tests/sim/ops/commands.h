@@ -51,6 +51,7 @@ Command stop(const std::string& target);
 Command lifecycle(ops::Action action, const std::string& target, bool skip_unreachable);
 Command lifecycle(ops::Action action, const std::string& target,
                   const Adjust<ops::ChangeOptions>& adjust);
+Command lifecycle(const ops::LifecycleRequest& request);
 Command restart(const std::string& target);
 Command reload(const std::string& target);
 Command withoutQuorum(ops::Action action, const std::string& target);
@@ -63,6 +64,7 @@ Command restoreData(const std::string& instance, const std::string& to,
 Command restoreWithVersion(const std::string& instance);
 Command drain(const std::string& host, ops::OnStuck on_stuck = ops::OnStuck::kRefuse,
               bool skip_unreachable = false);
+Command drain(const ops::DrainRequest& request);
 Command undrain(const std::string& host, bool back = false);
 // Withdraws the host's endpoints and calls `clear`, which stands for the remote uninstall.
 Command unbootstrap(const std::string& host, const std::function<bool()>& clear);

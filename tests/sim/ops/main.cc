@@ -2,6 +2,7 @@
 //
 //   ops_sim sweep [OPTION...]   every scenario, with every fault at every effect
 //   ops_sim serving [OPTION...] the same for the loss of a replica; see serving_sweep.h
+//   ops_sim parallel [--sample] services side by side; see parallel_sweep.h
 //   ops_sim mutants             checks that the sweep catches each deliberately wrong rule
 //   ops_sim shim                a fake shim: one JSON request a line in, its answer as a line out
 //
@@ -13,6 +14,7 @@
 #include <iostream>
 #include <nlohmann/json.hpp>
 
+#include "sim/ops/parallel_sweep.h"
 #include "sim/ops/round.h"
 #include "sim/ops/serving_sweep.h"
 
@@ -221,6 +223,7 @@ int simulate(const std::vector<std::string>& words) {
   const std::string mode = words.empty() ? "" : words.front();
   const std::optional<SweepOptions> options = parseOptions(words);
   if (options && (mode == "sweep" || mode == "serving")) return sweep(*options);
+  if (options && mode == "parallel") return sweepParallel(options->sample ? 11 : 1);
   if (options && mode == "mutants") return catchMutants();
   if (options && mode == "shim") return serveShim();
   std::cerr << "usage: see the top of tests/sim/ops/main.cc\n";

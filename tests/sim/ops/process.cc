@@ -56,6 +56,7 @@ class SimProcess final : public OpenProcess, public ops::EventSink {
         identity_(std::move(setup.identity)),
         outer_cancel_(setup.cancel) {
     runtime_.wait_until = std::move(setup.wait_until);
+    runtime_.interleave = options_.interleave;
   }
 
   const Outcome& outcome() const override { return outcome_; }
@@ -299,7 +300,8 @@ class SimProcess final : public OpenProcess, public ops::EventSink {
     if (options_.before_effect && !runtime_.dead && !runtime_.in_background)
       options_.before_effect(*this, effect);
     if (runtime_.dead) return fail(Code::kCancelled, "killed");
-    runtime_.pass(kEffectTime);
+    // A mutex may be held across an access to the registers, which would block all fibers.
+    if (!runtime_.interleave || !effect.host.empty()) runtime_.pass(kEffectTime);
     return {};
   }
 

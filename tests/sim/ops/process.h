@@ -17,6 +17,10 @@ struct Effect {
   bool changes = false;
 };
 
+// Runs the items of Runtime::forEach in turns, or returns false to have them run inline.
+using Interleave =
+    std::function<bool(size_t count, size_t at_once, const std::function<void(size_t)>& work)>;
+
 struct RunOptions {
   uint64_t seed = 0;  // decides the order of parallel work; 0 keeps the written order
   // Called before each effect. Lease renewals are not effects.
@@ -36,6 +40,7 @@ struct RunOptions {
   std::map<std::string, size_t> least_working = {};
   bool by_colleague = false;  // all other commands are by one person
   std::string pipeline{};     // if set, the command is a job of it, on a new runner
+  Interleave interleave{};    // needs `wait_until`
 };
 
 struct Outcome : Report {

@@ -7,6 +7,7 @@
 #include <random>
 
 #include "ops/fleet/runtime.h"
+#include "sim/ops/process.h"
 #include "sim/ops/world.h"
 
 namespace cctl::opsim {
@@ -31,6 +32,7 @@ class SimRuntime final : public ops::Runtime {
   }
 
   void forEach(size_t count, size_t at_once, const std::function<void(size_t)>& work) override {
+    if (interleave && interleave(count, at_once, work)) return;
     std::vector<size_t> order(count);
     std::iota(order.begin(), order.end(), 0);
     if (shuffles_ && at_once > 1) std::shuffle(order.begin(), order.end(), random_);
@@ -76,6 +78,7 @@ class SimRuntime final : public ops::Runtime {
 
   // Set if other processes run meanwhile. Returns when the world's time has reached the argument.
   std::function<void(Millis)> wait_until;
+  Interleave interleave;
   size_t round_trips = 0;      // on the longest chain of requests so far
   bool dead = false;           // the process was killed, so its waits end at once
   bool in_background = false;  // a repeating task is running

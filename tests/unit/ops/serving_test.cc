@@ -318,5 +318,19 @@ TEST_CASE_FIXTURE(Replicated, "serving: a rollout strands no living client") {
   }
 }
 
+TEST_CASE_FIXTURE(Replicated, "serving: a batch that has all but the stopped replica warns") {
+  begin(3, "9100", "batch: 2, ");
+  mustRun(world, stop("svc/2"));
+  CHECK(exitOf(deploy("svc", "2")) == 0);
+  CHECK(last.warned("leaves 0 of 3 instances serving"));
+}
+
+TEST_CASE_FIXTURE(Replicated, "serving: a restart says that it begins with a broken replica") {
+  begin(3, "9100", "min_serving: 2, ");
+  breakDisk(world, world.host(3));
+  CHECK(exitOf(restart("svc")) == 2);
+  CHECK(said("svc/2: does not serve, and restarts first"));
+}
+
 }  // namespace
 }  // namespace cctl::opsim

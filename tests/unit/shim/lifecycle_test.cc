@@ -9,6 +9,7 @@
 
 #include "shim/decide/host_shutdown.h"
 #include "shim/decide/recovery.h"
+#include "shim/decide/start_turns.h"
 #include "shim/decide/status.h"
 #include "shim/os/oom_kill.h"
 
@@ -25,6 +26,7 @@ struct Stepper {
       clock.advance(std::chrono::ceil<Millis>(*last.state.deadline - clock.steady()));
     Situation situation{*spec, spec->secrets, last.record, last.job, clock.steady(), clock.wall()};
     situation.signals = signals;
+    situation.has_free_turn = has_free_turn;
     last = step(last.state, event, situation);
   }
   void sendAll(std::initializer_list<LifecycleEvent> events) {
@@ -51,6 +53,7 @@ struct Stepper {
   ManualClock clock;
   Transition last;
   SignalState signals{};
+  bool has_free_turn = true;
   bool start_waits = false;
   bool stop_waits = false;
 };
@@ -158,6 +161,40 @@ TEST_CASE("lifecycle: in every phase, each request gets one answer and each wait
   }
   CHECK(visited.size() ==
         (static_cast<size_t>(Phase::kFailed) + 1) * std::variant_size_v<LifecycleEvent>);
+}
+
+TEST_CASE("lifecycle: after a start timeout, only a retry of the shim's own waits for a turn") {
+  protocol::GenerationSpec spec;
+  spec.restart.when = protocol::RestartWhen::kAlways;
+  spec.unset.emplace();
+  const auto late = [&](const LifecycleEvent& start) {
+    Stepper one(spec);
+    one.has_free_turn = false;
+    one.last.record.was_ready = true;
+    one.sendAll({start, on::Prepared{}, on::Spawned{kSomeProcess}, on::Deadline{},
+                 on::NotReady{"503"}, on::MainEnded{}, on::Exited{exitWith(1)}, on::Deadline{}});
+    return one;
+  };
+  CHECK(late(on::Start{}).phase() == Phase::kPreparing);
+
+  Stepper first = late(on::Resume{});
+  for (int i = 0; i < 100; ++i) first.send(on::Deadline{});
+  CHECK(first.phase() == Phase::kBackoff);
+  CHECK(first.status().note.starts_with("waits for its turn"));
+  CHECK(first.status().restarts == 1);
+
+  Stepper second = late(on::Resume{});
+  second.last.state.turn.since += Millis(1);
+  CHECK(hasFreeTurn(first.last.state.turn, {&second.last.state}, 1));
+  CHECK_FALSE(hasFreeTurn(second.last.state.turn, {&first.last.state}, 1));
+  first.has_free_turn = true;
+  first.sendAll({on::Deadline{}, on::Prepared{}, on::Spawned{kSomeProcess}});
+  CHECK_FALSE(hasFreeTurn(second.last.state.turn, {&first.last.state}, 1));
+  CHECK(hasFreeTurn(second.last.state.turn, {&first.last.state}, 2));
+  first.send(on::Healthy{});
+  CHECK(hasFreeTurn(second.last.state.turn, {&first.last.state}, 1));
+  second.send(on::Start{});
+  CHECK(second.phase() == Phase::kPreparing);
 }
 
 TEST_CASE("lifecycle: a hang leaves a core, and a dump may finish") {
