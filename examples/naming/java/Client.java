@@ -1,15 +1,15 @@
+import clusterctl.naming.Balancer;
+import clusterctl.naming.Endpoint;
 import clusterctl.naming.NamingThread;
-import clusterctl.naming.Service;
 import java.io.IOException;
 import java.net.InetSocketAddress;
 import java.time.Duration;
-import java.util.ArrayList;
-import java.util.Collections;
 import java.util.List;
 
 /** Requests a page of a service ten times a second, and prints each answer. */
 public final class Client {
     private static final int PAUSE_MILLIS = 100;
+    private static final int MAX_ATTEMPTS = 3;
 
     private Client() {}
 
@@ -19,38 +19,45 @@ public final class Client {
             System.exit(64);
         }
         String name = args[0];
+        String port = args[1];
+        Balancer balancer = new Balancer();
         ConnectionPool pool = new ConnectionPool();
         try (NamingThread naming = new NamingThread()) {
-            naming.watch(name, service -> pool.setReady(readyAddresses(service, args[1])));
-            while (!pool.awaitReady(Duration.ofSeconds(5))) {
+            naming.watch(name, service -> {
+                List<Endpoint> ready = service.ready().stream().filter(one -> one.ports().containsKey(port)).toList();
+                pool.setReady(ready.stream().map(one -> addressOf(one, port)).toList());
+                balancer.update(ready);
+            });
+            while (!balancer.waitForEndpoint(Duration.ofSeconds(5))) {
                 String reason = naming.error().orElse("no ready endpoint has that port");
                 System.err.println("waiting for " + name + ": " + reason);
             }
             while (true) {
-                System.out.println(get(pool, args[2]));
+                System.out.println(get(balancer, pool, port, args[2]));
                 Thread.sleep(PAUSE_MILLIS);
             }
         }
     }
 
-    private static List<InetSocketAddress> readyAddresses(Service service, String port) {
-        return service.ready().stream()
-            .filter(endpoint -> endpoint.ports().containsKey(port))
-            .map(endpoint -> new InetSocketAddress(endpoint.address(), endpoint.ports().get(port)))
-            .toList();
+    private static InetSocketAddress addressOf(Endpoint endpoint, String port) {
+        return new InetSocketAddress(endpoint.address(), endpoint.ports().get(port));
     }
 
-    /** Tries each endpoint in turn, because one may have crashed since it was published. A GET is safe to repeat. */
-    private static String get(ConnectionPool pool, String path) {
-        List<InetSocketAddress> addresses = new ArrayList<>(pool.ready());
-        Collections.shuffle(addresses);
-        for (InetSocketAddress address : addresses) {
-            try {
-                return HttpConnection.authority(address) + " " + pool.get(address, path);
-            } catch (IOException error) {
-                System.err.println("no answer from " + HttpConnection.authority(address) + ": " + error);
+    /** Retries, because an endpoint may have crashed since it was published. A GET is safe to repeat. */
+    private static String get(Balancer balancer, ConnectionPool pool, String port, String path) {
+        try (Balancer.Call call = balancer.newCall()) {
+            for (int attempt = 0; attempt < MAX_ATTEMPTS && call.next(); attempt++) {
+                InetSocketAddress address = addressOf(call.endpoint(), port);
+                try {
+                    String answer = pool.get(address, path);
+                    call.report(true);
+                    return HttpConnection.authority(address) + " " + answer;
+                } catch (IOException error) {
+                    call.report(false);
+                    System.err.println("no answer from " + HttpConnection.authority(address) + ": " + error);
+                }
             }
         }
-        return "failed: none of " + addresses.size() + " ready endpoints answered";
+        return "failed: no endpoint answered";
     }
 }

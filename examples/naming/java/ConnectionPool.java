@@ -1,6 +1,5 @@
 import java.io.IOException;
 import java.net.InetSocketAddress;
-import java.time.Duration;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
@@ -21,19 +20,6 @@ final class ConnectionPool {
                 idle.remove(address).close();
             }
         }
-        notifyAll();
-    }
-
-    synchronized List<InetSocketAddress> ready() {
-        return ready;
-    }
-
-    /** Waits for the next change if no endpoint is ready. Returns whether one is ready now. */
-    synchronized boolean awaitReady(Duration timeout) throws InterruptedException {
-        if (ready.isEmpty()) {
-            wait(timeout.toMillis());
-        }
-        return !ready.isEmpty();
     }
 
     /** Returns the status and the body. */

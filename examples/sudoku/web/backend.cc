@@ -13,7 +13,6 @@ namespace {
 
 constexpr Clock::duration kFirstReconnectDelay = std::chrono::milliseconds(100);
 constexpr Clock::duration kLongestReconnectDelay = std::chrono::seconds(1);
-constexpr unsigned kMostDoublings = 5;
 
 std::string describe(int error) {
   return error == 0 ? "closed by the solver" : std::strerror(error);
@@ -198,10 +197,7 @@ void Backend::onLinkOver(const BackendLink& link, const std::string& why) {
   const std::shared_ptr<BackendLink> keep = *found;
   links_.erase(found);
   const auto requests = keep->takeOutstanding();
-  if (!retired_) {
-    reportDown(why, requests.size());
-    eject();
-  }
+  if (!retired_) reportDown(why, requests.size());
   for (const auto& request : requests) failLater(request, why);
   if (links_.empty()) failWaiting(why);
   scheduleReconnect();
@@ -218,13 +214,6 @@ void Backend::failWaiting(const std::string& why) {
   for (const auto& request : std::exchange(waiting_, {})) failLater(request, why);
 }
 
-// A solver that failed is left alone for a while, longer each time until it answers.
-void Backend::eject() {
-  if (isEjected()) return;
-  ejected_until_ = Clock::now() + conf_.eject_for * (1 << ejections_in_a_row_);
-  ejections_in_a_row_ = std::min(ejections_in_a_row_ + 1, kMostDoublings);
-}
-
 // Not at once: the listener may submit it to this very backend again.
 void Backend::failLater(const PendingSolvePtr& request, const std::string& why) {
   ++failed_;
@@ -238,7 +227,6 @@ void Backend::failLater(const PendingSolvePtr& request, const std::string& why) 
 
 void Backend::onAnswered(const PendingSolvePtr& request, const LineReply& reply) {
   ++answered_;
-  ejections_in_a_row_ = 0;
   listener_.on_answer(request, *this, reply);
   if (retired_) retire();
 }
@@ -255,7 +243,6 @@ void Backend::retire() {
 std::string Backend::statsJson() const {
   return "{\"address\":" + jsonString(address_.text()) +
          ",\"connected\":" + (isConnected() ? "true" : "false") +
-         ",\"ejected\":" + (isEjected() ? "true" : "false") +
          ",\"outstanding\":" + std::to_string(outstanding()) +
          ",\"answered\":" + std::to_string(answered_) + ",\"failed\":" + std::to_string(failed_) +
          "}";

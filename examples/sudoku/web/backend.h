@@ -12,8 +12,8 @@
 #include <string>
 #include <vector>
 
+#include "clusterctl/balancer.h"
 #include "core/line_protocol.h"
-#include "core/pick.h"
 #include "core/text.h"
 #include "net/event_loop.h"
 #include "net/log.h"
@@ -33,7 +33,7 @@ struct PendingSolve {
   std::string puzzle;
   std::function<void(const SolveResult&)> on_result;
   Clock::time_point deadline;
-  std::vector<HostPort> tried;
+  clusterctl::Balancer::Call call;
   std::size_t tries = 0;
   std::string last_error;
 };
@@ -42,7 +42,6 @@ using PendingSolvePtr = std::shared_ptr<PendingSolve>;
 struct BackendConf {
   std::size_t connections = 2;
   Clock::duration attempt_timeout = std::chrono::seconds(2);
-  Clock::duration eject_for = std::chrono::seconds(1);
 };
 
 class BackendLink;
@@ -65,7 +64,6 @@ class Backend {
 
   const HostPort& address() const { return address_; }
   bool isConnected() const;
-  bool isEjected() const { return Clock::now() < ejected_until_; }
   std::size_t outstanding() const;
   bool isGone() const { return links_.empty() && waiting_.empty() && failing_ == 0; }
   std::string statsJson() const;
@@ -80,7 +78,6 @@ class Backend {
   void onLinkOver(const BackendLink& link, const std::string& why);
   void reportDown(const std::string& why, std::size_t requests);
   void failWaiting(const std::string& why);
-  void eject();
   void onAnswered(const PendingSolvePtr& request, const LineReply& reply);
   BackendLink* leastBusyLink() const;
   void failLater(const PendingSolvePtr& request, const std::string& why);
@@ -96,8 +93,6 @@ class Backend {
   EventLoop::Timer reconnect_timer_{};
   bool reconnect_planned_ = false;
   Clock::duration reconnect_delay_;
-  Clock::time_point ejected_until_{};
-  unsigned ejections_in_a_row_ = 0;
   std::uint64_t answered_ = 0;
   std::uint64_t failed_ = 0;
   std::size_t failing_ = 0;     // posted, not yet told to the listener

@@ -23,7 +23,6 @@ SolverPool::SolverPool(EventLoop& loop, const Log& log) : loop_(loop), log_(log)
 void SolverPool::configure(const WebConf& conf) {
   backend_conf_.connections = static_cast<std::size_t>(conf.connections_per_solver);
   backend_conf_.attempt_timeout = conf.solver_timeout;
-  backend_conf_.eject_for = conf.eject_for;
   max_pending_ = conf.max_pending;
   Backends old = std::exchange(backends_, {});
   for (const HostPort& address : conf.solvers) backends_.push_back(takeOver(address, old));
@@ -33,6 +32,24 @@ void SolverPool::configure(const WebConf& conf) {
     retiring_.push_back(std::move(backend));
   }
   removeRetired();
+  updateBalancer(conf);
+}
+
+void SolverPool::updateBalancer(const WebConf& conf) {
+  if (!balancer_ || conf.eject_for != eject_for_) {
+    eject_for_ = conf.eject_for;
+    clusterctl::BalancerOptions options;
+    options.avoid_first = std::chrono::ceil<std::chrono::milliseconds>(eject_for_);
+    balancer_ = std::make_unique<clusterctl::Balancer>(options);
+  }
+  std::vector<clusterctl::Endpoint> endpoints;
+  for (const HostPort& solver : conf.solvers) {
+    clusterctl::Endpoint& endpoint = endpoints.emplace_back();
+    endpoint.address = solver.host;
+    endpoint.ports = {{"main", solver.port}};
+    endpoint.state = clusterctl::EndpointState::kReady;
+  }
+  balancer_->update(endpoints);
 }
 
 std::unique_ptr<Backend> SolverPool::takeOver(const HostPort& address, Backends& old) {
@@ -68,8 +85,8 @@ void SolverPool::dispatch(const PendingSolvePtr& request) {
   // old connections, and answers over a new one.
   const bool may_try = request->tries <= backends_.size() && Clock::now() < request->deadline;
   Backend* backend = may_try ? choose(*request) : nullptr;
-  if (backend == nullptr && may_try) {
-    request->tried.clear();
+  if (backend == nullptr && may_try) {  // the first try, or it has tried all solvers
+    request->call = balancer_->newCall();
     backend = choose(*request);
   }
   if (backend == nullptr) {
@@ -77,27 +94,23 @@ void SolverPool::dispatch(const PendingSolvePtr& request) {
                        backends_.empty() ? "no solvers are configured" : request->last_error);
   }
   ++request->tries;
-  request->tried.push_back(backend->address());
   backend->submit(request);
 }
 
-Backend* SolverPool::choose(const PendingSolve& request) {
-  std::vector<Candidate> candidates;
-  candidates.reserve(backends_.size());
-  for (const auto& backend : backends_) {
-    const bool tried = std::find(request.tried.begin(), request.tried.end(), backend->address()) !=
-                       request.tried.end();
-    candidates.push_back(
-        {backend->isConnected(), backend->isEjected(), tried, backend->outstanding()});
-  }
-  const auto picked = pickSolver(candidates, next_start_);
-  if (!picked) return nullptr;
-  next_start_ = *picked + 1;
-  return backends_[*picked].get();
+Backend* SolverPool::choose(PendingSolve& request) {
+  const clusterctl::Endpoint* endpoint = request.call.next();
+  if (endpoint == nullptr) return nullptr;
+  const HostPort address{endpoint->address, endpoint->port()};
+  const auto found = std::find_if(backends_.begin(), backends_.end(), [&](const auto& backend) {
+    return backend->address() == address;
+  });
+  // A call from before a change of `eject_for` has the old list.
+  return found == backends_.end() ? nullptr : found->get();
 }
 
 void SolverPool::onAnswer(const PendingSolvePtr& request, const Backend& backend,
                           const LineReply& reply) {
+  request->call.report(true);
   const bool solved = reply.kind == LineReply::Kind::kSolution;
   finish(request, {solved ? SolveResult::Kind::kSolved : SolveResult::Kind::kNoSolution,
                    reply.digits,
@@ -108,6 +121,7 @@ void SolverPool::onAnswer(const PendingSolvePtr& request, const Backend& backend
 
 void SolverPool::onFailure(const PendingSolvePtr& request, const Backend& backend,
                            const std::string& why) {
+  request->call.report(false);
   request->last_error = backend.address().text() + ": " + why;
   ++retries_;
   dispatch(request);

@@ -2,12 +2,14 @@
 // thread only.
 #pragma once
 
+#include <chrono>
 #include <cstdint>
 #include <functional>
 #include <memory>
 #include <string>
 #include <vector>
 
+#include "clusterctl/balancer.h"
 #include "core/conf.h"
 #include "web/backend.h"
 
@@ -34,7 +36,8 @@ class SolverPool {
   using Backends = std::vector<std::unique_ptr<Backend>>;
 
   void dispatch(const PendingSolvePtr& request);
-  Backend* choose(const PendingSolve& request);
+  void updateBalancer(const WebConf& conf);
+  Backend* choose(PendingSolve& request);
   void onAnswer(const PendingSolvePtr& request, const Backend& backend, const LineReply& reply);
   void onFailure(const PendingSolvePtr& request, const Backend& backend, const std::string& why);
   void finish(const PendingSolvePtr& request, const SolveResult& result);
@@ -49,7 +52,8 @@ class SolverPool {
   Backend::Listener listener_;
   Backends backends_;
   Backends retiring_;
-  std::size_t next_start_ = 0;
+  std::unique_ptr<clusterctl::Balancer> balancer_;
+  std::chrono::microseconds eject_for_{};  // of `balancer_`
   std::size_t pending_ = 0;
   std::uint64_t retries_ = 0;
 };

@@ -2,6 +2,7 @@ package clusterctl.naming;
 
 import java.util.List;
 import java.util.Map;
+import java.util.Objects;
 
 /** Where one instance of a service listens. It is immutable, and equals an endpoint with the same values. */
 public final class Endpoint {
@@ -31,6 +32,11 @@ public final class Endpoint {
         this.ports = Map.copyOf(ports);
         this.version = version;
         this.state = state;
+    }
+
+    /** A ready endpoint for a fixed list, as on a laptop or in a test. Its instance, host and version are empty. */
+    public static Endpoint of(String address, Map<String, Integer> ports) {
+        return new Endpoint("", "", Objects.requireNonNull(address), ports, "", State.READY);
     }
 
     /** The instance's name, such as {@code orders/0}. */

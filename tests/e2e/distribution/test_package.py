@@ -21,6 +21,7 @@ from build import compile_target, install_naming_libraries, link_with_both_shims
 from check_binaries import Elf, check_hardening  # noqa: E402
 
 NAMING_FILES = {"include/clusterctl/naming.h", "include/clusterctl/naming_c.h", "include/clusterctl/ready.h",
+                "include/clusterctl/balancer.h", "include/clusterctl/balancer_c.h",
                 "lib/libclusterctl-naming.a", "lib/pkgconfig/clusterctl-naming.pc",
                 "lib/cmake/clusterctl-naming/clusterctl-naming-config.cmake", "share/java/clusterctl-naming.jar"}
 WATCHER = f"{TOP}/tests/e2e/naming/watchers/watcher.cc"
@@ -81,7 +82,8 @@ class PackageTest(unittest.TestCase):
         self.assertEqual({code[6:8] for code in classes.values()}, {bytes([0, 61])})
         self.assertEqual(set(re.findall(r"(?m)^public .*?class (\S+)", output_of("javap", "-cp", jar, *classes))),
                          {f"clusterctl.naming.{name}"
-                          for name in ("NamingThread", "Service", "Endpoint", "Endpoint$State")})
+                          for name in ("NamingThread", "Service", "Endpoint", "Endpoint$State", "Balancer",
+                                       "Balancer$Call")})
 
     def test_no_package_is_written_without_a_jdk(self):
         done = subprocess.run([sys.executable, "-B", f"{TOP}/packaging/build.py", "--build", BUILD_DIR, "--out",

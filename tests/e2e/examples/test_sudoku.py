@@ -417,7 +417,7 @@ class Web(ServiceTest):
         solvers, addresses = self.solvers(2)
         web = self.web("--solvers", addresses)
         used = set()
-        for _ in range(10):
+        for _ in range(50):
             answer = get_json(web.port, "/solve/" + PUZZLE)
             self.assertEqual(answer["solution"], ANSWER)
             self.assertGreater(answer["micros"], 0)

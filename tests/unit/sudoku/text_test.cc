@@ -4,7 +4,6 @@
 
 #include "core/histogram.h"
 #include "core/options.h"
-#include "core/pick.h"
 #include "core/solve_json.h"
 
 using namespace sudoku;
@@ -96,27 +95,4 @@ TEST_CASE("small and huge values") {
   histogram.record(UINT64_MAX);
   CHECK(histogram.max() == UINT64_MAX);
   CHECK(histogram.percentile(100) >= (std::uint64_t{1} << 35));
-}
-
-TEST_CASE("the solver with the fewest outstanding is picked, ties in turn") {
-  std::vector<Candidate> solvers(3, Candidate{true, false, false, 2});
-  CHECK(pickSolver(solvers, 0) == 0U);
-  CHECK(pickSolver(solvers, 4) == 1U);
-  solvers[2].outstanding = 1;
-  CHECK(pickSolver(solvers, 0) == 2U);
-}
-
-TEST_CASE("tried solvers are never picked; ejected and unconnected ones only at need") {
-  std::vector<Candidate> solvers(3);
-  solvers[0] = {true, true, false, 0};    // ejected
-  solvers[1] = {false, false, false, 0};  // not connected
-  solvers[2] = {true, false, false, 99};
-  CHECK(pickSolver(solvers, 0) == 2U);
-  solvers[2].tried = true;
-  CHECK(pickSolver(solvers, 0) == 1U);
-  solvers[1].tried = true;
-  CHECK(pickSolver(solvers, 0) == 0U);
-  solvers[0].tried = true;
-  CHECK_FALSE(pickSolver(solvers, 0).has_value());
-  CHECK_FALSE(pickSolver({}, 5).has_value());
 }
