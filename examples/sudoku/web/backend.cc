@@ -199,7 +199,8 @@ void Backend::onLinkOver(const BackendLink& link, const std::string& why) {
   const auto requests = keep->takeOutstanding();
   if (!retired_) reportDown(why, requests.size());
   for (const auto& request : requests) failLater(request, why);
-  if (links_.empty()) failWaiting(why);
+  // Not only when no link is left: attempts to reach a dead host can overlap forever.
+  if (!isConnected()) failWaiting(why);
   scheduleReconnect();
 }
 

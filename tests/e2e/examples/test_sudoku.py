@@ -517,6 +517,14 @@ class Web(ServiceTest):
                     time.sleep(0.02)
                 listener.shutdown(socket.SHUT_RDWR)
 
+    def test_a_request_does_not_wait_forever_while_attempts_to_connect_overlap(self):
+        # This listener takes one connection, and leaves all others unanswered, as a dead host does.
+        with socket.create_server(("127.0.0.1", 0), backlog=0) as listener:
+            web = self.web("--conf", self.file(f"solver = 127.0.0.1:{listener.getsockname()[1]}\n"
+                                               "solver_timeout = 3s\n"))
+            time.sleep(1.5)  # so that the two connections time out in turn
+            self.assertEqual(get(web.port, "/solve/" + PUZZLE)[0], 503)
+
     def test_term_of_a_solver_under_load_loses_nothing(self):
         solvers, addresses = self.solvers(2)
         web = self.web("--solvers", addresses)
