@@ -13,7 +13,6 @@ namespace {
 
 constexpr Clock::duration kFirstReconnectDelay = std::chrono::milliseconds(100);
 constexpr Clock::duration kLongestReconnectDelay = std::chrono::seconds(1);
-constexpr unsigned kMostDoublings = 5;
 
 std::string describe(int error) {
   return error == 0 ? "closed by the solver" : std::strerror(error);
@@ -198,12 +197,10 @@ void Backend::onLinkOver(const BackendLink& link, const std::string& why) {
   const std::shared_ptr<BackendLink> keep = *found;
   links_.erase(found);
   const auto requests = keep->takeOutstanding();
-  if (!retired_) {
-    reportDown(why, requests.size());
-    eject();
-  }
+  if (!retired_) reportDown(why, requests.size());
   for (const auto& request : requests) failLater(request, why);
-  if (links_.empty()) failWaiting(why);
+  // Not only when no link is left: attempts to reach a dead host can overlap forever.
+  if (!isConnected()) failWaiting(why);
   scheduleReconnect();
 }
 
@@ -216,13 +213,6 @@ void Backend::reportDown(const std::string& why, std::size_t requests) {
 
 void Backend::failWaiting(const std::string& why) {
   for (const auto& request : std::exchange(waiting_, {})) failLater(request, why);
-}
-
-// A solver that failed is left alone for a while, longer each time until it answers.
-void Backend::eject() {
-  if (isEjected()) return;
-  ejected_until_ = Clock::now() + conf_.eject_for * (1 << ejections_in_a_row_);
-  ejections_in_a_row_ = std::min(ejections_in_a_row_ + 1, kMostDoublings);
 }
 
 // Not at once: the listener may submit it to this very backend again.
@@ -238,7 +228,6 @@ void Backend::failLater(const PendingSolvePtr& request, const std::string& why) 
 
 void Backend::onAnswered(const PendingSolvePtr& request, const LineReply& reply) {
   ++answered_;
-  ejections_in_a_row_ = 0;
   listener_.on_answer(request, *this, reply);
   if (retired_) retire();
 }
@@ -255,7 +244,6 @@ void Backend::retire() {
 std::string Backend::statsJson() const {
   return "{\"address\":" + jsonString(address_.text()) +
          ",\"connected\":" + (isConnected() ? "true" : "false") +
-         ",\"ejected\":" + (isEjected() ? "true" : "false") +
          ",\"outstanding\":" + std::to_string(outstanding()) +
          ",\"answered\":" + std::to_string(answered_) + ",\"failed\":" + std::to_string(failed_) +
          "}";
