@@ -207,8 +207,10 @@ std::function<Run(CLI::App&)> defineLifecycle(ops::Action action) {
     if (action == ops::Action::kStart || action == ops::Action::kStop ||
         action == ops::Action::kRestart)
       app.add_flag("--without-quorum", options->without_quorum);
-    if (action == ops::Action::kRestart)
-      addParallelOption(app, options->parallel)->excludes("--without-quorum");
+    if (action == ops::Action::kRestart) {
+      addParallelOption(app, options->parallel);
+      app.get_option("--parallel")->excludes("--without-quorum");
+    }
     if (action == ops::Action::kStart) app.add_flag("--now", options->now);
     if (action == ops::Action::kStart)
       app.add_flag("--without-data", options->without_data)->excludes("--without-quorum");

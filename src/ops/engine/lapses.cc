@@ -4,7 +4,6 @@
 
 #include "model/core/node_set.h"
 #include "ops/engine/peers.h"
-#include "ops/engine/steps.h"
 #include "ops/plan/lapse_verdict.h"
 
 namespace cctl::ops {

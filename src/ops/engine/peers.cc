@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "ops/core/observe.h"
+#include "ops/state/supervision.h"
 #include "protocol/diagnostics.h"
 
 namespace cctl::ops {
@@ -108,6 +109,14 @@ Result<std::optional<Shortfall>> askPeers(const Execution& run,
     if (couldServe(peers.snapshot, id)) dip.stopped.push_back(id);
   }
   return findShortfall(peers.snapshot, run.manifest(), dip, keeps);
+}
+
+// Hosts that the command has skipped were down before.
+bool awaitsFailover(const Execution& run, const Progress& progress) {
+  const auto down = findKnownDown(run.operation.registers);
+  return std::ranges::any_of(progress.published, [&](const Endpoint& one) {
+    return down.contains(one.host) && std::ranges::count(run.limits.skipped, one.host) == 0;
+  });
 }
 
 Result<void> requireMinServing(Operation& operation, const Planned& planned, Patience patience) {

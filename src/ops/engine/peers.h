@@ -20,6 +20,9 @@ struct ObservedPeers {
                                                         const std::vector<InstanceId>& leaving,
                                                         size_t keeps, const Progress& progress);
 
+// Whether the master has found a host of the service to be down since the plan began.
+bool awaitsFailover(const Execution& run, const Progress& progress);
+
 enum class Patience {
   kWaits,    // for instances that may return, up to `health.start_timeout`
   kAssumes,  // that they will; for a preview

@@ -44,8 +44,6 @@ Setbacks findSetbacks(const Execution& run, const Progress& progress, std::optio
 // The lock holds the failover of a dead host up. If the rollout would fail at that host, it
 // therefore fails now.
 [[nodiscard]] Result<void> checkOtherHosts(const Execution& run, const Progress& progress);
-// Whether the master has found a host of the service to be down since the plan began.
-bool awaitsFailover(const Execution& run, const Progress& progress);
 // The started instances whose hosts were lost during later waves.
 StepResult findLostSince(const Execution& run, const Progress& progress);
 

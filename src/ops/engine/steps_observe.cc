@@ -3,6 +3,7 @@
 
 #include "base/text.h"
 #include "ops/core/probe.h"
+#include "ops/engine/peers.h"
 #include "ops/engine/reload_checks.h"
 #include "ops/engine/steps.h"
 #include "ops/plan/endpoint_health.h"
@@ -187,14 +188,6 @@ Result<void> checkOtherHosts(const Execution& run, const Progress& progress) {
                                    run.service()));
   }
   return {};
-}
-
-// Hosts that the command has skipped were down before.
-bool awaitsFailover(const Execution& run, const Progress& progress) {
-  const auto down = findKnownDown(run.operation.registers);
-  return std::ranges::any_of(progress.published, [&](const Endpoint& one) {
-    return down.contains(one.host) && std::ranges::count(run.limits.skipped, one.host) == 0;
-  });
 }
 
 StepResult watchBatch(const Execution& run, const std::vector<InstanceId>& ids, const Timer& watch,
