@@ -641,13 +641,20 @@ std::string hostsText(const WatchedView& view, const std::optional<serve::Capaci
   return (table.empty() ? "" : table.text(painter)) + errors;
 }
 
+// Without such a service no host is critical, though its loss would stop what it runs.
+bool isAnyFailingOver(const ServiceMap& deployed, const std::optional<Target>& target) {
+  return std::ranges::any_of(deployed, [&](const auto& one) {
+    return one.second.failover && (!target || target->includes(one.first));
+  });
+}
+
 // Hosts that --limit excludes are not asked, so their loss and their room are unknown.
 std::string topText(Context& context, const WatchedView& view,
                     const std::optional<Target>& target) {
   const Painter& painter = context.painter();
   const auto capacity = capacityOf(context, view.status, target);
   const std::string losses =
-      capacity && !view.status.is_limited
+      capacity && !view.status.is_limited && isAnyFailingOver(*view.status.wanted.deployed, target)
           ? wrapped(hostLossText(capacity->critical, target ? target->text() : "", painter), painter.tableColumns())
           : "";
   const std::vector<Usage> usages = usagesOf(view, target);

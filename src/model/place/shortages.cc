@@ -26,12 +26,19 @@ class ReliefFinder {
     if (std::optional<Move> move = moveAway(changed, shortage)) return move;
     if (shortage.kind != Shortage::Kind::kMemory) return std::nullopt;
     for (const ServiceName& service : occupancy_.services())
-      if (occupancy_.footprint(service).memory >= shortage.reserved - shortage.size)
+      if (!isStateful(service) &&
+          occupancy_.footprint(service).memory >= shortage.reserved - shortage.size)
         if (std::optional<Move> move = moveAway(service, shortage)) return move;
     return std::nullopt;
   }
 
  private:
+  // Its move stops it and copies its data, which is too much to advise for another service's sake.
+  bool isStateful(const ServiceName& service) const {
+    const Manifest* manifest = inventory_.findService(service);
+    return manifest != nullptr && manifest->stateful;
+  }
+
   std::optional<Move> moveAway(const ServiceName& service, const Shortage& shortage) {
     const Manifest* manifest = inventory_.findService(service);
     if (manifest == nullptr || without_room_.contains(service)) return std::nullopt;

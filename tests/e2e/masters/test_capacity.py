@@ -44,6 +44,22 @@ class CapacityTest(FailureCase):
         self.c.run("undrain", "host3", "--back", "-y", "--lock-wait", "60s")
         self.await_seen(1, "web", "host3 ready")
 
+    def test_no_answer_or_advice_assumes_that_a_stateful_service_moves_freely(self):
+        for host in 1, 2:
+            self.set_memory(host, 4)
+        self.deploy("db", [1, 2], count=1, more="stateful: true\nlimits: {memory: 3G}\n")
+        self.c.web("pinned", place="{hosts: [host1]}", more="limits: {memory: 2G}\n")
+        self.c.release("pinned", "1.0.0")
+        self.assertIn("add up to 5.0 GiB; lower a limit", self.c.run("deploy", "pinned", "1.0.0", "--dry-run").stderr)
+
+        def top(*target):
+            return self.c.run("top", *target, "-n", "1", "--interval", "100ms").stdout
+
+        self.assertNotIn("be lost", top())
+        self.deploy("web", [2, 3], count=1, more=FAILOVER)
+        self.assertIn("any one host can be lost", top())
+        self.assertNotIn("be lost", top("db"))
+
     def test_a_deploy_takes_the_sizes_from_the_leader_and_a_saved_plan_keeps_its_host(self):
         self.cluster_yaml += "registry: {hosts: [host1]}\n"
         for host, size in (1, 4), (2, 8), (3, 16):
