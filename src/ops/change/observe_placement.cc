@@ -3,6 +3,7 @@
 #include <algorithm>
 #include "base/append.h"
 #include "ops/artifacts/specs.h"
+#include "ops/core/recent_reads.h"
 #include "ops/data/guests.h"
 #include "ops/engine/data_copy.h"
 #include "ops/engine/host_sizes.h"
@@ -27,10 +28,13 @@ struct Placer {
 // It costs a read of every service.
 Result<Occupancy*> occupancyFor(Placer& p) {
   if (p.occupancy) return &*p.occupancy;
-  CCTL_TRY(const auto all, readAllDesired(p.operation.registers));
+  CCTL_TRY(const auto placed,
+           RecentReads::get(p.operation.recent, &RecentReads::Entries::placements, [&] {
+             return readAllDesired(p.operation.registers).map(placementsOf);
+           }));
   CCTL_TRY(const std::set<HostName> drained, readDrained(p.operation.registers));
   Placements placements = p.earlier;
-  placements.merge(placementsOf(all));
+  placements.insert(placed->begin(), placed->end());
   const Footprint own = footprintOf(p.wanted.manifest());
   Footprints footprints = readFootprints(p.operation, own.hasLimit());
   footprints[p.wanted.service] = own;

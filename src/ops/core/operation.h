@@ -69,6 +69,7 @@ struct KnownSizes {
 };
 
 struct HostAnswers;
+class RecentReads;
 
 struct Operation {
   HostPool& fleet;
@@ -97,6 +98,7 @@ struct Operation {
   std::function<Result<void>()> on_locked = {};
   bool allows_degraded = false;  // it may stop an instance that its service cannot spare
   std::shared_ptr<KnownSizes> sizes = std::make_shared<KnownSizes>();
+  RecentReads* recent = nullptr;  // set only in one of a command's several tasks
 
   const Inventory& inventory() const { return fleet.inventory(); }
   Runtime& runtime() const { return fleet.runtime(); }
@@ -142,7 +144,8 @@ struct Operation {
             .answers = answers,
             .on_locked = on_locked,
             .allows_degraded = allows_degraded,
-            .sizes = sizes};
+            .sizes = sizes,
+            .recent = recent};
   }
 };
 

@@ -2,6 +2,7 @@
 
 #include "ops/artifacts/specs.h"
 #include "ops/core/command_snapshot.h"
+#include "ops/core/recent_reads.h"
 #include "ops/plan/dependent_plan.h"
 #include "ops/state/read_sets.h"
 
@@ -21,8 +22,7 @@ Result<RunSetting> deployedSetting(Operation& operation, const ServiceName& serv
       target.values};
 }
 
-Result<const ServiceMap*> servicesAsDeployed(Operation& operation) {
-  if (operation.deployed) return operation.deployed.get();
+static Result<ServiceMap> readDeployedManifests(Operation& operation) {
   CCTL_TRY(const auto snapshot,
            CommandSnapshot::read(operation, allDesiredRegisters(operation.inventory())));
   Operation& seen = snapshot->operation();
@@ -37,7 +37,13 @@ Result<const ServiceMap*> servicesAsDeployed(Operation& operation) {
     if (const Manifest* today = operation.inventory().findService(service))
       services.try_emplace(service, *today);
   }
-  operation.deployed = std::make_shared<const ServiceMap>(std::move(services));
+  return services;
+}
+
+Result<const ServiceMap*> servicesAsDeployed(Operation& operation) {
+  if (operation.deployed) return operation.deployed.get();
+  CCTL_TRY(operation.deployed, RecentReads::get(operation.recent, &RecentReads::Entries::deployed,
+                                                [&] { return readDeployedManifests(operation); }));
   return operation.deployed.get();
 }
 

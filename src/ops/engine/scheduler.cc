@@ -4,6 +4,7 @@
 #include <mutex>
 #include <utility>
 
+#include "ops/core/recent_reads.h"
 #include "ops/engine/deployed.h"
 #include "ops/engine/host_sizes.h"
 #include "ops/engine/sync.h"
@@ -84,10 +85,11 @@ class TaskRunner {
     TaskSink named(operation_.events, nameOf(operation_.inventory(), task));
     // With the command's own registers, it would take the locks of other tasks for its own.
     FencedRegisters own_locks(static_cast<registry::Registers&>(operation_.registers));
-    Operation own = operation_.with(
-        is_parallel_ ? named : operation_.events, remark_,
-        is_parallel_ && !list_.shares_locks ? own_locks : operation_.registers);
+    Operation own =
+        operation_.with(is_parallel_ ? named : operation_.events, remark_,
+                        is_parallel_ && !list_.shares_locks ? own_locks : operation_.registers);
     own.deployed = deployed_;
+    if (list_.tasks.size() > 1) own.recent = &recent_;
     if (is_parallel_) own.on_locked = nullptr;
     suggestParallel(index);
     setState(index, TaskState::kRunning);
@@ -123,6 +125,7 @@ class TaskRunner {
     lock.lock();
     done_.so_far.add(std::move(propagation));
     operation_.deaf.merge(own.deaf);
+    recent_.forget();
     is_syncing_ = false;
     ++changes_;
   }
@@ -157,6 +160,7 @@ class TaskRunner {
   const std::shared_ptr<const ServiceMap> deployed_ = operation_.deployed;
   const std::string remark_ = operation_.remark;
   const Timer serial_run_{operation_.runtime(), kLongSerialRun};
+  RecentReads recent_{operation_.runtime()};
   std::atomic<size_t> changes_ = 0;
 
   std::mutex mutex_;  // guards what follows and the fields of `operation_`; never held in a request

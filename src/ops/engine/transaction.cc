@@ -6,6 +6,7 @@
 #include "ops/core/checkout.h"
 #include "ops/core/name_push.h"
 #include "ops/core/observe.h"
+#include "ops/core/recent_reads.h"
 #include "ops/engine/reconcile.h"
 #include "ops/state/read_sets.h"
 
@@ -35,8 +36,9 @@ Result<bool> publishRecovered(Operation& operation, Change& change) {
   return has_written;
 }
 
-registry::ReadSet registersOfChange(const Inventory& inventory, const ChangeRequest& request) {
-  registry::ReadSet wanted = allEndpointRegisters(inventory);
+registry::ReadSet registersOfChange(const Inventory& inventory, const ChangeRequest& request,
+                                    bool checks_names) {
+  registry::ReadSet wanted = checks_names ? allEndpointRegisters(inventory) : registry::ReadSet();
   for (const ServiceName& service : request.services) {
     addRegisters(wanted, serviceRegisters(inventory, service));
     wanted.keys.insert("history/" + service.str());
@@ -48,9 +50,11 @@ registry::ReadSet registersOfChange(const Inventory& inventory, const ChangeRequ
 
 // An instance that starts on a host looks up the services that it needs. The push also refuses a
 // restored registry, which any write of endpoints could hide.
-Result<void> observeAndPush(Operation& operation, Change& change, const ChangeRequest& request) {
+Result<void> observeAndPush(Operation& operation, Change& change, const ChangeRequest& request,
+                            bool checks_names) {
   CCTL_TRY(auto snapshot,
-           CommandSnapshot::read(operation, registersOfChange(operation.inventory(), request)));
+           CommandSnapshot::read(operation,
+                                 registersOfChange(operation.inventory(), request, checks_names)));
   std::set<HostName> hosts(request.hosts.begin(), request.hosts.end());
   hosts.insert(request.other_hosts.begin(), request.other_hosts.end());
   const auto observe = [&] {
@@ -58,13 +62,16 @@ Result<void> observeAndPush(Operation& operation, Change& change, const ChangeRe
     if (!request.rollouts.empty()) snapshot->askRenderings(request.services);
   };
   HostErrors missed;  // the end of the command reports them
-  Result<bool> was_lacking;
+  Result<bool> was_lacking = false;
   runTogether(operation, {[&] {
+                            if (!checks_names) return;
                             was_lacking = pushMissingNames(operation, request.hosts,
                                                            snapshot->operation().registers, missed);
                           },
                           observe, [&] { prefetchDigestKey(snapshot->operation()); }});
   CCTL_CHECK(was_lacking);
+  if (checks_names && missed.empty() && operation.recent != nullptr)
+    operation.recent->noteAllNames(request.hosts);
   change.keepSnapshot(std::move(snapshot));
   if (*was_lacking || !missed.empty())
     change.dropSnapshot();  // the push may have started instances, or waited
@@ -75,7 +82,9 @@ Result<ChangeEnd> prepareAndWork(Operation& operation, Change& change, const Cha
                                  const Work& work) {
   const std::vector<HostName>& hosts = request.hosts;
   if (hosts.empty()) return work(change);
-  CCTL_CHECK(observeAndPush(operation, change, request));
+  const bool checks_names = operation.recent == nullptr || !operation.deaf.empty() ||
+                            !operation.recent->haveAllNames(hosts);
+  CCTL_CHECK(observeAndPush(operation, change, request, checks_names));
   bool has_written = false;
   for (const ServiceName& service : request.services) {
     CCTL_TRY(const bool recorded,
@@ -83,7 +92,7 @@ Result<ChangeEnd> prepareAndWork(Operation& operation, Change& change, const Cha
     if (recorded) change.dropSnapshot();
     has_written |= recorded;
   }
-  CCTL_TRY(const bool published, publishRecovered(operation, change));
+  CCTL_TRY(const bool published, checks_names ? publishRecovered(operation, change) : false);
   if (has_written || published) CCTL_CHECK(pushMissingNames(operation, hosts));
   return work(change);
 }

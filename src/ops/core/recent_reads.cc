@@ -1,0 +1,30 @@
+#include "ops/core/recent_reads.h"
+
+#include <algorithm>
+
+namespace cctl::ops {
+
+// A colleague's change can be missed for so long, which is less than most transactions last.
+bool RecentReads::isFresh(SteadyTime read_at) const {
+  constexpr Millis kFreshFor{3'000};
+  return clock_.steady() - read_at < kFreshFor;
+}
+
+bool RecentReads::haveAllNames(const std::vector<HostName>& hosts) {
+  const std::lock_guard lock(mutex_);
+  const std::map<HostName, SteadyTime>& seen = entries_->had_all_names;
+  return std::ranges::all_of(
+      hosts, [&](const HostName& host) { return seen.contains(host) && isFresh(seen.at(host)); });
+}
+
+void RecentReads::noteAllNames(const std::vector<HostName>& hosts) {
+  const std::lock_guard lock(mutex_);
+  for (const HostName& host : hosts) entries_->had_all_names[host] = clock_.steady();
+}
+
+void RecentReads::forget() {
+  const std::lock_guard lock(mutex_);
+  entries_ = std::make_shared<Entries>();
+}
+
+}  // namespace cctl::ops
