@@ -52,8 +52,8 @@ class Services:
         self.write("cluster.yaml", f"{self.settings}vars: {{level: {level}}}\n")
 
     def set_count(self, service: str, count: int) -> None:
-        self.write(f"services/{service}.yaml",
-                   f'place: {{group: all, count: {count}}}\n{COMMON_KEYS}env: {{LEVEL: "{{{{vars.level}}}}"}}\n')
+        self.write(f"services/{service}.yaml", f"service: {service}\nplace: {{group: all, count: {count}}}\n{COMMON_KEYS}"
+                   'env: {LEVEL: "{{vars.level}}"}\n')
 
     def add_release(self, service: str, program: str) -> None:
         source = self.hosts.directory / "sources" / service
@@ -71,8 +71,8 @@ class Services:
             self.set_count(service, 3)
             self.add_release(service, SERVER)
         self.hosts.output("apply", "--parallel", "30", *(f"--set={service}=1" for service in self.names))
-        self.write("services/client.yaml", f"place: {{hosts: [host1]}}\n{COMMON_KEYS}connect: {{server: s1}}\n"
-                   'env: {LINK: "{{connect.server.host}}:{{connect.server.port}}"}\n')
+        self.write("services/client.yaml", f"service: client\nplace: {{hosts: [host1]}}\n{COMMON_KEYS}"
+                   'connect: {server: s1}\nenv: {LINK: "{{connect.server.host}}:{{connect.server.port}}"}\n')
         self.add_release("client", CLIENT)
         self.hosts.output("deploy", "client", "1")
 

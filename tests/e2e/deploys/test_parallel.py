@@ -17,7 +17,7 @@ touch "ready-$ROUND"
 exec sleep 100000
 """
 MANIFEST = """
-    place: {hosts: [host1, host2], count: 1}
+    place: {group: all, count: 1}
     run: [bin/run]
     env: {ROUND: "{{vars.round}}", MEET: "{{vars.meet}}"}
     health: {ready: {exec: [/usr/bin/test, -e, "ready-{{vars.round}}"]}, start_timeout: 60s}
@@ -33,7 +33,7 @@ class SideBySide(unittest.TestCase):
             self.settings = file.read()
         self.set_round(1, meet=1)
         for service in SERVICES:
-            self.c.manifest(service, MANIFEST)
+            self.c.manifest(service, f"    service: {service}{MANIFEST}")
             self.c.release(service, "1", {"bin/run": MEETING})
         self.c.run("apply", "--parallel", 4, *(f"--set={service}=1" for service in SERVICES))
 
@@ -101,6 +101,7 @@ class AfterBoot(unittest.TestCase):
     def test_instances_that_miss_their_timeout_together_return_in_turns(self):
         with Cluster(1) as c:
             c.manifest("shy", """
+                service: shy
                 place: {hosts: [host1], per_host: 8}
                 run: [bin/run]
                 ports: {main: auto}

@@ -32,6 +32,7 @@ class Serving(SharedCluster):
 
     def patient(self, service, ready=""):
         self.c.manifest(service, f"""
+            service: {service}
             place: {{hosts: [host1, host2]}}
             run: [bin/run]
             health: {{ready: {{exec: [/usr/bin/test, "!", -e, sick]{ready}}}, start_timeout: 5s}}
@@ -42,6 +43,7 @@ class Serving(SharedCluster):
 
     def test_a_port_on_which_only_the_leader_listens_fails_no_upgrade(self):
         self.c.manifest("ensemble", """
+            service: ensemble
             stateful: true
             place: {hosts: [host1], per_host: 3}
             run: [bin/run]
@@ -63,6 +65,7 @@ class Serving(SharedCluster):
 
     def test_a_reload_may_be_unready_for_a_while(self):
         self.c.manifest("pausing", """
+            service: pausing
             place: {hosts: [host1, host2]}
             run: [bin/run]
             health: {ready: {exec: [/usr/bin/test, "!", -e, sick], interval: 1s}, start_timeout: 60s}

@@ -44,7 +44,7 @@ World fleetOfServices() {
        "config: [{template: front.mustache, path: peers}]\n"}};
   for (const std::string& service : allServices()) {
     world.putService(
-        service, "{hosts: \"host[2-4]\", count: 2}",
+        service, "{group: everywhere, count: 2}",
         "env: {LEVEL: \"{{vars.level}}\"}\n" + (needs.contains(service) ? needs.at(service) : ""));
     mustRun(world, deploy(service, "1"));
   }

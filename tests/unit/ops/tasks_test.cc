@@ -83,10 +83,11 @@ TEST_CASE("scale-out: more instances start together, unless something asks for b
                              const std::string& edit = "") {
     World world(2);
     const auto put = [&](int count, const std::string& keys) {
-      world.putFile("services/svc.yaml",
-                    fmt::format("place: {{group: everywhere, count: {}}}\nrun: [bin/server]\n"
-                                "ports: {{main: auto}}\nhealth: {{ready: {{tcp: main}}}}\n{}",
-                                count, keys));
+      world.putFile(
+          "services/svc.yaml",
+          fmt::format("service: svc\nplace: {{group: everywhere, count: {}}}\nrun: [bin/server]\n"
+                      "ports: {{main: auto}}\nhealth: {{ready: {{tcp: main}}}}\n{}",
+                      count, keys));
     };
     put(2, more);
     mustRun(world, deploy("svc", "1"));
